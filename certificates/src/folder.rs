@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use thiserror::Error;
 use time::Duration;
 
-use crate::{Authority, Pair, Purpose};
+use crate::{Authority, Pair, Purpose, files};
 
 /// The name of the authority.
 const NAME: &str = "KvCluster";
@@ -44,7 +44,9 @@ pub struct Folder {
     pub authority: PathBuf,
     /// The key of the authority, with which anyone can make certificates for any name.
     pub authority_key: PathBuf,
-    /// The certificate of the servers.
+    /// The folder with the certificate and its key.
+    pub path: PathBuf,
+    /// The certificate.
     pub certificate: PathBuf,
     /// Its key.
     pub key: PathBuf,
@@ -57,16 +59,37 @@ impl Folder {
     /// # Errors
     /// A name is invalid, or a file is damaged, missing, or cannot be read or written.
     pub fn make(path: &Path, names: &[String], life: Duration) -> Result<Self, FolderError> {
+        Self::issue(path, names.first().map_or("", String::as_str), &Purpose::Server(names.to_vec()), life)
+    }
+
+    /// Like [`Folder::make`], for any purpose. Members and callers get a subfolder with everything that they need, and
+    /// without the key of the authority.
+    ///
+    /// # Errors
+    /// The same as for [`Folder::make`].
+    pub fn issue(path: &Path, name: &str, purpose: &Purpose, life: Duration) -> Result<Self, FolderError> {
+        let file_name = name.replace('%', "%25").replace('/', "%2F");
+        let own = match purpose {
+            Purpose::Server(_) => path.to_owned(),
+            Purpose::Member { node, .. } => path.join(format!("member-{node}")),
+            Purpose::Client => path.join(format!("client-{file_name}")),
+            Purpose::Administrator => path.join(format!("admin-{file_name}")),
+            Purpose::Operator => path.join("operator"),
+        };
         let folder = Self {
-            authority: path.join("ca.crt"),
+            authority: path.join(files::AUTHORITIES),
             authority_key: path.join("ca.key"),
-            certificate: path.join("tls.crt"),
-            key: path.join("tls.key"),
+            certificate: own.join(files::CERTIFICATE),
+            key: own.join(files::KEY),
+            path: own,
         };
         fs::create_dir_all(path).map_err(failed(path))?;
         let authority = folder.authority()?;
-        let name = names.first().map_or("", String::as_str);
-        let Pair { certificate, key } = authority.sign(name, &Purpose::Server(names.to_vec()), life)?;
+        let Pair { certificate, key } = authority.sign(name, purpose, life)?;
+        if folder.path != path {
+            fs::create_dir_all(&folder.path).map_err(failed(&folder.path))?;
+            save(&folder.path.join(files::AUTHORITIES), &authority.pair().certificate)?;
+        }
         save(&folder.key, &key)?;
         save(&folder.certificate, &certificate)?;
         Ok(folder)

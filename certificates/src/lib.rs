@@ -1,8 +1,11 @@
 //! Makes certificate authorities, and the certificates that they sign: for trials, small installations, the operator and
 //! tests.
 
+mod about;
+pub mod files;
 mod folder;
 
+pub use about::{ANY_MEMBER, About, Role, member_name};
 pub use folder::{Folder, FolderError};
 
 use std::fmt;
@@ -16,7 +19,7 @@ use time::{Duration, OffsetDateTime};
 use x509_parser::pem::parse_x509_pem;
 
 /// A new certificate was valid this long ago, because clocks differ.
-const EARLIER: Duration = Duration::minutes(10);
+pub const EARLIER: Duration = Duration::minutes(10);
 
 /// A certificate or a key cannot be made.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
@@ -58,6 +61,17 @@ pub enum Purpose {
     Server(Vec<String>),
     /// A client.
     Client,
+    /// A member, which is both a server and a client. Its node id determines its common name.
+    Member {
+        /// The node id.
+        node: u64,
+        /// The DNS names and IP addresses at which clients reach it.
+        names: Vec<String>,
+    },
+    /// The Kubernetes operator.
+    Operator,
+    /// An administrator.
+    Administrator,
 }
 
 /// A certificate authority.
@@ -136,17 +150,33 @@ impl Authority {
     /// # Errors
     /// A name is invalid, or the system has no random numbers.
     pub fn sign(&self, name: &str, purpose: &Purpose, life: Duration) -> Result<Pair, Error> {
-        let (names, usage) = match purpose {
-            Purpose::Server(names) => (names.clone(), ExtendedKeyUsagePurpose::ServerAuth),
-            Purpose::Client => (Vec::new(), ExtendedKeyUsagePurpose::ClientAuth),
+        use ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
+        let client = |unit| (name.to_owned(), unit, Vec::new(), vec![ClientAuth]);
+        let (name, unit, names, usages) = match purpose {
+            Purpose::Server(names) => (name.to_owned(), None, names.clone(), vec![ServerAuth]),
+            Purpose::Client => client(None),
+            Purpose::Operator => client(Some(about::OPERATORS)),
+            Purpose::Administrator => client(Some(about::ADMINISTRATORS)),
+            Purpose::Member { node, names } => {
+                let names = [names, &[member_name(*node), ANY_MEMBER.to_owned()][..]].concat();
+                (
+                    format!("{}{node}", about::MEMBER),
+                    Some(about::MEMBERS),
+                    names,
+                    vec![ServerAuth, ClientAuth],
+                )
+            }
         };
         if let Some(name) = names.iter().find(|name| !is_host(name)) {
             return Err(Error::Name { name: name.clone() });
         }
-        let mut params = params(name, names, life)?;
+        let mut params = params(&name, names, life)?;
+        if let Some(unit) = unit {
+            params.distinguished_name.push(DnType::OrganizationalUnitName, unit);
+        }
         params.use_authority_key_identifier_extension = true;
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
-        params.extended_key_usages = vec![usage];
+        params.extended_key_usages = usages;
         let key = KeyPair::generate().map_err(sign)?;
         let certificate = params.signed_by(&key, &self.issuer).map_err(sign)?;
         Ok(Pair { certificate: certificate.pem(), key: key.serialize_pem() })

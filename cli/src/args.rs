@@ -1,16 +1,22 @@
 //! Command-line arguments and help.
 
 use std::convert::Infallible;
+use std::os::unix::net::UnixStream;
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::time::Duration;
 
 use clap::builder::BoolishValueParser;
 use clap::{ArgGroup, Args as ClapArgs, Parser, Subcommand, ValueEnum, ValueHint};
+use proto::{LOCAL_ADDRESS, LOCAL_SOCKET};
 
+use crate::access::AccessArgs;
 use crate::admin::AdminArgs;
 use crate::certs::Certs;
 use crate::failure::{EXIT_CODES, Failure};
+
+/// The default addresses.
+const ENDPOINT: &str = "127.0.0.1:7400";
+pub const ADMIN_ENDPOINT: &str = "127.0.0.1:7401";
 
 const EXAMPLES: &str = "\
 Examples:
@@ -50,7 +56,7 @@ pub struct Connection {
         env = "KVCTL_ENDPOINTS",
         value_delimiter = ',',
         value_parser = endpoint,
-        default_value = "127.0.0.1:7400"
+        default_value = ENDPOINT
     )]
     pub endpoints: Vec<String>,
     /// Give up after this time, such as 5s or 500ms
@@ -58,6 +64,33 @@ pub struct Connection {
     pub timeout: Duration,
     #[command(flatten)]
     pub tls: Tls,
+    /// Connect through this socket file in the data folder of a node, which needs no credential. The default in the pod
+    /// of a member
+    #[arg(long, value_name = "FILE", global = true, env = "KVCTL_SOCKET", value_hint = ValueHint::FilePath)]
+    pub socket: Option<PathBuf>,
+}
+
+impl Args {
+    /// Uses the socket of the node that this environment describes, unless the user has chosen another way.
+    pub fn prefer_socket(&mut self) -> Result<(), Failure> {
+        let Connection { endpoints, tls, socket, .. } = &mut self.connection;
+        if socket.is_none() && *endpoints == [ENDPOINT] && tls.settings()?.is_none() {
+            let data = std::env::var_os("KV_NODE_DATA_DIR").map(PathBuf::from);
+            // A node that is damaged does not listen on the file of its last start.
+            *socket =
+                data.map(|data| data.join(LOCAL_SOCKET)).filter(|file| UnixStream::connect(file).is_ok());
+        }
+        if socket.is_some() {
+            *endpoints = vec![LOCAL_ADDRESS.to_owned()];
+            if let Command::Admin(AdminArgs { endpoints, .. }) | Command::Access(AccessArgs { endpoints, .. }) =
+                &mut self.command
+                && endpoints.list == [ADMIN_ENDPOINT]
+            {
+                endpoints.list = vec![LOCAL_ADDRESS.to_owned()];
+            }
+        }
+        Ok(())
+    }
 }
 
 /// How to encrypt the connection. Any of the files or the name turns TLS on.
@@ -96,16 +129,19 @@ pub struct Tls {
     /// Expect this name in the certificates of all nodes, for connections through a tunnel
     #[arg(long = "tls-name", value_name = "NAME", global = true, env = "KVCTL_TLS_NAME")]
     pub name: Option<String>,
+    /// Show the token of a Kubernetes ServiceAccount in this file
+    #[arg(long, value_name = "FILE", global = true, env = "KVCTL_TOKEN_FILE", value_hint = ValueHint::FilePath)]
+    pub token_file: Option<PathBuf>,
 }
 
 impl Tls {
     /// Returns the settings for the client library, or `None` to connect without TLS.
     pub fn settings(&self) -> Result<Option<client::Tls>, Failure> {
-        let Self { on, ca_file, cert_file, key_file, name } = self;
+        let Self { on, ca_file, cert_file, key_file, name, token_file } = self;
         if cert_file.is_some() != key_file.is_some() {
             return Err(Failure::Usage("--tls-cert-file and --tls-key-file need each other".to_owned()));
         }
-        if !on && ca_file.is_none() && cert_file.is_none() && name.is_none() {
+        if !on && ca_file.is_none() && cert_file.is_none() && name.is_none() && token_file.is_none() {
             return Ok(None);
         }
         let mut settings = client::Tls::new();
@@ -119,12 +155,6 @@ impl Tls {
             settings = settings.server_name(name);
         }
         Ok(Some(settings))
-    }
-
-    /// Reads the files, for connections that the client library does not open.
-    pub fn client(&self) -> Result<Option<Arc<tls::Client>>, Failure> {
-        let client = self.settings()?.map(tls::Client::new).transpose();
-        Ok(client.map_err(|error| Failure::Usage(error.to_string()))?.map(Arc::new))
     }
 }
 
@@ -176,6 +206,8 @@ pub enum Command {
     Members,
     /// Administer the members, through port 7401 of a node
     Admin(AdminArgs),
+    /// Show, explain and change who may do what, through port 7401 of a node
+    Access(AccessArgs),
     /// Export a consistent snapshot of all keys and values to a new folder
     #[command(
         after_help = "The folder also has a manifest.json with the checksums of all files. Versions and sessions \
@@ -355,7 +387,7 @@ mod tests {
         let args = Args::try_parse_from(line).unwrap();
         assert_eq!(args.connection.endpoints, ["a:1", "b:2", "c:3"]);
         let Command::Admin(admin) = args.command else { panic!("{:?}", args.command) };
-        assert_eq!(admin.endpoints, ["a:1", "b:2"]);
+        assert_eq!(admin.endpoints.list, ["a:1", "b:2"]);
     }
 
     #[test]

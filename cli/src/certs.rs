@@ -3,8 +3,9 @@
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use certificates::{Folder, FolderError};
+use certificates::{Folder, FolderError, Purpose};
 use clap::Args;
+use clap::builder::NonEmptyStringValueParser;
 use time::Duration;
 
 use crate::failure::Failure;
@@ -17,15 +18,32 @@ pub struct Certs {
     /// DNS names and IP addresses at which clients reach the nodes
     #[arg(default_values = ["localhost", "127.0.0.1", "::1"])]
     names: Vec<String>,
+    /// Make the certificate of the member with this node id, for both of its ports. Without this or the next two
+    /// options, the certificate only encrypts the port for clients
+    #[arg(long, value_name = "NODE", group = "holder", value_parser = clap::value_parser!(u64).range(1..))]
+    member: Option<u64>,
+    /// Make the certificate of a client, which grants can name as certificate:CN=NAME
+    #[arg(long, value_name = "NAME", group = "holder", conflicts_with = "names", value_parser = NonEmptyStringValueParser::new())]
+    client: Option<String>,
+    /// Make the certificate of an administrator, who may do everything
+    #[arg(long, value_name = "NAME", group = "holder", conflicts_with = "names", value_parser = NonEmptyStringValueParser::new())]
+    admin: Option<String>,
     /// Number of days that the certificate is valid
     #[arg(long, default_value_t = 365, value_parser = clap::value_parser!(u16).range(1..=3_650))]
     days: u16,
 }
 
 pub fn make(args: &Certs, format: Format) -> Result<ExitCode, Failure> {
-    let Certs { folder, names, days } = args;
+    let Certs { folder, names, member, client, admin, days } = args;
     let life = Duration::days(i64::from(*days));
-    let files = Folder::make(folder, names, life).map_err(|error| match error {
+    let (name, purpose) = match (member, client, admin) {
+        (Some(node), ..) => (None, Purpose::Member { node: *node, names: names.clone() }),
+        (_, Some(name), _) => (Some(name), Purpose::Client),
+        (.., Some(name)) => (Some(name), Purpose::Administrator),
+        _ => (names.first(), Purpose::Server(names.clone())),
+    };
+    let name = name.map_or("", String::as_str);
+    let files = Folder::issue(folder, name, &purpose, life).map_err(|error| match error {
         FolderError::Certificates(certificates::Error::Name { .. }) => Failure::Usage(error.to_string()),
         _ => Failure::Local(error.to_string()),
     })?;
@@ -37,12 +55,24 @@ pub fn make(args: &Certs, format: Format) -> Result<ExitCode, Failure> {
         .with("cert_file", certificate.clone())
         .with("key_file", key.clone());
     print(format, object, || {
+        let trust = format!("kvctl:  export KVCTL_TLS_CA_FILE={authority}");
+        let (holder, usage) = match &purpose {
+            Purpose::Server(names) => (
+                names.join(", "),
+                format!("nodes:  kv-node run --tls-cert-file {certificate} --tls-key-file {key}\n{trust}"),
+            ),
+            Purpose::Member { node, names } => (
+                format!("node {node} at {}", names.join(", ")),
+                format!("node:   kv-node run --tls-dir {}\n{trust}", shown(&files.path)),
+            ),
+            _ => (
+                format!("CN={name}"),
+                format!("{trust} KVCTL_TLS_CERT_FILE={certificate} KVCTL_TLS_KEY_FILE={key}"),
+            ),
+        };
         format!(
-            "The certificate is valid for {days} days, for {}.\n\n\
-             nodes:  kv-node run --tls-cert-file {certificate} --tls-key-file {key}\n\
-             kvctl:  export KVCTL_TLS_CA_FILE={authority}\n\n\
+            "The certificate is valid for {days} days, for {holder}.\n\n{usage}\n\n\
              Keep {} secret: it can make certificates for any name.",
-            names.join(", "),
             shown(&files.authority_key),
         )
     })?;

@@ -1,16 +1,70 @@
 //! Connections to the services that the client library does not cover.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tonic::transport::{Channel, Endpoint, Error};
+use tonic::service::Interceptor;
+use tonic::service::interceptor::InterceptedService;
+use tonic::transport::{self, Endpoint};
+use tonic::{Request, Status};
 
-/// Returns a channel to `address`, a host:port. It connects on first use, and is encrypted if there is a `tls`.
-pub fn channel_to(
-    address: &str,
-    timeout: Duration,
-    tls: Option<&Arc<tls::Client>>,
-) -> Result<Channel, Error> {
-    let endpoint = Endpoint::from_shared(format!("http://{address}"))?;
-    Ok(tls::channel(endpoint.connect_timeout(timeout).timeout(timeout), tls))
+use crate::args::Connection;
+use crate::failure::Failure;
+
+pub type Channel = InterceptedService<transport::Channel, TokenFile>;
+
+/// Adds the current token to each call, if there is a file with one.
+#[derive(Clone)]
+pub struct TokenFile(Option<PathBuf>);
+
+impl Interceptor for TokenFile {
+    fn call(&mut self, mut request: Request<()>) -> Result<Request<()>, Status> {
+        if let Some(file) = &self.0 {
+            let token =
+                client::authorization(file).map_err(|error| Status::unauthenticated(error.to_string()))?;
+            request.metadata_mut().insert("authorization", token);
+        }
+        Ok(request)
+    }
+}
+
+/// Opens channels.
+pub struct Dialer {
+    pub timeout: Duration,
+    tls: Option<Arc<tls::Client>>,
+    token: TokenFile,
+    socket: Option<PathBuf>,
+}
+
+impl Dialer {
+    /// Returns a dialer for the calls on the client port that need no rights.
+    pub fn for_clients(connection: &Connection, timeout: Duration) -> Result<Self, Failure> {
+        let tls = load(connection.tls.settings()?)?;
+        Ok(Self { timeout, tls, token: TokenFile(None), socket: connection.socket.clone() })
+    }
+
+    /// Returns a dialer for the administration port. It verifies that it talks to a member, at whatever address.
+    pub fn for_administration(connection: &Connection) -> Result<Self, Failure> {
+        let tls = load(connection.tls.settings()?.map(|tls| tls.server_name(certificates::ANY_MEMBER)))?;
+        let token = TokenFile(connection.tls.token_file.clone());
+        Ok(Self { timeout: connection.timeout, tls, token, socket: connection.socket.clone() })
+    }
+
+    /// Returns a channel to `address`, a host:port. It connects on first use.
+    pub fn channel(&self, address: &str) -> Result<Channel, Failure> {
+        let wrong = |error| Failure::Usage(format!("{address:?} is not an address: use host:port ({error})"));
+        let endpoint = Endpoint::from_shared(format!("http://{address}")).map_err(wrong)?;
+        let endpoint = endpoint.connect_timeout(self.timeout).timeout(self.timeout);
+        let (channel, token) = match &self.socket {
+            Some(socket) => (tls::local_channel(&endpoint, socket), TokenFile(None)),
+            None => (tls::channel(endpoint, self.tls.as_ref()), self.token.clone()),
+        };
+        Ok(InterceptedService::new(channel, token))
+    }
+}
+
+fn load(settings: Option<client::Tls>) -> Result<Option<Arc<tls::Client>>, Failure> {
+    let client = settings.map(tls::Client::new).transpose();
+    Ok(client.map_err(|error| Failure::Usage(error.to_string()))?.map(Arc::new))
 }

@@ -1,7 +1,6 @@
 //! Shows the members and their state, as far as the client port reveals it.
 
 use std::process::ExitCode;
-use std::sync::Arc;
 use std::time::Duration;
 
 use client::{ClusterMember, GetClusterResponse, status_message};
@@ -10,7 +9,7 @@ use proto::v1::cluster_client::ClusterClient;
 use tokio::time::sleep;
 
 use crate::args::Connection;
-use crate::channel::channel_to;
+use crate::channel::Dialer;
 use crate::data::connect;
 use crate::failure::Failure;
 use crate::output::{Format, Object, copied, print, table};
@@ -45,16 +44,16 @@ pub async fn status(connection: &Connection, format: Format) -> Result<ExitCode,
     let cluster = connect(connection).await?.cluster().await?;
     let mut rows = vec![["NODE", "ROLE", "STATE", "TERM", "BEHIND", "ADDRESS"].map(str::to_owned).to_vec()];
     let mut answers = Vec::new();
-    let tls = connection.tls.client()?;
+    let dialer = Dialer::for_clients(connection, TIMEOUT)?;
     for member in &cluster.members {
-        answers.push((member, ask(&member.client_address, tls.as_ref()).await));
+        answers.push((member, ask(&member.client_address, &dialer).await));
     }
     let newest = answers.iter().filter_map(|(_, answer)| Some(answer.as_ref().ok()?.applied_timestamp)).max();
     let is_behind = |answer: &Answer| answer.as_ref().is_ok_and(|of| Some(of.applied_timestamp) < newest);
     if answers.iter().any(|(_, answer)| is_behind(answer)) {
         sleep(REPLICATION_DELAY).await;
         for (member, answer) in answers.iter_mut().filter(|(_, answer)| is_behind(answer)) {
-            *answer = ask(&member.client_address, tls.as_ref()).await;
+            *answer = ask(&member.client_address, &dialer).await;
         }
     }
     let leader =
@@ -126,11 +125,11 @@ fn behind(newest: Option<u64>, applied: u64) -> String {
     format!("{millis} ms")
 }
 
-async fn ask(address: &str, tls: Option<&Arc<tls::Client>>) -> Answer {
+async fn ask(address: &str, dialer: &Dialer) -> Answer {
     if address.is_empty() {
         return Err("the address is unknown".to_owned());
     }
-    let channel = channel_to(address, TIMEOUT, tls).map_err(|error| error.to_string())?;
+    let channel = dialer.channel(address).map_err(|error| error.to_string())?;
     let mut cluster = ClusterClient::new(channel);
     let answer = cluster.get_cluster(GetClusterRequest {}).await;
     answer.map(tonic::Response::into_inner).map_err(|status| status_message(&status))

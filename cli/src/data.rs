@@ -19,6 +19,12 @@ pub async fn connect(connection: &Connection) -> Result<Client, Failure> {
     if let Some(tls) = connection.tls.settings()? {
         builder = builder.tls(tls);
     }
+    if let Some(file) = &connection.tls.token_file {
+        builder = builder.token_file(file);
+    }
+    if let Some(file) = &connection.socket {
+        builder = builder.socket(file);
+    }
     Ok(builder.connect().await?)
 }
 
@@ -313,7 +319,7 @@ fn save(file: &Path, value: &[u8]) -> Result<(), Failure> {
 }
 
 /// Reads a file, or standard input if the file is `-`.
-fn contents(file: &Path) -> Result<Vec<u8>, Failure> {
+pub fn contents(file: &Path) -> Result<Vec<u8>, Failure> {
     let mut contents = Vec::new();
     let read = if file == Path::new("-") {
         std::io::stdin().lock().read_to_end(&mut contents).map(|_| contents)

@@ -18,7 +18,8 @@ Exit codes:
   3  the cluster cannot serve the request at the moment; nothing was changed
   4  the outcome is unknown (`kvctl settle` finds out), or the change was only made in part
   5  a file or the terminal cannot be read or written, or an export is damaged
-  6  the administration service refused the change; nothing was changed";
+  6  the administration service refused the change; nothing was changed
+  7  the caller lacks a right, or its token is invalid; nothing was changed";
 
 /// The exit code if the key has no value or a condition does not hold.
 pub const NO: u8 = 1;
@@ -60,6 +61,7 @@ impl Failure {
             Failure::Call(error) if error.outcome_unknown() => 4,
             Failure::Call(error) if error.unavailable() => 3,
             Failure::Call(Error::Unexpected { .. }) | Failure::Unavailable(_) => 3,
+            Failure::Call(Error::Denied { .. }) => 7,
             Failure::Call(_) => 2,
             Failure::Local(_) => 5,
             Failure::Refused(_) => 6,
@@ -81,6 +83,9 @@ impl Failure {
             Failure::Call(Error::NoLeader) => {
                 "`kvctl status` shows which nodes respond. A new cluster must be bootstrapped first: see \
                  `kvctl admin bootstrap --help`"
+            }
+            Failure::Call(Error::Denied { .. }) => {
+                "--tls-cert-file or --token-file says who you are, and `kvctl access` shows an administrator the grants"
             }
             Failure::Call(Error::TooLarge { .. }) => {
                 "split it up; `kvctl del-range --paged` does so for a range of keys"

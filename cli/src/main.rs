@@ -1,5 +1,6 @@
 //! `kvctl`, the command-line client of KvCluster.
 
+mod access;
 mod admin;
 mod args;
 mod batch;
@@ -18,6 +19,7 @@ use std::process::ExitCode;
 use clap::{CommandFactory, FromArgMatches};
 
 use args::{Args, Command};
+use channel::Dialer;
 use failure::Failure;
 
 fn main() -> ExitCode {
@@ -35,7 +37,8 @@ fn main() -> ExitCode {
     }
 }
 
-async fn run(args: Args) -> Result<ExitCode, Failure> {
+async fn run(mut args: Args) -> Result<ExitCode, Failure> {
+    args.prefer_socket()?;
     let Args { connection, output, hex, command } = args;
     let format = output::Format { json: output == args::Output::Json, hex };
     match command {
@@ -46,7 +49,10 @@ async fn run(args: Args) -> Result<ExitCode, Failure> {
             Ok(ExitCode::SUCCESS)
         }
         Command::Certs(certs) => certs::make(&certs, format),
-        Command::Admin(admin) => admin::run(admin, connection.timeout, format).await,
+        Command::Admin(admin) => admin::run(admin, &Dialer::for_administration(&connection)?, format).await,
+        Command::Access(access) => {
+            access::run(access, &Dialer::for_administration(&connection)?, format).await
+        }
         Command::Get(get) => data::get(&connection, format, get).await,
         Command::Put(put) => data::put(&connection, format, put).await,
         Command::Cas(cas) => data::cas(&connection, format, cas).await,

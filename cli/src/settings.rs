@@ -52,8 +52,8 @@ fn with_defaults(command: Command, path: &Path, content: &[u8]) -> Result<Comman
         settings.insert(name.to_lowercase().replace('-', "_"), value);
     }
     let folder = path.parent().unwrap_or(Path::new(""));
-    let mut take = |argument: Arg| {
-        let Some(value) = name(&argument).and_then(|name| settings.remove(&name)) else { return argument };
+    let take = |argument: Arg| {
+        let Some(value) = name(&argument).and_then(|name| settings.get(&name)) else { return argument };
         let is_path = argument.get_value_hint() == ValueHint::FilePath;
         argument.default_value(if is_path {
             folder.join(value).into_os_string()
@@ -61,18 +61,13 @@ fn with_defaults(command: Command, path: &Path, content: &[u8]) -> Result<Comman
             OsString::from(value)
         })
     };
-    let command = command.mut_args(&mut take).mut_subcommand("admin", |admin| admin.mut_args(&mut take));
-    match settings.first_key_value() {
-        None => Ok(command),
-        Some((unknown, _)) => {
-            let known: Vec<String> = command
-                .get_arguments()
-                .chain(command.find_subcommand("admin").into_iter().flat_map(Command::get_arguments))
-                .filter_map(name)
-                .collect();
-            Err(wrong(format!("there is no setting {unknown:?}; there are {}", known.join(", "))))
-        }
+    let admin = command.find_subcommand("admin").into_iter().flat_map(Command::get_arguments);
+    let known: Vec<String> = command.get_arguments().chain(admin).filter_map(name).collect();
+    if let Some(unknown) = settings.keys().find(|setting| !known.contains(setting)) {
+        return Err(wrong(format!("there is no setting {unknown:?}; there are {}", known.join(", "))));
     }
+    let within = |subcommand: Command| subcommand.mut_args(take);
+    Ok(command.mut_args(take).mut_subcommand("admin", within).mut_subcommand("access", within))
 }
 
 /// Returns the name of the setting for an argument: that of its environment variable, without the prefix.

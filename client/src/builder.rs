@@ -1,5 +1,6 @@
 //! Settings of a client.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -8,7 +9,7 @@ use crate::budget::Budget;
 use crate::call::{Core, LONGEST};
 use crate::client::Client;
 use crate::error::Error;
-use crate::link::Settings;
+use crate::link::{Route, Settings};
 use crate::router::Router;
 use crate::session::Sessions;
 
@@ -35,6 +36,8 @@ pub struct Builder {
     retry_share: f64,
     under_way: usize,
     tls: Option<tls::ClientSettings>,
+    token_file: Option<PathBuf>,
+    socket: Option<PathBuf>,
 }
 
 impl Builder {
@@ -47,6 +50,8 @@ impl Builder {
             retry_share: 0.1,
             under_way: 4_096,
             tls: None,
+            token_file: None,
+            socket: None,
         }
     }
 
@@ -108,18 +113,49 @@ impl Builder {
         self
     }
 
+    /// Identifies the client by the token of a Kubernetes ServiceAccount in this file, which is read again when it
+    /// changes. This needs [`Builder::tls`].
+    #[must_use]
+    pub fn token_file(mut self, file: impl Into<PathBuf>) -> Self {
+        self.token_file = Some(file.into());
+        self
+    }
+
+    /// Sends all calls through the socket file in the data folder of a node on this machine, with all rights. TLS and
+    /// tokens are not used then. The endpoint `local:0` stands for that node.
+    #[must_use]
+    pub fn socket(mut self, file: impl Into<PathBuf>) -> Self {
+        self.socket = Some(file.into());
+        self
+    }
+
+    fn route(&self) -> Result<Route, Error> {
+        let invalid = |message: String| Error::Invalid { message };
+        match (self.socket.clone(), self.tls.clone(), self.token_file.clone()) {
+            (Some(socket), ..) => Ok(Route::Socket(socket)),
+            (None, None, None) => Ok(Route::Plain),
+            (None, None, Some(_)) => {
+                Err(invalid("a token is only sent over TLS: configure that, too".into()))
+            }
+            (None, Some(tls), token_file) => {
+                token_file.as_deref().map(crate::authorization).transpose()?;
+                let client = tls::Client::new(tls).map_err(|error| invalid(error.to_string()))?;
+                Ok(Route::Tls { client: Arc::new(client), token_file })
+            }
+        }
+    }
+
     /// Connects to the cluster. Returns when a node has answered.
     ///
     /// # Errors
     /// Returns an error if an endpoint is not `host:port`, if a file for TLS is invalid, if the endpoints belong to
     /// different clusters, or if no node answers within the deadline.
     pub async fn connect(self) -> Result<Client, Error> {
-        let Self { endpoints, deadline, attempt_timeout, backoff, retry_share, under_way, tls } = self;
+        let route = self.route()?;
+        let Self { endpoints, deadline, attempt_timeout, backoff, retry_share, under_way, .. } = self;
         let (deadline, attempt_timeout) = (deadline.min(LONGEST), attempt_timeout.min(LONGEST));
-        let invalid = |error: tls::Error| Error::Invalid { message: error.to_string() };
-        let tls = tls.map(tls::Client::new).transpose().map_err(invalid)?.map(Arc::new);
         let settings =
-            Settings { under_way: under_way.max(1), connect_timeout: attempt_timeout, backoff, tls };
+            Settings { under_way: under_way.max(1), connect_timeout: attempt_timeout, backoff, route };
         let router = Arc::new(Router::new(endpoints, settings)?);
         let learned = router.learned.notified();
         tokio::pin!(learned);

@@ -104,6 +104,11 @@ impl Core {
                 // Nodes of the first release do not know `Settle`. There, another attempt of the write settles it, too.
                 Err(Error::Invalid { .. }) if attempts.go_on() => {}
                 Err(gone @ (Error::SessionExpired | Error::AlreadyAcknowledged)) => return Err(gone),
+                // If this client has got another name meanwhile, its session only looks as if it had ended.
+                Err(Error::Denied { message }) => {
+                    ticket.leave_unsettled();
+                    return Err(Error::OutcomeUnknown { message });
+                }
                 Err(_) => {
                     ticket.leave_unsettled();
                     return Err(error);

@@ -21,6 +21,12 @@ pub enum Error {
         /// What is wrong, and what would be right.
         message: String,
     },
+    /// The caller lacks a right, or its token is invalid. Retrying does not help.
+    #[error("{message}")]
+    Denied {
+        /// Which right is missing, or what is wrong with the token.
+        message: String,
+    },
     /// The request exceeds a limit.
     #[error("{what} is too large: {size}, the limit is {limit}")]
     TooLarge {
@@ -131,7 +137,10 @@ impl Error {
     }
 
     pub(crate) fn from_detail(detail: ErrorDetail, address: &str) -> Self {
-        let ErrorDetail { message, kind } = detail;
+        let ErrorDetail { message, kind, denied } = detail;
+        if denied.is_some() {
+            return Error::Denied { message };
+        }
         match kind {
             Some(Kind::NotLeader(other)) => {
                 Error::NotLeader { leader: other.leader_node, address: other.leader_address }

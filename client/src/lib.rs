@@ -39,6 +39,7 @@ mod router;
 mod scan;
 mod session;
 mod settle;
+mod token;
 mod verdict;
 
 pub use builder::Builder;
@@ -52,6 +53,7 @@ pub use query::{Consistency, ReadFrom, Scan, Test, Write};
 pub use scan::Pages;
 pub use settle::Unsettled;
 pub use tls::ClientSettings as Tls;
+pub use token::authorization;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 

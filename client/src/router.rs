@@ -183,7 +183,12 @@ mod tests {
 
     fn router(endpoints: &[&str]) -> Router {
         let backoff = Backoff { first: Duration::from_millis(10), max: Duration::from_secs(1) };
-        let settings = Settings { under_way: 8, connect_timeout: Duration::from_secs(1), backoff, tls: None };
+        let settings = Settings {
+            under_way: 8,
+            connect_timeout: Duration::from_secs(1),
+            backoff,
+            route: Default::default(),
+        };
         Router::new(endpoints.iter().map(ToString::to_string).collect(), settings).unwrap()
     }
 
@@ -289,7 +294,8 @@ mod tests {
     #[tokio::test]
     async fn invalid_addresses_are_refused() {
         let backoff = Backoff { first: Duration::ZERO, max: Duration::ZERO };
-        let settings = Settings { under_way: 1, connect_timeout: Duration::ZERO, backoff, tls: None };
+        let settings =
+            Settings { under_way: 1, connect_timeout: Duration::ZERO, backoff, route: Default::default() };
         for endpoint in ["", "host", "http://host:1", "host:port", ":1"] {
             let refused = Router::new(vec![endpoint.to_owned()], settings.clone()).unwrap_err();
             assert!(matches!(refused, Error::Invalid { .. }), "{endpoint}");

@@ -82,8 +82,10 @@ impl Trial {
     pub(crate) fn judge(&mut self, end: End) -> Step {
         match end {
             End::Answered(answer) => Step::Done(answer),
-            // A retry would be too large as well.
-            End::NotSent(error @ Error::TooLarge { .. }) => Step::Fail(self.failure(error)),
+            // A retry would be refused as well.
+            End::NotSent(error @ (Error::TooLarge { .. } | Error::Denied { .. })) => {
+                Step::Fail(self.failure(error))
+            }
             End::NotSent(error) => self.again(error, false),
             End::Lost(error) => {
                 self.unknown = self.kind == Kind::Write;

@@ -1,10 +1,11 @@
 //! Errors as clients see them: an `ErrorDetail`, wrapped in a `google.rpc.Status` for unary calls.
 
+use access::{Missing, Refusal, verb_name};
 use prost::Message;
 use proto::v1::error_detail::Kind;
 use proto::v1::{
-    AlreadyAcknowledged, Busy, DeadlineExceeded, DiskReserve, ErrorDetail, GivenUp, InTheFuture, Invalid,
-    NeedsUpgrade, NoLeader, NotLeader, OutcomeUnknown, SessionExpired, TooLarge, TooOld, TooStale,
+    AlreadyAcknowledged, Busy, DeadlineExceeded, Denied, DiskReserve, ErrorDetail, GivenUp, InTheFuture,
+    Invalid, NeedsUpgrade, NoLeader, NotLeader, OutcomeUnknown, SessionExpired, TooLarge, TooOld, TooStale,
     WrongCluster,
 };
 use raft::NodeId;
@@ -19,7 +20,34 @@ const RETRY_MILLIS: u64 = 50;
 
 /// The request itself is wrong.
 pub(crate) fn invalid(message: impl Into<String>) -> ErrorDetail {
-    ErrorDetail { message: message.into(), kind: Some(Kind::Invalid(Invalid {})) }
+    ErrorDetail { message: message.into(), kind: Some(Kind::Invalid(Invalid {})), denied: None }
+}
+
+/// The caller may not make the request, at least not here and now.
+pub(crate) fn refused(refusal: &Refusal) -> ErrorDetail {
+    let denied = match refusal {
+        _ if refusal.is_temporary() => return try_again(refusal),
+        Refusal::Missing(Missing { caller, verb, key, .. }) => Denied {
+            caller: caller.to_string(),
+            verb: verb_name(*verb).into(),
+            key: key.clone().unwrap_or_default(),
+        },
+        Refusal::NotMember(caller) | Refusal::NotOwner(caller, _) => {
+            Denied { caller: caller.to_string(), ..Denied::default() }
+        }
+        _ => Denied::default(),
+    };
+    ErrorDetail { denied: Some(Box::new(denied)), ..invalid(refusal.to_string()) }
+}
+
+/// Nothing was done, and another attempt may succeed. All clients retry this kind of error.
+pub(crate) fn try_again(refusal: &Refusal) -> ErrorDetail {
+    ErrorDetail { message: refusal.to_string(), kind: Some(Kind::NoLeader(NoLeader {})), denied: None }
+}
+
+/// A whole call is refused.
+pub(crate) fn not_admitted(refusal: Refusal) -> Status {
+    status(refused(&refusal))
 }
 
 /// The client expected a different cluster.
@@ -29,13 +57,17 @@ pub(crate) fn wrong_cluster(cluster_id: String) -> ErrorDetail {
     let message = format!(
         "this node belongs to {other}: the address leads to another cluster than the client expected"
     );
-    ErrorDetail { message, kind: Some(Kind::WrongCluster(WrongCluster { cluster_id })) }
+    ErrorDetail { message, kind: Some(Kind::WrongCluster(WrongCluster { cluster_id })), denied: None }
 }
 
 /// The deadline of the request has passed.
 pub(crate) fn deadline() -> ErrorDetail {
     let message = "the deadline has passed; a write may still take effect";
-    ErrorDetail { message: message.into(), kind: Some(Kind::DeadlineExceeded(DeadlineExceeded {})) }
+    ErrorDetail {
+        message: message.into(),
+        kind: Some(Kind::DeadlineExceeded(DeadlineExceeded {})),
+        denied: None,
+    }
 }
 
 /// The node is stopping and will not answer. `changes` tells whether the request was a write.
@@ -58,13 +90,19 @@ pub(crate) fn too_many_parts(size: usize, limit: usize) -> Status {
 /// The client has not read its earlier answers.
 pub(crate) fn unread_answers() -> ErrorDetail {
     let message = "too many answers are unread: read them, or request less at a time";
-    ErrorDetail { message: message.into(), kind: Some(Kind::Busy(Busy { retry_after_millis: RETRY_MILLIS })) }
+    ErrorDetail {
+        message: message.into(),
+        kind: Some(Kind::Busy(Busy { retry_after_millis: RETRY_MILLIS })),
+        denied: None,
+    }
 }
 
 /// Converts an error of the store. `address` returns where a node serves clients.
 pub(crate) fn detail(error: &RequestError, address: impl Fn(NodeId) -> Option<String>) -> ErrorDetail {
     let kind = match error {
-        RequestError::Invalid { .. } => Kind::Invalid(Invalid {}),
+        RequestError::Invalid { .. } | RequestError::NotOwner { .. } | RequestError::PolicyChanged => {
+            Kind::Invalid(Invalid {})
+        }
         RequestError::TooLarge { what, size, limit } => {
             Kind::TooLarge(TooLarge { what: (*what).into(), size: *size as u64, limit: *limit as u64 })
         }
@@ -97,7 +135,7 @@ pub(crate) fn detail(error: &RequestError, address: impl Fn(NodeId) -> Option<St
         }
         _ => error.to_string(),
     };
-    ErrorDetail { message, kind: Some(kind) }
+    ErrorDetail { message, kind: Some(kind), denied: None }
 }
 
 fn code(kind: Option<&Kind>) -> Code {
@@ -121,7 +159,11 @@ fn code(kind: Option<&Kind>) -> Code {
 
 /// Wraps an error for a unary call.
 pub(crate) fn status(detail: ErrorDetail) -> Status {
-    let code = code(detail.kind.as_ref());
+    let code = match &detail.denied {
+        Some(denied) if denied.caller.is_empty() => Code::Unauthenticated,
+        Some(_) => Code::PermissionDenied,
+        None => code(detail.kind.as_ref()),
+    };
     let message = detail.message.clone();
     let mut rich = tonic_types::Status { code: code.into(), message: message.clone(), ..Default::default() };
     let mut add = |kind: &str, value: Vec<u8>| {

@@ -9,6 +9,7 @@
 //!   api, admin              the calls of clients and administrators
 //!   health, transport       readiness; messages between nodes
 //!   net                     connections, and limits on the memory that they use
+//!   guard                   certificates, the names of callers, and their rights
 //!   process                 threads, locks, exit codes, logging
 //!   store_loop              the thread that owns the store, and the threads that wait for the disk
 //!   config                  settings, and how memory and disk are divided
@@ -20,6 +21,7 @@ pub mod api;
 pub mod command;
 pub mod config;
 mod errors;
+pub mod guard;
 pub mod health;
 mod hex;
 pub mod metrics;

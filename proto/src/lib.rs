@@ -14,6 +14,11 @@
 /// digits.
 pub const MEANT_CLUSTER: &str = "kvcluster-cluster";
 
+/// The socket file of a node, relative to its data folder.
+pub const LOCAL_SOCKET: &str = "local/kvctl.sock";
+/// The address that stands for the node behind a socket file. Calls for other addresses are relayed.
+pub const LOCAL_ADDRESS: &str = "local:0";
+
 /// `kvcluster.v1`: the API for clients.
 pub mod v1 {
     tonic::include_proto!("kvcluster.v1");

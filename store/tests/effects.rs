@@ -8,6 +8,7 @@ use store::effects::{
     Body, Change, ClusterVersion, ConditionFailed, Damaged, DecodeError, Effects, FORMAT, Fingerprint,
     Malformed, Record, Written, decode, encode, verify,
 };
+use store::request::Owner;
 use store::request::WriteOutcome;
 use store::timestamp::Timestamp;
 
@@ -58,6 +59,10 @@ prop_compose! {
     }
 }
 
+fn owner() -> impl Strategy<Value = Option<Owner>> {
+    any::<Option<[u8; 16]>>().prop_map(|owner| owner.map(Owner))
+}
+
 fn body() -> impl Strategy<Value = Body> {
     prop_oneof![
         Just(Body::Tick),
@@ -65,15 +70,13 @@ fn body() -> impl Strategy<Value = Body> {
         written().prop_map(Body::Written),
         condition_failed().prop_map(Body::ConditionFailed),
         record().prop_map(|record| Body::GivenUp(Record { request: None, ..record })),
-        Just(Body::OpenSession),
+        owner().prop_map(|owner| Body::OpenSession { owner }),
+        any::<Vec<u8>>().prop_map(|content| Body::SetPolicy { content: content.into() }),
         timestamp().prop_map(|session| Body::CloseSession { session }),
         timestamp().prop_map(|floor| Body::ExpireSessions { floor }),
         timestamp().prop_map(|threshold| Body::GcThreshold { threshold }),
-        (number(), timestamp(), timestamp()).prop_map(|(id, timestamp, expires)| Body::Hold {
-            id,
-            timestamp,
-            expires
-        }),
+        (number(), timestamp(), timestamp(), owner())
+            .prop_map(|(id, timestamp, expires, owner)| Body::Hold { owner, id, timestamp, expires }),
         number().prop_map(|id| Body::ReleaseHold { id }),
         any::<u32>().prop_map(|version| Body::SetClusterVersion { version: ClusterVersion(version) }),
     ]
@@ -289,8 +292,11 @@ fn the_outcome_of_a_write_is_in_its_effects() {
 #[test]
 fn effects_unknown_to_the_first_release_need_a_newer_cluster_version() {
     for (name, effects) in samples() {
-        let is_known = encode(&effects)[1] <= 9;
-        let version = if is_known { ClusterVersion::FIRST } else { ClusterVersion::SETTLES };
+        let version = match encode(&effects)[1] {
+            ..=9 => ClusterVersion::FIRST,
+            10..=13 => ClusterVersion::SETTLES,
+            14.. => ClusterVersion::ACCESS,
+        };
         assert_eq!(effects.needed_version(), version, "{name}");
     }
 }
@@ -313,6 +319,7 @@ fn samples() -> Vec<(&'static str, Effects)> {
         value: Some(Bytes::from_static(b"other")),
     };
     let version = ClusterVersion(2);
+    let owner = Some(Owner::named("certificate:CN=app"));
     let bodies = [
         ("tick", Body::Tick),
         ("written", Body::Written(written.clone())),
@@ -326,10 +333,10 @@ fn samples() -> Vec<(&'static str, Effects)> {
                 ..failed.clone()
             }),
         ),
-        ("open-session", Body::OpenSession),
+        ("open-session", Body::OpenSession { owner: None }),
         ("expire-sessions", Body::ExpireSessions { floor: session }),
         ("gc-threshold", Body::GcThreshold { threshold: session }),
-        ("hold", Body::Hold { id: 9, timestamp: session, expires: session.next() }),
+        ("hold", Body::Hold { id: 9, timestamp: session, expires: session.next(), owner: None }),
         ("release-hold", Body::ReleaseHold { id: 9 }),
         ("set-cluster-version", Body::SetClusterVersion { version }),
         ("given-up", Body::GivenUp(record(302))),
@@ -339,6 +346,9 @@ fn samples() -> Vec<(&'static str, Effects)> {
             "condition-failed-of-request",
             Body::ConditionFailed(ConditionFailed { record: of_request(301), ..failed }),
         ),
+        ("open-owned-session", Body::OpenSession { owner }),
+        ("owned-hold", Body::Hold { id: 9, timestamp: session, expires: session.next(), owner }),
+        ("set-policy", Body::SetPolicy { content: Bytes::from_static(b"rules") }),
     ];
     bodies.into_iter().map(|(name, body)| (name, effects_of(body))).collect()
 }
@@ -366,5 +376,5 @@ fn the_samples_cover_every_kind() {
         assert_eq!(decoded(&bytes), Ok(effects), "{name}");
     }
     kinds.dedup();
-    assert_eq!(kinds, [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13]);
+    assert_eq!(kinds, [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16]);
 }

@@ -38,6 +38,7 @@ impl Cluster {
     pub async fn add_process(&mut self) -> NodeStatusResponse {
         let folder = self.folder.path().join(format!("node-{}", self.nodes.len() + 1));
         let mut node = NodeProcess::new(&folder, self.options.clone());
+        node.certify(self.nodes.len() as u64 + 1);
         node.start();
         self.nodes.push(node);
         self.nodes.last_mut().unwrap().wait_live().await

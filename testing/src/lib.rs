@@ -7,7 +7,9 @@ mod cluster;
 mod http;
 mod ports;
 mod process;
+mod tokens;
 
 pub use cluster::Cluster;
 pub use http::get;
 pub use process::{NodeProcess, Options, kv_node, wait_until, wait_within};
+pub use tokens::Issuer;

@@ -4,9 +4,12 @@ use std::fs::{self, File};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use certificates::{Folder, Purpose};
 use proto::admin::v1::admin_client::AdminClient;
+use proto::admin::v1::security_client::SecurityClient;
 use proto::admin::v1::{NodeStatusRequest, NodeStatusResponse};
 use proto::v1::kv_client::KvClient;
 use rustix::process::{Pid, Signal, kill_process};
@@ -45,6 +48,8 @@ pub struct Options {
     pub files: Option<u32>,
     /// The program to run instead of the current kv-node, such as that of a released version.
     pub program: Option<PathBuf>,
+    /// A folder for an authority. With it, the nodes of a cluster get certificates, and tests call them as administrators.
+    pub authority: Option<PathBuf>,
 }
 
 /// A node. It keeps its folder and its ports when it is restarted.
@@ -57,6 +62,7 @@ pub struct NodeProcess {
     /// The options of the node. Changes take effect at the next start.
     pub options: Options,
     child: Option<Child>,
+    administrator: Option<Arc<tls::Client>>,
 }
 
 impl NodeProcess {
@@ -65,7 +71,18 @@ impl NodeProcess {
     pub fn new(folder: &Path, options: Options) -> Self {
         fs::create_dir_all(folder).unwrap();
         let [client, peer, http] = [(); 3].map(|()| free_address());
-        Self { folder: folder.to_owned(), client, peer, http, options, child: None }
+        Self { folder: folder.to_owned(), client, peer, http, options, child: None, administrator: None }
+    }
+
+    /// Gives the node the certificate of a member, if there is an authority.
+    pub(crate) fn certify(&mut self, node: u64) {
+        let Some(authority) = &self.options.authority else { return };
+        let issue = |purpose| Folder::issue(authority, "test", &purpose, time::Duration::DAY).unwrap();
+        let member = issue(Purpose::Member { node, names: vec![self.client.ip().to_string()] });
+        self.options.flags.push(format!("--tls-dir={}", member.path.display()));
+        let Folder { authority, certificate, key, .. } = issue(Purpose::Administrator);
+        let settings = tls::ClientSettings::new().authorities(authority).identity(certificate, key);
+        self.administrator = Some(Arc::new(tls::Client::new(settings).unwrap()));
     }
 
     /// Starts the process.
@@ -178,13 +195,25 @@ impl NodeProcess {
     /// Returns a client for administration.
     #[must_use]
     pub fn admin(&self) -> AdminClient<Channel> {
-        AdminClient::new(channel(self.peer))
+        AdminClient::new(self.channel(self.peer))
+    }
+
+    /// Returns a client for the policy.
+    #[must_use]
+    pub fn security(&self) -> SecurityClient<Channel> {
+        SecurityClient::new(self.channel(self.peer))
     }
 
     /// Returns a client for keys and values.
     #[must_use]
     pub fn kv(&self) -> KvClient<Channel> {
-        KvClient::new(channel(self.client))
+        KvClient::new(self.channel(self.client))
+    }
+
+    fn channel(&self, address: SocketAddr) -> Channel {
+        let endpoint = Endpoint::from_shared(format!("http://{address}")).unwrap();
+        let endpoint = endpoint.connect_timeout(Duration::from_secs(2)).timeout(Duration::from_secs(10));
+        tls::channel(endpoint, self.administrator.as_ref())
     }
 
     /// Returns the address for clients.
@@ -243,11 +272,6 @@ impl Drop for NodeProcess {
             eprintln!("---- last lines of {}\n{}", self.log().display(), last.join("\n"));
         }
     }
-}
-
-fn channel(address: SocketAddr) -> Channel {
-    let endpoint = Endpoint::from_shared(format!("http://{address}")).unwrap();
-    endpoint.connect_timeout(Duration::from_secs(2)).timeout(Duration::from_secs(10)).connect_lazy()
 }
 
 /// Calls `look` until it returns something. `what` describes the expected event.

@@ -20,6 +20,7 @@ mod verify;
 mod wire;
 
 use std::io::Write;
+use std::path::PathBuf;
 
 pub use load::{Load, Seen};
 pub use proxy::Proxies;
@@ -31,4 +32,16 @@ pub use wire::refusal;
 pub fn say(line: &str) {
     // The reader of the output may be gone.
     let _ = writeln!(std::io::stdout(), "{line}");
+}
+
+/// Returns the path of a program of the released version. If `dev/released` has not built it, prints that the test is
+/// skipped.
+#[must_use]
+pub fn released(program: &str) -> Option<PathBuf> {
+    let path = std::env::var_os("KVCLUSTER_CACHE").map(|cache| PathBuf::from(cache).join("released"));
+    let path = path.map(|folder| folder.join(program)).filter(|path| path.exists());
+    if path.is_none() {
+        say(&format!("released {program}: SKIPPED, run dev/released to build it"));
+    }
+    path
 }

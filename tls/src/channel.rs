@@ -1,11 +1,13 @@
-//! gRPC channels with TLS.
+//! gRPC channels with TLS, or over a socket file.
 
 use std::io;
+use std::path::Path;
 use std::sync::Arc;
 
 use http::Uri;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioIo;
+use tokio::net::UnixStream;
 use tonic::transport::{Channel, Endpoint};
 use tower::Service;
 
@@ -32,6 +34,19 @@ pub fn channel(endpoint: Endpoint, tls: Option<&Arc<Client>>) -> Channel {
             let host = uri.host().unwrap_or_default().to_owned();
             let socket = connector.call(uri).await.map_err(io::Error::other)?.into_inner();
             io::Result::Ok(TokioIo::new(tls.connect(&host, socket).await?))
+        }
+    }))
+}
+
+/// Returns a channel that sends the calls for `endpoint` to the node behind a socket file. It connects on first use.
+pub fn local_channel(endpoint: &Endpoint, socket: &Path) -> Channel {
+    let socket = socket.to_owned();
+    endpoint.connect_with_connector_lazy(tower::service_fn(move |_: Uri| {
+        let socket = socket.clone();
+        async move {
+            let failed =
+                |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", socket.display()));
+            UnixStream::connect(&socket).await.map(TokioIo::new).map_err(failed)
         }
     }))
 }

@@ -6,13 +6,15 @@ use std::sync::Arc;
 
 use rustls::client::Resumption;
 use rustls::pki_types::ServerName;
-use rustls::sign::SingleCertAndKey;
-use rustls::{CertificateError, ClientConfig};
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::{CertificateError, ClientConfig, RootCertStore};
+use tokio::io::AsyncReadExt;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
 use crate::error::Error;
 use crate::files::{authorities, identity, system_authorities};
+use crate::pem::{self, PemIdentity, Unfit};
 use crate::reloaded::Reloaded;
 use crate::stream::Stream;
 use crate::{HTTP_2, provider};
@@ -77,17 +79,57 @@ impl Client {
         Ok(Self { settings, name, config })
     }
 
+    /// Returns a client that trusts `authorities`, shows `identity`, and expects servers to have the name `server`.
+    ///
+    /// # Errors
+    /// One of them is invalid.
+    pub fn from_pem(authorities: &str, identity: PemIdentity<'_>, server: &str) -> Result<Self, Unfit> {
+        let name = server_name(server).map_err(|_| Unfit::Name(server.to_owned()))?;
+        let (trusted, identity) = (Arc::new(pem::roots(authorities)?), identity.load()?);
+        Self::fixed(trusted, identity, Some(name)).map_err(|_| Unfit::Authorities)
+    }
+
+    /// Returns why this client and the server on `socket` do not accept each other. `None` if they do, or if the
+    /// connection fails for another reason. The caller has to limit the time.
+    pub async fn refusal(&self, host: &str, socket: TcpStream) -> Option<String> {
+        let error = match self.shake_hands(host, socket).await {
+            // In TLS 1.3, the server's verdict comes after the client has completed the handshake.
+            Ok(mut stream) => stream.read_u8().await.err()?,
+            Err(error) => error,
+        };
+        Some(match error.get_ref()?.downcast_ref::<rustls::Error>()? {
+            // The original message has the current time, so it would differ with every attempt.
+            rustls::Error::InvalidCertificate(why) if pem::is_about_dates(why) => Unfit::Dates.to_string(),
+            rustls::Error::AlertReceived(alert) => format!("the server refuses this client ({alert:?})"),
+            _ => explained(error).to_string(),
+        })
+    }
+
+    /// Returns a client whose certificates never change.
+    pub(crate) fn fixed(
+        trusted: Arc<RootCertStore>,
+        identity: Arc<CertifiedKey>,
+        name: Option<ServerName<'static>>,
+    ) -> Result<Self, Error> {
+        let config = Reloaded::new(Vec::new(), || assemble(trusted, Some(identity)))?;
+        Ok(Self { settings: ClientSettings::new(), name, config })
+    }
+
     /// Makes a connection to `host` secure, with the current certificate.
     ///
     /// # Errors
     /// The server has no TLS, or no valid certificate for its name.
     pub async fn connect(&self, host: &str, socket: TcpStream) -> io::Result<Stream> {
+        self.shake_hands(host, socket).await.map_err(explained)
+    }
+
+    async fn shake_hands(&self, host: &str, socket: TcpStream) -> io::Result<Stream> {
         let name = match &self.name {
             Some(name) => name.clone(),
             None => server_name(host).map_err(io::Error::other)?,
         };
         let config = self.config.get(|| config(&self.settings));
-        let secure = TlsConnector::from(config).connect(name, socket).await.map_err(explained)?;
+        let secure = TlsConnector::from(config).connect(name, socket).await?;
         Ok(Stream::Opened(Box::new(secure)))
     }
 }
@@ -115,13 +157,16 @@ fn config(settings: &ClientSettings) -> Result<ClientConfig, Error> {
         Some(path) => authorities(path)?,
         None => system_authorities()?,
     };
+    let files = settings.identity.as_ref();
+    assemble(trusted, files.map(|(certificate, key)| identity(certificate, key)).transpose()?)
+}
+
+fn assemble(trusted: Arc<RootCertStore>, identity: Option<Arc<CertifiedKey>>) -> Result<ClientConfig, Error> {
     let versions = ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
     let builder = versions.map_err(|_| Error::NoAuthorities)?.with_root_certificates(trusted);
-    let mut config = match &settings.identity {
+    let mut config = match identity {
         None => builder.with_no_client_auth(),
-        Some((certificate, key)) => {
-            builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity(certificate, key)?)))
-        }
+        Some(identity) => builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity))),
     };
     config.alpn_protocols = vec![HTTP_2.to_vec()];
     config.resumption = Resumption::disabled();

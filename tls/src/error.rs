@@ -34,6 +34,20 @@ pub enum Error {
         /// The file with the key.
         key: PathBuf,
     },
+    /// Other members would not accept the certificate of this one.
+    #[error(
+        "{certificate} is not a valid certificate of a member under the authorities in {authorities} ({problem}): \
+         make one with `kvctl certs --member`",
+        certificate = certificate.display(), authorities = authorities.display()
+    )]
+    Member {
+        /// The file with the certificate.
+        certificate: PathBuf,
+        /// The file with the authorities.
+        authorities: PathBuf,
+        /// What is wrong.
+        problem: String,
+    },
     /// A name is neither a DNS name nor an IP address.
     #[error("{name:?} is neither a DNS name nor an IP address")]
     Name {

@@ -3,18 +3,22 @@
 //! [`Server`] and [`Client`] are the two sides. Both read their files again when these change, so a renewed certificate
 //! needs no restart. If the new files are missing or do not fit together, the last valid ones stay in use.
 
+pub mod canary;
 mod channel;
 mod client;
 mod error;
 mod files;
+mod pem;
 mod reloaded;
 mod server;
 mod stream;
 
-pub use channel::channel;
+pub use channel::{channel, local_channel};
 pub use client::{Client, ClientSettings};
 pub use error::Error;
-pub use server::{Plain, Server, ServerFiles};
+pub use pem::{PemIdentity, Unfit, check_authorities};
+pub use rustls::pki_types::CertificateDer;
+pub use server::{Acceptor, Loaded, Member, MemberFiles, Server, ServerFiles};
 pub use stream::Stream;
 
 use std::sync::Arc;

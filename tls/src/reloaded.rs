@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 
+use crate::canary::{Canary, planted};
 use crate::error::Error;
 
 /// How often files are checked for changes, at most.
@@ -46,13 +47,18 @@ impl<T> Reloaded<T> {
         Ok(Self { files, state: Mutex::new(state) })
     }
 
+    /// Returns why changed files are not used.
+    pub(crate) fn problem(&self) -> Option<Error> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner).problem.clone()
+    }
+
     /// Returns the current value. If a file has changed and the new value is invalid, this is the last valid one.
     pub(crate) fn get(&self, make: impl FnOnce() -> Result<T, Error>) -> Arc<T> {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         if state.looked.elapsed() >= PERIOD {
             state.looked = Instant::now();
             let found = stamp(&self.files);
-            if found != state.stamp {
+            if (found != state.stamp || state.problem.is_some()) && !planted(Canary::NotReadAgain) {
                 match make() {
                     Ok(value) => {
                         (state.stamp, state.problem) = (found, None);

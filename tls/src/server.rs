@@ -1,19 +1,22 @@
-//! The side that accepts connections.
+//! The certificates of a node, and the side that accepts connections.
 
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rustls::ServerConfig;
+use rustls::pki_types::{CertificateDer, UnixTime};
+use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
-use rustls::sign::SingleCertAndKey;
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::{CertificateError, RootCertStore, ServerConfig};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 
+use crate::client::Client;
 use crate::error::Error;
-use crate::files::{authorities, content, identity};
+use crate::files::{authorities, certificates, content, identity};
 use crate::reloaded::Reloaded;
 use crate::stream::Stream;
 use crate::{HTTP_2, provider};
@@ -23,32 +26,64 @@ const PATIENCE: Duration = Duration::from_secs(10);
 /// The first byte of a TLS connection: a record of the handshake (RFC 8446, section 5.1). HTTP/2 begins with `P`.
 const HANDSHAKE: u8 = 22;
 
-/// The files of a server.
+/// The files of a node.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ServerFiles {
-    /// The certificate of the server, with those of intermediate authorities after it.
+    /// The certificate that clients see, with those of intermediate authorities after it.
     pub certificate: PathBuf,
     /// Its key.
     pub key: PathBuf,
-    /// The authorities that sign certificates of clients. If there are none, no client is asked for a certificate.
+    /// The authorities that sign certificates of clients, besides those of the cluster. If there are none at all, no
+    /// client is asked for a certificate.
     pub client_authorities: Option<PathBuf>,
+    /// The files for connections between members.
+    pub member: Option<MemberFiles>,
 }
 
-/// Whether connections without TLS are accepted, too.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Plain {
-    /// They are. The first byte tells them apart.
-    Accepted,
-    /// They are closed.
-    Refused,
+/// The files with which a node proves that it is a member, and recognises others.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct MemberFiles {
+    /// The certificate of the member.
+    pub certificate: PathBuf,
+    /// Its key.
+    pub key: PathBuf,
+    /// The authorities of the cluster.
+    pub authorities: PathBuf,
 }
 
-/// Accepts connections with TLS.
+/// The files of a node, which are read again together.
 #[derive(Debug)]
 pub struct Server {
     files: ServerFiles,
-    plain: Plain,
-    config: Reloaded<ServerConfig>,
+    loaded: Reloaded<Loaded>,
+}
+
+/// One valid set of files.
+#[derive(Debug)]
+pub struct Loaded {
+    /// Accepts clients.
+    pub clients: Acceptor,
+    /// Present if the node has the files of a member.
+    pub member: Option<Member>,
+}
+
+/// Both sides of the connections between members.
+#[derive(Debug)]
+pub struct Member {
+    /// Accepts members and administrators. It trusts only the authorities of the cluster.
+    pub acceptor: Acceptor,
+    /// Connects to members.
+    pub client: Client,
+    /// The certificates of these authorities.
+    pub authorities: Vec<CertificateDer<'static>>,
+}
+
+/// Accepts connections on one port.
+#[derive(Debug)]
+pub struct Acceptor {
+    config: Arc<ServerConfig>,
+    identity: Arc<CertifiedKey>,
+    verifier: Option<Arc<dyn ClientCertVerifier>>,
 }
 
 impl Server {
@@ -56,17 +91,115 @@ impl Server {
     ///
     /// # Errors
     /// A file is missing or invalid, or they do not fit together.
-    pub fn new(files: ServerFiles, plain: Plain) -> Result<Self, Error> {
-        let ServerFiles { certificate, key, client_authorities } = &files;
-        let watched = [certificate, key].into_iter().chain(client_authorities).cloned().collect();
-        let config = Reloaded::new(watched, || config(&files))?;
-        Ok(Self { files, plain, config })
+    pub fn new(files: ServerFiles) -> Result<Self, Error> {
+        let ServerFiles { certificate, key, client_authorities, member } = &files;
+        let member = member.iter().flat_map(|member| [&member.certificate, &member.key, &member.authorities]);
+        let watched =
+            [certificate, key].into_iter().chain(client_authorities).chain(member).cloned().collect();
+        // A node whose certificate has expired still starts, so that it can say so and pick up a new one.
+        let loaded = Reloaded::new(watched, || load(&files, true))?;
+        Ok(Self { files, loaded })
     }
 
-    /// Makes an accepted connection secure, with the current certificate. Takes at most ten seconds.
+    /// Returns the last valid set of files. Looks for changes at most once per second.
+    #[must_use]
+    pub fn current(&self) -> Arc<Loaded> {
+        self.loaded.get(|| load(&self.files, false))
+    }
+
+    /// Returns why changed files are not used.
+    #[must_use]
+    pub fn problem(&self) -> Option<Error> {
+        self.loaded.problem()
+    }
+}
+
+fn load(files: &ServerFiles, at_any_date: bool) -> Result<Loaded, Error> {
+    let member = files.member.as_ref().map(|files| Member::load(files, at_any_date)).transpose()?;
+    let mut trusted = RootCertStore::empty();
+    trusted.add_parsable_certificates(member.iter().flat_map(|member| member.authorities.clone()));
+    if let Some(path) = &files.client_authorities {
+        trusted.extend(authorities(path)?.roots.clone());
+    }
+    let clients = Acceptor::new(identity(&files.certificate, &files.key)?, Arc::new(trusted));
+    Ok(Loaded { clients: clients.map_err(content(&files.certificate, "certificate"))?, member })
+}
+
+impl Member {
+    fn load(files: &MemberFiles, at_any_date: bool) -> Result<Self, Error> {
+        let (identity, authorities) =
+            (identity(&files.certificate, &files.key)?, certificates(&files.authorities)?);
+        let mut trusted = RootCertStore::empty();
+        trusted.add_parsable_certificates(authorities.clone());
+        let trusted = Arc::new(trusted);
+        let acceptor = Acceptor::new(Arc::clone(&identity), Arc::clone(&trusted))
+            .map_err(content(&files.certificate, "certificate"))?;
+        match acceptor.verify(&identity.cert) {
+            Ok(()) => {}
+            Err(problem) if at_any_date && is_about_dates(&problem) => {}
+            Err(problem) => {
+                let MemberFiles { certificate, authorities, .. } = files.clone();
+                // The original message has the current time, and would be logged again every second.
+                let problem = if is_about_dates(&problem) {
+                    "it has expired or is not valid yet".to_owned()
+                } else {
+                    problem.to_string()
+                };
+                return Err(Error::Member { certificate, authorities, problem });
+            }
+        }
+        Ok(Self { acceptor, client: Client::fixed(trusted, identity, None)?, authorities })
+    }
+}
+
+fn is_about_dates(error: &rustls::Error) -> bool {
+    matches!(error, rustls::Error::InvalidCertificate(why) if crate::pem::is_about_dates(why))
+}
+
+impl Acceptor {
+    fn new(identity: Arc<CertifiedKey>, trusted: Arc<RootCertStore>) -> Result<Self, rustls::Error> {
+        let builder =
+            ServerConfig::builder_with_provider(provider()).with_safe_default_protocol_versions()?;
+        // This only fails if there are no authorities. A caller without a certificate may still have a token.
+        let verifier = WebPkiClientVerifier::builder_with_provider(trusted, provider())
+            .allow_unauthenticated()
+            .build()
+            .ok();
+        let builder = match &verifier {
+            None => builder.with_no_client_auth(),
+            Some(verifier) => builder.with_client_cert_verifier(Arc::clone(verifier)),
+        };
+        let mut config = builder.with_cert_resolver(Arc::new(SingleCertAndKey::from(Arc::clone(&identity))));
+        config.alpn_protocols = vec![HTTP_2.to_vec()];
+        // Connections last long, and a resumed one would skip the check of a certificate that has expired since.
+        config.session_storage = Arc::new(NoServerSessionStorage {});
+        config.send_tls13_tickets = 0;
+        Ok(Self { config: Arc::new(config), identity, verifier })
+    }
+
+    /// Returns the certificate that callers see, in DER encoding.
+    #[must_use]
+    pub fn certificate(&self) -> &[u8] {
+        self.identity.cert.first().map_or(&[], |certificate| certificate)
+    }
+
+    /// Returns whether a caller with these certificates would be accepted now.
+    #[must_use]
+    pub fn trusts(&self, chain: &[CertificateDer<'_>]) -> bool {
+        self.verify(chain).is_ok()
+    }
+
+    fn verify(&self, chain: &[CertificateDer<'_>]) -> Result<(), rustls::Error> {
+        let (verifier, (own, intermediates)) =
+            self.verifier.as_ref().zip(chain.split_first()).ok_or(CertificateError::UnknownIssuer)?;
+        verifier.verify_client_cert(own, intermediates, UnixTime::now()).map(drop)
+    }
+
+    /// Makes a connection secure if its first byte asks for that, and returns it as it is otherwise. Takes at most ten
+    /// seconds.
     ///
     /// # Errors
-    /// The caller has no TLS but needs it, its certificate is not trusted, or it was too slow.
+    /// The certificate of the caller is not trusted, or the caller was too slow.
     pub async fn accept(&self, socket: TcpStream) -> io::Result<Stream> {
         timeout(PATIENCE, self.shake_hands(socket)).await?
     }
@@ -77,37 +210,9 @@ impl Server {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
         if first != [HANDSHAKE] {
-            return match self.plain {
-                Plain::Accepted => Ok(Stream::Plain(socket)),
-                Plain::Refused => {
-                    Err(io::Error::other("the caller does not use TLS, which is required here"))
-                }
-            };
+            return Ok(Stream::Plain(socket));
         }
-        let config = self.config.get(|| config(&self.files));
-        let secure = TlsAcceptor::from(config).accept(socket).await?;
+        let secure = TlsAcceptor::from(Arc::clone(&self.config)).accept(socket).await?;
         Ok(Stream::Accepted(Box::new(secure)))
     }
-}
-
-fn config(files: &ServerFiles) -> Result<ServerConfig, Error> {
-    let identity = identity(&files.certificate, &files.key)?;
-    let versions = ServerConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
-    let builder = versions.map_err(content(&files.certificate, "certificate"))?;
-    let builder = match &files.client_authorities {
-        None => builder.with_no_client_auth(),
-        Some(path) => {
-            let verifier = WebPkiClientVerifier::builder_with_provider(authorities(path)?, provider())
-                .allow_unauthenticated()
-                .build()
-                .map_err(content(path, "certificate"))?;
-            builder.with_client_cert_verifier(verifier)
-        }
-    };
-    let mut config = builder.with_cert_resolver(Arc::new(SingleCertAndKey::from(identity)));
-    config.alpn_protocols = vec![HTTP_2.to_vec()];
-    // Connections last long, and a resumed one would skip the check of a certificate that has expired since.
-    config.session_storage = Arc::new(NoServerSessionStorage {});
-    config.send_tls13_tickets = 0;
-    Ok(config)
 }

@@ -32,10 +32,10 @@ impl Stream {
         }
     }
 
-    /// Returns the verified certificate of the other side, if it has shown one.
+    /// Returns the verified certificate of the other side and those of intermediate authorities, if it has shown any.
     #[must_use]
-    pub fn certificate(&self) -> Option<&CertificateDer<'static>> {
-        self.tls()?.peer_certificates()?.first()
+    pub fn certificates(&self) -> &[CertificateDer<'static>] {
+        self.tls().and_then(CommonState::peer_certificates).unwrap_or_default()
     }
 
     fn tls(&self) -> Option<&CommonState> {

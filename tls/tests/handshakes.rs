@@ -5,11 +5,13 @@ use std::fs;
 use std::io;
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use certificates::{Authority, Pair, Purpose};
 use tempfile::TempDir;
 use time::Duration;
-use tls::{Client, ClientSettings, Error, Plain, Server, ServerFiles, Stream};
+use tls::canary::{Canary, Planted};
+use tls::{Client, ClientSettings, Error, MemberFiles, Server, ServerFiles, Stream};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
@@ -40,8 +42,8 @@ impl Files {
         fs::write(self.path(&format!("{name}.key")), key).unwrap();
     }
 
-    fn server(&self, plain: Plain) -> Server {
-        Server::new(self.server_files(), plain).unwrap()
+    fn server(&self) -> Server {
+        Server::new(self.server_files()).unwrap()
     }
 
     fn server_files(&self) -> ServerFiles {
@@ -49,6 +51,7 @@ impl Files {
             certificate: self.path("server.crt"),
             key: self.path("server.key"),
             client_authorities: Some(self.path("ca.crt")),
+            member: None,
         }
     }
 
@@ -69,7 +72,7 @@ async fn talk(server: &Server, client: &Client, host: &str) -> (io::Result<Strea
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
     let address = listener.local_addr().unwrap();
     let accepted = async {
-        let mut stream = server.accept(listener.accept().await.unwrap().0).await?;
+        let mut stream = server.current().clients.accept(listener.accept().await.unwrap().0).await?;
         let byte = stream.read_u8().await?;
         stream.write_u8(byte + 1).await?;
         stream.flush().await?;
@@ -88,18 +91,18 @@ async fn talk(server: &Server, client: &Client, host: &str) -> (io::Result<Strea
 #[tokio::test]
 async fn both_sides_know_each_other() {
     let files = Files::new();
-    let server = files.server(Plain::Refused);
+    let server = files.server();
     for (identity, host) in [(Some("client"), "kv.example"), (None, "127.0.0.1")] {
         let (accepted, opened) = talk(&server, &files.client(identity), host).await;
         opened.unwrap();
-        assert_eq!(accepted.unwrap().certificate().is_some(), identity.is_some());
+        assert_eq!(accepted.unwrap().certificates().is_empty(), identity.is_none());
     }
 }
 
 #[tokio::test]
 async fn strangers_are_refused() {
     let (files, others) = (Files::new(), Files::new());
-    let server = files.server(Plain::Accepted);
+    let server = files.server();
     let (_, opened) = talk(&server, &files.client(None), "other.example").await;
     assert!(opened.unwrap_err().to_string().contains("other.example"));
     let (accepted, opened) = talk(&server, &others.client(None), "kv.example").await;
@@ -117,23 +120,50 @@ async fn strangers_are_refused() {
 async fn expired_certificates_are_refused() {
     let files = Files::new();
     files.sign("server", &Purpose::Server(vec!["kv.example".to_owned()]), -Duration::minutes(1));
-    let (_, opened) = talk(&files.server(Plain::Accepted), &files.client(None), "kv.example").await;
+    let (_, opened) = talk(&files.server(), &files.client(None), "kv.example").await;
     assert!(opened.unwrap_err().to_string().contains("expired"));
 }
 
 #[tokio::test]
-async fn plain_connections_are_accepted_only_if_allowed() {
-    let files = Files::new();
+async fn plain_connections_are_recognised_and_left_unread() {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
-    for plain in [Plain::Accepted, Plain::Refused] {
-        let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
-        client.write_all(b"PRI * HTTP/2.0").await.unwrap();
-        let accepted = files.server(plain).accept(listener.accept().await.unwrap().0).await;
-        match plain {
-            Plain::Accepted => assert_eq!(accepted.unwrap().read_u8().await.unwrap(), b'P'),
-            Plain::Refused => assert!(accepted.unwrap_err().to_string().contains("required")),
-        }
+    let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+    client.write_all(b"PRI * HTTP/2.0").await.unwrap();
+    let accepted = Files::new().server().current().clients.accept(listener.accept().await.unwrap().0).await;
+    let Ok(Stream::Plain(mut socket)) = accepted else { panic!("{accepted:?}") };
+    assert_eq!(socket.read_u8().await.unwrap(), b'P');
+}
+
+/// Waits until a server looks at its files again.
+async fn next_look() {
+    tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+}
+
+#[tokio::test]
+async fn a_renewed_certificate_is_shown_unless_a_bug_is_planted() {
+    for bug in [None, Some(Canary::NotReadAgain)] {
+        let _planted = Planted::new(bug);
+        let files = Files::new();
+        let server = files.server();
+        next_look().await;
+        files.sign("server", &Purpose::Server(vec!["new.example".to_owned()]), DAY);
+        let (_, opened) = talk(&server, &files.client(None), "new.example").await;
+        assert_eq!(opened.is_ok(), bug.is_none());
     }
+}
+
+#[tokio::test]
+async fn a_member_keeps_its_files_if_the_new_ones_do_not_fit() {
+    let (files, others) = (Files::new(), Files::new());
+    files.sign("member", &Purpose::Member { node: 1, names: Vec::new() }, DAY);
+    let [certificate, key, authorities] = ["member.crt", "member.key", "ca.crt"].map(|name| files.path(name));
+    let member = Some(MemberFiles { certificate, key, authorities });
+    let server = Server::new(ServerFiles { member, ..files.server_files() }).unwrap();
+    let before = server.current();
+    next_look().await;
+    fs::copy(others.path("ca.crt"), files.path("ca.crt")).unwrap();
+    assert!(Arc::ptr_eq(&before, &server.current()));
+    assert!(matches!(server.problem(), Some(Error::Member { .. })));
 }
 
 #[tokio::test]
@@ -150,7 +180,7 @@ async fn a_server_without_tls_is_recognised() {
 }
 
 fn refused(files: &Files) -> String {
-    Server::new(files.server_files(), Plain::Accepted).unwrap_err().to_string()
+    Server::new(files.server_files()).unwrap_err().to_string()
 }
 
 #[test]
@@ -158,7 +188,7 @@ fn errors_name_the_file_and_never_its_contents() {
     let files = Files::new();
     let key = fs::read_to_string(files.path("server.key")).unwrap();
     fs::copy(files.path("client.key"), files.path("server.key")).unwrap();
-    let pair = Server::new(files.server_files(), Plain::Accepted).unwrap_err();
+    let pair = Server::new(files.server_files()).unwrap_err();
     assert!(matches!(pair, Error::Pair { .. }), "{pair}");
     for damaged in ["", "secret", &key.replace("-----END", "secret"), &key[..60]] {
         fs::write(files.path("server.key"), damaged).unwrap();

@@ -9,6 +9,7 @@ use tonic::Code;
 
 use super::call::{Node, PAUSE, change_failure, patiently, reach};
 use crate::bytes::to_hex;
+use crate::channel::Dialer;
 use crate::failure::Failure;
 use crate::output::{Format, Object, print};
 
@@ -21,24 +22,24 @@ struct Seen {
 
 /// Creates a cluster with the nodes at the endpoints as its voters, numbered from 1 in this order. Returns when one of
 /// them leads.
-pub async fn bootstrap(endpoints: &[String], timeout: Duration, format: Format) -> Result<(), Failure> {
+pub async fn bootstrap(endpoints: &[String], dialer: &Dialer, format: Format) -> Result<(), Failure> {
     let begun = Instant::now();
     let (cluster_id, mut seen) = loop {
-        let mut seen = look(endpoints, timeout).await?;
+        let mut seen = look(endpoints, dialer).await?;
         let request = plan(&seen)?;
         match begin(&mut seen, &request).await {
             Ok(()) => break (request.cluster_id, seen),
             // The same command may run on several machines at once. One of them is first, and the others try again.
             Err(Refused { again, .. })
-                if begun.elapsed() < timeout
-                    && (again || others_began(endpoints, timeout, &request).await) =>
+                if begun.elapsed() < dialer.timeout
+                    && (again || others_began(endpoints, dialer, &request).await) =>
             {
                 sleep(pause()?).await;
             }
             Err(Refused { failure, .. }) => return Err(failure),
         }
     };
-    let leads = patiently(timeout, async || leads(&mut seen).await).await;
+    let leads = patiently(dialer.timeout, async || leads(&mut seen).await).await;
     leads.map_err(|failure| {
         let what = format!("cluster {cluster_id} was created, but has no leader yet");
         Failure::Unknown(format!("{what}: {failure}. `kvctl admin status` shows what each node knows"))
@@ -48,10 +49,10 @@ pub async fn bootstrap(endpoints: &[String], timeout: Duration, format: Format) 
     Ok(())
 }
 
-async fn look(endpoints: &[String], timeout: Duration) -> Result<Vec<Seen>, Failure> {
+async fn look(endpoints: &[String], dialer: &Dialer) -> Result<Vec<Seen>, Failure> {
     let mut seen = Vec::new();
     for endpoint in endpoints {
-        let (node, status) = reach(endpoint, timeout).await?;
+        let (node, status) = reach(endpoint, dialer).await?;
         seen.push(Seen { endpoint: endpoint.clone(), node, status });
     }
     Ok(seen)
@@ -166,8 +167,8 @@ async fn begin(seen: &mut [Seen], request: &BootstrapRequest) -> Result<(), Refu
 }
 
 /// Returns true if a node now belongs to another cluster than the requested one, or is about to create one.
-async fn others_began(endpoints: &[String], timeout: Duration, request: &BootstrapRequest) -> bool {
-    let Ok(seen) = look(endpoints, timeout).await else { return false };
+async fn others_began(endpoints: &[String], dialer: &Dialer, request: &BootstrapRequest) -> bool {
+    let Ok(seen) = look(endpoints, dialer).await else { return false };
     let is_other = |id: &String| !id.is_empty() && *id != request.cluster_id;
     seen.iter().any(|of| is_other(&of.status.cluster_id) || is_other(&of.status.begins))
 }

@@ -5,12 +5,12 @@ use std::time::{Duration, Instant};
 use client::{status_detail, status_message};
 use proto::admin::v1::admin_client::AdminClient;
 use proto::admin::v1::admin_error_detail::Kind;
+use proto::admin::v1::security_client::SecurityClient;
 use proto::admin::v1::{AdminErrorDetail, NodeState, NodeStatusRequest, NodeStatusResponse};
 use tokio::time::sleep;
-use tonic::transport::Channel;
 use tonic::{Code, Status};
 
-use crate::channel::channel_to;
+use crate::channel::{Channel, Dialer};
 use crate::failure::Failure;
 
 /// The pause before a node that did not answer is asked again.
@@ -19,14 +19,14 @@ pub const PAUSE: Duration = Duration::from_millis(100);
 pub struct Node {
     endpoint: String,
     pub client: AdminClient<Channel>,
+    pub security: SecurityClient<Channel>,
 }
 
 impl Node {
-    fn connect(endpoint: &str, timeout: Duration) -> Result<Self, Failure> {
-        let wrong =
-            |error| Failure::Usage(format!("{endpoint:?} is not an address: use host:port ({error})"));
-        let channel = channel_to(endpoint, timeout, None).map_err(wrong)?;
-        Ok(Self { endpoint: endpoint.to_owned(), client: AdminClient::new(channel) })
+    pub fn connect(endpoint: &str, dialer: &Dialer) -> Result<Self, Failure> {
+        let channel = dialer.channel(endpoint)?;
+        let security = SecurityClient::new(channel.clone());
+        Ok(Self { endpoint: endpoint.to_owned(), client: AdminClient::new(channel), security })
     }
 
     pub async fn status(&mut self) -> Result<NodeStatusResponse, Failure> {
@@ -39,15 +39,15 @@ impl Node {
 }
 
 /// Connects to the node at `endpoint`. Waits for it if it is still starting.
-pub async fn reach(endpoint: &str, timeout: Duration) -> Result<(Node, NodeStatusResponse), Failure> {
-    let mut node = Node::connect(endpoint, timeout)?;
-    let status = patiently(timeout, async || node.status().await).await?;
+pub async fn reach(endpoint: &str, dialer: &Dialer) -> Result<(Node, NodeStatusResponse), Failure> {
+    let mut node = Node::connect(endpoint, dialer)?;
+    let status = patiently(dialer.timeout, async || node.status().await).await?;
     Ok((node, status))
 }
 
 /// Finds the leader through any of the endpoints. Waits if there is none yet.
-pub async fn leader(endpoints: &[String], timeout: Duration) -> Result<(Node, NodeStatusResponse), Failure> {
-    patiently(timeout, async || leader_now(endpoints, timeout).await).await
+pub async fn leader(endpoints: &[String], dialer: &Dialer) -> Result<(Node, NodeStatusResponse), Failure> {
+    patiently(dialer.timeout, async || leader_now(endpoints, dialer).await).await
 }
 
 /// Repeats a call that changes nothing until it succeeds or the timeout expires.
@@ -70,11 +70,11 @@ pub async fn patiently<T>(
 /// Finds the leader through any of the endpoints, which are asked once.
 pub async fn leader_now(
     endpoints: &[String],
-    timeout: Duration,
+    dialer: &Dialer,
 ) -> Result<(Node, NodeStatusResponse), Failure> {
     let mut last = None;
     for endpoint in endpoints {
-        match leader_from(endpoint, timeout).await {
+        match leader_from(endpoint, dialer).await {
             Ok(found) => return Ok(found),
             Err(failure) => last = Some(failure),
         }
@@ -82,8 +82,8 @@ pub async fn leader_now(
     Err(last.unwrap_or_else(|| Failure::Usage("--admin-endpoint is empty".to_owned())))
 }
 
-async fn leader_from(endpoint: &str, timeout: Duration) -> Result<(Node, NodeStatusResponse), Failure> {
-    let mut node = Node::connect(endpoint, timeout)?;
+async fn leader_from(endpoint: &str, dialer: &Dialer) -> Result<(Node, NodeStatusResponse), Failure> {
+    let mut node = Node::connect(endpoint, dialer)?;
     let status = node.status().await?;
     if status.state() == NodeState::Leader {
         return Ok((node, status));
@@ -103,7 +103,7 @@ async fn leader_from(endpoint: &str, timeout: Duration) -> Result<(Node, NodeSta
         }
         None => return Err(Failure::Unavailable(format!("{endpoint} knows of no leader"))),
     };
-    let mut leader = Node::connect(address, timeout)?;
+    let mut leader = Node::connect(address, dialer)?;
     let status = leader.status().await?;
     if status.state() == NodeState::Leader {
         return Ok((leader, status));
@@ -156,6 +156,7 @@ pub fn refusal(status: Status) -> Failure {
         Code::Unavailable | Code::DeadlineExceeded | Code::Cancelled | Code::Unknown => {
             Failure::Unavailable(message)
         }
+        Code::PermissionDenied | Code::Unauthenticated => client::Error::Denied { message }.into(),
         _ => Failure::Refused(message),
     }
 }

@@ -1,12 +1,11 @@
 //! Commands that administer the members.
 
 mod bootstrap;
-mod call;
+pub mod call;
 mod status;
 mod wait;
 
 use std::process::ExitCode;
-use std::time::Duration;
 
 use clap::{Args as ClapArgs, Subcommand};
 use proto::admin::v1::{
@@ -14,6 +13,7 @@ use proto::admin::v1::{
     TransferLeadershipRequest,
 };
 
+use crate::channel::Dialer;
 use crate::failure::Failure;
 use crate::output::{Format, Object, print};
 use call::{Node, change_failure, leader, reach};
@@ -31,8 +31,7 @@ To add another empty node, which runs at 10.0.0.4:
 The leader makes all changes. kvctl finds it through any member.";
 
 #[derive(ClapArgs, Debug)]
-#[command(after_help = EXAMPLES)]
-pub struct AdminArgs {
+pub struct Endpoints {
     /// Addresses of nodes as host:port (port 7401), separated by commas
     #[arg(
         // Must differ from the id of `--endpoints`, which could not be used here otherwise.
@@ -42,9 +41,16 @@ pub struct AdminArgs {
         env = "KVCTL_ADMIN_ENDPOINT",
         value_delimiter = ',',
         value_parser = crate::args::endpoint,
-        default_value = "127.0.0.1:7401"
+        default_value = crate::args::ADMIN_ENDPOINT
     )]
-    pub endpoints: Vec<String>,
+    pub list: Vec<String>,
+}
+
+#[derive(ClapArgs, Debug)]
+#[command(after_help = EXAMPLES)]
+pub struct AdminArgs {
+    #[command(flatten)]
+    pub endpoints: Endpoints,
     #[command(subcommand)]
     command: AdminCommand,
 }
@@ -95,37 +101,37 @@ enum AdminCommand {
     Status,
 }
 
-pub async fn run(args: AdminArgs, timeout: Duration, format: Format) -> Result<ExitCode, Failure> {
-    let AdminArgs { endpoints, command } = args;
+pub async fn run(args: AdminArgs, dialer: &Dialer, format: Format) -> Result<ExitCode, Failure> {
+    let AdminArgs { endpoints: Endpoints { list: endpoints }, command } = args;
     match command {
-        AdminCommand::Bootstrap => bootstrap::bootstrap(&endpoints, timeout, format).await?,
+        AdminCommand::Bootstrap => bootstrap::bootstrap(&endpoints, dialer, format).await?,
         AdminCommand::Reserve { abandon } => {
-            let (mut node, status) = leader(&endpoints, timeout).await?;
+            let (mut node, status) = leader(&endpoints, dialer).await?;
             let reserved = reserve(&mut node, &status, abandon.unwrap_or(0)).await?;
             print(format, Object::default().with("node", reserved), || {
                 format!("node {reserved} is reserved")
             })?;
         }
         AdminCommand::Add { new_node, node, wait } => {
-            add(&endpoints, timeout, format, &new_node, node, wait).await?;
+            add(&endpoints, dialer, format, &new_node, node, wait).await?;
         }
         AdminCommand::Promote { node } => {
-            let (mut leader, request) = member(&endpoints, timeout, node).await?;
+            let (mut leader, request) = member(&endpoints, dialer, node).await?;
             let answer = leader.client.promote(request).await.map_err(change_failure)?.into_inner();
             changed(format, &answer, node, "is a voter")?;
         }
         AdminCommand::Demote { node } => {
-            let (mut leader, request) = member(&endpoints, timeout, node).await?;
+            let (mut leader, request) = member(&endpoints, dialer, node).await?;
             let answer = leader.client.demote(request).await.map_err(change_failure)?.into_inner();
             changed(format, &answer, node, "is a learner")?;
         }
         AdminCommand::Remove { node } => {
-            let (mut leader, request) = member(&endpoints, timeout, node).await?;
+            let (mut leader, request) = member(&endpoints, dialer, node).await?;
             let answer = leader.client.remove(request).await.map_err(change_failure)?.into_inner();
             changed(format, &answer, node, "is removed")?;
         }
         AdminCommand::Transfer { node } => {
-            let (mut leader, _) = leader(&endpoints, timeout).await?;
+            let (mut leader, _) = leader(&endpoints, dialer).await?;
             let request = TransferLeadershipRequest { to: node.unwrap_or(0) };
             let to =
                 leader.client.transfer_leadership(request).await.map_err(change_failure)?.into_inner().to;
@@ -133,7 +139,7 @@ pub async fn run(args: AdminArgs, timeout: Duration, format: Format) -> Result<E
         }
         AdminCommand::Status => {
             for endpoint in &endpoints {
-                let (_, status) = reach(endpoint, timeout).await?;
+                let (_, status) = reach(endpoint, dialer).await?;
                 status::show(format, endpoint, &status)?;
             }
         }
@@ -148,14 +154,14 @@ async fn reserve(node: &mut Node, status: &NodeStatusResponse, abandon: u64) -> 
 
 async fn add(
     endpoints: &[String],
-    timeout: Duration,
+    dialer: &Dialer,
     format: Format,
     new_node: &str,
     node: Option<u64>,
     wait: bool,
 ) -> Result<(), Failure> {
-    let (mut member, new) = reach(new_node, timeout).await?;
-    let (mut leader, status) = leader(endpoints, timeout).await?;
+    let (mut member, new) = reach(new_node, dialer).await?;
+    let (mut leader, status) = leader(endpoints, dialer).await?;
     let known = status.members.iter().find(|member| member.disk_id == new.disk_id).map(|member| member.node);
     // If the leader changed while a node was being added, the node may already have the id that is still reserved.
     let is_awaited = new.cluster_id == status.cluster_id && new.node == status.reserved && new.node > 0;
@@ -180,7 +186,7 @@ async fn add(
     if !wait || !answer.error.is_empty() {
         return changed(format, &answer, node, "is a learner; promote it when it has caught up");
     }
-    wait::until_caught_up(endpoints, timeout, format, &mut member, node).await?;
+    wait::until_caught_up(endpoints, dialer, format, &mut member, node).await?;
     changed(format, &answer, node, "has caught up")
 }
 
@@ -199,12 +205,8 @@ fn belongs(endpoint: &str, new: &NodeStatusResponse, to: &str) -> Failure {
 }
 
 /// Finds the leader, and prepares a request to change a member, based on the leader's current configuration.
-async fn member(
-    endpoints: &[String],
-    timeout: Duration,
-    node: u64,
-) -> Result<(Node, MemberRequest), Failure> {
-    let (leader, status) = leader(endpoints, timeout).await?;
+async fn member(endpoints: &[String], dialer: &Dialer, node: u64) -> Result<(Node, MemberRequest), Failure> {
+    let (leader, status) = leader(endpoints, dialer).await?;
     Ok((leader, MemberRequest { planned_on: status.configuration_at, node }))
 }
 

@@ -1,7 +1,8 @@
 //! Prints the status of a node.
 
-use proto::admin::v1::{Member, MemberRole, NodeState, NodeStatusResponse};
+use proto::admin::v1::{Certificate, Member, MemberRole, NodeState, NodeStatusResponse};
 use serde_json::Value;
+use time::OffsetDateTime;
 
 use crate::failure::Failure;
 use crate::output::{Format, Object, copied, print, table};
@@ -64,6 +65,29 @@ fn object(endpoint: &str, status: &NodeStatusResponse) -> Object {
         .with("short_of_space", status.short_of_space.clone())
         .with("catch_up_stalled", status.catch_up_stalled.clone())
         .with("members", members)
+        .with(
+            "certificates",
+            Value::from_iter(certificates(status).map(|(kind, certificate)| {
+                Object::default()
+                    .with("kind", kind)
+                    .with("fingerprint", certificate.fingerprint.as_str())
+                    .with("expires", certificate.expires)
+            })),
+        )
+        .with("certificate_problem", certificate_problem(status))
+}
+
+/// Returns the certificates that the node uses, each with its kind.
+fn certificates(status: &NodeStatusResponse) -> impl Iterator<Item = (&'static str, &Certificate)> {
+    status.security.iter().flat_map(|security| {
+        let member = security.member_certificate.iter().map(|certificate| ("member", certificate));
+        let server = security.server_certificate.iter().map(|certificate| ("server", certificate));
+        member.chain(server).chain(security.authorities.iter().map(|certificate| ("authority", certificate)))
+    })
+}
+
+fn certificate_problem(status: &NodeStatusResponse) -> &str {
+    status.security.as_ref().map_or("", |security| &security.certificate_problem)
 }
 
 fn member(member: &Member) -> Object {
@@ -105,6 +129,15 @@ fn text(endpoint: &str, status: &NodeStatusResponse) -> String {
         ],
         ["free".to_owned(), format!("{} MiB", status.free_bytes >> 20)],
     ];
+    for (kind, Certificate { fingerprint, expires }) in certificates(status) {
+        let day = OffsetDateTime::from_unix_timestamp(*expires)
+            .map_or(expires.to_string(), |at| at.date().to_string());
+        lines.push(["tls".to_owned(), format!("{kind} certificate {fingerprint:.16}, expires {day}")]);
+    }
+    if !certificate_problem(status).is_empty() {
+        lines
+            .push(["tls".to_owned(), format!("changed files are not used: {}", certificate_problem(status))]);
+    }
     let mut note = |name: &str, text: String| lines.push([name.to_owned(), text]);
     if status.reserved != 0 {
         note("reserved", format!("node {}", status.reserved));

@@ -7,6 +7,7 @@ use proto::admin::v1::NodeStatusResponse;
 use tokio::time::sleep;
 
 use super::call::{Node, leader_now, patiently};
+use crate::channel::Dialer;
 use crate::failure::Failure;
 use crate::output::{Format, copied, progress, tell};
 
@@ -40,7 +41,7 @@ struct Progress {
 /// Waits until the member with this node id has caught up. It has been added already, so every error says so.
 pub async fn until_caught_up(
     endpoints: &[String],
-    timeout: Duration,
+    dialer: &Dialer,
     format: Format,
     member: &mut Node,
     node: u64,
@@ -48,10 +49,10 @@ pub async fn until_caught_up(
     let mut display = Display::new(node, format);
     loop {
         let look = async || {
-            let (_, leader) = leader_now(endpoints, timeout).await?;
+            let (_, leader) = leader_now(endpoints, dialer).await?;
             remaining(node, &leader, &member.status().await?)
         };
-        let remaining = patiently(timeout.max(PATIENCE), look).await.map_err(|failure| {
+        let remaining = patiently(dialer.timeout.max(PATIENCE), look).await.map_err(|failure| {
             Failure::Unknown(format!("node {node} was added, but the wait for it has ended: {failure}"))
         })?;
         let Some(progress) = remaining else { return Ok(()) };

@@ -6,6 +6,7 @@ mod task;
 #[cfg(test)]
 mod tests;
 
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
@@ -29,8 +30,18 @@ pub(crate) struct Settings {
     pub connect_timeout: Duration,
     /// The pause between attempts to connect.
     pub backoff: Backoff,
-    /// Without it, connections are not encrypted.
-    pub tls: Option<Arc<tls::Client>>,
+    pub route: Route,
+}
+
+/// How nodes are reached.
+#[derive(Clone, Debug, Default)]
+pub(crate) enum Route {
+    #[default]
+    Plain,
+    /// The only route on which a token may be sent.
+    Tls { client: Arc<tls::Client>, token_file: Option<PathBuf> },
+    /// Through the socket file of one node.
+    Socket(PathBuf),
 }
 
 /// The id of the client's cluster, once it is known. Nodes of any other cluster reject the streams of its links.
@@ -82,10 +93,15 @@ impl Link {
             .initial_connection_window_size(WINDOWS.1)
             .http2_keep_alive_interval(KEEP_ALIVE.0)
             .keep_alive_timeout(KEEP_ALIVE.1);
-        let channel = tls::channel(endpoint, settings.tls.as_ref());
+        let (channel, token_file) = match &settings.route {
+            Route::Plain => (tls::channel(endpoint, None), None),
+            Route::Tls { client, token_file } => (tls::channel(endpoint, Some(client)), token_file.clone()),
+            Route::Socket(socket) => (tls::local_channel(&endpoint, socket), None),
+        };
         let shared = Arc::new(Shared::new(address.to_owned(), settings.under_way));
         let closing = Closing(shared.clone());
-        let task = tokio::spawn(task::run(closing, channel.clone(), cluster.clone(), settings.backoff));
+        let task =
+            tokio::spawn(task::run(closing, channel.clone(), cluster.clone(), token_file, settings.backoff));
         Ok(Self { shared, channel, task, reach: Mutex::default() })
     }
 

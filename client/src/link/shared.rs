@@ -61,11 +61,13 @@ pub(super) struct Over {
     pub message: String,
     /// Whether the node rejected the stream as a whole, so that none of its requests was executed.
     pub refused: bool,
+    /// Whether that was because of the token, so that a retry does not help.
+    pub denied: bool,
 }
 
 impl From<String> for Over {
     fn from(message: String) -> Self {
-        Self { message, refused: false }
+        Self { message, refused: false, denied: false }
     }
 }
 
@@ -73,6 +75,8 @@ impl From<String> for Over {
 struct Awaited {
     answer: oneshot::Sender<End>,
     until: Instant,
+    /// The number of the stream that carries the request.
+    generation: u64,
 }
 
 impl Shared {
@@ -120,7 +124,8 @@ impl Shared {
         {
             return Err(error.clone());
         }
-        item.id = state.awaited.insert(Awaited { answer, until });
+        let generation = state.generation;
+        item.id = state.awaited.insert(Awaited { answer, until, generation });
         state.queue.push(item);
         state.queued_bytes += bytes;
         let stream = state.stream.take();
@@ -140,6 +145,15 @@ impl Shared {
     pub(super) fn outbound(self: &Arc<Self>) -> Outbound {
         let mut state = lock(&self.state);
         state.generation += 1;
+        let State { queue, awaited, generation, .. } = &mut *state;
+        for item in queue {
+            if let Some(unsent) = awaited.get_mut(item.id) {
+                unsent.generation = *generation;
+            }
+        }
+        if let Some(before) = state.stream.take() {
+            before.wake();
+        }
         Outbound { shared: self.clone(), generation: state.generation }
     }
 
@@ -215,8 +229,13 @@ impl Shared {
     /// Ends all attempts after the stream broke or could not be opened. Until the backoff is over, new requests fail at
     /// once.
     pub(super) fn broken(&self, over: Over, now: Instant, backoff: Backoff) {
-        let error = self.unavailable(over.message);
+        let error = if over.denied {
+            Error::Denied { message: over.message }
+        } else {
+            self.unavailable(over.message)
+        };
         let mut state = lock(&self.state);
+        let ended = state.generation;
         state.generation += 1;
         state.stream = None;
         state.failures = state.failures.saturating_add(1);
@@ -230,7 +249,8 @@ impl Shared {
         }
         for id in state.awaited.ids(|_| true) {
             if let Some(awaited) = state.awaited.remove(id) {
-                let end = if over.refused { End::NotSent } else { End::Lost };
+                // An earlier stream, with the token before, may have executed its requests.
+                let end = if over.refused && awaited.generation == ended { End::NotSent } else { End::Lost };
                 ends.push((awaited.answer, end(error.clone())));
             }
         }

@@ -34,12 +34,18 @@ impl<T> Slab<T> {
         u64::from(place.round) << 32 | u64::from(at)
     }
 
+    pub(super) fn get_mut(&mut self, id: u64) -> Option<&mut T> {
+        self.place(id)?.value.as_mut()
+    }
+
+    fn place(&mut self, id: u64) -> Option<&mut Place<T>> {
+        self.places.get_mut(id as u32 as usize).filter(|place| place.round == (id >> 32) as u32)
+    }
+
     /// Removes and returns a value, or returns `None` if there is none with this id.
     pub(super) fn remove(&mut self, id: u64) -> Option<T> {
-        let (round, at) = ((id >> 32) as u32, id as u32);
-        let place = self.places.get_mut(at as usize).filter(|place| place.round == round)?;
-        let value = place.value.take()?;
-        self.free.push(at);
+        let value = self.place(id)?.value.take()?;
+        self.free.push(id as u32);
         Some(value)
     }
 

@@ -1,26 +1,32 @@
 //! The task of a link. It opens the stream when there is something to send, reads the answers, and ends attempts that
 //! time out.
 
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use proto::MEANT_CLUSTER;
-use proto::v1::ErrorDetail;
 use proto::v1::error_detail::Kind;
 use proto::v1::kv_client::KvClient;
+use proto::v1::{BatchResponse, ErrorDetail};
+use tokio::task::JoinSet;
 use tokio::time::{Interval, MissedTickBehavior};
+use tonic::metadata::AsciiMetadataValue;
 use tonic::transport::Channel;
-use tonic::{Request, Status};
+use tonic::{Request, Status, Streaming};
 
 use super::Cluster;
 use super::shared::{Over, Shared};
 use crate::backoff::Backoff;
 use crate::error::{status_detail, status_message};
+use crate::token::authorization;
 
 /// The precision of attempt timeouts.
 const TICK: Duration = Duration::from_millis(20);
 /// After this many ticks without an answer, the clock stops if there are no unanswered requests.
 const QUIET: u32 = 50;
+/// How often the file of a token is read.
+const TOKEN_PERIOD: Duration = Duration::from_secs(1);
 /// The largest message that is accepted from a node. Nodes send far smaller ones, unless their settings allow larger
 /// pages.
 const MESSAGE_BYTES: usize = u32::MAX as usize;
@@ -34,33 +40,74 @@ impl Drop for Closing {
     }
 }
 
-pub(super) async fn run(link: Closing, channel: Channel, cluster: Cluster, backoff: Backoff) {
+pub(super) async fn run(
+    link: Closing,
+    channel: Channel,
+    cluster: Cluster,
+    token_file: Option<PathBuf>,
+    backoff: Backoff,
+) {
     let Closing(shared) = &link;
     let mut clock = tokio::time::interval(TICK);
     clock.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut replaced = JoinSet::new();
     loop {
         shared.demand.notified().await;
-        let over = stream(shared, &channel, &cluster, &mut clock).await;
+        let over = loop {
+            match stream(shared, &channel, &cluster, token_file.as_deref(), &mut clock).await {
+                Ok(answers) => {
+                    while replaced.try_join_next().is_some() {}
+                    replaced.spawn(finish(shared.clone(), answers));
+                }
+                Err(over) => break over,
+            }
+        };
         tracing::debug!(address = shared.address, message = over.message, "the stream has ended");
         shared.broken(over, Instant::now(), backoff);
     }
 }
 
-/// Runs one stream until it ends, and returns the reason.
-async fn stream(shared: &Arc<Shared>, channel: &Channel, cluster: &Cluster, clock: &mut Interval) -> Over {
+/// Delivers the remaining answers of a stream that was replaced. If it breaks, its attempts time out.
+async fn finish(shared: Arc<Shared>, mut answers: Streaming<BatchResponse>) {
+    while let Ok(Some(answer)) = answers.message().await {
+        shared.answer(answer);
+    }
+}
+
+/// Returns when the file has another token than `used`.
+async fn renewed(used: Option<(&Path, AsciiMetadataValue)>) {
+    let Some((file, used)) = used else { return std::future::pending().await };
+    while !authorization(file).is_ok_and(|token| token != used) {
+        tokio::time::sleep(TOKEN_PERIOD).await;
+    }
+}
+
+/// Runs one stream until it ends, and returns the reason as an error. A stream ends with its token, so if there is a
+/// new token before that, this returns the answers that are still to come.
+async fn stream(
+    shared: &Arc<Shared>,
+    channel: &Channel,
+    cluster: &Cluster,
+    token_file: Option<&Path>,
+    clock: &mut Interval,
+) -> Result<Streaming<BatchResponse>, Over> {
+    let token = token_file.map(authorization).transpose().map_err(|error| error.to_string())?;
     let mut kv = KvClient::new(channel.clone()).max_decoding_message_size(MESSAGE_BYTES);
     let mut requests = Request::new(shared.outbound());
     if let Some(cluster) = cluster.get().and_then(|id| id.parse().ok()) {
         requests.metadata_mut().insert(MEANT_CLUSTER, cluster);
     }
-    let opening = kv.batch(requests);
-    tokio::pin!(opening);
+    if let Some(token) = &token {
+        requests.metadata_mut().insert("authorization", token.clone());
+    }
+    let (opening, renewal) = (kv.batch(requests), renewed(token_file.zip(token)));
+    tokio::pin!(opening, renewal);
     let mut answers = loop {
         tokio::select! {
             biased;
             opened = &mut opening => match opened {
                 Ok(answers) => break answers.into_inner(),
-                Err(status) => return Over { message: status_message(&status), refused: is_refusal(&status) },
+                Err(status) => return Err(not_opened(&status)),
             },
             _ = clock.tick() => shared.sweep(Instant::now()),
         }
@@ -70,13 +117,14 @@ async fn stream(shared: &Arc<Shared>, channel: &Channel, cluster: &Cluster, cloc
     loop {
         tokio::select! {
             biased;
+            () = &mut renewal => return Ok(answers),
             answer = answers.message() => match answer {
                 Ok(Some(answer)) => {
                     quiet = 0;
                     shared.answer(answer);
                 }
-                Ok(None) => return "the node has closed the connection".to_owned().into(),
-                Err(status) => return status_message(&status).into(),
+                Ok(None) => return Err("the node has closed the connection".to_owned().into()),
+                Err(status) => return Err(status_message(&status).into()),
             },
             _ = clock.tick(), if quiet < QUIET => {
                 quiet += 1;
@@ -90,8 +138,11 @@ async fn stream(shared: &Arc<Shared>, channel: &Channel, cluster: &Cluster, cloc
     }
 }
 
-/// Returns true if the node rejected the stream because it belongs to another cluster, and so has executed nothing.
-fn is_refusal(status: &Status) -> bool {
-    let detail: Option<ErrorDetail> = status_detail(status, "kvcluster.v1.ErrorDetail");
-    matches!(detail.and_then(|detail| detail.kind), Some(Kind::WrongCluster(_)))
+/// Explains why a stream was not opened. A node that belongs to another cluster, or that does not admit this client, has
+/// executed nothing.
+fn not_opened(status: &Status) -> Over {
+    let ErrorDetail { kind, denied, .. } =
+        status_detail(status, "kvcluster.v1.ErrorDetail").unwrap_or_default();
+    let refused = denied.is_some() || matches!(kind, Some(Kind::WrongCluster(_) | Kind::NoLeader(_)));
+    Over { message: status_message(status), refused, denied: denied.is_some() }
 }

@@ -11,7 +11,7 @@ use proto::v1::batch_result::Result as Answer;
 use proto::v1::{BatchItem, BatchResponse, BatchResult, PutRequest, PutResponse};
 use tokio_stream::Stream;
 
-use super::shared::{Outbound, Shared};
+use super::shared::{Outbound, Over, Shared};
 use crate::backoff::Backoff;
 use crate::error::Error;
 use crate::verdict::End;
@@ -113,4 +113,17 @@ async fn attempts_without_an_answer_time_out() {
     shared.answer(BatchResponse { results: vec![done(ids[0]), done(ids[1])] });
     assert!(matches!(patient.await.unwrap(), End::Answered(_)));
     assert!(shared.park());
+}
+
+#[test]
+fn a_refused_token_says_nothing_about_the_stream_before() {
+    let (shared, now) = (shared(), Instant::now());
+    let mut receivers = Vec::new();
+    for _token in ["old", "new"] {
+        receivers.push(shared.push(put(1), now, now + Duration::from_secs(1)).unwrap());
+        sent(&mut shared.outbound()).unwrap();
+    }
+    shared.broken(Over { message: String::new(), refused: true, denied: true }, now, BACKOFF);
+    assert!(matches!(receivers[0].try_recv(), Ok(End::Lost(_))));
+    assert!(matches!(receivers[1].try_recv(), Ok(End::NotSent(Error::Denied { .. }))));
 }

@@ -170,13 +170,17 @@ pub fn done() -> Act {
 }
 
 pub fn error(kind: error_detail::Kind) -> Act {
-    Act::Answer(Answer::Error(ErrorDetail { message: "scripted by the test".into(), kind: Some(kind) }))
+    Act::Answer(Answer::Error(ErrorDetail {
+        message: "scripted by the test".into(),
+        kind: Some(kind),
+        denied: None,
+    }))
 }
 
 /// Returns the same error as a real node.
 fn wrong_cluster() -> Status {
     let kind = Some(error_detail::Kind::WrongCluster(WrongCluster::default()));
-    let detail = ErrorDetail { message: "another cluster".into(), kind };
+    let detail = ErrorDetail { message: "another cluster".into(), kind, denied: None };
     let mut rich = tonic_types::Status::default();
     rich.details.resize_with(1, Default::default);
     rich.details[0].type_url = "type.googleapis.com/kvcluster.v1.ErrorDetail".into();

@@ -4,29 +4,33 @@ use std::time::Duration;
 
 use proto::admin::v1::admin_client::AdminClient;
 use proto::admin::v1::{NodeStatusRequest, NodeStatusResponse};
+use raft::NodeId;
 use tokio::time::timeout;
+use tonic::transport::{Channel, Error};
 
-use crate::transport::connect_to;
+use crate::transport::{AddressBook, Encrypt, connect, connect_to, with_causes};
 
 /// The timeout. A running node answers much faster.
 const PATIENCE: Duration = Duration::from_secs(2);
 
 /// Returns the status of the node at `address`, a host:port, or why it is not available.
-pub(super) async fn status_at(address: &str) -> Result<NodeStatusResponse, String> {
+pub(super) async fn status_at(address: &str, book: &AddressBook) -> Result<NodeStatusResponse, String> {
+    status_over(connect_to(address, book)).await
+}
+
+/// Returns the status of a member if both sides accept each other's certificates, even while members do not use TLS.
+pub(super) async fn status_over_tls(node: NodeId, book: &AddressBook) -> Result<NodeStatusResponse, String> {
+    let address = book.peer(node).ok_or("its address is unknown")?;
+    status_over(connect(&address, node, book, Encrypt::Always)).await
+}
+
+async fn status_over(
+    connecting: impl Future<Output = Result<Channel, Error>>,
+) -> Result<NodeStatusResponse, String> {
     let answer = async {
-        let channel = connect_to(address).await.map_err(|error| with_causes(&error))?;
+        let channel = connecting.await.map_err(|error| with_causes(&error))?;
         let answer = AdminClient::new(channel).node_status(NodeStatusRequest {}).await;
         answer.map(tonic::Response::into_inner).map_err(|status| status.message().to_owned())
     };
     timeout(PATIENCE, answer).await.unwrap_or_else(|_| Err(format!("no answer in {} s", PATIENCE.as_secs())))
-}
-
-fn with_causes(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut cause = error.source();
-    while let Some(error) = cause {
-        text = format!("{text}: {error}");
-        cause = error.source();
-    }
-    text
 }

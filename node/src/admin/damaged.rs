@@ -6,6 +6,7 @@ use store::replica::ExitCode;
 use tonic::{Request, Response, Status};
 
 use super::{errors, status};
+use crate::guard::Guard;
 use crate::process::{Termination, exit_number};
 
 /// Answers calls on a node that did not open its data.
@@ -15,6 +16,8 @@ pub struct DamagedAdmin {
     pub damage: Termination,
     /// The address that the node advertises to its peers.
     pub peer_address: String,
+    /// The certificates of the node.
+    pub guard: Guard,
 }
 
 impl DamagedAdmin {
@@ -33,7 +36,12 @@ impl Admin for DamagedAdmin {
         let lost = self.damage.exit_code == exit_number(ExitCode::LostDisk);
         let state = if lost { pb::NodeState::LostDisk } else { pb::NodeState::Corruption };
         let peer_address = self.peer_address.clone();
-        Ok(Response::new(pb::NodeStatusResponse { peer_address, ..status::damaged(&self.damage, state) }))
+        let security = Some(self.guard.status(&self.guard.gate()));
+        Ok(Response::new(pb::NodeStatusResponse {
+            peer_address,
+            security,
+            ..status::damaged(&self.damage, state)
+        }))
     }
 
     async fn bootstrap(

@@ -51,7 +51,11 @@ pub fn not_now(message: impl Into<String>) -> Status {
 }
 
 /// This node does not lead. `address` returns where a node serves administration calls.
-fn not_leader(message: String, leader: Option<NodeId>, address: impl Fn(NodeId) -> Option<String>) -> Status {
+pub fn not_leader(
+    message: String,
+    leader: Option<NodeId>,
+    address: impl Fn(NodeId) -> Option<String>,
+) -> Status {
     let leader_address = leader.and_then(address).unwrap_or_default();
     let message =
         if leader_address.is_empty() { message } else { format!("{message}, which is at {leader_address}") };

@@ -6,6 +6,7 @@ mod damaged;
 mod errors;
 mod newcomer;
 mod removal;
+mod security;
 mod status;
 
 use proto::admin::v1 as pb;
@@ -19,8 +20,10 @@ use tonic::{Request, Response, Status};
 pub use beginning::Beginning;
 pub use damaged::DamagedAdmin;
 pub use removal::look_for_removal;
+pub use security::SecurityService;
 pub(crate) use status::most_caught_up;
 
+use crate::guard::Call;
 use crate::health::Readiness;
 use crate::hex;
 use crate::store_loop::{AdminCallError, Handle};
@@ -104,7 +107,7 @@ impl AdminService {
         request: Request<pb::MemberRequest>,
         change: impl FnOnce(NodeId) -> Change,
     ) -> Result<Response<pb::ChangeResponse>, Status> {
-        let pb::MemberRequest { planned_on, node } = request.into_inner();
+        let pb::MemberRequest { planned_on, node } = Call::message(request)?;
         let (_, response) = self.one(planned_on, change(member(node)?)).await?;
         Ok(Response::new(response))
     }
@@ -146,8 +149,9 @@ fn change_of(change: pb::Change) -> Result<Change, Status> {
 impl Admin for AdminService {
     async fn node_status(
         &self,
-        _: Request<pb::NodeStatusRequest>,
+        request: Request<pb::NodeStatusRequest>,
     ) -> Result<Response<pb::NodeStatusResponse>, Status> {
+        Call::message(request)?;
         // Read before the status: if a cluster was started in between, the status already shows its id.
         let begins = self.beginning.cluster_id();
         let status = self.handle.status().await.ok_or_else(stopping)?;
@@ -162,7 +166,7 @@ impl Admin for AdminService {
         request: Request<pb::BootstrapRequest>,
     ) -> Result<Response<pb::BootstrapResponse>, Status> {
         // Runs in its own task, so that a bootstrap is completed even if the caller goes away.
-        let (service, request) = (self.clone(), request.into_inner());
+        let (service, request) = (self.clone(), Call::message(request)?);
         let begun = tokio::spawn(async move { service.begin(request).await }).await;
         begun.map_err(|_| stopping())??;
         Ok(Response::new(pb::BootstrapResponse {}))
@@ -172,7 +176,7 @@ impl Admin for AdminService {
         &self,
         request: Request<pb::ReserveMemberRequest>,
     ) -> Result<Response<pb::ReserveMemberResponse>, Status> {
-        let pb::ReserveMemberRequest { planned_on, abandon } = request.into_inner();
+        let pb::ReserveMemberRequest { planned_on, abandon } = Call::message(request)?;
         let abandon = (abandon > 0).then_some(NodeId(abandon));
         let (result, response) = self.one(planned_on, Change::Reserve { abandon }).await?;
         let reserved = result.configuration.and_then(|(_, configuration)| configuration.reserved);
@@ -186,7 +190,7 @@ impl Admin for AdminService {
         request: Request<pb::AddLearnerRequest>,
     ) -> Result<Response<pb::ChangeResponse>, Status> {
         let pb::AddLearnerRequest { planned_on, node, disk_id, boot_counter, peer_address } =
-            request.into_inner();
+            Call::message(request)?;
         let node = member(node)?;
         let disk = DiskId(errors::id("disk_id", &disk_id)?);
         let status = self.handle.status().await.ok_or_else(stopping)?;
@@ -229,7 +233,7 @@ impl Admin for AdminService {
         &self,
         request: Request<pb::ChangeMembersRequest>,
     ) -> Result<Response<pb::ChangeResponse>, Status> {
-        let pb::ChangeMembersRequest { planned_on, changes } = request.into_inner();
+        let pb::ChangeMembersRequest { planned_on, changes } = Call::message(request)?;
         let changes = changes.into_iter().map(change_of).collect::<Result<Vec<_>, _>>()?;
         let (_, response) = self.change(planned_on, changes).await?;
         Ok(Response::new(response))
@@ -239,7 +243,7 @@ impl Admin for AdminService {
         &self,
         request: Request<pb::TransferLeadershipRequest>,
     ) -> Result<Response<pb::TransferLeadershipResponse>, Status> {
-        let to = match request.into_inner().to {
+        let to = match Call::message(request)?.to {
             0 => self.best_successor().await?,
             node => NodeId(node),
         };

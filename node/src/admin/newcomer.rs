@@ -3,7 +3,7 @@
 
 use std::net::IpAddr;
 
-use proto::admin::v1::{FirstVoter, NodeState, NodeStatusResponse};
+use proto::admin::v1::{FirstVoter, NodeState, NodeStatusResponse, SecurityStatus};
 use raft::{NodeId, RoleKind};
 use store::store::NodeStatus;
 use tonic::Status;
@@ -44,9 +44,10 @@ impl Newcomer<'_> {
         // itself tells the others where it is.
         let is_elsewhere = !configured && is_loopback(&address);
         let node = self.node;
-        match status_at(&address).await {
+        match status_at(&address, book).await {
             Ok(status) if status.disk_id == self.disk_id => {
-                self.check_advertised(&status, &address, configured).await?;
+                check_certificate(node.0, status.security.as_ref())?;
+                self.check_advertised(&status, &address, configured, book).await?;
                 Ok(Some(status))
             }
             _ if is_elsewhere => Ok(None),
@@ -65,18 +66,29 @@ impl Newcomer<'_> {
         status: &NodeStatusResponse,
         at: &str,
         configured: bool,
+        book: &AddressBook,
     ) -> Result<(), Unfit> {
         let said = &status.peer_address;
         if configured || said.is_empty() || said == at {
             return Ok(());
         }
-        match status_at(said).await {
+        match status_at(said, book).await {
             Ok(other) if other.disk_id != self.disk_id => Err(Unfit::Wrong(format!(
                 "the node at {at} advertises {said}, but another node is there: correct its peer_advertise"
             ))),
             // Peers also reach it at the address that it connects from.
             _ => Ok(()),
         }
+    }
+}
+
+/// Checks that the other members would accept the certificate of a node under this id, if it has one.
+fn check_certificate(node: u64, security: Option<&SecurityStatus>) -> Result<(), Unfit> {
+    match security.map_or(0, |security| security.certified_node) {
+        certified if certified == 0 || certified == node => Ok(()),
+        certified => Err(Unfit::Wrong(format!(
+            "the new node {node} has the certificate of node {certified}: give it one from `kvctl certs --member {node}`"
+        ))),
     }
 }
 
@@ -177,8 +189,11 @@ pub(super) async fn check_first_voters(
     let is_asked = |node: &u64| voters.iter().any(|voter| voter.node == *node && voter.disk_id != mine);
     let strangers = book.named().iter().filter(|(node, _)| !is_asked(node));
     let my_id = voters.iter().find(|voter| voter.disk_id == mine).map(|voter| voter.node);
-    let strangers = strangers
-        .map(|(node, address)| ask_stranger(*node, address, my_id == Some(*node), (mine, &book.mine().peer)));
+    if let Some(node) = my_id {
+        check_certificate(node, Some(&book.guard().status(&book.guard().gate())))?;
+    }
+    let strangers =
+        strangers.map(|(node, address)| ask_stranger(*node, address, my_id == Some(*node), mine, book));
     let (asked, strangers) =
         tokio::join!(futures_util::future::join_all(asked), futures_util::future::join_all(strangers));
     let found: Result<Vec<()>, Unfit> = asked.into_iter().chain(strangers).collect();
@@ -204,13 +219,14 @@ async fn ask_stranger(
     node: u64,
     address: &str,
     is_my_id: bool,
-    (my_disk, my_address): (&str, &str),
+    my_disk: &str,
+    book: &AddressBook,
 ) -> Result<(), Unfit> {
-    let status = match status_at(address).await {
+    let status = match status_at(address, book).await {
         Ok(status) if status.disk_id != my_disk => status,
         _ => return Ok(()),
     };
-    check_stranger(&status, address, my_address)?;
+    check_stranger(&status, address, &book.mine().peer)?;
     if is_my_id { Err(misplaced(node, address)) } else { Ok(()) }
 }
 

@@ -52,7 +52,7 @@ async fn ask_others(summary: &Summary, book: &AddressBook) -> Option<Roster> {
     let members = summary.configuration.iter().flat_map(|configuration| configuration.members.keys());
     let others = members.filter(|node| **node != me).filter_map(|node| Some((*node, book.peer(*node)?)));
     let mut asked: FuturesUnordered<_> =
-        others.map(|(node, address)| ask_member(cluster, me, node, address)).collect();
+        others.map(|(node, address)| ask_member(cluster, me, node, address, book)).collect();
     let mut latest: Option<Roster> = None;
     while let Some(answer) = asked.next().await {
         let newer = answer.filter(|new| latest.as_ref().is_none_or(|latest| new.at.index > latest.at.index));
@@ -61,8 +61,14 @@ async fn ask_others(summary: &Summary, book: &AddressBook) -> Option<Roster> {
     latest
 }
 
-async fn ask_member(cluster: ClusterId, me: NodeId, node: NodeId, address: String) -> Option<Roster> {
-    let answer = ask::status_at(&address).await.ok()?;
+async fn ask_member(
+    cluster: ClusterId,
+    me: NodeId,
+    node: NodeId,
+    address: String,
+    book: &AddressBook,
+) -> Option<Roster> {
+    let answer = ask::status_at(&address, book).await.ok()?;
     // If the id is reserved, this node is about to be added, and was not removed.
     roster(cluster, node, &answer).filter(|_| answer.reserved != me.0)
 }

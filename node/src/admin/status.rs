@@ -43,6 +43,7 @@ pub fn response(
         first_voters: status.first_voters.iter().flatten().map(first_voter).collect(),
         removed: status.removed,
         begins,
+        security: Some(addresses.guard().status(&addresses.guard().gate())),
         ..NodeStatusResponse::default()
     };
     response.set_state(NodeState::Waiting);

@@ -7,18 +7,20 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, Fuse};
+use futures_util::stream::BoxStream;
 use futures_util::task::AtomicWaker;
-use futures_util::{FutureExt, Stream, StreamExt};
+use futures_util::{FutureExt, Stream, StreamExt, TryStreamExt};
 use proto::MEANT_CLUSTER;
-use proto::v1::{BatchItem, BatchRequest, BatchResponse, BatchResult};
-use tokio::sync::watch;
+use proto::peer::v1::ForwardRequest;
+use proto::v1::{BatchItem, BatchResponse, BatchResult};
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval};
 use tonic::metadata::MetadataMap;
-use tonic::{Status, Streaming};
+use tonic::{Request, Response, Status, Streaming};
 
 use super::executor::{Executor, refusal};
 use super::outgoing::Outgoing;
-use crate::net::{Answers, stop_begins};
+use crate::guard::Call;
+use crate::net::stop_begins;
 use crate::{errors, hex};
 
 /// The maximum number of requests in progress on a stream. Beyond it, the stream is not read.
@@ -30,11 +32,12 @@ const LOOK: Duration = Duration::from_millis(100);
 /// its answers cannot send more requests.
 pub struct Batches {
     executor: Executor,
+    call: Call,
     /// `None` once the stream of requests has ended.
-    requests: Option<Streaming<BatchRequest>>,
+    requests: Option<BoxStream<'static, Result<ForwardRequest, Status>>>,
     shared: Arc<Shared>,
     look: Interval,
-    /// Completes when the node stops. No more requests are read then.
+    /// Completes when the connection is about to close. No more requests are read then.
     stop: Fuse<BoxFuture<'static, ()>>,
 }
 
@@ -83,21 +86,36 @@ pub(super) fn check_cluster(executor: &Executor, metadata: &MetadataMap) -> Resu
 }
 
 impl Batches {
-    pub(super) fn new(
-        executor: Executor,
-        requests: Streaming<BatchRequest>,
-        answers: Answers,
-        draining: watch::Receiver<bool>,
-    ) -> Self {
-        let stop = stop_begins(draining).boxed().fuse();
+    /// Answers a stream. `unpack` returns the requests in a message, and the names of their callers if it has any.
+    pub(super) fn answer<M: 'static>(
+        executor: &Executor,
+        mut request: Request<Streaming<M>>,
+        unpack: fn(M) -> ForwardRequest,
+    ) -> Result<Response<Self>, Status> {
+        let (answers, call) = (executor.answers(request.extensions()), Call::of(request.extensions_mut())?);
+        let stop = stop_begins(call.closing()).boxed().fuse();
         let mut look = interval(LOOK);
         look.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let state = State { outgoing: Outgoing::new(answers), under_way: HashMap::new(), last: 0 };
+        let state = State { outgoing: Outgoing::new(answers.clone()), under_way: HashMap::new(), last: 0 };
         let shared = Arc::new(Shared { state: Mutex::new(state), waker: AtomicWaker::new() });
-        Self { executor, requests: Some(requests), shared, look, stop }
+        let requests = Some(request.into_inner().map_ok(unpack).boxed());
+        Ok(answers.count(Self { executor: executor.clone(), call, requests, shared, look, stop }))
     }
 
-    fn execute(&self, item: BatchItem) {
+    /// Executes the whole batch, because requests that wait here would not count towards any limit.
+    fn execute_all(&mut self, ForwardRequest { items, callers }: ForwardRequest) {
+        if let Err(refused) = self.call.renew() {
+            // The client opens another stream with its current token, and learns there if that is refused, too.
+            self.requests = None;
+            let (mut state, error) = (self.shared.state(), errors::try_again(&refused));
+            return items.iter().for_each(|item| state.outgoing.push(refusal(item.id, error.clone())));
+        }
+        for (at, item) in items.into_iter().enumerate() {
+            self.execute(callers.get(at).map_or("", String::as_str), item);
+        }
+    }
+
+    fn execute(&self, forwarded_for: &str, item: BatchItem) {
         let patience = match item.deadline_millis {
             0 => self.executor.default_deadline(),
             millis => Duration::from_millis(millis.into()),
@@ -110,7 +128,7 @@ impl Batches {
             number
         };
         let shared = Arc::clone(&self.shared);
-        self.executor.execute(item, move |result| shared.answered(number, result));
+        self.executor.execute(&self.call, forwarded_for, item, move |result| shared.answered(number, result));
     }
 
     /// Reads all requests that have arrived and fit. Returns an error if the client has cancelled the stream.
@@ -121,8 +139,7 @@ impl Batches {
         while self.shared.has_room() {
             let Some(requests) = &mut self.requests else { return Ok(()) };
             match requests.poll_next_unpin(context) {
-                // Executes the whole batch: requests that wait here would not count towards any limit.
-                Poll::Ready(Some(Ok(batch))) => batch.items.into_iter().for_each(|item| self.execute(item)),
+                Poll::Ready(Some(Ok(batch))) => self.execute_all(batch),
                 Poll::Ready(Some(Err(status))) => return Err(status),
                 Poll::Ready(None) => self.requests = None,
                 Poll::Pending => return Ok(()),

@@ -3,10 +3,12 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use access::{Caller, Refusal};
+use proto::v1::batch_item::Request as ProtoRequest;
 use proto::v1::batch_result::Result as ProtoResult;
 use proto::v1::{BatchItem, BatchResult, ErrorDetail};
 use raft::{ClusterId, NodeId};
-use store::request::{self, Reply, RequestError};
+use store::request::{self, Owner, Reply, RequestError, Requester};
 use tokio::sync::watch;
 use tonic::Extensions;
 
@@ -14,7 +16,8 @@ use super::convert;
 use super::method::Method;
 use super::times::RequestTimes;
 use crate::errors;
-use crate::net::{Answers, Caller, ResponseMemory};
+use crate::guard::Call;
+use crate::net::{Answers, Remote, ResponseMemory};
 use crate::store_loop::{Handle, RequestSender, Summary};
 use crate::transport::{AddressBook, Forwarder};
 
@@ -70,8 +73,8 @@ impl Executor {
 
     /// Returns the unread answers on the connection of a request with these extensions.
     pub(super) fn answers(&self, of: &Extensions) -> Answers {
-        of.get::<Caller>()
-            .map_or_else(|| Answers::new(&self.0.response_memory), |caller| caller.answers.clone())
+        of.get::<Remote>()
+            .map_or_else(|| Answers::new(&self.0.response_memory), |remote| remote.answers.clone())
     }
 
     /// Returns the deadline of requests that do not set one.
@@ -80,7 +83,14 @@ impl Executor {
     }
 
     /// Executes a request. `then` is called with the answer, on the runtime of the services and possibly at once.
-    pub(super) fn execute(&self, item: BatchItem, then: impl FnOnce(BatchResult) + Send + 'static) {
+    /// `forwarded_for` is the name of the caller if a member has forwarded the request, and is ignored otherwise.
+    pub(super) fn execute(
+        &self,
+        call: &Call,
+        forwarded_for: &str,
+        item: BatchItem,
+        then: impl FnOnce(BatchResult) + Send + 'static,
+    ) {
         let BatchItem { id, deadline_millis, request } = item;
         let Some(request) = request else {
             let error =
@@ -95,12 +105,17 @@ impl Executor {
         if let Err(error) = convert::check_counts(&request, self.0.settings.batch_operations) {
             return then(refusal(id, self.detail(&error)));
         }
+        let caller = match call.check(&request, forwarded_for) {
+            Ok(caller) => caller,
+            Err(refused) => return then(refusal(id, errors::refused(&refused))),
+        };
         let forwarder = self.0.forwarder.as_ref().filter(|_| method.is_write());
         if let Some(forwarder) = forwarder
             && let Some(leader) = self.other_leader()
         {
             return forwarder.forward(
                 leader,
+                &caller,
                 BatchItem { id, deadline_millis, request: Some(request) },
                 then,
             );
@@ -113,7 +128,14 @@ impl Executor {
             Err(error) => return then(refusal(id, error)),
         };
         let executor = self.clone();
-        self.0.requests.send(request, move |reply: request::Result<Reply>| {
+        let by = if method.is_write() { requester(&caller, call) } else { Requester::default() };
+        let checked_by = call.gate().rules.version();
+        self.0.requests.send_by(by, request, move |reply: request::Result<Reply>| {
+            let read = again.as_ref().filter(|_| !method.is_write());
+            if let Some(refused) = executor.late_refusal(&caller, checked_by, read, &reply) {
+                executor.0.book.guard().tally().refused(&refused);
+                return then(refusal(id, errors::refused(&refused)));
+            }
             let error = match reply {
                 Ok(reply) => {
                     let response = convert::response(method, reply, executor.0.settings.session_expiry);
@@ -132,11 +154,28 @@ impl Executor {
                     if Some(*leader) != executor.me() =>
                 {
                     let item = BatchItem { id, deadline_millis, request: Some(request) };
-                    forwarder.forward(*leader, item, then);
+                    forwarder.forward(*leader, &caller, item, then);
                 }
                 _ => then(refusal(id, executor.detail(&error))),
             }
         });
+    }
+
+    /// Returns why a caller must not get a reply, although the rules of version `checked_by` allowed its request.
+    fn late_refusal(
+        &self,
+        caller: &Caller,
+        checked_by: u64,
+        read: Option<&ProtoRequest>,
+        reply: &request::Result<Reply>,
+    ) -> Option<Refusal> {
+        if let Err(RequestError::NotOwner { what }) = reply {
+            return Some(Refusal::NotOwner(caller.clone(), what));
+        }
+        // A follower that caught up for this read may return what was written after the right was taken away.
+        let guard = self.0.book.guard();
+        let read = read.filter(|_| guard.has_newer_rules(checked_by))?;
+        guard.gate().check(caller, read).err()
     }
 
     fn detail(&self, error: &RequestError) -> ErrorDetail {
@@ -158,6 +197,15 @@ impl Executor {
         let (_, me) = summary.identity.member?;
         summary.leader.filter(|leader| *leader != me && !summary.removed)
     }
+}
+
+fn requester(caller: &Caller, call: &Call) -> Requester {
+    let owner = match caller {
+        Caller::Anonymous => None,
+        Caller::Client(subject) => Some(Owner::named(subject)),
+        other => Some(Owner::named(&other.to_string())),
+    };
+    Requester { owner, confined: call.gate().enforces() && !caller.may_do_everything() }
 }
 
 pub(super) fn refusal(id: u64, error: ErrorDetail) -> BatchResult {

@@ -1,8 +1,7 @@
 //! Receives requests that other nodes forward.
 
+use proto::peer::v1::ForwardRequest;
 use proto::peer::v1::forward_server::Forward;
-use proto::v1::BatchRequest;
-use tokio::sync::watch;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::batch::Batches;
@@ -12,14 +11,13 @@ use crate::transport::{RECEIVER, receiver};
 /// Implements `kvcluster.peer.v1.Forward`.
 pub struct ForwardService {
     executor: Executor,
-    draining: watch::Receiver<bool>,
 }
 
 impl ForwardService {
-    /// Serves requests with an executor that does not forward them again. Streams end when `draining` becomes true.
+    /// Serves requests with an executor that does not forward them again.
     #[must_use]
-    pub fn new(executor: Executor, draining: watch::Receiver<bool>) -> Self {
-        Self { executor, draining }
+    pub fn new(executor: Executor) -> Self {
+        Self { executor }
     }
 }
 
@@ -27,7 +25,7 @@ impl ForwardService {
 impl Forward for ForwardService {
     type BatchStream = Batches;
 
-    async fn batch(&self, request: Request<Streaming<BatchRequest>>) -> Result<Response<Batches>, Status> {
+    async fn batch(&self, request: Request<Streaming<ForwardRequest>>) -> Result<Response<Batches>, Status> {
         let meant = request.metadata().get(RECEIVER).and_then(|receiver| receiver.to_str().ok());
         let me = self.executor.member().map(|(cluster, node)| receiver(cluster, node));
         if meant.is_none() || meant != me.as_deref() {
@@ -37,9 +35,6 @@ impl Forward for ForwardService {
                 "{RECEIVER} is {meant}, but this is {me}: the address leads to another node"
             )));
         }
-        let draining = self.draining.clone();
-        let answers = self.executor.answers(request.extensions());
-        let batches = Batches::new(self.executor.clone(), request.into_inner(), answers.clone(), draining);
-        Ok(answers.count(batches))
+        Batches::answer(&self.executor, request, |forwarded| forwarded)
     }
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use proto::peer::v1::ForwardRequest;
 use proto::v1::batch_item::Request as ProtoRequest;
 use proto::v1::batch_result::Result as ProtoResult;
 use proto::v1::kv_server::Kv;
@@ -12,7 +13,7 @@ use proto::v1::{
     PutResponse, ReleaseHoldRequest, ReleaseHoldResponse, ScanRequest, ScanResponse, SettleRequest,
     SettleResponse, WriteRequest, WriteResponse,
 };
-use tokio::sync::{oneshot, watch};
+use tokio::sync::oneshot;
 use tokio::time::timeout;
 use tonic::{Request, Response, Status, Streaming};
 
@@ -20,6 +21,7 @@ use super::batch::{Batches, check_cluster};
 use super::executor::Executor;
 use super::method::Method;
 use crate::errors;
+use crate::guard::Call;
 
 /// The node gives up at most this much earlier than the client, so that its error still arrives in time.
 const WAY_BACK: Duration = Duration::from_millis(20);
@@ -27,25 +29,34 @@ const WAY_BACK: Duration = Duration::from_millis(20);
 /// Implements `kvcluster.v1.Kv`.
 pub struct KvService {
     executor: Executor,
-    draining: watch::Receiver<bool>,
 }
 
 impl KvService {
-    /// Serves requests with this executor. Streams end when `draining` becomes true.
+    /// Serves requests with this executor.
     #[must_use]
-    pub fn new(executor: Executor, draining: watch::Receiver<bool>) -> Self {
-        Self { executor, draining }
+    pub fn new(executor: Executor) -> Self {
+        Self { executor }
     }
 
     /// Executes one request. It is executed even if the client goes away.
-    async fn call(&self, patience: Duration, request: ProtoRequest) -> Result<ProtoResult, Status> {
+    async fn call(
+        &self,
+        call: Call,
+        patience: Duration,
+        request: ProtoRequest,
+    ) -> Result<ProtoResult, Status> {
         let deadline_millis = u32::try_from(patience.as_millis()).unwrap_or(u32::MAX).max(1);
         let is_write = Method::of(&request).is_write();
         let (responded, response) = oneshot::channel();
-        self.executor.execute(BatchItem { id: 0, deadline_millis, request: Some(request) }, |result| {
-            // The caller may have gone away.
-            let _ = responded.send(result);
-        });
+        self.executor.execute(
+            &call,
+            "",
+            BatchItem { id: 0, deadline_millis, request: Some(request) },
+            |result| {
+                // The caller may have gone away.
+                let _ = responded.send(result);
+            },
+        );
         let result = match timeout(patience, response).await {
             Ok(Ok(result)) => result.result,
             Ok(Err(_)) => Some(ProtoResult::Error(errors::lost(is_write))),
@@ -98,17 +109,15 @@ macro_rules! serve {
                 request: Request<Streaming<BatchRequest>>,
             ) -> Result<Response<Batches>, Status> {
                 check_cluster(&self.executor, request.metadata())?;
-                let draining = self.draining.clone();
-                let answers = self.executor.answers(request.extensions());
-                let batches =
-                    Batches::new(self.executor.clone(), request.into_inner(), answers.clone(), draining);
-                Ok(answers.count(batches))
+                let unpack = |BatchRequest { items }| ForwardRequest { items, callers: Vec::new() };
+                Batches::answer(&self.executor, request, unpack)
             }
 
-            $(async fn $name(&self, request: Request<$request>) -> Result<Response<$response>, Status> {
+            $(async fn $name(&self, mut request: Request<$request>) -> Result<Response<$response>, Status> {
                 let patience = self.patience(&request);
                 let answers = self.executor.answers(request.extensions());
-                match self.call(patience, ProtoRequest::$variant(request.into_inner())).await? {
+                let call = Call::of(request.extensions_mut())?;
+                match self.call(call, patience, ProtoRequest::$variant(request.into_inner())).await? {
                     ProtoResult::$variant(response) => answers.answer(response),
                     _ => Err(mismatch()),
                 }

@@ -21,7 +21,7 @@ pub enum Invocation {
         data: PathBuf,
         /// The ports that they listen on.
         ports: Ports,
-        /// Whether to make certificates and require TLS from clients.
+        /// Whether to make certificates and require TLS.
         tls: bool,
         /// The settings that they share.
         common: Effective,
@@ -108,7 +108,7 @@ fn command() -> Command {
     let tls = Arg::new("tls")
         .long("tls")
         .action(ArgAction::SetTrue)
-        .help("Make certificates in the data folder, and require TLS from clients");
+        .help("Make certificates in the data folder, and require TLS");
     let print =
         Command::new("print").about("Print the configuration in effect, and where each value comes from");
     let reference = Command::new("reference").about("Print the table of all settings");

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::io::{ErrorKind, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
-use certificates::Folder;
+use certificates::{Folder, Purpose};
 use proto::admin::v1::admin_client::AdminClient;
 use proto::admin::v1::{BootstrapRequest, FirstVoter, NodeStatusRequest, NodeStatusResponse};
 use store::replica::ExitCode;
@@ -17,7 +18,6 @@ use crate::config::{Config, MIN_MEMORY, Size, TlsMode, memory_limit};
 use crate::hex;
 use crate::process::Termination;
 use crate::server::Node;
-use crate::transport::connect_to;
 
 /// The number of nodes.
 const NODES: u16 = 3;
@@ -51,7 +51,7 @@ impl Ports {
 }
 
 /// Runs three nodes, with their data under `data`, until a signal stops them. If their disks are empty, bootstraps
-/// the cluster. If `tls`, makes certificates beside the data, and requires TLS from clients.
+/// the cluster. If `tls`, makes certificates beside the data, and requires TLS.
 ///
 /// # Errors
 /// Returns why the process must exit.
@@ -66,38 +66,48 @@ pub fn run(data: &Path, ports: Ports, tls: bool, common: &Config) -> Result<(), 
 }
 
 fn run_nodes(data: &Path, ports: Ports, tls: bool, common: &Config) -> Result<(), Termination> {
-    let certificates = tls.then(|| certificates(data)).transpose()?;
-    let common = &match &certificates {
-        None => common.clone(),
-        Some(files) => Config {
-            tls_cert_file: Some(files.certificate.clone()),
-            tls_key_file: Some(files.key.clone()),
-            tls_mode: TlsMode::Required,
-            ..common.clone()
-        },
-    };
+    // Members that have used TLS keep using it.
+    let certificates = (tls || data.join("tls").exists()).then(|| Certificates::make(data)).transpose()?;
+    let common =
+        &Config { tls_mode: if tls { TlsMode::Required } else { common.tls_mode }, ..common.clone() };
     let start = async || {
         let mut nodes = Vec::new();
         for number in 1..=NODES {
-            let started = Node::start(config(data, ports, common, number)).await;
+            let tls_dir = certificates.as_ref().map(|made| made.members[nodes.len()].path.clone());
+            let started = Node::start(Config { tls_dir, ..config(data, ports, common, number) }).await;
             nodes.push(started.map_err(|ended| ports.taken(number).map_or(ended, port_taken))?);
         }
         Ok(nodes)
     };
     until_stopped(start, async |_| {
-        let leader = begin(ports).await?;
+        let administrator = certificates.as_ref().map(|certificates| &certificates.administrator);
+        let leader = begin(ports, administrator).await?;
         // Standard output may be closed.
-        let authority = certificates.as_ref().map(|files| &*files.authority);
-        let _ = write!(std::io::stdout(), "{}", summary(data, ports, leader, authority));
+        let _ = write!(std::io::stdout(), "{}", summary(data, ports, leader, administrator));
         Ok(())
     })
 }
 
-/// Makes certificates for the nodes.
-fn certificates(data: &Path) -> Result<Folder, Termination> {
-    let names = ["localhost", "127.0.0.1"].map(str::to_owned);
-    Folder::make(&data.join("tls"), &names, time::Duration::days(365))
-        .map_err(|error| Termination::new(ExitCode::Configuration, error, None))
+/// The certificates of the nodes, and of their administrator.
+struct Certificates {
+    members: Vec<Folder>,
+    administrator: Folder,
+}
+
+impl Certificates {
+    fn make(data: &Path) -> Result<Self, Termination> {
+        // The printed commands may run in another folder.
+        let path = std::path::absolute(data.join("tls")).map_err(failed)?;
+        let issue =
+            |name, purpose| Folder::issue(&path, name, &purpose, time::Duration::days(365)).map_err(failed);
+        let names = ["localhost", "127.0.0.1"].map(str::to_owned);
+        let members =
+            (1..=NODES).map(|node| issue("", Purpose::Member { node: node.into(), names: names.to_vec() }));
+        Ok(Self {
+            members: members.collect::<Result<_, _>>()?,
+            administrator: issue("dev", Purpose::Administrator)?,
+        })
+    }
 }
 
 fn config(data: &Path, ports: Ports, common: &Config, number: u16) -> Config {
@@ -117,11 +127,16 @@ fn config(data: &Path, ports: Ports, common: &Config, number: u16) -> Config {
 type Admin = AdminClient<Channel>;
 
 /// Bootstraps the cluster as an administrator would, and waits for its leader.
-async fn begin(ports: Ports) -> Result<u64, Termination> {
+async fn begin(ports: Ports, administrator: Option<&Folder>) -> Result<u64, Termination> {
+    let settings = administrator.map(|files| {
+        tls::ClientSettings::new().authorities(&files.authority).identity(&files.certificate, &files.key)
+    });
+    let tls = settings.map(tls::Client::new).transpose().map_err(failed)?.map(Arc::new);
     let mut nodes = Vec::new();
     for number in 1..=NODES {
-        let channel = connect_to(&ports.address(number, 1).to_string()).await.map_err(failed)?;
-        nodes.push(AdminClient::new(channel));
+        let endpoint =
+            Channel::from_shared(format!("http://{}", ports.address(number, 1))).map_err(failed)?;
+        nodes.push(AdminClient::new(tls::channel(endpoint, tls.as_ref())));
     }
     let mut statuses = Vec::new();
     for node in &mut nodes {
@@ -176,14 +191,15 @@ fn failed(error: impl std::fmt::Display) -> Termination {
     Termination::new(ExitCode::Configuration, format!("the cluster cannot be started: {error}"), None)
 }
 
-/// Describes the nodes and how to reach them. `authority` signed their certificates, if they have any.
-fn summary(data: &Path, ports: Ports, leader: u64, authority: Option<&Path>) -> String {
-    let (encrypted, trust) = match authority {
+/// Describes the nodes and how to reach them.
+fn summary(data: &Path, ports: Ports, leader: u64, administrator: Option<&Folder>) -> String {
+    let (encrypted, trust) = match administrator {
         None => ("Nothing is encrypted", String::new()),
-        Some(file) => {
-            // The commands may run in another folder.
-            let file = std::path::absolute(file).unwrap_or_else(|_| file.to_owned());
-            ("Clients must use TLS", format!("\x20 export KVCTL_TLS_CA_FILE={}\n", file.display()))
+        Some(Folder { authority, certificate, key, .. }) => {
+            let files = [("CA", authority), ("CERT", certificate), ("KEY", key)];
+            let exports =
+                files.map(|(name, file)| format!("  export KVCTL_TLS_{name}_FILE={}\n", file.display()));
+            ("The nodes use TLS, and the certificate below is an administrator's", exports.concat())
         }
     };
     let nodes: String = (1..=NODES)

@@ -71,12 +71,15 @@ impl Effective {
     }
 
     fn check_tls(&self) -> Result<(), ConfigError> {
-        let Config { tls_cert_file, tls_key_file, tls_mode, .. } = &self.config;
+        let Config { tls_cert_file, tls_key_file, tls_client_ca_file, tls_mode, .. } = &self.config;
         let needed = "TLS needs a certificate and its key, which `kvctl certs` can make";
+        let wants_tls = *tls_mode == TlsMode::Required || tls_client_ca_file.is_some();
         match (tls_cert_file, tls_key_file) {
             (Some(_), None) => self.wrong("tls_key_file", needed),
             (None, Some(_)) => self.wrong("tls_cert_file", needed),
-            (None, None) if *tls_mode == TlsMode::Required => self.wrong("tls_cert_file", needed),
+            (None, None) if wants_tls && self.config.tls_folder().is_none() => {
+                self.wrong("tls_cert_file", needed)
+            }
             _ => Ok(()),
         }
     }

@@ -66,6 +66,16 @@ macro_rules! settings {
     };
 }
 
+impl Config {
+    /// Returns the folder with the files of a member, if there is one.
+    #[must_use]
+    pub fn tls_folder(&self) -> Option<PathBuf> {
+        self.tls_dir
+            .clone()
+            .or_else(|| Some(PathBuf::from(certificates::files::FOLDER)).filter(|usual| usual.exists()))
+    }
+}
+
 fn loopback(port: u16) -> SocketAddr {
     (Ipv4Addr::LOCALHOST, port).into()
 }
@@ -75,7 +85,7 @@ settings! {
     data_dir: PathBuf = "kv-node-data".into();
     /// Address to listen on for clients. Without TLS, use trusted networks only.
     client_listen: SocketAddr = loopback(7400);
-    /// Address to listen on for other nodes and administrators. There is no TLS: use trusted networks only.
+    /// Address to listen on for other nodes and administrators. Without TLS, use trusted networks only.
     peer_listen: SocketAddr = loopback(7401);
     /// Address to listen on for health checks and metrics, over HTTP.
     http_listen: SocketAddr = loopback(7402);
@@ -89,12 +99,18 @@ settings! {
     /// Address of nodes that are not in `peer_addresses`; `{node}` stands for the node id.
     peer_address_template: Option<String> = None;
 
-    /// Certificate of this node for clients, and those of intermediate authorities after it, as a PEM file. With it,
-    /// clients can use TLS.
+    /// Folder with the certificate of this member, its key and the cluster's authority, from `kvctl certs --member`.
+    /// Default: /etc/kvcluster/tls, if it exists.
+    tls_dir: Option<PathBuf> = None;
+    /// Certificate of this node for clients, and those of intermediate authorities after it, as a PEM file. Default:
+    /// the one in `tls_dir`.
     tls_cert_file: Option<PathBuf> = None;
     /// Key of `tls_cert_file`, as a PEM file.
     tls_key_file: Option<PathBuf> = None;
-    /// Whether clients may use TLS (permissive) or must use it (required).
+    /// Further authorities that sign the certificates of clients, as a PEM file.
+    tls_client_ca_file: Option<PathBuf> = None;
+    /// Whether the cluster's policy decides about connections without TLS (permissive), or every port with a
+    /// certificate refuses them (required).
     tls_mode: TlsMode = TlsMode::Permissive;
 
     /// How linearizable reads are confirmed: by leases, which rely on monotonic clocks within the drift margin, or by

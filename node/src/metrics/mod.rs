@@ -4,6 +4,7 @@ mod page;
 mod process;
 mod replica;
 mod rocks;
+mod security;
 mod threads;
 mod traffic;
 
@@ -17,6 +18,7 @@ use prometheus_client::registry::Registry;
 use store::store::NodeStatus;
 
 use crate::api::RequestTimes;
+use crate::guard::Guard;
 use crate::net::Rooms;
 use crate::store_loop::Handle;
 use crate::transport::TransportCounters;
@@ -42,6 +44,8 @@ pub struct Sources {
     pub times: Arc<RequestTimes>,
     /// The memory for messages in transit.
     pub rooms: Rooms,
+    /// The certificates, and the counts of refusals.
+    pub guard: Guard,
 }
 
 impl Scrape {
@@ -95,10 +99,11 @@ impl Collector for Shown {
         page.gauges("build", "Version of the program", [(version, 1.0)])?;
         page.gauge("ready", "1 if this node is ready for traffic", f64::from(u8::from(self.ready)))?;
         process::write(&mut page)?;
-        if let Some(Sources { handle, transport, times, rooms }) = &self.sources {
+        if let Some(Sources { handle, transport, times, rooms, guard }) = &self.sources {
             threads::write(&mut page, handle)?;
             let times = times.methods().map(|(method, times)| (vec![("method", method.to_owned())], times));
             page.histograms("request_seconds", "Time from the arrival of a request to its answer", times)?;
+            security::write(&mut page, guard)?;
             rocks::write(&mut page, handle.databases())?;
             traffic::write(&mut page, transport, handle.counters().envelopes_sent.get())?;
             traffic::write_rooms(&mut page, rooms)?;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::{Buf, BytesMut};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::sync::OwnedSemaphorePermit;
+use tokio::sync::{OwnedSemaphorePermit, oneshot};
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
 use tonic::transport::server::{Connected, TcpConnectInfo};
 
@@ -46,6 +46,9 @@ pub struct Connection<S> {
     answers: Answers,
     /// How often the client had read answers at the last tick.
     answers_read: Option<usize>,
+    /// Cuts the connection off.
+    switch: Option<oneshot::Receiver<()>>,
+    is_cut: bool,
     /// Released when the connection is dropped.
     _place: OwnedSemaphorePermit,
 }
@@ -62,7 +65,25 @@ impl<S> Connection<S> {
         look.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let held = BytesMut::new();
         let (heard, flushed, answers_read) = (false, true, None);
-        Self { socket, held, heard, look, flushed, answers, answers_read, _place: place }
+        Self {
+            socket,
+            held,
+            heard,
+            look,
+            flushed,
+            answers,
+            answers_read,
+            switch: None,
+            is_cut: false,
+            _place: place,
+        }
+    }
+
+    /// Returns a sender that cuts the connection off, and that is closed when the connection has ended.
+    pub fn switch(&mut self) -> oneshot::Sender<()> {
+        let (sender, receiver) = oneshot::channel();
+        self.switch = Some(receiver);
+        sender
     }
 }
 
@@ -144,6 +165,12 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for Connection<S> {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
+        if let Some(Poll::Ready(sent)) = self.switch.as_mut().map(|switch| Pin::new(switch).poll(context)) {
+            (self.switch, self.is_cut) = (None, sent.is_ok());
+        }
+        if self.is_cut {
+            return Poll::Ready(Err(io::ErrorKind::ConnectionAborted.into()));
+        }
         let read = Pin::new(&mut self.socket).poll_read(context, buffer);
         self.heard |= read.is_ready();
         self.unless_silent(context, read)
@@ -152,7 +179,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for Connection<S> {
 
 /// The client of a connection, as services see it.
 #[derive(Clone, Debug)]
-pub struct Caller {
+pub struct Remote {
     /// Its address.
     pub address: TcpConnectInfo,
     /// The answers that it has not read yet.
@@ -160,10 +187,10 @@ pub struct Caller {
 }
 
 impl Connected for Connection<tls::Stream> {
-    type ConnectInfo = Caller;
+    type ConnectInfo = Remote;
 
-    fn connect_info(&self) -> Caller {
-        Caller { address: self.socket.socket().connect_info(), answers: self.answers.clone() }
+    fn connect_info(&self) -> Remote {
+        Remote { address: self.socket.socket().connect_info(), answers: self.answers.clone() }
     }
 }
 

@@ -1,10 +1,11 @@
-//! The only place where sockets are opened, and where accepted connections become secure.
+//! The only place where ports are opened, and where accepted connections become secure.
 
 use std::io;
 use std::net::{SocketAddr, TcpListener as StdListener};
 use std::sync::Arc;
 use std::time::Duration;
 
+use access::Port;
 use futures_util::future::ready;
 use futures_util::{Stream, StreamExt, stream};
 use store::replica::ExitCode;
@@ -13,6 +14,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio_stream::wrappers::ReceiverStream;
 
 use super::{Answers, Connection, LogThrottle, ResponseMemory};
+use crate::guard::{Guard, Pass};
 use crate::process::Termination;
 
 /// How long to wait after a failed accept.
@@ -28,7 +30,8 @@ pub struct Listener {
     address: SocketAddr,
     most: usize,
     response_memory: Arc<ResponseMemory>,
-    tls: Option<Arc<tls::Server>>,
+    guard: Guard,
+    port: Port,
 }
 
 impl Listener {
@@ -41,7 +44,15 @@ impl Listener {
             socket.set_nonblocking(true)?;
             let (address, response_memory) =
                 (socket.local_addr()?, Arc::new(ResponseMemory::new(usize::MAX)));
-            Ok(Self { socket, name, address, most, response_memory, tls: None })
+            Ok(Self {
+                socket,
+                name,
+                address,
+                most,
+                response_memory,
+                guard: Guard::default(),
+                port: Port::Client,
+            })
         });
         opened.map_err(|error| {
             let what =
@@ -56,10 +67,10 @@ impl Listener {
         Self { response_memory: Arc::clone(response_memory), ..self }
     }
 
-    /// Understands TLS, if there is a certificate.
+    /// Lets `guard` decide about the connections.
     #[must_use]
-    pub fn with_tls(self, tls: Option<Arc<tls::Server>>) -> Self {
-        Self { tls, ..self }
+    pub fn guarded(self, guard: &Guard, port: Port) -> Self {
+        Self { guard: guard.clone(), port, ..self }
     }
 
     /// Returns the address, with the port that the system chose if none was specified.
@@ -73,7 +84,7 @@ impl Listener {
     /// # Errors
     /// There is no current runtime.
     pub fn accept(self) -> io::Result<Accepting> {
-        let Self { socket, name, address, most, response_memory, tls: _ } = self;
+        let Self { socket, name, address, most, response_memory, .. } = self;
         let places = Arc::new(Semaphore::new(most.min(Semaphore::MAX_PERMITS)));
         let refused = LogThrottle::default();
         let socket = TcpListener::from_std(socket)?;
@@ -84,7 +95,7 @@ impl Listener {
     ///
     /// # Errors
     /// There is no current runtime.
-    pub fn incoming(self) -> io::Result<impl Stream<Item = io::Result<Connection<tls::Stream>>>> {
+    pub fn incoming(self) -> io::Result<impl Stream<Item = Accepted>> {
         let door = self.door();
         let accepted =
             stream::unfold(self.accept()?, async |accepting| Some((accepting.next().await, accepting)));
@@ -92,9 +103,9 @@ impl Listener {
     }
 
     fn door(&self) -> Door {
-        let Self { name, most, response_memory, tls, .. } = self;
-        let (response_memory, tls) = (Arc::clone(response_memory), tls.clone());
-        Door { name, most: *most, response_memory, tls, refused: Arc::default() }
+        let Self { name, most, response_memory, guard, port, .. } = self;
+        let (response_memory, guard) = (Arc::clone(response_memory), guard.clone());
+        Door { name, most: *most, response_memory, guard, port: *port, refused: Arc::default() }
     }
 
     /// Distributes the connections evenly among `servers` servers, each on its own runtime. Returns a future that
@@ -102,8 +113,7 @@ impl Listener {
     pub fn by_turns(
         self,
         servers: usize,
-    ) -> (impl Future<Output = io::Result<()>>, Vec<impl Stream<Item = io::Result<Connection<tls::Stream>>>>)
-    {
+    ) -> (impl Future<Output = io::Result<()>>, Vec<impl Stream<Item = Accepted>>) {
         let door = self.door();
         let (senders, receivers): (Vec<_>, Vec<_>) = (0..servers).map(|_| mpsc::channel(WAITING)).unzip();
         let accepting = async move {
@@ -128,13 +138,22 @@ impl Listener {
     }
 }
 
+/// A connection that may be served.
+pub struct Accepted {
+    /// The connection.
+    pub connection: Connection<tls::Stream>,
+    /// What it has proved.
+    pub pass: Pass,
+}
+
 /// Makes accepted connections secure.
 #[derive(Clone, Debug)]
 struct Door {
     name: &'static str,
     most: usize,
     response_memory: Arc<ResponseMemory>,
-    tls: Option<Arc<tls::Server>>,
+    guard: Guard,
+    port: Port,
     refused: Arc<LogThrottle>,
 }
 
@@ -143,22 +162,20 @@ impl Door {
     fn secured(
         self,
         accepted: impl Stream<Item = io::Result<(TcpStream, OwnedSemaphorePermit)>>,
-    ) -> impl Stream<Item = io::Result<Connection<tls::Stream>>> {
+    ) -> impl Stream<Item = Accepted> {
         let most = self.most;
         let secured = accepted.map(move |accepted| {
             let door = self.clone();
             async move {
                 let (socket, place) = accepted?;
                 let answers = Answers::new(&door.response_memory);
-                let stream = match &door.tls {
-                    Some(tls) => tls.accept(socket).await.inspect_err(|error| door.tell(error))?,
-                    None => tls::Stream::Plain(socket),
-                };
-                Ok(Connection::new(stream, place, answers))
+                let (stream, pass) =
+                    door.guard.accept(door.port, socket).await.inspect_err(|error| door.tell(error))?;
+                io::Result::Ok(Accepted { connection: Connection::new(stream, place, answers), pass })
             }
         });
         // An error concerns a single connection.
-        secured.buffer_unordered(most.max(1)).filter(|secured| ready(secured.is_ok()))
+        secured.buffer_unordered(most.max(1)).filter_map(|secured| ready(secured.ok()))
     }
 
     fn tell(&self, error: &io::Error) {
@@ -166,6 +183,7 @@ impl Door {
             // Health checks often just connect and close.
             return;
         }
+        self.guard.tally().handshake_failed(self.port);
         if let Some(times) = self.refused.count() {
             tracing::warn!(listener = self.name, %error, times, "a connection was not made secure");
         }
@@ -250,7 +268,7 @@ mod tests {
         let accepting = tokio::spawn(accepting);
         for turn in 0..6 {
             let client = TcpStream::connect(address).await.unwrap();
-            let served = servers[turn % 2].next().await.unwrap().unwrap();
+            let served = servers[turn % 2].next().await.unwrap().connection;
             assert_eq!(served.connect_info().address.remote_addr(), client.local_addr().ok());
         }
         drop(servers);
@@ -289,6 +307,6 @@ mod tests {
         assert_eq!(refused.unwrap_or_default(), 0);
         drop(served);
         let _third = TcpStream::connect(address).await.unwrap();
-        incoming.next().await.unwrap().unwrap();
+        incoming.next().await.unwrap();
     }
 }

@@ -11,9 +11,9 @@ mod room;
 mod rooms;
 mod unpacked;
 
-pub use connection::{Caller, Connection};
+pub use connection::{Connection, Remote};
 pub(crate) use drain::stop_begins;
-pub use listener::Listener;
+pub use listener::{Accepted, Listener};
 pub(crate) use log_throttle::LogThrottle;
 pub(crate) use open_files::{ConnectionLimits, raise_open_files};
 pub use request_memory::RequestMemory;

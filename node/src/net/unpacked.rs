@@ -2,6 +2,7 @@
 //! hundreds of bytes in memory.
 
 use bytes::Bytes;
+use proto::admin::v1::Grant;
 use proto::peer::v1::NodeAddress;
 use proto::v1::batch_item::Request;
 use proto::v1::{BatchItem, Condition, Operation};
@@ -19,10 +20,15 @@ const OPERATION: Shape = Shape { bytes: size_of::<Operation>(), parts: &[] };
 const WRITE: Shape = Shape { bytes: 0, parts: &[(1, &CONDITION), (2, &OPERATION)] };
 const ITEM: Shape = Shape { bytes: size_of::<BatchItem>(), parts: &[(9, &WRITE)] };
 const BATCH: Shape = Shape { bytes: 0, parts: &[(1, &ITEM)] };
-const ENVELOPE: Shape = Shape { bytes: size_of::<Bytes>(), parts: &[] };
+const NAME: Shape = Shape { bytes: size_of::<String>(), parts: &[] };
+const FORWARDED: Shape = Shape { bytes: 0, parts: &[(1, &ITEM), (2, &NAME)] };
+const GRANT: Shape = Shape { bytes: size_of::<Grant>(), parts: &[(2, &NAME), (3, &BYTES)] };
+const POLICY: Shape = Shape { bytes: 0, parts: &[(3, &GRANT)] };
+const SET_POLICY: Shape = Shape { bytes: 0, parts: &[(1, &POLICY)] };
+const BYTES: Shape = Shape { bytes: size_of::<Bytes>(), parts: &[] };
 const ADDRESS: Shape = Shape { bytes: size_of::<NodeAddress>(), parts: &[] };
 const HELLO: Shape = Shape { bytes: 0, parts: &[(8, &ADDRESS)] };
-const FRAME: Shape = Shape { bytes: 0, parts: &[(1, &HELLO), (2, &ENVELOPE), (3, &ADDRESS)] };
+const FRAME: Shape = Shape { bytes: 0, parts: &[(1, &HELLO), (2, &BYTES), (3, &ADDRESS)] };
 /// A message that is small, or has no repeated fields.
 const PLAIN: Shape = Shape { bytes: 0, parts: &[] };
 
@@ -30,7 +36,9 @@ impl Shape {
     /// Returns the shape of the messages that are sent to the method at `path`.
     pub(crate) fn of(path: &str) -> &'static Self {
         match path {
-            "/kvcluster.v1.Kv/Batch" | "/kvcluster.peer.v1.Forward/Batch" => &BATCH,
+            "/kvcluster.v1.Kv/Batch" => &BATCH,
+            "/kvcluster.peer.v1.Forward/Batch" => &FORWARDED,
+            "/kvcluster.admin.v1.Security/SetPolicy" => &SET_POLICY,
             "/kvcluster.v1.Kv/Write" => &WRITE,
             "/kvcluster.peer.v1.Raft/Send" => &FRAME,
             _ => &PLAIN,

@@ -1,24 +1,30 @@
-//! Dispatches calls to their services, with a fast path for calls of the `Kv` service.
+//! Admits calls, and dispatches them to their services.
 
 use std::convert::Infallible;
+use std::future::ready;
+use std::sync::Arc;
 use std::task::{Context, Poll};
 
+use access::Audience;
 use futures_util::TryFutureExt;
 use futures_util::future::MapOk;
 use proto::v1::kv_server::KvServer;
+use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::http::{Request, Response};
 use tonic::codegen::{BoxFuture, Service};
-use tonic::server::NamedService;
 use tonic::service::Routes;
 
 use crate::api::KvService;
-use crate::net::{Caller, RequestMemory, Shape, counted};
+use crate::errors;
+use crate::guard::{Call, Pass};
+use crate::net::{Remote, RequestMemory, Shape, counted};
 
-/// Passes calls of the `Kv` service on directly, because the router for all other services takes longer than a read.
+/// The services on one port.
 #[derive(Clone)]
-pub struct Front {
-    /// The `Kv` service, if it is served on this port.
+pub struct Services {
+    /// The `Kv` service, if it is served on this port. It is called directly, because the router takes longer than a
+    /// read.
     pub kv: Option<KvServer<KvService>>,
     /// The router for all other services.
     pub others: Routes,
@@ -26,11 +32,37 @@ pub struct Front {
     pub request_memory: RequestMemory,
 }
 
+/// The only way from a connection to a service.
+#[derive(Clone)]
+pub struct Front {
+    pub services: Services,
+    pub pass: Arc<Pass>,
+}
+
 impl Front {
-    fn is_for_keys(path: &str) -> bool {
-        path.strip_prefix('/')
-            .and_then(|path| path.strip_prefix(KvServer::<KvService>::NAME))
-            .is_some_and(|rest| rest.starts_with('/'))
+    fn dispatch(
+        &mut self,
+        mut request: Request<Body>,
+    ) -> Result<BoxFuture<Response<Body>, Infallible>, Status> {
+        let path = request.uri().path();
+        let audience =
+            Audience::of(path).ok_or_else(|| Status::unimplemented("this version has no such method"))?;
+        let call =
+            Call::admit(&self.pass, path, audience, request.headers()).map_err(errors::not_admitted)?;
+        let (Services { kv, others, request_memory }, shape) = (&mut self.services, Shape::of(path));
+        request.extensions_mut().insert(call);
+        let request = request.map(|body| request_memory.bounded(body, shape));
+        Ok(match kv {
+            Some(kv) if audience == Audience::Clients => kv.call(request),
+            _ => {
+                let mut request = request.map(Body::new);
+                // `Request::remote_addr` looks for it there.
+                if let Some(Remote { address, .. }) = request.extensions().get().cloned() {
+                    request.extensions_mut().insert(address);
+                }
+                Box::pin(others.call(request))
+            }
+        })
     }
 }
 
@@ -40,37 +72,12 @@ impl Service<Request<Body>> for Front {
     type Future = MapOk<BoxFuture<Response<Body>, Infallible>, fn(Response<Body>) -> Response<Body>>;
 
     fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
-        Service::<Request<Body>>::poll_ready(&mut self.others, context)
+        Service::<Request<Body>>::poll_ready(&mut self.services.others, context)
     }
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
-        let path = request.uri().path();
-        let (for_keys, shape) = (Self::is_for_keys(path), Shape::of(path));
-        let request = request.map(|body| self.request_memory.bounded(body, shape));
-        let answer: BoxFuture<_, _> = match &mut self.kv {
-            Some(kv) if for_keys => kv.call(request),
-            _ => {
-                let mut request = request.map(Body::new);
-                // `Request::remote_addr` looks for it there.
-                if let Some(Caller { address, .. }) = request.extensions().get().cloned() {
-                    request.extensions_mut().insert(address);
-                }
-                Box::pin(self.others.call(request))
-            }
-        };
+        let answer =
+            self.dispatch(request).unwrap_or_else(|refused| Box::pin(ready(Ok(refused.into_http()))));
         answer.map_ok(counted)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_calls_of_the_kv_service_take_the_fast_path() {
-        assert!(Front::is_for_keys("/kvcluster.v1.Kv/Get"));
-        for other in ["/kvcluster.v1.Kvs/Get", "/kvcluster.v1.Cluster/Get", "/kvcluster.v1.Kv", "/", ""] {
-            assert!(!Front::is_for_keys(other), "{other}");
-        }
     }
 }

@@ -1,7 +1,9 @@
 //! A whole node: its services and their ports, its startup and its shutdown.
 
+mod connections;
 mod front;
 mod http;
+mod local;
 mod node;
 mod services;
 mod stop;

@@ -6,6 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use access::Port;
 use raft::NodeId;
 use rustix::fs::statvfs;
 use store::replica::ExitCode;
@@ -13,9 +14,10 @@ use tokio::sync::watch;
 
 use super::http::{self, Shown};
 use super::services::{self, Serving};
-use crate::admin::look_for_removal;
+use crate::admin::{DamagedAdmin, SecurityService, look_for_removal};
 use crate::api::RequestTimes;
-use crate::config::{Budget, Config, TlsMode, memory_limit};
+use crate::config::{Budget, Config, memory_limit};
+use crate::guard::Guard;
 use crate::health::{Readiness, observe};
 use crate::metrics::{Scrape, Sources};
 use crate::net::{ConnectionLimits, Listener, Rooms, raise_open_files};
@@ -73,19 +75,6 @@ pub(crate) enum State {
     Damaged,
 }
 
-/// Returns the TLS of the port for clients, if there is a certificate.
-fn tls(config: &Config) -> Result<Option<Arc<tls::Server>>, Termination> {
-    let (Some(certificate), Some(key)) = (config.tls_cert_file.clone(), config.tls_key_file.clone()) else {
-        return Ok(None);
-    };
-    let plain = match config.tls_mode {
-        TlsMode::Permissive => tls::Plain::Accepted,
-        TlsMode::Required => tls::Plain::Refused,
-    };
-    let server = tls::Server::new(tls::ServerFiles { certificate, key, client_authorities: None }, plain);
-    server.map(Arc::new).map(Some).map_err(|error| Termination::new(ExitCode::Configuration, error, None))
-}
-
 struct Listeners {
     client: Listener,
     peer: Listener,
@@ -99,13 +88,15 @@ impl Node {
     /// # Errors
     /// Returns why the process must exit. If the data is damaged, the data folder is marked.
     pub async fn start(config: Config) -> Result<Self, Termination> {
-        let tls = tls(&config)?;
+        let guard =
+            Guard::new(&config).map_err(|error| Termination::new(ExitCode::Configuration, error, None))?;
         let lock = lock(&config.data_dir, config.lock_timeout).await?;
         let budget = budget(&config, disk_bytes(&config.data_dir)?);
         let most = ConnectionLimits::of(&budget, raise_open_files());
         let listeners = Listeners {
-            client: Listener::open("client_listen", config.client_listen, most.clients)?.with_tls(tls),
-            peer: Listener::open("peer_listen", config.peer_listen, most.others)?,
+            client: Listener::open("client_listen", config.client_listen, most.clients)?
+                .guarded(&guard, Port::Client),
+            peer: Listener::open("peer_listen", config.peer_listen, most.others)?.guarded(&guard, Port::Peer),
             http: Listener::open("http_listen", config.http_listen, most.others)?,
         };
         let addresses = Addresses {
@@ -116,10 +107,11 @@ impl Node {
         tracing::info!(
             client = %addresses.client, peer = %addresses.peer, http = %addresses.http,
             data = %config.data_dir.display(), version = env!("CARGO_PKG_VERSION"),
-            tls = config.tls_cert_file.is_some(),
+            tls = guard.has_tls(),
             "kv-node starts"
         );
         let peers = RuntimeThread::start("peers")?;
+        peers.runtime().spawn(guard.clone().watch_files());
         let threads = std::thread::available_parallelism().map_or(1, |cores| cores.get().min(CLIENT_THREADS));
         let clients = (0..threads).map(|_| RuntimeThread::start("clients")).collect::<Result<Vec<_>, _>>()?;
         let (readiness, shown) = watch::channel(Readiness::starting());
@@ -136,14 +128,15 @@ impl Node {
                     "the data are damaged: this node takes no part, replace it"
                 );
                 readiness.send_replace(Readiness::not("damaged", damage.message.clone()));
-                let mine = mine(&config, addresses).peer;
-                let serving = services::damaged(listeners.peer, damage, mine);
+                let peer_address = mine(&config, addresses).peer;
+                let serving = services::damaged(listeners.peer, DamagedAdmin { damage, peer_address, guard });
                 peers.runtime().spawn(services::report("peers", serving));
                 State::Damaged
             }
             None => {
                 let listeners = (listeners.client, listeners.peer);
-                Self::open(&config, &budget, addresses, listeners, (&clients, &peers), &readiness, &scrape)?
+                let book = address_book(&config, addresses).guarded(guard);
+                Self::open(&config, &budget, book, listeners, (&clients, &peers), &readiness, &scrape)?
             }
         };
         Ok(Self { config, addresses, readiness, state, lock, peers, clients })
@@ -152,7 +145,7 @@ impl Node {
     fn open(
         config: &Config,
         budget: &Budget,
-        addresses: Addresses,
+        book: AddressBook,
         listeners: (Listener, Listener),
         runtimes: (&[RuntimeThread], &RuntimeThread),
         readiness: &watch::Sender<Readiness>,
@@ -160,7 +153,6 @@ impl Node {
     ) -> Result<State, Termination> {
         let (_, peers) = runtimes;
         let reserve = budget.reserve();
-        let book = address_book(config, addresses);
         let transport = Arc::new(TransportCounters::default());
         let mut senders = Senders::new(peers.runtime().clone(), book.clone(), Arc::clone(&transport));
         let start_fetching = senders.fetching();
@@ -190,6 +182,11 @@ impl Node {
             mark.leave(&fault, &termination);
             termination
         })?;
+        let (requests, replies) = handle.requests();
+        peers.runtime().spawn(replies);
+        book.guard().follow(&handle, requests.clone(), peers.runtime());
+        let security = SecurityService { requests, book: book.clone() };
+        peers.runtime().spawn(security.clone().advance(handle.clone()));
         mark.remember(handle.summary().borrow().identity.disk);
         start_fetching(handle.clone());
         peers.runtime().spawn(introduce(handle.clone(), book.clone(), Arc::clone(&transport)));
@@ -199,6 +196,7 @@ impl Node {
             transport: Arc::clone(&transport),
             times: Arc::clone(&times),
             rooms: rooms.clone(),
+            guard: book.guard().clone(),
         });
         let election_timeout = config.election_timeout;
         peers.runtime().spawn(observe(handle.summary(), readiness.clone(), election_timeout));
@@ -207,6 +205,7 @@ impl Node {
         let parts = services::Parts {
             handle: handle.clone(),
             book: book.clone(),
+            security,
             readiness: readiness.subscribe(),
             transport,
             times,

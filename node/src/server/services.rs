@@ -8,6 +8,7 @@ use std::time::Duration;
 use futures_util::Stream;
 use futures_util::future::join_all;
 use proto::admin::v1::admin_server::AdminServer;
+use proto::admin::v1::security_server::SecurityServer;
 use proto::peer::v1::forward_server::ForwardServer;
 use proto::peer::v1::raft_server::RaftServer;
 use proto::peer::v1::snapshot_server::SnapshotServer;
@@ -21,13 +22,14 @@ use tonic::transport::Server;
 use tonic_health::ServingStatus;
 use tonic_health::server::HealthReporter;
 
-use super::front::Front;
-use crate::admin::{AdminService, Beginning, DamagedAdmin};
+use super::front::Services;
+use super::{connections, local};
+use crate::admin::{AdminService, Beginning, DamagedAdmin, SecurityService};
 use crate::api::{ApiSettings, ClusterService, Executor, ForwardService, KvService, RequestTimes};
 use crate::config::{Config, PEER_MESSAGE_BYTES};
 use crate::health::Readiness;
-use crate::net::{CLIENT_WINDOW, Connection, Listener, RequestMemory, Rooms, stop_begins};
-use crate::process::{RuntimeThread, Termination};
+use crate::net::{Accepted, CLIENT_WINDOW, Listener, RequestMemory, Rooms, stop_begins};
+use crate::process::RuntimeThread;
 use crate::store_loop::Handle;
 use crate::transport::{AddressBook, Forwarder, RaftService, SnapshotService, TransportCounters};
 
@@ -46,6 +48,8 @@ pub struct Parts {
     pub handle: Handle,
     /// The addresses of the nodes.
     pub book: AddressBook,
+    /// Manages the policy.
+    pub security: SecurityService,
     /// Whether this node is ready for traffic.
     pub readiness: watch::Receiver<Readiness>,
     /// Counters of the transport between nodes.
@@ -82,8 +86,16 @@ pub fn serve(
 ) -> Serving {
     let (draining, drained) = watch::channel(false);
     let [client, peer] = [client, peer].map(|listener| listener.with_room(&parts.rooms.response_memory));
+    let administration = administration(&parts);
+    if let Some(first) = clients.first() {
+        let (others, request_memory) = (administration.clone(), parts.rooms.request_memory.clone());
+        let services = Services { kv: Some(kv(config, first, &parts)), others, request_memory };
+        let (data, book) = (config.data_dir.clone(), parts.book.clone());
+        let serving = local::serve(client_server(config), services, data, book, drained.clone());
+        first.runtime().spawn(report("socket", serving));
+    }
     let clients = serve_clients(config, client, clients, &parts, &drained);
-    let serving = serve_peers(config, peer, peers, parts, drained);
+    let serving = serve_peers(config, peer, peers, parts, administration, drained);
     peers.runtime().spawn(report("peers", serving));
     Serving { draining, clients }
 }
@@ -110,6 +122,16 @@ fn executor(
     )
 }
 
+fn kv(config: &Config, runtime: &RuntimeThread, parts: &Parts) -> KvServer<KvService> {
+    let most = config.message_bytes.0;
+    let summary = parts.handle.summary();
+    let cluster = move || summary.borrow().identity.member.unwrap_or_default().0;
+    let room = parts.rooms.forwarding.clone();
+    let forwarder = Forwarder::new(parts.book.clone(), cluster, config.deadline, room);
+    let kv = KvService::new(executor(config, runtime, parts, Some(forwarder)));
+    KvServer::new(kv).max_decoding_message_size(most).max_encoding_message_size(most)
+}
+
 fn serve_clients(
     config: &Config,
     listener: Listener,
@@ -128,7 +150,7 @@ fn serve_clients(
     runtimes.iter().zip(connections).map(serve).collect()
 }
 
-fn serve_clients_on<C: Stream<Item = io::Result<Connection<tls::Stream>>> + Send>(
+fn serve_clients_on<C: Stream<Item = Accepted> + Send>(
     config: &Config,
     runtime: &RuntimeThread,
     connections: C,
@@ -136,21 +158,14 @@ fn serve_clients_on<C: Stream<Item = io::Result<Connection<tls::Stream>>> + Send
     drained: watch::Receiver<bool>,
 ) -> impl Future<Output = io::Result<()>> + Send + use<C> {
     let most = config.message_bytes.0;
-    let summary = parts.handle.summary();
-    let cluster = move || summary.borrow().identity.member.unwrap_or_default().0;
-    let room = parts.rooms.forwarding.clone();
-    let forwarder = Forwarder::new(parts.book.clone(), cluster, config.deadline, room);
-    let kv = KvService::new(executor(config, runtime, parts, Some(forwarder)), drained.clone());
-    let kv = KvServer::new(kv).max_decoding_message_size(most).max_encoding_message_size(most);
+    let kv = kv(config, runtime, parts);
     let cluster = ClusterService::new(&parts.handle, parts.book.clone());
     let cluster = ClusterServer::new(cluster).max_decoding_message_size(most);
     let (reporter, health) = tonic_health::server::health_reporter();
     let health = health.max_decoding_message_size(most);
     runtime.runtime().spawn(show_health(reporter, parts.readiness.clone(), drained.clone()));
     let request_memory = parts.rooms.request_memory.clone();
-    let server = server(config)
-        .initial_stream_window_size(CLIENT_WINDOW)
-        .initial_connection_window_size(CLIENT_CONNECTION_WINDOW);
+    let server = client_server(config);
     async move {
         let v1 = reflection().build_v1().map_err(io::Error::other)?;
         let v1alpha = reflection().build_v1alpha().map_err(io::Error::other)?;
@@ -160,14 +175,9 @@ fn serve_clients_on<C: Stream<Item = io::Result<Connection<tls::Stream>>> + Send
             .add_service(v1.max_decoding_message_size(most))
             .add_service(v1alpha.max_decoding_message_size(most))
             .prepare();
-        server
-            .serve_with_incoming_shutdown(
-                Front { kv: Some(kv), others, request_memory },
-                connections,
-                stop_begins(drained),
-            )
-            .await
-            .map_err(io::Error::other)
+        connections::serve(server, Services { kv: Some(kv), others, request_memory }, connections, drained)
+            .await;
+        Ok(())
     }
 }
 
@@ -209,40 +219,58 @@ async fn show_health(
     }
 }
 
+/// Returns the services that the port for peers shares with the socket file.
+fn administration(parts: &Parts) -> Routes {
+    let (handle, addresses, readiness) = (parts.handle.clone(), parts.book.clone(), parts.readiness.clone());
+    let cluster = ClusterService::new(&handle, addresses.clone());
+    Routes::new(AdminServer::new(AdminService {
+        handle,
+        addresses,
+        readiness,
+        beginning: Beginning::default(),
+    }))
+    .add_service(SecurityServer::new(parts.security.clone()))
+    .add_service(ClusterServer::new(cluster))
+}
+
 fn serve_peers(
     config: &Config,
     listener: Listener,
     runtime: &RuntimeThread,
     parts: Parts,
+    administration: Routes,
     drained: watch::Receiver<bool>,
 ) -> impl Future<Output = io::Result<()>> + Send + use<> {
     let most = config.message_bytes.0.max(2 * PEER_MESSAGE_BYTES);
-    let forward = ForwardService::new(executor(config, runtime, &parts, None), drained.clone());
-    let Parts { handle, book, readiness, transport, .. } = parts;
-    let raft = RaftService::new(handle.clone(), book.clone(), Arc::clone(&transport));
-    let snapshot = SnapshotService::new(handle.clone(), transport);
-    let admin = AdminService { handle, addresses: book, readiness, beginning: Beginning::default() };
+    let forward = ForwardService::new(executor(config, runtime, &parts, None));
+    let Parts { handle, book, transport, .. } = parts;
+    let raft = RaftService::new(handle.clone(), book, Arc::clone(&transport));
+    let snapshot = SnapshotService::new(handle, transport);
     // One stream carries frames with several appends. A window of one append would block it after each of them.
     let server = server(config)
         .initial_stream_window_size(PEER_WINDOW)
         .initial_connection_window_size(PEER_CONNECTION_WINDOW)
         .max_concurrent_streams(None);
-    let others = Routes::new(RaftServer::new(raft).max_decoding_message_size(most))
+    let others = administration
+        .add_service(RaftServer::new(raft).max_decoding_message_size(most))
         .add_service(
             SnapshotServer::new(snapshot).max_decoding_message_size(most).max_encoding_message_size(most),
         )
         .add_service(
             ForwardServer::new(forward).max_decoding_message_size(most).max_encoding_message_size(most),
         )
-        .add_service(AdminServer::new(admin).max_decoding_message_size(most))
         .prepare();
-    let front = Front { kv: None, others, request_memory: RequestMemory::of_peers(most) };
+    let services = Services { kv: None, others, request_memory: RequestMemory::of_peers(most) };
     async move {
-        server
-            .serve_with_incoming_shutdown(front, listener.incoming()?, stop_begins(drained))
-            .await
-            .map_err(io::Error::other)
+        connections::serve(server, services, listener.incoming()?, drained).await;
+        Ok(())
     }
+}
+
+fn client_server(config: &Config) -> Server {
+    server(config)
+        .initial_stream_window_size(CLIENT_WINDOW)
+        .initial_connection_window_size(CLIENT_CONNECTION_WINDOW)
 }
 
 /// Creates a server with the settings that all gRPC servers of a node share.
@@ -255,10 +283,19 @@ fn server(config: &Config) -> Server {
         .http2_keepalive_timeout(Some(Duration::from_secs(10)))
 }
 
-/// Serves the administration of a node with damaged data, which advertises `peer_address`.
-pub async fn damaged(peer: Listener, damage: Termination, peer_address: String) -> io::Result<()> {
-    let server = Server::builder().add_service(AdminServer::new(DamagedAdmin { damage, peer_address }));
-    server.serve_with_incoming(peer.incoming()?).await.map_err(io::Error::other)
+/// Serves the administration of a node with damaged data.
+pub async fn damaged(peer: Listener, admin: DamagedAdmin) -> io::Result<()> {
+    let (others, request_memory) =
+        (Routes::new(AdminServer::new(admin)), RequestMemory::of_peers(PEER_MESSAGE_BYTES));
+    let (_never, drained) = watch::channel(false);
+    connections::serve(
+        Server::builder(),
+        Services { kv: None, others, request_memory },
+        peer.incoming()?,
+        drained,
+    )
+    .await;
+    Ok(())
 }
 
 /// Waits for a server, and logs an error if it fails.

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use raft::{Header, NodeId};
+use store::range::Policy;
 use store::snapshot::{ChunkContent, ChunkReply, ChunkRequest};
 use store::store::{AdminError, AdminReply, AdminRequest, NodeEnvelope, NodeStatus, Roster};
 use thiserror::Error;
@@ -24,6 +25,7 @@ pub(crate) type Databases = Arc<[(&'static str, Gauge)]>;
 pub struct Handle {
     pub(crate) inbox: Arc<Inbox>,
     pub(crate) summary: watch::Receiver<Summary>,
+    pub(crate) policy: watch::Receiver<Policy>,
     pub(crate) counters: Arc<Counters>,
     pub(crate) upkeep: Arc<Queue<Task>>,
     pub(crate) snapshots: watch::Receiver<SnapshotSummary>,
@@ -87,6 +89,12 @@ impl Handle {
     #[must_use]
     pub fn summary(&self) -> watch::Receiver<Summary> {
         self.summary.clone()
+    }
+
+    /// Returns the applied policy. It is updated before any reply that depends on a later entry.
+    #[must_use]
+    pub fn policy(&self) -> watch::Receiver<Policy> {
+        self.policy.clone()
     }
 
     /// Reads a piece of a snapshot for the peer `from`. Returns `None` if too many requests are queued or the process

@@ -6,7 +6,7 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use raft::{Header, NodeId};
-use store::request::{Request, RequestError};
+use store::request::{Request, RequestError, Requester};
 use store::snapshot::ChunkRequest;
 use store::store::{AdminReply, AdminRequest, BatchSeq, NodeEnvelope, NodeStatus, Roster, StoreCall};
 use tokio::sync::{Notify, oneshot};
@@ -65,6 +65,7 @@ pub(super) enum Errand {
 pub(super) struct ClientRequest {
     /// The number of the mailbox that gets the reply.
     pub(super) mailbox: usize,
+    pub(super) by: Requester,
     pub(super) request: Request,
     /// The memory that the request takes.
     pub(super) bytes: usize,
@@ -359,6 +360,7 @@ mod tests {
     fn request(bytes: usize) -> ClientRequest {
         ClientRequest {
             mailbox: 0,
+            by: Requester::default(),
             request: Request::OpenSession,
             bytes,
             is_write: false,
@@ -371,6 +373,7 @@ mod tests {
         let identity = DiskIdentity { disk: DiskId(1), member: None };
         let summary = Summary::without_replica(identity, Boot::default());
         Handle {
+            policy: watch::channel(Default::default()).1,
             inbox: Arc::clone(inbox),
             summary: watch::channel(summary).1,
             counters: Arc::default(),

@@ -3,7 +3,7 @@
 
 use std::sync::{Arc, Mutex};
 
-use store::request::{self, Reply, Request, RequestError};
+use store::request::{self, Reply, Request, RequestError, Requester};
 use tokio::sync::{Notify, oneshot};
 
 use super::inbox::{ClientRequest, Inbox};
@@ -27,7 +27,18 @@ impl RequestSender {
     /// was executed, and [`RequestError::OutcomeUnknown`] otherwise. If a thread panics, it is dropped without a
     /// call.
     pub fn send(&self, request: Request, callback: impl FnOnce(request::Result<Reply>) + Send + 'static) {
+        self.send_by(Requester::default(), request, callback);
+    }
+
+    /// Like [`RequestSender::send`], for a caller that may own sessions and holds.
+    pub fn send_by(
+        &self,
+        by: Requester,
+        request: Request,
+        callback: impl FnOnce(request::Result<Reply>) + Send + 'static,
+    ) {
         let request = ClientRequest {
+            by,
             mailbox: self.mailbox,
             bytes: size::of_request(&request),
             is_write: request.is_write(),

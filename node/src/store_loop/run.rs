@@ -7,10 +7,12 @@ use std::time::Duration;
 use raft::NodeId;
 use store::engine::Engine;
 use store::log_store::{LogBatch, LogReader};
+use store::range::Policy;
 use store::replica::{Now, StoreFault};
 use store::request::Address;
 use store::snapshot::ChunkRequest;
 use store::store::{BatchSeq, NodeEnvelope, Output, Store};
+use tokio::sync::watch;
 
 use super::clock;
 use super::inbox::{ClientRequest, Errand, Input, Taken};
@@ -52,6 +54,7 @@ pub(super) struct StoreLoop<L, E> {
     pub(super) flushes: SyncSender<()>,
     pub(super) outbound: Box<dyn Outbound>,
     pub(super) publisher: Publisher,
+    pub(super) policy: watch::Sender<Policy>,
     pub(super) waiting: Waiting,
     pub(super) pulse: Arc<Pulse>,
     pub(super) meter: LoadMeter,
@@ -120,6 +123,12 @@ impl<L: LogReader, E: Engine> StoreLoop<L, E> {
             }
         }
         let output = self.store.poll_output(now);
+        // Published before the replies, which are checked against it.
+        if let Some(policy) =
+            self.store.policy().filter(|policy| policy.version > self.policy.borrow().version)
+        {
+            self.policy.send_replace(policy.clone());
+        }
         let busy = output.is_some() || !taken.foreground.is_empty();
         output.map_or(Ok(()), |output| self.perform(output))?;
         taken.answered = self.waiting.take_answered();
@@ -151,8 +160,9 @@ impl<L: LogReader, E: Engine> StoreLoop<L, E> {
     }
 
     fn request(&mut self, now: Now, request: ClientRequest) {
+        let by = request.by;
         let (token, request) = self.waiting.add_client(request);
-        self.store.request(now, token, self.whole, request);
+        self.store.request_by(now, token, self.whole, by, request);
     }
 
     fn perform(&mut self, output: Output) -> Result<(), StoreFault> {

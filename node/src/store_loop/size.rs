@@ -15,6 +15,7 @@ pub(super) fn of_request(request: &Request) -> usize {
             Request::Write(write) => of_write(write),
             Request::Read(Read { query: Query::Get { key }, .. }) => key.len(),
             Request::Read(Read { query: Query::Scan(scan), .. }) => scan.start.len() + scan.end.len(),
+            Request::SetPolicy { content, .. } => content.len(),
             Request::Settle(_)
             | Request::OpenSession
             | Request::CloseSession { .. }

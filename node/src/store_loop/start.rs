@@ -113,7 +113,9 @@ where
     let (turns, writes) = (Arc::new(Pulse::default()), Arc::new(Pulse::default()));
     let publisher = Publisher::new(store.status(clock::now()), caught_up_entries);
     let snapshots = watch::Sender::new(SnapshotSummary::default());
+    let policy = watch::Sender::new(store.policy().cloned().unwrap_or_default());
     let handle = Handle {
+        policy: policy.subscribe(),
         inbox: Arc::clone(&shared.inbox),
         summary: publisher.subscribe(),
         counters: Arc::clone(&shared.counters),
@@ -130,6 +132,7 @@ where
         flushes,
         outbound,
         publisher,
+        policy,
         waiting: Waiting::new(),
         pulse: Arc::clone(&turns),
         meter: LoadMeter::new(&shared.counters),

@@ -14,6 +14,7 @@ use tokio::runtime::Handle;
 use tokio::sync::watch;
 
 use super::lock;
+use crate::guard::Guard;
 use crate::process;
 
 /// The configured addresses of peers.
@@ -84,9 +85,9 @@ pub(super) struct Met {
     client: Option<String>,
 }
 
-/// The addresses of all known nodes; cheap to clone.
+/// The addresses of all known nodes, and the guard that secures connections to them; cheap to clone.
 #[derive(Clone, Debug)]
-pub struct AddressBook(Arc<Inner>);
+pub struct AddressBook(Arc<Inner>, Guard);
 
 #[derive(Debug)]
 struct Inner {
@@ -139,18 +140,37 @@ impl AddressBook {
         learned: BTreeMap<NodeId, Place>,
         file: Option<PathBuf>,
     ) -> Self {
-        Self(Arc::new(Inner {
-            mine,
-            configured,
-            learned: Mutex::new(learned),
-            seen: Mutex::default(),
-            met: watch::Sender::default(),
-            silent: Mutex::default(),
-            changed: watch::Sender::default(),
-            displaced: watch::Sender::default(),
-            file,
-            keeping: Mutex::default(),
-        }))
+        Self(
+            Arc::new(Inner {
+                mine,
+                configured,
+                learned: Mutex::new(learned),
+                seen: Mutex::default(),
+                met: watch::Sender::default(),
+                silent: Mutex::default(),
+                changed: watch::Sender::default(),
+                displaced: watch::Sender::default(),
+                file,
+                keeping: Mutex::default(),
+            }),
+            Guard::default(),
+        )
+    }
+
+    /// Lets `guard` secure the connections to these addresses.
+    #[must_use]
+    pub fn guarded(self, guard: Guard) -> Self {
+        Self(self.0, guard)
+    }
+
+    pub(crate) fn guard(&self) -> &Guard {
+        &self.1
+    }
+
+    /// Returns the address for peers of the node that serves clients at `client`.
+    pub(crate) fn peer_of_client(&self, client: &str) -> Option<String> {
+        let node = *self.learned().iter().rfind(|(_, place)| place.client.as_deref() == Some(client))?.0;
+        self.peer(node)
     }
 
     /// Returns the addresses that this node advertises.

@@ -28,7 +28,6 @@ const ALIVE: Duration = Duration::from_secs(2);
 const WINDOW: u32 = 16 << 20;
 
 fn endpoint(address: &str) -> Result<Endpoint, Error> {
-    // TLS will be added here, as in the listener.
     let endpoint = Endpoint::from_shared(format!("http://{address}"))?;
     Ok(endpoint
         .connect_timeout(CONNECT)
@@ -39,34 +38,65 @@ fn endpoint(address: &str) -> Result<Endpoint, Error> {
         .initial_connection_window_size(WINDOW))
 }
 
+/// When a connection is encrypted.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Encrypt {
+    /// If the members use TLS.
+    ByPolicy,
+    Always,
+}
+
 /// Connects to `node` at `address`, a host:port.
-pub(super) async fn connect(address: &str, node: NodeId, book: &AddressBook) -> Result<Channel, Error> {
-    endpoint(address)?.connect_with_connector(connector(address, node, book)).await
+pub(crate) async fn connect(
+    address: &str,
+    node: NodeId,
+    book: &AddressBook,
+    encrypt: Encrypt,
+) -> Result<Channel, Error> {
+    endpoint(address)?.connect_with_connector(connector(address, Some(node), book, encrypt)).await
 }
 
 /// Like [`connect`], but connects on first use, and again after the connection breaks.
 pub(super) fn connect_later(address: &str, node: NodeId, book: &AddressBook) -> Result<Channel, Error> {
-    Ok(endpoint(address)?.connect_with_connector_lazy(connector(address, node, book)))
+    Ok(endpoint(address)?.connect_with_connector_lazy(connector(
+        address,
+        Some(node),
+        book,
+        Encrypt::ByPolicy,
+    )))
 }
 
 /// Connects to whichever node is at `address`, a host:port.
-pub(crate) async fn connect_to(address: &str) -> Result<Channel, Error> {
-    endpoint(address)?.connect().await
+pub(crate) async fn connect_to(address: &str, book: &AddressBook) -> Result<Channel, Error> {
+    endpoint(address)?.connect_with_connector(connector(address, None, book, Encrypt::ByPolicy)).await
+}
+
+/// Describes an error with its causes. By itself, that of a connection only says "transport error".
+pub(crate) fn with_causes(error: &(dyn std::error::Error + 'static)) -> String {
+    let mut texts: Vec<_> =
+        std::iter::successors(Some(error), |error| error.source()).map(ToString::to_string).collect();
+    texts.dedup();
+    texts.join(": ")
 }
 
 fn connector(
     address: &str,
-    node: NodeId,
+    node: Option<NodeId>,
     book: &AddressBook,
-) -> impl Service<Uri, Response = TokioIo<TcpStream>, Error = io::Error, Future: Send> + Send + use<> {
+    encrypt: Encrypt,
+) -> impl Service<Uri, Response = TokioIo<tls::Stream>, Error = io::Error, Future: Send> + Send + use<> {
     let (address, book) = (address.to_owned(), book.clone());
     tower::service_fn(move |_| {
-        let (address, seen) = (address.clone(), book.seen(node));
+        let (address, seen, guard) =
+            (address.clone(), node.and_then(|node| book.seen(node)), book.guard().clone());
         async move {
             let socket = reach(&address, seen).await?;
             // Messages are small and must not wait for more data.
             socket.set_nodelay(true)?;
-            Ok(TokioIo::new(socket))
+            if encrypt == Encrypt::ByPolicy && !guard.uses_tls() {
+                return Ok(TokioIo::new(tls::Stream::Plain(socket)));
+            }
+            guard.connect(node, socket).await.map(TokioIo::new)
         }
     })
 }

@@ -5,21 +5,22 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use access::Caller;
 use futures_util::stream;
 use prost::Message;
+use proto::peer::v1::ForwardRequest;
 use proto::peer::v1::forward_client::ForwardClient;
 use proto::v1::batch_item::Request;
 use proto::v1::batch_result::Result as Outcome;
 use proto::v1::error_detail::Kind;
 use proto::v1::{
-    BatchItem, BatchRequest, BatchResult, Busy, DeadlineExceeded, ErrorDetail, NoLeader, OutcomeUnknown,
-    TooLarge,
+    BatchItem, BatchResult, Busy, DeadlineExceeded, ErrorDetail, NoLeader, OutcomeUnknown, TooLarge,
 };
 use raft::{ClusterId, NodeId};
-use tokio::sync::{Notify, OwnedSemaphorePermit};
+use tokio::sync::{Notify, OwnedSemaphorePermit, watch};
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 
-use super::{AddressBook, channel, lock};
+use super::{AddressBook, Encrypt, channel, lock};
 use crate::config::PEER_MESSAGE_BYTES;
 use crate::hex;
 use crate::net::{Room, parts_of};
@@ -55,16 +56,17 @@ pub struct Forwarder {
 }
 
 /// The stream to one leader.
-#[derive(Default)]
 struct Link {
+    /// Once this has changed, new requests take a new stream. This one only waits for its answers.
+    reconnects: watch::Receiver<()>,
     state: Mutex<State>,
     filled: Notify,
 }
 
 #[derive(Default)]
 struct State {
-    /// Requests that are not sent yet, each with the room that it takes.
-    queue: VecDeque<(BatchItem, OwnedSemaphorePermit)>,
+    /// Requests that are not sent yet, each with the name of its caller and the room that it takes.
+    queue: VecDeque<(BatchItem, String, OwnedSemaphorePermit)>,
     waiting: HashMap<u64, Waiting>,
     last: u64,
     closed: bool,
@@ -83,7 +85,7 @@ struct Waiting {
 
 impl Waiting {
     fn end(self, kind: Kind, message: &str) {
-        let error = ErrorDetail { message: message.into(), kind: Some(kind) };
+        let error = ErrorDetail { message: message.into(), kind: Some(kind), denied: None };
         (self.then)(BatchResult { id: self.id, result: Some(Outcome::Error(error)) });
     }
 
@@ -115,7 +117,13 @@ impl Forwarder {
 
     /// Forwards `item` to `leader`, at most once. `then` is called with the answer, which has the id of the item.
     /// Must be called on the runtime of the caller.
-    pub fn forward(&self, leader: NodeId, item: BatchItem, then: impl FnOnce(BatchResult) + Send + 'static) {
+    pub fn forward(
+        &self,
+        leader: NodeId,
+        caller: &Caller,
+        item: BatchItem,
+        then: impl FnOnce(BatchResult) + Send + 'static,
+    ) {
         let changes = !matches!(item.request, Some(Request::Get(_) | Request::Scan(_)));
         let patience = match item.deadline_millis {
             0 => self.default_deadline,
@@ -123,15 +131,18 @@ impl Forwarder {
         };
         let deadline = Instant::now() + patience;
         let waiting = Waiting { id: item.id, then: Box::new(then), deadline, sent: false, changes };
-        self.link(leader).push(item, waiting, &self.room);
+        self.link(leader).push(item, caller.to_string(), waiting, &self.room);
     }
 
     /// Returns the stream to a leader, and opens it if necessary.
     fn link(&self, leader: NodeId) -> Arc<Link> {
         let mut links = lock(&self.links);
-        links.retain(|_, link| !lock(&link.state).closed);
+        links.retain(|_, link| {
+            !lock(&link.state).closed && !link.reconnects.has_changed().unwrap_or_default()
+        });
         let link = links.entry(leader).or_insert_with(|| {
-            let link = Arc::new(Link::default());
+            let reconnects = self.book.guard().reconnects();
+            let link = Arc::new(Link { reconnects, state: Mutex::default(), filled: Notify::new() });
             let receiver = receiver((self.cluster)(), leader);
             tokio::spawn(run(Arc::clone(&link), self.book.clone(), leader, receiver));
             link
@@ -149,8 +160,8 @@ pub(crate) fn receiver(cluster: ClusterId, node: NodeId) -> String {
 }
 
 impl Link {
-    fn push(&self, mut item: BatchItem, waiting: Waiting, room: &Room) {
-        let size = item.encoded_len();
+    fn push(&self, mut item: BatchItem, caller: String, waiting: Waiting, room: &Room) {
+        let size = item.encoded_len() + caller.len();
         if size > PEER_MESSAGE_BYTES - AROUND {
             let (size, limit) = (size as u64, (PEER_MESSAGE_BYTES - AROUND) as u64);
             let kind = Kind::TooLarge(TooLarge { what: "the request".into(), size, limit });
@@ -171,7 +182,7 @@ impl Link {
         item.id = state.last;
         state.waiting.insert(item.id, waiting);
         let wake = state.queue.is_empty();
-        state.queue.push_back((item, place));
+        state.queue.push_back((item, caller, place));
         drop(state);
         if wake {
             self.filled.notify_one();
@@ -179,11 +190,11 @@ impl Link {
     }
 
     /// Waits until there are requests to send, and returns them. From here on they may be executed.
-    async fn take(&self) -> BatchRequest {
+    async fn take(&self) -> ForwardRequest {
         loop {
-            let items = lock(&self.state).take();
-            if !items.is_empty() {
-                return BatchRequest { items };
+            let batch = lock(&self.state).take();
+            if !batch.items.is_empty() {
+                return batch;
             }
             self.filled.notified().await;
         }
@@ -237,26 +248,27 @@ impl Link {
 
 impl State {
     /// Takes as many items as fit into a batch, but at least one if there is any.
-    fn take(&mut self) -> Vec<BatchItem> {
-        let (mut items, mut bytes) = (Vec::new(), 0);
-        while let Some((_, place)) = self.queue.front()
+    fn take(&mut self) -> ForwardRequest {
+        let (mut items, mut callers, mut bytes) = (Vec::new(), Vec::new(), 0);
+        while let Some((.., place)) = self.queue.front()
             && (items.is_empty() || bytes + place.num_permits() <= BATCH_BYTES)
-            && let Some((item, place)) = self.queue.pop_front()
+            && let Some((item, caller, place)) = self.queue.pop_front()
         {
             bytes += place.num_permits();
             if let Some(waiting) = self.waiting.get_mut(&item.id) {
                 waiting.sent = true;
             }
             items.push(item);
+            callers.push(caller);
         }
-        items
+        ForwardRequest { items, callers }
     }
 
     /// Removes requests from the queue that have reached their deadline, so that it does not grow if the leader does
     /// not read.
     fn forget_unsent(&mut self) {
         let Self { queue, waiting, .. } = self;
-        queue.retain(|(item, _)| waiting.contains_key(&item.id));
+        queue.retain(|(item, ..)| waiting.contains_key(&item.id));
     }
 }
 
@@ -295,7 +307,10 @@ async fn run(link: Arc<Link>, book: AddressBook, leader: NodeId, receiver: Strin
 
 async fn stream_to(link: &Arc<Link>, book: &AddressBook, leader: NodeId, receiver: &str) {
     let Some(address) = book.peer(leader) else { return };
-    let Ok(Ok(channel)) = timeout(CONNECT, channel::connect(&address, leader, book)).await else { return };
+    let Ok(Ok(channel)) = timeout(CONNECT, channel::connect(&address, leader, book, Encrypt::ByPolicy)).await
+    else {
+        return;
+    };
     let requests = stream::unfold(Arc::clone(link), async |link| {
         let batch = link.take().await;
         Some((batch, link))

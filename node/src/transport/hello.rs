@@ -22,6 +22,7 @@ pub(super) fn write(header: &Header, book: &AddressBook) -> Hello {
         to_node: to.node.0,
         to_disk: hex::write(to.disk.0),
         addresses: addresses(header, book),
+        policy_version: book.guard().gate().rules.version(),
     }
 }
 

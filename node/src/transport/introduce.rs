@@ -13,7 +13,7 @@ use raft::{Boot, Header, NodeId, Peer, Target};
 use tokio::time::{sleep, timeout};
 
 use super::senders::TransportCounters;
-use super::{AddressBook, channel, hello, peer};
+use super::{AddressBook, Encrypt, channel, hello, peer};
 use crate::store_loop::{Handle, Summary};
 
 /// How long to wait before trying members again that were not reached.
@@ -70,7 +70,7 @@ fn headers(summary: &Summary) -> Vec<Header> {
 async fn tell(header: &Header, book: &AddressBook, counters: &TransportCounters) -> bool {
     for address in book.places(header.to.node) {
         let telling = async {
-            let channel = channel::connect(&address, header.to.node, book).await.ok()?;
+            let channel = channel::connect(&address, header.to.node, book, Encrypt::ByPolicy).await.ok()?;
             let frame = RaftFrame { hello: Some(hello::write(header, book)), ..RaftFrame::default() };
             Some(RaftClient::new(channel).send(stream::iter([frame])).await)
         };

@@ -22,7 +22,7 @@ mod whereabouts;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 pub use address_book::{AddressBook, Mine, PeerAddresses};
-pub(crate) use channel::connect_to;
+pub(crate) use channel::{Encrypt, connect, connect_to, with_causes};
 pub use forward::Forwarder;
 pub(crate) use forward::{RECEIVER, receiver};
 pub use introduce::introduce;

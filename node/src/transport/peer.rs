@@ -16,7 +16,7 @@ use tokio::time::{Instant, timeout};
 use tonic::{Code, Status};
 
 use super::senders::TransportCounters;
-use super::{AddressBook, channel, hello, lock};
+use super::{AddressBook, Encrypt, channel, hello, lock, with_causes};
 use crate::config::PEER_MESSAGE_BYTES;
 
 /// The limits of a queue. Envelopes beyond them are dropped, because Raft sends them again. A window of appends has
@@ -138,11 +138,18 @@ pub(super) async fn run(queue: Arc<Queue>, book: AddressBook, counters: Arc<Tran
         let places = book.places(node);
         // If an address does not answer, the one before it is tried.
         let address = places.get(failures % places.len().max(1)).map(String::as_str);
-        let begun = Instant::now();
+        // A member that is behind may still require TLS after the cluster has turned it off.
+        let gate = book.guard().gate();
+        let may_require_tls = gate.standing.is_certified && gate.rules.version() > 0;
+        let is_second_try = failures / places.len().max(1) % 2 == 1;
+        let encrypt = if may_require_tls && is_second_try { Encrypt::Always } else { Encrypt::ByPolicy };
+        let (begun, reconnects) = (Instant::now(), book.guard().reconnects());
         let moved = tokio::select! {
             biased;
             () = book.moved(node, &places) => true,
-            () = deliver(&queue, &header, address, &book, &counters) => false,
+            () = deliver(&queue, &header, address, encrypt, &book, &counters) => {
+                reconnects.has_changed().unwrap_or_default()
+            }
         };
         failures = if moved || begun.elapsed() > SOUND { 0 } else { failures + 1 };
         if moved || begun.elapsed() > BACK_OFF.1 {
@@ -161,6 +168,7 @@ async fn deliver(
     queue: &Arc<Queue>,
     header: &Header,
     address: Option<&str>,
+    encrypt: Encrypt,
     book: &AddressBook,
     counters: &Arc<TransportCounters>,
 ) {
@@ -172,18 +180,19 @@ async fn deliver(
         }
         return;
     };
-    let channel = match channel::connect(address, node, book).await {
+    // Made first, so that it notices if the policy changes during the handshake.
+    let frames = Frames::new(Arc::clone(queue), *header, book, Arc::clone(counters));
+    let channel = match channel::connect(address, node, book, encrypt).await {
         Ok(channel) => channel,
         Err(error) => {
             counters.dropped.add(queue.clear());
             if let Some(times) = counters.unreachable.count() {
-                tracing::info!(%node, address, times, %error, "a peer cannot be reached");
+                tracing::info!(%node, address, times, error = with_causes(&error), "a peer cannot be reached");
             }
             return;
         }
     };
     tracing::debug!(%node, address, "connected");
-    let frames = Frames::new(Arc::clone(queue), *header, book, Arc::clone(counters));
     let mut client = RaftClient::new(channel).max_encoding_message_size(2 * PEER_MESSAGE_BYTES);
     let ended = client.send(frames.into_stream()).await;
     counters.reconnects.add(1);
@@ -216,6 +225,8 @@ struct Frames {
     hello: Option<Hello>,
     book: AddressBook,
     changes: watch::Receiver<()>,
+    /// Ends the stream, so that the next one uses the current certificate and stage of TLS.
+    reconnects: watch::Receiver<()>,
     /// The addresses that the receiver has been sent.
     told: Vec<NodeAddress>,
     /// Envelopes that were taken from the queue and are not sent yet.
@@ -232,9 +243,20 @@ impl Drop for Frames {
 impl Frames {
     fn new(queue: Arc<Queue>, header: Header, book: &AddressBook, counters: Arc<TransportCounters>) -> Self {
         // Subscribed before the book is read, so that no change is missed.
+        let reconnects = book.guard().reconnects();
         let (changes, hello) = (book.changes(), hello::write(&header, book));
         let (told, taken) = (hello.addresses.clone(), VecDeque::new());
-        Self { queue, header, hello: Some(hello), book: book.clone(), changes, told, taken, counters }
+        Self {
+            queue,
+            header,
+            hello: Some(hello),
+            book: book.clone(),
+            changes,
+            reconnects,
+            told,
+            taken,
+            counters,
+        }
     }
 
     fn into_stream(self) -> impl Stream<Item = RaftFrame> + Send + 'static {
@@ -243,9 +265,10 @@ impl Frames {
                 return Some((RaftFrame { hello: Some(hello), ..RaftFrame::default() }, frames));
             }
             if frames.taken.is_empty() {
-                let queue = Arc::clone(&frames.queue);
+                let (queue, mut reconnects) = (Arc::clone(&frames.queue), frames.reconnects.clone());
                 tokio::select! {
                     biased;
+                    _ = reconnects.changed() => return None,
                     addresses = frames.news() => {
                         return Some((RaftFrame { addresses, ..RaftFrame::default() }, frames));
                     }

@@ -13,6 +13,8 @@ use tonic::{Request, Response, Status, Streaming};
 
 use super::senders::TransportCounters;
 use super::{AddressBook, hello, whereabouts};
+use crate::errors::not_admitted;
+use crate::guard::Call;
 use crate::store_loop::Handle;
 
 /// A stream without a hello for this long is closed, because its memory is reserved for peers.
@@ -41,10 +43,14 @@ impl RaftService {
     }
 
     /// Checks the hello in the first frame, and returns the identities of both sides.
-    async fn greet(&self, hello: &Hello) -> Result<Header, Status> {
+    async fn greet(&self, call: &Call, hello: &Hello) -> Result<Header, Status> {
         let header = hello::read(hello)
             .ok_or_else(|| Status::invalid_argument("the ids in the hello are malformed"))?;
+        call.speaks_for(hello.from_node).map_err(not_admitted)?;
         self.recognise(&header)?;
+        if call.is_by_member() {
+            self.book.guard().called_with_tls(hello.policy_version);
+        }
         self.meet(&header, hello).await?;
         self.handle.connected(header).await;
         Ok(header)
@@ -90,8 +96,9 @@ impl RaftService {
 
 #[tonic::async_trait]
 impl Raft for RaftService {
-    async fn send(&self, request: Request<Streaming<RaftFrame>>) -> Result<Response<RaftEnd>, Status> {
+    async fn send(&self, mut request: Request<Streaming<RaftFrame>>) -> Result<Response<RaftEnd>, Status> {
         let from = request.remote_addr();
+        let mut call = Call::of(request.extensions_mut())?;
         let mut frames = request.into_inner();
         let first = timeout(FIRST_FRAME, frames.message()).await;
         let first = first.map_err(|_| self.refuse(Status::deadline_exceeded("no hello arrived in time")))?;
@@ -99,11 +106,12 @@ impl Raft for RaftService {
         let hello = frame.hello.take();
         let hello =
             hello.ok_or_else(|| self.refuse(Status::invalid_argument("the first frame has no hello")))?;
-        let header = self.greet(&hello).await.map_err(|status| self.refuse(status))?;
+        let header = self.greet(&call, &hello).await.map_err(|status| self.refuse(status))?;
         if let Some(from) = from {
             self.book.see(header.from.node, from.ip());
         }
         loop {
+            call.renew().map_err(|refusal| self.refuse(not_admitted(refusal)))?;
             if self.book.met_boot(header.from.node).is_some_and(|met| met != header.from.boot) {
                 // Another process has introduced itself as the same node.
                 self.meet(&header, &hello).await.map_err(|status| self.refuse(status))?;

@@ -10,6 +10,8 @@ use store::snapshot::{ChunkContent, ChunkRequest, Piece};
 use tonic::{Request, Response, Status};
 
 use super::senders::TransportCounters;
+use crate::errors::not_admitted;
+use crate::guard::Call;
 use crate::hex;
 use crate::store_loop::Handle;
 
@@ -29,8 +31,10 @@ impl SnapshotService {
 
 #[tonic::async_trait]
 impl Snapshot for SnapshotService {
-    async fn fetch(&self, request: Request<FetchRequest>) -> Result<Response<FetchResponse>, Status> {
+    async fn fetch(&self, mut request: Request<FetchRequest>) -> Result<Response<FetchResponse>, Status> {
+        let call = Call::of(request.extensions_mut())?;
         let request = request.into_inner();
+        call.speaks_for(request.from_node).map_err(not_admitted)?;
         let me = self.handle.summary().borrow().identity.member;
         let (cluster, node) = me.unwrap_or_default();
         if hex::read(&request.cluster_id) != Some(cluster.0) || request.to_node != node.0 {

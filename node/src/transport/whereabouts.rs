@@ -30,7 +30,7 @@ pub(super) async fn check(header: &Header, hello: &Hello, book: &AddressBook) ->
         book.is_there(node);
         return check_boot(header, hello, said, book).await;
     };
-    match ask(&from).await.filter(|there| there.disk_id == hello.from_disk) {
+    match ask(&from, book).await.filter(|there| there.disk_id == hello.from_disk) {
         // Both addresses lead to the same process.
         Some(there) if there.peer_address == said => {
             book.is_there(node);
@@ -64,7 +64,7 @@ async fn check_boot(header: &Header, hello: &Hello, said: &str, book: &AddressBo
     let is_another = |there: &NodeStatusResponse| {
         there.disk_id == hello.from_disk && there.boot_nonce != 0 && there.boot_nonce != boot.nonce
     };
-    match ask(said).await.filter(is_another) {
+    match ask(said, book).await.filter(is_another) {
         Some(_) => Err(Status::already_exists(format!(
             "node {node} runs at {said}, with the same disk as the process at another address that advertises this \
              one: one of them uses a copy"
@@ -74,9 +74,9 @@ async fn check_boot(header: &Header, hello: &Hello, said: &str, book: &AddressBo
 }
 
 /// Returns the status of the node at `address`, if there is one.
-async fn ask(address: &str) -> Option<NodeStatusResponse> {
+async fn ask(address: &str, book: &AddressBook) -> Option<NodeStatusResponse> {
     let asked = async {
-        let channel = channel::connect_to(address).await.ok()?;
+        let channel = channel::connect_to(address, book).await.ok()?;
         let answer = AdminClient::new(channel).node_status(NodeStatusRequest {}).await;
         answer.ok().map(tonic::Response::into_inner)
     };

@@ -1,12 +1,13 @@
 //! Every node accepts every request, and forwards it to the leader at most once.
 
+use proto::peer::v1::ForwardRequest;
 use proto::peer::v1::forward_client::ForwardClient;
 use proto::v1::batch_item::Request as ProtoRequest;
 use proto::v1::batch_result::Result as ProtoResult;
 use proto::v1::cluster_client::ClusterClient;
 use proto::v1::consistency::Level;
 use proto::v1::error_detail::Kind;
-use proto::v1::{BatchRequest, GetClusterRequest, OpenSessionRequest};
+use proto::v1::{GetClusterRequest, OpenSessionRequest};
 use testing::{Cluster, Options, wait_until};
 use tokio_stream::once;
 
@@ -85,7 +86,8 @@ async fn a_forwarded_write_is_not_forwarded_again() {
     };
     let cluster_id = wait_until("the follower knows where the leader is", address_known).await;
     let batch = |receiver: Option<String>| {
-        let mut request = tonic::Request::new(once(BatchRequest { items: items.clone() }));
+        let mut request =
+            tonic::Request::new(once(ForwardRequest { items: items.clone(), callers: Vec::new() }));
         if let Some(receiver) = receiver {
             request.metadata_mut().insert("kvcluster-receiver", receiver.parse().unwrap());
         }

@@ -24,7 +24,9 @@ fn documented() -> BTreeSet<String> {
 
 #[tokio::test]
 async fn documented_metrics_match_the_served_ones() {
-    let cluster = Cluster::start(1, Options::default()).await;
+    let folder = tempfile::tempdir().unwrap();
+    let cluster =
+        Cluster::start(1, Options { authority: Some(folder.path().into()), ..Options::default() }).await;
     let address = cluster.node(1).http_address();
     // Clock offsets and staleness are unknown before the first read or round of heartbeats.
     let seen: BTreeSet<String> = wait_until("the metrics", async || {

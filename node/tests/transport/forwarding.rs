@@ -51,7 +51,8 @@ impl Forwarding {
     fn ask(&self, id: u64, deadline_millis: u32, request: Request) {
         let tell = self.tell.clone();
         let item = BatchItem { id, deadline_millis, request: Some(request) };
-        self.forwarder.forward(LEADER, item, move |result| tell.send(result).unwrap());
+        self.forwarder
+            .forward(LEADER, &access::Caller::Anonymous, item, move |result| tell.send(result).unwrap());
     }
 
     async fn result(&mut self) -> BatchResult {

@@ -3,8 +3,9 @@
 use std::pin::Pin;
 
 use futures_util::Stream;
+use proto::peer::v1::ForwardRequest;
 use proto::peer::v1::forward_server::{Forward, ForwardServer};
-use proto::v1::{BatchItem, BatchRequest, BatchResponse, BatchResult};
+use proto::v1::{BatchItem, BatchResponse, BatchResult};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio_stream::wrappers::UnboundedReceiverStream;
 use tonic::service::Routes;
@@ -19,7 +20,7 @@ pub struct Leader {
 
 /// A stream of requests. Dropping it ends the stream.
 pub struct Session {
-    requests: Streaming<BatchRequest>,
+    requests: Streaming<ForwardRequest>,
     read: Vec<BatchItem>,
     answers: UnboundedSender<Result<BatchResponse, Status>>,
 }
@@ -59,7 +60,7 @@ impl Forward for Accepting {
 
     async fn batch(
         &self,
-        request: Request<Streaming<BatchRequest>>,
+        request: Request<Streaming<ForwardRequest>>,
     ) -> Result<Response<Self::BatchStream>, Status> {
         let (answers, told) = unbounded_channel();
         let session = Session { requests: request.into_inner(), read: Vec::new(), answers };

@@ -45,6 +45,7 @@ fn hello(header: &Header) -> Hello {
         to_node: header.to.node.0,
         to_disk: format!("{:032x}", header.to.disk.0),
         addresses: vec![here],
+        policy_version: 0,
     }
 }
 

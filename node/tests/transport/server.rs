@@ -3,6 +3,7 @@
 use std::net::{SocketAddr, TcpListener};
 use std::thread::{JoinHandle, spawn};
 
+use node::guard::Call;
 use tokio::sync::oneshot;
 use tonic::service::Routes;
 use tonic::transport::server::TcpIncoming;
@@ -27,8 +28,10 @@ impl Server {
             runtime.block_on(async {
                 listener.set_nonblocking(true).unwrap();
                 let incoming = TcpIncoming::from(tokio::net::TcpListener::from_std(listener).unwrap());
-                let serving =
-                    tonic::transport::Server::builder().add_routes(routes).serve_with_incoming(incoming);
+                let serving = tonic::transport::Server::builder()
+                    .layer(axum::Extension(Call::unguarded()))
+                    .add_routes(routes)
+                    .serve_with_incoming(incoming);
                 tokio::select! {
                     served = serving => served.unwrap(),
                     _ = ended => {}

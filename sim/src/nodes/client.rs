@@ -391,7 +391,9 @@ impl World {
             }
             RequestError::Invalid { .. }
             | RequestError::AlreadyAcknowledged { .. }
-            | RequestError::WrongEpoch { .. } => {
+            | RequestError::WrongEpoch { .. }
+            | RequestError::NotOwner { .. }
+            | RequestError::PolicyChanged => {
                 let detail = format!("client {client} receives: {error}");
                 Err(Violation::new("clients are refused for a reason", detail))
             }

@@ -109,7 +109,7 @@ impl Rules {
             self.record(record, timestamp)?;
         }
         match &effects.body {
-            Body::OpenSession => {
+            Body::OpenSession { .. } => {
                 let session = Session { last_active: timestamp, acknowledged_below: 0 };
                 self.sessions.insert(timestamp, session);
             }
@@ -144,11 +144,11 @@ impl Rules {
                 }
                 self.threshold = *threshold;
             }
-            Body::Hold { id, timestamp: held, expires } => {
+            Body::Hold { id, timestamp: held, expires, owner } => {
                 if *held < self.threshold {
                     return broken("held versions can be read", format!("{held:?} < {:?}", self.threshold));
                 }
-                let lasts = Hold { timestamp: *held, expires: *expires }.duration(*id);
+                let lasts = Hold { timestamp: *held, expires: *expires, owner: *owner }.duration(*id);
                 self.holds.insert(*id, (*held, now + at_least(lasts)));
             }
             Body::ReleaseHold { id } => {
@@ -161,6 +161,7 @@ impl Rules {
             | Body::Written(_)
             | Body::ConditionFailed(_)
             | Body::GivenUp(_)
+            | Body::SetPolicy { .. }
             | Body::SetClusterVersion { .. } => {}
         }
         self.last = timestamp;

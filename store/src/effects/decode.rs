@@ -69,12 +69,15 @@ pub fn decode(bytes: &Bytes) -> Result<Effects, DecodeError> {
         }
         kind::GIVEN_UP => Body::GivenUp(reader.record()?),
         kind::CLOSE_SESSION => Body::CloseSession { session: reader.timestamp()? },
-        kind::OPEN_SESSION => Body::OpenSession,
+        kind::OPEN_SESSION => Body::OpenSession { owner: None },
+        kind::OPEN_OWNED_SESSION => Body::OpenSession { owner: Some(reader.owner()?) },
+        kind::SET_POLICY => Body::SetPolicy { content: reader.sized()? },
         kind::EXPIRE_SESSIONS => Body::ExpireSessions { floor: reader.timestamp()? },
         kind::GC_THRESHOLD => Body::GcThreshold { threshold: reader.timestamp()? },
-        kind::HOLD => {
-            let (id, timestamp) = (reader.number()?, reader.timestamp()?);
-            Body::Hold { id, timestamp, expires: reader.timestamp()? }
+        kind::HOLD | kind::OWNED_HOLD => {
+            let (id, timestamp, expires) = (reader.number()?, reader.timestamp()?, reader.timestamp()?);
+            let owner = (kind == kind::OWNED_HOLD).then(|| reader.owner()).transpose()?;
+            Body::Hold { id, timestamp, expires, owner }
         }
         kind::RELEASE_HOLD => Body::ReleaseHold { id: reader.number()? },
         kind::SET_CLUSTER_VERSION => {

@@ -28,17 +28,20 @@ fn write(effects: &Effects, out: &mut impl Sink) {
     writer.number(effects.epoch);
     writer.timestamp(effects.timestamp);
     match &effects.body {
-        Body::Tick | Body::OpenSession => {}
+        Body::Tick => {}
+        Body::OpenSession { owner } => writer.owner(*owner),
+        Body::SetPolicy { content } => writer.sized(content),
         Body::Written(written) => writer.written(written),
         Body::ConditionFailed(failed) => writer.condition_failed(failed),
         Body::GivenUp(record) => writer.record(&Record { request: None, ..*record }),
         Body::CloseSession { session } => writer.timestamp(*session),
         Body::ExpireSessions { floor } => writer.timestamp(*floor),
         Body::GcThreshold { threshold } => writer.timestamp(*threshold),
-        Body::Hold { id, timestamp, expires } => {
+        Body::Hold { id, timestamp, expires, owner } => {
             writer.number(*id);
             writer.timestamp(*timestamp);
             writer.timestamp(*expires);
+            writer.owner(*owner);
         }
         Body::ReleaseHold { id } => writer.number(*id),
         Body::SetClusterVersion { version } => writer.number(u64::from(version.0)),
@@ -54,10 +57,13 @@ fn kind_of(body: &Body) -> u8 {
         Body::ConditionFailed(_) => kind::CONDITION_FAILED,
         Body::GivenUp(_) => kind::GIVEN_UP,
         Body::CloseSession { .. } => kind::CLOSE_SESSION,
-        Body::OpenSession => kind::OPEN_SESSION,
+        Body::OpenSession { owner: None } => kind::OPEN_SESSION,
+        Body::OpenSession { owner: Some(_) } => kind::OPEN_OWNED_SESSION,
         Body::ExpireSessions { .. } => kind::EXPIRE_SESSIONS,
         Body::GcThreshold { .. } => kind::GC_THRESHOLD,
-        Body::Hold { .. } => kind::HOLD,
+        Body::Hold { owner: None, .. } => kind::HOLD,
+        Body::Hold { owner: Some(_), .. } => kind::OWNED_HOLD,
+        Body::SetPolicy { .. } => kind::SET_POLICY,
         Body::ReleaseHold { .. } => kind::RELEASE_HOLD,
         Body::SetClusterVersion { .. } => kind::SET_CLUSTER_VERSION,
     }

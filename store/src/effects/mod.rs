@@ -55,4 +55,9 @@ mod kind {
     pub const REQUEST_WRITTEN: u8 = 12;
     /// [`CONDITION_FAILED`] with a record that contains a fingerprint of the request.
     pub const REQUEST_FAILED: u8 = 13;
+    /// [`OPEN_SESSION`], followed by the 16 bytes of an owner.
+    pub const OPEN_OWNED_SESSION: u8 = 14;
+    /// [`HOLD`], followed by the 16 bytes of an owner.
+    pub const OWNED_HOLD: u8 = 15;
+    pub const SET_POLICY: u8 = 16;
 }

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 
 use super::error::Malformed;
+use crate::request::Owner;
 use crate::timestamp::Timestamp;
 
 /// The unread part of a buffer.
@@ -63,6 +64,12 @@ impl<'a> Reader<'a> {
 
     pub(crate) fn small_number(&mut self) -> Result<u32, Malformed> {
         u32::try_from(self.number()?).map_err(|_| Malformed::TooLarge { bits: 32 })
+    }
+
+    pub(crate) fn owner(&mut self) -> Result<Owner, Malformed> {
+        let (owner, rest) = self.rest.split_first_chunk().ok_or(Malformed::Truncated)?;
+        self.rest = rest;
+        Ok(Owner(*owner))
     }
 
     pub(crate) fn timestamp(&mut self) -> Result<Timestamp, Malformed> {

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use crate::request::WriteOutcome;
+use crate::request::{Owner, WriteOutcome};
 use crate::timestamp::Timestamp;
 
 /// The effects of one command.
@@ -28,7 +28,10 @@ pub enum Body {
     /// A session's write that was not done and never will be: no later attempt may be executed.
     GivenUp(Record),
     /// Opens a session, whose id is the timestamp of the entry.
-    OpenSession,
+    OpenSession {
+        /// Who opened it, if that caller has a name.
+        owner: Option<Owner>,
+    },
     /// Closes a session, and forgets its writes.
     CloseSession {
         /// The session.
@@ -53,6 +56,8 @@ pub enum Body {
         /// `id` plus the duration of the hold. The leader measures the duration by elapsed time, and then releases the
         /// hold.
         expires: Timestamp,
+        /// Who placed it, if that caller has a name.
+        owner: Option<Owner>,
     },
     /// Releases a hold.
     ReleaseHold {
@@ -63,6 +68,11 @@ pub enum Body {
     SetClusterVersion {
         /// The version, which all members support.
         version: ClusterVersion,
+    },
+    /// Replaces the policy of the cluster. Its version is the timestamp of the entry.
+    SetPolicy {
+        /// The policy.
+        content: Bytes,
     },
 }
 
@@ -126,8 +136,10 @@ impl ClusterVersion {
     /// Writes can be given up, sessions can be closed, records contain a fingerprint of their request, and a range
     /// remembers the terms of its log.
     pub const SETTLES: ClusterVersion = ClusterVersion(2);
+    /// There is a policy, and sessions and holds have owners.
+    pub const ACCESS: ClusterVersion = ClusterVersion(3);
     /// The newest version that this program supports.
-    pub const NEWEST: ClusterVersion = Self::SETTLES;
+    pub const NEWEST: ClusterVersion = Self::ACCESS;
 }
 
 impl Effects {
@@ -135,6 +147,9 @@ impl Effects {
     #[must_use]
     pub fn needed_version(&self) -> ClusterVersion {
         match self.body {
+            Body::SetPolicy { .. }
+            | Body::OpenSession { owner: Some(_) }
+            | Body::Hold { owner: Some(_), .. } => ClusterVersion::ACCESS,
             Body::GivenUp(_) | Body::CloseSession { .. } => ClusterVersion::SETTLES,
             Body::Written(Written { record: Some(Record { request: Some(_), .. }), .. })
             | Body::ConditionFailed(ConditionFailed { record: Record { request: Some(_), .. }, .. }) => {
@@ -143,7 +158,7 @@ impl Effects {
             Body::Tick
             | Body::Written(_)
             | Body::ConditionFailed(_)
-            | Body::OpenSession
+            | Body::OpenSession { .. }
             | Body::ExpireSessions { .. }
             | Body::GcThreshold { .. }
             | Body::Hold { .. }

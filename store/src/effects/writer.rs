@@ -1,5 +1,6 @@
 //! Writes encoded values to a sink.
 
+use crate::request::Owner;
 use crate::timestamp::Timestamp;
 
 /// A destination for bytes.
@@ -48,6 +49,11 @@ impl<'a, S: Sink> Writer<'a, S> {
 
     pub(crate) fn count(&mut self, count: usize) {
         self.number(count as u64);
+    }
+
+    /// Writes an owner, or nothing.
+    pub(crate) fn owner(&mut self, owner: Option<Owner>) {
+        owner.into_iter().flat_map(|owner| owner.0).for_each(|byte| self.byte(byte));
     }
 
     pub(crate) fn timestamp(&mut self, timestamp: Timestamp) {

@@ -13,6 +13,7 @@ const DESCRIPTOR: u8 = 0x02;
 const CLUSTER_VERSION: u8 = 0x03;
 const GC_THRESHOLD: u8 = 0x04;
 const SESSION_FLOOR: u8 = 0x05;
+const POLICY: u8 = 0x06;
 const SESSION: u8 = 0x10;
 const SESSION_WRITE: u8 = 0x11;
 const HOLD: u8 = 0x20;
@@ -31,6 +32,8 @@ pub enum Local {
     GcThreshold,
     /// The session floor. Sessions that were opened before it have expired, unless they are stored.
     SessionFloor,
+    /// The policy of the cluster.
+    Policy,
     /// A session.
     Session(
         /// Its id: the timestamp at which it was opened.
@@ -63,6 +66,7 @@ impl fmt::Display for Local {
             Local::ClusterVersion => f.write_str("the cluster version"),
             Local::GcThreshold => f.write_str("the garbage collection threshold"),
             Local::SessionFloor => f.write_str("the session floor"),
+            Local::Policy => f.write_str("the policy"),
             Local::Session(session) => write!(f, "session {session}"),
             Local::SessionWrite(session, number) => write!(f, "write {number} of session {session}"),
             Local::Hold(id) => write!(f, "hold {id}"),
@@ -96,6 +100,7 @@ pub fn local(range: RangeId, what: Local) -> Vec<u8> {
         Local::ClusterVersion => (CLUSTER_VERSION, [None; 2]),
         Local::GcThreshold => (GC_THRESHOLD, [None; 2]),
         Local::SessionFloor => (SESSION_FLOOR, [None; 2]),
+        Local::Policy => (POLICY, [None; 2]),
         Local::Session(session) => (SESSION, [Some(session.0), None]),
         Local::SessionWrite(session, number) => (SESSION_WRITE, [Some(session.0), Some(number)]),
         Local::Hold(id) => (HOLD, [Some(id), None]),
@@ -150,6 +155,7 @@ pub fn decode_local(engine_key: &[u8]) -> Result<(RangeId, Local), DecodeError> 
         CLUSTER_VERSION => Local::ClusterVersion,
         GC_THRESHOLD => Local::GcThreshold,
         SESSION_FLOOR => Local::SessionFloor,
+        POLICY => Local::Policy,
         SESSION => Local::Session(Timestamp(number(&mut rest)?)),
         SESSION_WRITE => Local::SessionWrite(Timestamp(number(&mut rest)?), number(&mut rest)?),
         HOLD => Local::Hold(number(&mut rest)?),

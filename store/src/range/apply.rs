@@ -3,12 +3,12 @@
 use raft::{Entry, LogIndex, LogPosition, MOST_PAST_TERMS, Payload, RangeId};
 use thiserror::Error;
 
-use super::state::{Hold, RangeState, Recorded, Session, codec};
+use super::state::{Hold, Policy, RangeState, Recorded, Session, codec};
 use crate::canary::{Canary, planted};
 use crate::effects::{Body, ClusterVersion, DecodeError, Effects, Record, decode};
 use crate::engine::Batch;
 use crate::key::{Local, encode_value, local, version};
-use crate::request::WriteOutcome;
+use crate::request::{Owner, WriteOutcome};
 use crate::timestamp::Timestamp;
 
 /// The changes of entries to the engine, and the results of their commands.
@@ -162,15 +162,15 @@ impl RangeState {
                     batch.put(version(&change.key, timestamp), encode_value(change.value.as_deref()));
                 }
             }
-            Body::OpenSession => self.open_session(timestamp, batch),
+            Body::OpenSession { owner } => self.open_session(timestamp, owner, batch),
             Body::CloseSession { session } => self.close_session(session, batch),
             Body::ExpireSessions { floor } => self.expire_sessions(floor, batch),
             Body::GcThreshold { threshold } => {
                 self.gc_threshold = self.gc_threshold.max(threshold);
                 batch.put(local(self.range, Local::GcThreshold), codec::encode_timestamp(self.gc_threshold));
             }
-            Body::Hold { id, timestamp, expires } => {
-                let hold = Hold { timestamp, expires };
+            Body::Hold { id, timestamp, expires, owner } => {
+                let hold = Hold { timestamp, expires, owner };
                 batch.put(local(self.range, Local::Hold(id)), codec::encode_hold(&hold));
                 self.holds.insert(id, hold);
             }
@@ -179,6 +179,10 @@ impl RangeState {
                 self.holds.remove(&id);
             }
             Body::SetClusterVersion { version } => self.raise_cluster_version(version, batch)?,
+            Body::SetPolicy { content } => {
+                self.policy = Policy { version: timestamp, content };
+                batch.put(local(self.range, Local::Policy), codec::encode_policy(&self.policy));
+            }
         }
         self.applied.timestamp = timestamp;
         Ok(())
@@ -193,7 +197,7 @@ impl RangeState {
     ) -> Result<(), ApplyFault> {
         let Record { session: id, number, acknowledged_below, request } = *record;
         if planted(Canary::ExpiredSessionExecutes) && !self.sessions.contains_key(&id) {
-            self.open_session(id, batch);
+            self.open_session(id, None, batch);
         }
         let session = self.sessions.get_mut(&id).ok_or(ApplyFault::NoSession { session: id })?;
         session.last_active = timestamp;
@@ -212,8 +216,8 @@ impl RangeState {
         Ok(())
     }
 
-    fn open_session(&mut self, id: Timestamp, batch: &mut Batch) {
-        let session = Session { last_active: id, acknowledged_below: 0, writes: Default::default() };
+    fn open_session(&mut self, id: Timestamp, owner: Option<Owner>, batch: &mut Batch) {
+        let session = Session { last_active: id, acknowledged_below: 0, writes: Default::default(), owner };
         batch.put(local(self.range, Local::Session(id)), codec::encode_session(&session));
         self.sessions.insert(id, session);
     }

@@ -30,4 +30,4 @@ pub use evaluate::{Evaluated, Evaluator, Proposal, Survey, Tick};
 pub use flushed::{applied_in, flushed_applied};
 pub use hash::state_hash;
 pub use overlay::Overlay;
-pub use state::{Applied, Descriptor, Hold, RangeKind, RangeState, Recorded, Session};
+pub use state::{Applied, Descriptor, Hold, Policy, RangeKind, RangeState, Recorded, Session};

@@ -10,6 +10,7 @@ use raft::{LogIndex, LogPosition, Term};
 use super::state::{Hold, RangeState, Recorded, Session};
 use crate::canary::{Canary, planted};
 use crate::effects::{Body, Effects};
+use crate::request::Owner;
 use crate::timestamp::Timestamp;
 
 /// The effects in flight of one leadership. The overlay is dropped as a whole when the leadership ends.
@@ -90,7 +91,7 @@ impl Overlay {
                     self.keys.insert(change.key.clone(), pending);
                 }
             }
-            Body::OpenSession => {
+            Body::OpenSession { .. } => {
                 self.sessions.insert(timestamp, PendingSession::new(index, timestamp));
             }
             Body::CloseSession { session: id } => {
@@ -149,7 +150,7 @@ impl Overlay {
                 }
             } else if matches!(
                 effects.body,
-                Body::OpenSession | Body::CloseSession { .. } | Body::ExpireSessions { .. }
+                Body::OpenSession { .. } | Body::CloseSession { .. } | Body::ExpireSessions { .. }
             ) {
                 self.sessions.retain(|_, session| session.touched > at);
             }
@@ -241,13 +242,32 @@ impl Overlay {
         pending.fold(state.gc_threshold(), Timestamp::max)
     }
 
+    /// Returns the version of the policy after the effects in flight.
+    pub(super) fn policy_version(&self, state: &RangeState) -> Timestamp {
+        let latest =
+            self.in_flight.iter().rfind(|(_, effects)| matches!(effects.body, Body::SetPolicy { .. }));
+        latest.map_or(state.policy().version, |(_, effects)| effects.timestamp)
+    }
+
+    /// Returns the owner of a session that is applied or in flight, or `None` if there is no such session.
+    pub(super) fn session_owner(&self, state: &RangeState, id: Timestamp) -> Option<Option<Owner>> {
+        if let Some(session) = state.sessions().get(&id) {
+            return Some(session.owner);
+        }
+        let at = self.in_flight.binary_search_by_key(&id, |(_, effects)| effects.timestamp).ok()?;
+        match self.in_flight[at].1.body {
+            Body::OpenSession { owner } => Some(owner),
+            _ => None,
+        }
+    }
+
     /// Returns the holds after the effects in flight.
     pub(super) fn holds(&self, state: &RangeState) -> BTreeMap<u64, Hold> {
         let mut holds = state.holds().clone();
         for (_, effects) in &self.in_flight {
             match effects.body {
-                Body::Hold { id, timestamp, expires } => {
-                    holds.insert(id, Hold { timestamp, expires });
+                Body::Hold { id, timestamp, expires, owner } => {
+                    holds.insert(id, Hold { timestamp, expires, owner });
                 }
                 Body::ReleaseHold { id } => {
                     holds.remove(&id);

@@ -48,6 +48,8 @@ pub struct Gathered {
     pub applied_entries: usize,
     /// How many bytes were applied.
     pub applied_bytes: usize,
+    /// Whether one of them replaced the policy.
+    pub applied_policy: bool,
 }
 
 impl Gathered {

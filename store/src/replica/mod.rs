@@ -321,7 +321,9 @@ impl Replica {
         entries: &[Entry],
         out: &mut Gathered,
     ) -> Result<(), StoreFault> {
+        let policy = self.state.policy().version;
         let applied = range::apply(&mut self.state, entries)?;
+        out.applied_policy |= self.state.policy().version != policy;
         let (changes, before) = (applied.batch.changes.len(), out.applied_bytes);
         self.surveys.applied(&applied.batch);
         let (torn, batch) = canary::tear(applied.batch);

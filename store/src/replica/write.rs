@@ -14,7 +14,7 @@ use crate::canary::{Canary, planted};
 use crate::effects::{Body, Effects};
 use crate::engine::Engine;
 use crate::range::{Evaluated, Evaluator, Proposal, RangeError, Survey};
-use crate::request::{Attempt, Operation, Reply, Request, Token, Write};
+use crate::request::{Attempt, Operation, Reply, Request, Requester, Token, Write};
 use crate::timestamp::MedianClock;
 
 /// Why nothing was proposed.
@@ -50,10 +50,19 @@ impl Replica {
         &mut self,
         host: &Host<'_, L, E>,
         token: Token,
+        Requester { owner, confined }: Requester,
         request: Request,
         out: &mut Gathered,
     ) -> Result<(), StoreFault> {
         self.follow_role(host, out);
+        if confined
+            && request.is_write()
+            && let Err(refused) =
+                self.evaluate(host, |evaluator, _| evaluator.check_owner(owner, &request))?
+        {
+            self.refuse(host, token, refused, out);
+            return Ok(());
+        }
         let refused = match request {
             Request::Read(read) => return self.read(host, token, read, out),
             Request::Write(write) => self.write(host, token, write, out)?,
@@ -63,7 +72,7 @@ impl Replica {
                 let room = self.evaluate(host, |evaluator, clock| evaluator.make_room_for_session(clock))?;
                 match room.and_then(|proposal| self.propose(host, proposal, None)) {
                     Ok(()) => self
-                        .evaluate(host, |evaluator, clock| evaluator.open_session(clock).map(Some))?
+                        .evaluate(host, |evaluator, clock| evaluator.open_session(owner, clock).map(Some))?
                         .and_then(|proposal| self.propose(host, proposal, Some(Awaits::Session(token)))),
                     Err(refused) => Err(refused),
                 }
@@ -74,8 +83,13 @@ impl Replica {
                 proposal.and_then(|proposal| self.propose_or_answer(host, token, proposal))
             }
             Request::Hold { timestamp, duration } => self
-                .evaluate(host, |evaluator, clock| evaluator.hold(timestamp, duration, clock).map(Some))?
+                .evaluate(host, |evaluator, clock| {
+                    evaluator.hold(timestamp, duration, owner, clock).map(Some)
+                })?
                 .and_then(|proposal| self.propose(host, proposal, Some(Awaits::Hold(token)))),
+            Request::SetPolicy { replaces, content } => self
+                .evaluate(host, |evaluator, clock| evaluator.set_policy(replaces, content, clock).map(Some))?
+                .and_then(|proposal| self.propose(host, proposal, Some(Awaits::Done(token)))),
             Request::ReleaseHold { id } => {
                 let proposal = self.evaluate(host, |evaluator, clock| evaluator.release_hold(id, clock))?;
                 proposal.and_then(|proposal| self.propose_or_answer(host, token, proposal))

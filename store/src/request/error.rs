@@ -103,6 +103,15 @@ pub enum RequestError {
         /// The number of the write.
         number: u64,
     },
+    /// The session or the hold belongs to another caller.
+    #[error("the {what} belongs to another caller")]
+    NotOwner {
+        /// Which of the two.
+        what: &'static str,
+    },
+    /// The policy that was to be replaced is not the current one.
+    #[error("the policy has changed since it was read")]
+    PolicyChanged,
     /// Some members would not understand the effects of the request.
     #[error(
         "this request needs cluster version {}, but the cluster is at version {}: upgrade all members first",

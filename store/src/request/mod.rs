@@ -3,11 +3,13 @@
 mod error;
 mod limits;
 mod read;
+mod requester;
 mod write;
 
 pub use error::RequestError;
 pub use limits::Limits;
 pub use read::{Consistency, Page, Query, Read, Row, Scan, Versioned};
+pub use requester::{Owner, Requester};
 pub use write::{Attempt, Condition, Operation, Test, Write, WriteOutcome};
 
 use std::time::Duration;
@@ -57,6 +59,13 @@ pub enum Request {
     ReleaseHold {
         /// The hold.
         id: u64,
+    },
+    /// Replace the policy of the cluster.
+    SetPolicy {
+        /// The version of the current policy.
+        replaces: Timestamp,
+        /// The new policy, which the store does not interpret.
+        content: Bytes,
     },
 }
 

@@ -16,16 +16,22 @@ pub(super) struct Flushing {
     /// When the last flush began.
     begun: Time,
     under_way: bool,
+    is_urgent: bool,
 }
 
 impl Flushing {
     pub(super) fn new(now: Time) -> Self {
-        Self { entries: 0, bytes: 0, begun: now, under_way: false }
+        Self { entries: 0, bytes: 0, begun: now, under_way: false, is_urgent: false }
     }
 
     pub(super) fn applied(&mut self, entries: usize, bytes: usize) {
         self.entries += entries;
         self.bytes += bytes;
+    }
+
+    /// Makes the next flush begin as soon as possible.
+    pub(super) fn hurry(&mut self) {
+        self.is_urgent = true;
     }
 
     /// Returns whether a flush should begin: either because enough was applied, or because anything was applied and
@@ -34,7 +40,7 @@ impl Flushing {
     pub(super) fn is_due(&mut self, now: Time, settings: &Settings, is_short: bool) -> bool {
         let much = self.bytes >= settings.flush_bytes || self.entries >= settings.flush_entries;
         let late = self.bytes > 0 && now.since(self.begun) >= longest(settings, is_short);
-        if self.under_way || !much && !late {
+        if self.under_way || !much && !late && !self.is_urgent {
             return false;
         }
         *self = Self { under_way: true, ..Self::new(now) };

@@ -12,7 +12,7 @@ use crate::canary::{Canary, planted};
 use crate::engine::Engine;
 use crate::log_store::{self, LogReader};
 use crate::replica::{Now, Replica, Report};
-use crate::request::{Address, Request, RequestError, Token};
+use crate::request::{Address, Request, RequestError, Requester, Token};
 
 /// The number of replicas that are prefetched into the CPU cache together.
 const WARM: usize = 8;
@@ -77,6 +77,11 @@ impl<L: LogReader, E: Engine> Store<L, E> {
 
     /// Takes a client request. The reply carries the same `token`.
     pub fn request(&mut self, now: Now, token: Token, address: Address, request: Request) {
+        self.request_by(now, token, address, Requester::default(), request);
+    }
+
+    /// Like [`Store::request`], for a caller that may own sessions and holds.
+    pub fn request_by(&mut self, now: Now, token: Token, address: Address, by: Requester, request: Request) {
         self.advance(now);
         if self.fault.is_some() {
             return;
@@ -91,7 +96,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
                 out.refuse(token, RequestError::WrongEpoch { epoch: present });
                 return Ok(());
             }
-            replica.request(host, token, request, out)
+            replica.request(host, token, by, request, out)
         });
         match taken {
             Some(result) => self.fail(result),

@@ -75,9 +75,14 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             snapshots,
             applied_entries,
             applied_bytes,
+            applied_policy,
             ..
         } = gathered;
         self.flushing.applied(applied_entries, applied_bytes);
+        if applied_policy {
+            // After a crash, the node must not let in callers that it has already locked out.
+            self.flushing.hurry();
+        }
         let cluster = self.identity.member.unwrap_or_default().0;
         let reported = (now.wall_millis, self.peers.spare_bytes(), self.settings.supported);
         let changed = changes.into_iter().map(|(token, result)| (token, Ok(AdminReply::Changed(result))));

@@ -2,9 +2,10 @@
 
 use raft::{Boot, RangeId};
 
-use super::Store;
+use super::{FIRST_RANGE, Store};
 use crate::engine::Engine;
 use crate::log_store::{DiskIdentity, FirstVoters};
+use crate::range::Policy;
 use crate::replica::{Host, Now, ReplicaStatus};
 
 /// A snapshot of the observable state of a node.
@@ -54,6 +55,12 @@ impl<L, E: Engine> Store<L, E> {
             counters: self.counters,
             replicas: self.replicas.values().map(|replica| replica.status(&host)).collect(),
         }
+    }
+
+    /// Returns the policy that this node has applied, if it has a replica.
+    #[must_use]
+    pub fn policy(&self) -> Option<&Policy> {
+        self.replicas.get(&FIRST_RANGE).map(|replica| replica.state().policy())
     }
 
     /// Returns the status of one replica.

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use store::effects::ClusterVersion;
 use store::range::Descriptor;
 use store::request::{
     Address, Attempt, Condition, Consistency, Operation, Query, Read, Reply, Request, RequestError, Scan,
@@ -228,5 +229,21 @@ fn requests_with_a_wrong_epoch_are_refused() {
         world.nodes[0].store.as_mut().unwrap().request(now, token, other, request);
         world.pump(0);
         assert_eq!(world.replies.pop(), Some((token, Err(RequestError::WrongEpoch { epoch: 1 }))));
+    }
+}
+
+#[test]
+fn a_node_knows_the_policy_after_a_crash_without_a_leader() {
+    let mut world = World::of(1, 3, ClusterVersion::NEWEST);
+    world.bootstrap(3);
+    world.done(put("k", "1"));
+    world.pass_millis(2_000);
+    let content = Bytes::from("rules");
+    world.done(Request::SetPolicy { replaces: Timestamp::ZERO, content: content.clone() });
+    world.pass_millis(200);
+    (0..3).for_each(|at| world.crash(at));
+    for at in 0..3 {
+        world.start(at);
+        assert_eq!(world.nodes[at].store.as_ref().unwrap().policy().unwrap().content, content);
     }
 }

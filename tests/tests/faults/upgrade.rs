@@ -1,23 +1,11 @@
 //! Compatibility with the released version: its data, its nodes in one cluster with current ones, and its kvctl.
 
-use std::path::PathBuf;
 use std::process::{Command, Output};
 
-use process_tests::{Load, say, verify};
+use process_tests::{Load, released, verify};
 use testing::{Cluster, Options, wait_until};
 
 use crate::{alone, cluster_of};
-
-/// Returns the path of a program of the released version. If `dev/released` has not built it, prints that the test is
-/// skipped.
-fn released(program: &str) -> Option<PathBuf> {
-    let path = std::env::var_os("KVCLUSTER_CACHE").map(|cache| PathBuf::from(cache).join("released"));
-    let path = path.map(|folder| folder.join(program)).filter(|path| path.exists());
-    if path.is_none() {
-        say(&format!("released {program}: SKIPPED, run dev/released to build it"));
-    }
-    path
-}
 
 /// Upgrades the followers first and the leader last, like the operator.
 #[tokio::test]

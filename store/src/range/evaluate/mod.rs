@@ -3,6 +3,7 @@
 //! Requests are evaluated on the state that the log will lead to: the applied state with the [`Overlay`] on top. The
 //! order of evaluation is the order of the log, so no locks are held until an entry commits.
 
+mod access;
 mod conditions;
 mod delete_range;
 mod fingerprint;

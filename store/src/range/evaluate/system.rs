@@ -6,7 +6,7 @@ use super::{Evaluator, Proposal, RangeError, invalid, within};
 use crate::canary::{Canary, planted};
 use crate::effects::{Body, ClusterVersion};
 use crate::engine::Engine;
-use crate::request::{Depends, RequestError};
+use crate::request::{Depends, Owner, RequestError};
 use crate::timestamp::{Timestamp, TimestampSource};
 
 /// The retry delay of a client that has to wait until other clients release something.
@@ -71,12 +71,16 @@ impl<E: Engine> Evaluator<'_, E> {
     ///
     /// # Errors
     /// There are too many sessions.
-    pub fn open_session(&self, clock: &mut impl TimestampSource) -> Result<Proposal, RangeError> {
+    pub fn open_session(
+        &self,
+        owner: Option<Owner>,
+        clock: &mut impl TimestampSource,
+    ) -> Result<Proposal, RangeError> {
         if self.overlay.session_count(self.state) >= self.limits.sessions {
             let what = "the limit of open sessions is reached";
             return Err(RequestError::Busy { what, delay_millis: RETRY_MILLIS }.into());
         }
-        self.propose(Body::OpenSession, clock)
+        self.propose(Body::OpenSession { owner: self.recordable(owner) }, clock)
     }
 
     /// Closes a session. Returns `None` if it has already ended.
@@ -146,6 +150,7 @@ impl<E: Engine> Evaluator<'_, E> {
         &self,
         timestamp: Timestamp,
         duration: Duration,
+        owner: Option<Owner>,
         clock: &mut impl TimestampSource,
     ) -> Result<Proposal, RangeError> {
         let oldest = self.overlay.gc_threshold(self.state);
@@ -170,7 +175,7 @@ impl<E: Engine> Evaluator<'_, E> {
         }
         let now = clock.next(self.overlay.timestamp());
         let expires = Timestamp(now.0.saturating_add(Timestamp::from_millis(millis).0));
-        self.propose_at(now, Body::Hold { id: now.0, timestamp, expires })
+        self.propose_at(now, Body::Hold { id: now.0, timestamp, expires, owner: self.recordable(owner) })
     }
 
     /// Releases a hold. Returns `None` if it has already ended.

@@ -4,11 +4,12 @@
 //! value      = FORMAT fields                      nothing may follow
 //! applied    = index term timestamp last-write
 //! descriptor = kind epoch start end
-//! session    = last-active acknowledged-below
+//! session    = last-active acknowledged-below [owner]
 //! outcome    = [REQUEST request] WRITTEN timestamp deleted
 //!            | [REQUEST request] FAILED timestamp index version value
 //!            | GIVEN-UP
-//! hold       = timestamp expires
+//! hold       = timestamp expires [owner]
+//! policy     = version content
 //! term       = number
 //! ```
 //!
@@ -17,13 +18,13 @@
 use bytes::Bytes;
 use raft::{LogIndex, LogPosition, Term};
 
-use super::{Applied, Descriptor, Hold, RangeKind, Recorded, Session};
+use super::{Applied, Descriptor, Hold, Policy, RangeKind, Recorded, Session};
 use crate::effects::reader::Reader;
 use crate::effects::writer::Writer;
 use crate::effects::{ClusterVersion, Fingerprint, Malformed};
 use crate::key::Local;
 use crate::range::StateError;
-use crate::request::WriteOutcome;
+use crate::request::{Owner, WriteOutcome};
 use crate::timestamp::Timestamp;
 
 /// The first byte of every value.
@@ -123,9 +124,10 @@ pub(crate) fn decode_term(what: Local, value: &Bytes) -> Result<Term, StateError
 }
 
 pub(crate) fn encode_session(session: &Session) -> Bytes {
-    encoded(18, |out| {
+    encoded(34, |out| {
         out.timestamp(session.last_active);
         out.number(session.acknowledged_below);
+        out.owner(session.owner);
     })
 }
 
@@ -133,7 +135,7 @@ pub(crate) fn encode_session(session: &Session) -> Bytes {
 pub(crate) fn decode_session(what: Local, value: &Bytes) -> Result<Session, StateError> {
     decoded(what, value, |from| {
         let (last_active, acknowledged_below) = (from.timestamp()?, from.number()?);
-        Ok(Session { last_active, acknowledged_below, writes: Default::default() })
+        Ok(Session { last_active, acknowledged_below, writes: Default::default(), owner: owner(from)? })
     })
 }
 
@@ -188,12 +190,31 @@ pub(crate) fn decode_outcome(what: Local, value: &Bytes) -> Result<Recorded, Sta
 }
 
 pub(crate) fn encode_hold(hold: &Hold) -> Bytes {
-    encoded(16, |out| {
+    encoded(32, |out| {
         out.timestamp(hold.timestamp);
         out.timestamp(hold.expires);
+        out.owner(hold.owner);
     })
 }
 
 pub(crate) fn decode_hold(what: Local, value: &Bytes) -> Result<Hold, StateError> {
-    decoded(what, value, |from| Ok(Hold { timestamp: from.timestamp()?, expires: from.timestamp()? }))
+    decoded(what, value, |from| {
+        Ok(Hold { timestamp: from.timestamp()?, expires: from.timestamp()?, owner: owner(from)? })
+    })
+}
+
+/// Reads the owner at the end of a value, if there is one. Owners exist since cluster version 3.
+fn owner(from: &mut Reader<'_>) -> Result<Option<Owner>, Malformed> {
+    (from.remaining() >= size_of::<Owner>()).then(|| from.owner()).transpose()
+}
+
+pub(crate) fn encode_policy(policy: &Policy) -> Bytes {
+    encoded(18 + policy.content.len(), |out| {
+        out.timestamp(policy.version);
+        out.sized(&policy.content);
+    })
+}
+
+pub(crate) fn decode_policy(value: &Bytes) -> Result<Policy, StateError> {
+    decoded(Local::Policy, value, |from| Ok(Policy { version: from.timestamp()?, content: from.sized()? }))
 }

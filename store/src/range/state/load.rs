@@ -24,10 +24,11 @@ impl RangeState {
         while let Some((key, value)) = cursor.entry() {
             let (_, what) = decode_local(key)?;
             state.take(what, value)?;
+            // Checked at once, because what a newer version has added after it would look like damage.
+            if state.cluster_version > supported {
+                return Err(StateError::NewerClusterVersion { found: state.cluster_version, supported });
+            }
             cursor.next()?;
-        }
-        if state.cluster_version > supported {
-            return Err(StateError::NewerClusterVersion { found: state.cluster_version, supported });
         }
         Ok(state)
     }
@@ -47,6 +48,7 @@ impl RangeState {
             Local::ClusterVersion => self.cluster_version = codec::decode_cluster_version(value)?,
             Local::GcThreshold => self.gc_threshold = codec::decode_timestamp(what, value)?,
             Local::SessionFloor => self.session_floor = codec::decode_timestamp(what, value)?,
+            Local::Policy => self.policy = codec::decode_policy(value)?,
             Local::Session(id) => {
                 self.sessions.insert(id, codec::decode_session(what, value)?);
             }

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use raft::{LogIndex, LogPosition, RangeId, Term};
 
 use crate::effects::{ClusterVersion, Fingerprint};
-use crate::request::WriteOutcome;
+use crate::request::{Owner, WriteOutcome};
 use crate::timestamp::Timestamp;
 
 /// The applied position of a replica.
@@ -62,6 +62,8 @@ pub struct Session {
     pub acknowledged_below: u64,
     /// The numbers of the writes whose outcomes are kept.
     pub writes: BTreeSet<u64>,
+    /// Who opened it.
+    pub owner: Option<Owner>,
 }
 
 impl Session {
@@ -88,6 +90,8 @@ pub struct Hold {
     pub timestamp: Timestamp,
     /// The id of the hold plus its duration. No clock has to reach this timestamp, see [`Hold::duration`].
     pub expires: Timestamp,
+    /// Who placed it.
+    pub owner: Option<Owner>,
 }
 
 impl Hold {
@@ -97,6 +101,15 @@ impl Hold {
     pub fn duration(&self, id: u64) -> Duration {
         Duration::from_millis(self.expires.millis().saturating_sub(Timestamp(id).millis()))
     }
+}
+
+/// Which connections are encrypted, and who may do what. The store only replicates it.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Policy {
+    /// When it was set; [`Timestamp::ZERO`] if it never was.
+    pub version: Timestamp,
+    /// The encoded policy.
+    pub content: Bytes,
 }
 
 /// What a range knows about itself at its applied position.
@@ -110,6 +123,7 @@ pub struct RangeState {
     pub(super) cluster_version: ClusterVersion,
     pub(super) gc_threshold: Timestamp,
     pub(super) session_floor: Timestamp,
+    pub(super) policy: Policy,
     pub(super) sessions: BTreeMap<Timestamp, Session>,
     pub(super) holds: BTreeMap<u64, Hold>,
     pub(super) terms: BTreeMap<LogIndex, Term>,
@@ -126,6 +140,7 @@ impl RangeState {
             cluster_version: ClusterVersion::FIRST,
             gc_threshold: Timestamp::ZERO,
             session_floor: Timestamp::ZERO,
+            policy: Policy::default(),
             sessions: BTreeMap::new(),
             holds: BTreeMap::new(),
             terms: BTreeMap::new(),
@@ -171,6 +186,12 @@ impl RangeState {
     #[must_use]
     pub fn session_floor(&self) -> Timestamp {
         self.session_floor
+    }
+
+    /// Returns the policy of the cluster.
+    #[must_use]
+    pub fn policy(&self) -> &Policy {
+        &self.policy
     }
 
     /// Returns the open sessions, oldest first.

@@ -81,8 +81,11 @@ fn entries_without_a_command_advance_only_the_position() {
 #[test]
 fn results_name_the_entry_and_its_timestamp() {
     let mut state = empty();
-    let applied =
-        apply(&mut state, &[command(1, 10, written(None)), command(2, 11, Body::OpenSession)]).unwrap();
+    let applied = apply(
+        &mut state,
+        &[command(1, 10, written(None)), command(2, 11, Body::OpenSession { owner: None })],
+    )
+    .unwrap();
     let reply = &applied.commands[0];
     assert_eq!(reply.position, LogPosition::new(LogIndex(1), Term(1)));
     assert_eq!(reply.outcome.as_ref().map(super::fixture::timestamp), Some(Timestamp(10)));
@@ -125,7 +128,7 @@ fn an_entry_from_a_newer_version_stops_the_replica() {
     assert!(matches!(newer_format, ApplyFault::Undecodable(DecodeError::NewerFormat { found: 2 })));
     let newer_kind = fault(entry(2, sealed([&[1, 99, 1][..], &[0; 8]].concat())));
     assert!(matches!(newer_kind, ApplyFault::Undecodable(DecodeError::NewerKind { found: 99 })));
-    let (found, supported) = (ClusterVersion(3), SUPPORTED);
+    let (found, supported) = (ClusterVersion(SUPPORTED.0 + 1), SUPPORTED);
     let newer_version = fault(command(2, 11, Body::SetClusterVersion { version: found }));
     assert_eq!(newer_version, ApplyFault::NewerClusterVersion { found, supported });
 }
@@ -155,7 +158,7 @@ fn the_cluster_version_only_rises() {
     leader.commit();
     assert_eq!(leader.state.cluster_version(), ClusterVersion(2));
     assert_eq!(set(&mut leader, 1), Ok(None));
-    assert!(set(&mut leader, 3).is_err());
+    assert!(set(&mut leader, SUPPORTED.0 + 1).is_err());
     leader.accept_body(Body::SetClusterVersion { version: ClusterVersion(1) });
     leader.commit();
     assert_eq!(leader.state.cluster_version(), ClusterVersion(2));

@@ -128,7 +128,7 @@ impl Leader {
     }
 
     pub(super) fn open_session(&mut self) -> Timestamp {
-        let proposal = self.evaluate(|evaluator, clock| evaluator.open_session(clock)).unwrap();
+        let proposal = self.evaluate(|evaluator, clock| evaluator.open_session(None, clock)).unwrap();
         self.accept(proposal);
         self.commit().pop().unwrap().timestamp
     }

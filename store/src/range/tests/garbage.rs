@@ -67,7 +67,8 @@ fn holds_limit_the_threshold_until_released_even_if_clocks_jump() {
     let mut leader = Leader::new();
     let held = leader.put("k", "1");
     let hold = |leader: &mut Leader, at| {
-        let hold = leader.evaluate(|evaluator, clock| evaluator.hold(at, Duration::from_secs(1), clock));
+        let hold =
+            leader.evaluate(|evaluator, clock| evaluator.hold(at, Duration::from_secs(1), None, clock));
         hold.map(|proposal| leader.accept(proposal))
     };
     hold(&mut leader, held).unwrap();
@@ -104,7 +105,7 @@ fn timestamps_in_flight_can_be_held() {
     let mut leader = Leader::new();
     leader.propose(operations([put("k", "1")]));
     let at = leader.overlay.timestamp();
-    let held = leader.evaluate(|evaluator, clock| evaluator.hold(at, Duration::from_secs(1), clock));
+    let held = leader.evaluate(|evaluator, clock| evaluator.hold(at, Duration::from_secs(1), None, clock));
     assert!(held.is_ok());
 }
 
@@ -114,7 +115,7 @@ fn holds_are_limited_and_end_when_released() {
     leader.limits.holds = 1;
     let held = leader.put("k", "1");
     let hold = |leader: &mut Leader, millis| {
-        leader.evaluate(|evaluator, clock| evaluator.hold(held, Duration::from_millis(millis), clock))
+        leader.evaluate(|evaluator, clock| evaluator.hold(held, Duration::from_millis(millis), None, clock))
     };
     let limit = leader.limits.hold_millis;
     let long = hold(&mut leader, limit + 1).unwrap_err();

@@ -203,7 +203,7 @@ impl History {
                     self.propose(proposal, Model::then);
                 }
             }
-            0 => match self.evaluate(|evaluator, clock| evaluator.open_session(clock)) {
+            0 => match self.evaluate(|evaluator, clock| evaluator.open_session(None, clock)) {
                 Ok(proposal) => self.propose(proposal, |model, timestamp| {
                     let mut next = model.then(timestamp);
                     next.sessions.entry(timestamp).or_default().active = timestamp;
@@ -226,7 +226,7 @@ impl History {
             2 | 3 => self.raise_threshold(wanted),
             4 => {
                 let duration = Duration::from_millis(self.random.below(20) as u64);
-                let hold = self.evaluate(|evaluator, clock| evaluator.hold(wanted, duration, clock));
+                let hold = self.evaluate(|evaluator, clock| evaluator.hold(wanted, duration, None, clock));
                 if let Ok(proposal) = hold {
                     self.propose(proposal, |model, timestamp| {
                         let mut next = model.then(timestamp);

@@ -4,12 +4,15 @@ use std::time::Duration;
 use bytes::Bytes;
 use raft::LogIndex;
 
+use super::access::{own, set_policy};
 use super::fixture::{Leader, RANGE, bytes, condition, load, numbered, operations, put, put_if};
+use crate::effects::Body;
 use crate::effects::{ClusterVersion, Malformed};
 use crate::engine::{Batch, Cursor, Engine, View};
 use crate::key::{Local, local, local_span};
 use crate::memory::MemoryEngine;
 use crate::range::{Descriptor, RangeState, StateError};
+use crate::request::Owner;
 use crate::request::Test;
 use crate::timestamp::Timestamp;
 
@@ -24,7 +27,7 @@ fn full() -> Leader {
     leader.open_session();
     let now = leader.state.applied().timestamp;
     let hold =
-        leader.evaluate(|evaluator, clock| evaluator.hold(now, Duration::from_secs(1), clock)).unwrap();
+        leader.evaluate(|evaluator, clock| evaluator.hold(now, Duration::from_secs(1), None, clock)).unwrap();
     leader.accept(hold);
     leader.commit();
     assert!(leader.raise_gc_threshold(one));
@@ -50,15 +53,17 @@ fn applied_state_is_loaded() {
 }
 
 /// The keys and values of range-local state, which are the format on disk: as written by the first release, and with
-/// the additions of the newest cluster version.
+/// the additions of later cluster versions.
 const STORED: &str = include_str!("local_state.txt");
-const STORED_NEWEST: &str = include_str!("local_state_newest.txt");
+const STORED_2: &str = include_str!("local_state_2.txt");
+const STORED_3: &str = include_str!("local_state_3.txt");
 
 #[test]
 fn the_format_of_range_local_state_never_changes() {
     assert_eq!(stored(&full().engine), STORED);
     let mut newest = full();
-    newest.upgrade();
+    newest.accept_body(Body::SetClusterVersion { version: ClusterVersion::SETTLES });
+    newest.commit();
     let session = newest.open_session();
     newest.done(numbered(operations([put("a", "3")]), session, 1, 1));
     let failing = put_if([condition("a", Test::Absent)], "a", "4");
@@ -66,7 +71,13 @@ fn the_format_of_range_local_state_never_changes() {
     newest.settle(session, 3).unwrap();
     newest.commit();
     assert_eq!(load(&newest.engine).unwrap(), newest.state);
-    assert_eq!(stored(&newest.engine), STORED_NEWEST);
+    assert_eq!(stored(&newest.engine), STORED_2);
+    newest.upgrade();
+    own(&mut newest, Some(Owner::named("certificate:CN=app")));
+    set_policy(&mut newest, Timestamp::ZERO).unwrap();
+    newest.commit();
+    assert_eq!(load(&newest.engine).unwrap(), newest.state);
+    assert_eq!(stored(&newest.engine), STORED_3);
 }
 
 fn stored(engine: &MemoryEngine) -> String {

@@ -1,5 +1,6 @@
 //! Tests of one range: each rule by itself, then random histories against a naive model.
 
+mod access;
 mod apply;
 mod conditions;
 mod fixture;

@@ -177,7 +177,7 @@ fn full(sessions: usize) -> Leader {
 fn open(leader: &mut Leader) -> Timestamp {
     let room = leader.evaluate(|evaluator, clock| evaluator.make_room_for_session(clock)).unwrap();
     room.map(|proposal| leader.accept(proposal));
-    let proposal = leader.evaluate(|evaluator, clock| evaluator.open_session(clock)).unwrap();
+    let proposal = leader.evaluate(|evaluator, clock| evaluator.open_session(None, clock)).unwrap();
     leader.accept(proposal);
     leader.overlay.timestamp()
 }

@@ -78,17 +78,18 @@ impl Log {
         let index = self.last().next();
         let timestamp = Timestamp::from_millis(index.0 * 1_000);
         let body = match random.below(40) {
-            _ if self.sessions.is_empty() => Body::OpenSession,
-            0 => Body::OpenSession,
+            _ if self.sessions.is_empty() => Body::OpenSession { owner: None },
+            0 => Body::OpenSession { owner: None },
             1 => Body::GcThreshold { threshold: Timestamp::from_millis((index.0 - 1) * 500) },
             2 => Body::Hold {
+                owner: None,
                 id: index.0,
                 timestamp: Timestamp::from_millis(index.0 * 900),
                 expires: Timestamp::from_millis(index.0 * 2_000),
             },
             _ => self.written(random),
         };
-        if body == Body::OpenSession {
+        if body == (Body::OpenSession { owner: None }) {
             self.sessions.push(timestamp);
         }
         let effects = Effects { epoch: 1, timestamp, body };

@@ -1,0 +1,228 @@
+//! The one place that decides about connections, calls and requests.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use proto::admin::v1::{AccessMode, MemberTls, Policy, StoredPolicy, TlsMode};
+use proto::v1::batch_item::Request;
+
+use crate::caller::Caller;
+use crate::canary::{Canary, planted};
+use crate::method::Audience;
+use crate::need::{self, Need};
+use crate::refusal::{Missing, Refusal};
+use crate::rules::Rules;
+use crate::standing::{CONFIRMED_FOR, Presets, Standing};
+use crate::token::{LastToken, TokenError};
+
+/// Where a connection arrives.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Port {
+    /// The port for clients.
+    Client,
+    /// The port for members and administration.
+    Peer,
+}
+
+/// What a connection proves about its caller.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Origin {
+    /// Nothing, and others can read along.
+    Plain(Port),
+    /// The connection is private, and belongs to this caller.
+    Secure(Caller),
+}
+
+/// A call is refused, or may proceed. In the mode Report, it may proceed although a right is missing.
+pub type Verdict = Result<Option<Missing>, Refusal>;
+
+/// What is in effect on one node at one time.
+#[derive(Clone, Debug, Default)]
+pub struct Gate {
+    /// The latest rules that the node has applied.
+    pub rules: Arc<Rules>,
+    /// Everything else that it knows.
+    pub standing: Standing,
+}
+
+impl Gate {
+    /// Returns the presets, as long as they count.
+    fn presets(&self) -> Presets {
+        let knows_better = self.standing.confirmed.is_some() && self.rules.is_in_effect();
+        if knows_better { Presets::default() } else { self.standing.presets }
+    }
+
+    /// Returns how this node connects to members, and what it accepts from them.
+    #[must_use]
+    pub fn member_tls(&self) -> MemberTls {
+        let Standing { is_certified, requires_tls, called_with_tls, .. } = self.standing;
+        if is_certified && requires_tls || self.presets() != Presets::default() {
+            return MemberTls::Only;
+        }
+        // A node that is behind answers as it was called. Otherwise it might never catch up.
+        let mine = self.rules.version();
+        let follows = called_with_tls.is_some_and(|theirs| theirs > mine || mine == 0);
+        self.rules.member_tls().max(if follows { MemberTls::Used } else { MemberTls::Unused })
+    }
+
+    /// Returns whether clients have to use TLS.
+    #[must_use]
+    pub fn requires_tls(&self) -> bool {
+        self.standing.requires_tls
+            || self.presets().tls_required
+            || self.rules.policy().tls() == TlsMode::Required && self.rules.is_in_effect()
+    }
+
+    /// Returns whether calls that are not granted are refused.
+    #[must_use]
+    pub fn enforces(&self) -> bool {
+        self.presets().access_enforced
+            || self.rules.policy().access() == AccessMode::Enforced && self.rules.is_in_effect()
+    }
+
+    /// Returns whether a port accepts connections without TLS.
+    #[must_use]
+    pub fn accepts_plain(&self, port: Port) -> bool {
+        match port {
+            Port::Client => !self.requires_tls(),
+            Port::Peer => self.member_tls() != MemberTls::Only,
+        }
+    }
+
+    /// Returns whether the rules are recent enough to decide by. `now` is on the clock of [`Standing::confirmed`].
+    #[must_use]
+    pub fn knows_rules(&self, now: Duration) -> bool {
+        match self.standing.confirmed {
+            _ if self.presets().access_enforced => false,
+            None => !(self.standing.is_certified || self.enforces()) || planted(Canary::UnconfirmedRulesUsed),
+            Some(at) => !self.enforces() || now < at + CONFIRMED_FOR || planted(Canary::OldRulesStayInUse),
+        }
+    }
+
+    /// Returns who makes a call with an `authorization` header. `now` is in seconds since 1970.
+    ///
+    /// # Errors
+    /// The token is not accepted.
+    pub fn identify(
+        &self,
+        origin: &Origin,
+        authorization: &[u8],
+        last: &mut LastToken,
+        now: i64,
+    ) -> Result<Caller, Refusal> {
+        let holder = match origin {
+            Origin::Plain(_) if !planted(Canary::PlainTokenAccepted) => Err(TokenError::Plain),
+            _ => last.holder(&self.rules, authorization, now),
+        };
+        // Clusters that never had an access mode keep accepting calls with a header that is meant for a proxy.
+        let is_ignored = self.rules.policy().access() == AccessMode::Unspecified && !self.enforces();
+        holder.or_else(|error| if is_ignored { Ok(origin.caller()) } else { Err(error.into()) })
+    }
+
+    /// Decides whether a caller may call a method. Requests on keys also have to pass [`Gate::check`].
+    ///
+    /// # Errors
+    /// The call is refused.
+    pub fn admit(&self, origin: &Origin, caller: &Caller, audience: Audience, now: Duration) -> Verdict {
+        let is_plain = match origin {
+            Origin::Plain(port) if !self.accepts_plain(*port) => return Err(Refusal::Plain),
+            Origin::Plain(_) => true,
+            Origin::Secure(_) => false,
+        };
+        match (audience, caller) {
+            // A removed member finds that out from the status of the others.
+            (Audience::Everybody, _) | (Audience::Observers, Caller::Member(_)) => Ok(None),
+            (Audience::Clients, _) if self.knows_rules(now) => Ok(None),
+            (Audience::Clients, _) => Err(Refusal::RulesUnknown),
+            (Audience::Members, _) if is_plain => Ok(None),
+            (Audience::Members, _) => self.admit_member(caller).map(|()| None),
+            (Audience::Observers | Audience::Administrators, _) => self.admit_administrator(caller, now),
+        }
+    }
+
+    /// Checks that a caller is a member, which may speak for others.
+    ///
+    /// # Errors
+    /// It is not, or no longer.
+    pub fn admit_member(&self, caller: &Caller) -> Result<(), Refusal> {
+        let Caller::Member(node) = caller else { return Err(Refusal::NotMember(caller.clone())) };
+        let is_removed = self.standing.roster.has_removed(*node) && !planted(Canary::RemovedMemberAccepted);
+        if is_removed { Err(Refusal::Removed(*node)) } else { Ok(()) }
+    }
+
+    fn admit_administrator(&self, caller: &Caller, now: Duration) -> Verdict {
+        let is_closed = !self.accepts_plain(Port::Peer);
+        match caller {
+            Caller::Anonymous | Caller::Member(_) if is_closed => {
+                Err(Refusal::Missing(Missing::new(caller, Need::ADMIN)))
+            }
+            Caller::Client(_) if is_closed && !self.knows_rules(now) => Err(Refusal::RulesUnknown),
+            _ => self.by_mode(|| self.require(caller, Need::ADMIN)),
+        }
+    }
+
+    /// Decides whether a caller may make a request on keys.
+    ///
+    /// # Errors
+    /// The request is refused.
+    pub fn check(&self, caller: &Caller, request: &Request) -> Verdict {
+        self.by_mode(|| need::each(request, |need| self.require(caller, need)))
+    }
+
+    /// Checks a request that a member has forwarded for the caller `name`, and returns that caller. The member has
+    /// checked it too, but its rules may be older.
+    ///
+    /// # Errors
+    /// The request is refused.
+    pub fn check_forwarded(&self, name: &str, request: &Request, now: Duration) -> Result<Caller, Refusal> {
+        if !self.knows_rules(now) {
+            return Err(Refusal::RulesUnknown);
+        }
+        let caller = match Caller::named(name) {
+            Some(caller) => caller,
+            None if self.enforces() && !planted(Canary::NamelessIsAnonymous) => {
+                return Err(Refusal::Nameless);
+            }
+            // Version 0.1.0 sends no names.
+            None => Caller::Anonymous,
+        };
+        if !planted(Canary::ForwardedUnchecked) {
+            self.check(&caller, request)?;
+        }
+        Ok(caller)
+    }
+
+    fn require(&self, caller: &Caller, need: Need<'_>) -> Result<(), Missing> {
+        if self.rules.allow(caller, need) { Ok(()) } else { Err(Missing::new(caller, need)) }
+    }
+
+    fn by_mode(&self, check: impl FnOnce() -> Result<(), Missing>) -> Verdict {
+        if self.enforces() {
+            return check().map(|()| None).map_err(Refusal::Missing);
+        }
+        let reports = matches!(self.rules.policy().access(), AccessMode::Report | AccessMode::Enforced);
+        Ok(if reports { check().err() } else { None })
+    }
+}
+
+/// Returns whether a caller could not take back a policy once it is in effect.
+#[must_use]
+pub fn locks_out(policy: &Policy, caller: &Caller) -> bool {
+    let stored =
+        StoredPolicy { policy: Some(policy.clone()), member_tls: crate::stage::wanted(policy).into() };
+    let standing = Standing { confirmed: Some(Duration::ZERO), ..Standing::default() };
+    Gate { rules: Arc::new(Rules::new(1, stored)), standing }
+        .admit_administrator(caller, Duration::ZERO)
+        .is_err()
+}
+
+impl Origin {
+    /// Returns who makes the calls that have no token.
+    #[must_use]
+    pub fn caller(&self) -> Caller {
+        match self {
+            Self::Plain(_) => Caller::Anonymous,
+            Self::Secure(caller) => caller.clone(),
+        }
+    }
+}

@@ -1,0 +1,69 @@
+//! The rights that requests need.
+
+use proto::admin::v1::Verb;
+use proto::v1::batch_item::Request;
+use proto::v1::operation::Kind;
+
+use crate::canary::{Canary, planted};
+
+/// A right that a call needs.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Need<'a> {
+    /// A right on one key.
+    Key(Verb, &'a [u8]),
+    /// A right on all keys from a start up to an end. An empty end means no upper bound.
+    Range(Verb, &'a [u8], &'a [u8]),
+    /// One of these rights, on any keys.
+    AnyOf(&'static [Verb]),
+}
+
+/// Readers need sessions too, because clients send a write that has only conditions in one.
+const SESSION: Need<'_> = Need::AnyOf(&[Verb::Write, Verb::Read]);
+
+impl Need<'_> {
+    /// The right to administer the cluster.
+    pub const ADMIN: Self = Self::AnyOf(&[Verb::Admin]);
+}
+
+/// Returns the name of a right in messages and files.
+#[must_use]
+pub fn verb_name(verb: Verb) -> &'static str {
+    match verb {
+        Verb::Unspecified => "",
+        Verb::Read => "read",
+        Verb::Write => "write",
+        Verb::Admin => "admin",
+    }
+}
+
+/// Passes everything that a request needs to `check`, until that fails.
+pub(crate) fn each<E>(request: &Request, check: impl Fn(Need<'_>) -> Result<(), E>) -> Result<(), E> {
+    // A condition that fails returns the value of its key.
+    let condition = |key: &[u8]| {
+        if planted(Canary::ConditionUnchecked) { Ok(()) } else { check(Need::Key(Verb::Read, key)) }
+    };
+    match request {
+        Request::Get(get) => check(Need::Key(Verb::Read, &get.key)),
+        Request::Scan(scan) => check(Need::Range(Verb::Read, &scan.start, &scan.end)),
+        Request::Put(put) => check(Need::Key(Verb::Write, &put.key)),
+        Request::ConditionalPut(put) => {
+            check(Need::Key(Verb::Write, &put.key)).and_then(|()| condition(&put.key))
+        }
+        Request::Delete(delete) => check(Need::Key(Verb::Write, &delete.key)),
+        Request::DeleteRange(delete) => check(Need::Range(Verb::Write, &delete.start, &delete.end)),
+        Request::Write(write) => {
+            write.conditions.iter().try_for_each(|tested| condition(&tested.key))?;
+            write.operations.iter().filter_map(|operation| operation.kind.as_ref()).try_for_each(|kind| {
+                check(match kind {
+                    Kind::Put(put) => Need::Key(Verb::Write, &put.key),
+                    Kind::Delete(delete) => Need::Key(Verb::Write, &delete.key),
+                    Kind::DeleteRange(delete) => Need::Range(Verb::Write, &delete.start, &delete.end),
+                })
+            })?;
+            // Even an empty write can ask for an outcome in a session.
+            check(SESSION)
+        }
+        Request::OpenSession(_) | Request::Settle(_) | Request::CloseSession(_) => check(SESSION),
+        Request::Hold(_) | Request::ReleaseHold(_) => check(Need::AnyOf(&[Verb::Read])),
+    }
+}

@@ -1,0 +1,50 @@
+//! Nodes whose rules are missing or old.
+
+use std::time::Duration;
+
+use access::{Audience, CONFIRMED_FOR, Caller, Gate, Origin, Port, Presets, Refusal, Roster};
+use proto::admin::v1::{MemberTls, Policy};
+
+use crate::{START, app, enforced, gate};
+
+fn admit(gate: &Gate, caller: &Caller, audience: Audience, now: Duration) -> Result<(), Refusal> {
+    gate.admit(&Origin::Secure(caller.clone()), caller, audience, now).map(drop)
+}
+
+#[test]
+pub(crate) fn keys_are_served_only_by_recent_rules() {
+    let keys = |gate: &Gate, now| admit(gate, &app(), Audience::Clients, now);
+    let mut new = Gate::default();
+    assert_eq!(keys(&new, START), Ok(()), "without a certificate, there are no rules to miss");
+    new.standing.is_certified = true;
+    assert_eq!(keys(&new, START), Err(Refusal::RulesUnknown));
+    let closed = gate(1, enforced(Vec::new()), MemberTls::Only);
+    assert_eq!(keys(&closed, CONFIRMED_FOR / 2), Ok(()));
+    assert_eq!(keys(&closed, CONFIRMED_FOR), Err(Refusal::RulesUnknown));
+    assert_eq!(admit(&closed, &Caller::Operator, Audience::Administrators, CONFIRMED_FOR), Ok(()));
+    assert_eq!(keys(&gate(1, Policy::default(), MemberTls::Used), CONFIRMED_FOR), Ok(()));
+}
+
+#[test]
+fn presets_count_until_a_confirmed_policy_is_in_effect() {
+    let is_closed = |mut gate: Gate, confirmed| {
+        gate.standing.presets = Presets { tls_required: false, access_enforced: true };
+        gate.standing.confirmed = confirmed;
+        gate.enforces() && !gate.accepts_plain(Port::Peer)
+    };
+    assert!(is_closed(Gate::default(), Some(START)));
+    for stage in [MemberTls::Unused, MemberTls::Used, MemberTls::Only] {
+        assert!(is_closed(gate(1, enforced(Vec::new()), stage), Some(START)));
+    }
+    let open = gate(1, Policy::default(), MemberTls::Used);
+    assert!(is_closed(open.clone(), None), "a new member passes through old policies");
+    assert!(!is_closed(open, Some(START)));
+}
+
+#[test]
+pub(crate) fn only_members_known_to_be_removed_are_refused() {
+    let mut gate = gate(1, enforced(Vec::new()), MemberTls::Only);
+    gate.standing.roster = Roster { nodes: [1, 3].into(), next_node: 4 };
+    let admitted = [1, 2, 3, 4].map(|node| admit(&gate, &Caller::Member(node), Audience::Members, START));
+    assert_eq!(admitted, [Ok(()), Err(Refusal::Removed(2)), Ok(()), Ok(())]);
+}

@@ -1,0 +1,91 @@
+use std::process::Command;
+
+use testing::{Cluster, Options, wait_until};
+
+use crate::{Printed, kvctl, kvctl_with};
+
+const GRANT: &str = "\
+apiVersion: kvcluster.dev/v1alpha1
+kind: KvAccess
+metadata: {name: shop}
+spec: {cluster: kv, subjects: ['certificate:CN=shop'], prefixes: [shop/], verbs: [Read, write]}
+";
+
+fn assert_fails(printed: &Printed, code: i32, cause: &str) {
+    assert!(printed.code == code && printed.errors.contains(cause), "{printed:?}");
+}
+
+#[tokio::test]
+async fn a_cluster_goes_from_open_to_enforced() {
+    let folder = tempfile::tempdir().unwrap();
+    let cluster =
+        Cluster::start(3, Options { authority: Some(folder.path().into()), ..Options::default() }).await;
+    let folder = folder.path().to_str().unwrap();
+    let credential = |kind: &str, name: &str| {
+        let made = kvctl(&[], &["certs", folder, kind, name, "-o", "json"]);
+        ["ca", "cert", "key"]
+            .map(|file| format!("--tls-{file}-file={}", made.json(&format!("{file}_file")).as_str().unwrap()))
+    };
+    let (ann, shop) = (credential("--admin", "ann"), credential("--client", "shop"));
+    let run = |who: &[String], command: &str, input: &str| {
+        let arguments: Vec<_> = who.iter().map(String::as_str).chain(command.split(' ')).collect();
+        kvctl_with(&cluster.nodes, &arguments, input.as_bytes())
+    };
+    run(&ann, "access apply -", &format!("access: Report\n---\n{GRANT}---\n")).success();
+    run(&shop, "put bank/secret 1", "").success();
+    run(&[], "get bank/secret", "").success();
+    let shown = run(&ann, "access", "").success().split_whitespace().collect::<Vec<_>>().join(" ");
+    for row in ["access report", "read, write \"shop/\"", "certificate:CN=shop write \"bank/\"", "127.0.0.1"]
+    {
+        assert!(shown.contains(row) && !shown.contains("secret"), "{shown}");
+    }
+
+    assert_fails(&run(&[], "access apply -", "access: enforced"), 6, "could not administer");
+    run(&ann, "access apply -", "{access: enforced, tls: required}").success();
+    run(&shop, "put shop/a 1", "").success();
+    run(&shop, "scan --prefix shop/", "").success();
+    assert_fails(&run(&shop, "get bank/secret", ""), 7, "certificate:CN=shop may not read \"bank/secret\"");
+    assert_fails(&run(&shop, "scan --all", ""), 7, "the whole range");
+    assert_fails(&run(&shop, "admin remove 1", ""), 7, "may not administer");
+    assert_fails(&run(&ann, "access apply -", "tls: off"), 2, "while TLS is off");
+    assert_eq!(
+        run(&ann, "access explain certificate:CN=shop write shop/a", "").success(),
+        "yes, by the grant \"shop\"\n"
+    );
+    assert_eq!(run(&ann, "access explain anonymous read shop/a", "").code, 1);
+
+    // As in the pod of a follower.
+    let follower = cluster.node(cluster.leader().await.node % 3 + 1);
+    for command in ["put bank/a 1", "get bank/a", "status", "access", "admin status", "admin reserve"] {
+        let mut inside = Command::new(env!("CARGO_BIN_EXE_kvctl"));
+        let output =
+            inside.args(command.split(' ')).env("KV_NODE_DATA_DIR", follower.data()).output().unwrap();
+        assert!(output.status.success() && output.stderr.is_empty(), "{command}: {output:?}");
+    }
+
+    run(&ann, "access apply -", "grants:").success();
+    wait_until("the grant is gone", async || (run(&shop, "get shop/a", "").code == 7).then_some(())).await;
+}
+
+#[tokio::test]
+async fn mistakes_are_refused_with_their_cause() {
+    let cluster = Cluster::start(1, Options::default()).await;
+    let apply = |input: &str| kvctl_with(&cluster.nodes, &["access", "apply", "-"], input.as_bytes());
+    assert_fails(&apply("access: enforced"), 6, "kvctl certs --member");
+    let cases = [
+        ("", "not a policy"),
+        ("a.secret.token", "not a policy"),
+        ("acess: open", "unknown field"),
+        ("access: closed", "open, report or enforced"),
+        ("access: open\n---\naccess: report", "only one"),
+        (&GRANT.replace("[shop/]", "[~]"), "blank prefix"),
+        (&GRANT.replace("certificate:CN=", ""), "not a subject"),
+        (&GRANT.replace("KvAccess", "KvCluster"), "KvAccess"),
+        (&format!("{GRANT}---\n{}", GRANT.replace("cluster: kv", "cluster: test")), "different clusters"),
+    ];
+    for (input, cause) in cases {
+        let refused = apply(input);
+        assert_fails(&refused, 2, cause);
+        assert!(!refused.errors.contains("secret"));
+    }
+}

@@ -1,0 +1,77 @@
+//! The tasks that keep a guard up to date.
+
+use std::time::Duration;
+
+use access::{CONFIRMED_FOR, Roster};
+use bytes::Bytes;
+use store::request::{Consistency, Query, Read, Request};
+use tokio::runtime::Handle as Runtime;
+use tokio::time::{sleep, timeout};
+
+use super::{GRACE, Guard, uptime};
+use crate::store_loop::{Handle, RequestSender};
+
+/// The pause between two looks at the files.
+const LOOK: Duration = Duration::from_millis(500);
+/// The pause after the leader has failed to confirm the rules.
+const AGAIN: Duration = Duration::from_millis(20);
+
+impl Guard {
+    /// Picks up changed files for as long as the runtime exists.
+    pub(crate) async fn watch_files(self) {
+        while self.has_tls() {
+            sleep(LOOK).await;
+            let guard = self.clone();
+            // The thread of this task carries heartbeats, and must not wait for a disk.
+            let _ = tokio::task::spawn_blocking(move || guard.read_files()).await;
+        }
+    }
+
+    /// Follows the store from now on. `requests` must belong to `runtime`.
+    pub(crate) fn follow(&self, handle: &Handle, requests: RequestSender, runtime: &Runtime) {
+        let (guard, mut applied) = (self.clone(), self.0.applied.get_or_init(|| handle.policy()).clone());
+        runtime.spawn(async move {
+            while applied.changed().await.is_ok() {
+                guard.update(|_| {});
+            }
+        });
+        if self.gate().standing.is_certified {
+            runtime.spawn(self.clone().confirm_rules(handle.clone(), requests));
+            runtime.spawn(self.clone().follow_members(handle.clone()));
+        }
+    }
+
+    /// A linearizable read is only answered once this node has applied everything that was committed before it. That
+    /// includes the policy.
+    async fn confirm_rules(self, handle: Handle, requests: RequestSender) {
+        let mut summary = handle.summary();
+        let query = Query::Get { key: Bytes::from_static(b"\0") };
+        let read = Request::Read(Read { query, consistency: Consistency::Linearizable });
+        let period = CONFIRMED_FOR / 12;
+        while summary.wait_for(|summary| summary.leader.is_some()).await.is_ok() {
+            let asked = uptime();
+            if let Ok(Ok(_)) = timeout(CONFIRMED_FOR, requests.call(read.clone())).await {
+                self.update(|standing| standing.confirmed = Some(asked));
+                sleep(period).await;
+            } else {
+                sleep(AGAIN).await;
+            }
+        }
+    }
+
+    async fn follow_members(self, handle: Handle) {
+        while let Some(status) = handle.status().await {
+            // A leader that has removed itself still has to hand over, and forwarded writes need their answers.
+            sleep(GRACE).await;
+            let raft = status.replicas.first().map(|replica| &replica.raft);
+            if let Some(raft) = raft.filter(|raft| raft.configuration_at.index <= raft.commit) {
+                let nodes = raft.configuration.members.keys().chain(&raft.configuration.reserved);
+                let roster = Roster {
+                    nodes: nodes.map(|node| node.0).collect(),
+                    next_node: raft.configuration.next_node.0,
+                };
+                self.update(|standing| standing.roster = roster);
+            }
+        }
+    }
+}

@@ -1,0 +1,63 @@
+//! The policy of the cluster, and the owners of sessions and holds.
+
+use bytes::Bytes;
+
+use super::{Evaluator, Proposal, RangeError};
+use crate::effects::{Body, ClusterVersion};
+use crate::engine::Engine;
+use crate::request::{Owner, Request, RequestError};
+use crate::timestamp::{Timestamp, TimestampSource};
+
+impl<E: Engine> Evaluator<'_, E> {
+    /// Replaces the policy whose version is `replaces`.
+    ///
+    /// # Errors
+    /// The policy has another version by now, or some members would not understand it.
+    pub fn set_policy(
+        &self,
+        replaces: Timestamp,
+        content: Bytes,
+        clock: &mut impl TimestampSource,
+    ) -> Result<Proposal, RangeError> {
+        if self.overlay.policy_version(self.state) != replaces {
+            return Err(RequestError::PolicyChanged.into());
+        }
+        self.propose(Body::SetPolicy { content }, clock)
+    }
+
+    /// Refuses a request that uses a session or a hold of somebody else than `owner`. Their ids are timestamps, and so
+    /// easy to guess, and the outcomes in a session contain values.
+    ///
+    /// # Errors
+    /// It does.
+    pub fn check_owner(&self, owner: Option<Owner>, request: &Request) -> Result<(), RangeError> {
+        let of_session = |id| self.overlay.session_owner(self.state, id);
+        let (what, found) = match request {
+            Request::Write(write) => {
+                // A client whose name has changed then continues in a new session. A session that does not exist is
+                // refused here too, because somebody else may open it while the write waits for its survey.
+                return match write.attempt.filter(|attempt| of_session(attempt.session) != Some(owner)) {
+                    Some(attempt) => Err(RequestError::SessionExpired { session: attempt.session }.into()),
+                    None => Ok(()),
+                };
+            }
+            Request::Settle(attempt) => ("session", of_session(attempt.session)),
+            Request::CloseSession { session } => ("session", of_session(*session)),
+            Request::ReleaseHold { id } => {
+                ("hold", self.overlay.holds(self.state).get(id).map(|hold| hold.owner))
+            }
+            Request::Read(_) | Request::OpenSession | Request::Hold { .. } | Request::SetPolicy { .. } => {
+                return Ok(());
+            }
+        };
+        if found.is_some_and(|found| found != owner) {
+            return Err(RequestError::NotOwner { what }.into());
+        }
+        Ok(())
+    }
+
+    /// Returns the owner to record, which is none until all members understand owners.
+    pub(super) fn recordable(&self, owner: Option<Owner>) -> Option<Owner> {
+        owner.filter(|_| self.state.cluster_version() >= ClusterVersion::ACCESS)
+    }
+}

@@ -1,0 +1,10 @@
+//! Tests of TLS, names and rights against real processes.
+
+#![allow(clippy::unwrap_used, reason = "a test may fail")]
+
+mod changes;
+mod isolation;
+mod matrix;
+mod members;
+mod methods;
+mod site;

@@ -1,0 +1,175 @@
+//! Members that are new, behind, restarted, or have the wrong certificate.
+
+use std::fs;
+
+use prost::Message;
+use proto::admin::v1::admin_client::AdminClient;
+use proto::admin::v1::{AccessMode, NodeStatusRequest, Policy, TlsMode};
+use proto::peer::v1::{FetchRequest, ForwardRequest, Hello, RaftFrame};
+use proto::v1::batch_item::Request;
+use proto::v1::batch_result::Result as Answer;
+use proto::v1::consistency::Level;
+use proto::v1::{BatchItem, BatchResponse, Consistency, GetRequest, PutRequest};
+use rustix::process::Signal;
+use testing::{NodeProcess, wait_until};
+use tonic::Code;
+use tonic::metadata::MetadataMap;
+
+use crate::methods::call;
+use crate::site::{HOUR, Site, channel, get, member};
+
+async fn accepts_plain(node: &NodeProcess) -> bool {
+    AdminClient::new(channel(node.peer_address(), None)).node_status(NodeStatusRequest {}).await.is_ok()
+}
+
+#[tokio::test]
+async fn the_leader_checks_what_members_send() {
+    let site = Site::enforced(1, &[]).await;
+    let cluster_id = site.cluster.leader().await.cluster_id;
+    let channel =
+        channel(site.cluster.node(1).peer_address(), Some(&site.certify("own", "", &member(2), HOUR)));
+    let mut metadata = MetadataMap::new();
+    metadata.insert("kvcluster-receiver", format!("{cluster_id}/1").parse().unwrap());
+    let send = async |method, message| {
+        call(channel.clone(), &format!("/kvcluster.peer.v1.{method}"), metadata.clone(), message).await
+    };
+    for (caller, is_allowed) in
+        [(Some("certificate:CN=app"), true), (Some("certificate:CN=bank"), false), (None, false)]
+    {
+        let items = vec![BatchItem { request: Some(Request::Get(get("app/k"))), ..Default::default() }];
+        let forwarded = ForwardRequest { items, callers: caller.into_iter().map(String::from).collect() };
+        let answer =
+            BatchResponse::decode(send("Forward/Batch", forwarded.encode_to_vec()).await.unwrap()).unwrap();
+        assert_eq!(matches!(answer.results[0].result, Some(Answer::Get(_))), is_allowed, "{answer:?}");
+    }
+    // Node 2 claims to be node 3.
+    let (from_disk, to_disk) = (cluster_id.clone(), cluster_id.clone());
+    let hello = Some(Hello { cluster_id, from_node: 3, from_disk, to_disk, ..Default::default() });
+    let raft = send("Raft/Send", RaftFrame { hello, ..Default::default() }.encode_to_vec()).await;
+    let fetch =
+        send("Snapshot/Fetch", FetchRequest { from_node: 3, ..Default::default() }.encode_to_vec()).await;
+    assert_eq!([raft, fetch].map(|answer| answer.unwrap_err().code()), [Code::PermissionDenied; 2]);
+}
+
+#[tokio::test]
+async fn a_follower_that_is_behind_shows_nothing_written_after_a_revocation() {
+    let site = Site::enforced(3, &[]).await;
+    for round in 0..5 {
+        site.apply(site.policy(TlsMode::Permissive, AccessMode::Enforced)).await;
+        let leader = site.cluster.leader().await.node;
+        let (follower, mut app) = (site.cluster.node(leader % 3 + 1), site.kv(leader % 3 + 1, "app"));
+        app.get(get("app/k")).await.unwrap();
+        follower.signal(Signal::STOP);
+        site.set(leader, &Policy::default()).await;
+        let read = tokio::spawn(async move { app.get(get("app/k")).await });
+        site.cluster
+            .node(leader)
+            .kv()
+            .put(PutRequest { key: "app/k".into(), ..Default::default() })
+            .await
+            .unwrap();
+        follower.signal(Signal::CONT);
+        assert!(read.await.unwrap().is_err(), "round {round}");
+    }
+}
+
+#[tokio::test]
+async fn a_node_that_restarts_alone_stays_closed() {
+    let mut site = Site::enforced(3, &[]).await;
+    let timestamp = site.kv(1, "app").get(get("app/k")).await.unwrap().into_inner().timestamp;
+    for node in &mut site.cluster.nodes {
+        node.stop().await;
+    }
+    site.cluster.node_mut(1).start();
+    site.cluster.node_mut(1).wait_live().await;
+    assert!(!accepts_plain(site.cluster.node(1)).await);
+    let read = GetRequest {
+        consistency: Some(Consistency { level: Some(Level::SnapshotTimestamp(timestamp)) }),
+        ..get("app/k")
+    };
+    let mut app = site.kv(1, "app");
+    assert!(app.get(read.clone()).await.unwrap_err().message().contains("current access rules"));
+    site.cluster.node_mut(2).start();
+    wait_until("the rules are confirmed", async || app.get(read.clone()).await.ok()).await;
+}
+
+#[tokio::test]
+async fn a_new_member_gets_the_rules_with_its_snapshot() {
+    let mut site =
+        Site::enforced(1, &["--log-entries=100", "--log-tail-bytes=1KiB", "--log-bytes=1MiB"]).await;
+    let mut app = site.kv(1, "app");
+    wait_until("the log is cut", async || {
+        app.put(PutRequest { key: "app/k".into(), value: vec![7; 1 << 19].into(), ..Default::default() })
+            .await
+            .unwrap();
+        site.cluster.node(1).metric("kvcluster_raft_base_index").filter(|base| *base > 5)
+    })
+    .await;
+    site.cluster.add_process().await;
+    let certified = async |node| {
+        let reported = async || {
+            site.cluster.node(2).status().await?.security.filter(|status| status.certified_node == node)
+        };
+        wait_until("the certificate is read", reported).await
+    };
+    fs::write(site.path("own/member-2/access-enforced"), "").unwrap();
+    for file in ["tls.crt", "tls.key"] {
+        fs::copy(site.path("own/member-1").join(file), site.path("own/member-2").join(file)).unwrap();
+    }
+    certified(1).await;
+    assert!(!accepts_plain(site.cluster.node(2)).await);
+    assert!(site.add_learner().await.unwrap_err().message().contains("--member 2"));
+    site.certify("own", "", &member(2), HOUR);
+    certified(2).await;
+    site.add_learner().await.unwrap();
+    let (mut app, mut bank) = (site.kv(2, "app"), site.kv(2, "bank"));
+    wait_until("the new member serves", async || {
+        bank.get(get("app/k")).await.unwrap_err();
+        app.get(get("app/k")).await.ok()
+    })
+    .await;
+}
+
+/// The log leads the new member through a time when TLS was required, while the leader calls it without.
+#[tokio::test]
+async fn a_new_member_catches_up_after_tls_was_turned_off() {
+    let mut site = Site::enforced(1, &[]).await;
+    for _ in 0..12 {
+        site.kv(1, "app")
+            .put(PutRequest { key: "app/k".into(), value: vec![7; 1 << 19].into(), ..Default::default() })
+            .await
+            .unwrap();
+    }
+    site.apply(site.policy(TlsMode::Off, AccessMode::Open)).await;
+    site.cluster.add_process().await;
+    site.add_learner().await.unwrap();
+    wait_until("the new member serves", async || site.cluster.node(2).kv().get(get("any")).await.ok()).await;
+    assert!(accepts_plain(site.cluster.node(2)).await);
+}
+
+#[tokio::test]
+async fn modes_wait_for_a_member_without_a_certificate() {
+    let mut site = Site::start(3, &[]).await;
+    site.apply(site.policy(TlsMode::Off, AccessMode::Open)).await;
+    let leader = site.cluster.leader().await.node;
+    let other = site.cluster.node_mut(leader % 3 + 1);
+    other.stop().await;
+    let flags = std::mem::take(&mut other.options.flags);
+    other.start();
+    let policy = site.policy(TlsMode::Required, AccessMode::Enforced);
+    site.set(leader, &policy).await;
+    let waits = async || {
+        site.cluster
+            .node(leader)
+            .status()
+            .await?
+            .security
+            .filter(|status| status.waiting_for.contains("does not use TLS"))
+    };
+    assert!(!wait_until("the leader says what it waits for", waits).await.access_enforced);
+    let other = site.cluster.node_mut(leader % 3 + 1);
+    other.stop().await;
+    other.options.flags = flags;
+    other.start();
+    site.apply(policy).await;
+}
