@@ -32,6 +32,9 @@ pub struct Common {
     pub seed: Option<u64>,
 }
 
+/// The number of servers in a cluster.
+const SERVERS: usize = 3;
+
 /// Arguments of the commands that start servers.
 #[derive(Clone, Debug, Args)]
 pub struct Servers {
@@ -50,7 +53,7 @@ pub struct Servers {
     /// Delay every sync of every server by this many microseconds, using strace.
     #[arg(long)]
     sync_delay: Option<u64>,
-    /// Encrypt the connections of clients, with the same kind of certificates for every system.
+    /// Encrypt the connections of clients and between servers, with the same kind of certificates for every system.
     #[arg(long)]
     tls: bool,
     #[command(flatten)]
@@ -75,12 +78,13 @@ impl Servers {
         on_disk(&folder)?;
         let beside = || std::env::current_exe().unwrap_or_default().with_file_name("kv-node");
         Ok(Setup {
-            servers: 3,
+            servers: SERVERS,
             etcd: self.etcd.clone(),
             etcd_arguments: Vec::new(),
             kv_node: self.kv_node.clone().unwrap_or_else(beside),
             node_arguments: self.node_arg.clone(),
-            tls: self.tls.then(|| Certificates::make(&folder)).transpose()?,
+            // One more for a learner.
+            tls: self.tls.then(|| Certificates::make(&folder, SERVERS + 1)).transpose()?,
             folder,
             sync_delay: self.sync_delay.map(Duration::from_micros),
         })

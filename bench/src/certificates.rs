@@ -1,9 +1,9 @@
-//! The certificates of servers whose clients use TLS. They are the same for every system.
+//! The certificates of servers that use TLS with clients and with each other. They are the same for every system.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use ::certificates::Folder;
+use ::certificates::{Folder, Purpose};
 use time::Duration;
 use tls::{Client, ClientSettings};
 
@@ -16,29 +16,34 @@ const LIFE: Duration = Duration::days(30);
 #[derive(Clone, Debug)]
 pub struct Certificates {
     folder: PathBuf,
-    files: Folder,
+    /// The files of each server, beginning with node 1.
+    members: Vec<Folder>,
     /// What all connections of clients use.
     pub client: Arc<Client>,
 }
 
 impl Certificates {
-    /// Makes certificates for servers on loopback, in a new folder within `within`.
+    /// Makes certificates for this many servers on loopback, in a new folder within `within`.
     ///
     /// # Errors
     /// Fails if the files cannot be written.
-    pub fn make(within: &Path) -> Result<Self, BenchError> {
+    pub fn make(within: &Path, servers: usize) -> Result<Self, BenchError> {
         let folder = within.join("certificates-of-kvbench");
         let unable = |error: &dyn std::error::Error| BenchError::Unable(error.to_string());
-        let files = Folder::make(&folder, &["127.0.0.1".to_owned()], LIFE).map_err(|error| unable(&error))?;
-        let client = trusting(&files.authority)?;
-        Ok(Self { folder, files, client })
+        let issue =
+            |purpose| Folder::issue(&folder, "kvbench", &purpose, LIFE).map_err(|error| unable(&error));
+        let members = (1..=servers as u64)
+            .map(|node| issue(Purpose::Member { node, names: vec!["127.0.0.1".to_owned()] }));
+        let members = members.collect::<Result<_, _>>()?;
+        let Folder { authority, certificate, key, .. } = issue(Purpose::Client)?;
+        let client = trusting(&authority, Some((&certificate, &key)))?;
+        Ok(Self { folder, members, client })
     }
 
-    /// Returns the arguments that name the files. Their flags begin with `prefix`.
+    /// Returns the files of a server, counted from 0.
     #[must_use]
-    pub fn arguments(&self, prefix: &str) -> Vec<String> {
-        let [certificate, key] = [&self.files.certificate, &self.files.key].map(|file| file.display());
-        vec![format!("{prefix}cert-file={certificate}"), format!("{prefix}key-file={key}")]
+    pub fn of(&self, server: usize) -> &Folder {
+        &self.members[server]
     }
 
     /// Deletes the files.
@@ -48,11 +53,15 @@ impl Certificates {
     }
 }
 
-/// Returns the client side of TLS with servers whose certificates this authority signed.
+/// Returns the client side of TLS with servers whose certificates this authority signed. `identity` is the
+/// certificate of the client and its key.
 ///
 /// # Errors
 /// Fails if the file is invalid.
-pub fn trusting(authority: &Path) -> Result<Arc<Client>, BenchError> {
-    let client = Client::new(ClientSettings::new().authorities(authority));
-    client.map(Arc::new).map_err(|error| BenchError::Unable(error.to_string()))
+pub fn trusting(authority: &Path, identity: Option<(&Path, &Path)>) -> Result<Arc<Client>, BenchError> {
+    let mut settings = ClientSettings::new().authorities(authority);
+    if let Some((certificate, key)) = identity {
+        settings = settings.identity(certificate, key);
+    }
+    Client::new(settings).map(Arc::new).map_err(|error| BenchError::Unable(error.to_string()))
 }

@@ -56,6 +56,12 @@ struct LoadOptions {
     /// Use TLS, and trust the authority with this certificate (PEM).
     #[arg(long)]
     tls_ca_file: Option<PathBuf>,
+    /// Show this certificate (PEM).
+    #[arg(long, requires_all = ["tls_ca_file", "tls_key_file"])]
+    tls_cert_file: Option<PathBuf>,
+    /// The key of that certificate (PEM).
+    #[arg(long, requires = "tls_cert_file")]
+    tls_key_file: Option<PathBuf>,
     /// Mix of operations.
     #[arg(long, value_enum, default_value = "put")]
     workload: Workload,
@@ -255,7 +261,8 @@ impl LoadOptions {
             deadline: DEADLINE,
             seed,
         };
-        let tls = self.tls_ca_file.as_deref().map(trusting).transpose()?;
+        let identity = self.tls_cert_file.as_deref().zip(self.tls_key_file.as_deref());
+        let tls = self.tls_ca_file.as_deref().map(|authority| trusting(authority, identity)).transpose()?;
         let links = connect(self.protocol, &self.endpoints, tls.as_ref(), self.connections)?;
         let outcome = run(links, Arc::new(Keys::new(self.keys)), &load, &[]).await;
         let measured = Measured::of(self.protocol, &outcome, 0);

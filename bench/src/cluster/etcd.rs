@@ -34,7 +34,7 @@ pub(super) fn plans(setup: &Setup, folder: &Path, ports: &[u16]) -> Vec<Plan> {
         .enumerate()
         .map(|(number, ports)| Member::new(format!("etcd-{}", number + 1), ports))
         .collect();
-    let everyone: Vec<_> = members.iter().map(|member| at_peer(&member.name, &member.peer)).collect();
+    let everyone: Vec<_> = members.iter().map(|member| at_peer(setup, &member.name, &member.peer)).collect();
     members.into_iter().map(|member| plan(setup, folder, member, &everyone, "new")).collect()
 }
 
@@ -43,14 +43,19 @@ pub(super) fn learner(setup: &Setup, folder: &Path, ports: &[u16], servers: &[Se
     let member = Member::new("etcd-learner".to_owned(), ports);
     let everyone: Vec<_> = servers
         .iter()
-        .map(|server| at_peer(&server.plan.name, &server.plan.peer))
-        .chain([at_peer(&member.name, &member.peer)])
+        .map(|server| at_peer(setup, &server.plan.name, &server.plan.peer))
+        .chain([at_peer(setup, &member.name, &member.peer)])
         .collect();
     plan(setup, folder, member, &everyone, "existing")
 }
 
-fn at_peer(name: &str, peer: &str) -> String {
-    format!("{name}=http://{peer}")
+fn scheme(has_tls: bool) -> &'static str {
+    if has_tls { "https" } else { "http" }
+}
+
+fn at_peer(setup: &Setup, name: &str, peer: &str) -> String {
+    let scheme = scheme(setup.tls.is_some());
+    format!("{name}={scheme}://{peer}")
 }
 
 /// Uses etcd's defaults, except for a quota and a compaction mode that keep a benchmark from filling the database, and
@@ -58,18 +63,22 @@ fn at_peer(name: &str, peer: &str) -> String {
 fn plan(setup: &Setup, folder: &Path, member: Member, everyone: &[String], state: &str) -> Plan {
     let Member { name, client, peer, http } = member;
     let data = folder.join(&name);
-    let (scheme, certificates) = match &setup.tls {
-        None => ("http", Vec::new()),
-        Some(tls) => ("https", tls.arguments("--")),
-    };
+    let scheme = scheme(setup.tls.is_some());
+    // etcd does not tell its members apart by their certificates.
+    let certificates = setup.tls.iter().map(|tls| tls.of(0)).flat_map(|files| {
+        let files = [("cert", &files.certificate), ("key", &files.key), ("trusted-ca", &files.authority)];
+        ["", "peer-"]
+            .into_iter()
+            .flat_map(move |port| files.map(|(name, file)| format!("--{port}{name}-file={}", file.display())))
+    });
     let arguments = [
         format!("--name={name}"),
         format!("--data-dir={}", data.display()),
         format!("--listen-client-urls={scheme}://{client}"),
         format!("--advertise-client-urls={scheme}://{client}"),
         format!("--listen-metrics-urls=http://{http}"),
-        format!("--listen-peer-urls=http://{peer}"),
-        format!("--initial-advertise-peer-urls=http://{peer}"),
+        format!("--listen-peer-urls={scheme}://{peer}"),
+        format!("--initial-advertise-peer-urls={scheme}://{peer}"),
         format!("--initial-cluster={}", everyone.join(",")),
         format!("--initial-cluster-state={state}"),
         "--log-level=error".to_owned(),
@@ -110,7 +119,8 @@ pub(super) async fn add_learner(
     tls: Option<&Arc<tls::Client>>,
     peer: &str,
 ) -> Result<(), BenchError> {
-    let request = MemberAddRequest { peer_urls: vec![format!("http://{peer}")], is_learner: true };
+    let request =
+        MemberAddRequest { peer_urls: vec![format!("{}://{peer}", scheme(tls.is_some()))], is_learner: true };
     let added = ClusterClient::new(channel(address, tls)?).member_add(request).await;
     added
         .map(drop)

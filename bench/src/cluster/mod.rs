@@ -120,7 +120,7 @@ impl Cluster {
         std::fs::create_dir_all(&folder).map_err(BenchError::file(&folder))?;
         let plans = match system {
             System::Etcd => etcd::plans(setup, &folder, &free_ports(3 * setup.servers)?),
-            System::Ours => ours::plans(setup, &folder, &free_ports(3 * setup.servers)?),
+            System::Ours => ours::plans(setup, &folder, &free_ports(3 * setup.servers)?, 0),
         };
         let mut cluster = Cluster { system, servers: Vec::new(), folder, setup: setup.clone() };
         for plan in plans {
@@ -184,7 +184,7 @@ impl Cluster {
     pub async fn start_another(&mut self, name: &str) -> Result<Server, BenchError> {
         let folder = self.folder.join(name);
         std::fs::create_dir_all(&folder).map_err(BenchError::file(&folder))?;
-        let plans = ours::plans(&self.setup, &folder, &free_ports(3)?);
+        let plans = ours::plans(&self.setup, &folder, &free_ports(3)?, self.setup.servers);
         let plan = plans.into_iter().next().ok_or_else(|| BenchError::Unable("no free ports".to_owned()))?;
         let mut server = Server::start(plan).await?;
         let start = Instant::now();

@@ -4,8 +4,8 @@ use std::path::Path;
 
 use proto::admin::v1::admin_client::AdminClient;
 use proto::admin::v1::{
-    AddLearnerRequest, BootstrapRequest, FirstVoter, LogPosition, MemberRole, NodeState, NodeStatusRequest,
-    NodeStatusResponse, ReserveMemberRequest,
+    AddLearnerRequest, BootstrapRequest, FirstVoter, LogPosition, MemberRole, MemberTls, NodeState,
+    NodeStatusRequest, NodeStatusResponse, ReserveMemberRequest,
 };
 use tonic::transport::Channel;
 
@@ -14,11 +14,11 @@ use super::{Setup, Status};
 use crate::error::BenchError;
 use crate::link::channel;
 
-/// Returns how to start each node: with the defaults, plus `setup.node_arguments`.
-pub(super) fn plans(setup: &Setup, folder: &Path, ports: &[u16]) -> Vec<Plan> {
+/// Returns how to start each node: with the defaults, plus `setup.node_arguments`. `first` nodes exist already.
+pub(super) fn plans(setup: &Setup, folder: &Path, ports: &[u16], first: usize) -> Vec<Plan> {
     let at = |port: u16| format!("127.0.0.1:{port}");
-    let certificates = setup.tls.as_ref().map_or_else(Vec::new, |tls| tls.arguments("--tls-"));
-    let more = || certificates.iter().chain(&setup.node_arguments).cloned();
+    let certificates =
+        |number| setup.tls.as_ref().map(|tls| format!("--tls-dir={}", tls.of(first + number).path.display()));
     ports
         .chunks_exact(3)
         .enumerate()
@@ -37,7 +37,8 @@ pub(super) fn plans(setup: &Setup, folder: &Path, ports: &[u16]) -> Vec<Plan> {
                     "--log-level=error".to_owned(),
                 ]
                 .into_iter()
-                .chain(more())
+                .chain(certificates(number))
+                .chain(setup.node_arguments.iter().cloned())
                 .collect(),
                 data,
                 log: folder.join(format!("{name}.log")),
@@ -68,7 +69,10 @@ pub(super) async fn node_status(peer: &str) -> Option<NodeStatusResponse> {
 /// Returns the status of the node with the peer address `peer`, or `None` if it does not answer.
 pub(super) async fn status(peer: &str) -> Option<Status> {
     let reply = node_status(peer).await?;
-    Some(Status { node: reply.node, leader: reply.leader, term: reply.term, ready: reply.ready })
+    // Members with certificates change over to TLS shortly after they have started.
+    let changes =
+        reply.security.is_some_and(|of| of.certified_node > 0 && of.member_tls() == MemberTls::Unused);
+    Some(Status { node: reply.node, leader: reply.leader, term: reply.term, ready: reply.ready && !changes })
 }
 
 /// Bootstraps a cluster from the empty nodes with the peer addresses `peers`.
