@@ -1,5 +1,6 @@
 // This program writes and reads keys. Usage: go run . [host:port]...
-// If KVCLUSTER_CA_FILE names the certificate of an authority, it uses TLS.
+// If KVCLUSTER_CA_FILE names the certificate of an authority, it uses TLS. It then identifies itself with
+// KVCLUSTER_CERT_FILE and KVCLUSTER_KEY_FILE, or with KVCLUSTER_TOKEN_FILE, if they are set.
 package main
 
 import (
@@ -84,7 +85,12 @@ func run(nodes []string) error {
 
 func connect(nodes []string) (*grpc.ClientConn, error) {
 	if authorities := os.Getenv("KVCLUSTER_CA_FILE"); authorities != "" {
-		return kvcluster.ConnectTLS(authorities, nodes...)
+		return kvcluster.ConnectTLS(kvcluster.TLS{
+			Authorities: authorities,
+			Certificate: os.Getenv("KVCLUSTER_CERT_FILE"),
+			Key:         os.Getenv("KVCLUSTER_KEY_FILE"),
+			Token:       os.Getenv("KVCLUSTER_TOKEN_FILE"),
+		}, nodes...)
 	}
 	return kvcluster.Connect(nodes...)
 }

@@ -1,10 +1,10 @@
 """Writes and reads keys. Usage: .venv/bin/python main.py [IP:port]...
 
-If KVCLUSTER_CA_FILE names the certificate of an authority, this uses TLS."""
+If KVCLUSTER_CA_FILE names the certificate of an authority, this uses TLS. It then identifies itself with
+KVCLUSTER_CERT_FILE and KVCLUSTER_KEY_FILE, or with KVCLUSTER_TOKEN_FILE, if they are set."""
 
 import os
 import sys
-from pathlib import Path
 
 import grpc
 import kvcluster
@@ -14,8 +14,8 @@ from kvcluster.v1.kv_pb2_grpc import KvStub
 
 
 def run(nodes: list[str]) -> None:
-    authorities = os.environ.get("KVCLUSTER_CA_FILE")
-    tls = grpc.ssl_channel_credentials(Path(authorities).read_bytes()) if authorities else None
+    authorities, *identity = (os.environ.get(f"KVCLUSTER_{name}_FILE") for name in ("CA", "CERT", "KEY", "TOKEN"))
+    tls = kvcluster.tls(authorities, *identity) if authorities else None
     with kvcluster.connect(*nodes, credentials=tls) as channel, Sessions(channel) as sessions:
         client = KvStub(channel)
 

@@ -4,7 +4,6 @@ package kvcluster
 
 import (
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/resolver"
 	"google.golang.org/grpc/resolver/manual"
@@ -13,21 +12,11 @@ import (
 // Connect connects to nodes without encryption, each given as host:port. Calls go to the nodes in turn, except to those
 // that are unreachable.
 func Connect(nodes ...string) (*grpc.ClientConn, error) {
-	return ConnectWith(insecure.NewCredentials(), nodes...)
+	return ConnectWith(nodes, grpc.WithTransportCredentials(insecure.NewCredentials()))
 }
 
-// ConnectTLS is like Connect, but encrypts the connections. It trusts the authorities in a PEM file. The certificate of
-// each node must have the host that is given for it.
-func ConnectTLS(authorities string, nodes ...string) (*grpc.ClientConn, error) {
-	trusted, err := credentials.NewClientTLSFromFile(authorities, "")
-	if err != nil {
-		return nil, err
-	}
-	return ConnectWith(trusted, nodes...)
-}
-
-// ConnectWith is like Connect, but with any credentials of gRPC.
-func ConnectWith(with credentials.TransportCredentials, nodes ...string) (*grpc.ClientConn, error) {
+// ConnectWith is like Connect, but with any options of gRPC, which must include transport credentials.
+func ConnectWith(nodes []string, options ...grpc.DialOption) (*grpc.ClientConn, error) {
 	var state resolver.State
 	for _, node := range nodes {
 		addresses := []resolver.Address{{Addr: node, ServerName: node}}
@@ -35,8 +24,8 @@ func ConnectWith(with credentials.TransportCredentials, nodes ...string) (*grpc.
 	}
 	list := manual.NewBuilderWithScheme("nodes")
 	list.InitialState(state)
-	return grpc.NewClient("nodes:///", grpc.WithResolvers(list), grpc.WithTransportCredentials(with),
-		grpc.WithDefaultServiceConfig(`{"loadBalancingConfig": [{"round_robin": {}}]}`))
+	inTurn := grpc.WithDefaultServiceConfig(`{"loadBalancingConfig": [{"round_robin": {}}]}`)
+	return grpc.NewClient("nodes:///", append([]grpc.DialOption{grpc.WithResolvers(list), inTurn}, options...)...)
 }
 
 // Put returns an operation that sets a key.
