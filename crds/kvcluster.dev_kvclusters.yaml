@@ -64,6 +64,16 @@ spec:
           spec:
             description: The desired state of the cluster.
             properties:
+              access:
+                description: |-
+                  Whether the grants of KvAccess objects count. Open: everybody may do everything. Report: the same, but calls that are
+                  not granted are counted. Enforced: they are refused. If this is not set, the mode stays as it is; a new cluster is
+                  Open.
+                enum:
+                - Open
+                - Report
+                - Enforced
+                type: string
               affinity:
                 description: |-
                   Scheduling constraints of pods, relative to nodes and other pods. A podAntiAffinity term without labelSelector
@@ -567,6 +577,9 @@ spec:
                         type: array
                     type: object
                 type: object
+              audit:
+                description: Makes members log administrative calls, with the name of the caller.
+                type: boolean
               image:
                 description: The image of kv-node. A new image is rolled out one member at a time, the leader last.
                 maxLength: 512
@@ -595,8 +608,8 @@ spec:
                 type: array
               paused:
                 description: |-
-                  Stops the operator from changing the cluster; it still updates the status. One exception: it makes sure that
-                  volumes with the retention Retain are kept when the KvCluster is deleted.
+                  Stops the operator from changing the cluster; it still updates the status. It also renews certificates and
+                  the keys for tokens, and makes sure that volumes with the retention Retain are kept when the KvCluster is deleted.
                 type: boolean
               podAnnotations:
                 additionalProperties:
@@ -923,9 +936,64 @@ spec:
                 - message: storage.accessMode cannot be changed, because existing volumes keep their mode
                   rule: has(self.accessMode) == has(oldSelf.accessMode)
               tls:
-                description: Reserved for a later version. TLS is not supported yet.
+                description: |-
+                  Encryption of connections. Setting this restarts, one at a time, members whose pods were created by an operator
+                  without TLS. Changing it restarts none.
+                properties:
+                  authorityLifetime:
+                    description: 'Lifetime of the cluster''s authority, whose replacement begins after two thirds of it. Default: 87600h (ten years).'
+                    maxLength: 32
+                    type: string
+                    x-kubernetes-validations:
+                    - message: 'tls.authorityLifetime must be at least 12m: a whole number followed by s, m or h, as in 87600h'
+                      rule: self.matches('^[1-9][0-9]{0,5}(ms|s|m|h)$') && duration(self) >= duration('12m')
+                  certificateLifetime:
+                    description: |-
+                      Lifetime of the members' certificates, which are renewed after two thirds of it. Clients have a third of it to
+                      get a new authority. Default: 2160h (90 days).
+                    maxLength: 32
+                    type: string
+                    x-kubernetes-validations:
+                    - message: 'tls.certificateLifetime must be at least 3m: a whole number followed by s, m or h, as in 2160h'
+                      rule: self.matches('^[1-9][0-9]{0,5}(ms|s|m|h)$') && duration(self) >= duration('3m')
+                  mode:
+                    description: |-
+                      Permissive: members and the operator use TLS, and clients may. Required: everybody has to. Off: members and the
+                      operator do not. If this is not set, the mode stays as it is; a new cluster is Permissive. In YAML, "Off"
+                      needs its quotes.
+                    enum:
+                    - Permissive
+                    - Required
+                    - 'Off'
+                    type: string
+                  secrets:
+                    description: |-
+                      Your own certificates for the client port, in Secrets beside the KvCluster. Members and the operator always use
+                      the cluster's own authority.
+                    properties:
+                      clientAuthority:
+                        description: |-
+                          Secret whose ca.crt has the authorities that sign certificates of clients. Default: the Secret `server`, if it has
+                          a ca.crt.
+                        maxLength: 253
+                        type: string
+                        x-kubernetes-validations:
+                        - message: tls.secrets.clientAuthority must be the name of a Secret in the namespace of the KvCluster
+                          rule: self.matches('^[a-z0-9][-.a-z0-9]*$')
+                      server:
+                        description: |-
+                          Secret with the certificate that clients see (tls.crt), its key (tls.key), and optionally its authority (ca.crt).
+                          The certificate needs the names `NAME.NAMESPACE.svc` and `*.NAME-peers.NAMESPACE.svc`.
+                        maxLength: 253
+                        type: string
+                        x-kubernetes-validations:
+                        - message: tls.secrets.server must be the name of a Secret in the namespace of the KvCluster
+                          rule: self.matches('^[a-z0-9][-.a-z0-9]*$')
+                    type: object
                 type: object
-                x-kubernetes-preserve-unknown-fields: true
+                x-kubernetes-validations:
+                - message: 'tls.authorityLifetime must be at least four times tls.certificateLifetime, so that there is time to replace the authority (defaults: 87600h and 2160h)'
+                  rule: 'has(self.certificateLifetime) && !self.certificateLifetime.matches(''^[1-9][0-9]{0,5}(ms|s|m|h)$'') || has(self.authorityLifetime) && !self.authorityLifetime.matches(''^[1-9][0-9]{0,5}(ms|s|m|h)$'') || (has(self.certificateLifetime) ? duration(self.certificateLifetime) : duration(''2160h'')).getSeconds() * 4 <= (has(self.authorityLifetime) ? duration(self.authorityLifetime) : duration(''87600h'')).getSeconds()'
               tolerations:
                 description: Node taints that pods tolerate.
                 items:
@@ -1039,8 +1107,8 @@ spec:
             - storage
             type: object
             x-kubernetes-validations:
-            - message: 'tls is reserved for a later version. TLS is not supported yet: remove the field, and use trusted networks only'
-              rule: '!has(self.tls)'
+            - message: access cannot be Enforced while tls.mode is Off, because anybody could pose as a member
+              rule: '!(has(self.access) && self.access == ''Enforced'' && has(self.tls) && has(self.tls.mode) && self.tls.mode == ''Off'')'
           status:
             description: The observed state of the cluster.
             properties:
@@ -1223,6 +1291,37 @@ spec:
                 format: int64
                 minimum: 0.0
                 type: integer
+              security:
+                description: Encryption and access as they are in effect.
+                properties:
+                  accessEnforced:
+                    default: false
+                    description: Whether calls that are not granted are refused.
+                    type: boolean
+                  authority:
+                    description: SHA-256 fingerprint of the authority that signs.
+                    type: string
+                  certificatesExpire:
+                    description: When the first of the certificates that members use expires.
+                    format: date-time
+                    type: string
+                  membersUseTls:
+                    default: false
+                    description: Whether members use TLS. The operator then connects only with TLS.
+                    type: boolean
+                  replacement:
+                    description: What the replacement of the authority is waiting for.
+                    type: string
+                  tlsRequired:
+                    default: false
+                    description: Whether clients have to use TLS.
+                    type: boolean
+                  trustedAuthorities:
+                    description: Fingerprints of all trusted authorities. There are several while one replaces another.
+                    items:
+                      type: string
+                    type: array
+                type: object
               selector:
                 description: Label selector of the pods, for `kubectl scale` and autoscalers.
                 type: string

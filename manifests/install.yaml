@@ -21,6 +21,149 @@ automountServiceAccountToken: false
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
+  name: kvaccesses.kvcluster.dev
+  labels:
+    app.kubernetes.io/instance: kvcluster
+    app.kubernetes.io/name: kvcluster-operator
+    app.kubernetes.io/version: 0.1.0
+spec:
+  group: kvcluster.dev
+  names:
+    kind: KvAccess
+    plural: kvaccesses
+    shortNames:
+    - kva
+    singular: kvaccess
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.cluster
+      name: Cluster
+      type: string
+    - jsonPath: .spec.verbs
+      name: Verbs
+      type: string
+    - jsonPath: .spec.prefixes
+      name: Prefixes
+      type: string
+    - description: Whether the cluster has the grant
+      jsonPath: .status.conditions[?(@.type=="Ready")].status
+      name: Ready
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: Grants callers of a KvCluster rights on keys.
+        properties:
+          spec:
+            description: The rights to grant.
+            properties:
+              cluster:
+                description: Name of the KvCluster, in the same namespace.
+                maxLength: 40
+                minLength: 1
+                type: string
+                x-kubernetes-validations:
+                - message: 'cluster cannot be changed: create another KvAccess'
+                  rule: self == oldSelf
+              prefixes:
+                description: The grant covers the keys that begin with one of these, in UTF-8. The empty prefix covers all keys.
+                items:
+                  maxLength: 1024
+                  type: string
+                maxItems: 256
+                type: array
+              subjects:
+                description: |-
+                  The callers: `serviceaccount:NAMESPACE/NAME`, `certificate:CN=NAME`, or `anonymous`, which includes everybody. A
+                  certificate without a common name is `certificate:URI=NAME` or `certificate:DNS=NAME`.
+                items:
+                  maxLength: 512
+                  type: string
+                maxItems: 256
+                minItems: 1
+                type: array
+              verbs:
+                description: |-
+                  The rights. read: get and scan keys, and use them in conditions. write: put and delete keys. admin: manage members
+                  and the policy, regardless of prefixes.
+                items:
+                  description: A right.
+                  enum:
+                  - read
+                  - write
+                  - admin
+                  type: string
+                maxItems: 3
+                minItems: 1
+                type: array
+            required:
+            - cluster
+            - subjects
+            - verbs
+            type: object
+            x-kubernetes-validations:
+            - message: read and write need at least one prefix; the empty prefix "" covers all keys
+              rule: self.verbs.all(verb, verb == 'admin') || has(self.prefixes) && size(self.prefixes) > 0
+            - message: admin cannot be granted to anonymous
+              rule: '!(''admin'' in self.verbs && ''anonymous'' in self.subjects)'
+          status:
+            description: The observed state of the grant.
+            properties:
+              conditions:
+                description: |-
+                  The condition Ready says whether the cluster has the grant, or why not. It is missing until a running cluster of
+                  that name has been found.
+                items:
+                  description: Condition contains details for one aspect of the current state of this API Resource.
+                  properties:
+                    lastTransitionTime:
+                      description: lastTransitionTime is the last time the condition transitioned from one status to another. This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
+                      format: date-time
+                      type: string
+                    message:
+                      description: message is a human readable message indicating details about the transition. This may be an empty string.
+                      type: string
+                    observedGeneration:
+                      description: observedGeneration represents the .metadata.generation that the condition was set based upon. For instance, if .metadata.generation is currently 12, but the .status.conditions[x].observedGeneration is 9, the condition is out of date with respect to the current state of the instance.
+                      format: int64
+                      type: integer
+                    reason:
+                      description: reason contains a programmatic identifier indicating the reason for the condition's last transition. Producers of specific condition types may define expected values and meanings for this field, and whether the values are considered a guaranteed API. The value should be a CamelCase string. This field may not be empty.
+                      type: string
+                    status:
+                      description: status of the condition, one of True, False, Unknown.
+                      type: string
+                    type:
+                      description: type of condition in CamelCase or in foo.example.com/CamelCase.
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+            type: object
+        required:
+        - spec
+        title: KvAccess
+        type: object
+    served: true
+    storage: true
+    subresources:
+      status: {}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
   name: kvclusters.kvcluster.dev
   labels:
     app.kubernetes.io/instance: kvcluster
@@ -88,6 +231,16 @@ spec:
           spec:
             description: The desired state of the cluster.
             properties:
+              access:
+                description: |-
+                  Whether the grants of KvAccess objects count. Open: everybody may do everything. Report: the same, but calls that are
+                  not granted are counted. Enforced: they are refused. If this is not set, the mode stays as it is; a new cluster is
+                  Open.
+                enum:
+                - Open
+                - Report
+                - Enforced
+                type: string
               affinity:
                 description: |-
                   Scheduling constraints of pods, relative to nodes and other pods. A podAntiAffinity term without labelSelector
@@ -591,6 +744,9 @@ spec:
                         type: array
                     type: object
                 type: object
+              audit:
+                description: Makes members log administrative calls, with the name of the caller.
+                type: boolean
               image:
                 description: The image of kv-node. A new image is rolled out one member at a time, the leader last.
                 maxLength: 512
@@ -619,8 +775,8 @@ spec:
                 type: array
               paused:
                 description: |-
-                  Stops the operator from changing the cluster; it still updates the status. One exception: it makes sure that
-                  volumes with the retention Retain are kept when the KvCluster is deleted.
+                  Stops the operator from changing the cluster; it still updates the status. It also renews certificates and
+                  the keys for tokens, and makes sure that volumes with the retention Retain are kept when the KvCluster is deleted.
                 type: boolean
               podAnnotations:
                 additionalProperties:
@@ -947,9 +1103,64 @@ spec:
                 - message: storage.accessMode cannot be changed, because existing volumes keep their mode
                   rule: has(self.accessMode) == has(oldSelf.accessMode)
               tls:
-                description: Reserved for a later version. TLS is not supported yet.
+                description: |-
+                  Encryption of connections. Setting this restarts, one at a time, members whose pods were created by an operator
+                  without TLS. Changing it restarts none.
+                properties:
+                  authorityLifetime:
+                    description: 'Lifetime of the cluster''s authority, whose replacement begins after two thirds of it. Default: 87600h (ten years).'
+                    maxLength: 32
+                    type: string
+                    x-kubernetes-validations:
+                    - message: 'tls.authorityLifetime must be at least 12m: a whole number followed by s, m or h, as in 87600h'
+                      rule: self.matches('^[1-9][0-9]{0,5}(ms|s|m|h)$') && duration(self) >= duration('12m')
+                  certificateLifetime:
+                    description: |-
+                      Lifetime of the members' certificates, which are renewed after two thirds of it. Clients have a third of it to
+                      get a new authority. Default: 2160h (90 days).
+                    maxLength: 32
+                    type: string
+                    x-kubernetes-validations:
+                    - message: 'tls.certificateLifetime must be at least 3m: a whole number followed by s, m or h, as in 2160h'
+                      rule: self.matches('^[1-9][0-9]{0,5}(ms|s|m|h)$') && duration(self) >= duration('3m')
+                  mode:
+                    description: |-
+                      Permissive: members and the operator use TLS, and clients may. Required: everybody has to. Off: members and the
+                      operator do not. If this is not set, the mode stays as it is; a new cluster is Permissive. In YAML, "Off"
+                      needs its quotes.
+                    enum:
+                    - Permissive
+                    - Required
+                    - 'Off'
+                    type: string
+                  secrets:
+                    description: |-
+                      Your own certificates for the client port, in Secrets beside the KvCluster. Members and the operator always use
+                      the cluster's own authority.
+                    properties:
+                      clientAuthority:
+                        description: |-
+                          Secret whose ca.crt has the authorities that sign certificates of clients. Default: the Secret `server`, if it has
+                          a ca.crt.
+                        maxLength: 253
+                        type: string
+                        x-kubernetes-validations:
+                        - message: tls.secrets.clientAuthority must be the name of a Secret in the namespace of the KvCluster
+                          rule: self.matches('^[a-z0-9][-.a-z0-9]*$')
+                      server:
+                        description: |-
+                          Secret with the certificate that clients see (tls.crt), its key (tls.key), and optionally its authority (ca.crt).
+                          The certificate needs the names `NAME.NAMESPACE.svc` and `*.NAME-peers.NAMESPACE.svc`.
+                        maxLength: 253
+                        type: string
+                        x-kubernetes-validations:
+                        - message: tls.secrets.server must be the name of a Secret in the namespace of the KvCluster
+                          rule: self.matches('^[a-z0-9][-.a-z0-9]*$')
+                    type: object
                 type: object
-                x-kubernetes-preserve-unknown-fields: true
+                x-kubernetes-validations:
+                - message: 'tls.authorityLifetime must be at least four times tls.certificateLifetime, so that there is time to replace the authority (defaults: 87600h and 2160h)'
+                  rule: 'has(self.certificateLifetime) && !self.certificateLifetime.matches(''^[1-9][0-9]{0,5}(ms|s|m|h)$'') || has(self.authorityLifetime) && !self.authorityLifetime.matches(''^[1-9][0-9]{0,5}(ms|s|m|h)$'') || (has(self.certificateLifetime) ? duration(self.certificateLifetime) : duration(''2160h'')).getSeconds() * 4 <= (has(self.authorityLifetime) ? duration(self.authorityLifetime) : duration(''87600h'')).getSeconds()'
               tolerations:
                 description: Node taints that pods tolerate.
                 items:
@@ -1063,8 +1274,8 @@ spec:
             - storage
             type: object
             x-kubernetes-validations:
-            - message: 'tls is reserved for a later version. TLS is not supported yet: remove the field, and use trusted networks only'
-              rule: '!has(self.tls)'
+            - message: access cannot be Enforced while tls.mode is Off, because anybody could pose as a member
+              rule: '!(has(self.access) && self.access == ''Enforced'' && has(self.tls) && has(self.tls.mode) && self.tls.mode == ''Off'')'
           status:
             description: The observed state of the cluster.
             properties:
@@ -1247,6 +1458,37 @@ spec:
                 format: int64
                 minimum: 0.0
                 type: integer
+              security:
+                description: Encryption and access as they are in effect.
+                properties:
+                  accessEnforced:
+                    default: false
+                    description: Whether calls that are not granted are refused.
+                    type: boolean
+                  authority:
+                    description: SHA-256 fingerprint of the authority that signs.
+                    type: string
+                  certificatesExpire:
+                    description: When the first of the certificates that members use expires.
+                    format: date-time
+                    type: string
+                  membersUseTls:
+                    default: false
+                    description: Whether members use TLS. The operator then connects only with TLS.
+                    type: boolean
+                  replacement:
+                    description: What the replacement of the authority is waiting for.
+                    type: string
+                  tlsRequired:
+                    default: false
+                    description: Whether clients have to use TLS.
+                    type: boolean
+                  trustedAuthorities:
+                    description: Fingerprints of all trusted authorities. There are several while one replaces another.
+                    items:
+                      type: string
+                    type: array
+                type: object
               selector:
                 description: Label selector of the pods, for `kubectl scale` and autoscalers.
                 type: string
@@ -1287,7 +1529,10 @@ rules:
     resources: [kvclusters]
     verbs: [get, list, watch]
   - apiGroups: [kvcluster.dev]
-    resources: [kvclusters/status]
+    resources: [kvaccesses]
+    verbs: [list, watch]
+  - apiGroups: [kvcluster.dev]
+    resources: [kvclusters/status, kvaccesses/status]
     verbs: [patch]
   # Needed for owner references with blockOwnerDeletion if the API server checks them
   # (OwnerReferencesPermissionEnforcement).
@@ -1307,6 +1552,14 @@ rules:
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, list, watch, patch, delete]
+  # Certificates. The operator reads them by name and cannot list them. RBAC cannot restrict this to a pattern of names.
+  - apiGroups: [""]
+    resources: [secrets]
+    verbs: [get, create, update, delete]
+  # The public certificate of each cluster's authority. As for Services, "delete" is needed to change the owner.
+  - apiGroups: [""]
+    resources: [configmaps]
+    verbs: [get, create, patch, delete]
   - apiGroups: [policy]
     resources: [poddisruptionbudgets]
     verbs: [get, list, watch, create, patch, delete]
@@ -1332,7 +1585,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [kvcluster.dev]
-    resources: [kvclusters, kvclusters/status, kvclusters/scale]
+    resources: [kvclusters, kvclusters/status, kvclusters/scale, kvaccesses, kvaccesses/status]
     verbs: [get, list, watch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -1347,7 +1600,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
   - apiGroups: [kvcluster.dev]
-    resources: [kvclusters]
+    resources: [kvclusters, kvaccesses]
     verbs: [create, update, patch, delete]
   - apiGroups: [kvcluster.dev]
     resources: [kvclusters/scale]

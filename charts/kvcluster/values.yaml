@@ -20,7 +20,7 @@ replicas: 1
 watchNamespace: ""
 
 crd:
-  # Installs and upgrades the custom resource with the chart. It stays when the chart is uninstalled. Set this to false
+  # Installs and upgrades the custom resources with the chart. They stay when the chart is uninstalled. Set this to false
   # for a second release in the same Kubernetes cluster.
   install: true
 
@@ -30,7 +30,7 @@ rbac:
   # and keeps them, and you have to delete them yourself. On OpenShift, claims then also stay when their KvCluster is
   # deleted.
   deleteClaims: true
-  # Allows users with the standard roles view, edit and admin to view or change KvClusters.
+  # Allows users with the standard roles view, edit and admin to view or change KvClusters and KvAccess objects.
   aggregate: true
 
 logLevel: info

@@ -103,3 +103,20 @@ tests:
         eval_time: 50m
         exp_samples:
           - { labels: '{alertname="KvClusterOperatorIdle"}', value: 1 }
+
+  - name: a certificate of six hours is not renewed, and calls are refused
+    interval: 1m
+    input_series:
+      - { series: 'kvcluster_certificate_start_timestamp_seconds{pod="kv-m1-0",certificate="member"}', values: 0x400 }
+      - { series: 'kvcluster_certificate_expiry_timestamp_seconds{pod="kv-m1-0",certificate="member"}', values: 21600x400 }
+      - { series: 'kvcluster_certificate_problem{pod="kv-m1-0"}', values: 0x290 1x110 }
+      - { series: 'kvcluster_access_refusals_total{pod="kv-m1-0",reason="not_granted"}', values: 0+1x290 300+60x110 }
+      - { series: 'kvcluster_operator_lease_held{pod="operator-a"}', values: 1x400 }
+    promql_expr_test:
+      - { expr: count(ALERTS), eval_time: 280m, exp_samples: [] }
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 320m
+        exp_samples:
+          - { labels: '{alertname="KvClusterCertificateExpires"}', value: 1 }
+          - { labels: '{alertname="KvClusterCertificateRefused"}', value: 1 }
+          - { labels: '{alertname="KvClusterCallsRefused"}', value: 1 }

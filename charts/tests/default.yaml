@@ -27,7 +27,10 @@ rules:
     resources: [kvclusters]
     verbs: [get, list, watch]
   - apiGroups: [kvcluster.dev]
-    resources: [kvclusters/status]
+    resources: [kvaccesses]
+    verbs: [list, watch]
+  - apiGroups: [kvcluster.dev]
+    resources: [kvclusters/status, kvaccesses/status]
     verbs: [patch]
   # Needed for owner references with blockOwnerDeletion if the API server checks them
   # (OwnerReferencesPermissionEnforcement).
@@ -47,6 +50,14 @@ rules:
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, list, watch, patch, delete]
+  # Certificates. The operator reads them by name and cannot list them. RBAC cannot restrict this to a pattern of names.
+  - apiGroups: [""]
+    resources: [secrets]
+    verbs: [get, create, update, delete]
+  # The public certificate of each cluster's authority. As for Services, "delete" is needed to change the owner.
+  - apiGroups: [""]
+    resources: [configmaps]
+    verbs: [get, create, patch, delete]
   - apiGroups: [policy]
     resources: [poddisruptionbudgets]
     verbs: [get, list, watch, create, patch, delete]
@@ -74,7 +85,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [kvcluster.dev]
-    resources: [kvclusters, kvclusters/status, kvclusters/scale]
+    resources: [kvclusters, kvclusters/status, kvclusters/scale, kvaccesses, kvaccesses/status]
     verbs: [get, list, watch]
 ---
 # Source: kvcluster/templates/rbac.yaml
@@ -91,7 +102,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
   - apiGroups: [kvcluster.dev]
-    resources: [kvclusters]
+    resources: [kvclusters, kvaccesses]
     verbs: [create, update, patch, delete]
   - apiGroups: [kvcluster.dev]
     resources: [kvclusters/scale]

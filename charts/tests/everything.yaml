@@ -881,6 +881,103 @@ data:
               "legendFormat": "{{pod}}"
             }
           ]
+        },
+        {
+          "id": 22,
+          "type": "timeseries",
+          "title": "Time until certificates expire",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "gridPos": {
+            "x": 0,
+            "y": 39,
+            "w": 8,
+            "h": 7
+          },
+          "fieldConfig": {
+            "defaults": {
+              "unit": "s",
+              "min": 0
+            },
+            "overrides": []
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "min by (certificate) (kvcluster_certificate_expiry_timestamp_seconds{namespace=\"$namespace\", kvcluster=\"$cluster\"}) - time()",
+              "legendFormat": "{{certificate}}"
+            }
+          ]
+        },
+        {
+          "id": 23,
+          "type": "timeseries",
+          "title": "Calls without a right",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "gridPos": {
+            "x": 8,
+            "y": 39,
+            "w": 8,
+            "h": 7
+          },
+          "fieldConfig": {
+            "defaults": {
+              "unit": "reqps",
+              "min": 0
+            },
+            "overrides": []
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "sum by (reason) (rate(kvcluster_access_refusals_total{namespace=\"$namespace\", kvcluster=\"$cluster\"}[$__rate_interval]))",
+              "legendFormat": "refused: {{reason}}"
+            },
+            {
+              "refId": "B",
+              "expr": "sum(rate(kvcluster_access_ungranted_total{namespace=\"$namespace\", kvcluster=\"$cluster\"}[$__rate_interval]))",
+              "legendFormat": "not granted"
+            }
+          ]
+        },
+        {
+          "id": 24,
+          "type": "timeseries",
+          "title": "Plain connections and failed handshakes",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "gridPos": {
+            "x": 16,
+            "y": 39,
+            "w": 8,
+            "h": 7
+          },
+          "fieldConfig": {
+            "defaults": {
+              "unit": "ops",
+              "min": 0
+            },
+            "overrides": []
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "sum by (port) (rate(kvcluster_plain_connections_total{namespace=\"$namespace\", kvcluster=\"$cluster\"}[$__rate_interval]))",
+              "legendFormat": "plain: {{port}}"
+            },
+            {
+              "refId": "B",
+              "expr": "sum by (port) (rate(kvcluster_failed_handshakes_total{namespace=\"$namespace\", kvcluster=\"$cluster\"}[$__rate_interval]))",
+              "legendFormat": "failed: {{port}}"
+            }
+          ]
         }
       ]
     }
@@ -900,7 +997,10 @@ rules:
     resources: [kvclusters]
     verbs: [get, list, watch]
   - apiGroups: [kvcluster.dev]
-    resources: [kvclusters/status]
+    resources: [kvaccesses]
+    verbs: [list, watch]
+  - apiGroups: [kvcluster.dev]
+    resources: [kvclusters/status, kvaccesses/status]
     verbs: [patch]
   # Needed for owner references with blockOwnerDeletion if the API server checks them
   # (OwnerReferencesPermissionEnforcement).
@@ -920,6 +1020,14 @@ rules:
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, list, watch, patch, delete]
+  # Certificates. The operator reads them by name and cannot list them. RBAC cannot restrict this to a pattern of names.
+  - apiGroups: [""]
+    resources: [secrets]
+    verbs: [get, create, update, delete]
+  # The public certificate of each cluster's authority. As for Services, "delete" is needed to change the owner.
+  - apiGroups: [""]
+    resources: [configmaps]
+    verbs: [get, create, patch, delete]
   - apiGroups: [policy]
     resources: [poddisruptionbudgets]
     verbs: [get, list, watch, create, patch, delete]
@@ -947,7 +1055,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [kvcluster.dev]
-    resources: [kvclusters, kvclusters/status, kvclusters/scale]
+    resources: [kvclusters, kvclusters/status, kvclusters/scale, kvaccesses, kvaccesses/status]
     verbs: [get, list, watch]
 ---
 # Source: kvcluster/templates/rbac.yaml
@@ -964,7 +1072,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
   - apiGroups: [kvcluster.dev]
-    resources: [kvclusters]
+    resources: [kvclusters, kvaccesses]
     verbs: [create, update, patch, delete]
   - apiGroups: [kvcluster.dev]
     resources: [kvclusters/scale]
@@ -1295,10 +1403,38 @@ spec:
               KvCluster {{ $labels.namespace }}/{{ $labels.kvcluster }} is overloaded and refuses {{ $value | humanize }}
               requests per second
             runbook_url: https://example.org/runbooks#kvclusteroverloaded
+        - alert: KvClusterCertificateExpires
+          # Renewal is due when a third of the life is left. These metrics come from the members, and need no operator.
+          expr: |
+            kvcluster_certificate_expiry_timestamp_seconds - time()
+              < (kvcluster_certificate_expiry_timestamp_seconds - kvcluster_certificate_start_timestamp_seconds) / 6
+            and kvcluster_certificate_expiry_timestamp_seconds > 0
+          for: 5m
+          labels:
+            severity: critical
+          annotations:
+            summary: The {{ $labels.certificate }} certificate of {{ $labels.pod }} in {{ $labels.namespace }} was not renewed
+            runbook_url: https://example.org/runbooks#kvclustercertificateexpires
+        - alert: KvClusterCertificateRefused
+          expr: kvcluster_certificate_problem == 1
+          for: 10m
+          labels:
+            severity: warning
+          annotations:
+            summary: Member {{ $labels.pod }} in {{ $labels.namespace }} cannot use its new certificates
+            runbook_url: https://example.org/runbooks#kvclustercertificaterefused
+        - alert: KvClusterCallsRefused
+          expr: sum by (namespace, kvcluster, reason) (rate(kvcluster_access_refusals_total[5m])) > 0.1
+          for: 15m
+          labels:
+            severity: warning
+          annotations:
+            summary: KvCluster {{ $labels.namespace }}/{{ $labels.kvcluster }} keeps refusing calls ({{ $labels.reason }})
+            runbook_url: https://example.org/runbooks#kvclustercallsrefused
         - alert: KvClusterNeedsAttention
           expr: |
             max by (namespace, kvcluster, condition) (kvcluster_operator_cluster_condition{
-              condition=~"Degraded|QuorumLost|DataLost|LostDisk|CatchUpStalled|DiskReserve|ClockSkew"}) == 1
+              condition=~"Degraded|QuorumLost|DataLost|LostDisk|CatchUpStalled|DiskReserve|ClockSkew|CertificateTrouble"}) == 1
           for: 10m
           labels:
             severity: warning

@@ -28,7 +28,10 @@ rules:
     resources: [kvclusters]
     verbs: [get, list, watch]
   - apiGroups: [kvcluster.dev]
-    resources: [kvclusters/status]
+    resources: [kvaccesses]
+    verbs: [list, watch]
+  - apiGroups: [kvcluster.dev]
+    resources: [kvclusters/status, kvaccesses/status]
     verbs: [patch]
   # Needed for owner references with blockOwnerDeletion if the API server checks them
   # (OwnerReferencesPermissionEnforcement).
@@ -48,12 +51,37 @@ rules:
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, list, watch, patch, delete]
+  # Certificates. The operator reads them by name and cannot list them. RBAC cannot restrict this to a pattern of names.
+  - apiGroups: [""]
+    resources: [secrets]
+    verbs: [get, create, update, delete]
+  # The public certificate of each cluster's authority. As for Services, "delete" is needed to change the owner.
+  - apiGroups: [""]
+    resources: [configmaps]
+    verbs: [get, create, patch, delete]
   - apiGroups: [policy]
     resources: [poddisruptionbudgets]
     verbs: [get, list, watch, create, patch, delete]
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [list, create, patch]
+---
+# Source: kvcluster/templates/rbac.yaml
+# The keys of the clusters' authorities stay in the namespace of the operator.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: kvcluster-authorities
+  namespace: kvcluster-system
+  labels:
+    app.kubernetes.io/name: kvcluster-operator
+    app.kubernetes.io/instance: kvcluster
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+rules:
+  - apiGroups: [""]
+    resources: [secrets]
+    verbs: [get, create, update, delete]
 ---
 # Source: kvcluster/templates/rbac.yaml
 # The Lease that selects the active replica. RBAC cannot restrict "create" to a name.
@@ -91,6 +119,26 @@ roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
   name: kvcluster
+subjects:
+  - kind: ServiceAccount
+    name: kvcluster
+    namespace: kvcluster-system
+---
+# Source: kvcluster/templates/rbac.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: kvcluster-authorities
+  namespace: kvcluster-system
+  labels:
+    app.kubernetes.io/name: kvcluster-operator
+    app.kubernetes.io/instance: kvcluster
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: kvcluster-authorities
 subjects:
   - kind: ServiceAccount
     name: kvcluster

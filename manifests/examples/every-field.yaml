@@ -79,3 +79,18 @@ spec:
 
   # If true, the operator does not change the cluster, and only updates the status.
   paused: false
+
+  tls:
+    mode: Required # or Permissive, or "Off", which needs its quotes
+    # Optional: your own certificates for the client port, for example from cert-manager.
+    secrets:
+      server: orders-server
+      clientAuthority: company-authority
+    certificateLifetime: 2160h
+    authorityLifetime: 87600h
+
+  # Refuses every call that no KvAccess grants. Report only counts such calls, and Open allows everything.
+  access: Enforced
+
+  # Logs administrative calls.
+  audit: true

@@ -16,7 +16,7 @@ use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Api, Client, Resource, ResourceExt};
 use serde::de::DeserializeOwned;
 
-use crate::api::KvCluster;
+use crate::api::{KvAccess, KvCluster};
 use crate::metrics::{ClusterKey, Metrics};
 use crate::objects::labels;
 use crate::readiness::Readiness;
@@ -67,6 +67,9 @@ impl Watching {
         // Do not select by the label that names the managing tool: other tools change it.
         let ours = watcher::Config::default().labels(labels::CLUSTER).timeout(WATCH_SECONDS);
         let every = watcher::Config::default().timeout(WATCH_SECONDS);
+        // This watch only triggers passes. The operator works without it, and without its custom resource definition.
+        let optional = Self { readiness: Arc::default(), ..self.clone() };
+        optional.follow("kvaccesses", every.clone(), |one: &KvAccess| key(one, &one.spec.cluster), whole);
         Caches {
             clusters: self.follow(
                 "kvclusters",

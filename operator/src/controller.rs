@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::pin::pin;
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use futures_util::{FutureExt, StreamExt};
 use kube::runtime::controller::{Action as Next, Error as PassError};
@@ -21,7 +21,11 @@ use crate::kubernetes::Kube;
 use crate::memory::Memory;
 use crate::metrics::{ClusterKey, Metrics};
 use crate::pass::Pass;
+use crate::security::cleanup;
 use crate::trigger::Triggers;
+
+/// Pause after the authority of a deleted cluster could not be deleted.
+const AFTER_FAILED_CLEANUP: Duration = Duration::from_secs(10);
 
 /// The dependencies of passes.
 pub struct Context {
@@ -80,19 +84,37 @@ pub async fn run(
     );
     let mut passes = pin!(passes);
     let mut labels = pin!(claim_labels::keep(&context.kube, &context.caches.claims));
+    let deleted = Triggers::default();
+    let mut cleanups = pin!(clean_up(&context.kube, &deleted));
     loop {
         let ended = tokio::select! {
             ended = passes.next() => ended,
             never = &mut labels => match never {},
+            () = &mut cleanups => return,
         };
         let Some(ended) = ended else { return };
         match ended {
             Ok(_) | Err(PassError::ReconcilerFailed(..)) => {}
             Err(PassError::ObjectNotFound(gone)) => {
-                context.forget(&ClusterKey::new(gone.namespace.as_deref().unwrap_or_default(), &gone.name));
+                let key = ClusterKey::new(gone.namespace.as_deref().unwrap_or_default(), &gone.name);
+                context.forget(&key);
+                deleted.pull(key);
             }
             Err(PassError::QueueError(never)) => match never {},
             Err(PassError::RunnerError(error)) => tracing::error!(%error, "the controller failed"),
+        }
+    }
+}
+
+/// Deletes the authorities of deleted clusters, one at a time.
+async fn clean_up(kube: &Kube, deleted: &Triggers) {
+    let mut clusters = pin!(deleted.stream());
+    while let Some(Ok(cluster)) = clusters.next().await {
+        let Err(error) = cleanup::run(kube, &cluster).await else { continue };
+        tracing::warn!(%cluster, %error, "cannot delete the authority of a cluster that is gone");
+        if matches!(error.kind(), "ApiUnreachable" | "ApiTimeout") {
+            tokio::time::sleep(AFTER_FAILED_CLEANUP).await;
+            deleted.pull(cluster);
         }
     }
 }

@@ -1,30 +1,45 @@
-//! The custom resource definition of KvCluster, generated from its types: as YAML for the API server, and as Markdown
+//! The custom resource definitions, generated from their types: as YAML for the API server, and as Markdown
 //! tables for readers.
 
 mod reference;
 
+use clap::ValueEnum;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::CustomResourceExt;
 use serde_json::{Map, Value};
 
-use crate::api::KvCluster;
+use crate::api::{KvAccess, KvCluster};
 
 pub use reference::reference;
 
 const QUANTITY: &str = "A number with a unit, as in 512Mi, 2Gi, 1.5 or 500m.";
 
+/// The custom resources.
+#[derive(ValueEnum, Clone, Copy, Debug)]
+#[value(rename_all = "lower")]
+pub enum Kind {
+    /// A cluster.
+    KvCluster,
+    /// A grant of rights.
+    KvAccess,
+}
+
 /// Returns the definition as YAML.
 ///
 /// # Errors
 /// Fails only if the types cannot be turned into a definition, which the tests rule out.
-pub fn yaml() -> Result<String, serde_yaml::Error> {
-    serde_yaml::to_string(&definition())
+pub fn yaml(kind: Kind) -> Result<String, serde_yaml::Error> {
+    // Kubernetes reads YAML 1.1, in which this word is a boolean unless it is quoted.
+    Ok(serde_yaml::to_string(&definition(kind))?.replace("- Off\n", "- 'Off'\n"))
 }
 
 /// Returns the definition that kube derives from the types, cleaned up for the API server.
 #[must_use]
-pub fn definition() -> Value {
-    let crd: CustomResourceDefinition = KvCluster::crd();
+pub fn definition(kind: Kind) -> Value {
+    let crd: CustomResourceDefinition = match kind {
+        Kind::KvCluster => KvCluster::crd(),
+        Kind::KvAccess => KvAccess::crd(),
+    };
     // A definition always serializes to JSON.
     let mut value = serde_json::to_value(crd).unwrap_or_default();
     tidy(&mut value);

@@ -60,6 +60,14 @@ pub enum Error {
         /// The missing fields.
         missing: String,
     },
+    /// A certificate cannot be made.
+    #[error(transparent)]
+    Certificate(#[from] certificates::Error),
+    /// The requested name does not fit into a certificate.
+    #[error(
+        "the annotation kvcluster.dev/administrator must be a name of 1 to 64 ASCII characters without spaces"
+    )]
+    AdministratorName,
     /// A node refused the call or cannot be reached.
     #[error(transparent)]
     Admin(#[from] AdminError),
@@ -120,6 +128,7 @@ impl Error {
             Self::NameTaken { .. } => "NameTaken",
             Self::Contested { .. } => "Contested",
             Self::OldCustomResource { .. } => "OldCustomResource",
+            Self::Certificate(_) | Self::AdministratorName => "Certificate",
             Self::Admin(error) => error.kind(),
         }
     }

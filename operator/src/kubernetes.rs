@@ -35,6 +35,7 @@ pub struct Kube {
     client: Client,
     claim: Claim,
     platform: Platform,
+    home: String,
 }
 
 impl fmt::Debug for Kube {
@@ -44,16 +45,22 @@ impl fmt::Debug for Kube {
 }
 
 impl Kube {
-    /// Combines a client with a claim on the lease.
+    /// Combines a client with a claim on the lease. `home` is the namespace of the operator.
     #[must_use]
-    pub fn new(client: Client, claim: Claim) -> Self {
-        Self { client, claim, platform: Platform::default() }
+    pub fn new(client: Client, claim: Claim, home: &str) -> Self {
+        Self { client, claim, platform: Platform::default(), home: home.to_owned() }
     }
 
     /// Sets the platform, which determines some settings of pods.
     #[must_use]
     pub fn on(self, platform: Platform) -> Self {
         Self { platform, ..self }
+    }
+
+    /// Returns the namespace of the operator.
+    #[must_use]
+    pub fn home(&self) -> &str {
+        &self.home
     }
 
     /// Returns the platform.

@@ -25,6 +25,7 @@ pub mod options;
 pub mod pass;
 pub mod readiness;
 pub mod run;
+pub mod security;
 pub mod status;
 pub mod trigger;
 pub mod upkeep;

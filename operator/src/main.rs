@@ -38,7 +38,7 @@ fn run(options: RunOptions) -> ExitCode {
 }
 
 fn print_crd(options: CrdOptions) -> ExitCode {
-    let text = if options.reference { Ok(crd::reference()) } else { crd::yaml() };
+    let text = if options.reference { Ok(crd::reference(options.kind)) } else { crd::yaml(options.kind) };
     match text {
         Ok(text) => {
             print!("{text}");

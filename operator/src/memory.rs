@@ -6,12 +6,19 @@ use std::time::Duration;
 use planner::NodeId;
 
 use crate::admin::Node;
+use crate::security::{Dialer, Issuer};
 
 /// What the operator remembers about a cluster.
 #[derive(Clone, Debug, Default)]
 pub struct Memory {
     /// What the planner remembers.
     pub passes: planner::Memory,
+    /// How the operator connects to nodes.
+    pub dialer: Dialer,
+    /// The keys for tokens.
+    pub issuer: Issuer,
+    /// Until when passes follow each other quickly, because certificates or the policy are on their way to the members.
+    pub attentive_until: Duration,
     /// Connections to nodes.
     nodes: BTreeMap<NodeId, Node>,
     /// The generation of the KvCluster that could not be parsed, and why.
@@ -26,7 +33,7 @@ impl Memory {
     /// Returns the node in the pod with this IP address, reusing an existing connection if there is one.
     pub fn node(&mut self, node: NodeId, pod_ip: &str) -> Option<Node> {
         let known = self.nodes.remove(&node).filter(|known| known.is_at(pod_ip));
-        let found = known.or_else(|| Node::at(pod_ip))?;
+        let found = known.or_else(|| self.dialer.node(node, pod_ip))?;
         self.nodes.insert(node, found.clone());
         Some(found)
     }

@@ -6,7 +6,7 @@ use clap::{Args, Parser, Subcommand, ValueEnum};
 
 use crate::crash::CrashPoint;
 use crate::helm_test::HelmTestOptions;
-use crate::lease;
+use crate::{crd, lease};
 
 /// The default port for metrics and probes.
 const HTTP_PORT: u16 = 8080;
@@ -25,7 +25,7 @@ pub struct Options {
 pub enum Command {
     /// Runs the operator until it is stopped or loses its lease.
     Run(RunOptions),
-    /// Prints the custom resource definition of KvCluster as YAML.
+    /// Prints a custom resource definition as YAML.
     Crd(CrdOptions),
     /// Runs the test of `helm test`: creates a cluster, deletes one of its pods, and removes the cluster.
     HelmTest(HelmTestOptions),
@@ -34,6 +34,9 @@ pub enum Command {
 /// Options of `crd`.
 #[derive(Args, Clone, Copy, Debug)]
 pub struct CrdOptions {
+    /// The resource.
+    #[arg(default_value = "kvcluster")]
+    pub kind: crd::Kind,
     /// Prints the reference of all fields as Markdown instead.
     #[arg(long)]
     pub reference: bool,
@@ -45,7 +48,7 @@ pub struct RunOptions {
     /// Namespace in which to manage clusters. Default: all namespaces.
     #[arg(long, env = "KV_OPERATOR_NAMESPACE", default_value = "", hide_default_value = true)]
     pub namespace: String,
-    /// Namespace of the Lease used for leader election.
+    /// Namespace of the Lease used for leader election, and of the Secrets with the authorities of clusters.
     #[arg(long, env = "POD_NAMESPACE", default_value = "default")]
     pub lease_namespace: String,
     /// Name of the Lease used for leader election. Operators with the same Lease take turns.

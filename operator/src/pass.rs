@@ -1,5 +1,7 @@
 //! A pass over a cluster. The planner decides on the steps, and this module carries them out.
 
+use std::time::Duration;
+
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::jiff::Timestamp;
 use kube::api::Api;
@@ -9,7 +11,7 @@ use kube::{Resource, ResourceExt};
 use planner::{Action, Contested, Doubt, Plan, Step, Uid, Version};
 
 use crate::act::Act;
-use crate::api::{KvCluster, KvClusterStatus};
+use crate::api::{KvCluster, KvClusterStatus, SecurityStatus};
 use crate::caches::Written;
 use crate::clock;
 use crate::controller::Context;
@@ -19,9 +21,15 @@ use crate::memory::Memory;
 use crate::metrics::{ClusterKey, ClusterSample};
 use crate::objects::names;
 use crate::observe::Seen;
+use crate::security::Security;
 use crate::status::{self, Source};
 use crate::upkeep::Upkeep;
 use crate::volumes::Volumes;
+
+/// How long members normally take to report new certificates or another policy. No watch tells when they do.
+const ATTENTIVE_FOR: Duration = Duration::from_secs(5);
+/// Pause between passes during that time.
+const WHILE_ATTENTIVE: Duration = Duration::from_secs(1);
 
 /// A single pass.
 #[derive(Clone, Copy)]
@@ -44,13 +52,18 @@ impl Pass<'_> {
         };
         let seen = Seen::look(&self.context.kube, &self.context.caches, &cluster, memory).await;
         let mut pass = planner::Pass::new(version(&cluster), seen.observed(&cluster));
-        let mut not_kept = None;
+        let (mut not_kept, mut security) = (None, None);
         loop {
             match pass.next(&mut memory.passes, clock::now()) {
                 Step::Read => cluster = self.read_again(&seen, &mut pass).await?,
                 Step::Confirm(doubts) => self.confirm(&cluster, &seen, &pass, &doubts).await?,
-                Step::Maintain => not_kept = self.maintain(&cluster, &seen, &mut pass, memory).await,
-                Step::Record => cluster = self.record(cluster, &seen, &mut pass, memory).await?,
+                Step::Maintain => {
+                    not_kept = self.maintain(&cluster, &seen, &mut pass, memory).await;
+                    security = self.secure(&cluster, &seen, &mut pass, memory).await;
+                }
+                Step::Record => {
+                    cluster = self.record(cluster, &seen, security.as_ref(), &mut pass, memory).await?
+                }
                 Step::Act(action) => {
                     self.act(&cluster, &seen, pass.plan(), &action, not_kept.take()).await?;
                     pass.acted(&mut memory.passes, clock::now());
@@ -59,7 +72,8 @@ impl Pass<'_> {
                 Step::Rest => self.rest(&cluster, &seen, &pass, memory, not_kept.take()).await?,
                 Step::End(due) => {
                     self.context.metrics.clusters().passed(self.key);
-                    return Ok(Next::requeue(due));
+                    let is_attentive = clock::now() < memory.attentive_until;
+                    return Ok(Next::requeue(if is_attentive { due.min(WHILE_ATTENTIVE) } else { due }));
                 }
             }
         }
@@ -122,17 +136,35 @@ impl Pass<'_> {
         Some(error)
     }
 
+    /// Maintains certificates and the policy. Returns their status, if it is known.
+    async fn secure(
+        self,
+        cluster: &KvCluster,
+        seen: &Seen,
+        pass: &mut planner::Pass,
+        memory: &mut Memory,
+    ) -> Option<SecurityStatus> {
+        let Context { kube, events, .. } = self.context;
+        let outcome = Security { live: Live { kube, cluster }, seen, events }.run(&mut memory.issuer).await;
+        if outcome.is_moving {
+            memory.attentive_until = clock::now() + ATTENTIVE_FOR;
+        }
+        pass.secured(outcome.findings);
+        outcome.status
+    }
+
     /// Writes the status if it has changed and is due. Returns the resulting KvCluster.
     async fn record(
         self,
         cluster: KvCluster,
         seen: &Seen,
+        security: Option<&SecurityStatus>,
         pass: &mut planner::Pass,
         memory: &mut Memory,
     ) -> Result<KvCluster, Error> {
         let Context { kube, metrics, .. } = self.context;
         let recorded = pass.record(seen.serves(), rand::random());
-        let source = Source { cluster: &cluster, seen, plan: pass.plan(), recorded: &recorded };
+        let source = Source { cluster: &cluster, seen, plan: pass.plan(), recorded: &recorded, security };
         let wanted = status::build(source, Timestamp::now());
         let before = cluster.status.clone().unwrap_or_default();
         metrics.clusters().set(self.key.clone(), sample(&cluster, &wanted, pass.plan()));
@@ -228,7 +260,7 @@ fn told(condition: &str, was: &str, is: &str) -> Option<(String, bool)> {
         // The condition that causes this has an event of its own.
         ("Stalled", ..) => None,
         ("Available", _, "True") if was != "True" => Some((condition.to_owned(), true)),
-        ("Available", "True", _) if is != "True" => Some(("Unavailable".to_owned(), false)),
+        ("Available", "True" | "Unknown", "False") => Some(("Unavailable".to_owned(), false)),
         ("Available", ..) => None,
         (_, "False" | "Unknown", "True") => Some((condition.to_owned(), false)),
         (_, "True", "False") => Some((format!("{condition}Ended"), true)),

@@ -97,9 +97,11 @@ fn no_right_is_wider_than_its_use() {
         for (what, verbs) in rights(all_rules(rendered)) {
             assert!(!what.contains('*') && !verbs.contains("*"), "{what}: {verbs:?}");
             let resource = what.split(['/', ' ']).nth(1).unwrap();
-            let secret =
-                ["secrets", "configmaps", "serviceaccounts", "roles", "rolebindings", "clusterroles"];
+            let secret = ["serviceaccounts", "roles", "rolebindings", "clusterroles"];
             assert!(!secret.contains(&resource), "{what}");
+            if ["secrets", "configmaps"].contains(&resource) {
+                assert!(!verbs.contains("list") && !verbs.contains("watch"), "{what} are read by name");
+            }
             assert!(!what.contains("pods/"), "no shell in a pod: {what}");
             for verb in ["deletecollection", "escalate", "bind", "impersonate"] {
                 assert!(!verbs.contains(verb), "{what}: {verb}");
@@ -124,8 +126,10 @@ fn an_operator_of_one_namespace_has_no_rights_elsewhere() {
     assert!(!kinds.iter().any(|kind| kind.as_str().unwrap().starts_with("Cluster")), "{kinds:?}");
     for role in of_kind::<Role>(NAMESPACED, "Role") {
         let namespace = role.metadata.namespace.unwrap();
-        let only_the_lease = rights(role.rules.unwrap()).keys().all(|what| what.contains("/leases"));
-        assert!(namespace == "data" || only_the_lease, "{namespace}");
+        let is_its_own = |what: &String| what.contains("/leases") || what == "/secrets";
+        let is_at_home =
+            namespace == "kvcluster-system" && rights(role.rules.unwrap()).keys().all(is_its_own);
+        assert!(namespace == "data" || is_at_home, "{namespace}");
     }
 }
 
@@ -220,11 +224,24 @@ fn helm_test_pulls_its_members_as_it_is_pulled() {
 
 #[test]
 fn the_custom_resource_is_the_generated_one_and_stays_when_the_chart_goes() {
-    let generated = include_str!("../../crds/kvcluster.dev_kvclusters.yaml");
-    assert!(generated == include_str!("../../charts/kvcluster/files/crd.yaml"), "run \"dev/chart render\"");
-    let generated: Value = serde_yaml::from_str(generated).unwrap();
-    let installed = objects(INSTALL).into_iter().find(|object| object["kind"] == generated["kind"]).unwrap();
-    assert_eq!(installed["spec"], generated["spec"]);
+    for (generated, copy) in [
+        (
+            include_str!("../../crds/kvcluster.dev_kvclusters.yaml"),
+            include_str!("../../charts/kvcluster/files/crd.yaml"),
+        ),
+        (
+            include_str!("../../crds/kvcluster.dev_kvaccesses.yaml"),
+            include_str!("../../charts/kvcluster/files/crd-kvaccess.yaml"),
+        ),
+    ] {
+        assert!(generated == copy, "run \"dev/chart render\"");
+        let generated: Value = serde_yaml::from_str(generated).unwrap();
+        let installed = objects(INSTALL)
+            .into_iter()
+            .find(|object| object["metadata"]["name"] == generated["metadata"]["name"])
+            .unwrap();
+        assert_eq!(installed["spec"], generated["spec"]);
+    }
     let template = include_str!("../../charts/kvcluster/templates/crd.yaml");
     assert!(template.contains(r#""helm.sh/resource-policy" "keep""#));
 }
@@ -289,6 +306,7 @@ fn every_condition_has_a_runbook() {
         objects: BTreeMap::new(),
         misled: None,
         not_kept: None,
+        security: planner::security::Findings::default(),
     };
     for condition in planner::plan(&observed).conditions {
         let name = condition.kind.name();

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 use operator::api::KvCluster;
-use operator::crd;
+use operator::crd::{self, Kind};
 use serde_json::Value;
 
 /// The root of the repository, relative to this package, where its tests run.
@@ -24,7 +24,7 @@ fn hold(file: &str, arguments: &[&str]) {
 }
 
 fn schema() -> Value {
-    crd::definition()["spec"]["versions"][0]["schema"]["openAPIV3Schema"].clone()
+    crd::definition(Kind::KvCluster)["spec"]["versions"][0]["schema"]["openAPIV3Schema"].clone()
 }
 
 fn walk(path: &str, value: &Value, see: &mut impl FnMut(&str, &Value)) {
@@ -42,17 +42,19 @@ fn walk(path: &str, value: &Value, see: &mut impl FnMut(&str, &Value)) {
 fn the_files_are_what_the_types_make() {
     hold("crds/kvcluster.dev_kvclusters.yaml", &["crd"]);
     hold("docs/kvcluster.md", &["crd", "--reference"]);
+    hold("crds/kvcluster.dev_kvaccesses.yaml", &["crd", "kvaccess"]);
+    hold("docs/kvaccess.md", &["crd", "kvaccess", "--reference"]);
 }
 
 #[test]
 fn the_definition_is_small_enough_for_a_client_side_apply() {
     // The annotation that contains it is limited to 256 KiB.
-    assert!(serde_json::to_string(&crd::definition()).unwrap().len() < 200 << 10);
+    assert!(serde_json::to_string(&crd::definition(Kind::KvCluster)).unwrap().len() < 200 << 10);
 }
 
 #[test]
 fn scale_goes_by_the_selector() {
-    let version = &crd::definition()["spec"]["versions"][0];
+    let version = &crd::definition(Kind::KvCluster)["spec"]["versions"][0];
     let scale = &version["subresources"]["scale"];
     assert_eq!(scale["specReplicasPath"], ".spec.replicas");
     assert_eq!(scale["statusReplicasPath"], ".status.replicas");
@@ -63,7 +65,8 @@ fn scale_goes_by_the_selector() {
 #[test]
 fn every_field_is_described_and_every_rule_has_a_message() {
     let mut fields = 0;
-    walk("", &schema(), &mut |path, value| {
+    let access = &crd::definition(Kind::KvAccess)["spec"]["versions"][0]["schema"]["openAPIV3Schema"];
+    walk("", &serde_json::json!([schema(), access]), &mut |path, value| {
         if path.ends_with(".properties") {
             for (name, field) in value.as_object().unwrap() {
                 let standard =
@@ -135,6 +138,7 @@ fn walk_both(path: &str, written: &Value, back: &Value) {
         plain
             if path.ends_with(".electionTimeout")
                 || path.ends_with(".heartbeat")
+                || path.ends_with("Lifetime")
                 || path.ends_with("After") =>
         {
             let time = |value: &Value| value.as_str().unwrap().parse::<kube::core::Duration>().unwrap();
@@ -148,12 +152,15 @@ fn walk_both(path: &str, written: &Value, back: &Value) {
 fn one_example_shows_every_field_of_the_spec() {
     let text = std::fs::read_to_string(Path::new(ROOT).join("manifests/examples/every-field.yaml")).unwrap();
     let example: Value = serde_yaml::from_str(&text).unwrap();
-    for (section, path) in
-        [("spec", ""), ("spec.storage", "/properties/storage"), ("spec.raft", "/properties/raft")]
-    {
+    for (section, path) in [
+        ("spec", ""),
+        ("spec.storage", "/properties/storage"),
+        ("spec.raft", "/properties/raft"),
+        ("spec.tls", "/properties/tls"),
+    ] {
         let fields = schema()["properties"]["spec"].pointer(&format!("{path}/properties")).cloned().unwrap();
         let shown = example.pointer(&format!("/{}", section.replace('.', "/"))).unwrap();
-        for name in fields.as_object().unwrap().keys().filter(|name| *name != "tls") {
+        for name in fields.as_object().unwrap().keys() {
             assert!(shown.get(name).is_some(), "{section}.{name} is not shown");
         }
     }

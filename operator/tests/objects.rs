@@ -84,6 +84,7 @@ fn the_template_hash_follows_what_pods_are_made_from_and_nothing_else() {
         json!({ "paused": true }),
         json!({ "storage": { "size": "2Gi", "retention": "Delete" } }),
         json!({ "retainedVolumes": "Adopt" }),
+        json!({ "tls": { "mode": "Required" }, "access": "Enforced", "audit": true }),
         json!({ "replaceAfter": "1h" }),
         json!({ "raft": {} }),
         json!({ "podLabels": {}, "tolerations": [] }),
@@ -157,7 +158,8 @@ fn a_member_keeps_to_the_restricted_pod_security_standard() {
         let capabilities = container.capabilities.as_ref().unwrap();
         assert_eq!((capabilities.drop.as_deref(), &capabilities.add), (Some(&["ALL".to_owned()][..]), &None));
         assert_eq!(pod(&set).automount_service_account_token, Some(false));
-        assert!(pod(&set).volumes.iter().flatten().all(|volume| volume.persistent_volume_claim.is_some()));
+        let [data, certificates] = pod(&set).volumes.as_deref().unwrap() else { panic!("other volumes") };
+        assert!(data.persistent_volume_claim.is_some() && certificates.secret.is_some());
         let host = [pod(&set).host_network, pod(&set).host_pid, pod(&set).host_ipc];
         assert_eq!(host, [None; 3]);
         assert!(self::container(&set).ports.iter().flatten().all(|port| port.host_port.is_none()));

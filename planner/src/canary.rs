@@ -153,6 +153,34 @@ canaries::canaries! {
     RestartsSeveral,
     /// An empty disk is mistaken for the disk of a cluster that has not been bootstrapped.
     BeginsAgain,
+    /// A member counts as trusting an authority as soon as that is in its Secret.
+    TrustAssumed,
+    /// A member that does not answer counts as trusting a new authority.
+    SilentMemberTrusts,
+    /// A new authority signs before everybody trusts it.
+    NextAuthoritySigns,
+    /// Clients get no time to learn of a new authority.
+    ClientsNotNotified,
+    /// An authority is retired while a member still uses a certificate of it.
+    RetiredEarly,
+    /// An authority whose key is lost is replaced without an overlap.
+    LostAuthorityReplacedAtOnce,
+    /// Certificates are not renewed before they expire.
+    NeverRenewed,
+    /// Certificates expire while the successor of a lost authority waits for a member.
+    ExpiresWithoutKey,
+    /// Nodes start with TLS only although the other members do not use it yet.
+    MarkedEarly,
+    /// The operator connects without TLS after no member has answered with it.
+    SilenceEndsTls,
+    /// Connections without TLS are forbidden while the operator still uses them.
+    ClosedBeforeOperator,
+    /// The first policy of a cluster that was created with enforced access opens it.
+    FirstPolicyOpens,
+    /// Access is enforced although the grants could not be read.
+    EnforcedWithoutGrants,
+    /// A member is replaced for a silence that certificates have caused.
+    CertificateTroubleIsDeath,
 }
 
 canaries::planting!();

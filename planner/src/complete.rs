@@ -4,6 +4,7 @@ use crate::canary::{Canary, planted};
 use crate::conditions::{Condition, Kind, Truth, when};
 use crate::members::Members;
 use crate::observed::Observed;
+use crate::security::HANDSHAKE_REFUSED;
 
 /// Holds if the cluster matches its spec, so that the next change can begin. Unlike `Available`, it turns false as soon
 /// as a member is missing, is being replaced or has lost its volume.
@@ -21,6 +22,9 @@ pub(crate) fn ready(
             ("Paused", "spec.paused is set: the operator makes no changes".to_owned())
         }
         _ if !observed.recorded.became_available => ("Starting", doing.join("; ")),
+        _ if members.view.is_none() && observed.refused_handshake().is_some() => {
+            (HANDSHAKE_REFUSED, doing.join("; "))
+        }
         _ if members.view.is_none() => ("NoLeader", doing.join("; ")),
         _ => ("Changing", doing.join("; ")),
     };

@@ -4,6 +4,7 @@
 use crate::ids::NodeId;
 use crate::members::{Members, voters_of};
 use crate::observed::{MemberView, Observed, Report, ReportedState, Role, VolumeSize};
+use crate::security::{self, HANDSHAKE_REFUSED};
 use crate::{complete, retained};
 
 /// Time without a leader after which it no longer counts as an election, in milliseconds.
@@ -64,6 +65,8 @@ pub enum Kind {
     VolumesTooSmall,
     /// The clock of a member is wrong.
     ClockSkew,
+    /// A certificate is refused, cannot be renewed, or expires soon.
+    CertificateTrouble,
     /// No majority of the voters can be reached.
     QuorumLost,
     /// The operator makes no changes.
@@ -90,6 +93,7 @@ impl Kind {
             Self::DiskReserve => "DiskReserve",
             Self::VolumesTooSmall => "VolumesTooSmall",
             Self::ClockSkew => "ClockSkew",
+            Self::CertificateTrouble => "CertificateTrouble",
             Self::QuorumLost => "QuorumLost",
             Self::Paused => "Paused",
             Self::Reconciling => "Reconciling",
@@ -131,6 +135,7 @@ pub(crate) fn all(
                 "the clock of member {nodes} is off by more than a second: correct the clock of its machine"
             )
         }),
+        security::condition(observed),
         quorum_lost(observed, members),
         when(Kind::Paused, observed.spec.paused, "Asked", "NotAsked", || {
             "spec.paused is set: the operator makes no changes".to_owned()
@@ -197,7 +202,11 @@ fn available(observed: &Observed, members: &Members<'_>) -> Condition {
         return not("Starting", "not all voters have been ready yet");
     }
     if members.view.is_none() {
-        return not("NoLeader", "no leader can be reached");
+        return match observed.refused_handshake() {
+            // The members may well have a leader, and serve.
+            Some(why) => Condition { status: Truth::Unknown, ..not(HANDSHAKE_REFUSED, &why) },
+            None => not("NoLeader", "no leader can be reached"),
+        };
     }
     if !members.has_quorum() {
         return not("NoQuorum", "the leader cannot reach a majority of the voters");
@@ -341,7 +350,8 @@ fn quorum_lost(observed: &Observed, members: &Members<'_>) -> Condition {
     // Without a leader no member stays ready for long. A ready one has a leader that only the operator cannot reach.
     let unreachable = |node| {
         let takes_part = observed.report(node).is_some_and(|report| report.state == ReportedState::Member);
-        !observed.is_ready(node) && (!takes_part || has_lost_data(observed, node))
+        let runs = observed.objects.get(&node).is_some_and(|objects| objects.refused_handshake.is_some());
+        !observed.is_ready(node) && (!(takes_part || runs) || has_lost_data(observed, node))
     };
     let long = observed.leaderless_millis >= LEADERLESS_MILLIS;
     let holds = long && lost_half(observed, members, unreachable);

@@ -33,6 +33,10 @@ text_id! {
     Uid
 }
 text_id! {
+    /// The hash that identifies a certificate.
+    Fingerprint
+}
+text_id! {
     /// The hash of the pod settings that users control.
     Template
 }

@@ -14,6 +14,7 @@
 //!   confirm     what is looked up again right before an action
 //!   record      what the status keeps for later passes; memory holds what the operator remembers
 //!   volumes     the size of each volume, and whether its claim is deleted with the KvCluster
+//!   security    when certificates and authorities are replaced, and in which order modes change
 //!   lease       which operator may act
 //!   pace        when the next pass is due, and how often the status is written
 //! ```
@@ -42,6 +43,7 @@ mod record;
 mod repair;
 mod retained;
 mod roll;
+pub mod security;
 mod shrink;
 mod start;
 mod volumes;
@@ -51,7 +53,7 @@ pub use conditions::{Condition, Kind, Truth};
 pub use confirm::Doubt;
 pub use contests::Contests;
 pub use failure::Failure;
-pub use ids::{ClusterId, DiskId, NodeId, Position, Template, Uid};
+pub use ids::{ClusterId, DiskId, Fingerprint, NodeId, Position, Template, Uid};
 pub use lease::{Candidate, Claiming, Lease, Timing};
 pub use look::{Answer, Look, is_from};
 pub use members::{MOST_VOTERS, voters_of};

@@ -7,6 +7,7 @@ use crate::canary::{Canary, planted};
 use crate::ids::{ClusterId, NodeId};
 use crate::memory::{Memory, millis};
 use crate::observed::{LeaderView, MemberObjects, Observed, Recorded, Remembered, Report, Spec};
+use crate::security::Findings;
 use crate::volumes;
 
 /// The answer of a node to a status request.
@@ -95,6 +96,7 @@ impl Look {
             objects,
             misled: None,
             not_kept: None,
+            security: Findings::default(),
         }
     }
 }

@@ -43,6 +43,8 @@ pub struct Memory {
     last_led: Option<Duration>,
     /// How long each member has not answered the leader, across changes of leadership.
     silent: BTreeMap<NodeId, Duration>,
+    /// When certificates may last have cut each member off.
+    cut_off: BTreeMap<NodeId, Duration>,
     /// Whether the machine of a volume is gone, and when this was determined.
     lost: BTreeMap<NodeId, (bool, Duration)>,
     /// Since when the pod of a member has been missing.
@@ -88,6 +90,11 @@ impl Memory {
         let silent = self.silent.entry(node).and_modify(|silent| *silent += counted).or_default();
         *silent = by_leader.max(*silent);
         *silent
+    }
+
+    /// Records that certificates may be the reason if a member does not answer its leader now.
+    pub fn cut_off(&mut self, node: NodeId, now: Duration) {
+        self.cut_off.insert(node, now);
     }
 
     /// Returns whether the machine of a member's volume is gone, if this was checked recently.
@@ -163,12 +170,18 @@ impl Memory {
             undeletable: self.undeletable.clone(),
             refused: refusals.map(|(refusal, _)| refusal.clone()).collect(),
             refused_sizes: self.volumes.refusals(),
+            cut_off_millis: self
+                .cut_off
+                .iter()
+                .map(|(node, at)| (*node, millis(now.saturating_sub(*at))))
+                .collect(),
         }
     }
 
     /// Forgets members that no longer exist.
     pub(crate) fn keep(&mut self, is_known: impl Fn(NodeId) -> bool) {
         self.silent.retain(|node, _| is_known(*node));
+        self.cut_off.retain(|node, _| is_known(*node));
         self.lost.retain(|node, _| is_known(*node));
         self.without_pod.retain(|node, _| is_known(*node));
         self.volumes.keep(is_known);

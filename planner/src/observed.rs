@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::action::Action;
 use crate::ids::{ClusterId, DiskId, NodeId, Position, Template, Uid};
+use crate::security::Findings;
 use crate::volumes::{Resize, Volume};
 
 /// Everything that a plan depends on.
@@ -25,6 +26,8 @@ pub struct Observed {
     pub misled: Option<String>,
     /// Explains why Services, labels or volume owners could not be maintained. `None` if they are correct.
     pub not_kept: Option<String>,
+    /// The outcome of maintaining certificates and modes.
+    pub security: Findings,
 }
 
 /// The wishes of the user, from the spec and metadata of the KvCluster.
@@ -111,6 +114,8 @@ pub struct Remembered {
     pub refused: Vec<Refusal>,
     /// Volume sizes that the API server refused, with its reasons.
     pub refused_sizes: Vec<(Resize, String)>,
+    /// Time since certificates may last have cut a member off, in milliseconds.
+    pub cut_off_millis: BTreeMap<NodeId, u64>,
 }
 
 /// An action that was refused although its preconditions still held, for example because of a quota, missing
@@ -190,6 +195,8 @@ pub struct MemberObjects {
     pub copied_percent: Option<u64>,
     /// Why there is no report although Kubernetes reaches the node.
     pub silence: Option<String>,
+    /// Why the TLS handshake with the node fails although it runs.
+    pub refused_handshake: Option<String>,
     /// Why Kubernetes does not create the pod, for example because of a quota or a missing priority class.
     pub no_pod: Option<String>,
 }

@@ -17,6 +17,7 @@ use crate::observed::{Observed, Recorded};
 use crate::pace::{self, News};
 use crate::plan::{Plan, plan};
 use crate::record;
+use crate::security::Findings;
 
 /// The next step of a pass.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -26,7 +27,8 @@ pub enum Step {
     /// Look these up again. If anything differs from what was observed, end the pass as a [race](crate::Failure::Race).
     Confirm(Vec<Doubt>),
     /// Maintain what is always safe to update: Services, the disruption budget, labels, and owners
-    /// ([`Pass::checks_owners`]). Then call [`Pass::maintained`].
+    /// ([`Pass::checks_owners`]). Then call [`Pass::maintained`]. Maintain certificates and modes, too, and call
+    /// [`Pass::secured`].
     Maintain,
     /// Build the status with [`Pass::record`], and write it if [`Pass::tells`] returns true. Then call
     /// [`Pass::written`].
@@ -232,6 +234,14 @@ impl Pass {
     pub fn maintained(&mut self, not_kept: Option<String>, misled: Option<String>) {
         if not_kept.is_some() || misled.is_some() {
             (self.observed.not_kept, self.observed.misled) = (not_kept, misled);
+            self.plan = planned(&self.observed);
+        }
+    }
+
+    /// Takes the outcome of maintaining certificates and modes. It affects the conditions, but not the action.
+    pub fn secured(&mut self, findings: Findings) {
+        if findings != self.observed.security {
+            self.observed.security = findings;
             self.plan = planned(&self.observed);
         }
     }

@@ -164,6 +164,7 @@ fn next(observed: &Observed, members: &Members<'_>) -> (Option<Action>, Vec<Stri
     let growing = members.iter().filter(|member| observed.has_volume(member.node, VolumeSize::Grows));
     doing.extend(growing.map(|member| format!("waiting for the volume of member {} to expand", member.node)));
     doing.extend(observed.not_kept.clone());
+    doing.extend(observed.security.waiting.iter().cloned());
     // There is nothing else to do, so retry the refused action: it may be accepted by now.
     (put_off, doing)
 }

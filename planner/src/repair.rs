@@ -51,7 +51,10 @@ fn gone_for_certain(observed: &Observed, member: &MemberView) -> Option<String> 
         return Some("its disk is not the one that it joined with".to_owned());
     }
     let limit = observed.spec.replace_after_millis?;
+    // Trouble with certificates ends without a new volume, and would hit a replacement as well.
+    let cut_off = observed.remembered.cut_off_millis.get(&member.node);
     let is_given_up = member.silent_millis >= limit
+        && (cut_off.is_none_or(|since| *since >= limit) || planted(Canary::CertificateTroubleIsDeath))
         && had_template_for(observed, member.node, limit)
         && !has_unproven_template(observed, member.node);
     is_given_up.then(|| "it has not answered for longer than spec.replaceAfter".to_owned())

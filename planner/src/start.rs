@@ -140,6 +140,9 @@ pub(crate) fn restore(observed: &Observed, members: &Members<'_>) -> Step {
 
 /// Returns the message for a missing leader. There may be one that the operator cannot reach.
 fn waits_for_leader(observed: &Observed) -> String {
+    if let Some(why) = observed.refused_handshake() {
+        return why;
+    }
     match observed.objects.values().find_map(|objects| objects.silence.as_ref()) {
         Some(why) => format!("waiting for a leader: {why}"),
         None => "waiting for a leader".to_owned(),

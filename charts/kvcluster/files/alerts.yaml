@@ -84,10 +84,38 @@ groups:
             KvCluster {{ $labels.namespace }}/{{ $labels.kvcluster }} is overloaded and refuses {{ $value | humanize }}
             requests per second
           runbook_url: RUNBOOK_URL#kvclusteroverloaded
+      - alert: KvClusterCertificateExpires
+        # Renewal is due when a third of the life is left. These metrics come from the members, and need no operator.
+        expr: |
+          kvcluster_certificate_expiry_timestamp_seconds - time()
+            < (kvcluster_certificate_expiry_timestamp_seconds - kvcluster_certificate_start_timestamp_seconds) / 6
+          and kvcluster_certificate_expiry_timestamp_seconds > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: The {{ $labels.certificate }} certificate of {{ $labels.pod }} in {{ $labels.namespace }} was not renewed
+          runbook_url: RUNBOOK_URL#kvclustercertificateexpires
+      - alert: KvClusterCertificateRefused
+        expr: kvcluster_certificate_problem == 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: Member {{ $labels.pod }} in {{ $labels.namespace }} cannot use its new certificates
+          runbook_url: RUNBOOK_URL#kvclustercertificaterefused
+      - alert: KvClusterCallsRefused
+        expr: sum by (namespace, kvcluster, reason) (rate(kvcluster_access_refusals_total[5m])) > 0.1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: KvCluster {{ $labels.namespace }}/{{ $labels.kvcluster }} keeps refusing calls ({{ $labels.reason }})
+          runbook_url: RUNBOOK_URL#kvclustercallsrefused
       - alert: KvClusterNeedsAttention
         expr: |
           max by (namespace, kvcluster, condition) (kvcluster_operator_cluster_condition{
-            condition=~"Degraded|QuorumLost|DataLost|LostDisk|CatchUpStalled|DiskReserve|ClockSkew"}) == 1
+            condition=~"Degraded|QuorumLost|DataLost|LostDisk|CatchUpStalled|DiskReserve|ClockSkew|CertificateTrouble"}) == 1
         for: 10m
         labels:
           severity: warning

@@ -70,7 +70,10 @@ those of Services. */}}
   resources: [kvclusters]
   verbs: [get, list, watch]
 - apiGroups: [kvcluster.dev]
-  resources: [kvclusters/status]
+  resources: [kvaccesses]
+  verbs: [list, watch]
+- apiGroups: [kvcluster.dev]
+  resources: [kvclusters/status, kvaccesses/status]
   verbs: [patch]
 # Needed for owner references with blockOwnerDeletion if the API server checks them
 # (OwnerReferencesPermissionEnforcement).
@@ -90,6 +93,14 @@ those of Services. */}}
 - apiGroups: [""]
   resources: [pods]
   verbs: [get, list, watch, patch, delete]
+# Certificates. The operator reads them by name and cannot list them. RBAC cannot restrict this to a pattern of names.
+- apiGroups: [""]
+  resources: [secrets]
+  verbs: [get, create, update, delete]
+# The public certificate of each cluster's authority. As for Services, "delete" is needed to change the owner.
+- apiGroups: [""]
+  resources: [configmaps]
+  verbs: [get, create, patch, delete]
 - apiGroups: [policy]
   resources: [poddisruptionbudgets]
   verbs: [get, list, watch, create, patch, delete]

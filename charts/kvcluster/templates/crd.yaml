@@ -1,10 +1,13 @@
 {{- if .Values.crd.install }}
+{{- range $name, $file := dict "kvclusters" "files/crd.yaml" "kvaccesses" "files/crd-kvaccess.yaml" }}
 {{- /* Includes the file as text, because parsing it could change how numbers in the schema are written. */}}
-{{- $crd := .Files.Get "files/crd.yaml" }}
-{{- $head := "metadata:\n  name: kvclusters.kvcluster.dev\n" }}
+{{- $crd := $.Files.Get $file }}
+{{- $head := printf "metadata:\n  name: %s.kvcluster.dev\n" $name }}
 {{- if not (contains $head $crd) }}
-{{- fail "files/crd.yaml is not the custom resource definition of KvCluster" }}
+{{- fail (printf "%s is not the custom resource definition of %s" $file $name) }}
 {{- end }}
-{{- $metadata := dict "annotations" (dict "helm.sh/resource-policy" "keep") "labels" (include "kvcluster.labels" . | fromYaml) }}
+{{- $metadata := dict "annotations" (dict "helm.sh/resource-policy" "keep") "labels" (include "kvcluster.labels" $ | fromYaml) }}
+---
 {{ $crd | replace $head (printf "%s%s\n" $head (toYaml $metadata | indent 2)) }}
+{{- end }}
 {{- end }}

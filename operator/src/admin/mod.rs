@@ -3,10 +3,13 @@
 mod error;
 
 use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
 use std::time::Duration;
 
 use proto::admin::v1 as pb;
 use proto::admin::v1::admin_client::AdminClient;
+use proto::admin::v1::security_client::SecurityClient;
+use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Response, Status};
@@ -16,28 +19,37 @@ pub use error::AdminError;
 /// The port on which a node accepts administration calls.
 pub const PORT: u16 = 7401;
 /// Timeout of a status request. A healthy node answers much faster.
-const STATUS_PATIENCE: Duration = Duration::from_secs(2);
+pub const STATUS_PATIENCE: Duration = Duration::from_secs(2);
 /// Timeout of a membership change. A majority has to commit it first, possibly several in a row.
 const CHANGE_PATIENCE: Duration = Duration::from_secs(20);
+/// Timeout of a change of the policy. It is short, because repairs come later in the same pass.
+const POLICY_PATIENCE: Duration = Duration::from_secs(5);
 
 /// A client of a node. Clones share one connection, which is established on demand and re-established when it breaks.
 #[derive(Clone, Debug)]
 pub struct Node {
     address: SocketAddr,
     client: AdminClient<Channel>,
+    security: SecurityClient<Channel>,
+    tls: Option<Arc<tls::Client>>,
 }
 
 impl Node {
     /// Returns the node in the pod with this IP address. `None` if the text is not an IP address.
     #[must_use]
-    pub fn at(pod_ip: &str) -> Option<Self> {
-        Self::reach(SocketAddr::new(pod_ip.parse().ok()?, PORT))
+    pub fn at(pod_ip: &str, tls: Option<Arc<tls::Client>>) -> Option<Self> {
+        Self::reach(SocketAddr::new(pod_ip.parse().ok()?, PORT), tls)
     }
 
-    fn reach(address: SocketAddr) -> Option<Self> {
+    fn reach(address: SocketAddr, tls: Option<Arc<tls::Client>>) -> Option<Self> {
         let endpoint = Endpoint::from_shared(format!("http://{address}")).ok()?;
-        let channel = endpoint.connect_timeout(STATUS_PATIENCE).connect_lazy();
-        Some(Self { address, client: AdminClient::new(channel) })
+        let channel = tls::channel(endpoint.connect_timeout(STATUS_PATIENCE), tls.as_ref());
+        Some(Self {
+            address,
+            client: AdminClient::new(channel.clone()),
+            security: SecurityClient::new(channel),
+            tls,
+        })
     }
 
     /// Whether this is the node in the pod with this IP address.
@@ -53,6 +65,31 @@ impl Node {
     pub async fn status(mut self) -> Result<pb::NodeStatusResponse, AdminError> {
         let answer = self.client.node_status(pb::NodeStatusRequest {});
         within("NodeStatus", self.address, STATUS_PATIENCE, answer).await
+    }
+
+    /// Returns why a TLS handshake with the node fails. `None` if certificates are not the reason why it cannot be reached.
+    pub async fn refused_handshake(&self) -> Option<String> {
+        let (tls, host) = (self.tls.as_ref()?, self.address.ip().to_string());
+        let attempt = async { tls.refusal(&host, TcpStream::connect(self.address).await.ok()?).await };
+        timeout(STATUS_PATIENCE, attempt).await.ok()?
+    }
+
+    /// Returns the policy that the node has applied.
+    ///
+    /// # Errors
+    /// Fails if the node does not answer in time.
+    pub async fn policy(mut self) -> Result<pb::GetPolicyResponse, AdminError> {
+        let answer = self.security.get_policy(pb::GetPolicyRequest {});
+        within("GetPolicy", self.address, STATUS_PATIENCE, answer).await
+    }
+
+    /// Replaces the policy.
+    ///
+    /// # Errors
+    /// Fails if the node refuses or cannot be reached.
+    pub async fn set_policy(mut self, request: pb::SetPolicyRequest) -> Result<(), AdminError> {
+        let answer = self.security.set_policy(request);
+        within("SetPolicy", self.address, POLICY_PATIENCE, answer).await.map(drop)
     }
 
     /// Bootstraps a cluster.
@@ -127,14 +164,16 @@ mod tests {
 
     #[tokio::test]
     async fn both_families_of_addresses_are_taken_and_nothing_else() {
-        assert!(Node::at("10.0.0.1").is_some_and(|node| node.is_at("10.0.0.1") && !node.is_at("10.0.0.2")));
-        assert!(Node::at("fd00::1").is_some_and(|node| node.is_at("fd00::1")));
-        assert!(Node::at("kv-m1-0.kv-peers").is_none());
+        assert!(
+            Node::at("10.0.0.1", None).is_some_and(|node| node.is_at("10.0.0.1") && !node.is_at("10.0.0.2"))
+        );
+        assert!(Node::at("fd00::1", None).is_some_and(|node| node.is_at("fd00::1")));
+        assert!(Node::at("kv-m1-0.kv-peers", None).is_none());
     }
 
     #[tokio::test]
     async fn a_node_that_is_not_there_is_unreachable_and_named() {
-        let node = Node::reach(SocketAddr::from(([127, 0, 0, 1], 1))).unwrap();
+        let node = Node::reach(SocketAddr::from(([127, 0, 0, 1], 1)), None).unwrap();
         let error = node.status().await.unwrap_err();
         assert_eq!(error.kind(), "NodeUnreachable");
         let text = error.to_string();

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 /// The syntax of a duration, which kv-node also reads. CEL durations in the API server overflow beyond six digits of
 /// hours.
-const IS_TIME: &str = "matches('^[1-9][0-9]{0,5}(ms|s|m|h)$')";
+pub(super) const IS_TIME: &str = "matches('^[1-9][0-9]{0,5}(ms|s|m|h)$')";
 
 /// Raft timings.
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]

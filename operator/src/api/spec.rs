@@ -8,11 +8,11 @@ use k8s_openapi::api::core::v1::{
 };
 use kube::core::Duration;
 use kube::{CustomResource, KubeSchema};
-use schemars::{Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 
 use super::pods::{self, PullPolicy};
 use super::raft::{self, RaftTimings, ReadMode};
+use super::security::{Access, Tls, TlsMode};
 use super::status::KvClusterStatus;
 use super::storage::{RetainedVolumes, Storage};
 
@@ -103,8 +103,8 @@ use super::storage::{RetainedVolumes, Storage};
     )
 )]
 #[x_kube(
-    validation = Rule::new("!has(self.tls)")
-        .message("tls is reserved for a later version. TLS is not supported yet: remove the field, and use trusted networks only")
+    validation = Rule::new("!(has(self.access) && self.access == 'Enforced' && has(self.tls) && has(self.tls.mode) && self.tls.mode == 'Off')")
+        .message("access cannot be Enforced while tls.mode is Off, because anybody could pose as a member")
 )]
 #[serde(rename_all = "camelCase")]
 pub struct KvClusterSpec {
@@ -210,8 +210,8 @@ pub struct KvClusterSpec {
     )]
     pub snapshot_bytes_per_second: Option<u64>,
 
-    /// Stops the operator from changing the cluster; it still updates the status. One exception: it makes sure that
-    /// volumes with the retention Retain are kept when the KvCluster is deleted.
+    /// Stops the operator from changing the cluster; it still updates the status. It also renews certificates and
+    /// the keys for tokens, and makes sure that volumes with the retention Retain are kept when the KvCluster is deleted.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub paused: bool,
 
@@ -228,16 +228,33 @@ pub struct KvClusterSpec {
     )]
     pub replace_after: Option<Duration>,
 
-    /// Reserved for a later version. TLS is not supported yet.
+    /// Encryption of connections. Setting this restarts, one at a time, members whose pods were created by an operator
+    /// without TLS. Changing it restarts none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(schema_with = "anything")]
-    pub tls: Option<serde_json::Value>,
+    pub tls: Option<Tls>,
+
+    /// Whether the grants of KvAccess objects count. Open: everybody may do everything. Report: the same, but calls that
+    /// are not granted are counted. Enforced: they are refused. If this is not set, the mode stays as it is; a new cluster
+    /// is Open.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub access: Option<Access>,
+
+    /// Makes members log administrative calls, with the name of the caller.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub audit: bool,
+}
+
+impl KvClusterSpec {
+    /// Whether it asks for something that members cannot do without certificates.
+    #[must_use]
+    pub fn asks_for_tls(&self) -> bool {
+        match &self.tls {
+            Some(tls) => tls.mode != Some(TlsMode::Off),
+            None => self.access.is_some_and(|access| access != Access::Open),
+        }
+    }
 }
 
 fn default_replicas() -> u32 {
     3
-}
-
-fn anything(_: &mut SchemaGenerator) -> Schema {
-    json_schema!({ "type": "object", "x-kubernetes-preserve-unknown-fields": true })
 }

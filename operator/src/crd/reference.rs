@@ -1,16 +1,23 @@
-//! Generates the reference of the KvCluster fields as Markdown tables.
+//! Generates the reference of a resource's fields as Markdown tables.
 
 use std::fmt::Write;
 
 use serde_json::Value;
 
-use super::definition;
+use super::{Kind, definition};
 
-const TITLE: &str = "# Fields of KvCluster
+const KV_CLUSTER: &str = "# Fields of KvCluster
 
 Generated from the custom resource definition. `kubectl explain kvcluster.spec` prints the same descriptions. Optional fields
 can be omitted. `manifests/examples/` has examples, including one with every field. Types of Kubernetes itself, such as
 `affinity`, are described in the Kubernetes API reference.
+";
+
+const KV_ACCESS: &str = "# Fields of KvAccess
+
+Generated from the custom resource definition. A KvAccess gives each of its subjects each of its verbs on each of its
+prefixes. Grants add up, and count once `spec.access` of the KvCluster says so. [connect.md](connect.md#rights) has an
+example.
 ";
 
 /// Fields with a Kubernetes type, whose nested fields are not listed.
@@ -26,10 +33,13 @@ const OF_KUBERNETES: [&str; 7] = [
 
 /// Returns all fields of spec and status with their types, defaults, rules and descriptions.
 #[must_use]
-pub fn reference() -> String {
-    let definition = definition();
+pub fn reference(resource: Kind) -> String {
+    let definition = definition(resource);
     let root = &definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"];
-    let mut out = TITLE.to_owned();
+    let mut out = String::from(match resource {
+        Kind::KvCluster => KV_CLUSTER,
+        Kind::KvAccess => KV_ACCESS,
+    });
     let mut rules = Vec::new();
     collect_rules("metadata.name", root, &mut rules);
     for (section, about) in [("spec", "the desired state"), ("status", "the observed state")] {

@@ -14,3 +14,13 @@ pub const ASKED_SIZE: &str = "kvcluster.dev/asked-size";
 pub const UNUSED: &str = "kvcluster.dev/unused";
 /// On the StatefulSet of a member, with the value "true", set by a user: replace this member with a new one.
 pub const REPLACE: &str = "kvcluster.dev/replace";
+/// On a pod and its template, with the value "true": the pod mounts the Secret with its certificates.
+pub const TLS_FOLDER: &str = "kvcluster.dev/tls-folder";
+/// On a pod: the version of that Secret that the kubelet was last prompted to mount.
+pub const TLS_VERSION: &str = "kvcluster.dev/tls-version";
+/// On a KvCluster, set by a user: the fingerprint of an authority to replace.
+pub const REPLACE_AUTHORITY: &str = "kvcluster.dev/replace-authority";
+/// On a KvCluster, set by a user: the fingerprint of an authority to replace without waiting for clients.
+pub const RETIRE_AUTHORITY: &str = "kvcluster.dev/retire-authority";
+/// On a KvCluster, set by a user: the name of an administrator who needs a certificate.
+pub const ADMINISTRATOR: &str = "kvcluster.dev/administrator";

@@ -7,7 +7,7 @@ use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
 use super::names::{self, CLIENT_PORT, HTTP_PORT, PEER_PORT};
 use super::platform::Platform;
-use super::pod::VOLUME;
+use super::pod::{TLS_VOLUME, VOLUME};
 use super::resources;
 use super::template::millis;
 use crate::api::KvCluster;
@@ -30,11 +30,16 @@ pub(super) fn container(cluster: &KvCluster, node: u64, platform: Platform) -> C
         env: Some(environment(cluster, node, platform)),
         ports: Some(vec![port("client", CLIENT_PORT), port("peer", PEER_PORT), port("http", HTTP_PORT)]),
         resources: Some(resources::resources(spec)),
-        volume_mounts: Some(vec![VolumeMount {
-            name: VOLUME.into(),
-            mount_path: MOUNT.into(),
-            ..VolumeMount::default()
-        }]),
+        volume_mounts: Some(vec![
+            VolumeMount { name: VOLUME.into(), mount_path: MOUNT.into(), ..VolumeMount::default() },
+            // The node looks there by itself. Version 0.1.0 would refuse a setting for it.
+            VolumeMount {
+                name: TLS_VOLUME.into(),
+                mount_path: certificates::files::FOLDER.into(),
+                read_only: Some(true),
+                ..VolumeMount::default()
+            },
+        ]),
         // The node answers this before it opens its data, however long that takes.
         startup_probe: Some(Probe { failure_threshold: Some(60), ..probe("/livez", 2, 2) }),
         // Much longer than a node needs to exit by itself when its disk hangs.

@@ -62,6 +62,14 @@ pub fn of_claim(cluster: &KvCluster, node: u64) -> BTreeMap<String, String> {
     labels
 }
 
+/// Returns the labels of the Secret with the authorities. Like a [claim](of_claim), it has no owner.
+#[must_use]
+pub fn of_keyring(cluster: &KvCluster) -> BTreeMap<String, String> {
+    let mut labels = of_cluster(cluster);
+    labels.remove(INSTANCE);
+    labels
+}
+
 /// Returns the label that makes the client Service select a pod once it is ready. `None` if the cluster has not been
 /// available yet.
 #[must_use]

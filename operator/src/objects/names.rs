@@ -65,3 +65,55 @@ pub fn peer_address(cluster: &KvCluster, node: u64) -> String {
 pub fn peer_address_template(cluster: &KvCluster) -> String {
     format!("{}:{PEER_PORT}", host(cluster, "{node}"))
 }
+
+/// Returns the name of the Secret with the certificates of a member.
+#[must_use]
+pub fn member_secret(cluster: &KvCluster, node: u64) -> String {
+    format!("{}-tls", member(cluster, node))
+}
+
+/// Returns the name of the ConfigMap with the certificates of the authorities.
+#[must_use]
+pub fn authority(cluster: &KvCluster) -> String {
+    format!("{}-authority", cluster.name_any())
+}
+
+/// Returns the name of the Secret with an administrator's certificate.
+#[must_use]
+pub fn administrator(cluster: &KvCluster) -> String {
+    format!("{}-administrator", cluster.name_any())
+}
+
+/// Returns the name of the Secret with the keys of the authorities. It is unique, because neither part can have a dot.
+#[must_use]
+pub fn keyring(namespace: &str, cluster: &str) -> String {
+    format!("{cluster}.{namespace}.authority")
+}
+
+/// Returns the host name of the client Service, which is also the audience of tokens.
+#[must_use]
+pub fn service_host(cluster: &KvCluster) -> String {
+    format!("{}.{}.svc", cluster.name_any(), cluster.namespace().unwrap_or_default())
+}
+
+/// Returns the names for which the user's server certificate has to be valid. No member has the second one, so it takes
+/// the wildcard that future members need.
+#[must_use]
+pub fn dialled_hosts(cluster: &KvCluster) -> [String; 2] {
+    let namespace = cluster.namespace().unwrap_or_default();
+    [service_host(cluster), format!("any-member.{}.{namespace}.svc", peers(cluster))]
+}
+
+/// Returns the names in the certificate of a member: its own and those of both Services, in all forms.
+#[must_use]
+pub fn certified_hosts(cluster: &KvCluster, node: u64) -> Vec<String> {
+    let namespace = cluster.namespace().unwrap_or_default();
+    let forms = |host: String| {
+        ["", ".svc", ".svc.cluster.local"]
+            .map(|domain| format!("{host}.{namespace}{domain}"))
+            .into_iter()
+            .chain([host])
+    };
+    let own = format!("{}.{}", pod(cluster, node), peers(cluster));
+    [own, cluster.name_any(), peers(cluster)].into_iter().flat_map(forms).collect()
+}

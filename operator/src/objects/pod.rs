@@ -2,7 +2,7 @@
 
 use k8s_openapi::api::core::v1::{
     LocalObjectReference, PersistentVolumeClaimVolumeSource, PodSecurityContext, PodSpec, PodTemplateSpec,
-    SeccompProfile, Volume,
+    SeccompProfile, SecretVolumeSource, Volume,
 };
 use kube::api::ObjectMeta;
 
@@ -12,6 +12,8 @@ use crate::api::KvCluster;
 
 /// The name of the volume in the pod.
 pub(super) const VOLUME: &str = "data";
+/// The name of the volume with the certificates.
+pub(super) const TLS_VOLUME: &str = "kvcluster-tls";
 /// The user and group of the image.
 const USER: i64 = 65532;
 /// Longer than kv-node needs to transfer leadership, finish requests and close its data.
@@ -24,6 +26,7 @@ pub(super) fn template(cluster: &KvCluster, node: u64, hash: String, platform: P
     pod_labels.extend(labels::serving(cluster));
     let mut pod_annotations = spec.pod_annotations.clone();
     pod_annotations.insert(annotations::TEMPLATE_HASH.into(), hash);
+    pod_annotations.insert(annotations::TLS_FOLDER.into(), labels::TRUE.into());
     PodTemplateSpec {
         metadata: Some(ObjectMeta {
             labels: Some(pod_labels),
@@ -32,7 +35,7 @@ pub(super) fn template(cluster: &KvCluster, node: u64, hash: String, platform: P
         }),
         spec: Some(PodSpec {
             containers: vec![container::container(cluster, node, platform)],
-            volumes: Some(vec![volume(cluster, node)]),
+            volumes: Some(vec![volume(cluster, node), tls_volume(cluster, node)]),
             affinity: affinity::affinity(cluster),
             tolerations: some(&spec.tolerations),
             topology_spread_constraints: some(&affinity::spread(cluster)),
@@ -59,6 +62,16 @@ fn volume(cluster: &KvCluster, node: u64) -> Volume {
             claim_name: names::member(cluster, node),
             read_only: None,
         }),
+        ..Volume::default()
+    }
+}
+
+/// The Secret is not optional: without it, the pod waits instead of starting without TLS.
+fn tls_volume(cluster: &KvCluster, node: u64) -> Volume {
+    let secret_name = Some(names::member_secret(cluster, node));
+    Volume {
+        name: TLS_VOLUME.into(),
+        secret: Some(SecretVolumeSource { secret_name, ..SecretVolumeSource::default() }),
         ..Volume::default()
     }
 }

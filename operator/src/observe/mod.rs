@@ -13,7 +13,7 @@ use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use kube::ResourceExt;
 use planner::{Look, MemberObjects, NodeId, Observed};
-use proto::admin::v1::NodeStatusResponse;
+use proto::admin::v1::{NodeStatusResponse, SecurityStatus};
 
 pub use objects::is_ready;
 pub use reports::answer;
@@ -25,6 +25,7 @@ use crate::clock;
 use crate::kubernetes::Kube;
 use crate::memory::Memory;
 use crate::objects::{is_current, labels, quantity, template_hash};
+use crate::security::Stored;
 use crate::status;
 
 /// What was observed of a current or former member.
@@ -42,10 +43,35 @@ pub struct Sight {
     pub status: Option<NodeStatusResponse>,
     /// Why its node did not report, if it was queried.
     pub silence: Option<String>,
+    /// Why the TLS handshake with its node fails.
+    pub refused_handshake: Option<String>,
     /// Whether its volume is gone, or can only be used on a machine that is gone.
     pub has_lost_volume: bool,
     /// Why its pod is not created.
     pub no_pod: Option<String>,
+}
+
+impl Sight {
+    /// Whether Kubernetes says that its node has started and is meant to go on.
+    #[must_use]
+    pub fn runs(&self) -> bool {
+        self.pod
+            .as_deref()
+            .is_some_and(|pod| objects::has_started(pod) && pod.metadata.deletion_timestamp.is_none())
+    }
+
+    /// Whether its current or its next pod mounts a Secret with certificates.
+    #[must_use]
+    pub fn has_tls_folder(&self) -> bool {
+        self.set.as_deref().is_some_and(objects::set_has_tls_folder)
+            || self.pod.as_deref().is_some_and(objects::pod_has_tls_folder)
+    }
+
+    /// Returns what its node reports about certificates and modes.
+    #[must_use]
+    pub fn security(&self) -> Option<&SecurityStatus> {
+        self.status.as_ref()?.security.as_ref()
+    }
 }
 
 /// What was observed of a cluster.
@@ -53,6 +79,8 @@ pub struct Sight {
 pub struct Seen {
     /// The members by node id.
     pub members: BTreeMap<NodeId, Sight>,
+    /// The Secrets, or why they cannot be read.
+    pub stored: Result<Stored, String>,
     /// The combined reports of the nodes.
     look: Look,
 }
@@ -68,13 +96,18 @@ impl Seen {
     /// Observes the cluster. All nodes are queried concurrently.
     pub async fn look(kube: &Kube, caches: &Caches, cluster: &KvCluster, memory: &mut Memory) -> Self {
         let mut members = objects::of(caches, cluster);
-        memory.keep(|node| members.contains_key(node));
+        let stored = Stored::read(kube, cluster, &members).await.map_err(|error| error.to_string());
+        let reconnects = memory.dialer.follow(cluster, stored.as_ref().ok());
+        memory.keep(|node| !reconnects && members.contains_key(node));
         for (node, sight) in &mut members {
             let ip = sight.pod.as_deref().and_then(objects::pod_ip);
             sight.node = ip.and_then(|ip| memory.node(*node, ip));
         }
-        for node in reports::ask(cluster, &mut members).await {
+        for node in reports::ask(cluster, &mut members, &memory.dialer).await {
             memory.disconnect(node);
+        }
+        for node in cut_off(&members, stored.as_ref().ok()) {
+            memory.passes.cut_off(node, clock::now());
         }
         machines::check(kube, &mut members, &mut memory.passes).await;
         let namespace = cluster.metadata.namespace.as_deref().unwrap_or_default();
@@ -82,7 +115,7 @@ impl Seen {
         let answers = members.iter().map(|(node, sight)| (*node, sight.status.as_ref().map(answer)));
         let id = status::recorded(cluster).cluster_id;
         let look = Look::new(answers.collect(), id.as_ref(), &mut memory.passes, clock::now());
-        Self { members, look }
+        Self { members, stored, look }
     }
 
     /// Returns the node that leads, as far as is known.
@@ -107,16 +140,21 @@ impl Seen {
     #[must_use]
     pub fn observed(&self, cluster: &KvCluster) -> Observed {
         let wanted = planner::Template(template_hash(&cluster.spec));
-        let by_meaning = |template: &mut planner::Template| {
-            if is_current(&cluster.spec, &template.0) {
+        let by_meaning = |template: &mut planner::Template, has_tls_folder: bool| {
+            // The folder is not part of the hash, so that only pods without it are restarted, and only if it is needed.
+            if cluster.spec.asks_for_tls() && !has_tls_folder {
+                *template = planner::Template("without certificates".to_owned());
+            } else if is_current(&cluster.spec, &template.0) {
                 template.clone_from(&wanted);
             }
         };
         let member = |(node, sight): (&NodeId, &Sight)| {
             let mut set = sight.set.as_ref().map(|set| objects::set(set, cluster));
             let mut pod = sight.pod.as_ref().map(|pod| objects::pod(pod, sight.set.as_deref()));
-            set.iter_mut().for_each(|set| by_meaning(&mut set.template));
-            pod.iter_mut().for_each(|pod| by_meaning(&mut pod.template));
+            let in_set = sight.set.as_deref().is_some_and(objects::set_has_tls_folder);
+            let in_pod = sight.pod.as_deref().is_some_and(objects::pod_has_tls_folder);
+            set.iter_mut().for_each(|set| by_meaning(&mut set.template, in_set));
+            pod.iter_mut().for_each(|pod| by_meaning(&mut pod.template, in_pod));
             let has_started = sight.pod.as_deref().is_some_and(objects::has_started);
             let objects = MemberObjects {
                 claim: objects::claim(sight, cluster),
@@ -125,6 +163,7 @@ impl Seen {
                 report: None,
                 copied_percent: sight.status.as_ref().and_then(reports::copied_percent),
                 silence: sight.silence.clone().filter(|_| has_started),
+                refused_handshake: sight.refused_handshake.clone(),
                 no_pod: sight.no_pod.clone(),
             };
             (*node, objects)
@@ -132,6 +171,17 @@ impl Seen {
         let objects = self.members.iter().map(member).collect();
         self.look.observed(spec(cluster), status::recorded(cluster), objects)
     }
+}
+
+/// Returns the members that certificates may keep from answering their leader.
+fn cut_off(members: &BTreeMap<NodeId, Sight>, stored: Option<&Stored>) -> Vec<NodeId> {
+    let reports = || members.values().filter_map(Sight::security);
+    let is_cut_off = |node: NodeId, sight: &Sight| {
+        sight.refused_handshake.is_some()
+            || stored.is_none_or(|stored| stored.lacks_certificate(node))
+            || sight.security().is_some_and(|own| reports().any(|other| other.authorities != own.authorities))
+    };
+    members.iter().filter(|(node, sight)| is_cut_off(**node, sight)).map(|(node, _)| *node).collect()
 }
 
 fn millis(duration: Duration) -> u64 {

@@ -119,6 +119,17 @@ fn changed() -> Template {
     Template("changed by somebody else".to_owned())
 }
 
+/// Whether a pod mounts the Secret with its certificates.
+pub fn pod_has_tls_folder(pod: &Pod) -> bool {
+    pod.annotations().contains_key(annotations::TLS_FOLDER)
+}
+
+/// Whether the next pod of a StatefulSet does.
+pub fn set_has_tls_folder(set: &StatefulSet) -> bool {
+    let given = set.spec.as_ref().and_then(|spec| spec.template.metadata.as_ref()?.annotations.as_ref());
+    given.is_some_and(|given| given.contains_key(annotations::TLS_FOLDER))
+}
+
 /// Converts the pod of a member.
 pub fn pod(pod: &Pod, set: Option<&StatefulSet>) -> planner::Pod {
     let is_foreign = set.is_some_and(|set| edits::made(pod, set));

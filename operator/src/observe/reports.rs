@@ -1,6 +1,7 @@
 //! Queries the nodes for their state.
 
 use std::collections::BTreeMap;
+use std::time::Instant;
 
 use futures_util::future::join_all;
 use planner::{
@@ -9,29 +10,54 @@ use planner::{
 use proto::admin::v1::{MemberRole, NodeState, NodeStatusResponse};
 
 use super::Sight;
+use super::objects::pod_ip;
+use crate::admin::{AdminError, STATUS_PATIENCE};
 use crate::api::KvCluster;
 use crate::objects::names;
+use crate::security::Dialer;
 
 /// Queries every pod that has an address. Returns the nodes that did not answer in time.
-pub async fn ask(cluster: &KvCluster, members: &mut BTreeMap<NodeId, Sight>) -> Vec<NodeId> {
-    let asked = members.iter_mut().filter_map(|(node, sight)| {
-        Some((*node, names::peer_address(cluster, node.0), sight.node.clone()?, sight))
-    });
-    let silent = join_all(asked.map(async |(node, address, at, sight)| {
-        let answer = at.status().await.map_err(|error| error.to_string());
-        match answer.and_then(|status| own(status, &address)) {
+pub async fn ask(cluster: &KvCluster, members: &mut BTreeMap<NodeId, Sight>, dialer: &Dialer) -> Vec<NodeId> {
+    let silent = join_all(members.iter_mut().map(async |(node, sight)| {
+        let answer = status(*node, sight, dialer).await?.map_err(|error| error.to_string());
+        match answer.and_then(|status| own(status, &names::peer_address(cluster, node.0))) {
             Ok(status) => {
                 sight.status = Some(status);
                 None
             }
             Err(why) => {
                 tracing::debug!(%node, why, "no report");
-                sight.silence = Some(why);
-                Some(node)
+                let refused = sight.refused_handshake.as_ref();
+                sight.silence = Some(refused.map_or(why, |why| format!("the TLS handshake fails: {why}")));
+                Some(*node)
             }
         }
     }));
     silent.await.into_iter().flatten().collect()
+}
+
+/// Queries a node, and finds out whether TLS is the reason if it turns the operator away. `None` if it cannot be queried.
+async fn status(
+    node: NodeId,
+    sight: &mut Sight,
+    dialer: &Dialer,
+) -> Option<Result<NodeStatusResponse, AdminError>> {
+    if dialer.is_locked_out() && sight.runs() {
+        sight.refused_handshake = Some("the operator has no certificate".to_owned());
+    }
+    let began = Instant::now();
+    let mut answer = sight.node.clone()?.status().await;
+    // A node that is silent must not delay the pass any further.
+    if answer.is_ok() || began.elapsed() >= STATUS_PATIENCE || !sight.runs() {
+        return Some(answer);
+    }
+    if let Some(upgraded) = sight.pod.as_deref().and_then(pod_ip).and_then(|ip| dialer.upgraded(node, ip)) {
+        answer = sight.node.insert(upgraded).clone().status().await;
+    }
+    if answer.is_err() {
+        sight.refused_handshake = sight.node.as_ref()?.refused_handshake().await;
+    }
+    Some(answer)
 }
 
 /// Returns the status if it comes from the member at `address`.

@@ -6,7 +6,7 @@ use planner::{Kind, Plan, Recorded, Truth};
 
 use super::recorded::record;
 use super::{conditions, members};
-use crate::api::{KvCluster, KvClusterStatus, Phase};
+use crate::api::{KvCluster, KvClusterStatus, Phase, SecurityStatus};
 use crate::objects::labels;
 use crate::observe::Seen;
 
@@ -21,12 +21,14 @@ pub struct Source<'a> {
     pub plan: &'a Plan,
     /// What later passes need to know.
     pub recorded: &'a Recorded,
+    /// Encryption and access. `None`: unchanged.
+    pub security: Option<&'a SecurityStatus>,
 }
 
 /// Returns the new status. Fields that need a leader stay unchanged while there is none.
 #[must_use]
 pub fn build(source: Source<'_>, now: Timestamp) -> KvClusterStatus {
-    let Source { cluster, seen, plan, recorded } = source;
+    let Source { cluster, seen, plan, recorded, security } = source;
     let mut status = cluster.status.clone().unwrap_or_default();
     let generation = cluster.metadata.generation.unwrap_or_default();
     status.observed_generation = Some(generation);
@@ -42,6 +44,7 @@ pub fn build(source: Source<'_>, now: Timestamp) -> KvClusterStatus {
         status.voters = Some(count(members::voters(leader)));
     }
     status.members = members::table(cluster, seen, &status.members);
+    status.security = security.cloned().or(status.security);
     record(&mut status, recorded);
     status
 }
@@ -51,15 +54,18 @@ fn count(items: usize) -> u32 {
 }
 
 fn phase(cluster: &KvCluster, plan: &Plan, status: &KvClusterStatus) -> Phase {
-    let is = |kind: Kind| {
-        plan.conditions.iter().any(|condition| condition.kind == kind && condition.status == Truth::True)
+    let has = |kind: Kind, truth| {
+        plan.conditions.iter().any(|condition| condition.kind == kind && condition.status == truth)
     };
+    let is = |kind| has(kind, Truth::True);
     if cluster.meta().deletion_timestamp.is_some() {
         Phase::Deleting
     } else if cluster.spec.paused {
         Phase::Paused
     } else if !status.became_available {
         Phase::Starting
+    } else if has(Kind::Available, Truth::Unknown) {
+        Phase::Degraded
     } else if !is(Kind::Available) {
         Phase::Unavailable
     } else if plan.settled {

@@ -38,7 +38,8 @@ pub(super) fn shortened(message: &str) -> String {
 /// its status is unchanged. All conditions carry the generation of the spec, except that `Available` carries
 /// `available_at` while it is true. If it is false, it carries the latest generation at once, because that does not
 /// claim that the cluster matches the spec.
-pub(super) fn merged(
+#[must_use]
+pub fn merged(
     before: &[Condition],
     plan: &[planner::Condition],
     generation: i64,

@@ -8,7 +8,7 @@ mod recorded;
 mod write;
 
 pub use build::{Source, build};
-pub use conditions::value;
+pub use conditions::{merged, value};
 pub use news::news;
 pub use recorded::recorded;
 pub use write::{refuse, write};

@@ -31,6 +31,7 @@ spec:
     metadata:
       annotations:
         kvcluster.dev/template-hash: b1f8400fd9fb8c1d
+        kvcluster.dev/tls-folder: 'true'
       labels:
         app.kubernetes.io/instance: kv
         app.kubernetes.io/managed-by: kvcluster-operator
@@ -117,6 +118,9 @@ spec:
         volumeMounts:
         - mountPath: /data
           name: data
+        - mountPath: /etc/kvcluster/tls
+          name: kvcluster-tls
+          readOnly: true
       enableServiceLinks: false
       securityContext:
         fsGroup: 65532
@@ -138,5 +142,8 @@ spec:
       - name: data
         persistentVolumeClaim:
           claimName: kv-m4
+      - name: kvcluster-tls
+        secret:
+          secretName: kv-m4-tls
   updateStrategy:
     type: OnDelete

@@ -25,6 +25,7 @@ struct Held {
     refusal: Option<Refusal>,
     /// A field of the status that the custom resource definition lacks.
     unknown_field: Option<&'static str>,
+    unreadable: Option<&'static str>,
 }
 
 #[derive(Clone, Default)]
@@ -70,6 +71,11 @@ impl FakeApi {
     /// Refuses matching patches from now on.
     pub fn refuse(&self, refusal: Refusal) {
         self.held().refusal = Some(refusal);
+    }
+
+    /// Fails all reads of paths that contain this.
+    pub fn hide(&self, part: Option<&'static str>) {
+        self.held().unreadable = part;
     }
 
     /// Removes a field of the status from the custom resource definition.
@@ -119,6 +125,16 @@ impl Held {
         accepted(&self.put(path, object))
     }
 
+    /// Creates or replaces an object.
+    fn store(&mut self, path: &str, object: Value) -> Response {
+        let version =
+            self.objects.get(path).map_or(&Value::Null, |found| &found["metadata"]["resourceVersion"]);
+        if *version != object["metadata"]["resourceVersion"] {
+            return refused(409, "Conflict", "the resource version has changed");
+        }
+        accepted(&self.put(path, object))
+    }
+
     fn delete(&mut self, path: &str, options: &Value) -> Response {
         let Some(object) = self.objects.get(path) else { return missing() };
         let mut preconditions = options["preconditions"].as_object().into_iter().flatten();
@@ -141,9 +157,16 @@ async fn answer(State(api): State<FakeApi>, method: Method, uri: Uri, body: Byte
     // The path is `/api/v1/namespaces/shop/pods/kv-m1-0` or `/apis/GROUP/VERSION/namespaces/...`.
     let is_collection = path.split_once("/namespaces/").is_some_and(|(_, rest)| rest.split('/').count() == 2);
     match method {
+        Method::GET if held.unreadable.is_some_and(|part| path.contains(part)) => {
+            refused(503, "ServiceUnavailable", "try again")
+        }
         Method::GET if is_collection => accepted(&json!({ "metadata": {}, "items": held.list(path) })),
         Method::GET => held.objects.get(path).map_or_else(missing, accepted),
         Method::PATCH => held.patch(path, &body()),
+        Method::POST if path.ends_with("/secrets") => {
+            held.store(&format!("{path}/{}", body()["metadata"]["name"].as_str().unwrap()), body())
+        }
+        Method::PUT => held.store(path, body()),
         Method::POST => accepted(&body()),
         Method::DELETE => held.delete(path, &body()),
         _ => refused(405, "MethodNotAllowed", "no such method"),

@@ -3,6 +3,7 @@
 
 mod api;
 mod node;
+mod security;
 mod world;
 
 use std::sync::Arc;

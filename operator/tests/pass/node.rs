@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex};
 use operator::admin::PORT;
 use proto::admin::v1 as pb;
 use proto::admin::v1::admin_server::{Admin, AdminServer};
+use proto::admin::v1::security_server::{Security, SecurityServer};
 use tokio::net::TcpListener;
 use tonic::transport::Server;
 use tonic::transport::server::TcpIncoming;
@@ -18,6 +19,7 @@ use crate::world::ID;
 pub struct FakeNode {
     pub ip: IpAddr,
     status: Arc<Mutex<pb::NodeStatusResponse>>,
+    pub policy: Arc<Mutex<pb::Policy>>,
 }
 
 impl FakeNode {
@@ -27,8 +29,10 @@ impl FakeNode {
         let [.., high, low] = std::process::id().to_be_bytes();
         let ip = IpAddr::V4(Ipv4Addr::new(127, high | 128, low, NEXT.fetch_add(1, Ordering::Relaxed)));
         let listener = TcpListener::bind(SocketAddr::new(ip, PORT)).await.unwrap();
-        let node = Self { ip, status: Arc::new(Mutex::new(status)) };
-        let served = Server::builder().add_service(AdminServer::new(node.clone()));
+        let node = Self { ip, status: Arc::new(Mutex::new(status)), policy: Arc::default() };
+        let served = Server::builder()
+            .add_service(AdminServer::new(node.clone()))
+            .add_service(SecurityServer::new(node.clone()));
         tokio::spawn(served.serve_with_incoming(TcpIncoming::from(listener)));
         node
     }
@@ -127,6 +131,32 @@ impl Admin for FakeNode {
         &self,
         _: Request<pb::TransferLeadershipRequest>,
     ) -> Result<Response<pb::TransferLeadershipResponse>, Status> {
+        refuse()
+    }
+}
+
+#[tonic::async_trait]
+impl Security for FakeNode {
+    async fn get_policy(
+        &self,
+        _: Request<pb::GetPolicyRequest>,
+    ) -> Result<Response<pb::GetPolicyResponse>, Status> {
+        let policy = Some(self.policy.lock().unwrap().clone());
+        Ok(Response::new(pb::GetPolicyResponse { policy, status: self.status().security }))
+    }
+
+    async fn set_policy(
+        &self,
+        request: Request<pb::SetPolicyRequest>,
+    ) -> Result<Response<pb::SetPolicyResponse>, Status> {
+        *self.policy.lock().unwrap() = request.into_inner().policy.unwrap();
+        Ok(Response::new(pb::SetPolicyResponse {}))
+    }
+
+    async fn get_report(
+        &self,
+        _: Request<pb::GetReportRequest>,
+    ) -> Result<Response<pb::GetReportResponse>, Status> {
         refuse()
     }
 }

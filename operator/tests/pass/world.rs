@@ -98,7 +98,7 @@ impl World {
     }
 
     pub fn kube(&self) -> Kube {
-        Kube::new(self.client.clone(), self.claim.clone())
+        Kube::new(self.client.clone(), self.claim.clone(), "operator")
     }
 
     /// Returns caches that are up to date.

@@ -1,6 +1,7 @@
 //! Common initial states.
 
 use planner::{Kind, NodeId, Observed, Plan, Pod, Truth, plan};
+use proptest::test_runner::{RngAlgorithm, TestRng};
 
 use crate::world::World;
 
@@ -59,4 +60,9 @@ pub fn stick(observed: &mut Observed, node: NodeId, reason: &str) {
     let pod = pod_of(observed, node);
     (pod.ready, pod.stuck) = (false, Some(reason.to_owned()));
     pod.unschedulable = reason == "Unschedulable";
+}
+
+/// Returns a generator that gives the same numbers for the same seed.
+pub fn seeded(seed: u32) -> TestRng {
+    TestRng::from_seed(RngAlgorithm::ChaCha, &seed.to_le_bytes().repeat(8))
 }

@@ -6,6 +6,7 @@
 mod chance;
 mod common;
 mod conditions;
+mod modes;
 mod objects;
 mod passes;
 mod planted;
@@ -14,5 +15,6 @@ mod replace;
 mod roll;
 mod size;
 mod start;
+mod trust;
 mod volumes;
 mod world;

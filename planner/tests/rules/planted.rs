@@ -6,13 +6,13 @@ use planner::canary::{Canary, Planted};
 use proptest::strategy::{Strategy, ValueTree};
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 
-use crate::{chance, objects, passes, volumes};
+use crate::{chance, modes, objects, passes, replace, trust, volumes};
 
 /// Maximum number of random cases to find a planted bug.
 const CASES: usize = 20_000;
 
 /// Bugs in the code around a plan, each with the rule that finds it.
-const BY_RULES: [(Canary, fn()); 36] = [
+const BY_RULES: [(Canary, fn()); 50] = [
     (Canary::AnyAnswerCounts, passes::an_answer_counts_for_the_member_that_gave_it),
     (Canary::MisaddressedLeaderIgnored, passes::a_leader_is_believed_at_whatever_address_it_answers),
     (Canary::DeposedLeaderBelieved, passes::the_leader_of_the_latest_term_of_this_cluster_is_believed),
@@ -49,6 +49,20 @@ const BY_RULES: [(Canary, fn()); 36] = [
     (Canary::OwnersConfirmedOnce, volumes::the_owners_of_all_volumes_are_confirmed_for_each_generation),
     (Canary::ForbiddenOwnerRetried, volumes::a_volume_that_the_operator_may_not_own_is_retained),
     (Canary::ForbiddenReleaseIgnored, volumes::a_volume_that_would_be_deleted_against_the_spec_is_no_success),
+    (Canary::TrustAssumed, trust::everybody_accepts_everybody_while_authorities_change),
+    (Canary::SilentMemberTrusts, trust::everybody_accepts_everybody_while_authorities_change),
+    (Canary::NextAuthoritySigns, trust::everybody_accepts_everybody_while_authorities_change),
+    (Canary::ClientsNotNotified, trust::everybody_accepts_everybody_while_authorities_change),
+    (Canary::RetiredEarly, trust::everybody_accepts_everybody_while_authorities_change),
+    (Canary::LostAuthorityReplacedAtOnce, trust::everybody_accepts_everybody_while_authorities_change),
+    (Canary::NeverRenewed, trust::everybody_accepts_everybody_while_authorities_change),
+    (Canary::ExpiresWithoutKey, trust::everybody_accepts_everybody_while_authorities_change),
+    (Canary::MarkedEarly, modes::nobody_is_locked_out_or_let_in_while_modes_change),
+    (Canary::SilenceEndsTls, modes::nobody_is_locked_out_or_let_in_while_modes_change),
+    (Canary::ClosedBeforeOperator, modes::nobody_is_locked_out_or_let_in_while_modes_change),
+    (Canary::FirstPolicyOpens, modes::nobody_is_locked_out_or_let_in_while_modes_change),
+    (Canary::EnforcedWithoutGrants, modes::nobody_is_locked_out_or_let_in_while_modes_change),
+    (Canary::CertificateTroubleIsDeath, replace::certificate_trouble_is_not_death),
 ];
 
 /// Bugs that only show up in a whole cluster. The simulator finds them (`sim plan canaries`).

@@ -2,7 +2,7 @@
 
 use planner::{Action, ClusterId, DiskId, Kind, NodeId, Observed, ReportedState, Template, Truth, plan};
 
-use crate::common::{STEPS, at_rest, comes_to_rest, pod_of, silence, stick};
+use crate::common::{STEPS, at_rest, comes_to_rest, condition, pod_of, silence, stick};
 
 #[test]
 fn all_members_of_a_cluster_can_be_replaced_at_once() {
@@ -104,4 +104,27 @@ fn a_member_that_was_silent_for_a_wrong_image_gets_its_time_with_the_right_one()
     assert!(removes(&observed));
     set(&mut observed, &current, None);
     assert!(removes(&observed), "created by an earlier version");
+}
+
+#[test]
+pub fn certificate_trouble_is_not_death() {
+    let mut observed = at_rest(3).observe();
+    observed.spec.replace_after_millis = Some(20_000);
+    silence(&mut observed, NodeId(3));
+    for (since, removes) in [(0, false), (19_999, false), (20_000, true)] {
+        observed.remembered.cut_off_millis.insert(NodeId(3), since);
+        assert_eq!(
+            matches!(plan(&observed).action, Some(Action::ChangeMembers { .. })),
+            removes,
+            "{since} ms"
+        );
+    }
+    for node in [1, 2, 3].map(NodeId) {
+        silence(&mut observed, node);
+        observed.objects.get_mut(&node).unwrap().refused_handshake = Some("expired".to_owned());
+    }
+    (observed.leader, observed.leaderless_millis) = (None, 60_000);
+    assert_eq!(condition(&observed, Kind::CertificateTrouble), Some((Truth::True, "HandshakeRefused")));
+    assert_eq!(condition(&observed, Kind::Available), Some((Truth::Unknown, "HandshakeRefused")));
+    assert_eq!(condition(&observed, Kind::QuorumLost), Some((Truth::False, "QuorumReachable")));
 }

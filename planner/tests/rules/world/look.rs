@@ -72,6 +72,7 @@ impl World {
             objects,
             misled: None,
             not_kept: None,
+            security: planner::security::Findings::default(),
         }
     }
 

@@ -1,0 +1,99 @@
+//! Converts KvAccess objects to grants, and reports on each whether the cluster has it.
+
+use k8s_openapi::jiff::Timestamp;
+use kube::ResourceExt;
+use kube::api::{Patch, PatchParams};
+use planner::{Condition, Kind, Truth};
+use prost::Message;
+use proto::admin::v1 as pb;
+use serde_json::json;
+
+use super::issuer;
+use crate::api::{KvAccess, Verb};
+use crate::error::Error;
+use crate::live::Live;
+use crate::status;
+
+/// Grants may take this much of a policy, which is limited to 1 MiB.
+const MOST_BYTES: usize = (1 << 20) - 2 * issuer::MOST_BYTES;
+/// The most status updates in a pass, so that they do not delay a repair.
+const MOST_REPORTS: usize = 32;
+
+/// The KvAccess objects of a cluster, each with its grant or the reason why it is left out.
+pub(super) struct Grants(Vec<(KvAccess, Result<pb::Grant, String>)>);
+
+impl Grants {
+    /// Lists the objects. A cache could keep a revoked right for as long as its watch is broken.
+    pub async fn list(live: Live<'_>) -> Result<Self, Error> {
+        let mut objects = live.list::<KvAccess>("").await?;
+        objects.retain(|one| {
+            one.spec.cluster == live.cluster.name_any() && one.metadata.deletion_timestamp.is_none()
+        });
+        // A new object never takes the room of an older one.
+        objects.sort_by_cached_key(|one| (one.creation_timestamp(), one.name_any()));
+        let mut room = MOST_BYTES;
+        let mut checked = |object: &KvAccess| {
+            let grant = grant(object);
+            access::check_grant(&grant).map_err(|error| error.to_string())?;
+            // Its tag and its length take up to four bytes.
+            let left = room.checked_sub(grant.encoded_len() + 4);
+            room = left.ok_or("the grants of the cluster are too large: use fewer and shorter prefixes")?;
+            Ok(grant)
+        };
+        let grants: Vec<_> = objects.iter().map(&mut checked).collect();
+        Ok(Self(objects.into_iter().zip(grants).collect()))
+    }
+
+    pub fn valid(&self) -> Vec<pb::Grant> {
+        self.0.iter().filter_map(|(_, grant)| grant.clone().ok()).collect()
+    }
+
+    /// Updates the conditions. `applied`: the grants that the cluster has. Returns whether any has changed.
+    pub async fn report(&self, live: Live<'_>, applied: &[pb::Grant]) -> Result<bool, Error> {
+        let mut reported = 0;
+        for (object, grant) in &self.0 {
+            let (truth, reason, message) = match grant {
+                Err(why) => (Truth::False, "Invalid", format!("nothing is granted: {why}")),
+                Ok(grant) if applied.contains(grant) => {
+                    (Truth::True, "Granted", "the cluster has the grant".into())
+                }
+                Ok(_) => (
+                    Truth::False,
+                    "Pending",
+                    "the cluster does not have the grant yet: see its conditions".into(),
+                ),
+            };
+            let ready = Condition { kind: Kind::Ready, status: truth, reason, message };
+            let before =
+                object.status.as_ref().map(|status| status.conditions.as_slice()).unwrap_or_default();
+            let generation = object.metadata.generation.unwrap_or_default();
+            let conditions = status::merged(before, &[ready], generation, generation, Timestamp::now());
+            if conditions == before || reported == MOST_REPORTS {
+                continue;
+            }
+            let version = json!({ "resourceVersion": object.resource_version() });
+            let patch = Patch::Merge(json!({ "metadata": version, "status": { "conditions": conditions } }));
+            let (objects, name, parameters) =
+                (live.objects::<KvAccess>(), object.name_any(), PatchParams::default());
+            live.kube
+                .change("update the status of KvAccess", objects.patch_status(&name, &parameters, &patch))
+                .await?;
+            reported += 1;
+        }
+        Ok(reported > 0)
+    }
+}
+
+fn grant(object: &KvAccess) -> pb::Grant {
+    let verb = |verb: &Verb| match verb {
+        Verb::Read => pb::Verb::Read,
+        Verb::Write => pb::Verb::Write,
+        Verb::Admin => pb::Verb::Admin,
+    };
+    pb::Grant {
+        name: object.name_any(),
+        subjects: object.spec.subjects.clone(),
+        prefixes: object.spec.prefixes.iter().cloned().map(Into::into).collect(),
+        verbs: object.spec.verbs.iter().map(verb).map(Into::into).collect(),
+    }
+}

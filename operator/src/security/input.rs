@@ -1,0 +1,131 @@
+//! Converts the spec, the Secrets and the reports of nodes to the input of `planner::security`.
+
+use std::collections::BTreeMap;
+
+use certificates::Pair;
+use k8s_openapi::jiff::Timestamp;
+use kube::ResourceExt;
+use planner::security::{
+    Access, Authority, Holder, Lifetimes, Loaded, MemberModes, Modes, Situation, Tls, Trust,
+};
+use planner::{Fingerprint, NodeId};
+use proto::admin::v1 as pb;
+
+use super::keyring::{self, Keyring};
+use super::stored::{Stored, kept_in_status};
+use crate::api::{self, KvCluster};
+use crate::objects::annotations;
+use crate::observe::{Seen, Sight};
+
+/// Returns the authorities, without what members and clients know of them.
+pub(super) fn authorities(cluster: &KvCluster, keyring: &Keyring) -> Trust {
+    let described = |pair: &Option<Pair>| {
+        keyring::about(&pair.as_ref()?.certificate).map(|(id, validity)| Authority { id, validity })
+    };
+    let (current, next) = (described(&keyring.current), described(&keyring.next));
+    let is_former = |id: &&Fingerprint| current.iter().chain(&next).all(|own| own.id != **id);
+    let named = |key| cluster.annotations().get(key).cloned().map(Fingerprint);
+    Trust {
+        now: Timestamp::now().as_second(),
+        lifetimes: lifetimes(cluster),
+        former: keyring.trusted.keys().filter(is_former).cloned().collect(),
+        current,
+        next,
+        changed: keyring.changed,
+        published: Vec::new(),
+        replace: named(annotations::REPLACE_AUTHORITY),
+        retire: named(annotations::RETIRE_AUTHORITY),
+        holders: BTreeMap::new(),
+    }
+}
+
+fn lifetimes(cluster: &KvCluster) -> Lifetimes {
+    let tls = cluster.spec.tls.clone().unwrap_or_default();
+    let seconds = |time: Option<kube::core::Duration>, default_hours: i64| {
+        let given = time.and_then(|time| u32::try_from(std::time::Duration::from(time).as_secs()).ok());
+        given.map_or(default_hours * 3_600, i64::from)
+    };
+    Lifetimes {
+        certificate: seconds(tls.certificate_lifetime, api::CERTIFICATE_HOURS),
+        authority: seconds(tls.authority_lifetime, api::AUTHORITY_HOURS),
+    }
+}
+
+pub(super) fn holders(seen: &Seen, stored: &Stored) -> BTreeMap<NodeId, Holder> {
+    let holders = stored.members.iter().map(|(node, secret)| {
+        let trusts = secret.iter().flat_map(|secret| keyring::trusted_in(secret).into_keys()).collect();
+        let loaded = seen.members.get(node).map_or(Loaded::Unknown, loaded);
+        (*node, Holder { trusts, certificate: stored.certificates.get(node).cloned(), loaded })
+    });
+    holders.collect()
+}
+
+fn loaded(sight: &Sight) -> Loaded {
+    let id = |certificate: &pb::Certificate| Fingerprint(certificate.fingerprint.clone());
+    match sight.security() {
+        Some(pb::SecurityStatus { member_certificate: Some(own), authorities, .. }) => {
+            Loaded::Files { trusts: authorities.iter().map(id).collect(), certificate: id(own) }
+        }
+        _ if sight.status.is_some() => Loaded::Nothing,
+        _ => Loaded::Unknown,
+    }
+}
+
+pub(super) fn situation(
+    cluster: &KvCluster,
+    seen: &Seen,
+    policy: Option<&pb::GetPolicyResponse>,
+) -> Situation {
+    let bootstrapped = cluster.status.as_ref().is_some_and(|status| status.bootstrapped);
+    let members = seen.members.iter().filter(|(_, sight)| sight.set.is_some());
+    let reported = |sight: &Sight| sight.status.as_ref().map(|_| in_effect(sight.security()));
+    Situation {
+        wanted: if cluster.spec.paused && bootstrapped { Modes::default() } else { wanted(cluster) },
+        bootstrapped,
+        kept: seen.stored.as_ref().map_or_else(|_| kept_in_status(cluster), |stored| stored.keyring.kept),
+        leader: policy.map(|found| {
+            (found.policy.as_ref().map(modes).unwrap_or_default(), in_effect(found.status.as_ref()))
+        }),
+        members: members.map(|(node, sight)| (*node, reported(sight))).collect(),
+    }
+}
+
+fn wanted(cluster: &KvCluster) -> Modes {
+    Modes {
+        tls: cluster.spec.tls.as_ref().and_then(|tls| tls.mode).map(|mode| match mode {
+            api::TlsMode::Off => Tls::Off,
+            api::TlsMode::Permissive => Tls::Permissive,
+            api::TlsMode::Required => Tls::Required,
+        }),
+        access: cluster.spec.access.map(|access| match access {
+            api::Access::Open => Access::Open,
+            api::Access::Report => Access::Report,
+            api::Access::Enforced => Access::Enforced,
+        }),
+    }
+}
+
+pub(super) fn modes(policy: &pb::Policy) -> Modes {
+    Modes {
+        tls: match policy.tls() {
+            pb::TlsMode::Unspecified => None,
+            pb::TlsMode::Off => Some(Tls::Off),
+            pb::TlsMode::Permissive => Some(Tls::Permissive),
+            pb::TlsMode::Required => Some(Tls::Required),
+        },
+        access: match policy.access() {
+            pb::AccessMode::Unspecified => None,
+            pb::AccessMode::Open => Some(Access::Open),
+            pb::AccessMode::Report => Some(Access::Report),
+            pb::AccessMode::Enforced => Some(Access::Enforced),
+        },
+    }
+}
+
+fn in_effect(status: Option<&pb::SecurityStatus>) -> MemberModes {
+    status.map_or_else(MemberModes::default, |status| MemberModes {
+        uses_tls: status.member_tls() != pb::MemberTls::Unused,
+        tls_required: status.tls_required,
+        access_enforced: status.access_enforced,
+    })
+}

@@ -1,0 +1,59 @@
+//! What the status says about certificates.
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use k8s_openapi::jiff::Timestamp;
+use planner::security::{Rotation, Trouble, Trust, Validity};
+
+use super::Outcome;
+use super::keyring::Keyring;
+use crate::api::SecurityStatus;
+use crate::observe::Seen;
+
+pub(super) fn add(seen: &Seen, keyring: &Keyring, trust: &Trust, outcome: &mut Outcome) {
+    let trouble = &mut outcome.findings.trouble;
+    let reports = || seen.members.iter().filter_map(|(node, sight)| Some((node, sight.security()?)));
+    for (node, report) in reports() {
+        if !report.certificate_problem.is_empty() {
+            let why = format!("member {node} keeps its earlier certificates: {}", report.certificate_problem);
+            trouble.push((Trouble::FilesRefused, why));
+        }
+        // A node does not report when its certificate was made, so that is inferred from when its successor was.
+        let renewed = trust.holders.get(node).and_then(|holder| holder.certificate.as_ref());
+        let stale = report
+            .member_certificate
+            .as_ref()
+            .zip(renewed)
+            .filter(|(used, renewed)| used.fingerprint != renewed.id.0);
+        if let Some((used, renewed)) = stale {
+            let expires = used.expires.clamp(0, u32::MAX.into());
+            let issued = expires - (expires - renewed.validity.issued) * 3;
+            if (Validity { issued, expires }).expires_soon(trust.now) {
+                let why = format!(
+                    "member {node} has not loaded its renewed certificate: check the kubelet of its machine"
+                );
+                trouble.push((Trouble::ExpiresSoon, why));
+            }
+        }
+    }
+    let replacement = match trust.rotation() {
+        Rotation::Wait(why) => Some(why),
+        _ => None,
+    };
+    if let (Some(current), Some(why)) = (&trust.current, &replacement)
+        && current.validity.expires_soon(trust.now)
+    {
+        trouble.push((Trouble::ExpiresSoon, format!("the authority is near the end of its life: {why}")));
+    }
+    let used =
+        reports().flat_map(|(_, report)| report.member_certificate.iter().chain(&report.server_certificate));
+    let expires = used.map(|certificate| certificate.expires).min();
+    outcome.status = Some(SecurityStatus {
+        members_use_tls: keyring.kept.uses_tls,
+        tls_required: keyring.kept.tls_required,
+        access_enforced: keyring.kept.access_enforced,
+        authority: trust.signer().map(|signer| signer.id.0.clone()),
+        trusted_authorities: keyring.trusted.keys().map(|id| id.0.clone()).collect(),
+        replacement,
+        certificates_expire: expires.and_then(|second| Timestamp::from_second(second).ok()).map(Time),
+    });
+}

@@ -1,0 +1,175 @@
+//! Certificates and the policy. The fake nodes have no TLS; the tests on Kubernetes use real ones.
+
+use certificates::{About, Authority, Purpose};
+use k8s_openapi::ByteString;
+use operator::memory::Memory;
+use operator::metrics::ClusterKey;
+use operator::objects::annotations;
+use operator::security::cleanup;
+use proto::admin::v1 as pb;
+use serde_json::{Value, json};
+use time::Duration;
+
+use crate::condition;
+use crate::node::{FakeNode, leader};
+use crate::world::{CLAIMS, CLUSTER, PODS, SETS, World, cluster, member};
+
+const KEYRING: &str = "/api/v1/namespaces/operator/secrets/kv.shop.authority";
+const FILES: &str = "/api/v1/namespaces/shop/secrets/kv-m1-tls";
+const GRANTS: &str = "/apis/kvcluster.dev/v1alpha1/namespaces/shop/kvaccesses";
+
+async fn one_member(mut spec: Value) -> (World, FakeNode) {
+    spec["replicas"] = json!(1);
+    let (world, cluster, node) = (World::new().await, cluster(spec), leader(&[1]).await);
+    node.change(|status| status.security = Some(pb::SecurityStatus::default()));
+    world.api.put(CLUSTER, &cluster);
+    member(&world.api, &cluster, 1, &node);
+    let started = json!([{ "name": "kv-node", "started": true }]);
+    edit(&world, &format!("{PODS}/kv-m1-0"), |pod| pod["status"]["containerStatuses"] = started);
+    (world, node)
+}
+
+/// Runs a pass of an operator that has just started.
+async fn pass(world: &World) {
+    world.pass(&mut Memory::default()).await.unwrap();
+}
+
+fn edit(world: &World, path: &str, change: impl FnOnce(&mut Value)) {
+    let mut object = world.api.get(path).unwrap();
+    change(&mut object);
+    world.api.put(path, &object);
+}
+
+fn file(world: &World, name: &str) -> String {
+    let bytes: ByteString =
+        serde_json::from_value(world.api.get(FILES).unwrap()["data"][name].take()).unwrap();
+    String::from_utf8(bytes.0).unwrap()
+}
+
+fn trouble(world: &World) -> Value {
+    condition(&world.api, "CertificateTrouble").unwrap()["reason"].take()
+}
+
+#[tokio::test]
+async fn pods_of_an_earlier_operator_are_restarted_only_if_tls_is_asked_for() {
+    let (world, _node) = one_member(json!({})).await;
+    let pod = format!("{PODS}/kv-m1-0");
+    let strip = |pod: &mut Value| {
+        drop(pod["metadata"]["annotations"].as_object_mut().unwrap().remove(annotations::TLS_FOLDER))
+    };
+    edit(&world, &pod, strip);
+    edit(&world, &format!("{SETS}/kv-m1"), |set| strip(&mut set["spec"]["template"]));
+    pass(&world).await;
+    assert_eq!(condition(&world.api, "Ready").unwrap()["status"], "True");
+    assert!(world.api.get(KEYRING).is_none());
+    edit(&world, CLUSTER, |cluster| cluster["spec"]["tls"] = json!({}));
+    pass(&world).await;
+    pass(&world).await;
+    assert!(world.api.get(&pod).is_none() && world.api.get(FILES).is_some());
+}
+
+#[tokio::test]
+async fn an_unreadable_authority_stays_and_a_lost_one_is_replaced_with_an_overlap() {
+    let (world, _node) = one_member(json!({})).await;
+    pass(&world).await;
+    let (own, old, keyring) = (file(&world, "tls.crt"), file(&world, "ca.crt"), world.api.get(KEYRING));
+    world.api.hide(Some(KEYRING));
+    pass(&world).await;
+    assert_eq!((world.api.get(KEYRING), trouble(&world)), (keyring, json!("NotMaintained")));
+    world.api.hide(None);
+    world.api.remove(KEYRING);
+    pass(&world).await;
+    let trusted = file(&world, "ca.crt");
+    assert!(trusted.contains(&old) && About::of_pem(&trusted).len() == 2);
+    assert_eq!(file(&world, "tls.crt"), own);
+}
+
+#[tokio::test]
+async fn a_paused_cluster_gets_certificates_but_no_other_modes() {
+    let (world, node) = one_member(json!({ "paused": true, "access": "Report" })).await;
+    pass(&world).await;
+    let damaged = file(&world, "tls.crt");
+    edit(&world, FILES, |files| files["data"]["tls.key"] = json!("AAAA"));
+    pass(&world).await;
+    assert_ne!(file(&world, "tls.crt"), damaged);
+    assert_eq!(*node.policy.lock().unwrap(), pb::Policy::default());
+}
+
+#[tokio::test]
+async fn the_operator_never_falls_back_to_plain_whichever_record_is_lost() {
+    for lost in [KEYRING, CLUSTER] {
+        let (world, node) = one_member(json!({})).await;
+        node.change(|status| status.security.as_mut().unwrap().set_member_tls(pb::MemberTls::Used));
+        pass(&world).await;
+        match lost {
+            KEYRING => world.api.remove(KEYRING),
+            _ => edit(&world, CLUSTER, |cluster| cluster["status"]["security"] = Value::Null),
+        }
+        for _ in 0..2 {
+            pass(&world).await;
+            assert_ne!(condition(&world.api, "Available").unwrap()["status"], "True", "{lost}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn members_keep_the_last_valid_certificate_of_the_user() {
+    let (world, _node) = one_member(json!({ "tls": { "secrets": { "server": "mine" } } })).await;
+    let company = Authority::new("company", Duration::DAY).unwrap();
+    let offer = |members: &str| {
+        let names = vec!["kv.shop.svc".to_owned(), format!("{members}.kv-peers.shop.svc")];
+        let pair = company.sign("kv", &Purpose::Server(names), Duration::DAY).unwrap();
+        let [certificate, key, authority] = [&pair.certificate, &pair.key, &company.pair().certificate]
+            .map(|text| ByteString(text.clone().into()));
+        let data = json!({ "tls.crt": certificate, "tls.key": key, "ca.crt": authority });
+        world.api.put("/api/v1/namespaces/shop/secrets/mine", &json!({ "data": data }));
+        pair.certificate
+    };
+    let valid = offer("*");
+    pass(&world).await;
+    assert_eq!(trouble(&world), "None");
+    offer("kv-m1-0");
+    pass(&world).await;
+    assert_eq!((trouble(&world), file(&world, "server.crt")), (json!("InvalidSecret"), valid));
+    assert_eq!(file(&world, "client-ca.crt"), company.pair().certificate);
+    assert!(!file(&world, "ca.crt").contains(&company.pair().certificate));
+}
+
+#[tokio::test]
+async fn an_invalid_grant_is_left_out_and_an_unreadable_list_changes_nothing() {
+    let (world, node) = one_member(json!({ "access": "Report" })).await;
+    for (name, cluster, subject) in
+        [("good", "kv", "anonymous"), ("bad", "kv", "ann"), ("other", "kv2", "anonymous")]
+    {
+        let spec =
+            json!({ "cluster": cluster, "subjects": [subject], "prefixes": ["a/"], "verbs": ["read"] });
+        world.api.put(&format!("{GRANTS}/{name}"), &json!({ "metadata": { "name": name }, "spec": spec }));
+    }
+    let granted =
+        || node.policy.lock().unwrap().grants.iter().map(|grant| grant.name.clone()).collect::<Vec<_>>();
+    let reason = |name| {
+        world.api.get(&format!("{GRANTS}/{name}")).unwrap()["status"]["conditions"][0]["reason"].clone()
+    };
+    pass(&world).await;
+    assert_eq!(granted(), ["good"]);
+    assert_eq!(["good", "bad"].map(reason), ["Granted", "Invalid"]);
+    world.api.remove(&format!("{GRANTS}/good"));
+    world.api.hide(Some(GRANTS));
+    pass(&world).await;
+    assert_eq!(granted(), ["good"]);
+    assert_eq!(condition(&world.api, "Ready").unwrap()["status"], "False");
+    world.api.hide(None);
+    pass(&world).await;
+    assert!(granted().is_empty());
+}
+
+#[tokio::test]
+async fn the_authority_goes_with_the_last_volume() {
+    let (world, _node) = one_member(json!({})).await;
+    pass(&world).await;
+    for (gone, stays) in [("nothing", true), (CLUSTER, true), (&format!("{CLAIMS}/kv-m1"), false)] {
+        world.api.remove(gone);
+        cleanup::run(&world.kube(), &ClusterKey::new("shop", "kv")).await.unwrap();
+        assert_eq!(world.api.get(KEYRING).is_some(), stays, "{gone}");
+    }
+}

@@ -1,0 +1,260 @@
+//! When certificates are renewed, and how one authority replaces another. Times are seconds since 1970.
+//!
+//! ```text
+//!   Introduce   everybody gets the new authority beside the old one, which still signs
+//!   Promote     every member has reported it, and clients had time to get it: it signs new certificates for all
+//!   Retire      every member has reported its new certificate: the old authority is no longer trusted
+//! ```
+
+use std::collections::BTreeMap;
+
+use crate::canary::{Canary, planted};
+use crate::conditions::join;
+use crate::ids::{Fingerprint, NodeId};
+
+/// The longest lifetime of an administrator's certificate.
+const ADMINISTRATOR_SECONDS: i64 = 8 * 3_600;
+
+/// How long new certificates are valid, in seconds.
+#[derive(Clone, Copy, Debug)]
+pub struct Lifetimes {
+    /// Those of members.
+    pub certificate: i64,
+    /// Those of authorities.
+    pub authority: i64,
+}
+
+impl Lifetimes {
+    /// Returns how long clients have to get a new authority. Unlike members, they cannot report it.
+    #[must_use]
+    pub fn notice(self) -> i64 {
+        self.certificate / 3
+    }
+
+    /// Returns the lifetime of an administrator's certificate.
+    #[must_use]
+    pub fn administrator(self) -> i64 {
+        self.notice().min(ADMINISTRATOR_SECONDS)
+    }
+}
+
+/// The life of a certificate.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Validity {
+    /// When it was made.
+    pub issued: i64,
+    /// When it expires.
+    pub expires: i64,
+}
+
+impl Validity {
+    /// Whether two thirds of its life are over, or of `wanted` if that is shorter.
+    fn is_due(self, now: i64, wanted: i64) -> bool {
+        (now - self.issued) * 3 >= wanted.min(self.expires - self.issued) * 2
+    }
+
+    /// Whether only a quarter of its life is left, so that its successor cannot wait any longer.
+    fn is_urgent(self, now: i64) -> bool {
+        (self.expires - now) * 4 <= self.expires - self.issued
+    }
+
+    /// Whether only a sixth of its life is left, which does not happen while renewal works.
+    #[must_use]
+    pub fn expires_soon(self, now: i64) -> bool {
+        (self.expires - now) * 6 <= self.expires - self.issued
+    }
+}
+
+/// An authority whose key the operator has.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Authority {
+    /// Identifies it.
+    pub id: Fingerprint,
+    /// Its life.
+    pub validity: Validity,
+}
+
+/// The certificate of a member.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Certificate {
+    /// Identifies it.
+    pub id: Fingerprint,
+    /// The authority that signed it.
+    pub issuer: Fingerprint,
+    /// Its life.
+    pub validity: Validity,
+}
+
+/// The files that a node reports to use.
+#[derive(Clone, Debug)]
+pub enum Loaded {
+    /// The node does not answer.
+    Unknown,
+    /// It uses none, for example because its version has no TLS.
+    Nothing,
+    /// It uses these.
+    Files {
+        /// The authorities that it trusts.
+        trusts: Vec<Fingerprint>,
+        /// Its certificate.
+        certificate: Fingerprint,
+    },
+}
+
+/// A member whose pod gets files.
+#[derive(Clone, Debug)]
+pub struct Holder {
+    /// The authorities in its Secret.
+    pub trusts: Vec<Fingerprint>,
+    /// The certificate in its Secret. `None` if there is no valid one.
+    pub certificate: Option<Certificate>,
+    /// What its node uses. This lags behind the Secret by an unknown time.
+    pub loaded: Loaded,
+}
+
+impl Holder {
+    fn trusts(&self, authority: &Fingerprint) -> bool {
+        self.trusts.contains(authority)
+            && match &self.loaded {
+                Loaded::Unknown => planted(Canary::SilentMemberTrusts),
+                Loaded::Nothing => true,
+                Loaded::Files { trusts, .. } => trusts.contains(authority) || planted(Canary::TrustAssumed),
+            }
+    }
+
+    fn is_certified_by(&self, authority: &Fingerprint) -> bool {
+        let Some(stored) = self.certificate.as_ref().filter(|stored| stored.issuer == *authority) else {
+            return false;
+        };
+        match &self.loaded {
+            Loaded::Unknown => false,
+            Loaded::Nothing => true,
+            Loaded::Files { certificate, .. } => *certificate == stored.id || planted(Canary::RetiredEarly),
+        }
+    }
+}
+
+/// What happens next to the authorities.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Rotation {
+    /// Nothing.
+    Rest,
+    /// Make the first authority. It signs at once.
+    Create,
+    /// Make the next authority.
+    Introduce,
+    /// The next authority becomes the one that signs. The key of the old one is erased.
+    Promote,
+    /// Stop trusting the former authorities.
+    Retire,
+    /// A replacement waits for this.
+    Wait(String),
+}
+
+/// The authorities of a cluster, and who knows of them.
+#[derive(Clone, Debug)]
+pub struct Trust {
+    /// The current time.
+    pub now: i64,
+    /// The lifetimes in the spec.
+    pub lifetimes: Lifetimes,
+    /// The authority that signs. `None` if there was none yet, or if its key is lost.
+    pub current: Option<Authority>,
+    /// The authority that will replace it.
+    pub next: Option<Authority>,
+    /// Authorities without a key that are still trusted.
+    pub former: Vec<Fingerprint>,
+    /// When an authority was last introduced or promoted.
+    pub changed: i64,
+    /// The authorities that clients can get.
+    pub published: Vec<Fingerprint>,
+    /// An authority that the user wants replaced.
+    pub replace: Option<Fingerprint>,
+    /// An authority that the user wants replaced without waiting for clients.
+    pub retire: Option<Fingerprint>,
+    /// The members.
+    pub holders: BTreeMap<NodeId, Holder>,
+}
+
+impl Trust {
+    /// Returns what happens next to the authorities.
+    #[must_use]
+    pub fn rotation(&self) -> Rotation {
+        if let Some(next) = self.valid(&self.next) {
+            return self.promotion(next);
+        }
+        match &self.current {
+            None if self.former.is_empty() || planted(Canary::LostAuthorityReplacedAtOnce) => {
+                Rotation::Create
+            }
+            None => Rotation::Introduce,
+            Some(current) if self.is_to_be_replaced(current) => Rotation::Introduce,
+            Some(_) if self.former.is_empty() => Rotation::Rest,
+            Some(current) => self.retirement(current),
+        }
+    }
+
+    /// Returns the authority that signs whatever is needed right now, such as the operator's certificate.
+    #[must_use]
+    pub fn signer(&self) -> Option<&Authority> {
+        let (current, next) = (self.valid(&self.current), self.valid(&self.next));
+        if planted(Canary::NextAuthoritySigns) { next.or(current) } else { current.or(next) }
+    }
+
+    /// Whether a member gets a new certificate from the [signer](Self::signer).
+    #[must_use]
+    pub fn renews(&self, holder: &Holder) -> bool {
+        let Some(Certificate { issuer, validity, .. }) = &holder.certificate else { return true };
+        match self.valid(&self.current) {
+            Some(current) => {
+                let is_due = validity.is_due(self.now, self.lifetimes.certificate);
+                *issuer != current.id || (is_due && !planted(Canary::NeverRenewed))
+            }
+            // Not everybody may trust the next authority yet, but nobody accepts an expired certificate.
+            None => validity.is_urgent(self.now) && !planted(Canary::ExpiresWithoutKey),
+        }
+    }
+
+    fn valid<'a>(&self, authority: &'a Option<Authority>) -> Option<&'a Authority> {
+        authority.as_ref().filter(|authority| authority.validity.expires > self.now)
+    }
+
+    fn is_to_be_replaced(&self, current: &Authority) -> bool {
+        current.validity.is_due(self.now, self.lifetimes.authority)
+            || self.replace.iter().chain(&self.retire).any(|id| *id == current.id)
+    }
+
+    fn is_hurried(&self) -> bool {
+        let mut old = self.former.iter().chain(self.current.as_ref().map(|current| &current.id));
+        old.any(|id| Some(id) == self.retire.as_ref())
+    }
+
+    fn lacking(&self, has: impl Fn(&Holder) -> bool) -> Option<String> {
+        let lacking = self.holders.iter().filter(|(_, holder)| !has(holder));
+        let nodes: Vec<NodeId> = lacking.map(|(node, _)| *node).collect();
+        (!nodes.is_empty()).then(|| join(&nodes))
+    }
+
+    fn promotion(&self, next: &Authority) -> Rotation {
+        if let Some(nodes) = self.lacking(|holder| holder.trusts(&next.id)) {
+            return Rotation::Wait(format!("waiting for member {nodes} to trust the new authority"));
+        }
+        let is_known =
+            self.published.contains(&next.id) && self.now >= self.changed + self.lifetimes.notice();
+        let is_late = self.current.as_ref().is_some_and(|current| current.validity.expires_soon(self.now));
+        if is_known || is_late || self.is_hurried() || planted(Canary::ClientsNotNotified) {
+            return Rotation::Promote;
+        }
+        Rotation::Wait("giving clients time to get the new authority".to_owned())
+    }
+
+    fn retirement(&self, current: &Authority) -> Rotation {
+        if let Some(nodes) = self.lacking(|holder| holder.is_certified_by(&current.id)) {
+            return Rotation::Wait(format!("waiting for member {nodes} to use its new certificate"));
+        }
+        if self.now >= self.changed + self.lifetimes.administrator() || self.is_hurried() {
+            return Rotation::Retire;
+        }
+        Rotation::Wait("waiting for the old authority's certificates of administrators to expire".to_owned())
+    }
+}

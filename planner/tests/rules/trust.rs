@@ -1,0 +1,175 @@
+//! Certificates and authorities are replaced while files arrive late, members are down, and keys get lost.
+
+use planner::security::{Authority, Certificate, Holder, Lifetimes, Loaded, Rotation, Trust, Validity};
+use planner::{Fingerprint, NodeId};
+use proptest::prelude::*;
+use proptest::test_runner::TestRng;
+
+use crate::common::seeded;
+
+const LIFETIMES: Lifetimes = Lifetimes { certificate: 120, authority: 3_000 };
+/// Files reach a running member within this time.
+const MOST_DELAY: i64 = 8;
+
+#[derive(Default)]
+struct Member {
+    /// The authorities and the certificate that its node uses.
+    loaded: Option<(Vec<Fingerprint>, Certificate)>,
+    /// Until then, it neither answers nor gets files.
+    cut_off_until: i64,
+}
+
+struct World {
+    seed: u32,
+    random: TestRng,
+    trust: Trust,
+    members: [Member; 3],
+    /// The authorities that a slow client trusts.
+    client: Vec<Fingerprint>,
+    made: u32,
+}
+
+impl World {
+    fn new(seed: u32) -> Self {
+        let empty = Holder { trusts: Vec::new(), certificate: None, loaded: Loaded::Unknown };
+        let trust = Trust {
+            now: 0,
+            lifetimes: LIFETIMES,
+            current: None,
+            next: None,
+            former: Vec::new(),
+            changed: 0,
+            published: Vec::new(),
+            replace: None,
+            retire: None,
+            holders: (1..=3).map(|node| (NodeId(node), empty.clone())).collect(),
+        };
+        Self { seed, random: seeded(seed), trust, members: Default::default(), client: Vec::new(), made: 0 }
+    }
+
+    fn once_in(&mut self, times: u32) -> bool {
+        self.random.next_u32().is_multiple_of(times)
+    }
+
+    fn make(&mut self, life: i64) -> Authority {
+        self.made += 1;
+        let validity = Validity { issued: self.trust.now, expires: self.trust.now + life };
+        Authority { id: Fingerprint(self.made.to_string()), validity }
+    }
+
+    fn lose_key(&mut self) {
+        self.trust.former.extend(self.trust.current.take().map(|old| old.id));
+    }
+
+    fn pass(&mut self) {
+        match self.trust.rotation() {
+            Rotation::Rest | Rotation::Wait(_) => {}
+            Rotation::Create => self.trust.current = Some(self.make(LIFETIMES.authority)),
+            Rotation::Introduce => {
+                (self.trust.next, self.trust.changed) = (Some(self.make(LIFETIMES.authority)), self.trust.now)
+            }
+            Rotation::Promote => {
+                self.lose_key();
+                (self.trust.current, self.trust.changed) = (self.trust.next.take(), self.trust.now);
+            }
+            Rotation::Retire => self.trust.former.clear(),
+        }
+        let own = self.trust.current.iter().chain(&self.trust.next).map(|authority| authority.id.clone());
+        self.trust.published = own.chain(self.trust.former.clone()).collect();
+        for (node, mut holder) in self.trust.holders.clone() {
+            // The operator crashes.
+            if self.trust.now % 4 != 0 && self.once_in(3) {
+                return;
+            }
+            if self.trust.renews(&holder) {
+                let Authority { id, validity } = self.make(LIFETIMES.certificate);
+                holder.certificate =
+                    Some(Certificate { id, validity, issuer: self.trust.signer().unwrap().id.clone() });
+            }
+            holder.trusts.clone_from(&self.trust.published);
+            self.trust.holders.insert(node, holder);
+        }
+    }
+
+    fn tick(&mut self) {
+        self.pass();
+        let now = self.trust.now;
+        for (member, holder) in self.members.iter_mut().zip(self.trust.holders.values_mut()) {
+            let is_there = now >= member.cut_off_until;
+            if is_there && (now % MOST_DELAY == 0 || self.random.next_u32().is_multiple_of(6)) {
+                member.loaded = holder.certificate.clone().map(|own| (holder.trusts.clone(), own));
+            }
+            let reported = member.loaded.clone().filter(|_| is_there);
+            holder.loaded = reported
+                .map_or(Loaded::Unknown, |(trusts, own)| Loaded::Files { trusts, certificate: own.id });
+        }
+        // Whoever retires an authority by command has taken care of the clients.
+        if now % LIFETIMES.notice() == 0 || self.trust.retire.is_some() {
+            self.client.clone_from(&self.trust.published);
+        }
+        self.check();
+        self.trust.now += 1;
+    }
+
+    fn check(&self) {
+        let (seed, now) = (self.seed, self.trust.now);
+        let running = self.members.iter().filter(|member| member.cut_off_until != i64::MAX);
+        let loaded: Vec<_> = running.filter_map(|member| member.loaded.as_ref()).collect();
+        for (trusts, own) in &loaded {
+            assert!(own.validity.expires > now, "seed {seed} at {now}: a certificate has expired");
+            assert!(self.client.contains(&own.issuer), "seed {seed} at {now}: the client refuses a member");
+            let is_accepted = loaded.iter().all(|(others, _)| others.contains(&own.issuer));
+            assert!(is_accepted, "seed {seed} at {now}: a member refuses another");
+            let accepts = self.trust.current.is_none() || trusts.contains(&self.trust.signer().unwrap().id);
+            assert!(accepts, "seed {seed} at {now}: a member refuses the operator");
+        }
+    }
+
+    fn disturb(&mut self) {
+        let (now, current) = (self.trust.now, self.trust.current.clone().map(|current| current.id));
+        let is_at_rest = self.trust.rotation() == Rotation::Rest;
+        // The loss of a key only goes unnoticed if the certificates last until its successor is known.
+        let is_fresh =
+            |holder: &Holder| holder.certificate.as_ref().is_some_and(|own| now < own.validity.issued + 40);
+        match self.random.next_u32() % 200 {
+            0 => self.trust.replace = current,
+            1 if self.seed.is_multiple_of(2) => self.trust.retire = current,
+            2 if is_at_rest && self.trust.holders.values().all(is_fresh) => self.lose_key(),
+            which @ 3..12 => {
+                let member = &mut self.members[which as usize % 3];
+                if now > member.cut_off_until.saturating_add(MOST_DELAY) {
+                    member.cut_off_until = now + 10;
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+#[test]
+pub fn everybody_accepts_everybody_while_authorities_change() {
+    for seed in 0..200 {
+        let mut world = World::new(seed);
+        for time in 0..1_000 {
+            world.tick();
+            world.disturb();
+            if time == 400 && seed % 5 == 0 {
+                world.members[0].cut_off_until = i64::MAX;
+            }
+        }
+        // It gets the current files when its pod starts.
+        world.members[0] = Member::default();
+        (0..300).for_each(|_| world.tick());
+        assert_eq!(world.trust.rotation(), Rotation::Rest, "seed {seed}");
+        assert_eq!(world.trust.published.len(), 1, "seed {seed}");
+    }
+}
+
+#[test]
+fn an_authority_is_replaced_long_before_it_expires() {
+    let mut world = World::new(1);
+    for _ in 0..3 * LIFETIMES.authority {
+        world.tick();
+        assert!(!world.trust.current.as_ref().unwrap().validity.expires_soon(world.trust.now));
+    }
+}
