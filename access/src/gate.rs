@@ -48,8 +48,13 @@ pub struct Gate {
 impl Gate {
     /// Returns the presets, as long as they count.
     fn presets(&self) -> Presets {
-        let knows_better = self.standing.confirmed.is_some() && self.rules.is_in_effect();
-        if knows_better { Presets::default() } else { self.standing.presets }
+        if self.has_known_policy() { Presets::default() } else { self.standing.presets }
+    }
+
+    /// Returns the value of [`Standing::has_known_policy`] for all later gates.
+    #[must_use]
+    pub fn has_known_policy(&self) -> bool {
+        self.standing.has_known_policy || self.standing.confirmed.is_some() && self.rules.is_in_effect()
     }
 
     /// Returns how this node connects to members, and what it accepts from them.
@@ -58,6 +63,10 @@ impl Gate {
         let Standing { is_certified, requires_tls, called_with_tls, .. } = self.standing;
         if is_certified && requires_tls || self.presets() != Presets::default() {
             return MemberTls::Only;
+        }
+        // Only a cluster that has turned TLS off can feed a node without a certificate. The stages in its log are past.
+        if !is_certified && !self.standing.started_closed {
+            return MemberTls::Unused;
         }
         // A node that is behind answers as it was called. Otherwise it might never catch up.
         let mine = self.rules.version();
@@ -93,7 +102,7 @@ impl Gate {
     #[must_use]
     pub fn knows_rules(&self, now: Duration) -> bool {
         match self.standing.confirmed {
-            _ if self.presets().access_enforced => false,
+            _ if self.presets().access_enforced && !self.rules.is_set() => false,
             None => !(self.standing.is_certified || self.enforces()) || planted(Canary::UnconfirmedRulesUsed),
             Some(at) => !self.enforces() || now < at + CONFIRMED_FOR || planted(Canary::OldRulesStayInUse),
         }
@@ -140,11 +149,14 @@ impl Gate {
         }
     }
 
-    /// Checks that a caller is a member, which may speak for others.
-    ///
-    /// # Errors
-    /// It is not, or no longer.
-    pub fn admit_member(&self, caller: &Caller) -> Result<(), Refusal> {
+    /// Returns whether a caller may pass on administrative calls from its socket file. A node that has not caught up
+    /// may have missed its removal.
+    #[must_use]
+    pub fn may_relay(&self, caller: &Caller) -> bool {
+        self.standing.confirmed.is_some() && self.admit_member(caller).is_ok()
+    }
+
+    fn admit_member(&self, caller: &Caller) -> Result<(), Refusal> {
         let Caller::Member(node) = caller else { return Err(Refusal::NotMember(caller.clone())) };
         let is_removed = self.standing.roster.has_removed(*node) && !planted(Canary::RemovedMemberAccepted);
         if is_removed { Err(Refusal::Removed(*node)) } else { Ok(()) }
@@ -210,7 +222,7 @@ impl Gate {
 pub fn locks_out(policy: &Policy, caller: &Caller) -> bool {
     let stored =
         StoredPolicy { policy: Some(policy.clone()), member_tls: crate::stage::wanted(policy).into() };
-    let standing = Standing { confirmed: Some(Duration::ZERO), ..Standing::default() };
+    let standing = Standing { is_certified: true, confirmed: Some(Duration::ZERO), ..Standing::default() };
     Gate { rules: Arc::new(Rules::new(1, stored)), standing }
         .admit_administrator(caller, Duration::ZERO)
         .is_err()

@@ -15,7 +15,6 @@ use crate::token::Verifier;
 pub struct Rules {
     version: u64,
     policy: Policy,
-    /// Whether an administrator has ever set a policy.
     is_set: bool,
     member_tls: MemberTls,
     /// The keys of each grant, in the order of the policy.
@@ -71,6 +70,12 @@ impl Rules {
     #[must_use]
     pub fn at_stage(&self, stage: MemberTls) -> StoredPolicy {
         StoredPolicy { policy: self.is_set.then(|| self.policy.clone()), member_tls: stage.into() }
+    }
+
+    /// Returns whether an administrator has ever set a policy.
+    #[must_use]
+    pub fn is_set(&self) -> bool {
+        self.is_set
     }
 
     /// Returns whether an administrator has set a policy, and all of it has taken effect.

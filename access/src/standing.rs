@@ -19,6 +19,8 @@ pub struct Presets {
 /// A committed list of members.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Roster {
+    /// Its index in the log.
+    pub index: u64,
     /// The node ids of the members, and the one that is reserved.
     pub nodes: BTreeSet<u64>,
     /// The lowest id that was never assigned. Members that this list does not know yet have this one or higher ones.
@@ -26,6 +28,13 @@ pub struct Roster {
 }
 
 impl Roster {
+    /// Replaces this list by another one, unless that is older.
+    pub fn advance(&mut self, other: Self) {
+        if other.index > self.index {
+            *self = other;
+        }
+    }
+
     pub(crate) fn has_removed(&self, node: u64) -> bool {
         node < self.next_node && !self.nodes.contains(&node)
     }
@@ -40,6 +49,10 @@ pub struct Standing {
     pub requires_tls: bool,
     /// What it assumes until it knows the policy.
     pub presets: Presets,
+    /// Whether it has known a policy that was in effect since it started, which ends the presets for good.
+    pub has_known_policy: bool,
+    /// Whether the policy on its disk accepted only TLS from members when it started.
+    pub started_closed: bool,
     /// When it last had everything that was committed, on a monotonic clock. `None`: not since it started.
     pub confirmed: Option<Duration>,
     /// The highest version of the policy with which a member has called it over TLS.

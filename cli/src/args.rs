@@ -81,6 +81,11 @@ impl Args {
                 data.map(|data| data.join(LOCAL_SOCKET)).filter(|file| UnixStream::connect(file).is_ok());
         }
         if socket.is_some() {
+            if *endpoints != [ENDPOINT] {
+                return Err(Failure::Usage(
+                    "a socket and endpoints may lead to different clusters: set only one of them".to_owned(),
+                ));
+            }
             *endpoints = vec![LOCAL_ADDRESS.to_owned()];
             if let Command::Admin(AdminArgs { endpoints, .. }) | Command::Access(AccessArgs { endpoints, .. }) =
                 &mut self.command

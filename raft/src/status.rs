@@ -35,6 +35,8 @@ pub struct Status {
     pub configuration: Arc<Configuration>,
     /// The position of the entry that holds it.
     pub configuration_at: LogPosition,
+    /// The configuration as of the commit index, and its position.
+    pub committed_configuration: (LogPosition, Arc<Configuration>),
     /// Leader only: the followers.
     pub followers: Vec<FollowerStatus>,
     /// Leader only: whether the lease would serve a read now.
@@ -175,6 +177,7 @@ impl Raft {
             last: self.log.last(),
             configuration,
             configuration_at,
+            committed_configuration: self.log.configuration_as_of(self.commit).clone(),
             followers: Vec::new(),
             lease: false,
             uncommitted_bytes: 0,

@@ -44,7 +44,23 @@ fn presets_count_until_a_confirmed_policy_is_in_effect() {
 #[test]
 pub(crate) fn only_members_known_to_be_removed_are_refused() {
     let mut gate = gate(1, enforced(Vec::new()), MemberTls::Only);
-    gate.standing.roster = Roster { nodes: [1, 3].into(), next_node: 4 };
+    gate.standing.roster = Roster { index: 9, nodes: [1, 3].into(), next_node: 4 };
     let admitted = [1, 2, 3, 4].map(|node| admit(&gate, &Caller::Member(node), Audience::Members, START));
     assert_eq!(admitted, [Ok(()), Err(Refusal::Removed(2)), Ok(()), Ok(())]);
+}
+
+#[test]
+fn presets_that_were_left_behind_do_not_stop_a_node_while_a_mode_waits() {
+    let mut waiting = gate(2, enforced(Vec::new()), MemberTls::Used);
+    waiting.standing.presets.access_enforced = true;
+    assert!(waiting.knows_rules(START));
+    waiting.standing.has_known_policy = gate(1, Policy::default(), MemberTls::Used).has_known_policy();
+    assert!(!waiting.enforces());
+}
+
+#[test]
+fn a_member_that_starts_without_its_certificate_stays_closed() {
+    let mut gate = gate(1, enforced(Vec::new()), MemberTls::Only);
+    gate.standing = access::Standing { started_closed: true, ..Default::default() };
+    assert!(!gate.accepts_plain(Port::Peer) && !gate.knows_rules(START));
 }

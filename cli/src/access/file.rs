@@ -37,7 +37,8 @@ pub struct Changes {
     /// `Some(None)`: the field is there, but all of its entries were deleted.
     #[serde(default, deserialize_with = "present")]
     grants: Option<Option<Vec<WrittenGrant>>>,
-    token_issuer: Option<WrittenIssuer>,
+    #[serde(default, deserialize_with = "present")]
+    token_issuer: Option<Option<WrittenIssuer>>,
 }
 
 #[derive(Deserialize)]
@@ -164,8 +165,12 @@ impl Changes {
         if let Some(grants) = &self.grants {
             policy.grants = grants.iter().flatten().map(WrittenGrant::parse).collect::<Result<_, _>>()?;
         }
-        if let Some(WrittenIssuer { issuer, audience, keys }) = self.token_issuer.clone() {
-            policy.token_issuer = Some(TokenIssuer { issuer, audience, keys });
+        if let Some(written) = self.token_issuer.clone() {
+            policy.token_issuer = written.map(|WrittenIssuer { issuer, audience, keys }| TokenIssuer {
+                issuer,
+                audience,
+                keys,
+            });
         }
         check_policy(&policy).map_err(|error| Failure::Usage(error.to_string()))?;
         Ok(policy)

@@ -72,6 +72,7 @@ async fn mistakes_are_refused_with_their_cause() {
     let cluster = Cluster::start(1, Options::default()).await;
     let apply = |input: &str| kvctl_with(&cluster.nodes, &["access", "apply", "-"], input.as_bytes());
     assert_fails(&apply("access: enforced"), 6, "kvctl certs --member");
+    assert_fails(&kvctl(&cluster.nodes, &["--socket", "other.sock", "del", "k"]), 2, "different clusters");
     let cases = [
         ("", "not a policy"),
         ("a.secret.token", "not a policy"),

@@ -139,6 +139,16 @@ pub(super) async fn check_learner(
         }
         Err(unfit) => return Err(unfit.into()),
     };
+    let gate = book.guard().gate();
+    if status.security.as_ref().is_some_and(|security| security.access_enforced)
+        && !gate.rules.is_set()
+        && !gate.enforces()
+    {
+        return Err(errors::not_now(
+            "the new node serves nothing without a policy, and this cluster has none: apply one, or delete the file \
+             access-enforced on that node",
+        ));
+    }
     let cluster_id = hex::write(cluster.0);
     // A former leader may have contacted the node before its addition was committed. Its id is then still reserved.
     let is_awaited =

@@ -101,7 +101,7 @@ impl Call {
                 let mut last = pass.last_token.lock().unwrap_or_else(PoisonError::into_inner);
                 *caller = gate.identify(&pass.origin, authorization.as_bytes(), &mut last, unix_seconds())?;
             }
-            if self.is_relayed && gate.admit_member(caller).is_ok() {
+            if self.is_relayed && gate.may_relay(caller) {
                 *caller = Caller::Local;
             }
             gate.admit(&pass.origin, caller, self.audience, self.decided)

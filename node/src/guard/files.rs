@@ -4,10 +4,10 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use access::Presets;
-use certificates::{About, files};
-use tls::{MemberFiles, ServerFiles};
+use certificates::{About, Role, files};
+use tls::{Loaded, MemberFiles, ServerFiles};
 
-use super::Guard;
+use super::{Guard, unix_seconds};
 use crate::config::Config;
 
 #[derive(Debug)]
@@ -24,7 +24,7 @@ pub(crate) struct Certificates {
     pub(crate) server: Option<About>,
     pub(crate) authorities: Vec<About>,
     /// Why changed files are not used.
-    pub(crate) problem: Option<tls::Error>,
+    pub(crate) problem: Option<String>,
 }
 
 impl Files {
@@ -56,6 +56,10 @@ impl Files {
     }
 }
 
+fn member_certificate(loaded: &Loaded) -> Option<About> {
+    About::of_der(loaded.member.as_ref()?.acceptor.certificate())
+}
+
 impl Guard {
     /// Starts to use the files that have changed.
     pub(super) fn read_files(&self) {
@@ -65,22 +69,51 @@ impl Guard {
             standing.is_certified = loaded.member.is_some();
             standing.presets = presets.unwrap_or(standing.presets);
         });
-        if self.loaded().is_none_or(|before| !Arc::ptr_eq(&before, &loaded)) {
+        let before = self.loaded();
+        let unfit = self.unfit(&loaded, before.as_deref());
+        if before.is_none_or(|before| !Arc::ptr_eq(&before, &loaded) && unfit.is_none()) {
             self.0.loaded.send_replace(Some(loaded));
             self.0.reconnect.send_replace(());
         }
+        let problem = unfit.clone().or(files.server.problem().map(|problem| problem.to_string()));
+        if self.0.problem.send_replace(problem) != unfit
+            && let Some(problem) = unfit
+        {
+            tracing::warn!(problem, "the certificate files do not fit this node");
+        }
+    }
+
+    /// Returns why files that fit each other would cut this node off.
+    fn unfit(&self, new: &Loaded, before: Option<&Loaded>) -> Option<String> {
+        let me =
+            self.0.summary.get().and_then(|summary| summary.borrow().identity.member).map(|(_, node)| node.0);
+        if let Some(About { name, role, .. }) = member_certificate(new)
+            && !matches!(role, Role::Member(node) if me.is_none_or(|me| me == node))
+        {
+            let node = me.map_or("NODE".to_owned(), |node| node.to_string());
+            return Some(format!(
+                "{} belongs to {name}: use one from `kvctl certs --member {node}`",
+                files::CERTIFICATE
+            ));
+        }
+        // A certificate for clients that has expired in use must not hold up the renewal of the member's.
+        let shown = Some(new.clients.certificate())
+            .filter(|new| before.is_some_and(|old| old.clients.certificate() != *new));
+        let About { begins, expires, .. } = About::of_der(shown?)?;
+        (!(begins..expires).contains(&unix_seconds()))
+            .then(|| "the new certificate for clients has expired or is not valid yet".to_owned())
     }
 
     pub(crate) fn certificates(&self) -> Certificates {
-        let Some((files, loaded)) = self.0.files.as_ref().zip(self.loaded()) else {
+        let Some(loaded) = self.loaded() else {
             return Certificates::default();
         };
         let authorities = loaded.member.iter().flat_map(|member| &member.authorities);
         Certificates {
-            member: loaded.member.as_ref().and_then(|member| About::of_der(member.acceptor.certificate())),
+            member: member_certificate(&loaded),
             server: About::of_der(loaded.clients.certificate()),
             authorities: authorities.filter_map(|authority| About::of_der(authority)).collect(),
-            problem: files.server.problem(),
+            problem: self.0.problem.borrow().clone(),
         }
     }
 }

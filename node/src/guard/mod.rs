@@ -34,7 +34,7 @@ use tokio::sync::watch;
 
 use self::files::Files;
 use crate::config::{Config, TlsMode};
-use crate::store_loop;
+use crate::store_loop::{self, Summary};
 
 /// The security of one node; cheap to clone. The default has no certificates and no policy.
 #[derive(Clone, Debug, Default)]
@@ -47,6 +47,9 @@ struct Inner {
     loaded: watch::Sender<Option<Arc<tls::Loaded>>>,
     /// The policy that the store has applied, once that is open.
     applied: OnceLock<watch::Receiver<Policy>>,
+    summary: OnceLock<watch::Receiver<Summary>>,
+    /// Why changed files are not used.
+    problem: watch::Sender<Option<String>>,
     gate: watch::Sender<Arc<Gate>>,
     /// Notified when existing connections may no longer be what new ones would be.
     reconnect: watch::Sender<()>,
@@ -98,6 +101,7 @@ impl Guard {
         let mut differs = false;
         self.0.gate.send_modify(|gate| {
             let mut next = Gate::clone(gate);
+next.standing.has_known_policy = gate.has_known_policy();
             change(&mut next.standing);
             let applied = self.0.applied.get().map(|applied| applied.borrow().clone());
             if let Some(policy) = applied.filter(|policy| policy.version.0 > gate.rules.version()) {
@@ -174,7 +178,7 @@ impl Guard {
             member_certificate: member.map(shown),
             server_certificate: server.map(shown),
             authorities: authorities.into_iter().map(shown).collect(),
-            certificate_problem: problem.map(|problem| problem.to_string()).unwrap_or_default(),
+            certificate_problem: problem.unwrap_or_default(),
         }
     }
 }

@@ -2,14 +2,15 @@
 
 use std::time::Duration;
 
-use access::{CONFIRMED_FOR, Roster};
+use access::CONFIRMED_FOR;
 use bytes::Bytes;
+use proto::admin::v1::MemberTls;
 use store::request::{Consistency, Query, Read, Request};
 use tokio::runtime::Handle as Runtime;
 use tokio::time::{sleep, timeout};
 
 use super::{GRACE, Guard, uptime};
-use crate::store_loop::{Handle, RequestSender};
+use crate::store_loop::{Handle, RequestSender, Summary};
 
 /// The pause between two looks at the files.
 const LOOK: Duration = Duration::from_millis(500);
@@ -30,6 +31,9 @@ impl Guard {
     /// Follows the store from now on. `requests` must belong to `runtime`.
     pub(crate) fn follow(&self, handle: &Handle, requests: RequestSender, runtime: &Runtime) {
         let (guard, mut applied) = (self.clone(), self.0.applied.get_or_init(|| handle.policy()).clone());
+        let roster = self.0.summary.get_or_init(|| handle.summary()).borrow().roster.clone();
+        let started_closed = self.gate().rules.member_tls() == MemberTls::Only;
+        self.update(|standing| (standing.roster, standing.started_closed) = (roster, started_closed));
         runtime.spawn(async move {
             while applied.changed().await.is_ok() {
                 guard.update(|_| {});
@@ -51,6 +55,12 @@ impl Guard {
         while summary.wait_for(|summary| summary.leader.is_some()).await.is_ok() {
             let asked = uptime();
             if let Ok(Ok(_)) = timeout(CONFIRMED_FOR, requests.call(read.clone())).await {
+                // A node that was away learns of removals before it serves again.
+                if !self.gate().knows_rules(asked)
+                    && let Some(status) = handle.status().await
+                {
+                    self.update(|standing| standing.roster.advance(Summary::of(status, 0).roster));
+                }
                 self.update(|standing| standing.confirmed = Some(asked));
                 sleep(period).await;
             } else {
@@ -60,18 +70,12 @@ impl Guard {
     }
 
     async fn follow_members(self, handle: Handle) {
-        while let Some(status) = handle.status().await {
+        let summary = handle.summary();
+        while summary.has_changed().is_ok() {
+            let roster = summary.borrow().roster.clone();
             // A leader that has removed itself still has to hand over, and forwarded writes need their answers.
             sleep(GRACE).await;
-            let raft = status.replicas.first().map(|replica| &replica.raft);
-            if let Some(raft) = raft.filter(|raft| raft.configuration_at.index <= raft.commit) {
-                let nodes = raft.configuration.members.keys().chain(&raft.configuration.reserved);
-                let roster = Roster {
-                    nodes: nodes.map(|node| node.0).collect(),
-                    next_node: raft.configuration.next_node.0,
-                };
-                self.update(|standing| standing.roster = roster);
-            }
+            self.update(|standing| standing.roster.advance(roster));
         }
     }
 }

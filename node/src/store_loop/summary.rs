@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use access::Roster;
 use raft::{Boot, Configuration, NodeId, RoleKind, Term, Time};
 use store::log_store::DiskIdentity;
 use store::store::{FIRST_RANGE, NodeStatus};
@@ -31,6 +32,8 @@ pub struct Summary {
     pub leader: Option<NodeId>,
     /// The configuration in force, if there is a replica.
     pub configuration: Option<Arc<Configuration>>,
+    /// The members that are known to be committed.
+    pub roster: Roster,
     /// Whether the replica evaluates requests: it is the leader and has applied its first entry.
     pub serves_writes: bool,
     /// Whether the node has applied all but a few of the entries that the leader has committed. `None` if no leader
@@ -54,6 +57,7 @@ impl Summary {
             term: Term(0),
             leader: None,
             configuration: None,
+            roster: Roster::default(),
             serves_writes: false,
             caught_up: None,
             receiving_snapshot: false,
@@ -61,7 +65,7 @@ impl Summary {
         }
     }
 
-    pub(super) fn of(status: NodeStatus, caught_up_entries: u64) -> Self {
+    pub(crate) fn of(status: NodeStatus, caught_up_entries: u64) -> Self {
         let mut summary = Self::without_replica(status.identity, status.boot);
         summary.removed = status.removed;
         if let Some(replica) = status.replicas.into_iter().find(|replica| replica.range == FIRST_RANGE) {
@@ -72,6 +76,9 @@ impl Summary {
             summary.term = raft.term;
             summary.leader = raft.leader;
             summary.configuration = Some(raft.configuration);
+            let (at, committed) = raft.committed_configuration;
+            let nodes = committed.members.keys().chain(&committed.reserved).map(|node| node.0).collect();
+            summary.roster = Roster { index: at.index.0, nodes, next_node: committed.next_node.0 };
             summary.serves_writes = replica.serves_writes;
             summary.caught_up = raft.behind.map(|lacks| !lacks && behind <= caught_up_entries);
             summary.receiving_snapshot = raft.receiving_snapshot;

@@ -270,6 +270,7 @@ impl Stage {
         let replica = &self.group.replicas[&NodeId(node)];
         let (configuration_at, configuration) = replica.accepted.configuration().clone();
         Status {
+            committed_configuration: Default::default(),
             node: NodeId(node),
             role,
             term: replica.hard_submitted.term,

@@ -48,8 +48,8 @@ pub struct Gathered {
     pub applied_entries: usize,
     /// How many bytes were applied.
     pub applied_bytes: usize,
-    /// Whether one of them replaced the policy.
-    pub applied_policy: bool,
+    /// Whether one of them replaced the policy, or changed the members of a cluster that has one.
+    pub access_changed: bool,
 }
 
 impl Gathered {

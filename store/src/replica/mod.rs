@@ -323,7 +323,9 @@ impl Replica {
     ) -> Result<(), StoreFault> {
         let policy = self.state.policy().version;
         let applied = range::apply(&mut self.state, entries)?;
-        out.applied_policy |= self.state.policy().version != policy;
+        let changes_members = |entry: &Entry| matches!(entry.payload, raft::Payload::Configuration(_));
+        out.access_changed |=
+            self.state.policy().version != policy || policy.0 > 0 && entries.iter().any(changes_members);
         let (changes, before) = (applied.batch.changes.len(), out.applied_bytes);
         self.surveys.applied(&applied.batch);
         let (torn, batch) = canary::tear(applied.batch);

@@ -75,11 +75,11 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             snapshots,
             applied_entries,
             applied_bytes,
-            applied_policy,
+            access_changed,
             ..
         } = gathered;
         self.flushing.applied(applied_entries, applied_bytes);
-        if applied_policy {
+        if access_changed {
             // After a crash, the node must not let in callers that it has already locked out.
             self.flushing.hurry();
         }

@@ -24,7 +24,7 @@ const PACE: Duration = Duration::from_millis(5);
 /// Runs `change` while clients write through every node without retries, and with the client library. No write may fail.
 async fn under_load(site: &Site, change: impl Future<Output = ()>) {
     let (file, is_over) = (site.path("token"), Cell::new(false));
-    let renew = || replace(&file, site.issuer.token(after(4), &[]));
+    let renew = || replace(&file, site.issuer.token(after(8), &[]));
     renew();
     let tls = site.certify("company", "app", &Purpose::Client, HOUR);
     let unary = site.cluster.nodes.iter().map(async |node| {
@@ -158,8 +158,8 @@ async fn open_streams_lose_what_their_caller_loses() {
     let site = Site::enforced(1, &[]).await;
     let kv = |tls| KvClient::new(channel(site.cluster.node(1).client_address(), Some(tls)));
     let (nameless, brief) =
-        (site.tls(), site.certify("company", "app", &Purpose::Client, time::Duration::seconds(10)));
-    let by_token = Stream::open(kv(&nameless), Some(site.issuer.token(after(4), &[]))).await;
+        (site.tls(), site.certify("company", "app", &Purpose::Client, time::Duration::seconds(15)));
+    let by_token = Stream::open(kv(&nameless), Some(site.issuer.token(after(8), &[]))).await;
     let by_certificate = Stream::open(kv(&brief), None).await;
     let client = site.client().tls(brief.clone()).connect().await.unwrap();
     client.put("app/k", "1").await.unwrap();

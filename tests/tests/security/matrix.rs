@@ -6,7 +6,6 @@ use std::fs;
 use certificates::Purpose;
 use client::Tls;
 use prost::Message;
-use proto::admin::v1::MemberRequest;
 use proto::v1::batch_item::Request;
 use proto::v1::batch_result::Result as Answer;
 use proto::v1::*;
@@ -143,11 +142,8 @@ async fn outcome(node: &NodeProcess, row: &Row, path: &str, prefix: &str) -> (ch
 #[tokio::test]
 async fn each_caller_gets_only_what_it_may_and_no_secret_is_repeated() {
     let mut site = Site::enforced(3, &["--log-level=debug"]).await;
-    site.cluster.add_process().await;
-    site.add_learner().await.unwrap();
     let leader = site.cluster.leader().await;
-    let removal = MemberRequest { planned_on: leader.configuration_at, node: 4 };
-    site.cluster.node(leader.node).admin().remove(removal).await.unwrap();
+    site.add_and_remove().await;
     let rows = rows(&site);
     let mut said = String::new();
     for node in [leader.node, leader.node % 3 + 1].map(|node| site.cluster.node(node)) {

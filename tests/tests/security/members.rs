@@ -11,7 +11,7 @@ use proto::v1::batch_result::Result as Answer;
 use proto::v1::consistency::Level;
 use proto::v1::{BatchItem, BatchResponse, Consistency, GetRequest, PutRequest};
 use rustix::process::Signal;
-use testing::{NodeProcess, wait_until};
+use testing::{NodeProcess, Options, wait_until};
 use tonic::Code;
 use tonic::metadata::MetadataMap;
 
@@ -141,10 +141,62 @@ async fn a_new_member_catches_up_after_tls_was_turned_off() {
             .unwrap();
     }
     site.apply(site.policy(TlsMode::Off, AccessMode::Open)).await;
+    for (node, has_certificate) in [(2, true), (3, false)] {
+        site.cluster.add_process().await;
+        if !has_certificate {
+            let mut plain = NodeProcess::new(&site.path("plain"), Options::default());
+            plain.start();
+            plain.wait_live().await;
+            *site.cluster.node_mut(node) = plain;
+        }
+        site.add_learner().await.unwrap();
+        wait_until("the new member serves", async || site.cluster.node(node).kv().get(get("any")).await.ok())
+            .await;
+        assert!(accepts_plain(site.cluster.node(node)).await);
+    }
+}
+
+#[tokio::test]
+async fn a_removed_member_is_refused_right_after_a_restart() {
+    let mut site = Site::enforced(1, &[]).await;
+    site.add_and_remove().await;
+    site.cluster.node_mut(1).stop().await;
+    site.cluster.node_mut(1).start();
+    site.cluster.node_mut(1).wait_live().await;
+    let removed =
+        channel(site.cluster.node(1).peer_address(), Some(&site.certify("own", "", &member(2), HOUR)));
+    let refused =
+        call(removed, "/kvcluster.peer.v1.Raft/Send", MetadataMap::new(), Vec::new()).await.unwrap_err();
+    assert!(refused.message().contains("was removed"), "{refused}");
+}
+
+#[tokio::test]
+async fn a_member_keeps_its_certificate_when_it_is_given_that_of_somebody_else() {
+    let site = Site::start(1, &[]).await;
+    site.certify("own", "", &member(2), HOUR);
+    for (other, problem) in [("member-2", "CN=member-2"), ("admin-test", "CN=test")] {
+        for file in ["tls.crt", "tls.key"] {
+            fs::copy(site.path("own").join(other).join(file), site.path("own/member-1").join(file)).unwrap();
+        }
+        let reported = async || {
+            site.cluster
+                .node(1)
+                .status()
+                .await?
+                .security
+                .filter(|status| status.certificate_problem.contains(problem))
+        };
+        assert_eq!(wait_until("the problem is reported", reported).await.certified_node, 1);
+    }
+}
+
+#[tokio::test]
+async fn a_node_that_waits_for_a_policy_is_not_added_to_a_cluster_without_one() {
+    let mut site = Site::start(1, &["--tls-mode=required"]).await;
+    fs::create_dir(site.path("own/member-2")).unwrap();
+    fs::write(site.path("own/member-2/access-enforced"), "").unwrap();
     site.cluster.add_process().await;
-    site.add_learner().await.unwrap();
-    wait_until("the new member serves", async || site.cluster.node(2).kv().get(get("any")).await.ok()).await;
-    assert!(accepts_plain(site.cluster.node(2)).await);
+    assert!(site.add_learner().await.unwrap_err().message().contains("access-enforced"));
 }
 
 #[tokio::test]

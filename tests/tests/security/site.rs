@@ -17,6 +17,9 @@ use tonic::transport::Channel;
 
 pub const HOUR: Duration = Duration::hours(1);
 
+/// These tests expect no election, even on a busy machine.
+const PATIENT: &str = "--election-timeout=3s";
+
 pub struct Site {
     pub cluster: Cluster,
     pub issuer: Issuer,
@@ -53,7 +56,7 @@ impl Site {
         let folder = TempDir::new().unwrap();
         let company = Folder::make(&folder.path().join("company"), &["company.test".into()], HOUR).unwrap();
         let trust = format!("--tls-client-ca-file={}", company.authority.display());
-        let flags = flags.iter().map(ToString::to_string).chain([trust]).collect();
+        let flags = flags.iter().map(ToString::to_string).chain([trust, PATIENT.into()]).collect();
         let options = Options { flags, authority: Some(folder.path().join("own")), ..Options::default() };
         Self { cluster: Cluster::start(voters, options).await, issuer: Issuer::new("key"), folder }
     }
@@ -133,6 +136,16 @@ impl Site {
             })
             .await;
         }
+    }
+
+    /// Adds a member with the next id, and removes it again.
+    pub async fn add_and_remove(&mut self) {
+        self.cluster.add_process().await;
+        self.add_learner().await.unwrap();
+        let leader = self.cluster.leader().await;
+        let removal =
+            MemberRequest { planned_on: leader.configuration_at, node: self.cluster.nodes.len() as u64 };
+        self.cluster.node(leader.node).admin().remove(removal).await.unwrap();
     }
 
     /// Adds the process that was started last as a learner.
