@@ -1,6 +1,7 @@
 //! kv-load: runs a load in a pod and checks the answers. Ends with a report, first as text and then as one line of
 //! JSON.
 
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Parser;
@@ -30,6 +31,12 @@ enum Command {
         /// Prefix of all keys; no such keys may exist yet
         #[arg(long, default_value = "load/")]
         prefix: String,
+        /// Use TLS, and trust the authorities in this file
+        #[arg(long)]
+        tls_ca_file: Option<PathBuf>,
+        /// Send the token in this file
+        #[arg(long)]
+        token_file: Option<PathBuf>,
     },
     /// Write values and leave them in the cluster
     Fill {
@@ -53,8 +60,8 @@ enum Command {
 #[tokio::main]
 async fn main() -> ExitCode {
     match Command::parse() {
-        Command::Run { endpoints, clients, rate, most, prefix } => {
-            load(Options { endpoints, clients, rate, most, prefix }).await
+        Command::Run { endpoints, clients, rate, most, prefix, tls_ca_file, token_file } => {
+            load(Options { endpoints, clients, rate, most, prefix, tls_ca_file, token_file }).await
         }
         Command::Fill { endpoints, values, bytes, prefix } => {
             match fill(endpoints, &prefix, values, bytes).await {

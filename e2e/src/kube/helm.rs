@@ -21,14 +21,30 @@ impl Operator {
     /// # Errors
     /// Fails if Helm does, or if the operator is not ready within two minutes.
     pub async fn install(values: &[&str]) -> Result<(), CommandError> {
+        // Cargo runs tests in the folder of their package.
+        Self::install_chart("../charts/kvcluster", values).await
+    }
+
+    /// Installs the released version, which `dev/e2e full` has built.
+    ///
+    /// # Errors
+    /// See [`Operator::install`].
+    pub async fn install_released() -> Result<(), CommandError> {
+        let folder = std::env::var("KVCLUSTER_RELEASED").map_err(|_| CommandError::Failed {
+            command: "install the released operator".to_owned(),
+            message: "run this test with \"dev/e2e full\"".to_owned(),
+        })?;
+        Self::install_chart(&format!("{folder}/charts/kvcluster"), &["image.tag=released"]).await
+    }
+
+    async fn install_chart(chart: &str, values: &[&str]) -> Result<(), CommandError> {
         let operator = format!("image.repository={}", repository("kv-operator"));
         let members = format!("test.image={}", image("kv-node"));
         let mut arguments = vec![
             "upgrade",
             "--install",
             RELEASE,
-            // Cargo runs tests in the folder of their package.
-            "../charts/kvcluster",
+            chart,
             "--namespace",
             NAMESPACE,
             "--create-namespace",

@@ -35,11 +35,24 @@ impl<'a> KvCluster<'a> {
         replicas: u32,
         more: &str,
     ) -> Result<Self, CommandError> {
+        Self::apply_image(namespace, name, replicas, &image("kv-node"), more).await
+    }
+
+    /// Applies a `KvCluster` with another image than the current one.
+    ///
+    /// # Errors
+    /// Fails if Kubernetes refuses it.
+    pub async fn apply_image(
+        namespace: &'a Namespace,
+        name: &str,
+        replicas: u32,
+        image: &str,
+        more: &str,
+    ) -> Result<Self, CommandError> {
         let more: String = more.lines().map(|line| format!("  {line}\n")).collect();
         let manifest = format!(
             "apiVersion: kvcluster.dev/v1alpha1\nkind: KvCluster\nmetadata:\n  name: {name}\nspec:\n  \
-             replicas: {replicas}\n  image: {}\n  storage:\n    size: 1Gi\n{more}",
-            image("kv-node")
+             replicas: {replicas}\n  image: {image}\n  storage:\n    size: 1Gi\n{more}"
         );
         namespace.apply(&manifest).await?;
         Ok(Self { namespace, name: name.to_owned() })

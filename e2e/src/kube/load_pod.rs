@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use tokio::time::sleep;
 
+use super::application::Credential;
 use super::command::{CommandError, image};
 use super::namespace::Namespace;
 use crate::load::Report;
@@ -30,18 +31,23 @@ impl<'a> LoadPod<'a> {
         endpoint: &str,
         rate: u32,
     ) -> Result<Self, CommandError> {
-        let manifest = format!(
-            r#"{{"apiVersion": "v1", "kind": "Pod", "metadata": {{"name": "{name}"}}, "spec": {{
-              "restartPolicy": "Never", "automountServiceAccountToken": false, "enableServiceLinks": false,
-              "securityContext": {{"runAsNonRoot": true, "seccompProfile": {{"type": "RuntimeDefault"}}}},
-              "containers": [{{"name": "load", "image": "{image}", "imagePullPolicy": "IfNotPresent",
-                "args": ["run", "--endpoints={endpoint}", "--prefix={name}/", "--rate={rate}"],
-                "resources": {{"limits": {{"memory": "512Mi"}}}},
-                "securityContext": {{"allowPrivilegeEscalation": false, "readOnlyRootFilesystem": true,
-                  "capabilities": {{"drop": ["ALL"]}}}}}}]}}}}"#,
-            image = image("kv-load")
-        );
-        namespace.apply(&manifest).await?;
+        Self::start_with(namespace, name, endpoint, rate, &[]).await
+    }
+
+    /// Starts a load that uses TLS with these credentials.
+    ///
+    /// # Errors
+    /// See [`LoadPod::start`].
+    pub async fn start_with(
+        namespace: &'a Namespace,
+        name: &str,
+        endpoint: &str,
+        rate: u32,
+        credentials: &[Credential<'_>],
+    ) -> Result<Self, CommandError> {
+        let (prefix, rate) = (format!("{name}/"), rate.to_string());
+        let command = ["kv-load", "run", "--endpoints", endpoint, "--prefix", &prefix, "--rate", &rate];
+        namespace.start_pod(name, &image("kv-load"), &command, credentials).await?;
         let load = Self { namespace, name: name.to_owned() };
         namespace.wait(&load.resource(), "jsonpath={.status.phase}=Running", 120).await?;
         Ok(load)

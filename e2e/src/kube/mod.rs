@@ -1,6 +1,7 @@
 //! Helpers for tests on Kubernetes. Every command has a time limit, waits use `kubectl wait` where possible, and errors
 //! include the output of the command.
 
+mod application;
 mod audit;
 mod command;
 mod helm;
@@ -11,6 +12,7 @@ mod namespace;
 mod scene;
 mod usage;
 
+pub use application::Credential;
 pub use audit::AuditLog;
 pub use command::{CommandError, NEXT_TAG, image, kubectl, kubectl_stdin, repository};
 pub use helm::Operator;

@@ -66,7 +66,10 @@ impl Namespace {
     pub async fn collect(&self, folder: &Path) -> PathBuf {
         let folder = folder.join(&self.name);
         let wanted: [(&str, &[&str]); 4] = [
-            ("objects.yaml", &["get", "kvclusters,statefulsets,pods,pvc,services,pdb", "-o", "yaml"]),
+            (
+                "objects.yaml",
+                &["get", "kvclusters,kvaccesses,statefulsets,pods,pvc,services,pdb", "-o", "yaml"],
+            ),
             ("events", &["get", "events", "--sort-by=.lastTimestamp"]),
             ("pods", &["describe", "pods"]),
             (

@@ -1,11 +1,12 @@
 //! Clients that write and read at a limited rate.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use client::{Client, Error, Scan};
+use client::{Client, Error, Scan, Tls};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use tokio::sync::watch;
@@ -35,6 +36,10 @@ pub struct Options {
     pub most: u64,
     /// Prefix of all keys. No such keys may exist yet.
     pub prefix: String,
+    /// The authorities to trust. `None`: no TLS.
+    pub tls_ca_file: Option<PathBuf>,
+    /// The token to send.
+    pub token_file: Option<PathBuf>,
 }
 
 /// Sends requests until `stop` turns true, then reads all keys and checks the history.
@@ -42,7 +47,14 @@ pub struct Options {
 /// # Errors
 /// Fails if the cluster cannot be reached at the start or read at the end.
 pub async fn run(options: Options, stop: watch::Receiver<bool>) -> Result<Report, Error> {
-    let client = Client::builder(options.endpoints.clone()).deadline(DEADLINE).connect().await?;
+    let mut builder = Client::builder(options.endpoints.clone()).deadline(DEADLINE);
+    if let Some(file) = &options.tls_ca_file {
+        builder = builder.tls(Tls::new().authorities(file));
+    }
+    if let Some(file) = &options.token_file {
+        builder = builder.token_file(file);
+    }
+    let client = builder.connect().await?;
     let begun = Instant::now();
     let left = Arc::new(AtomicU64::new(options.most));
     let written = Arc::new(AtomicU64::new(0));

@@ -1,5 +1,5 @@
 //! Tests on a real Kubernetes. dev/e2e starts the cluster and runs them one after the other. The short set is the
-//! module `short`; the full set is everything except `measure`.
+//! modules named `short`; the full set is everything except `measure`.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "tests")]
 
@@ -11,6 +11,7 @@ mod maintenance;
 mod measure;
 mod operator;
 mod outages;
+mod security;
 mod short;
 
 use e2e::kube::Ended;

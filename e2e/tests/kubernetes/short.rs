@@ -76,7 +76,9 @@ async fn invalid_specs_are_rejected() {
             assert!(message.contains(why), "{name} with {more:?}: {message}");
         };
         rejected("kv", 0, "", "spec.replicas").await;
-        rejected("kv", 3, "tls: {}", "tls").await;
+        rejected("kv", 3, "tls: {mode: 'Off'}\naccess: Enforced", "cannot be Enforced").await;
+        rejected("kv", 3, "tls: {certificateLifetime: 90d}", "at least 3m").await;
+        rejected("kv", 3, "tls: {authorityLifetime: 2160h}", "four times").await;
         rejected("kv", 3, "readMode: Sometimes", "spec.readMode").await;
         rejected("kv", 3, "raft: {heartbeat: often}", "spec.raft.heartbeat").await;
         rejected(&"k".repeat(41), 3, "", "40").await;
