@@ -30,6 +30,10 @@ use crate::timestamp::Timestamp;
 /// The first byte of every value.
 const FORMAT: u8 = 1;
 
+/// The first byte of a cluster version from 3 on, with the same layout. Version 0.1.0 then reports a newer format. It
+/// would otherwise read on, and take the kinds of state that it does not know for damage.
+const VERSION_FORMAT: u8 = 2;
+
 const USER: u8 = 1;
 
 const WRITTEN: u8 = 1;
@@ -53,6 +57,7 @@ fn decoded<T>(
 ) -> Result<T, StateError> {
     match value.first() {
         Some(&FORMAT) => {}
+        Some(&VERSION_FORMAT) if what == Local::ClusterVersion => {}
         Some(&found) => return Err(StateError::NewerFormat { what, found }),
         None => return Err(StateError::Local { what, cause: Malformed::Truncated }),
     }
@@ -100,7 +105,9 @@ pub(crate) fn decode_descriptor(value: &Bytes) -> Result<Descriptor, StateError>
 }
 
 pub(crate) fn encode_cluster_version(version: ClusterVersion) -> Bytes {
-    encoded(5, |out| out.number(u64::from(version.0)))
+    let mut out = vec![if version < ClusterVersion::ACCESS { FORMAT } else { VERSION_FORMAT }];
+    Writer::new(&mut out).number(u64::from(version.0));
+    out.into()
 }
 
 pub(crate) fn decode_cluster_version(value: &Bytes) -> Result<ClusterVersion, StateError> {
