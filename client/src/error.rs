@@ -188,5 +188,12 @@ pub fn status_message(status: &tonic::Status) -> String {
         }
         source = error.source();
     }
+    // The verdict on a certificate comes after the handshake, and HTTP/2 passes it on only as text.
+    if ["UnknownCA", "DecryptError", "Certificate", "BadCertificate"]
+        .iter()
+        .any(|alert| text.contains(&format!("fatal alert: {alert}")))
+    {
+        text.push_str(" (the node refuses this client's certificate: check its authority and its dates)");
+    }
     text
 }
