@@ -19,6 +19,8 @@ pub struct Memory {
     pub issuer: Issuer,
     /// Until when passes follow each other quickly, because certificates or the policy are on their way to the members.
     pub attentive_until: Duration,
+    /// Whether this process has observed the cluster before.
+    pub has_looked: bool,
     /// Connections to nodes.
     nodes: BTreeMap<NodeId, Node>,
     /// The generation of the KvCluster that could not be parsed, and why.

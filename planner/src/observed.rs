@@ -197,6 +197,8 @@ pub struct MemberObjects {
     pub silence: Option<String>,
     /// Why the TLS handshake with the node fails although it runs.
     pub refused_handshake: Option<String>,
+    /// Whether its next pod needs a Secret that is missing or has no valid certificate, as far as is known.
+    pub lacks_certificate: bool,
     /// Why Kubernetes does not create the pod, for example because of a quota or a missing priority class.
     pub no_pod: Option<String>,
 }

@@ -29,6 +29,10 @@ pub(crate) fn renew(observed: &Observed, node: NodeId, objects: &MemberObjects) 
         step => return step,
     }
     match objects.outdated_pod(&observed.spec.template).filter(|_| runs_on(objects)) {
+        // The next pod could not start.
+        Some(pod) if objects.lacks_certificate && pod.stuck.is_none() => {
+            Step::Wait(format!("member {node} is restarted once its Secret has a certificate"))
+        }
         Some(pod) => {
             let action = Action::DeletePod { node, uid: pod.uid.clone() };
             Step::Act(action, format!("restarting the pod of member {node} with the current template"))

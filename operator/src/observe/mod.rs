@@ -1,6 +1,7 @@
 //! Observes a cluster: the objects in the caches, and the reports of the nodes.
 
 mod creation;
+mod cut_off;
 mod machines;
 mod objects;
 mod reports;
@@ -106,9 +107,7 @@ impl Seen {
         for node in reports::ask(cluster, &mut members, &memory.dialer).await {
             memory.disconnect(node);
         }
-        for node in cut_off(&members, stored.as_ref().ok()) {
-            memory.passes.cut_off(node, clock::now());
-        }
+        cut_off::note(&members, stored.as_ref().ok(), memory);
         machines::check(kube, &mut members, &mut memory.passes).await;
         let namespace = cluster.metadata.namespace.as_deref().unwrap_or_default();
         creation::check(kube, namespace, &mut members, &mut memory.passes).await;
@@ -164,6 +163,10 @@ impl Seen {
                 copied_percent: sight.status.as_ref().and_then(reports::copied_percent),
                 silence: sight.silence.clone().filter(|_| has_started),
                 refused_handshake: sight.refused_handshake.clone(),
+                lacks_certificate: self
+                    .stored
+                    .as_ref()
+                    .map_or(in_set, |stored| stored.lacks_certificate(*node)),
                 no_pod: sight.no_pod.clone(),
             };
             (*node, objects)
@@ -171,17 +174,6 @@ impl Seen {
         let objects = self.members.iter().map(member).collect();
         self.look.observed(spec(cluster), status::recorded(cluster), objects)
     }
-}
-
-/// Returns the members that certificates may keep from answering their leader.
-fn cut_off(members: &BTreeMap<NodeId, Sight>, stored: Option<&Stored>) -> Vec<NodeId> {
-    let reports = || members.values().filter_map(Sight::security);
-    let is_cut_off = |node: NodeId, sight: &Sight| {
-        sight.refused_handshake.is_some()
-            || stored.is_none_or(|stored| stored.lacks_certificate(node))
-            || sight.security().is_some_and(|own| reports().any(|other| other.authorities != own.authorities))
-    };
-    members.iter().filter(|(node, sight)| is_cut_off(**node, sight)).map(|(node, _)| *node).collect()
 }
 
 fn millis(duration: Duration) -> u64 {

@@ -12,11 +12,16 @@ use crate::objects::names;
 /// Larger files could make a member's Secret too large to renew its certificate.
 const MOST_BYTES: usize = 256 << 10;
 
+/// The entry of a member's Secret that names the Secret from which the authorities of clients came.
+pub(super) const SOURCE: &str = "client-ca-source";
+
 /// What members use for the client port instead of the cluster's own certificates.
 #[derive(Default)]
 pub(super) struct Custom {
     pub server: Option<Pair>,
     pub client_authorities: Option<String>,
+    /// The Secret that these come from.
+    pub source: Option<String>,
 }
 
 impl Security<'_> {
@@ -25,27 +30,34 @@ impl Security<'_> {
         let cluster = self.live.cluster;
         let named = cluster.spec.tls.as_ref().and_then(|tls| tls.secrets.clone()).unwrap_or_default();
         let earlier = |entry, default| {
-            stored.own(cluster).find(|own| secret::text(own, entry) != secret::text(own, default))
+            stored.own(cluster).filter(move |own| secret::text(own, entry) != secret::text(own, default))
         };
-        let earlier_server = earlier(files::SERVER_CERTIFICATE, files::CERTIFICATE)
-            .and_then(|own| secret::pair(own, SERVER_PAIR));
-        let earlier_authorities = earlier(files::CLIENT_AUTHORITIES, files::AUTHORITIES)
-            .and_then(|own| secret::text(own, files::CLIENT_AUTHORITIES).map(str::to_owned));
         let mut refuse = |name: &str, why: String| {
             let why = format!("Secret {name} of spec.tls.secrets is not used until it is corrected: {why}");
+            if outcome.findings.waiting.contains(&why) {
+                return;
+            }
             outcome.findings.waiting.push(why.clone());
             outcome.findings.trouble.push((Trouble::InvalidSecret, why));
         };
-        let mut custom = Custom::default();
+        let mut custom =
+            Custom { source: named.client_authority.clone().or(named.server.clone()), ..Custom::default() };
         if let Some(name) = &named.server {
-            custom = self.server(name).await.unwrap_or_else(|why| {
-                refuse(name, why);
-                Custom { server: earlier_server, client_authorities: earlier_authorities.clone() }
-            });
+            let last_valid = || {
+                earlier(files::SERVER_CERTIFICATE, files::CERTIFICATE)
+                    .find_map(|own| secret::pair(own, SERVER_PAIR))
+            };
+            custom.server = self.server(name).await.map_err(|why| refuse(name, why)).ok().or_else(last_valid);
         }
-        if let Some(name) = &named.client_authority {
-            let found = self.client_authorities(name).await;
-            custom.client_authorities = found.map_err(|why| refuse(name, why)).ok().or(earlier_authorities);
+        // Apart from the server's certificate, so that trouble with that keeps no revoked authority trusted.
+        if let Some(name) = &custom.source {
+            let found = self.client_authorities(name, named.client_authority.is_some()).await;
+            custom.client_authorities = found.unwrap_or_else(|why| {
+                refuse(name, why);
+                let same = earlier(files::CLIENT_AUTHORITIES, files::AUTHORITIES)
+                    .find(|own| secret::text(own, SOURCE) == Some(name))?;
+                secret::text(same, files::CLIENT_AUTHORITIES).map(str::to_owned)
+            });
         }
         let about =
             custom.server.as_ref().and_then(|pair| About::of_pem(&pair.certificate).into_iter().next());
@@ -58,20 +70,22 @@ impl Security<'_> {
         custom
     }
 
-    async fn server(self, name: &str) -> Result<Custom, String> {
+    async fn server(self, name: &str) -> Result<Pair, String> {
         let found = self.users_secret(name).await?;
         let pair = secret::pair(&found, PAIR).ok_or("it needs tls.crt and tls.key")?;
         let (authorities, hosts) =
             (secret::text(&found, files::AUTHORITIES), names::dialled_hosts(self.live.cluster));
         secret::identity(&pair).check_server(authorities, &hosts).map_err(|why| why.to_string())?;
-        Ok(Custom { server: Some(pair), client_authorities: authorities.map(str::to_owned) })
+        Ok(pair)
     }
 
-    async fn client_authorities(self, name: &str) -> Result<String, String> {
+    async fn client_authorities(self, name: &str, are_needed: bool) -> Result<Option<String>, String> {
         let found = self.users_secret(name).await?;
-        let authorities = secret::text(&found, files::AUTHORITIES).ok_or("it needs ca.crt")?;
+        let Some(authorities) = secret::text(&found, files::AUTHORITIES) else {
+            return if are_needed { Err("it needs ca.crt".to_owned()) } else { Ok(None) };
+        };
         tls::check_authorities(authorities).map_err(|why| why.to_string())?;
-        Ok(authorities.to_owned())
+        Ok(Some(authorities.to_owned()))
     }
 
     async fn users_secret(self, name: &str) -> Result<Secret, String> {

@@ -7,7 +7,7 @@ use planner::NodeId;
 use planner::security::Trust;
 use serde_json::json;
 
-use super::custom::Custom;
+use super::custom::{Custom, SOURCE};
 use super::keyring::{self, Keyring};
 use super::secret::{self, PAIR, SERVER_PAIR};
 use super::{Outcome, Security, Stored};
@@ -88,6 +88,7 @@ impl Security<'_> {
             files::CLIENT_AUTHORITIES,
             custom.client_authorities.clone().unwrap_or_else(|| keyring.bundle()),
         );
+        entries.extend(custom.source.clone().map(|name| (SOURCE, name)));
         let mut metadata = metadata::free(cluster, names::member_secret(cluster, node.0), labels);
         // This way Kubernetes deletes it with the member.
         metadata.owner_references = set.owner_ref(&()).map(|owner| vec![owner]);

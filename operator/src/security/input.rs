@@ -54,7 +54,13 @@ fn lifetimes(cluster: &KvCluster) -> Lifetimes {
 pub(super) fn holders(seen: &Seen, stored: &Stored) -> BTreeMap<NodeId, Holder> {
     let holders = stored.members.iter().map(|(node, secret)| {
         let trusts = secret.iter().flat_map(|secret| keyring::trusted_in(secret).into_keys()).collect();
-        let loaded = seen.members.get(node).map_or(Loaded::Unknown, loaded);
+        // Nothing depends on a node that has not joined, and its pod may never start.
+        let is_outside =
+            seen.leader_status().is_some_and(|leader| leader.members.iter().all(|one| one.node != node.0));
+        let loaded = match seen.members.get(node).map_or(Loaded::Unknown, loaded) {
+            Loaded::Unknown if is_outside => Loaded::Nothing,
+            loaded => loaded,
+        };
         (*node, Holder { trusts, certificate: stored.certificates.get(node).cloned(), loaded })
     });
     holders.collect()
@@ -82,6 +88,7 @@ pub(super) fn situation(
     Situation {
         wanted: if cluster.spec.paused && bootstrapped { Modes::default() } else { wanted(cluster) },
         bootstrapped,
+        paused: cluster.spec.paused,
         kept: seen.stored.as_ref().map_or_else(|_| kept_in_status(cluster), |stored| stored.keyring.kept),
         leader: policy.map(|found| {
             (found.policy.as_ref().map(modes).unwrap_or_default(), in_effect(found.status.as_ref()))

@@ -64,11 +64,16 @@ impl Stored {
             members: nodes.into_iter().zip(secrets).collect(),
             ..Self::default()
         };
-        stored.keyring =
-            match stored.authority.as_ref().filter(|secret| belongs(secret, cluster)).map(Keyring::read) {
-                Some(keyring) if !keyring.trusted.is_empty() => keyring,
-                _ => stored.recovered(cluster),
-            };
+        let recovered = stored.recovered(cluster);
+        // One that no member trusts comes from an old backup, and may have been retired for a reason.
+        let is_in_use = |keyring: &Keyring| {
+            keyring
+                .trusted
+                .keys()
+                .any(|id| recovered.trusted.is_empty() || recovered.trusted.contains_key(id))
+        };
+        let found = stored.authority.as_ref().filter(|secret| belongs(secret, cluster)).map(Keyring::read);
+        stored.keyring = found.filter(is_in_use).unwrap_or(recovered);
         let valid = |node: &NodeId| Some((*node, stored.certificate(*node)?));
         stored.certificates = stored.members.keys().filter_map(valid).collect();
         Ok(stored)
@@ -78,6 +83,12 @@ impl Stored {
     #[must_use]
     pub fn lacks_certificate(&self, node: NodeId) -> bool {
         self.members.contains_key(&node) && !self.certificates.contains_key(&node)
+    }
+
+    /// Returns when the certificate of a member was made, in seconds since 1970.
+    #[must_use]
+    pub fn issued(&self, node: NodeId) -> Option<i64> {
+        Some(self.certificates.get(&node)?.validity.issued)
     }
 
     /// Returns the members' Secrets, except for leftovers of an earlier cluster.

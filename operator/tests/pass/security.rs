@@ -5,6 +5,7 @@ use k8s_openapi::ByteString;
 use operator::memory::Memory;
 use operator::metrics::ClusterKey;
 use operator::objects::annotations;
+use operator::observe::Seen;
 use operator::security::cleanup;
 use proto::admin::v1 as pb;
 use serde_json::{Value, json};
@@ -63,6 +64,13 @@ async fn pods_of_an_earlier_operator_are_restarted_only_if_tls_is_asked_for() {
     assert_eq!(condition(&world.api, "Ready").unwrap()["status"], "True");
     assert!(world.api.get(KEYRING).is_none());
     edit(&world, CLUSTER, |cluster| cluster["spec"]["tls"] = json!({}));
+    pass(&world).await;
+    // The name is taken, so the next pod would have no certificate.
+    world.api.put(FILES, &json!({ "metadata": { "name": "kv-m1-tls" } }));
+    pass(&world).await;
+    pass(&world).await;
+    assert!(world.api.get(&pod).is_some() && trouble(&world) == "NotMaintained");
+    world.api.remove(FILES);
     pass(&world).await;
     pass(&world).await;
     assert!(world.api.get(&pod).is_none() && world.api.get(FILES).is_some());
@@ -133,6 +141,14 @@ async fn members_keep_the_last_valid_certificate_of_the_user() {
     assert_eq!((trouble(&world), file(&world, "server.crt")), (json!("InvalidSecret"), valid));
     assert_eq!(file(&world, "client-ca.crt"), company.pair().certificate);
     assert!(!file(&world, "ca.crt").contains(&company.pair().certificate));
+
+    // The authority of clients outlasts its Secret, but not its removal from the spec.
+    world.api.remove("/api/v1/namespaces/shop/secrets/mine");
+    pass(&world).await;
+    assert_eq!(file(&world, "client-ca.crt"), company.pair().certificate);
+    edit(&world, CLUSTER, |cluster| cluster["spec"]["tls"]["secrets"]["server"] = json!("missing"));
+    pass(&world).await;
+    assert_eq!(file(&world, "client-ca.crt"), file(&world, "ca.crt"));
 }
 
 #[tokio::test]
@@ -172,4 +188,38 @@ async fn the_authority_goes_with_the_last_volume() {
         cleanup::run(&world.kube(), &ClusterKey::new("shop", "kv")).await.unwrap();
         assert_eq!(world.api.get(KEYRING).is_some(), stays, "{gone}");
     }
+}
+
+#[tokio::test]
+async fn a_backup_does_not_bring_a_retired_authority_back() {
+    let (world, _node) = one_member(json!({})).await;
+    pass(&world).await;
+    let (backup, old) = (world.api.get(KEYRING).unwrap(), file(&world, "ca.crt"));
+    let id = json!(About::of_pem(&old)[0].fingerprint);
+    edit(&world, CLUSTER, |cluster| cluster["metadata"]["annotations"][annotations::RETIRE_AUTHORITY] = id);
+    for _ in 0..3 {
+        pass(&world).await;
+    }
+    let own = file(&world, "tls.crt");
+    world.api.put(KEYRING, &backup);
+    pass(&world).await;
+    assert!(!file(&world, "ca.crt").contains(&old) && file(&world, "tls.crt") == own);
+}
+
+#[tokio::test]
+async fn a_member_may_be_cut_off_although_it_answers_and_its_secret_is_valid() {
+    let (world, node) = one_member(json!({})).await;
+    pass(&world).await;
+    let is_cut_off = async |has_looked| {
+        let (cluster, mut memory) = (cluster(json!({})), Memory::default());
+        memory.has_looked = has_looked;
+        let seen = Seen::look(&world.kube(), &world.caches(), &cluster, &mut memory).await;
+        seen.observed(&cluster).remembered.cut_off_millis.values().any(|since| *since < 60_000)
+    };
+    assert!(!is_cut_off(true).await);
+    assert!(is_cut_off(false).await, "an earlier operator has just made its certificate");
+    node.change(|status| {
+        status.security.as_mut().unwrap().member_certificate = Some(pb::Certificate::default())
+    });
+    assert!(is_cut_off(true).await, "it uses a certificate that has expired");
 }

@@ -91,6 +91,8 @@ pub struct Situation {
     pub wanted: Modes,
     /// Whether the cluster was bootstrapped.
     pub bootstrapped: bool,
+    /// Whether the operator leaves the modes of the policy alone.
+    pub paused: bool,
     /// What was kept when the nodes were asked.
     pub kept: Kept,
     /// The modes in the leader's policy, and what is in effect on the leader. `None` if that is unknown.
@@ -154,7 +156,7 @@ impl Situation {
             modes.tls = Some(Tls::Permissive);
             held = Some("TLS cannot be turned off while access is enforced: set spec.access to Open");
         }
-        Request { modes, held }
+        Request { modes: if self.paused { stored.over(modes) } else { modes }, held }
     }
 
     /// Returns why the modes of the spec are not in effect everywhere yet. Silent members are reported elsewhere.

@@ -225,8 +225,8 @@ impl Trust {
     }
 
     fn is_hurried(&self) -> bool {
-        let mut old = self.former.iter().chain(self.current.as_ref().map(|current| &current.id));
-        old.any(|id| Some(id) == self.retire.as_ref())
+        let with_key = self.current.iter().chain(&self.next).map(|authority| &authority.id);
+        with_key.chain(&self.former).any(|id| Some(id) == self.retire.as_ref())
     }
 
     fn lacking(&self, has: impl Fn(&Holder) -> bool) -> Option<String> {
@@ -236,13 +236,18 @@ impl Trust {
     }
 
     fn promotion(&self, next: &Authority) -> Rotation {
-        if let Some(nodes) = self.lacking(|holder| holder.trusts(&next.id)) {
+        let current = self.current.as_ref().map(|current| current.validity);
+        let is_late = current.is_some_and(|current| current.expires_soon(self.now));
+        // Clients refuse an expired authority. A silent member gets the current files when its pod starts.
+        let is_last_chance =
+            current.is_some_and(|current| current.expires - self.now <= self.lifetimes.notice());
+        let is_passed_over = |holder: &Holder| is_last_chance && matches!(holder.loaded, Loaded::Unknown);
+        if let Some(nodes) = self.lacking(|holder| holder.trusts(&next.id) || is_passed_over(holder)) {
             return Rotation::Wait(format!("waiting for member {nodes} to trust the new authority"));
         }
         let is_known =
             self.published.contains(&next.id) && self.now >= self.changed + self.lifetimes.notice();
-        let is_late = self.current.as_ref().is_some_and(|current| current.validity.expires_soon(self.now));
-        if is_known || is_late || self.is_hurried() || planted(Canary::ClientsNotNotified) {
+        if is_known || is_late || is_last_chance || self.is_hurried() || planted(Canary::ClientsNotNotified) {
             return Rotation::Promote;
         }
         Rotation::Wait("giving clients time to get the new authority".to_owned())

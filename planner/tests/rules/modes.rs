@@ -73,6 +73,7 @@ impl World {
         Situation {
             wanted: self.wanted,
             bootstrapped: self.bootstrapped,
+            paused: false,
             kept: self.kept,
             leader: effect.map(|effect| (self.policy.unwrap_or_default(), effect)),
             members: [(NodeId(1), effect)].into(),
@@ -148,4 +149,13 @@ pub fn nobody_is_locked_out_or_let_in_while_modes_change() {
         let MemberModes { uses_tls, tls_required, access_enforced } = effect;
         assert_eq!(world.kept, Kept { uses_tls, tls_required, access_enforced }, "seed {seed}");
     }
+}
+
+#[test]
+fn a_paused_operator_does_not_close_what_an_administrator_has_opened() {
+    let open = Modes { tls: Some(Tls::Permissive), access: Some(Access::Open) };
+    let kept = Kept { uses_tls: true, tls_required: true, access_enforced: true };
+    let world =
+        World { kept, policy: Some(open), stage: Stage::Used, bootstrapped: true, ..World::default() };
+    assert_eq!(Situation { paused: true, ..world.situation(true) }.request(true).modes, open);
 }

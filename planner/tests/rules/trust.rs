@@ -173,3 +173,25 @@ fn an_authority_is_replaced_long_before_it_expires() {
         assert!(!world.trust.current.as_ref().unwrap().validity.expires_soon(world.trust.now));
     }
 }
+
+#[test]
+fn a_silent_member_does_not_let_the_authority_expire() {
+    let mut world = World::new(1);
+    world.members[0].cut_off_until = i64::MAX;
+    for _ in 0..2 * LIFETIMES.authority {
+        world.tick();
+        assert!(world.trust.current.as_ref().unwrap().validity.expires > world.trust.now + MOST_DELAY);
+    }
+}
+
+#[test]
+fn retiring_the_successor_of_a_lost_authority_retires_both_at_once() {
+    let mut world = World::new(1);
+    world.tick();
+    world.lose_key();
+    world.tick();
+    let both = world.trust.published.clone();
+    world.trust.retire = world.trust.signer().map(|signer| signer.id.clone());
+    (0..LIFETIMES.notice() - 1).for_each(|_| world.tick());
+    assert!(world.trust.published.iter().all(|id| !both.contains(id)));
+}
