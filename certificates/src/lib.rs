@@ -88,6 +88,11 @@ fn invalid(error: rcgen::Error) -> Error {
     Error::Authority(error.to_string())
 }
 
+/// Makes a key on the curve P-256. Handshakes take several times as long with P-384, the default of the library.
+fn new_key() -> Result<KeyPair, Error> {
+    KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).map_err(sign)
+}
+
 fn params(name: &str, names: Vec<String>, life: Duration) -> Result<CertificateParams, Error> {
     let now = OffsetDateTime::now_utc();
     let mut params = CertificateParams::new(names).map_err(sign)?;
@@ -104,7 +109,7 @@ impl Authority {
     /// # Errors
     /// The system has no random numbers.
     pub fn new(name: &str, life: Duration) -> Result<Self, Error> {
-        Self::with_key(name, life, KeyPair::generate().map_err(sign)?)
+        Self::with_key(name, life, new_key()?)
     }
 
     /// Makes a new certificate for an authority that has lost it. Whoever trusts the old one accepts what this authority
@@ -177,7 +182,7 @@ impl Authority {
         params.use_authority_key_identifier_extension = true;
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         params.extended_key_usages = usages;
-        let key = KeyPair::generate().map_err(sign)?;
+        let key = new_key()?;
         let certificate = params.signed_by(&key, &self.issuer).map_err(sign)?;
         Ok(Pair { certificate: certificate.pem(), key: key.serialize_pem() })
     }
@@ -224,6 +229,14 @@ mod tests {
         let other = Authority::new("kv", Duration::days(1)).unwrap();
         let mixed = Pair { key: other.pair().key.clone(), ..authority.pair().clone() };
         assert!(Authority::load(mixed).is_err());
+    }
+
+    #[test]
+    fn keys_are_on_the_fast_curve() {
+        let authority = Authority::new("kv", Duration::days(1)).unwrap();
+        for pair in [authority.pair(), &authority.sign("app", &Purpose::Client, Duration::days(1)).unwrap()] {
+            assert_eq!(KeyPair::from_pem(&pair.key).unwrap().algorithm(), &rcgen::PKCS_ECDSA_P256_SHA256);
+        }
     }
 
     #[test]
