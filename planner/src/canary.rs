@@ -181,6 +181,14 @@ canaries::canaries! {
     EnforcedWithoutGrants,
     /// A member is replaced for a silence that certificates have caused.
     CertificateTroubleIsDeath,
+    /// All ranges are assumed to have the members of the system range.
+    AdaptingIgnored,
+    /// A member counts as caught up although it reports replicas that are behind.
+    JudgedBySystemRange,
+    /// A removal that waits for the ranges blocks all other actions.
+    RemovalStarves,
+    /// A learner that copies one range after the other counts as making no progress.
+    CopyingIsNoProgress,
 }
 
 canaries::planting!();

@@ -211,6 +211,12 @@ fn available(observed: &Observed, members: &Members<'_>) -> Condition {
     if !members.has_quorum() {
         return not("NoQuorum", "the leader cannot reach a majority of the voters");
     }
+    if observed.are_ranges_down() {
+        return not(
+            "RangesWithoutLeader",
+            "some ranges have no leader: only the keys of the others are served",
+        );
+    }
     if let Some(why) = &observed.misled {
         return not("ClientsMisled", &format!("a leader serves, but clients cannot reach it: {why}"));
     }
@@ -231,12 +237,7 @@ fn degraded(observed: &Observed, members: &Members<'_>, doing: &[String]) -> Con
         member.role == Role::Learner && !member.caught_up && is_new && !observed.is_fulfilled()
     };
     let down: Vec<NodeId> = match members.view {
-        Some(_) => members
-            .iter()
-            .filter(|member| !member.answers || !observed.is_ready(member.node))
-            .filter(|member| !is_on_its_way(member))
-            .map(|member| member.node)
-            .collect(),
+        Some(_) => members.down().filter(|member| !is_on_its_way(member)).map(|member| member.node).collect(),
         None => observed.recorded.voters.iter().copied().filter(|node| !observed.is_ready(*node)).collect(),
     };
     let missing =

@@ -7,6 +7,7 @@ use crate::action::{Action, Change};
 use crate::canary::{Canary, planted};
 use crate::ids::{NodeId, Uid};
 use crate::observed::{LeaderView, Observed, Role};
+use crate::ranges::Ranges;
 
 /// A precondition of an action that has to be looked up again. If it no longer holds, the pass ends.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -64,13 +65,17 @@ impl Observed {
     }
 
     /// Whether the same leader still leads the same members, and no voter other than `node` has stopped answering or
-    /// fallen behind since. `live` is the leader's current view, if it answers and still leads.
+    /// fallen behind since, nor have the ranges become unsteady. `live` is the leader's current view, if it answers and
+    /// still leads.
     #[must_use]
     pub fn still_leads(&self, node: NodeId, live: Option<&LeaderView>) -> bool {
         let Some(then) = &self.leader else { return true };
         let is_same = |now: &LeaderView| {
             let is_in_office = now.term == then.term && now.configuration_at == then.configuration_at;
-            is_in_office && able(then, node).is_subset(&able(now, node))
+            let is_steady = |view: &LeaderView| view.ranges.is_none_or(Ranges::are_steady);
+            is_in_office
+                && (is_steady(now) || !is_steady(then))
+                && able(then, node).is_subset(&able(now, node))
         };
         live.is_some_and(is_same) || planted(Canary::LeaderNotAskedAgain) || planted(Canary::RestartsSeveral)
     }

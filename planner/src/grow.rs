@@ -6,7 +6,7 @@ use crate::ids::NodeId;
 use crate::members::{Members, voters_of};
 use crate::observed::{LeaderView, MemberView, Observed, ReportedState, Role};
 use crate::plan::Step;
-use crate::pods;
+use crate::{pods, ranges, repair};
 
 /// Maximum number of members that catch up at the same time.
 const MOST_CATCHING_UP: usize = 2;
@@ -48,13 +48,19 @@ fn promote(observed: &Observed, members: &Members<'_>, view: &LeaderView) -> Ste
     let wanted = voters_of(observed.spec.replicas);
     let voters = members.voters();
     let missing = wanted.saturating_sub(voters);
-    let learners =
-        || members.iter().filter(|member| member.role == Role::Learner && !observed.is_leaving(member.node));
+    let stays = |member: &&MemberView| {
+        !observed.is_leaving(member.node) && !repair::is_being_removed(observed, member)
+    };
+    let learners = || members.iter().filter(|member| member.role == Role::Learner).filter(stays);
     let is_able =
         |member: &&MemberView| (member.caught_up || planted(Canary::PromotedEarly)) && member.answers;
     let able: Vec<NodeId> = learners().filter(is_able).map(|member| member.node).collect();
     let step = if voters.is_multiple_of(2) || planted(Canary::EvenVoters) { 1 } else { 2 };
     if missing >= step && able.len() >= step {
+        // A single promotion repairs a loss, and does not wait.
+        if let Some(what) = ranges::before_growth(observed, members).filter(|_| step > 1) {
+            return Step::Wait(format!("learners are promoted once {what}"));
+        }
         let changes: Vec<Change> = able[..step].iter().map(|node| Change::Promote(*node)).collect();
         let why = format!("there should be {wanted} voters, and there are {voters}");
         return Step::Act(Action::ChangeMembers { planned_on: view.configuration_at, changes }, why);

@@ -9,6 +9,7 @@
 //! ```text
 //!   plan        the next action, by rules in order of priority: start, admit, repair, cleanup, grow, shrink, roll
 //!   conditions  the conditions of the status
+//!   ranges      what waits for the ranges of a cluster that has been split
 //!   pass        one pass, step by step
 //!   look        the leader and the input of a plan, whose types are in observed
 //!   confirm     what is looked up again right before an action
@@ -39,6 +40,7 @@ mod pace;
 mod pass;
 mod plan;
 mod pods;
+mod ranges;
 mod record;
 mod repair;
 mod retained;
@@ -65,4 +67,5 @@ pub use observed::{
 pub use pace::News;
 pub use pass::{Contested, Pass, Step, Version};
 pub use plan::{Plan, plan};
+pub use ranges::{RangeSummary, Ranges};
 pub use volumes::{Owners, Resize, Volume, Volumes};

@@ -6,7 +6,8 @@ use std::time::Duration;
 use crate::canary::{Canary, planted};
 use crate::ids::{ClusterId, NodeId};
 use crate::memory::{Memory, millis};
-use crate::observed::{LeaderView, MemberObjects, Observed, Recorded, Remembered, Report, Spec};
+use crate::observed::{LeaderView, MemberObjects, Observed, Recorded, Remembered, Report, Role, Spec};
+use crate::ranges::{self, Ranges};
 use crate::security::Findings;
 use crate::volumes;
 
@@ -60,6 +61,8 @@ impl Look {
             let by_leader = Duration::from_millis(member.silent_millis);
             member.silent_millis = millis(memory.silence(member.node, member.answers, by_leader, now));
         }
+        let unled = view.as_mut().map_or(0, |view| add_ranges(view, &answers, cluster_id, memory));
+        memory.ranges_leaderless(unled > 0, now);
         #[cfg(feature = "canary")]
         crate::canary::age(&mut view, memory);
         let leaderless = memory.leaderless(view.is_some(), now);
@@ -99,6 +102,31 @@ impl Look {
             security: Findings::default(),
         }
     }
+}
+
+/// Adds what members report about their own replicas to the view of the leader, which hears of it only later. Returns
+/// the number of ranges without a leader.
+fn add_ranges(
+    view: &mut LeaderView,
+    answers: &BTreeMap<NodeId, Option<Answer>>,
+    cluster_id: Option<&ClusterId>,
+    memory: &mut Memory,
+) -> u64 {
+    if view.ranges.is_none() {
+        return 0;
+    }
+    let report = |node: NodeId| {
+        let report = &answers.get(&node)?.as_ref()?.report;
+        (report.node == Some(node) && report.cluster_id.as_ref() == cluster_id).then_some(report)
+    };
+    for member in &mut view.members {
+        let Some(Report { ranges, .. }) = report(member.node) else { continue };
+        member.caught_up &= ranges.is_some_and(Ranges::is_caught_up) || planted(Canary::JudgedBySystemRange);
+        if member.role == Role::Learner && !member.caught_up {
+            memory.copied(member.node, ranges.map_or(0, Ranges::copied));
+        }
+    }
+    ranges::leaderless(view.ranges, view.members.iter(), |node| report(node)?.ranges)
 }
 
 /// Returns the member at whose address the leader of this cluster answers. If several claim to, the one with the latest

@@ -67,6 +67,14 @@ impl<'a> Members<'a> {
         member.answers && member.caught_up && self.observed.is_ready(member.node)
     }
 
+    /// Returns the members that cannot serve all keys.
+    pub fn down(&self) -> impl Iterator<Item = &'a MemberView> + use<'a> {
+        let observed = self.observed;
+        self.iter().filter(move |member| {
+            !member.answers || !observed.is_ready(member.node) || observed.lacks_ranges(member.node)
+        })
+    }
+
     /// Whether a majority of the voters answers after each of these changes. The leader would refuse any others, again
     /// and again.
     pub fn survives(&self, changes: &[Change]) -> bool {
@@ -205,10 +213,14 @@ impl Observed {
     /// copying the data. Empty if neither is known. The share is rounded to tens, because each new message is written
     /// to the status.
     pub(crate) fn why_down(&self, node: NodeId) -> String {
-        let copied = self.objects.get(&node).and_then(|objects| objects.copied_percent);
+        // A snapshot holds a single range.
+        let (copied, what) = match self.ranges() {
+            Some(_) => (self.copied_ranges_percent(node), "ranges"),
+            None => (self.objects.get(&node).and_then(|objects| objects.copied_percent), "data"),
+        };
         match (self.why_stuck(node), copied) {
             (why, Some(percent)) if why.is_empty() => {
-                format!(": it has copied {} % of the data", percent / 10 * 10)
+                format!(": it has copied {} % of the {what}", percent / 10 * 10)
             }
             (why, _) => why,
         }

@@ -41,6 +41,10 @@ pub struct Memory {
     leader_seen: Option<Duration>,
     /// The time of the last look, if it found a leader.
     last_led: Option<Duration>,
+    /// Since when every look has found ranges without a leader.
+    ranges_leaderless_since: Option<Duration>,
+    /// The highest number of ranges that each learner has had.
+    copied: BTreeMap<NodeId, u64>,
     /// How long each member has not answered the leader, across changes of leadership.
     silent: BTreeMap<NodeId, Duration>,
     /// When certificates may last have cut each member off.
@@ -69,6 +73,19 @@ impl Memory {
         self.leader_seen = (!planted(Canary::LeaderlessForgotten)).then_some(seen);
         self.last_led = is_led.then_some(now);
         now.saturating_sub(seen)
+    }
+
+    /// Records whether the current look finds ranges without a leader.
+    pub(crate) fn ranges_leaderless(&mut self, are_any: bool, now: Duration) {
+        self.ranges_leaderless_since = are_any.then(|| self.ranges_leaderless_since.unwrap_or(now));
+    }
+
+    /// Records how many ranges a learner has copied. More than ever before is progress, which restarts the waiting time.
+    pub(crate) fn copied(&mut self, node: NodeId, ranges: u64) {
+        let most = self.copied.entry(node).or_insert(ranges);
+        if ranges > *most && !planted(Canary::CopyingIsNoProgress) {
+            (*most, self.waits_since) = (ranges, None);
+        }
     }
 
     /// Returns how long a member has been silent, given what its leader reports. A new leader starts counting at zero;
@@ -165,8 +182,10 @@ impl Memory {
     /// Returns the input that plans need.
     pub(crate) fn remembered(&self, now: Duration) -> Remembered {
         let refusals = self.refusals.iter().filter(|(_, at)| counts(*at, now));
+        let since = |start: Option<Duration>| start.map_or(0, |start| millis(now.saturating_sub(start)));
         Remembered {
-            doing_millis: millis(self.waits_since.map_or(Duration::ZERO, |since| now.saturating_sub(since))),
+            doing_millis: since(self.waits_since),
+            leaderless_ranges_millis: since(self.ranges_leaderless_since),
             undeletable: self.undeletable.clone(),
             refused: refusals.map(|(refusal, _)| refusal.clone()).collect(),
             refused_sizes: self.volumes.refusals(),
@@ -181,6 +200,7 @@ impl Memory {
     /// Forgets members that no longer exist.
     pub(crate) fn keep(&mut self, is_known: impl Fn(NodeId) -> bool) {
         self.silent.retain(|node, _| is_known(*node));
+        self.copied.retain(|node, _| is_known(*node));
         self.cut_off.retain(|node, _| is_known(*node));
         self.lost.retain(|node, _| is_known(*node));
         self.without_pod.retain(|node, _| is_known(*node));

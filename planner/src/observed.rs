@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::action::Action;
 use crate::ids::{ClusterId, DiskId, NodeId, Position, Template, Uid};
+use crate::ranges::Ranges;
 use crate::security::Findings;
 use crate::volumes::{Resize, Volume};
 
@@ -106,8 +107,10 @@ impl Recorded {
 /// What the operator remembers of earlier looks. All of it can be lost at any time.
 #[derive(Clone, Debug, Default)]
 pub struct Remembered {
-    /// How long the operator has been working or waiting without completing an action, in milliseconds.
+    /// How long the operator has been working or waiting without progress, in milliseconds.
     pub doing_millis: u64,
+    /// How long every look has found ranges without a leader, in milliseconds.
+    pub leaderless_ranges_millis: u64,
     /// Objects that the operator turned out to lack the permission to delete.
     pub undeletable: BTreeSet<Uid>,
     /// Actions that were refused recently.
@@ -149,6 +152,8 @@ pub struct LeaderView {
     pub short_of_space: Vec<NodeId>,
     /// Voters whose clocks are wrong.
     pub skewed_clocks: Vec<NodeId>,
+    /// The leader's own replicas. `None` if the cluster has not been split.
+    pub ranges: Option<Ranges>,
 }
 
 /// The role of a member.
@@ -175,7 +180,7 @@ pub struct MemberView {
     pub silent_millis: u64,
     /// Whether the leader has heard from it within an election timeout.
     pub answers: bool,
-    /// Whether it is up to date enough to be promoted or to lead.
+    /// Whether it is up to date enough to be promoted or to lead, in all ranges.
     pub caught_up: bool,
 }
 
@@ -293,6 +298,8 @@ pub struct Report {
     pub fault: String,
     /// Whether its free disk space is below the reserve.
     pub below_reserve: bool,
+    /// Its replicas. `None` if it knows of no split.
+    pub ranges: Option<Ranges>,
 }
 
 /// The state of a node.

@@ -8,6 +8,7 @@ use crate::conditions::{self, Condition};
 use crate::ids::NodeId;
 use crate::members::Members;
 use crate::observed::{Observed, Role, VolumeSize};
+use crate::ranges::{self, RangeSummary};
 use crate::{admit, cleanup, grow, repair, roll, shrink, start};
 
 /// What to do next, and what to report.
@@ -29,6 +30,8 @@ pub struct Plan {
     pub roles: BTreeMap<NodeId, Role>,
     /// Minimum number of available voters for the disruption budget. `None`: no budget.
     pub min_available: Option<u32>,
+    /// The ranges. `None` without a leader.
+    pub ranges: Option<RangeSummary>,
 }
 
 impl Plan {
@@ -109,6 +112,7 @@ pub fn plan(observed: &Observed) -> Plan {
             None if !planted(Canary::BudgetForgotten) => observed.recorded.voters.len(),
             _ => members.voters(),
         }),
+        ranges: ranges::summary(observed, &members),
         action,
         doing,
     }
@@ -145,6 +149,11 @@ fn next(observed: &Observed, members: &Members<'_>) -> (Option<Action>, Vec<Stri
             Step::Act(Action::ChangeMembers { changes, .. }, why) if !members.survives(&changes) => {
                 doing.push(format!("{why}: waiting until the change leaves a responsive majority"));
             }
+            // The ranges may need another action before they can follow.
+            Step::Act(action, why) if ranges::delay(observed, members, &action) => {
+                doing.push(format!("{why}: waiting until no range needs the member's vote"));
+                put_off.get_or_insert(action);
+            }
             Step::Act(action, why) => {
                 let Some(reason) = observed.refusal(&action) else { return (Some(action), vec![why]) };
                 doing.push(refused(&why, reason));
@@ -157,8 +166,9 @@ fn next(observed: &Observed, members: &Members<'_>) -> (Option<Action>, Vec<Stri
             }
         }
     }
-    let down = members.iter().filter(|member| !member.answers || !observed.is_ready(member.node));
-    doing.extend(down.map(|member| {
+    let awaited = ranges::awaited(observed).filter(|what| !doing.iter().any(|said| said.ends_with(what)));
+    doing.extend(awaited.map(|what| format!("waiting until {what}")));
+    doing.extend(members.down().map(|member| {
         format!("waiting for member {} to become ready{}", member.node, observed.why_down(member.node))
     }));
     let growing = members.iter().filter(|member| observed.has_volume(member.node, VolumeSize::Grows));

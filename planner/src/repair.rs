@@ -13,7 +13,10 @@ const SILENT_MILLIS: u64 = 10_000;
 pub(crate) fn step(observed: &Observed, members: &Members<'_>) -> Step {
     let Some(view) = members.changeable() else { return Step::Done };
     let may_be_gone = |member: &&MemberView| member.node != view.leader && !planted(Canary::LossUnrepaired);
-    for member in members.iter().filter(may_be_gone) {
+    let mut order: Vec<&MemberView> = members.iter().filter(may_be_gone).collect();
+    // Voters first: the removal of a learner may have to wait for the ranges.
+    order.sort_by_key(|member| member.role == Role::Learner);
+    for member in order {
         if let Some(reason) = gone_for_certain(observed, member) {
             let changes = vec![Change::Remove(member.node)];
             let action = Action::ChangeMembers { planned_on: view.configuration_at, changes };
@@ -21,6 +24,12 @@ pub(crate) fn step(observed: &Observed, members: &Members<'_>) -> Step {
         }
     }
     replace(observed, members, view)
+}
+
+/// Whether the member is lost, and only listed because its removal has to wait for the ranges. The leader and Kubernetes
+/// may not have noticed the loss yet.
+pub(crate) fn is_being_removed(observed: &Observed, member: &MemberView) -> bool {
+    member.role == Role::Learner && gone_for_certain(observed, member).is_some()
 }
 
 /// Returns why a member is certainly lost, if it is. Removing such a member never reduces the number of failures that

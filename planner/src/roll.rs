@@ -9,7 +9,7 @@ use crate::ids::NodeId;
 use crate::members::Members;
 use crate::observed::{LeaderView, MemberObjects, MemberView, Observed, Pod, Role};
 use crate::plan::Step;
-use crate::pods;
+use crate::{pods, ranges};
 
 pub(crate) fn step(observed: &Observed, members: &Members<'_>) -> Step {
     let is_free = |node, objects| {
@@ -19,19 +19,19 @@ pub(crate) fn step(observed: &Observed, members: &Members<'_>) -> Step {
     };
     let free = observed.objects.iter().filter(|(node, objects)| is_free(**node, objects));
     match Step::first(observed, free.map(|(node, objects)| pods::renew(observed, *node, objects))) {
-        Step::Done if members.view.is_none() => unled(observed),
+        Step::Done if members.view.is_none() && observed.leaderless_millis >= LEADERLESS_MILLIS => {
+            unled(observed)
+        }
+        Step::Done if observed.remembered.leaderless_ranges_millis >= LEADERLESS_MILLIS => unled(observed),
         Step::Done => voters(observed, members),
         step => step,
     }
 }
 
-/// Handles outdated templates without a leader. The template may be the reason why the voters cannot elect one, so
-/// their next pods get the current one. Only a person can decide whether to delete the current pods: they may have a
-/// leader that the operator cannot see.
+/// Handles outdated templates while a range has no leader. The template may be the reason why the voters cannot elect
+/// one, so their next pods get the current one. Only a person can decide whether to delete the current pods: they may
+/// have a leader that the operator cannot see, or serve other ranges.
 fn unled(observed: &Observed) -> Step {
-    if observed.leaderless_millis < LEADERLESS_MILLIS {
-        return Step::Done;
-    }
     let objects = || observed.objects.iter();
     match Step::first(observed, objects().map(|(node, objects)| pods::update(observed, *node, objects))) {
         Step::Done => {}
@@ -55,12 +55,13 @@ fn runs_current(observed: &Observed, objects: &MemberObjects) -> bool {
 }
 
 /// Whether the member may be a voter. Only a committed list can rule that out: one that was seen earlier may have
-/// changed.
+/// changed. A learner may still vote in ranges that have not followed its demotion.
 fn may_vote(observed: &Observed, members: &Members<'_>, node: NodeId) -> bool {
     if members.view.is_none() && planted(Canary::RestartedUnseen) {
         return observed.recorded.voters.contains(&node);
     }
-    members.changeable().is_none() || members.get(node).is_some_and(|member| member.role == Role::Voter)
+    let votes = |member: &MemberView| member.role == Role::Voter || observed.are_ranges_adapting();
+    members.changeable().is_none() || members.get(node).is_some_and(votes)
 }
 
 /// Whether restarting the member costs nothing. A member that answers a leader is not down, even if Kubernetes says so
@@ -114,6 +115,9 @@ fn voters(observed: &Observed, members: &Members<'_>) -> Step {
         return Step::Wait(format!(
             "member {node} is restarted once the other voters form a majority without it"
         ));
+    }
+    if let Some(what) = ranges::before_restart(observed, members, node) {
+        return Step::Wait(format!("member {node} is restarted once {what}"));
     }
     if node == view.leader && order.len() > 1 && !planted(Canary::LeaderRestarted) {
         return match members.successor(|other| other != node) {

@@ -11,6 +11,7 @@ mod objects;
 mod passes;
 mod planted;
 mod random;
+mod ranges;
 mod replace;
 mod roll;
 mod size;

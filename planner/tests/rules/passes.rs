@@ -30,7 +30,7 @@ fn look(observed: &Observed, memory: &mut Memory, at: u64) -> Look {
 }
 
 /// Returns the input of a plan after a look at the same cluster.
-fn seen(observed: &Observed, memory: &mut Memory, at: u64) -> Observed {
+pub fn seen(observed: &Observed, memory: &mut Memory, at: u64) -> Observed {
     let look = look(observed, memory, at);
     look.observed(observed.spec.clone(), observed.recorded.clone(), observed.objects.clone())
 }
@@ -40,7 +40,7 @@ fn version(number: u64) -> Version {
 }
 
 /// Returns a pass on `observed` that has reached the step for which `is_wanted` holds. All earlier steps succeed.
-fn pass_at(observed: &Observed, memory: &mut Memory, at: u64, is_wanted: impl Fn(&Step) -> bool) -> Pass {
+pub fn pass_at(observed: &Observed, memory: &mut Memory, at: u64, is_wanted: impl Fn(&Step) -> bool) -> Pass {
     let mut pass = Pass::new(version(1), observed.clone());
     for _ in 0..STEPS {
         let step = pass.next(memory, seconds(at));
@@ -60,7 +60,7 @@ fn pass_at(observed: &Observed, memory: &mut Memory, at: u64, is_wanted: impl Fn
     panic!("the pass does not end");
 }
 
-fn ends(step: &Step) -> bool {
+pub fn ends(step: &Step) -> bool {
     matches!(step, Step::End(_))
 }
 
@@ -69,7 +69,7 @@ fn acts(step: &Step) -> bool {
 }
 
 /// Returns the state in which the first action of this kind is planned, and the action.
-fn before(mut world: World, name: &str) -> (Observed, Action) {
+pub fn before(mut world: World, name: &str) -> (Observed, Action) {
     for _ in 0..STEPS {
         let observed = world.observe();
         world.note(&observed);

@@ -6,13 +6,13 @@ use planner::canary::{Canary, Planted};
 use proptest::strategy::{Strategy, ValueTree};
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 
-use crate::{chance, modes, objects, passes, replace, trust, volumes};
+use crate::{chance, modes, objects, passes, ranges, replace, trust, volumes};
 
 /// Maximum number of random cases to find a planted bug.
 const CASES: usize = 20_000;
 
 /// Bugs in the code around a plan, each with the rule that finds it.
-const BY_RULES: [(Canary, fn()); 50] = [
+const BY_RULES: [(Canary, fn()); 54] = [
     (Canary::AnyAnswerCounts, passes::an_answer_counts_for_the_member_that_gave_it),
     (Canary::MisaddressedLeaderIgnored, passes::a_leader_is_believed_at_whatever_address_it_answers),
     (Canary::DeposedLeaderBelieved, passes::the_leader_of_the_latest_term_of_this_cluster_is_believed),
@@ -63,6 +63,10 @@ const BY_RULES: [(Canary, fn()); 50] = [
     (Canary::FirstPolicyOpens, modes::nobody_is_locked_out_or_let_in_while_modes_change),
     (Canary::EnforcedWithoutGrants, modes::nobody_is_locked_out_or_let_in_while_modes_change),
     (Canary::CertificateTroubleIsDeath, replace::certificate_trouble_is_not_death),
+    (Canary::AdaptingIgnored, ranges::planned_changes_wait_until_the_ranges_have_followed),
+    (Canary::JudgedBySystemRange, ranges::a_member_that_lacks_ranges_is_not_counted_on),
+    (Canary::RemovalStarves, ranges::a_removal_that_waits_for_the_ranges_blocks_no_repair),
+    (Canary::CopyingIsNoProgress, ranges::a_learner_that_copies_ranges_is_neither_down_nor_overdue),
 ];
 
 /// Bugs that only show up in a whole cluster. The simulator finds them (`sim plan canaries`).

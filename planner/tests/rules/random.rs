@@ -12,3 +12,12 @@ proptest! {
         chance::run(&case).map_err(TestCaseError::fail)?;
     }
 }
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 1_000, ..ProptestConfig::default() })]
+
+    #[test]
+    fn the_same_holds_if_ranges_follow_each_change_later(case in chance::split_case()) {
+        chance::run(&case).map_err(TestCaseError::fail)?;
+    }
+}

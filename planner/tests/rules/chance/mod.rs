@@ -25,6 +25,7 @@ const STEPS_OF_A_ROLL: usize = 200;
 pub struct Case {
     replicas: u32,
     begun: bool,
+    is_split: bool,
     events: Vec<Event>,
 }
 
@@ -34,8 +35,13 @@ pub fn case() -> impl Strategy<Value = Case> {
     (replicas, any::<bool>(), vec(event(), 0..120)).prop_map(|(replicas, begun, events)| Case {
         replicas,
         begun,
+        is_split: false,
         events,
     })
+}
+
+pub fn split_case() -> impl Strategy<Value = Case> {
+    case().prop_map(|case| Case { is_split: true, ..case })
 }
 
 /// Whether an action removes something. Such an action is only carried out after a late look if the current state leads
@@ -199,6 +205,7 @@ impl Run {
 /// Checks that the cluster matches its spec.
 pub fn fulfilled(world: &World) -> Held {
     let replicas = world.spec.replicas;
+    hold(world.adapting == 0, || "the ranges have other members".to_owned())?;
     hold(world.members().len() == replicas as usize, || "wrong number of members".to_owned())?;
     hold(world.voters().len() == voters_of(replicas), || "wrong number of voters".to_owned())?;
     for (node, _) in world.members() {
@@ -225,6 +232,7 @@ pub fn run(case: &Case) -> Held {
     if case.begun {
         run.come_to_rest()?;
     }
+    run.world.is_split = case.is_split;
     for event in &case.events {
         run.happen(*event)?;
     }

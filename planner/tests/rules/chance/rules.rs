@@ -122,6 +122,9 @@ fn restart(world: &World, looked_at: &Observed, node: NodeId) -> Held {
     hold(!claim.is_some_and(|claim| claim.deleting), || {
         format!("a restart deletes the volume of member {node}")
     })?;
+    hold(world.adapting == 0 || !world.is_caught_up(node), || {
+        format!("member {node} is restarted while the ranges have other voters")
+    })?;
     let voters = world.voters();
     if !voters.contains(&node) || voters.len() == 1 {
         return Ok(());

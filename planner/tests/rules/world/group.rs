@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use planner::{Change, ClusterId, DiskId, LeaderView, NodeId, Observed, Position, Role, Uid};
 
-use super::{Held, MOST_CHANGES, STEPS_TO_CATCH_UP, World, hold};
+use super::{Held, MOST_CHANGES, STEPS_TO_CATCH_UP, STEPS_TO_FOLLOW, World, hold};
 
 type Members = BTreeMap<NodeId, (DiskId, Role)>;
 
@@ -143,7 +143,11 @@ impl World {
                 }
                 Change::Remove(node) => {
                     hold(leader != Some(*node), || "the leader is removed without a transfer".to_owned())?;
-                    next.remove(node);
+                    match next.get_mut(node) {
+                        Some((_, role @ Role::Voter)) if self.is_split => *role = Role::Learner,
+                        _ if self.adapting > 0 => return Ok(()),
+                        _ => _ = next.remove(node),
+                    }
                 }
             }
             if self.group.uncommitted.is_some() || !self.majority(&next) {
@@ -151,6 +155,13 @@ impl World {
             }
             self.group.append(next, self.group.reserved);
             self.commit();
+            if self.is_split {
+                self.adapting = STEPS_TO_FOLLOW;
+            }
+            // The ranges take longer to follow the demotion than the leader waits.
+            if matches!(change, Change::Remove(node) if self.group.members.contains_key(node)) {
+                break;
+            }
         }
         Ok(())
     }

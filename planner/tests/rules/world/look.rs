@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use planner::{
-    Claim, DiskId, LeaderView, MemberObjects, MemberView, NodeId, Observed, Pod, Report, ReportedState, Role,
-    Set,
+    Claim, DiskId, LeaderView, MemberObjects, MemberView, NodeId, Observed, Pod, Ranges, Report,
+    ReportedState, Role, Set,
 };
 
-use super::{BAD, CRASHING, World};
+use super::{BAD, CRASHING, RANGES, World};
 
 const UNSCHEDULABLE: &str = "Unschedulable";
 
@@ -117,7 +117,13 @@ impl World {
             state,
             fault: String::new(),
             below_reserve: false,
+            ranges: self.ranges(node),
         })
+    }
+
+    fn ranges(&self, node: NodeId) -> Option<Ranges> {
+        let behind = self.behind.get(&node).copied().unwrap_or_default().into();
+        self.is_split.then_some(Ranges { behind, adapting: self.adapting.into(), ..RANGES })
     }
 
     /// Returns the view of the leader.
@@ -134,6 +140,7 @@ impl World {
             catch_up_stalled: Vec::new(),
             short_of_space: Vec::new(),
             skewed_clocks: Vec::new(),
+            ranges: self.ranges(leader),
         })
     }
 

@@ -9,8 +9,8 @@ mod outside;
 use std::collections::BTreeMap;
 
 use planner::{
-    Action, ClusterId, DiskId, MemberObjects, NodeId, Observed, Recorded, Remembered, Retention, Role, Spec,
-    Template, Uid,
+    Action, ClusterId, DiskId, MemberObjects, NodeId, Observed, Ranges, Recorded, Remembered, Retention,
+    Role, Spec, Template, Uid,
 };
 
 pub use group::Group;
@@ -29,6 +29,10 @@ const MOST_CHANGES: usize = 16;
 const STEP_MILLIS: u64 = 5_000;
 /// Number of steps that a new learner needs to catch up.
 const STEPS_TO_CATCH_UP: u8 = 3;
+/// Number of steps that the ranges need to follow a change of members.
+const STEPS_TO_FOLLOW: u8 = 3;
+/// The replicas of a healthy member of a cluster that has been split.
+pub const RANGES: Ranges = Ranges { total: 50, leaderless: 0, behind: 0, adapting: 0, has_all_keys: true };
 
 /// The result of checking a rule; the error describes the violation.
 pub type Held = Result<(), String>;
@@ -52,6 +56,10 @@ pub struct World {
     pub recorded: Recorded,
     pub remembered: Remembered,
     pub group: Group,
+    /// Whether the keys are in ranges of their own, which follow the members of the group.
+    pub is_split: bool,
+    /// The remaining number of steps until the ranges have followed.
+    pub adapting: u8,
     /// Whether the operator may delete volumes.
     pub may_delete_claims: bool,
     /// Whether the quota allows more volumes.
@@ -87,6 +95,8 @@ impl World {
             recorded: Recorded::default(),
             remembered: Remembered::default(),
             group: Group::default(),
+            is_split: false,
+            adapting: 0,
             may_delete_claims: true,
             may_create_claims: true,
             objects: BTreeMap::new(),
@@ -156,6 +166,7 @@ impl World {
     /// Advances Kubernetes and the group: pods are created, learners catch up, and a leader is elected.
     pub fn goes_on(&mut self) {
         self.objects_go_on();
+        self.adapting = self.adapting.saturating_sub(1);
         self.behind.retain(|_, steps| {
             *steps -= 1;
             *steps > 0
