@@ -3,11 +3,12 @@
 use std::error::Error;
 use std::path::PathBuf;
 
-const FILES: [&str; 5] = [
+const FILES: [&str; 6] = [
     "kvcluster/v1/kv.proto",
     "kvcluster/v1/cluster.proto",
     "kvcluster/peer/v1/peer.proto",
     "kvcluster/admin/v1/admin.proto",
+    "kvcluster/admin/v1/ranges.proto",
     "kvcluster/admin/v1/security.proto",
 ];
 
@@ -19,10 +20,11 @@ fn main() -> Result<(), Box<dyn Error>> {
     // The nodes serve these descriptors by reflection, so they include the comments.
     std::fs::write(out.join("descriptors.bin"), compiler.encode_file_descriptor_set())?;
     // With `Bytes`, keys, values and envelopes share the memory of the received message.
-    // The box keeps a rare field from making every result larger.
+    // The boxes keep rare fields from making every result larger.
     tonic_prost_build::configure()
         .bytes(".")
         .boxed(".kvcluster.v1.ErrorDetail.denied")
+        .boxed(".kvcluster.v1.ErrorDetail.spans_ranges")
         .compile_fds(compiler.file_descriptor_set())?;
     Ok(())
 }

@@ -204,6 +204,15 @@ impl Gate {
         Ok(caller)
     }
 
+    /// Returns the lowest key at or above `from` that a caller may read. It can be shown in place of a split key.
+    #[must_use]
+    pub fn first_readable<'a>(&'a self, caller: &Caller, from: &'a [u8]) -> Option<&'a [u8]> {
+        if !self.enforces() || caller.may_do_everything() {
+            return Some(from);
+        }
+        self.rules.first_readable(caller, from)
+    }
+
     fn require(&self, caller: &Caller, need: Need<'_>) -> Result<(), Missing> {
         if self.rules.allow(caller, need) { Ok(()) } else { Err(Missing::new(caller, need)) }
     }

@@ -24,7 +24,8 @@ impl Audience {
                 "kvcluster.v1.Kv",
                 "Get" | "Put" | "ConditionalPut" | "Delete" | "DeleteRange" | "Scan" | "Write"
                 | "OpenSession" | "Settle" | "CloseSession" | "Hold" | "ReleaseHold" | "Batch",
-            ) => Self::Clients,
+            )
+            | ("kvcluster.v1.Cluster", "GetRoutes") => Self::Clients,
             ("kvcluster.v1.Cluster", "GetCluster")
             | ("grpc.health.v1.Health", "Check" | "Watch")
             | ("grpc.reflection.v1.ServerReflection", "ServerReflectionInfo")
@@ -35,6 +36,7 @@ impl Audience {
                 "Bootstrap" | "ReserveMember" | "AddLearner" | "Promote" | "Demote" | "Remove"
                 | "ChangeMembers" | "TransferLeadership",
             )
+            | ("kvcluster.admin.v1.Ranges", "ListRanges" | "SplitRange" | "TransferRange")
             | ("kvcluster.admin.v1.Security", "GetPolicy" | "SetPolicy" | "GetReport") => {
                 Self::Administrators
             }

@@ -111,6 +111,11 @@ impl Rules {
         Some(&self.policy.grants[at].name)
     }
 
+    /// Returns the lowest key at or above `from` that a grant allows a caller to read.
+    pub(crate) fn first_readable<'a>(&'a self, caller: &Caller, from: &'a [u8]) -> Option<&'a [u8]> {
+        self.grants(caller, Verb::Read).filter_map(|at| self.spans[at].first_from(from)).min()
+    }
+
     /// Returns the positions of a caller's grants that have a verb.
     fn grants(&self, caller: &Caller, verb: Verb) -> impl Iterator<Item = usize> {
         let everybody = || self.by_subject.get(ANONYMOUS);

@@ -31,6 +31,14 @@ impl Spans {
         let as_text = || String::from_utf8_lossy(key).starts_with(&*String::from_utf8_lossy(&span.prefix));
         (key.starts_with(&span.prefix) || planted(Canary::PrefixAsText) && as_text()).then_some(span)
     }
+
+    /// Returns the lowest key of any span that is not below `from`.
+    pub(crate) fn first_from<'a>(&'a self, from: &'a [u8]) -> Option<&'a [u8]> {
+        if self.around(from).is_some() {
+            return Some(from);
+        }
+        self.0.get(self.0.partition_point(|span| span.prefix[..] <= *from)).map(|span| &span.prefix[..])
+    }
 }
 
 fn end_of(prefix: &[u8]) -> Option<Vec<u8>> {

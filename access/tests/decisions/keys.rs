@@ -132,3 +132,17 @@ fn a_refusal_is_one_short_line() {
         "{message}"
     );
 }
+
+#[test]
+fn the_first_readable_key_skips_what_is_not_granted() {
+    let grants = vec![
+        grant(APP, Verb::Read, ["b/", "f/"]),
+        grant(APP, Verb::Write, ["c/"]),
+        grant("anonymous", Verb::Read, ["d/"]),
+    ];
+    let gate = gate(1, enforced(grants), MemberTls::Only);
+    for (from, first) in [("", Some("b/")), ("b/x", Some("b/x")), ("c/x", Some("d/")), ("g", None)] {
+        assert_eq!(gate.first_readable(&app(), from.as_bytes()), first.map(str::as_bytes), "{from}");
+    }
+    assert_eq!(gate.first_readable(&Caller::Local, b"g"), Some(&b"g"[..]));
+}
