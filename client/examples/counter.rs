@@ -35,6 +35,6 @@ async fn count(client: Client) -> Result<(), Error> {
 }
 
 async fn read(client: &Client) -> Result<(u64, u64), Error> {
-    let found = client.get("counter").await?.value.unwrap_or_default();
+    let found = client.value("counter").await?.unwrap_or_default();
     Ok((String::from_utf8_lossy(&found.value).parse().unwrap_or(0), found.version))
 }

@@ -4,14 +4,20 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use tokio::sync::Semaphore;
+
 use crate::backoff::Backoff;
 use crate::budget::Budget;
 use crate::call::{Core, LONGEST};
 use crate::client::Client;
 use crate::error::Error;
+use crate::lane::Lanes;
 use crate::link::{Route, Settings};
 use crate::router::Router;
 use crate::session::Sessions;
+
+/// Attempts for keys without a leader get one part in this many of the room on a link.
+const LEADERLESS_PART: usize = 4;
 
 /// Configures a client. Every setting has a default.
 ///
@@ -80,7 +86,7 @@ impl Builder {
 
     /// Limits how many attempts are retried because the cluster was busy or slow, as a share of all calls. The default
     /// is 0.1. In addition, ten retries per second are always allowed. Unused retries are saved, up to 1,000. When none
-    /// are left, such a call fails at once.
+    /// are left, such a call fails at once. If the keys have several leaders, this applies to each of them.
     #[must_use]
     pub fn retry_share(mut self, share: f64) -> Self {
         self.retry_share = share;
@@ -163,9 +169,11 @@ impl Builder {
         learned.as_mut().enable();
         let core = Core {
             discovery: tokio::spawn(crate::discover::run(router.clone())),
+            routing: tokio::spawn(crate::routes::run(router.clone())),
             router: router.clone(),
             sessions: Sessions::new(),
-            budget: Budget::new(retry_share, Instant::now()),
+            budgets: Lanes::new(|| Budget::new(retry_share, Instant::now())),
+            leaderless: Semaphore::new((under_way / LEADERLESS_PART).max(1)),
             attempt_timeout,
             backoff,
         };

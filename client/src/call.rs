@@ -3,17 +3,21 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use bytes::Bytes;
 use futures_util::future::join_all;
 use proto::v1::batch_item::Request;
 use proto::v1::batch_result::Result as Answer;
 use proto::v1::{Attempt, CloseSessionRequest, OpenSessionRequest, SettleRequest, WriteResponse};
 use tokio::runtime::Handle;
+use tokio::sync::Semaphore;
 use tokio::task::JoinHandle;
 
 use crate::backoff::Backoff;
 use crate::budget::Budget;
 use crate::error::Error;
+use crate::lane::{Lane, Lanes};
 use crate::link::Link;
+use crate::place::{Place, outcome_key};
 use crate::query::ReadFrom;
 use crate::router::Router;
 use crate::session::{Full, Sessions, Ticket};
@@ -27,9 +31,12 @@ pub(crate) const LONGEST: Duration = Duration::from_secs(365 * 24 * 3_600);
 #[derive(Debug)]
 pub(crate) struct Core {
     pub discovery: JoinHandle<()>,
+    pub routing: JoinHandle<()>,
     pub router: Arc<Router>,
     pub sessions: Sessions,
-    pub budget: Budget,
+    pub budgets: Lanes<Budget>,
+    /// Limits the attempts for keys without a leader. They take long, and would otherwise fill the links.
+    pub leaderless: Semaphore,
     pub attempt_timeout: Duration,
     pub backoff: Backoff,
 }
@@ -41,6 +48,7 @@ impl Drop for Core {
     /// Closes the sessions in the background. Those that are left open expire by themselves.
     fn drop(&mut self) {
         self.discovery.abort();
+        self.routing.abort();
         let sessions = self.sessions.take_idle();
         if let Ok(runtime) = Handle::try_current()
             && !sessions.is_empty()
@@ -69,8 +77,8 @@ impl Core {
         to: ReadFrom,
         deadline: Instant,
     ) -> Result<Answer, Error> {
-        self.budget.call();
-        let mut attempts = Attempts::new(self, Kind::Repeatable, to, deadline);
+        let mut attempts = Attempts::new(self, &request, Kind::Repeatable, to, deadline);
+        self.budgets[attempts.lane].call();
         loop {
             if let Next::Done(answer) = attempts.next(self, request.clone()).await? {
                 return Ok(answer);
@@ -80,9 +88,9 @@ impl Core {
 
     /// Makes a write, which takes effect at most once.
     pub(crate) async fn write(&self, mut request: Request, deadline: Instant) -> Result<Answer, Error> {
-        self.budget.call();
-        let mut attempts = Attempts::new(self, Kind::Write, ReadFrom::Leader, deadline);
-        let mut ticket = self.ticket(deadline).await?;
+        let mut attempts = Attempts::new(self, &request, Kind::Write, ReadFrom::Leader, deadline);
+        self.budgets[attempts.lane].call();
+        let mut ticket = self.ticket(attempts.lane, deadline).await?;
         loop {
             set_attempt(&mut request, ticket.attempt(attempts.trial.unknown()));
             let error = match attempts.next(self, request.clone()).await {
@@ -90,7 +98,7 @@ impl Core {
                 Ok(Next::Again) => continue,
                 Ok(Next::NewSession) => {
                     self.sessions.expired(ticket.session());
-                    ticket = self.ticket(deadline).await?;
+                    ticket = self.ticket(attempts.lane, deadline).await?;
                     continue;
                 }
                 Err(error) => error,
@@ -98,7 +106,8 @@ impl Core {
             if !error.outcome_unknown() {
                 return Err(error);
             }
-            match self.settle(ticket.attempt(true), attempts.avoid.take(), deadline).await {
+            let key = outcome_key(&request);
+            match self.settle(ticket.attempt(true), key.clone(), attempts.avoid.take(), deadline).await {
                 Ok(Some(answer)) => return Ok(in_form_of(&request, answer)),
                 Ok(None) => return Err(attempts.trial.definite()),
                 // Nodes of the first release do not know `Settle`. There, another attempt of the write settles it, too.
@@ -106,11 +115,11 @@ impl Core {
                 Err(gone @ (Error::SessionExpired | Error::AlreadyAcknowledged)) => return Err(gone),
                 // If this client has got another name meanwhile, its session only looks as if it had ended.
                 Err(Error::Denied { message }) => {
-                    ticket.leave_unsettled();
+                    ticket.leave_unsettled(key);
                     return Err(Error::OutcomeUnknown { message });
                 }
                 Err(_) => {
-                    ticket.leave_unsettled();
+                    ticket.leave_unsettled(key);
                     return Err(error);
                 }
             }
@@ -121,14 +130,15 @@ impl Core {
     pub(crate) async fn settle(
         &self,
         attempt: Attempt,
+        key: Bytes,
         avoid: Option<Arc<Link>>,
         deadline: Instant,
     ) -> Result<Option<WriteResponse>, Error> {
-        let mut attempts = Attempts::new(self, Kind::Repeatable, ReadFrom::Leader, deadline);
+        let request = Request::Settle(SettleRequest { attempt: Some(attempt), key, keyspace: String::new() });
+        let mut attempts = Attempts::new(self, &request, Kind::Repeatable, ReadFrom::Leader, deadline);
         // Leaves time to ask another node.
         let left = deadline.saturating_duration_since(Instant::now());
         (attempts.avoid, attempts.timeout) = (avoid, attempts.timeout.min(left / 3));
-        let request = Request::Settle(SettleRequest { attempt: Some(attempt), keyspace: String::new() });
         loop {
             match attempts.next(self, request.clone()).await? {
                 Next::Done(Answer::Settle(settled)) => return Ok(settled.answer),
@@ -144,9 +154,9 @@ impl Core {
     }
 
     /// Returns a number for a write, from a session with room. Opens a session if there is none.
-    async fn ticket(&self, deadline: Instant) -> Result<Ticket<'_>, Error> {
+    async fn ticket(&self, lane: Lane, deadline: Instant) -> Result<Ticket<'_>, Error> {
         loop {
-            match self.sessions.take(Instant::now()) {
+            match self.sessions.take(lane, Instant::now()) {
                 Ok(ticket) => return Ok(ticket),
                 Err(Full::Open) => {
                     let opening = self.sessions.opening.acquire();
@@ -154,23 +164,30 @@ impl Core {
                         .await
                         .map_err(|_| Error::DeadlineExceeded)?;
                     // Another task may have opened a session in the meantime.
-                    match self.sessions.take(Instant::now()) {
+                    match self.sessions.take(lane, Instant::now()) {
                         Ok(ticket) => return Ok(ticket),
                         Err(Full::Open) => self.open_session(deadline).await?,
                         Err(Full::Wait) => {}
                     }
                 }
                 Err(Full::Wait) => {
-                    tokio::time::timeout_at(deadline.into(), self.sessions.room.notified())
+                    tokio::time::timeout_at(deadline.into(), self.sessions.room[lane].notified())
                         .await
                         .map_err(|_| Error::Busy { retry_after: Duration::ZERO })?;
                     // There may be room for other waiting tasks, too.
-                    if let Ok(ticket) = self.sessions.take(Instant::now()) {
-                        self.sessions.room.notify_one();
+                    if let Ok(ticket) = self.sessions.take(lane, Instant::now()) {
+                        self.sessions.room[lane].notify_one();
                         return Ok(ticket);
                     }
                 }
             }
+        }
+    }
+
+    async fn attempt_leaderless(&self, link: &Link, request: Request, until: Instant) -> End {
+        match tokio::time::timeout_at(until.into(), self.leaderless.acquire()).await {
+            Ok(_permit) => link.attempt(request, Instant::now(), until).await,
+            Err(_) => End::NotSent(Error::NoLeader),
         }
     }
 
@@ -191,6 +208,7 @@ impl Core {
 struct Attempts {
     trial: Trial,
     to: ReadFrom,
+    lane: Lane,
     deadline: Instant,
     /// From this time on, a write with an unknown outcome is settled instead of retried.
     settle_from: Instant,
@@ -212,9 +230,10 @@ enum Next {
 }
 
 impl Attempts {
-    fn new(core: &Core, kind: Kind, to: ReadFrom, deadline: Instant) -> Self {
+    fn new(core: &Core, request: &Request, kind: Kind, to: ReadFrom, deadline: Instant) -> Self {
         let timeout = core.attempt_timeout;
-        let left = deadline.saturating_duration_since(Instant::now());
+        let now = Instant::now();
+        let left = deadline.saturating_duration_since(now);
         let settling = match kind {
             Kind::Write => (left / SETTLING_PART).min(timeout),
             Kind::Repeatable => Duration::ZERO,
@@ -222,6 +241,7 @@ impl Attempts {
         Self {
             trial: Trial::new(kind),
             to,
+            lane: core.router.lane(Place::of(request), now),
             deadline,
             settle_from: deadline - settling,
             ended_early: false,
@@ -259,9 +279,16 @@ impl Attempts {
             let error = self.reason.take().unwrap_or(Error::DeadlineExceeded);
             return Err(self.trial.in_doubt(error));
         }
-        let link = core.router.route(self.to, self.avoid.as_ref(), now);
+        if self.failures > 0 {
+            self.lane = core.router.lane(Place::of(&request), now);
+        }
+        let link = core.router.route_in(self.lane, self.to, self.avoid.as_ref(), now);
         let until = now + self.timeout.min(self.time_for_attempt(now));
-        let end = link.attempt(request, now, until).await;
+        let end = match self.lane {
+            // The box keeps this rare case from making the future of every call larger.
+            Lane::Leaderless => Box::pin(core.attempt_leaderless(&link, request, until)).await,
+            Lane::Cluster | Lane::Member(_) => link.attempt(request, now, until).await,
+        };
         let overloaded = matches!(end, End::Refused(Error::Busy { .. }));
         if matches!(end, End::TimedOut | End::Refused(Error::DeadlineExceeded)) {
             self.timeout = self.timeout.saturating_mul(2);
@@ -282,6 +309,7 @@ impl Attempts {
         self.avoid = (!overloaded).then_some(link);
         if !overloaded {
             core.router.doubt.notify_one();
+            core.router.old_routes.notify_one();
         }
         let now = Instant::now();
         let left = self.end().saturating_duration_since(now);
@@ -290,7 +318,7 @@ impl Attempts {
             self.ended_early = self.end() < self.deadline;
             return Err(again.error);
         };
-        if again.costly && !core.budget.repeat(now) {
+        if again.costly && !core.budgets[self.lane].repeat(now) {
             return Err(again.error);
         }
         self.reason = Some(again.error);

@@ -9,7 +9,7 @@ use proto::v1::batch_result::Result as Answer;
 use proto::v1::{
     Attempt, ConditionalPutRequest, ConditionalPutResponse, DeleteRangeRequest, DeleteRangeResponse,
     DeleteRequest, DeleteResponse, GetClusterResponse, GetRequest, GetResponse, HoldRequest, HoldResponse,
-    PutRequest, PutResponse, ReleaseHoldRequest, ScanResponse, WriteRequest, WriteResponse,
+    PutRequest, PutResponse, ReleaseHoldRequest, ScanResponse, VersionedValue, WriteRequest, WriteResponse,
 };
 
 use crate::builder::Builder;
@@ -86,9 +86,16 @@ impl Client {
     /// # Errors
     /// See [`Error`].
     pub async fn get(&self, key: impl Into<Bytes>) -> Result<GetResponse, Error> {
-        let (key, consistency) = (key.into(), self.consistency.to_proto());
-        let get = GetRequest { key, consistency, keyspace: String::new() };
-        answer!(self.read(Request::Get(get)), Get)
+        self.read_key(key.into(), false).await
+    }
+
+    /// Reads a key like [`Client::get`], but returns no timestamp for further reads of the same state. That is faster
+    /// on a cluster that has been split into ranges.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn value(&self, key: impl Into<Bytes>) -> Result<Option<VersionedValue>, Error> {
+        Ok(self.read_key(key.into(), true).await?.value)
     }
 
     /// Sets a key.
@@ -130,8 +137,9 @@ impl Client {
     /// includes the last key.
     ///
     /// # Errors
-    /// Returns [`Error::TooLarge`] if there are more than 10,000 keys (by default). Delete them in several calls, each
-    /// of which is atomic. See [`Error`] for other errors.
+    /// Returns [`Error::TooLarge`] if there are more than 10,000 keys (by default), and [`Error::SpansRanges`] if the
+    /// cluster has been split between `start` and `end`. Delete the keys in several calls, each of which is atomic. See
+    /// [`Error`] for other errors.
     pub async fn delete_range(
         &self,
         start: impl Into<Bytes>,
@@ -146,7 +154,7 @@ impl Client {
     /// the response says which condition it was.
     ///
     /// # Errors
-    /// See [`Error`].
+    /// Returns [`Error::SpansRanges`] if the cluster has been split between the keys. See [`Error`] for other errors.
     pub async fn write(&self, write: Write) -> Result<WriteResponse, Error> {
         let Write { conditions, operations } = write;
         let write = WriteRequest { conditions, operations, ..WriteRequest::default() };
@@ -154,7 +162,8 @@ impl Client {
     }
 
     /// Reads one page of a range: by default, at most 1,000 keys and 1 MiB. If there may be more, the `resume` of the
-    /// response says where the next page starts. [`Client::pages`] reads all pages.
+    /// response says where the next page starts. A page also ends where the cluster has been split, so even an empty
+    /// one need not be the last. [`Client::pages`] reads all pages.
     ///
     /// # Errors
     /// See [`Error`].
@@ -204,11 +213,11 @@ impl Client {
     /// The write may have been done, but if not, it never will be. After any other error the outcome is as unknown as
     /// before.
     pub async fn settle(&self, write: Unsettled) -> Result<Option<WriteResponse>, Error> {
-        let Unsettled { session, number } = write;
+        let Unsettled { session, number, key } = write.clone();
         let attempt = Attempt { session, number, acknowledged_below: 0, retry: true };
-        let settled = self.core.settle(attempt, None, Instant::now() + self.deadline).await;
+        let settled = self.core.settle(attempt, key, None, Instant::now() + self.deadline).await;
         if matches!(&settled, Ok(_) | Err(Error::SessionExpired | Error::AlreadyAcknowledged)) {
-            self.core.sessions.settled(write);
+            self.core.sessions.settled(&write);
         }
         settled
     }
@@ -259,6 +268,12 @@ impl Client {
                 Error::Unavailable { address, message }
             }
         }
+    }
+
+    async fn read_key(&self, key: Bytes, omit_timestamp: bool) -> Result<GetResponse, Error> {
+        let consistency = self.consistency.to_proto();
+        let get = GetRequest { key, consistency, omit_timestamp, keyspace: String::new() };
+        answer!(self.read(Request::Get(get)), Get)
     }
 
     async fn read(&self, request: Request) -> Result<Answer, Error> {

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use prost::Message;
 use proto::v1::ErrorDetail;
 use proto::v1::error_detail::Kind;
@@ -9,6 +10,13 @@ use thiserror::Error;
 
 fn listed(nodes: &[u64]) -> String {
     nodes.iter().map(u64::to_string).collect::<Vec<_>>().join(", ")
+}
+
+fn split_at(boundary: &[u8]) -> String {
+    match boundary {
+        [] => "a split".to_owned(),
+        key => format!("the split at \"{}\"", key.escape_ascii()),
+    }
 }
 
 /// Why a call failed. Unless [`Error::outcome_unknown`] is true, nothing was changed and nothing will be.
@@ -26,6 +34,13 @@ pub enum Error {
     Denied {
         /// Which right is missing, or what is wrong with the token.
         message: String,
+    },
+    /// The cluster has been split into ranges, and the write has keys in more than one of them. Conditions count, too.
+    /// Retrying does not help.
+    #[error("the write has keys on both sides of {}: make one write for each side", split_at(boundary))]
+    SpansRanges {
+        /// Some keys of the write are below this one, and others are not. Empty if the caller may not read it.
+        boundary: Bytes,
     },
     /// The request exceeds a limit.
     #[error("{what} is too large: {size}, the limit is {limit}")]
@@ -67,7 +82,7 @@ pub enum Error {
         /// How long to wait before the next attempt.
         retry_after: Duration,
     },
-    /// The cluster had no leader until the deadline.
+    /// The cluster, or the range of the key, had no leader until the deadline.
     #[error("there is no leader: is a majority of the nodes running and connected?")]
     NoLeader,
     /// The node does not lead and could not forward the request to the leader.
@@ -137,9 +152,12 @@ impl Error {
     }
 
     pub(crate) fn from_detail(detail: ErrorDetail, address: &str) -> Self {
-        let ErrorDetail { message, kind, denied } = detail;
+        let ErrorDetail { message, kind, denied, spans_ranges } = detail;
         if denied.is_some() {
             return Error::Denied { message };
+        }
+        if let Some(spans) = spans_ranges {
+            return Error::SpansRanges { boundary: spans.boundary };
         }
         match kind {
             Some(Kind::NotLeader(other)) => {

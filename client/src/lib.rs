@@ -23,7 +23,8 @@
 //!
 //! In the source, `client` has the calls, `call` retries them, `verdict` decides what the result of an attempt means,
 //! `session` numbers the writes, `settle` identifies writes with an unknown outcome, `link` is the connection to a
-//! node, `router` chooses a node, and `discover` finds the nodes.
+//! node, `router` chooses a node, and `discover` finds the nodes. On a cluster that has been split into ranges, `place`
+//! says where a request is served, `routes` who leads there, and `lane` keeps the calls for different leaders apart.
 
 mod backoff;
 mod budget;
@@ -33,9 +34,12 @@ mod client;
 mod discover;
 mod endpoints;
 mod error;
+mod lane;
 mod link;
+mod place;
 mod query;
 mod router;
+mod routes;
 mod scan;
 mod session;
 mod settle;

@@ -35,10 +35,11 @@ impl Consistency {
 /// The node that serves reads.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum ReadFrom {
-    /// The leader, which answers linearizable reads without asking other nodes.
+    /// The leader of the key, which answers linearizable reads without asking other nodes.
     #[default]
     Leader,
-    /// The node that responds fastest. This takes load off the leader and shortens the distance.
+    /// The node that responds fastest. This takes load off the leader and shortens the distance. On a cluster
+    /// that has been split into ranges, it forwards linearizable reads to the leader.
     Nearest,
 }
 

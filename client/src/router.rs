@@ -1,6 +1,7 @@
-//! Keeps track of the nodes and the leader, and chooses the node for each attempt.
+//! Keeps track of the nodes and the leaders, and chooses the node for each attempt.
 
 use std::collections::HashSet;
+use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use std::time::Instant;
@@ -9,12 +10,15 @@ use proto::v1::GetClusterResponse;
 use tokio::sync::Notify;
 
 use crate::error::Error;
-use crate::link::{Cluster, Link, Settings};
+use crate::lane::Lane;
+use crate::link::{Cluster, Link, Route, Settings};
+use crate::place::Place;
 use crate::query::ReadFrom;
+use crate::routes::Routes;
 
 /// The maximum number of addresses taken from answers, so that these cannot make a client open any number of
 /// connections. No cluster has more members.
-const MAX_LINKS: usize = 64;
+pub(crate) const MAX_LINKS: usize = 64;
 
 #[derive(Debug)]
 pub(crate) struct Router {
@@ -28,6 +32,8 @@ pub(crate) struct Router {
     pub doubt: Notify,
     /// Notified when a node has answered.
     pub learned: Notify,
+    /// Notified when the routes may be out of date.
+    pub old_routes: Notify,
 }
 
 #[derive(Debug, Default)]
@@ -37,6 +43,10 @@ struct View {
     term: u64,
     /// The cluster that the client is connected to.
     cluster: Cluster,
+    /// The node id of each member, and its link if its address is known.
+    members: Vec<(u64, Option<Arc<Link>>)>,
+    /// Absent until a node says that the cluster has been split.
+    routes: Option<Routes>,
 }
 
 impl Router {
@@ -51,8 +61,8 @@ impl Router {
             view.links.push(Arc::new(Link::new(endpoint, &settings, &view.cluster)?));
         }
         let view = RwLock::new(view);
-        let (doubt, learned) = (Notify::new(), Notify::new());
-        Ok(Self { settings, endpoints, view, turn: AtomicUsize::new(0), doubt, learned })
+        let (doubt, learned, old_routes) = Default::default();
+        Ok(Self { settings, endpoints, view, turn: AtomicUsize::new(0), doubt, learned, old_routes })
     }
 
     /// Returns the links to all known nodes.
@@ -60,15 +70,60 @@ impl Router {
         self.read().links.clone()
     }
 
-    /// Chooses the node to ask. Avoids the one that just failed, if there is another.
+    /// Returns the file with the token that identifies the client, if there is one.
+    pub(crate) fn token_file(&self) -> Option<&Path> {
+        match &self.settings.route {
+            Route::Tls { token_file, .. } => token_file.as_deref(),
+            Route::Plain | Route::Socket(_) => None,
+        }
+    }
+
+    /// Calls `change` with the routes, if the cluster has been split.
+    pub(crate) fn with_routes<T>(&self, change: impl FnOnce(&mut Routes) -> T) -> Option<T> {
+        self.write().routes.as_mut().map(change)
+    }
+
+    /// Returns the lane of the requests at a place.
+    pub(crate) fn lane(&self, place: Option<Place<'_>>, now: Instant) -> Lane {
+        let view = self.read();
+        let Some((routes, place)) = view.routes.as_ref().zip(place) else { return Lane::Cluster };
+        if routes.is_old(now) {
+            self.old_routes.notify_one();
+        }
+        match routes.leader(place) {
+            Some(0) => Lane::Leaderless,
+            Some(leader) => {
+                view.members.iter().position(|(node, _)| *node == leader).map_or(Lane::Cluster, Lane::Member)
+            }
+            None => Lane::Cluster,
+        }
+    }
+
+    /// Chooses the node to ask about the cluster as a whole.
     pub(crate) fn route(&self, to: ReadFrom, avoid: Option<&Arc<Link>>, now: Instant) -> Arc<Link> {
+        self.route_in(Lane::Cluster, to, avoid, now)
+    }
+
+    /// Chooses the node to ask. Avoids the one that just failed, if there is another.
+    pub(crate) fn route_in(
+        &self,
+        lane: Lane,
+        to: ReadFrom,
+        avoid: Option<&Arc<Link>>,
+        now: Instant,
+    ) -> Arc<Link> {
         let view = self.read();
         let other = |link: &Arc<Link>| !avoid.is_some_and(|avoid| Arc::ptr_eq(avoid, link));
         // A leader that does not respond at its address can still be reached through any node that does.
         let answers = |link: &Arc<Link>| link.usable(now) && !link.is_silent();
         let good = |link: &Arc<Link>| other(link) && answers(link);
+        let leader = match lane {
+            Lane::Cluster => view.leader.as_ref(),
+            Lane::Leaderless => None,
+            Lane::Member(position) => view.members.get(position).and_then(|(_, link)| link.as_ref()),
+        };
         let preferred = match to {
-            ReadFrom::Leader => view.leader.as_ref().filter(|leader| good(leader)),
+            ReadFrom::Leader => leader.filter(|leader| good(leader)),
             ReadFrom::Nearest => view
                 .links
                 .iter()
@@ -121,6 +176,12 @@ impl Router {
         }
         let named = known.clone().find(|member| member.node == answer.leader);
         view.leader = named.and_then(|named| self.link(&mut view, &named.client_address)).or(leader);
+        let link = |address: &str| view.links.iter().find(|link| link.address() == address).cloned();
+        let members = answer.members.iter().take(MAX_LINKS);
+        view.members = members.map(|member| (member.node, link(&member.client_address))).collect();
+        if answer.ranges > 1 {
+            view.routes.get_or_insert_default();
+        }
         drop(view);
         self.learned.notify_waiters();
         true

@@ -3,6 +3,7 @@
 use std::fmt::{self, Display, Formatter};
 use std::str::FromStr;
 
+use bytes::Bytes;
 use proto::v1::batch_item::Request;
 use proto::v1::batch_result::Result as Answer;
 use proto::v1::{ConditionalPutResponse, DeleteRangeResponse, DeleteResponse, PutResponse, WriteResponse};
@@ -10,18 +11,26 @@ use proto::v1::{ConditionalPutResponse, DeleteRangeResponse, DeleteResponse, Put
 use crate::error::Error;
 
 /// Identifies a write whose outcome is unknown. Any client of the cluster, even in another process, can use it to find
-/// out what became of the write: see [`Client::settle`](crate::Client::settle). Its text form is `SESSION-NUMBER`.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+/// out what became of the write: see [`Client::settle`](crate::Client::settle). Its text form is
+/// `SESSION-NUMBER-KEY`, with the key in hexadecimal digits.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Unsettled {
     /// The session of the write.
     pub session: u64,
     /// The number of the write in its session.
     pub number: u64,
+    /// The first key of the write. Only its range knows the outcome, so another key may give a wrong answer. It may be
+    /// empty, and left out of the text form, if the cluster was never split.
+    pub key: Bytes,
 }
 
 impl Display for Unsettled {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        write!(f, "{}-{}", self.session, self.number)
+        write!(f, "{}-{}", self.session, self.number)?;
+        if !self.key.is_empty() {
+            write!(f, "-{:x}", self.key)?;
+        }
+        Ok(())
     }
 }
 
@@ -30,12 +39,24 @@ impl FromStr for Unsettled {
 
     fn from_str(text: &str) -> Result<Self, Error> {
         let parts = text.trim().split_once('-');
-        let parsed = parts.and_then(|(session, number)| {
-            Some(Self { session: session.parse().ok()?, number: number.parse().ok()? })
+        let parsed = parts.and_then(|(session, rest)| {
+            let (number, key) = match rest.split_once('-') {
+                Some((number, key)) => (number, from_hex(key)?),
+                None => (rest, Bytes::new()),
+            };
+            Some(Self { session: session.parse().ok()?, number: number.parse().ok()?, key })
         });
-        let wrong = || format!("{text:?} does not identify a write: use two numbers separated by a hyphen");
+        let wrong = || {
+            format!("{text:?} does not identify a write: use two numbers and a hexadecimal key, with hyphens")
+        };
         parsed.ok_or_else(|| Error::Invalid { message: wrong() })
     }
+}
+
+fn from_hex(text: &str) -> Option<Bytes> {
+    let digit = |byte: &u8| char::from(*byte).to_digit(16);
+    let byte = |pair: &[u8]| u8::try_from(digit(pair.first()?)? << 4 | digit(pair.get(1)?)?).ok();
+    text.as_bytes().chunks(2).map(byte).collect::<Option<Bytes>>().filter(|key| !key.is_empty())
 }
 
 /// Converts the answer of `Settle`, which is always a `WriteResponse`, into the answer to `request`.
@@ -56,9 +77,11 @@ mod tests {
 
     #[test]
     fn text_form_can_be_parsed() {
-        let write = Unsettled { session: u64::MAX, number: 7 };
-        assert_eq!(write.to_string().parse(), Ok(write));
-        for wrong in ["", "7", "7-", "-7", "a-7", "7-7-7", "7_7"] {
+        for key in [&b""[..], b"\0a-\xff"] {
+            let write = Unsettled { session: u64::MAX, number: 7, key: key.into() };
+            assert_eq!(write.to_string().parse(), Ok(write));
+        }
+        for wrong in ["", "7", "7-", "-7", "a-7", "7-7-7", "7_7", "7-7-", "7-7-é", "7-7-+1"] {
             assert!(wrong.parse::<Unsettled>().unwrap_err().to_string().contains("hyphen"), "{wrong}");
         }
     }

@@ -6,14 +6,16 @@ use std::collections::VecDeque;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
+use bytes::Bytes;
 use proto::v1::Attempt;
 use tokio::sync::{Notify, Semaphore};
 
+use crate::lane::{Lane, Lanes};
 use crate::lock;
 use crate::settle::Unsettled;
 use window::Window;
 
-/// The maximum number of sessions of a client. With `WIDTH` writes each, they hold 16,384 writes in progress.
+/// The maximum number of sessions of a lane. With `WIDTH` writes each, they hold 16,384 writes in progress.
 const MAX_SESSIONS: usize = 64;
 /// The maximum number of writes with an unknown outcome that a client remembers. Each of them takes up room in its
 /// session, which fills up in the end.
@@ -27,13 +29,14 @@ pub(crate) struct Sessions {
     unsettled: Mutex<VecDeque<Unsettled>>,
     /// Lets one caller at a time open a session. The others wait, and usually find room in the new session.
     pub opening: Semaphore,
-    /// Notified when there is room again after all sessions were full.
-    pub room: Notify,
+    /// Notified when there is room again after all sessions of a lane were full.
+    pub room: Lanes<Notify>,
 }
 
 #[derive(Debug)]
 struct Session {
     id: u64,
+    lane: Lane,
     window: Window,
     used: Instant,
     /// A session that was not used for this long is given up, because it may soon expire.
@@ -46,8 +49,8 @@ pub(crate) struct Ticket<'a> {
     sessions: &'a Sessions,
     session: u64,
     number: u64,
-    /// Whether the outcome of the write is unknown, and may be asked for later.
-    unsettled: bool,
+    /// The key of the write, if its outcome is unknown and may be asked for later.
+    unsettled: Option<Bytes>,
 }
 
 /// Why there is no number for a write.
@@ -62,52 +65,69 @@ pub(crate) enum Full {
 impl Sessions {
     pub(crate) fn new() -> Self {
         let (pool, unsettled) = Default::default();
-        Self { pool, unsettled, opening: Semaphore::new(1), room: Notify::new() }
+        Self { pool, unsettled, opening: Semaphore::new(1), room: Lanes::new(Notify::new) }
     }
 
-    /// Returns a number for a write.
-    pub(crate) fn take(&self, now: Instant) -> Result<Ticket<'_>, Full> {
+    /// Returns a number for a write in this lane.
+    ///
+    /// All lanes share the first session, which is enough for most clients. The others serve one lane at a time: if
+    /// they were shared, a few writes that are stuck would block all of them.
+    pub(crate) fn take(&self, lane: Lane, now: Instant) -> Result<Ticket<'_>, Full> {
         let mut pool = lock(&self.pool);
         pool.retain(|session| now.saturating_duration_since(session.used) < session.idle);
-        for session in &mut *pool {
-            if let Some(number) = session.window.take() {
-                session.used = now;
-                return Ok(Ticket { sessions: self, session: session.id, number, unsettled: false });
+        let ticket = |session: &mut Session| {
+            let number = session.window.take()?;
+            session.used = now;
+            Some(Ticket { sessions: self, session: session.id, number, unsettled: None })
+        };
+        let mut full = 0;
+        for (_, session) in
+            pool.iter_mut().enumerate().filter(|(at, session)| *at == 0 || session.lane == lane)
+        {
+            match ticket(session) {
+                Some(ticket) => return Ok(ticket),
+                None => full += 1,
             }
         }
-        Err(if pool.len() < MAX_SESSIONS { Full::Open } else { Full::Wait })
+        if full >= MAX_SESSIONS {
+            return Err(Full::Wait);
+        }
+        let idle = pool.iter_mut().find(|session| session.window.is_idle()).ok_or(Full::Open)?;
+        idle.lane = lane;
+        ticket(idle).ok_or(Full::Open)
     }
 
     /// Adds a session that was opened, and that expires after this time without a write.
     pub(crate) fn opened(&self, id: u64, expires_after: Duration, now: Instant) {
         let idle = expires_after / 2;
-        lock(&self.pool).push(Session { id, window: Window::new(), used: now, idle });
+        lock(&self.pool).push(Session { id, lane: Lane::Cluster, window: Window::new(), used: now, idle });
     }
 
     /// Returns the writes with an unknown outcome, oldest first.
     pub(crate) fn unsettled(&self) -> Vec<Unsettled> {
-        lock(&self.unsettled).iter().copied().collect()
+        lock(&self.unsettled).iter().cloned().collect()
     }
 
     /// Forgets a write whose outcome is now known.
-    pub(crate) fn settled(&self, write: Unsettled) {
+    pub(crate) fn settled(&self, write: &Unsettled) {
         let mut unsettled = lock(&self.unsettled);
         let before = unsettled.len();
-        unsettled.retain(|other| *other != write);
+        unsettled.retain(|other| (other.session, other.number) != (write.session, write.number));
         let was_kept = unsettled.len() < before;
         drop(unsettled);
         if was_kept {
-            self.give_back(write);
+            self.give_back(write.session, write.number);
         }
     }
 
     /// Releases the number of a write: no further attempt is made, and its outcome is not needed any more.
-    fn give_back(&self, write: Unsettled) {
+    fn give_back(&self, id: u64, number: u64) {
         let mut pool = lock(&self.pool);
-        let Some(session) = pool.iter_mut().find(|session| session.id == write.session) else { return };
-        session.window.give_back(write.number);
+        let Some(session) = pool.iter_mut().find(|session| session.id == id) else { return };
+        session.window.give_back(number);
+        let lane = session.lane;
         drop(pool);
-        self.room.notify_one();
+        self.room[lane].notify_one();
     }
 
     /// Removes and returns the sessions that have no number in use.
@@ -131,8 +151,8 @@ impl Ticket<'_> {
     }
 
     /// Drops the ticket of a write whose outcome is unknown.
-    pub(crate) fn leave_unsettled(mut self) {
-        self.unsettled = true;
+    pub(crate) fn leave_unsettled(mut self, key: Bytes) {
+        self.unsettled = Some(key);
     }
 
     /// Returns the `Attempt` for the next request. `retry` says whether an earlier attempt may have been executed or
@@ -149,15 +169,13 @@ impl Ticket<'_> {
 /// No further attempt is made, so the number counts as acknowledged, unless the outcome of the write is unknown.
 impl Drop for Ticket<'_> {
     fn drop(&mut self) {
-        let write = Unsettled { session: self.session, number: self.number };
-        if !self.unsettled {
-            return self.sessions.give_back(write);
-        }
+        let (session, number) = (self.session, self.number);
+        let Some(key) = self.unsettled.take() else { return self.sessions.give_back(session, number) };
         let mut unsettled = lock(&self.sessions.unsettled);
-        unsettled.push_back(write);
+        unsettled.push_back(Unsettled { session, number, key });
         let oldest = if unsettled.len() > MAX_UNSETTLED { unsettled.pop_front() } else { None };
         drop(unsettled);
-        oldest.into_iter().for_each(|write| self.sessions.give_back(write));
+        oldest.into_iter().for_each(|write| self.sessions.give_back(write.session, write.number));
     }
 }
 
@@ -176,13 +194,13 @@ mod tests {
     #[test]
     fn numbers_are_acknowledged_in_order() {
         let (sessions, now) = (Sessions::new(), Instant::now());
-        assert_eq!(sessions.take(now).err(), Some(Full::Open));
+        assert_eq!(sessions.take(Lane::Cluster, now).err(), Some(Full::Open));
         sessions.opened(7, HOUR, now);
-        let first = sessions.take(now).unwrap();
-        let second = sessions.take(now).unwrap();
+        let first = sessions.take(Lane::Cluster, now).unwrap();
+        let second = sessions.take(Lane::Cluster, now).unwrap();
         assert_eq!((numbers(&first), numbers(&second)), ((7, 1, 1), (7, 2, 1)));
         drop(second);
-        let third = sessions.take(now).unwrap();
+        let third = sessions.take(Lane::Cluster, now).unwrap();
         assert_eq!(numbers(&third), (7, 3, 1));
         drop(first);
         assert_eq!(numbers(&third), (7, 3, 3));
@@ -193,18 +211,19 @@ mod tests {
     fn unsettled_writes_are_not_acknowledged_until_they_are_settled() {
         let (sessions, now) = (Sessions::new(), Instant::now());
         sessions.opened(7, HOUR, now);
-        sessions.take(now).unwrap().leave_unsettled();
-        let write = Unsettled { session: 7, number: 1 };
-        assert_eq!(sessions.unsettled(), [write]);
-        assert_eq!(numbers(&sessions.take(now).unwrap()), (7, 2, 1));
+        sessions.take(Lane::Cluster, now).unwrap().leave_unsettled("k".into());
+        let write = Unsettled { session: 7, number: 1, key: "k".into() };
+        assert_eq!(sessions.unsettled(), std::slice::from_ref(&write));
+        assert_eq!(numbers(&sessions.take(Lane::Cluster, now).unwrap()), (7, 2, 1));
         assert!(sessions.take_idle().is_empty());
-        sessions.settled(write);
-        sessions.settled(write);
-        assert_eq!(numbers(&sessions.take(now).unwrap()), (7, 3, 3));
+        sessions.settled(&write);
+        sessions.settled(&write);
+        assert_eq!(numbers(&sessions.take(Lane::Cluster, now).unwrap()), (7, 3, 3));
         // Beyond the limit, the oldest is forgotten and acknowledged.
-        (0..=MAX_UNSETTLED).for_each(|_| sessions.take(now).unwrap().leave_unsettled());
+        (0..=MAX_UNSETTLED)
+            .for_each(|_| sessions.take(Lane::Cluster, now).unwrap().leave_unsettled("k".into()));
         assert_eq!(sessions.unsettled().len(), MAX_UNSETTLED);
-        assert_eq!(sessions.take(now).unwrap().attempt(false).acknowledged_below, 5);
+        assert_eq!(sessions.take(Lane::Cluster, now).unwrap().attempt(false).acknowledged_below, 5);
     }
 
     #[test]
@@ -212,11 +231,11 @@ mod tests {
         let (sessions, now) = (Sessions::new(), Instant::now());
         sessions.opened(1, HOUR, now);
         sessions.opened(2, HOUR, now);
-        let ticket = sessions.take(now).unwrap();
+        let ticket = sessions.take(Lane::Cluster, now).unwrap();
         assert_eq!(sessions.take_idle(), [2]);
         drop(ticket);
         assert_eq!(sessions.take_idle(), [1]);
-        assert_eq!(sessions.take(now).err(), Some(Full::Open));
+        assert_eq!(sessions.take(Lane::Cluster, now).err(), Some(Full::Open));
     }
 
     #[test]
@@ -224,26 +243,49 @@ mod tests {
         let (sessions, now) = (Sessions::new(), Instant::now());
         let mut tickets = Vec::new();
         for id in 1..=MAX_SESSIONS as u64 {
-            assert_eq!(sessions.take(now).err(), Some(Full::Open));
+            assert_eq!(sessions.take(Lane::Cluster, now).err(), Some(Full::Open));
             sessions.opened(id, HOUR, now);
-            tickets.extend((0..WIDTH).map(|_| sessions.take(now).unwrap()));
+            tickets.extend((0..WIDTH).map(|_| sessions.take(Lane::Cluster, now).unwrap()));
         }
-        assert_eq!(sessions.take(now).err(), Some(Full::Wait));
+        assert_eq!(sessions.take(Lane::Cluster, now).err(), Some(Full::Wait));
         tickets.swap_remove(0);
-        assert_eq!(numbers(&sessions.take(now).unwrap()), (1, WIDTH + 1, 2));
+        assert_eq!(numbers(&sessions.take(Lane::Cluster, now).unwrap()), (1, WIDTH + 1, 2));
+    }
+
+    #[test]
+    fn writes_that_are_stuck_block_only_their_lane() {
+        let (sessions, now) = (Sessions::new(), Instant::now());
+        let mut opened = 0;
+        let mut take = |lane| loop {
+            match sessions.take(lane, now) {
+                Err(Full::Open) => {
+                    opened += 1;
+                    sessions.opened(opened, HOUR, now);
+                }
+                taken => break taken,
+            }
+        };
+        let mut stuck = Vec::new();
+        while let Ok(ticket) = take(Lane::Leaderless) {
+            stuck.push(ticket);
+            take(Lane::Member(0)).unwrap();
+        }
+        assert!(stuck.len() as u64 > (MAX_SESSIONS as u64 - 1) * WIDTH);
+        assert!((0..2 * WIDTH).all(|_| take(Lane::Member(0)).is_ok()));
+        assert_eq!(opened, MAX_SESSIONS as u64 + 1);
     }
 
     #[test]
     fn sessions_that_may_have_expired_are_not_used() {
         let (sessions, now) = (Sessions::new(), Instant::now());
         sessions.opened(1, HOUR, now);
-        drop(sessions.take(now + HOUR / 3).unwrap());
-        let late = sessions.take(now + HOUR / 3 + HOUR / 2);
+        drop(sessions.take(Lane::Cluster, now + HOUR / 3).unwrap());
+        let late = sessions.take(Lane::Cluster, now + HOUR / 3 + HOUR / 2);
         assert_eq!(late.err(), Some(Full::Open));
         sessions.opened(2, HOUR, now);
-        let ticket = sessions.take(now).unwrap();
+        let ticket = sessions.take(Lane::Cluster, now).unwrap();
         sessions.expired(2);
-        assert_eq!(sessions.take(now).err(), Some(Full::Open));
+        assert_eq!(sessions.take(Lane::Cluster, now).err(), Some(Full::Open));
         // Attempts in that session can continue, but acknowledge nothing.
         assert_eq!(numbers(&ticket), (2, 1, 0));
     }

@@ -30,7 +30,7 @@ async fn append(client: &Client, writer: u64, stop: &Cell<bool>, total: &Cell<u6
 }
 
 /// Runs all writers while `fault` happens to the nodes, and then until they have written some more.
-async fn under_load(client: &Client, fault: impl AsyncFnOnce()) {
+pub async fn under_load(client: &Client, fault: impl AsyncFnOnce()) {
     let (stop, total) = (Cell::new(false), Cell::new(0));
     let written = async |more: u64| {
         let until = total.get() + more;

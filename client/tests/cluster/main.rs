@@ -5,6 +5,7 @@
 mod examples;
 mod faults;
 mod holds;
+mod ranges;
 mod reads;
 mod strangers;
 mod writes;

@@ -6,3 +6,4 @@
 mod attempts;
 mod multiplexing;
 mod node;
+mod ranges;

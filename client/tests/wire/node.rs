@@ -42,6 +42,8 @@ pub struct Seen {
     pub streams: usize,
     /// The number of requests in each message.
     pub messages: Vec<usize>,
+    /// The number of calls of `GetRoutes`.
+    pub route_questions: usize,
 }
 
 impl Seen {
@@ -58,6 +60,7 @@ pub struct Node {
     script: Arc<Script>,
     /// The answer to `GetCluster`. If it is `None`, the call fails.
     cluster: Arc<Mutex<Option<GetClusterResponse>>>,
+    routes: Arc<Mutex<GetRoutesResponse>>,
 }
 
 impl Node {
@@ -67,7 +70,7 @@ impl Node {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let (seen, cluster) = (Arc::default(), Arc::new(Mutex::new(Some(GetClusterResponse::default()))));
-        let node = Self { address, seen, script: Arc::new(script), cluster };
+        let node = Self { address, seen, script: Arc::new(script), cluster, routes: Arc::default() };
         let server = tonic::transport::Server::builder()
             .add_service(KvServer::new(node.clone()).max_decoding_message_size(MESSAGE_BYTES))
             .add_service(ClusterServer::new(node.clone()));
@@ -95,6 +98,15 @@ impl Node {
             members,
             ..Default::default()
         });
+    }
+
+    /// Makes the node say that the cluster has been split, and who leads from which key on. Call it after `says`.
+    pub fn routes(&self, leaders: &[(&'static str, u64)]) {
+        let mut routes = self.routes.lock().unwrap();
+        routes.version += 1;
+        routes.routes =
+            leaders.iter().map(|&(start, leader)| Route { start: start.into(), leader }).collect();
+        self.cluster.lock().unwrap().as_mut().unwrap().ranges = leaders.len() as u32;
     }
 
     /// Makes `GetCluster` fail from now on.
@@ -173,14 +185,14 @@ pub fn error(kind: error_detail::Kind) -> Act {
     Act::Answer(Answer::Error(ErrorDetail {
         message: "scripted by the test".into(),
         kind: Some(kind),
-        denied: None,
+        ..ErrorDetail::default()
     }))
 }
 
 /// Returns the same error as a real node.
 fn wrong_cluster() -> Status {
     let kind = Some(error_detail::Kind::WrongCluster(WrongCluster::default()));
-    let detail = ErrorDetail { message: "another cluster".into(), kind, denied: None };
+    let detail = ErrorDetail { message: "another cluster".into(), kind, ..ErrorDetail::default() };
     let mut rich = tonic_types::Status::default();
     rich.details.resize_with(1, Default::default);
     rich.details[0].type_url = "type.googleapis.com/kvcluster.v1.ErrorDetail".into();
@@ -269,6 +281,11 @@ impl Kv for Node {
 
 #[tonic::async_trait]
 impl Cluster for Node {
+    async fn get_routes(&self, _: Request<GetRoutesRequest>) -> Result<Response<GetRoutesResponse>, Status> {
+        self.seen.lock().unwrap().route_questions += 1;
+        Ok(Response::new(self.routes.lock().unwrap().clone()))
+    }
+
     async fn get_cluster(
         &self,
         _: Request<GetClusterRequest>,

@@ -28,7 +28,7 @@ func Acquire(ctx context.Context, sessions *Sessions, key, owner string, patienc
 	for ; ctx.Err() == nil; time.Sleep(patience / 30) {
 		held := make([]*Condition, 2)
 		for i, key := range []string{key, sign} {
-			found, err := sessions.client.Get(ctx, &GetRequest{Key: []byte(key)})
+			found, err := sessions.client.Get(ctx, &GetRequest{Key: []byte(key), OmitTimestamp: true})
 			if err != nil {
 				return nil, err
 			}

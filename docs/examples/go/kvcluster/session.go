@@ -1,6 +1,7 @@
 package kvcluster
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -28,10 +29,11 @@ var ErrNotDone = errors.New("the write was not done and never will be")
 type Unknown struct {
 	Cause   error
 	session *session
+	key     []byte
 }
 
 func (u *Unknown) Error() string {
-	write := fmt.Sprintf("%d-%d", u.session.id, u.session.number)
+	write := fmt.Sprintf("%d-%d-%x", u.session.id, u.session.number, u.key)
 	return fmt.Sprintf("the outcome of write %s is unknown: %v", write, u.Cause)
 }
 
@@ -86,7 +88,7 @@ func (s *Sessions) Write(ctx context.Context, write *WriteRequest) (*WriteRespon
 		})
 		switch {
 		case unclear && err != nil:
-			return s.Settle(ctx, &Unknown{err, session})
+			return s.Settle(ctx, &Unknown{err, session, firstKey(write)})
 		case verdict(err) == expired:
 			// The session was idle for too long. The next one may have expired, too.
 			continue
@@ -99,7 +101,7 @@ func (s *Sessions) Write(ctx context.Context, write *WriteRequest) (*WriteRespon
 // Settle finds out what became of a write. It returns the response to the write, or ErrNotDone.
 func (s *Sessions) Settle(ctx context.Context, unknown *Unknown) (*WriteResponse, error) {
 	settled, err := retry(ctx, func(ctx context.Context) (*SettleResponse, error) {
-		return s.client.Settle(ctx, &SettleRequest{Attempt: unknown.session.attempt(true)})
+		return s.client.Settle(ctx, &SettleRequest{Attempt: unknown.session.attempt(true), Key: unknown.key})
 	})
 	if err != nil {
 		return nil, unknown
@@ -109,6 +111,27 @@ func (s *Sessions) Settle(ctx context.Context, unknown *Unknown) (*WriteResponse
 		return nil, fmt.Errorf("%w: %w", ErrNotDone, unknown.Cause)
 	}
 	return settled.Answer, nil
+}
+
+// firstKey returns the key whose range records the outcome of a write.
+func firstKey(write *WriteRequest) []byte {
+	var key []byte
+	if len(write.Operations) > 0 {
+		switch first := write.Operations[0].GetKind().(type) {
+		case *Operation_Put:
+			key = first.Put.GetKey()
+		case *Operation_Delete:
+			key = first.Delete.GetKey()
+		case *Operation_DeleteRange:
+			key = first.DeleteRange.GetStart()
+		}
+	} else if len(write.Conditions) > 0 {
+		key = write.Conditions[0].GetKey()
+	}
+	if len(key) == 0 {
+		return []byte{0}
+	}
+	return bytes.Clone(key)
 }
 
 // Close closes the sessions that no write is using. Sessions that are left open count towards a limit of the cluster

@@ -56,7 +56,7 @@ class Lock:
                 pass  # The next attempt may succeed.
 
     def _version(self, key: bytes) -> int:
-        return self._client.Get(kv.GetRequest(key=key), timeout=10).value.version
+        return self._client.Get(kv.GetRequest(key=key, omit_timestamp=True), timeout=10).value.version
 
     @staticmethod
     def _put(key: bytes, value: bytes = b"") -> kv.Operation:

@@ -28,10 +28,11 @@ class NotDone(Exception):
 class Unknown(Exception):
     """The write may have been done or may still be, and no node could tell in time. `Sessions.settle` asks again."""
 
-    def __init__(self, attempt: kv.Attempt, cause: grpc.RpcError) -> None:
-        name = f"{attempt.session}-{attempt.number}"
+    def __init__(self, attempt: kv.Attempt, key: bytes, cause: grpc.RpcError) -> None:
+        name = f"{attempt.session}-{attempt.number}-{key.hex()}"
         super().__init__(f"the outcome of write {name} is unknown: {describe(cause)}")
         self.attempt = attempt
+        self.key = key
 
 
 class Sessions:
@@ -66,7 +67,7 @@ class Sessions:
             except grpc.RpcError as error:
                 # `retry` is set if an attempt may have been executed.
                 if write.attempt.retry:
-                    return self.settle(Unknown(attempt, error), end - time.monotonic())
+                    return self.settle(Unknown(attempt, _first_key(write), error), end - time.monotonic())
                 if _kind(error) == "session_expired":
                     # The session was idle for too long. The next one may have expired, too.
                     continue
@@ -77,7 +78,7 @@ class Sessions:
 
     def settle(self, unknown: Unknown, timeout: float = 10) -> kv.WriteResponse:
         """Finds out what became of a write. Returns the response to the write, or raises `NotDone`."""
-        question = kv.SettleRequest(attempt=unknown.attempt)
+        question = kv.SettleRequest(attempt=unknown.attempt, key=unknown.key)
         try:
             settled = _retry(self._client.Settle, question, time.monotonic() + timeout)
         except grpc.RpcError:
@@ -104,6 +105,14 @@ class Sessions:
             last = kv.Attempt(session=_retry(self._client.OpenSession, kv.OpenSessionRequest(), end).session)
         number = last.number + 1
         return kv.Attempt(session=last.session, number=number, acknowledged_below=number)
+
+
+def _first_key(write: kv.WriteRequest) -> bytes:
+    """Returns the key whose range records the outcome of a write."""
+    if write.operations:
+        first = write.operations[0]
+        return first.put.key or first.delete.key or first.delete_range.start or b"\0"
+    return write.conditions[0].key if write.conditions else b"\0"
 
 
 def _retry(call: Callable[..., Answer], request: object, end: float) -> Answer:
