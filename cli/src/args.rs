@@ -13,6 +13,7 @@ use crate::access::AccessArgs;
 use crate::admin::AdminArgs;
 use crate::certs::Certs;
 use crate::failure::{EXIT_CODES, Failure};
+use crate::ranges::RangesArgs;
 
 /// The default addresses.
 const ENDPOINT: &str = "127.0.0.1:7400";
@@ -87,8 +88,9 @@ impl Args {
                 ));
             }
             *endpoints = vec![LOCAL_ADDRESS.to_owned()];
-            if let Command::Admin(AdminArgs { endpoints, .. }) | Command::Access(AccessArgs { endpoints, .. }) =
-                &mut self.command
+            if let Command::Admin(AdminArgs { endpoints, .. })
+            | Command::Access(AccessArgs { endpoints, .. })
+            | Command::Ranges(RangesArgs { endpoints, .. }) = &mut self.command
                 && endpoints.list == [ADMIN_ENDPOINT]
             {
                 endpoints.list = vec![LOCAL_ADDRESS.to_owned()];
@@ -211,6 +213,8 @@ pub enum Command {
     Members,
     /// Administer the members, through port 7401 of a node
     Admin(AdminArgs),
+    /// List and split the ranges that the keys are divided into, through port 7401 of a node
+    Ranges(RangesArgs),
     /// Show, explain and change who may do what, through port 7401 of a node
     Access(AccessArgs),
     /// Export a consistent snapshot of all keys and values to a new folder
@@ -306,7 +310,7 @@ pub struct Cas {
 pub struct DelRange {
     #[command(flatten)]
     pub span: Span,
-    /// Delete any number of keys, page by page; only each page is atomic
+    /// Delete any number of keys, page by page and across splits; only each page is atomic
     #[arg(long)]
     pub paged: bool,
 }

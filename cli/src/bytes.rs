@@ -45,6 +45,11 @@ pub fn line(bytes: &[u8], hex: bool) -> String {
     line
 }
 
+/// Like [`line()`], but text is put in quotes, so that spaces at its ends are visible.
+pub fn quoted(bytes: &[u8], hex: bool) -> String {
+    if hex { to_hex(bytes) } else { format!("\"{}\"", line(bytes, false).replace('"', "\\\"")) }
+}
+
 fn hex_escape(byte: u8) -> String {
     format!(r"\x{byte:02x}")
 }

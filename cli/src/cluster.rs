@@ -1,5 +1,6 @@
 //! Shows the members and their state, as far as the client port reveals it.
 
+use std::cmp::Reverse;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -49,7 +50,11 @@ pub async fn status(connection: &Connection, format: Format) -> Result<ExitCode,
         answers.push((member, ask(&member.client_address, &dialer).await));
     }
     let newest = answers.iter().filter_map(|(_, answer)| Some(answer.as_ref().ok()?.applied_timestamp)).max();
-    let is_behind = |answer: &Answer| answer.as_ref().is_ok_and(|of| Some(of.applied_timestamp) < newest);
+    let is_behind = |answer: &Answer| {
+        answer.as_ref().is_ok_and(|of| {
+            Some(of.applied_timestamp) < newest || of.ranges_behind > 0 || of.leaderless_ranges > 0
+        })
+    };
     if answers.iter().any(|(_, answer)| is_behind(answer)) {
         sleep(REPLICATION_DELAY).await;
         for (member, answer) in answers.iter_mut().filter(|(_, answer)| is_behind(answer)) {
@@ -58,7 +63,8 @@ pub async fn status(connection: &Connection, format: Format) -> Result<ExitCode,
     }
     let leader =
         answers.iter().any(|(member, answer)| answer.as_ref().is_ok_and(|a| a.leader == member.node));
-    let mut healthy = leader;
+    let (ranges, leaderless) = count_ranges(answers.iter().filter_map(|(_, answer)| answer.as_ref().ok()));
+    let mut healthy = leader && leaderless == 0;
     if !format.json {
         let id = if cluster.cluster_id.is_empty() {
             "none yet: see `kvctl admin bootstrap`"
@@ -66,6 +72,13 @@ pub async fn status(connection: &Connection, format: Format) -> Result<ExitCode,
             &cluster.cluster_id
         };
         print(format, Object::default(), || format!("cluster  {id}"))?;
+        match (ranges, leaderless) {
+            (0 | 1, _) => {}
+            (_, 0) => print(format, Object::default(), || format!("ranges   {ranges}"))?,
+            _ => print(format, Object::default(), || {
+                format!("ranges   {ranges}, {leaderless} without a leader")
+            })?,
+        }
     }
     for (member, answer) in &answers {
         let (state, term, behind) = match answer {
@@ -73,7 +86,7 @@ pub async fn status(connection: &Connection, format: Format) -> Result<ExitCode,
                 let (state, behind) = match copied(answer.snapshot_bytes, answer.snapshot_expected_bytes) {
                     // The copy is about to replace what the member has applied.
                     Some(copied) if answer.leader != 0 => (copied, String::new()),
-                    _ => (state(member, answer).to_owned(), behind(newest, answer.applied_timestamp)),
+                    _ => (state(member, answer).to_owned(), behind(newest, answer)),
                 };
                 (state, answer.term.to_string(), behind)
             }
@@ -86,6 +99,9 @@ pub async fn status(connection: &Connection, format: Format) -> Result<ExitCode,
                 Ok(answer) => object
                     .with("leader", answer.leader)
                     .with("term", answer.term)
+                    .with("ranges", answer.ranges.max(1))
+                    .with("leaderless_ranges", answer.leaderless_ranges)
+                    .with("ranges_behind", answer.ranges_behind)
                     .timestamp("applied_timestamp", answer.applied_timestamp)
                     .with("snapshot_bytes", answer.snapshot_bytes)
                     .with("snapshot_expected_bytes", answer.snapshot_expected_bytes),
@@ -111,6 +127,13 @@ pub async fn status(connection: &Connection, format: Format) -> Result<ExitCode,
     Err(Failure::Unavailable("some members are unhealthy, or there is no leader".to_owned()))
 }
 
+/// Counts the ranges, and those without a leader. A member may be cut off, or not have heard of a new leader yet, so the
+/// one that knows the most is believed.
+fn count_ranges<'a>(answers: impl Iterator<Item = &'a GetClusterResponse>) -> (u32, u32) {
+    let best = answers.max_by_key(|of| (of.ranges, Reverse(of.leaderless_ranges)));
+    best.map_or((0, 0), |best| (best.ranges, best.leaderless_ranges))
+}
+
 fn state(member: &ClusterMember, answer: &GetClusterResponse) -> &'static str {
     match answer.leader {
         0 => "no leader",
@@ -120,8 +143,11 @@ fn state(member: &ClusterMember, answer: &GetClusterResponse) -> &'static str {
 }
 
 /// Formats how far a member is behind. The upper 46 bits of a timestamp are milliseconds.
-fn behind(newest: Option<u64>, applied: u64) -> String {
-    let millis = newest.map_or(0, |newest| (newest >> 18).saturating_sub(applied >> 18));
+fn behind(newest: Option<u64>, answer: &GetClusterResponse) -> String {
+    if answer.ranges_behind > 0 {
+        return format!("{} of {} ranges", answer.ranges_behind, answer.ranges);
+    }
+    let millis = newest.map_or(0, |newest| (newest >> 18).saturating_sub(answer.applied_timestamp >> 18));
     format!("{millis} ms")
 }
 

@@ -6,7 +6,8 @@ use std::process::ExitCode;
 
 use bytes::Bytes;
 use client::{
-    Client, ConditionFailure, Consistency, DeleteRangeResponse, Error, ReadFrom, Row, Test, Unsettled,
+    Client, ConditionFailure, Consistency, DeleteRangeResponse, Error, GetResponse, ReadFrom, Row, Test,
+    Unsettled,
 };
 
 use crate::args::{Cas, Connection, DelRange, Freshness, Get, Put, Scan, Span};
@@ -41,7 +42,11 @@ fn fresh(client: &Client, freshness: &Freshness) -> Client {
 pub async fn get(connection: &Connection, format: Format, get: Get) -> Result<ExitCode, Failure> {
     let key = parse(&get.key, format.hex)?;
     let client = fresh(&connect(connection).await?, &get.freshness);
-    let answer = client.get(key.clone()).await?;
+    // Only JSON shows the timestamp.
+    let answer = match format.json {
+        true => client.get(key.clone()).await?,
+        false => GetResponse { value: client.value(key.clone()).await?, timestamp: 0 },
+    };
     let Some(found) = answer.value else {
         if format.json {
             let object = Object::default().bytes("key", &key, format).with("found", false);
@@ -77,7 +82,7 @@ async fn ended<T>(client: &Client, format: Format, result: Result<T, Error>) -> 
         }
         Err(error) => error,
     };
-    let Some(write) = client.unsettled().first().copied() else {
+    let Some(write) = client.unsettled().into_iter().next() else {
         if !error.unavailable() {
             client.close().await;
         }
@@ -116,10 +121,7 @@ pub async fn write(
     format: Format,
     file: std::path::PathBuf,
 ) -> Result<ExitCode, Failure> {
-    let contents = contents(&file)?;
-    let text = charset::decode(&contents)
-        .map_err(|error| Failure::Usage(format!("cannot read {}: {error}", file.display())))?;
-    let write = crate::batch::read(&text, format.hex)?;
+    let write = crate::batch::read(&text(&file)?, format.hex)?;
     let client = connect(connection).await?;
     let answer = ended(&client, format, client.write(write).await).await?;
     outcome(format, answer.failure, answer.timestamp, Object::default().with("deleted", answer.deleted))
@@ -128,7 +130,7 @@ pub async fn write(
 /// Finds out what became of a write with an unknown outcome.
 pub async fn settle(connection: &Connection, format: Format, write: Unsettled) -> Result<ExitCode, Failure> {
     let client = connect(connection).await?;
-    let answer = match client.settle(write).await {
+    let answer = match client.settle(write.clone()).await {
         Ok(answer) => answer,
         // The outcome is as unknown as before.
         Err(error) if error.unavailable() => return Err(Failure::Unsettled(error, write)),
@@ -234,6 +236,7 @@ async fn delete_page(
     limit: &mut u64,
 ) -> Result<(u64, Option<client::Scan>), Error> {
     let (_, end) = scan.bounds();
+    let mut last_split = None;
     loop {
         let page = client.scan(&scan.clone().limit(*limit)).await?;
         let page_end = page.resume.clone().unwrap_or_else(|| end.clone());
@@ -244,6 +247,10 @@ async fn delete_page(
         match deleted {
             // The settings of the nodes may allow more keys on a page than in one deletion.
             Err(Error::TooLarge { .. }) if page.rows.len() > 1 => *limit = page.rows.len() as u64 / 2,
+            // The range was split after the page was read. The next page ends at the split.
+            Err(Error::SpansRanges { boundary }) if last_split.as_ref() != Some(&boundary) => {
+                last_split = Some(boundary)
+            }
             deleted => {
                 let rest = page.resume.map(|resume| client::Scan::range(resume, end).keys_only());
                 return Ok((deleted?.deleted, rest));
@@ -316,6 +323,12 @@ fn save(file: &Path, value: &[u8]) -> Result<(), Failure> {
         return Ok(raw(value)?);
     }
     std::fs::write(file, value).map_err(|error| Failure::local(format!("writing {}", file.display()), error))
+}
+
+/// Like [`contents`], for text in UTF-8 or UTF-16.
+pub fn text(file: &Path) -> Result<String, Failure> {
+    let unreadable = |error| Failure::Usage(format!("cannot read {}: {error}", file.display()));
+    Ok(charset::decode(&contents(file)?).map_err(unreadable)?.into_owned())
 }
 
 /// Reads a file, or standard input if the file is `-`.

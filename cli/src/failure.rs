@@ -90,6 +90,10 @@ impl Failure {
             Failure::Call(Error::TooLarge { .. }) => {
                 "split it up; `kvctl del-range --paged` does so for a range of keys"
             }
+            Failure::Call(Error::SpansRanges { .. }) => {
+                "nothing was changed. `kvctl ranges` shows the splits; `kvctl del-range --paged` deletes across them, \
+                 but not atomically"
+            }
             // The session of the write has ended.
             Failure::Call(error) if error.outcome_unknown() => {
                 "if the write was not done, it never will be: read the keys to find out"

@@ -11,6 +11,7 @@ mod cluster;
 mod data;
 mod failure;
 mod output;
+mod ranges;
 mod settings;
 mod transfer;
 
@@ -52,6 +53,9 @@ async fn run(mut args: Args) -> Result<ExitCode, Failure> {
         Command::Admin(admin) => admin::run(admin, &Dialer::for_administration(&connection)?, format).await,
         Command::Access(access) => {
             access::run(access, &Dialer::for_administration(&connection)?, format).await
+        }
+        Command::Ranges(ranges) => {
+            ranges::run(ranges, &Dialer::for_administration(&connection)?, format).await
         }
         Command::Get(get) => data::get(&connection, format, get).await,
         Command::Put(put) => data::put(&connection, format, put).await,

@@ -111,7 +111,7 @@ async fn leader_from(endpoint: &str, dialer: &Dialer) -> Result<(Node, NodeStatu
     Err(Failure::Unavailable(format!("the leader is changing: {address} no longer leads; try again")))
 }
 
-fn detail(status: &Status) -> Option<AdminErrorDetail> {
+pub fn detail(status: &Status) -> Option<AdminErrorDetail> {
     status_detail(status, "kvcluster.admin.v1.AdminErrorDetail")
 }
 

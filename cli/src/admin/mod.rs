@@ -2,6 +2,7 @@
 
 mod bootstrap;
 pub mod call;
+mod remove;
 mod status;
 mod wait;
 
@@ -126,8 +127,7 @@ pub async fn run(args: AdminArgs, dialer: &Dialer, format: Format) -> Result<Exi
             changed(format, &answer, node, "is a learner")?;
         }
         AdminCommand::Remove { node } => {
-            let (mut leader, request) = member(&endpoints, dialer, node).await?;
-            let answer = leader.client.remove(request).await.map_err(change_failure)?.into_inner();
+            let answer = remove::remove(&endpoints, dialer, node).await?;
             changed(format, &answer, node, "is removed")?;
         }
         AdminCommand::Transfer { node } => {

@@ -1,6 +1,6 @@
 //! Prints the status of a node.
 
-use proto::admin::v1::{Certificate, Member, MemberRole, NodeState, NodeStatusResponse};
+use proto::admin::v1::{Certificate, Member, MemberRole, NodeState, NodeStatusResponse, RangeCounts};
 use serde_json::Value;
 use time::OffsetDateTime;
 
@@ -65,6 +65,7 @@ fn object(endpoint: &str, status: &NodeStatusResponse) -> Object {
         .with("short_of_space", status.short_of_space.clone())
         .with("catch_up_stalled", status.catch_up_stalled.clone())
         .with("members", members)
+        .with("ranges", status.ranges.map(ranges))
         .with(
             "certificates",
             Value::from_iter(certificates(status).map(|(kind, certificate)| {
@@ -75,6 +76,17 @@ fn object(endpoint: &str, status: &NodeStatusResponse) -> Object {
             })),
         )
         .with("certificate_problem", certificate_problem(status))
+}
+
+fn ranges(counts: RangeCounts) -> Object {
+    Object::default()
+        .with("total", counts.total)
+        .with("led", counts.led)
+        .with("resting", counts.resting)
+        .with("leaderless", counts.leaderless)
+        .with("behind", counts.behind)
+        .with("adapting", counts.adapting)
+        .with("has_all_keys", counts.has_all_keys)
 }
 
 /// Returns the certificates that the node uses, each with its kind.
@@ -139,6 +151,21 @@ fn text(endpoint: &str, status: &NodeStatusResponse) -> String {
             .push(["tls".to_owned(), format!("changed files are not used: {}", certificate_problem(status))]);
     }
     let mut note = |name: &str, text: String| lines.push([name.to_owned(), text]);
+    if let Some(RangeCounts {
+        split: true,
+        total,
+        led,
+        resting,
+        leaderless,
+        behind,
+        adapting,
+        has_all_keys,
+    }) = status.ranges
+    {
+        let missing = if has_all_keys { "" } else { "; others are still missing" };
+        let unwell = format!("{leaderless} without a leader, {behind} behind, {adapting} changing members");
+        note("ranges", format!("{total}: {led} led here, {resting} resting, {unwell}{missing}"));
+    }
     if status.reserved != 0 {
         note("reserved", format!("node {}", status.reserved));
     }

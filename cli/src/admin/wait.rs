@@ -16,7 +16,7 @@ const PERIOD: Duration = Duration::from_secs(1);
 /// The interval between lines if there is no progress bar.
 const LINE_PERIOD: Duration = Duration::from_secs(10);
 /// How long the member or the leader may be silent: longer than a restart or an election takes.
-const PATIENCE: Duration = Duration::from_secs(15);
+pub const PATIENCE: Duration = Duration::from_secs(15);
 
 /// What a member does until it has caught up.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -27,6 +27,8 @@ enum Task {
     Copy,
     /// Receives the log, or what was written since the snapshot. This is measured in entries.
     Follow,
+    /// Gets the ranges of a cluster that has been split. This is measured in ranges.
+    Ranges,
 }
 
 /// How far a member is with its task.
@@ -79,6 +81,9 @@ fn remaining(
         return Err(Failure::Unavailable(what));
     }
     let (done, total) = (member.snapshot_bytes, member.snapshot_expected_bytes);
+    if let Some(ranges) = leader.ranges.filter(|ranges| ranges.split) {
+        return Ok((!seen.caught_up).then(|| of_ranges(ranges.total, member)));
+    }
     // With a short log, a leader of version 0.1.0 counts a member as caught up before it has copied the snapshot.
     Ok(if let Some(text) = copied(done, total) {
         Some(Progress { task: Task::Copy, done, total, text })
@@ -96,6 +101,17 @@ fn remaining(
         let total = seen.matched + seen.lag_entries;
         Some(Progress { task: Task::Follow, done: seen.matched, total, text })
     })
+}
+
+/// Returns how many of the `total` ranges a member has.
+fn of_ranges(total: u32, member: &NodeStatusResponse) -> Progress {
+    let own = member.ranges.filter(|own| own.split).unwrap_or_default();
+    let done = own.total.saturating_sub(own.behind).min(total);
+    let mut text = format!("{done} of {total} ranges copied");
+    if !member.snapshot_failure.is_empty() {
+        text += &format!(", the last attempt failed: {}", member.snapshot_failure);
+    }
+    Progress { task: Task::Ranges, done: done.into(), total: total.into(), text }
 }
 
 /// What the user sees: a progress bar on a terminal, and otherwise a line now and then. Programs see neither.

@@ -31,7 +31,7 @@ pub async fn import(connection: &Connection, format: Format, folder: &Path) -> R
     let manifest = Manifest::read(folder)?;
     manifest.verify(folder)?;
     let client = connect(connection).await?;
-    // Reads all pages, because the first ones may be empty if many keys were deleted.
+    // Reads all pages, because the first ones may be empty if many keys were deleted or the cluster has been split.
     let mut pages = client.pages(Scan::all().keys_only().limit(1));
     while let Some(page) = pages.next().await? {
         if !page.rows.is_empty() {
@@ -112,7 +112,8 @@ fn size((key, value): &Row) -> usize {
     key.len() + value.len()
 }
 
-/// Writes rows. If they exceed a limit of the cluster, splits them in half until they fit.
+/// Writes rows. If they exceed a limit of the cluster, halves them until they fit. If they lie in several
+/// ranges, cuts them at the boundaries.
 async fn send(client: Client, rows: Vec<Row>) -> Result<(), Failure> {
     let mut parts = vec![rows];
     while let Some(mut rows) = parts.pop() {
@@ -125,6 +126,11 @@ async fn send(client: Client, rows: Vec<Row>) -> Result<(), Failure> {
             }
             Err(Error::TooLarge { .. }) if rows.len() > 1 => {
                 parts.push(rows.split_off(rows.len() / 2));
+                parts.push(rows);
+            }
+            Err(Error::SpansRanges { boundary }) if rows.len() > 1 => {
+                let below = rows.partition_point(|(key, _)| *key < boundary);
+                parts.push(rows.split_off(below.clamp(1, rows.len() - 1)));
                 parts.push(rows);
             }
             Err(error @ Error::TooLarge { .. }) => {

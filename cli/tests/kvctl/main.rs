@@ -5,6 +5,7 @@
 mod access;
 mod administration;
 mod data;
+mod ranges;
 mod tls;
 mod transfer;
 

@@ -1,0 +1,66 @@
+//! Commands that list and split ranges, and move their leaders.
+
+mod call;
+mod list;
+mod split;
+
+use std::process::ExitCode;
+
+use clap::{Args as ClapArgs, Subcommand};
+use proto::admin::v1::{ListRangesRequest, TransferRangeRequest};
+
+use crate::admin::Endpoints;
+use crate::channel::Dialer;
+use crate::failure::Failure;
+use crate::output::{Format, Object, print};
+use call::Nodes;
+
+const EXAMPLES: &str = "\
+A cluster begins with one range, which has all keys. Each range has a leader of its own, and a copy on every member.
+
+  kvctl ranges                       list the ranges
+  kvctl ranges split order/ user/    start a new range at each of these keys; this cannot be undone
+  kvctl ranges transfer 3 2          make node 2 the leader of range 3";
+
+#[derive(ClapArgs, Debug)]
+#[command(after_help = EXAMPLES)]
+pub struct RangesArgs {
+    #[command(flatten)]
+    pub endpoints: Endpoints,
+    #[command(subcommand)]
+    command: Option<RangesCommand>,
+}
+
+#[derive(Subcommand, Debug)]
+enum RangesCommand {
+    /// List the ranges in the order of their keys; this is the default
+    List,
+    /// Start a new range at each key. This cannot be undone, and writes across a split are refused
+    Split(split::Split),
+    /// Hand leadership of one range to another voter; the cluster may move it again to keep its balance
+    Transfer {
+        /// The id of the range
+        range: u64,
+        /// The node id of the voter; if omitted, the one that has caught up the furthest
+        node: Option<u64>,
+    },
+}
+
+pub async fn run(args: RangesArgs, dialer: &Dialer, format: Format) -> Result<ExitCode, Failure> {
+    let nodes = Nodes::new(args.endpoints.list, dialer);
+    match args.command.unwrap_or(RangesCommand::List) {
+        RangesCommand::List => list::show(&list::fetch(&nodes).await?, format)?,
+        RangesCommand::Split(split) => split.run(&nodes, format).await?,
+        RangesCommand::Transfer { range, node } => {
+            // If no node can be reached, this fails with the certainty that nothing was changed.
+            let probe = ListRangesRequest { limit: 1, ..ListRangesRequest::default() };
+            nodes.read(async |mut node| node.list_ranges(probe.clone()).await).await?;
+            let request = TransferRangeRequest { range, to: node.unwrap_or(0) };
+            let to = nodes.change(&mut None, async |mut node| node.transfer_range(request).await).await?.to;
+            print(format, Object::default().with("range", range).with("to", to), || {
+                format!("leadership of range {range} goes to node {to}")
+            })?;
+        }
+    }
+    Ok(ExitCode::SUCCESS)
+}

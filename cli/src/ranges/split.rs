@@ -1,0 +1,121 @@
+//! Splits ranges at any number of keys.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::path::PathBuf;
+
+use bytes::Bytes;
+use clap::{ArgGroup, Args as ClapArgs};
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use indicatif::{ProgressBar, ProgressFinish};
+use proto::admin::v1::SplitRangeRequest;
+
+use super::call::Nodes;
+use super::list::fetch;
+use crate::bytes::{parse, quoted};
+use crate::data::text;
+use crate::failure::Failure;
+use crate::output::{Format, Object, print, progress, tell};
+
+/// The number of concurrent splits.
+const CONCURRENCY: usize = 32;
+
+const HELP: &str = "\
+A split cannot be undone. From then on, every write with keys on both sides of it is refused, including the keys of its \
+conditions, and so is `kvctl del-range` without --paged. Split only where no program writes across. Reads and exports \
+work as before.
+
+The keys need not exist. The command is safe to repeat, and --timeout applies to each key.";
+
+#[derive(ClapArgs, Debug)]
+#[command(after_help = HELP, group(ArgGroup::new("given").required(true).args(["keys", "file"])))]
+pub struct Split {
+    /// The first key of each new range
+    #[arg(value_name = "KEY", allow_negative_numbers = true)]
+    keys: Vec<String>,
+    /// Read the keys from this file, one per line; `-` reads standard input
+    #[arg(long)]
+    file: Option<PathBuf>,
+}
+
+impl Split {
+    pub async fn run(self, nodes: &Nodes<'_>, format: Format) -> Result<(), Failure> {
+        let mut keys = self.keys(format)?;
+        let existing = fetch(nodes).await?.iter().filter(|range| keys.remove(&range.start)).count();
+        let keys = Vec::from_iter(keys);
+        let progress = progress("{bar:30} {human_pos} of {human_len} splits, {eta} left");
+        let progress = progress.with_finish(ProgressFinish::AndClear);
+        progress.set_length(keys.len() as u64);
+        let result = bisect(nodes, &keys, &progress).await;
+        let made = progress.position();
+        progress.finish_and_clear();
+        if let Err((key, failure)) = result {
+            tell(format!("the split at {:.100} failed", quoted(key, format.hex)));
+            return Err(match made {
+                0 => failure,
+                _ => Failure::Unknown(format!(
+                    "{failure}; {made} of {} splits were made: repeating the command skips them",
+                    keys.len()
+                )),
+            });
+        }
+        print(format, Object::default().with("made", made).with("existing", existing), || {
+            format!("splits: {made} made, {existing} existed already")
+        })?;
+        if made > 0 && !format.json {
+            tell("a split cannot be undone: writes with keys on both sides of it are refused from now on");
+        }
+        Ok(())
+    }
+
+    fn keys(self, format: Format) -> Result<BTreeSet<Bytes>, Failure> {
+        let key = |text: &str| match parse(text, format.hex)? {
+            key if matches!(*key, [] | [0]) => {
+                Err(Failure::Usage(format!("cannot split at {}: no key is below it", quoted(&key, false))))
+            }
+            key => Ok(key),
+        };
+        match &self.file {
+            Some(file) => text(file)?.lines().filter(|line| !line.is_empty()).map(key).collect(),
+            None => self.keys.iter().map(String::as_str).map(key).collect(),
+        }
+    }
+}
+
+/// Splits at sorted keys. A range makes one split at a time, so this begins with the key in the middle, and then works
+/// on both halves at once. After a failure, it only awaits the splits that are under way.
+async fn bisect<'k>(
+    nodes: &Nodes<'_>,
+    keys: &'k [Bytes],
+    progress: &ProgressBar,
+) -> Result<(), (&'k Bytes, Failure)> {
+    // Both halves most likely have the leader that made the split.
+    let mut parts = VecDeque::from([(keys, None)]);
+    let (mut under_way, mut result) = (FuturesUnordered::new(), Ok(()));
+    loop {
+        while result.is_ok()
+            && under_way.len() < CONCURRENCY
+            && let Some((keys, mut leader)) = parts.pop_front()
+        {
+            let (below, [key, above @ ..]) = keys.split_at(keys.len() / 2) else { continue };
+            under_way.push(async move {
+                let request = SplitRangeRequest { key: key.clone() };
+                match nodes
+                    .change(&mut leader, async |mut node| node.split_range(request.clone()).await)
+                    .await
+                {
+                    Ok(_) => Ok([(below, leader.clone()), (above, leader)]),
+                    Err(failure) => Err((key, failure)),
+                }
+            });
+        }
+        match under_way.next().await {
+            Some(Ok(halves)) => {
+                progress.inc(1);
+                parts.extend(halves);
+            }
+            Some(Err(failed)) => result = result.and(Err(failed)),
+            None => return result,
+        }
+    }
+}
