@@ -1,18 +1,18 @@
 //! A cluster under test, together with its key space.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use clap::ValueEnum;
 use serde::Serialize;
 use tokio::task::JoinSet;
 
-use crate::cluster::{Cluster, Setup, System};
+use crate::cluster::{Cluster, Ranges, Setup, System};
 use crate::error::BenchError;
-use crate::link::{Link, Protocol, connect};
+use crate::link::{Link, Links, Protocol, connect};
 use crate::load::{Load, Outcome, run};
 use crate::measure::Measured;
-use crate::workload::{Answer, Keys, Source, Values, Workload};
+use crate::workload::{Answer, Keys, Source, Values, Workload, key};
 
 /// Keys per request when filling the key space; etcd allows 128.
 const FILL_KEYS: usize = 100;
@@ -29,7 +29,7 @@ pub const SETTLE: Duration = Duration::from_secs(1);
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Placement {
-    /// The leader.
+    /// The leader of the key.
     Leader,
     /// A random server for each operation.
     Random,
@@ -42,15 +42,45 @@ pub struct Bed {
     pub cluster: Cluster,
     /// The key space.
     pub keys: Arc<Keys>,
+    /// The index of the server that leads each range. Empty if there is only one range.
+    leaders: Vec<usize>,
 }
 
 impl Bed {
-    /// Starts a new cluster with an empty key space of `keys` keys.
+    /// Starts a new cluster with an empty key space of `keys` keys, and splits it as the setup says.
     ///
     /// # Errors
     /// Fails if the cluster does not start.
     pub async fn start(system: System, setup: &Setup, keys: usize) -> Result<Self, BenchError> {
-        Ok(Bed { cluster: Cluster::start(system, setup).await?, keys: Arc::new(Keys::new(keys)) })
+        let keys = Keys::new(keys).in_ranges(if system == System::Ours { setup.ranges } else { 1 });
+        let mut bed =
+            Bed { cluster: Cluster::start(system, setup).await?, keys: Arc::new(keys), leaders: Vec::new() };
+        if bed.keys.ranges() > 1 {
+            let split = bed.split().await;
+            // The end of a server explains more than the calls that failed because of it.
+            bed.cluster.alive().and(split)?;
+        }
+        Ok(bed)
+    }
+
+    async fn split(&mut self) -> Result<(), BenchError> {
+        let (count, start) = (self.keys.ranges(), Instant::now());
+        let starts: Vec<_> = (1..count).map(|range| key(self.keys.start_of(range))).collect();
+        Ranges::of(&self.cluster)?.split(&starts).await?;
+        let seconds = start.elapsed().as_secs_f64();
+        self.find_leaders().await?;
+        let led = |server| self.leaders.iter().filter(|leader| **leader == server).count();
+        let led: Vec<_> = (0..self.cluster.servers.len()).map(led).collect();
+        println!("  split into {count} ranges in {seconds:.1} s; the servers lead {led:?}");
+        Ok(())
+    }
+
+    async fn find_leaders(&mut self) -> Result<(), BenchError> {
+        if self.keys.ranges() > 1 {
+            self.leaders =
+                Ranges::of(&self.cluster)?.leaders(self.keys.ranges(), self.leaders.clone()).await?;
+        }
+        Ok(())
     }
 
     /// Writes every key once.
@@ -86,7 +116,9 @@ impl Bed {
         {
             let keys = Arc::clone(&self.keys);
             let source = Source::new(Workload::Put, values.clone(), seed);
-            let batches = numbers.chunks(together).skip(filler).step_by(FILLERS).map(<[_]>::to_vec).collect();
+            let ranges = numbers.chunk_by(|a, b| keys.range_of(*a) == keys.range_of(*b));
+            let batches = ranges.flat_map(|range| range.chunks(together));
+            let batches = batches.skip(filler).step_by(FILLERS).map(<[_]>::to_vec).collect();
             fillers.spawn(fill(link, keys, source, batches));
         }
         while let Some(filled) = fillers.join_next().await {
@@ -123,6 +155,7 @@ impl Bed {
         load: &Load,
     ) -> Result<Outcome, BenchError> {
         let leader = self.cluster.settled().await?;
+        self.find_leaders().await?;
         let links = self.links(protocol, placement, connections, leader)?;
         let outcome = run(links, Arc::clone(&self.keys), load, &self.cluster.pids()).await;
         self.cluster.alive()?;
@@ -139,17 +172,19 @@ impl Bed {
         placement: Placement,
         connections: usize,
         leader: usize,
-    ) -> Result<Vec<Link>, BenchError> {
-        let mut addresses = self.cluster.addresses();
-        if placement == Placement::Leader {
-            addresses = vec![addresses.swap_remove(leader)];
-        }
-        connect(
-            protocol,
-            &addresses,
-            self.cluster.client_tls(),
-            connections.next_multiple_of(addresses.len()),
-        )
+    ) -> Result<Links, BenchError> {
+        let (addresses, tls) = (self.cluster.addresses(), self.cluster.client_tls());
+        let each = connections.div_ceil(addresses.len());
+        Ok(match placement {
+            Placement::Random => connect(protocol, &addresses, tls, each * addresses.len())?.into(),
+            Placement::Leader if self.leaders.is_empty() => {
+                connect(protocol, &addresses[leader..=leader], tls, connections)?.into()
+            }
+            Placement::Leader => {
+                let groups = addresses.chunks(1).map(|address| connect(protocol, address, tls, each));
+                Links { groups: groups.collect::<Result<_, _>>()?, leaders: self.leaders.clone() }
+            }
+        })
     }
 }
 

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 
-use crate::link::{Failure, Link};
+use crate::link::{Failure, Links};
 use crate::process::Usage;
 use crate::recorder::{Expected, Recorder};
 use crate::workload::{Answer, Keys, Source, Values, Workload};
@@ -66,7 +66,7 @@ impl Outcome {
 
 struct Shared {
     load: Load,
-    links: Vec<Link>,
+    links: Links,
     keys: Arc<Keys>,
     recorder: Mutex<Recorder>,
     stop: AtomicBool,
@@ -108,7 +108,7 @@ impl Pace {
 
 /// Runs `load` over the `links` on the key space `keys`, and records the resource usage of the processes `pids`. Must
 /// be called on a current-thread runtime.
-pub async fn run(links: Vec<Link>, keys: Arc<Keys>, load: &Load, pids: &[u32]) -> Outcome {
+pub async fn run(links: impl Into<Links>, keys: Arc<Keys>, load: &Load, pids: &[u32]) -> Outcome {
     // A timer starts when it is created, which has to be after the warm-up.
     let work = async { tokio::time::sleep(load.measure).await };
     run_during(work, links, keys, load, pids).await.0
@@ -118,7 +118,7 @@ pub async fn run(links: Vec<Link>, keys: Arc<Keys>, load: &Load, pids: &[u32]) -
 /// of `work`.
 pub async fn run_during<T>(
     work: impl Future<Output = T>,
-    links: Vec<Link>,
+    links: impl Into<Links>,
     keys: Arc<Keys>,
     load: &Load,
     pids: &[u32],
@@ -131,7 +131,7 @@ pub async fn run_during<T>(
     });
     let shared = Arc::new(Shared {
         load: load.clone(),
-        links,
+        links: links.into(),
         keys,
         recorder: Mutex::default(),
         stop: AtomicBool::new(false),
@@ -194,8 +194,9 @@ async fn client(shared: Arc<Shared>, mut source: Source, number: usize) {
             shared.recorder().record(expected, Err(NOT_SENT), intended, Instant::now());
             continue;
         }
-        let link = if load.scatter { source.below(shared.links.len()) } else { number % shared.links.len() };
-        let mut link = shared.links[link].clone();
+        let links = shared.links.of(shared.keys.range_of(key));
+        let link = if load.scatter { source.below(links.len()) } else { number % links.len() };
+        let mut link = links[link].clone();
         let deadline = intended + load.deadline;
         let answer = match tokio::time::timeout_at(deadline.into(), link.call(operation)).await {
             Ok(answer) => answer,

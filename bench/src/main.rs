@@ -16,6 +16,7 @@ mod memory;
 mod options;
 mod overload;
 mod process;
+mod ranges;
 mod recorder;
 #[cfg(test)]
 mod stand_in;

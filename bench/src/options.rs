@@ -19,6 +19,7 @@ use crate::load::{Load, run};
 use crate::measure::Measured;
 use crate::memory::Memory;
 use crate::overload::Overload;
+use crate::ranges::RangesOptions;
 use crate::workload::{Keys, Workload};
 
 /// Benchmark KvCluster and etcd with the same load generator.
@@ -43,6 +44,8 @@ enum Command {
     CatchUp(CatchUpOptions),
     /// Measure the resident memory of servers that hold many keys.
     Memory(MemoryOptions),
+    /// Measure what ranges cost: throughput, latency during splits and transfers, and idle CPU time and memory.
+    Ranges(RangesOptions),
 }
 
 #[derive(Debug, Args)]
@@ -187,6 +190,7 @@ impl Options {
             Command::Failover(options) => &options.servers,
             Command::Overload(options) => &options.servers,
             Command::CatchUp(options) => &options.servers,
+            Command::Ranges(options) => &options.servers,
             Command::Memory(options) => &options.servers,
         };
         let (setup, seed, json) = (servers.setup()?, servers.common.seed(), servers.common.json.clone());
@@ -200,6 +204,10 @@ impl Options {
             Command::Overload(OverloadOptions { systems, share, seconds, .. }) => {
                 let measure = Duration::from_secs_f64(seconds);
                 Overload { setup, systems, share, measure, json, seed }.run().await
+            }
+            Command::Ranges(options) => options.run(&setup, seed).await,
+            Command::CatchUp(_) if setup.ranges > 1 => {
+                Err(BenchError::Unable("catch-up measures a single range: leave out --ranges".to_owned()))
             }
             Command::CatchUp(options) => options.catch_up(setup, seed, json).run().await,
             Command::Memory(MemoryOptions { systems, keys, value_bytes, .. }) => {

@@ -108,7 +108,7 @@ impl Expected {
     #[must_use]
     pub fn of(operation: &Operation) -> Self {
         Expected(match operation {
-            Operation::Get(_) => 1,
+            Operation::Get(_) | Operation::GetTimestamp(_) => 1,
             Operation::Scan(_, limit) => *limit as usize,
             Operation::Put(..) | Operation::PutMany(_) | Operation::Cas(..) => 0,
         })

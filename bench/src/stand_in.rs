@@ -74,7 +74,7 @@ impl StandIn {
         let result = match item.request {
             Some(batch_item::Request::Put(put)) if put.key.is_empty() => {
                 let kind = Some(error_detail::Kind::Busy(v1::Busy { retry_after_millis: 1 }));
-                batch_result::Result::Error(v1::ErrorDetail { message: String::new(), kind, denied: None })
+                batch_result::Result::Error(v1::ErrorDetail { kind, ..Default::default() })
             }
             Some(batch_item::Request::Put(put)) => {
                 batch_result::Result::Put(v1::PutResponse { timestamp: self.set(put.key, put.value) })

@@ -21,6 +21,8 @@ pub enum Workload {
     PutHot,
     /// Linearizable reads of random keys.
     Get,
+    /// The same, but they ask for the timestamp of the state that they read.
+    GetTimestamp,
     /// Linearizable scans of 100 rows, starting at a random key.
     Scan,
     /// Writes to random keys, on condition that the version is still the last one seen.
@@ -40,6 +42,8 @@ pub enum Operation {
     PutMany(Vec<(Bytes, Bytes)>),
     /// Reads a key.
     Get(Bytes),
+    /// Reads a key, and asks for the timestamp of the state.
+    GetTimestamp(Bytes),
     /// Reads up to the given number of rows, starting at a key.
     Scan(Bytes, u32),
     /// Sets a key if it has the given version.
@@ -61,13 +65,38 @@ pub enum Answer {
 #[derive(Debug)]
 pub struct Keys {
     versions: Vec<AtomicU64>,
+    ranges: usize,
 }
 
 impl Keys {
     /// Creates a space of `count` keys that have not been written yet.
     #[must_use]
     pub fn new(count: usize) -> Self {
-        Keys { versions: (0..count).map(|_| AtomicU64::new(0)).collect() }
+        Keys { versions: (0..count).map(|_| AtomicU64::new(0)).collect(), ranges: 1 }
+    }
+
+    /// Divides the keys into ranges of equal size, with at least one key each.
+    #[must_use]
+    pub fn in_ranges(self, ranges: usize) -> Self {
+        Keys { ranges: ranges.min(self.count()).max(1), ..self }
+    }
+
+    /// Returns the number of ranges.
+    #[must_use]
+    pub fn ranges(&self) -> usize {
+        self.ranges
+    }
+
+    /// Returns the position of the range that has the key with this number.
+    #[must_use]
+    pub fn range_of(&self, number: usize) -> usize {
+        number * self.ranges / self.count().max(1)
+    }
+
+    /// Returns the number of the first key of the range at this position.
+    #[must_use]
+    pub fn start_of(&self, range: usize) -> usize {
+        (range * self.count()).div_ceil(self.ranges)
     }
 
     /// Returns the number of keys.
@@ -152,7 +181,12 @@ impl Source {
         let operation = match self.workload {
             Workload::Put | Workload::PutHot => Operation::Put(key(number), self.value()),
             Workload::Get => Operation::Get(key(number)),
-            Workload::Scan => Operation::Scan(key(number), SCAN_ROWS),
+            Workload::GetTimestamp => Operation::GetTimestamp(key(number)),
+            Workload::Scan => {
+                // A page ends with its range.
+                let left = keys.start_of(keys.range_of(number) + 1) - number;
+                Operation::Scan(key(number), SCAN_ROWS.min(u32::try_from(left).unwrap_or(u32::MAX)))
+            }
             Workload::Cas => Operation::Cas(key(number), self.value(), keys.version(number)),
             Workload::Mix95 => self.mixed(number, 95),
             Workload::Mix50 => self.mixed(number, 50),
@@ -193,6 +227,18 @@ mod tests {
     fn keys_sort_like_their_numbers_and_before_the_end() {
         assert_eq!(key(42), Bytes::from_static(b"key-000000000042"));
         assert!(key(9) < key(10) && key(99_999) < key(100_000) && key(usize::MAX) < end());
+    }
+
+    #[test]
+    fn every_key_lies_within_the_bounds_of_its_range() {
+        for ranges in [1, 7, 64, 100, 500] {
+            let keys = Keys::new(100).in_ranges(ranges);
+            for number in 0..100 {
+                let range = keys.range_of(number);
+                assert!((keys.start_of(range)..keys.start_of(range + 1)).contains(&number));
+            }
+            assert_eq!(keys.range_of(99), ranges.min(100) - 1);
+        }
     }
 
     #[test]

@@ -3,6 +3,7 @@
 pub mod cgroup;
 mod etcd;
 mod ours;
+mod ranges;
 pub mod server;
 
 use std::net::TcpListener;
@@ -13,6 +14,7 @@ use std::time::{Duration, Instant};
 use clap::ValueEnum;
 use serde::Serialize;
 
+pub use ranges::Ranges;
 pub use server::{POLL, Server};
 
 use crate::certificates::Certificates;
@@ -56,6 +58,10 @@ impl System {
 pub struct Setup {
     /// Servers per cluster.
     pub servers: usize,
+    /// The number of ranges that the keys of a KvCluster are split into.
+    pub ranges: usize,
+    /// The name of a KvCluster's data within `folder`. Clusters that run at the same time need different names.
+    pub name: &'static str,
     /// Path of the etcd server.
     pub etcd: PathBuf,
     /// Extra arguments for every etcd server.
@@ -113,7 +119,7 @@ impl Cluster {
         }
         let folder = setup.folder.join(match system {
             System::Etcd => "etcd",
-            System::Ours => "kv-node",
+            System::Ours => setup.name,
         });
         // An interrupted run may have left data behind.
         let _ = std::fs::remove_dir_all(&folder);

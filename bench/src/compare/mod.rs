@@ -19,7 +19,7 @@ use crate::load::Load;
 use crate::measure::{Measured, Spread};
 use crate::workload::Workload;
 
-use rows::Row;
+pub use rows::Row;
 
 /// Time limit for an operation. In an open loop, it counts from the scheduled start.
 pub const DEADLINE: Duration = Duration::from_secs(5);

@@ -36,7 +36,7 @@ impl Row {
         Row { workload, clients, value_bytes: VALUE, placement, share_of_peak: None, stream: false }
     }
 
-    /// Returns the row for one point of a curve.
+    /// Returns the row for a workload with all other settings at their defaults, as in a point of a curve.
     #[must_use]
     pub fn of_curve(workload: Workload, clients: usize) -> Self {
         Row::new(workload, clients).streamed()
@@ -65,6 +65,7 @@ impl Row {
             Workload::Put => "put",
             Workload::PutHot => "put-hot",
             Workload::Get => "get",
+            Workload::GetTimestamp => "get-timestamp",
             Workload::Scan => "scan",
             Workload::Cas => "cas",
             Workload::Mix95 => "mix95",

@@ -10,7 +10,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::Channel;
 
-use super::unary::{cas, get, put, read, scan, swapped, write, wrote};
+use super::unary::{cas, get, get_timestamp, put, read, scan, swapped, write, wrote};
 use super::{Failure, code};
 use crate::workload::{Answer, Operation};
 
@@ -104,6 +104,7 @@ fn request(operation: Operation) -> batch_item::Request {
         Operation::Put(key, value) => batch_item::Request::Put(put(key, value)),
         Operation::PutMany(pairs) => batch_item::Request::Write(write(pairs)),
         Operation::Get(key) => batch_item::Request::Get(get(key)),
+        Operation::GetTimestamp(key) => batch_item::Request::Get(get_timestamp(key)),
         Operation::Scan(start, limit) => batch_item::Request::Scan(scan(start, limit)),
         Operation::Cas(key, value, version) => batch_item::Request::ConditionalPut(cas(key, value, version)),
     }

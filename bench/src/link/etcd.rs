@@ -39,7 +39,7 @@ impl EtcdLink {
                 let reply: PutResponse = self.wire.call("/etcdserverpb.KV/Put", &request).await?;
                 Ok(written(reply.header.as_ref()))
             }
-            Operation::Get(key) => self.range(key, Bytes::new(), 1).await,
+            Operation::Get(key) | Operation::GetTimestamp(key) => self.range(key, Bytes::new(), 1).await,
             Operation::Scan(start, limit) => self.range(start, workload::end(), i64::from(limit)).await,
             Operation::PutMany(pairs) => {
                 let success = pairs.into_iter().map(|(key, value)| put(key, value)).collect();

@@ -76,6 +76,29 @@ impl Link {
     }
 }
 
+/// The connections of a load.
+#[derive(Debug)]
+pub struct Links {
+    /// The connections to each leader, or a single group for all ranges.
+    pub groups: Vec<Vec<Link>>,
+    /// The group of each range. Empty if there is only one group.
+    pub leaders: Vec<usize>,
+}
+
+impl Links {
+    /// Returns the connections for the range at this position.
+    #[must_use]
+    pub fn of(&self, range: usize) -> &[Link] {
+        &self.groups[self.leaders.get(range).copied().unwrap_or(0)]
+    }
+}
+
+impl From<Vec<Link>> for Links {
+    fn from(links: Vec<Link>) -> Self {
+        Links { groups: vec![links], leaders: Vec::new() }
+    }
+}
+
 /// Creates `count` connections, distributed round-robin over the `addresses` (host:port).
 ///
 /// # Errors

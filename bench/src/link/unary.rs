@@ -31,6 +31,9 @@ impl UnaryLink {
                 Ok(Answer::Written(reply.timestamp))
             }
             Operation::Get(key) => Ok(read(&wire.call("/kvcluster.v1.Kv/Get", &get(key)).await?)),
+            Operation::GetTimestamp(key) => {
+                Ok(read(&wire.call("/kvcluster.v1.Kv/Get", &get_timestamp(key)).await?))
+            }
             Operation::Scan(start, limit) => {
                 let reply: ScanResponse = wire.call("/kvcluster.v1.Kv/Scan", &scan(start, limit)).await?;
                 Ok(Answer::Rows(reply.rows.len()))
@@ -47,6 +50,10 @@ impl UnaryLink {
 }
 
 pub(super) fn get(key: Bytes) -> GetRequest {
+    GetRequest { key, omit_timestamp: true, ..GetRequest::default() }
+}
+
+pub(super) fn get_timestamp(key: Bytes) -> GetRequest {
     GetRequest { key, ..GetRequest::default() }
 }
 
