@@ -48,7 +48,7 @@ impl Change {
     /// Returns whether the quorum may differ after this change.
     pub(crate) fn moves_quorum(self) -> bool {
         match self {
-            Change::Reserve { .. } | Change::AddLearner { .. } => false,
+            Change::Reserve { .. } | Change::AddLearner { .. } | Change::AddReplica { .. } => false,
             Change::Promote { .. } | Change::Demote { .. } | Change::Remove { .. } => true,
         }
     }
@@ -75,6 +75,15 @@ pub enum Change {
         /// The disk that the node reported.
         disk: DiskId,
         /// The boot counter that the node reported.
+        boot: u64,
+    },
+    /// Add a node as a learner whose id another group has assigned.
+    AddReplica {
+        /// The node.
+        node: NodeId,
+        /// Its disk.
+        disk: DiskId,
+        /// Its boot counter when the other group added it.
         boot: u64,
     },
     /// Make a learner a voter.
@@ -162,6 +171,11 @@ impl Configuration {
                 next.members.insert(node, Member { replica: self.next_replica, disk, boot, role });
                 next.next_replica = ReplicaId(self.next_replica.0 + 1);
                 next.reserved = None;
+            }
+            Change::AddReplica { node, disk, boot } => {
+                next.reserved = Some(node);
+                next.next_node = self.next_node.max(NodeId(node.0 + 1));
+                return next.after(Change::AddLearner { node, disk, boot });
             }
             Change::Promote { node } => return self.with_role(next, node, MemberRole::Voter),
             Change::Demote { node } => return self.with_role(next, node, MemberRole::Learner),

@@ -188,6 +188,11 @@ impl Log {
         self.base_write = Some(Box::new(BaseWrite { meta: meta.clone(), reset: true }));
     }
 
+    /// Frees the memory that the cache no longer uses.
+    pub(crate) fn shrink(&mut self) {
+        self.cache.shrink_to_fit();
+    }
+
     fn pop_front(&mut self) {
         if let Some(entry) = self.cache.pop_front() {
             self.cache_bytes -= entry.size();

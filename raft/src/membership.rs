@@ -132,7 +132,7 @@ impl Raft {
             return Err(ChangeError::TooManyConfigurations { limit: MAX_CONFIGURATIONS });
         }
         match change {
-            Change::Reserve { .. } | Change::AddLearner { .. } => Ok(()),
+            Change::Reserve { .. } | Change::AddLearner { .. } | Change::AddReplica { .. } => Ok(()),
             Change::Demote { .. } | Change::Remove { .. } => self.guard_quorum(leader, next),
             Change::Promote { node } => {
                 self.guard_quorum(leader, next)?;

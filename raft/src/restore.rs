@@ -5,14 +5,14 @@ use std::sync::Arc;
 use crate::configuration::Configuration;
 use crate::entry::{Entry, Payload, SnapshotMeta};
 use crate::error::RestoreError;
-use crate::identity::{Header, Identity, Peer, Target};
+use crate::identity::{Boot, Header, Identity, Peer, Target};
 use crate::log::Log;
 use crate::message::LostDisk;
 use crate::output::HardState;
 use crate::peers;
 use crate::raft::{Raft, ReplyTo, Role};
 use crate::settings::Settings;
-use crate::types::{LogIndex, LogPosition, Term, Time};
+use crate::types::{LogIndex, LogPosition, NodeId, Term, Time};
 
 /// The durable state of a replica, checked and indexed.
 #[derive(Debug)]
@@ -130,6 +130,28 @@ impl Raft {
             return;
         }
         self.stop_participating();
+    }
+
+    /// Stops participating for good, because another group has found that the same disk lost data, or that it was
+    /// `overruled`.
+    pub fn lose_disk(&mut self, overruled: bool) {
+        if !matches!(self.role, Role::LostDisk) {
+            self.hard_state.overruled = overruled;
+            self.stop_participating();
+        }
+    }
+
+    /// Returns the boot of a follower, if this replica leads and has found no sign that its disk was rolled back.
+    #[must_use]
+    pub fn accepted_boot(&self, node: NodeId) -> Option<Boot> {
+        let Role::Leader(leader) = &self.role else { return None };
+        leader.progress.iter().find(|p| p.node == node && !p.boots.unjudged())?.boots.current
+    }
+
+    /// Returns the last index known to be committed.
+    #[must_use]
+    pub fn commit_index(&self) -> LogIndex {
+        self.commit
     }
 
     /// Returns the position of the last entry in the log.

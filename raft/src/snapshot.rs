@@ -226,8 +226,14 @@ impl Raft {
         let Inbound::Installing { id, meta } = &self.inbound else { return };
         let (id, meta) = (*id, meta.clone());
         // Entries after the snapshot are not kept, because they may conflict with the leader's log.
+        self.reset_log(&meta);
+        self.inbound = Inbound::Resetting { id, meta };
+    }
+
+    /// Empties the log, and lets it begin after what the state machine now holds.
+    pub(crate) fn reset_log(&mut self, meta: &SnapshotMeta) {
         self.durability.truncated(LogIndex(1));
-        self.log.reset(&meta);
+        self.log.reset(meta);
         self.durability.log_changed();
         self.commit = self.commit.max(meta.last.index);
         self.handed = meta.last.index;
@@ -235,7 +241,6 @@ impl Raft {
         self.applied = meta.last.index;
         self.reading_apply = false;
         self.verified = LogIndex::ZERO;
-        self.inbound = Inbound::Resetting { id, meta };
     }
 
     /// Acknowledges an install that is now complete. Called after every completed write.

@@ -49,6 +49,12 @@ impl Raft {
         Ok(())
     }
 
+    /// Returns whether this replica is transferring its leadership.
+    #[must_use]
+    pub fn is_transferring(&self) -> bool {
+        matches!(&self.role, Role::Leader(leader) if leader.transfer.is_some())
+    }
+
     /// Continues a transfer to `node` when an ack from it arrives.
     pub(crate) fn push_transfer_if_caught_up(&mut self, node: NodeId) {
         if let Role::Leader(leader) = &self.role

@@ -1,12 +1,15 @@
 //! Encodes entries, in appends and one by one on disk, and everything else that the disk format of the log
 //! needs.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 
 use super::error::DecodeError;
 use super::reader::Reader;
 use super::writer::Writer;
 use super::{FORMAT, MAX_ENTRIES};
+use crate::configuration::Configuration;
 use crate::entry::{Entry, Payload, SnapshotMeta};
 use crate::output::HardState;
 use crate::types::{LogIndex, LogPosition, MAX_NUMBER, Term};
@@ -203,4 +206,22 @@ pub fn decode_snapshot_meta(bytes: &[u8]) -> Result<SnapshotMeta, DecodeError> {
     let meta = reader.snapshot_meta()?;
     reader.end()?;
     Ok(meta)
+}
+
+/// Appends the encoding of a configuration to `out`.
+pub fn encode_configuration(configuration: &Configuration, out: &mut Vec<u8>) {
+    let mut writer = Writer::new(out);
+    writer.byte(FORMAT);
+    writer.configuration(configuration);
+}
+
+/// Decodes a configuration.
+///
+/// # Errors
+/// Returns an error if the bytes are not exactly what [`encode_configuration`] produces.
+pub fn decode_configuration(bytes: &[u8]) -> Result<Arc<Configuration>, DecodeError> {
+    let mut reader = Reader::new(bytes)?;
+    let configuration = reader.configuration()?;
+    reader.end()?;
+    Ok(configuration)
 }

@@ -24,8 +24,8 @@ mod reader;
 mod writer;
 
 pub use entry::{
-    decode_entry, decode_hard_state, decode_snapshot_meta, encode_entry, encode_hard_state,
-    encode_snapshot_meta,
+    decode_configuration, decode_entry, decode_hard_state, decode_snapshot_meta, encode_configuration,
+    encode_entry, encode_hard_state, encode_snapshot_meta,
 };
 pub use envelope::{decode_envelope, encode_envelope};
 pub use error::DecodeError;
