@@ -84,6 +84,66 @@ canaries::canaries! {
     BeginsTwice,
     /// A removed node continues to serve requests.
     RemovedServes,
+    /// The clock issues timestamps without confirming its leadership.
+    ClockUnconfirmed,
+    /// The clock issues timestamps before a ceiling above them is applied.
+    ClockAboveCeiling,
+    /// A new leader of the clock does not begin above the ceiling.
+    ClockForgetsCeiling,
+    /// A grant is used before the local copy of the system range has caught up with it.
+    GrantBeforeSystemCopy,
+    /// A request gets a timestamp that was asked for before it arrived.
+    AskedBeforeArrival,
+    /// The grant for an earlier question is taken for the current one.
+    LateGrantCounts,
+    /// The leader of a user range reads without confirming its leadership.
+    ReadWithoutOffice,
+    /// A read does not wait for effects in flight on its keys.
+    ReadMissesInFlight,
+    /// A plain get does not wait for writes that have asked for a timestamp.
+    GetMissesAsked,
+    /// A leader reads at a timestamp that it has not seen, without asking the clock.
+    SnapshotWithoutClock,
+    /// A linearizable read names the applied timestamp of its range instead of a fresh one.
+    ReadNotFresh,
+    /// A leader goes on proposing while its split is in flight.
+    ProposesAfterSplit,
+    /// The bounds of a range are not checked again when a read is answered.
+    BoundsOnlyOnArrival,
+    /// A page goes on beyond the end of its range.
+    PageBeyondRange,
+    /// A range executes a write with keys of another range.
+    SpanningWriteExecuted,
+    /// A retry is refused because it spans ranges, although it was executed before the split.
+    SpansBeforeOutcome,
+    /// A child begins without the outcomes of its parent.
+    ChildForgetsOutcomes,
+    /// A child begins without the GC threshold of its parent.
+    ChildForgetsThreshold,
+    /// A start does not apply a split again that the data engine lost.
+    SplitNotReplayed,
+    /// A start does not create the log of a child that only the data engine has.
+    BirthNotLogged,
+    /// A child takes a snapshot before its parent on this node is past the split.
+    FedBeforeParent,
+    /// An install begins before the children of the range are flushed.
+    InstallBeforeFlush,
+    /// A snapshot replaces a log that holds a committed split which is not applied yet.
+    InstallSkipsSplit,
+    /// A range is split while its members change.
+    SplitDuringChange,
+    /// A node leaves the cluster while it still votes in a user range.
+    RemovedWhileVoting,
+    /// A user range raises its GC threshold beyond that of the system range.
+    RangeIgnoresHolds,
+    /// A range forgets outcomes that the client has not acknowledged.
+    SessionForgottenEarly,
+    /// A replica keeps resting although the node of its leader is silent.
+    RestsWithoutLeader,
+    /// Only the replica that finds a disk rolled back stops.
+    LostDiskOfOneRange,
+    /// A node votes in user ranges before the system range has accepted its boot.
+    VotesBeforeAccepted,
 }
 
 canaries::planting!();

@@ -13,6 +13,7 @@
 //!   engine       storage for the data; log_store: storage for the logs
 //!   replica      one range on one node: the Raft core, the range, and the waiting clients
 //!   store        all ranges of a node: takes envelopes and requests, returns envelopes, one log batch and replies
+//!   note         what the nodes of a split cluster tell each other outside of Raft
 //!   memory       in-memory models of both kinds of storage, which lose unsynced data in a crash
 //!   canary       planted bugs that the simulator must catch
 //!   conformance  the tests that every implementation of the storage traits must pass
@@ -27,6 +28,7 @@ pub mod engine;
 pub mod key;
 pub mod log_store;
 pub mod memory;
+pub mod note;
 pub mod pace;
 pub mod range;
 pub mod replica;

@@ -250,7 +250,7 @@ impl LogShape {
         }
         (self.identity, self.boot) = (identity, boot);
         self.first_voters = first_voters.or(self.first_voters.take());
-        self.logs.append(&mut changed);
+        self.logs.extend(changed);
         Ok(())
     }
 }

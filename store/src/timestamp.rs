@@ -56,6 +56,16 @@ pub trait TimestampSource {
     fn next(&mut self, last: Timestamp) -> Timestamp;
 }
 
+/// Gives this timestamp, unless the log has passed it.
+#[derive(Clone, Copy, Debug)]
+pub struct Earliest(pub Timestamp);
+
+impl TimestampSource for Earliest {
+    fn next(&mut self, last: Timestamp) -> Timestamp {
+        self.0.max(last.next())
+    }
+}
+
 /// Physical time as the lower median of the voters' clocks, so that a single wrong clock has no effect.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct MedianClock {
@@ -80,7 +90,7 @@ impl MedianClock {
 
 impl TimestampSource for MedianClock {
     fn next(&mut self, last: Timestamp) -> Timestamp {
-        self.physical.max(last.next())
+        Earliest(self.physical).next(last)
     }
 }
 

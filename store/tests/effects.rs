@@ -4,9 +4,10 @@ use std::fmt::Write;
 
 use bytes::Bytes;
 use proptest::prelude::*;
+use raft::{Configuration, DiskId, LogIndex, NodeId, RangeId};
 use store::effects::{
-    Body, Change, ClusterVersion, ConditionFailed, Damaged, DecodeError, Effects, FORMAT, Fingerprint,
-    Malformed, Record, Written, decode, encode, verify,
+    Body, Ceiling, Change, ClusterVersion, ConditionFailed, Damaged, DecodeError, Effects, FORMAT,
+    Fingerprint, Malformed, Record, SessionUse, Split, Written, decode, encode, verify,
 };
 use store::request::Owner;
 use store::request::WriteOutcome;
@@ -59,6 +60,19 @@ prop_compose! {
     }
 }
 
+fn session_use() -> impl Strategy<Value = SessionUse> {
+    (timestamp(), timestamp(), number()).prop_map(|(session, last_active, acknowledged_below)| SessionUse {
+        session,
+        last_active,
+        acknowledged_below,
+    })
+}
+
+fn split(key: Bytes, child: u64) -> Body {
+    let configuration = Configuration::bootstrap([(NodeId(1), DiskId(2))]).into();
+    Body::Split(Split { key, child: RangeId(child), configuration })
+}
+
 fn owner() -> impl Strategy<Value = Option<Owner>> {
     any::<Option<[u8; 16]>>().prop_map(|owner| owner.map(Owner))
 }
@@ -66,6 +80,12 @@ fn owner() -> impl Strategy<Value = Option<Owner>> {
 fn body() -> impl Strategy<Value = Body> {
     prop_oneof![
         Just(Body::Tick),
+        (bytes(9), number()).prop_map(|(key, child)| split(key, child)),
+        (timestamp(), number().prop_map(RangeId))
+            .prop_map(|(timestamp, next_range)| Body::Ceiling(Ceiling { timestamp, next_range })),
+        prop::collection::vec(session_use(), 0..4).prop_map(Body::SessionsUsed),
+        prop::collection::vec(timestamp(), 0..4).prop_map(Body::ForgetSessions),
+        number().prop_map(|index| Body::Followed { index: LogIndex(index) }),
         written().prop_map(Body::Written),
         written().prop_map(Body::Written),
         condition_failed().prop_map(Body::ConditionFailed),
@@ -83,8 +103,8 @@ fn body() -> impl Strategy<Value = Body> {
 }
 
 prop_compose! {
-    fn effects()(epoch in number(), timestamp in timestamp(), body in body()) -> Effects {
-        Effects { epoch, timestamp, body }
+    fn effects()(epoch in number(), timestamp in timestamp(), body in body(), anchor in value()) -> Effects {
+        Effects { epoch, timestamp, body, anchor }
     }
 }
 
@@ -174,7 +194,7 @@ proptest! {
 
     #[test]
     fn keys_and_values_share_the_memory_of_the_entry(written in written()) {
-        let effects = Effects { epoch: 1, timestamp: Timestamp(1), body: Body::Written(written) };
+        let effects = Effects { epoch: 1, timestamp: Timestamp(1), body: Body::Written(written), anchor: None };
         let bytes = encode(&effects);
         let Ok(Effects { body: Body::Written(written), .. }) = decode(&bytes) else { panic!("not a write") };
         let parts = written.changes.iter().flat_map(|change| [Some(&change.key), change.value.as_ref()]);
@@ -187,7 +207,7 @@ proptest! {
 // ---- invalid input ------------------------------------------------------------------------------------
 
 fn effects_of(body: Body) -> Effects {
-    Effects { epoch: 2, timestamp: Timestamp::from_millis(1_700_000_000_000), body }
+    Effects { epoch: 2, timestamp: Timestamp::from_millis(1_700_000_000_000), body, anchor: None }
 }
 
 /// Decodes a body in an entry with a valid checksum.
@@ -295,7 +315,8 @@ fn effects_unknown_to_the_first_release_need_a_newer_cluster_version() {
         let version = match encode(&effects)[1] {
             ..=9 => ClusterVersion::FIRST,
             10..=13 => ClusterVersion::SETTLES,
-            14.. => ClusterVersion::ACCESS,
+            14..=16 => ClusterVersion::ACCESS,
+            17.. => ClusterVersion::RANGES,
         };
         assert_eq!(effects.needed_version(), version, "{name}");
     }
@@ -349,6 +370,18 @@ fn samples() -> Vec<(&'static str, Effects)> {
         ("open-owned-session", Body::OpenSession { owner }),
         ("owned-hold", Body::Hold { id: 9, timestamp: session, expires: session.next(), owner }),
         ("set-policy", Body::SetPolicy { content: Bytes::from_static(b"rules") }),
+        ("split", split(Bytes::from_static(b"m"), 3)),
+        ("ceiling", Body::Ceiling(Ceiling { timestamp: session, next_range: RangeId(4) })),
+        (
+            "sessions-used",
+            Body::SessionsUsed(vec![SessionUse {
+                session,
+                last_active: session.next(),
+                acknowledged_below: 299,
+            }]),
+        ),
+        ("forget-sessions", Body::ForgetSessions(vec![session])),
+        ("followed", Body::Followed { index: LogIndex(5) }),
     ];
     bodies.into_iter().map(|(name, body)| (name, effects_of(body))).collect()
 }
@@ -368,6 +401,15 @@ fn the_bytes_never_change() {
 }
 
 #[test]
+fn an_anchor_follows_the_body() {
+    let (_, plain) = samples().swap_remove(1);
+    let anchored = Effects { anchor: Some(Bytes::from_static(b"b")), ..plain.clone() };
+    let mut expected = [&content(&plain)[..], b"\x01b"].concat();
+    expected[1] += 0x80;
+    assert_eq!((content(&anchored), anchored.needed_version()), (expected, ClusterVersion::RANGES));
+}
+
+#[test]
 fn the_samples_cover_every_kind() {
     let mut kinds = Vec::new();
     for (name, effects) in samples() {
@@ -376,5 +418,5 @@ fn the_samples_cover_every_kind() {
         assert_eq!(decoded(&bytes), Ok(effects), "{name}");
     }
     kinds.dedup();
-    assert_eq!(kinds, [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16]);
+    assert_eq!(kinds, Vec::from_iter(1..=21));
 }

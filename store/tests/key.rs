@@ -34,6 +34,9 @@ fn some_local() -> impl Strategy<Value = Local> {
         Just(Local::GcThreshold),
         Just(Local::SessionFloor),
         Just(Local::Policy),
+        Just(Local::Ceiling),
+        Just(Local::Birth),
+        Just(Local::Followed),
         timestamp().prop_map(Local::Session),
         (timestamp(), timestamp()).prop_map(|(session, number)| Local::SessionWrite(session, number.0)),
         timestamp().prop_map(|id| Local::Hold(id.0)),
@@ -258,6 +261,9 @@ fn the_bytes_never_change() {
     assert_eq!(of(Local::GcThreshold), [0x04]);
     assert_eq!(of(Local::SessionFloor), [0x05]);
     assert_eq!(of(Local::Policy), [0x06]);
+    assert_eq!(of(Local::Ceiling), [0x07]);
+    assert_eq!(of(Local::Birth), [0x08]);
+    assert_eq!(of(Local::Followed), [0x09]);
     assert_eq!(of(Local::Session(Timestamp(3))), b"\x10\0\0\0\0\0\0\0\x03");
     assert_eq!(of(Local::SessionWrite(Timestamp(3), 4)), b"\x11\0\0\0\0\0\0\0\x03\0\0\0\0\0\0\0\x04");
     assert_eq!(of(Local::Hold(5)), b"\x20\0\0\0\0\0\0\0\x05");

@@ -4,6 +4,7 @@ use raft::{LogIndex, NodeId, SnapshotMeta};
 
 use super::Carrier;
 use super::range::{Carried, Follower, Surroundings};
+use crate::canary::{Canary, planted};
 use crate::engine::{Engine, EngineError};
 use crate::replica::{SnapshotEvent, StoreFault};
 use crate::snapshot::{Format, Stage};
@@ -25,6 +26,10 @@ impl<E: Engine> Carrier<E> {
                 carried.followers.remove(&to);
                 carried.snapshots.withdraw(to);
                 Ok(())
+            }),
+            SnapshotEvent::Obsolete { range } => self.with(range, |carried, around| {
+                carried.abandon_exports();
+                carried.offer_or_make(around)
             }),
             SnapshotEvent::Covers { range, index, meta } => {
                 self.with(range, |carried, around| carried.covers(index, meta, around))
@@ -97,6 +102,11 @@ impl<E: Engine> Carried<E> {
             let detail = format!("cannot install the snapshot up to {}: it is not here", meta.last);
             return Err(EngineError::Refused { detail }.into());
         };
+        if install.head().is_after_split() && !planted(Canary::InstallBeforeFlush) {
+            // Once the intent is durable, a start can no longer apply the splits again that led to this range or came
+            // from its log.
+            around.engine.flush()?;
+        }
         around.output.calls.push(StoreCall::Intend { range: self.range, intent: install.intent() });
         Ok(())
     }

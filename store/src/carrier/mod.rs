@@ -28,7 +28,7 @@ mod tests;
 pub use intents::finish_open_intents;
 pub use status::{Counters, RangeStatus};
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use raft::{NodeId, RangeId};
@@ -40,7 +40,7 @@ use crate::engine::{Engine, EngineError};
 use crate::pace::{Load, Pace};
 use crate::replica::StoreFault;
 use crate::snapshot::{self, ChunkReply, ChunkRequest, Snapshots};
-use crate::store::StoreCall;
+use crate::store::{FIRST_RANGE, StoreCall};
 
 /// The settings of a carrier.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -114,6 +114,12 @@ pub struct Carrier<E: Engine> {
     /// The nonce of this boot.
     boot: u64,
     ranges: BTreeMap<RangeId, Carried<E>>,
+    /// The ranges that are not idle.
+    busy: BTreeSet<RangeId>,
+    /// The ranges that wait until they may export.
+    queued: BTreeSet<RangeId>,
+    /// The first of them from here on is next.
+    next_export: RangeId,
     /// The number of ranges that have snapshots for other nodes.
     exporting: usize,
     allowance: Allowance,
@@ -141,6 +147,9 @@ impl<E: Engine> Carrier<E> {
             settings,
             boot,
             ranges: BTreeMap::new(),
+            busy: BTreeSet::new(),
+            queued: BTreeSet::new(),
+            next_export: RangeId(0),
             exporting: 0,
             allowance: Allowance::new(pace.rate()),
             has_moved: false,
@@ -179,7 +188,10 @@ impl<E: Engine> Carrier<E> {
         let mut surroundings = Surroundings {
             engine,
             settings,
-            may_export: *exporting - before < settings.exports,
+            // All other ranges depend on the first one.
+            may_export: range == FIRST_RANGE
+                || before > 0
+                || *exporting < settings.exports && (self.queued.is_empty() || range == self.next_export),
             free: free_bytes.saturating_sub(settings.reserve_bytes),
             counters,
             output,
@@ -191,6 +203,19 @@ impl<E: Engine> Carrier<E> {
         self.has_moved |= moved > 0;
         *free_bytes = free_bytes.saturating_sub(written);
         carried.take_requests(&mut output.messages);
+        if before == 0 && carried.is_exporting() && range != FIRST_RANGE {
+            self.next_export = RangeId(range.0.saturating_add(1));
+        }
+        if carried.wants_to_export() {
+            self.queued.insert(range);
+        } else {
+            self.queued.remove(&range);
+        }
+        if carried.is_idle() {
+            self.busy.remove(&range);
+        } else {
+            self.busy.insert(range);
+        }
         Ok(result)
     }
 
@@ -233,8 +258,36 @@ impl<E: Engine> Carrier<E> {
         }
         // Missed ticks are not made up for: nothing could arrive in the meantime, so nothing is late.
         self.since_tick = Duration::ZERO;
-        for range in self.all() {
-            self.with(range, |carried, around| carried.tick(around))?;
+        let mut ranges = self.busy.clone();
+        if self.free_bytes <= self.settings.reserve_bytes {
+            // Idle ranges may have left something behind that has to go now.
+            ranges.extend(snapshot::staged_ranges(&self.engine)?);
+        }
+        let is_contended = !self.queued.is_empty();
+        for range in ranges {
+            self.with(range, |carried, around| {
+                carried.tick(around)?;
+                if is_contended
+                    && carried.is_exporting()
+                    && carried.unused_ticks > around.settings.snapshots.give_up_ticks
+                {
+                    carried.abandon_exports();
+                }
+                Ok(())
+            })?;
+        }
+        self.start_exports()
+    }
+
+    /// Lets the waiting ranges export in turn, as far as the limit allows.
+    fn start_exports(&mut self) -> Result<(), StoreFault> {
+        for _ in self.exporting..self.settings.exports {
+            let Some(&range) = self.queued.range(self.next_export..).next().or(self.queued.first()) else {
+                break;
+            };
+            self.next_export = range;
+            self.with(range, |carried, around| carried.offer_or_make(around))?;
+            self.next_export = RangeId(range.0.saturating_add(1));
         }
         Ok(())
     }
@@ -245,7 +298,7 @@ impl<E: Engine> Carrier<E> {
         // In some periods, a transfer only waits for its allowance.
         let is_used = std::mem::take(&mut self.has_moved) || self.allowance.left() == 0;
         self.pace.adapt(load, is_used);
-        let is_hurried = self.ranges.values().any(Carried::is_hurried);
+        let is_hurried = self.busy.iter().filter_map(|range| self.ranges.get(range)).any(Carried::is_hurried);
         self.allowance.set_rate(if is_hurried { self.pace.highest() } else { self.pace.rate() });
     }
 
@@ -260,7 +313,7 @@ impl<E: Engine> Carrier<E> {
     /// # Errors
     /// Any error is fatal: the process must stop.
     pub fn work(&mut self, budget: u64) -> Result<bool, StoreFault> {
-        let ranges = self.all();
+        let ranges: Vec<RangeId> = self.busy.iter().copied().collect();
         let next = ranges.partition_point(|range| *range < self.turn);
         let mut more = false;
         for range in ranges[next..].iter().chain(&ranges[..next]) {
@@ -277,10 +330,6 @@ impl<E: Engine> Carrier<E> {
         Ok(more && self.allowance.left() > 0)
     }
 
-    fn all(&self) -> Vec<RangeId> {
-        self.ranges.keys().copied().collect()
-    }
-
     /// Returns the work for the caller that has come up since the last call.
     pub fn take_output(&mut self) -> Output {
         std::mem::take(&mut self.output)
@@ -292,9 +341,12 @@ impl<E: Engine> Carrier<E> {
         &self.counters
     }
 
-    /// Returns the snapshot status of each range.
+    /// Returns the snapshot status of the first range, and of those that are busy or have failed.
     #[must_use]
     pub fn status(&self) -> Vec<RangeStatus> {
-        self.ranges.values().map(Carried::status).collect()
+        let is_shown = |status: &RangeStatus| {
+            status.range == FIRST_RANGE || self.busy.contains(&status.range) || status.last_failure.is_some()
+        };
+        self.ranges.values().map(Carried::status).filter(is_shown).collect()
     }
 }

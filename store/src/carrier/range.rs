@@ -6,10 +6,10 @@ use raft::{LogIndex, NodeId, RangeId, SnapshotId};
 
 use super::{ChunkMessage, Counters, Output, RangeStatus, Settings};
 use crate::engine::{Engine, View};
-use crate::range::applied_in;
-use crate::replica::StoreFault;
+use crate::range::{RangeState, applied_in};
+use crate::replica::{History, StoreFault};
 use crate::snapshot::{
-    Arrived, ChunkContent, ChunkReply, ChunkRequest, Failure, Format, Receiving, Snapshots, Stage,
+    Arrived, ChunkContent, ChunkReply, ChunkRequest, Failure, Format, Piece, Receiving, Snapshots, Stage,
 };
 use crate::store::StoreCall;
 
@@ -46,6 +46,8 @@ pub(super) struct Carried<E: Engine> {
     /// Set if the disk is too full to make a snapshot: the ticks until the next attempt. It is cleared early when space
     /// is freed.
     pub(super) too_little: Option<u32>,
+    /// The ticks since a follower last fetched data from the snapshots that were made here.
+    pub(super) unused_ticks: u32,
 }
 
 /// A follower that needs a snapshot.
@@ -73,6 +75,7 @@ impl<E: Engine> Carried<E> {
             last_failure: None,
             received_bytes: 0,
             too_little: None,
+            unused_ticks: 0,
         }
     }
 
@@ -84,6 +87,37 @@ impl<E: Engine> Carried<E> {
     /// Returns whether this range has a snapshot for a follower that would be left behind if it got that slowly.
     pub(super) fn is_hurried(&self) -> bool {
         self.is_exporting() && self.followers.values().any(|follower| follower.is_late)
+    }
+
+    /// Returns whether a follower waits for a snapshot that has not been begun.
+    pub(super) fn wants_to_export(&self) -> bool {
+        !self.is_exporting() && self.followers.values().any(|follower| follower.waits)
+    }
+
+    /// Returns whether nothing happens until the next event or message, or until this range may export.
+    pub(super) fn is_idle(&self) -> bool {
+        self.requests.is_empty()
+            && !self.is_exporting()
+            && self.snapshots.fetching().is_none()
+            && self.snapshots.installing().is_none()
+            && self.failed.is_none()
+            && self.too_little.is_none()
+    }
+
+    /// Drops the snapshots that were made here. Their followers wait for new ones.
+    pub(super) fn abandon_exports(&mut self) {
+        self.view = None;
+        self.snapshots.abandon_exports();
+        self.followers.values_mut().for_each(|follower| follower.waits = true);
+    }
+
+    /// Reads the history of the received snapshot, if there may be a split in it.
+    fn history(&mut self, around: &Surroundings<'_, E>) -> Result<Option<History>, StoreFault> {
+        let head = self.snapshots.install().map(|install| install.head());
+        let Some(head) = head.filter(|head| head.is_after_split()) else { return Ok(None) };
+        let staging = around.engine.staging(&head.staging())?;
+        let state = RangeState::load(&staging.view(), self.range, around.settings.supported)?;
+        Ok(Some(History { terms: state.terms().collect(), last: head.meta.last.index }))
     }
 
     pub(super) fn status(&self) -> RangeStatus {
@@ -115,6 +149,10 @@ impl<E: Engine> Carried<E> {
     }
 
     pub(super) fn request(&mut self, from: NodeId, request: ChunkRequest, around: &mut Surroundings<'_, E>) {
+        // A follower without enough space only ever reads the beginning.
+        if request.piece != (Piece::List { offset: 0 }) {
+            self.unused_ticks = 0;
+        }
         if self.requests.iter().any(|(node, waiting)| (*node, waiting) == (from, &request)) {
             return;
         }
@@ -134,6 +172,7 @@ impl<E: Engine> Carried<E> {
 
     pub(super) fn tick(&mut self, around: &mut Surroundings<'_, E>) -> Result<(), StoreFault> {
         self.snapshots.tick();
+        self.unused_ticks = self.unused_ticks.saturating_add(1);
         if let Some((id, ticks)) = &mut self.failed {
             *ticks = ticks.saturating_sub(1);
             if *ticks == 0 {
@@ -147,9 +186,7 @@ impl<E: Engine> Carried<E> {
         self.too_little.take_if(|ticks| *ticks == 0 || around.free > 0);
         if around.free == 0 && self.is_exporting() {
             // Their views keep removed data on the disk.
-            self.view = None;
-            self.snapshots.abandon_exports();
-            self.followers.values_mut().for_each(|follower| follower.waits = true);
+            self.abandon_exports();
             self.has_no_room(around);
         }
         if around.free == 0 {
@@ -187,6 +224,7 @@ impl<E: Engine> Carried<E> {
         let view = around.engine.view().in_passing();
         let index = applied_in(&view, range)?.position.index;
         self.view = Some((index, view, format));
+        self.unused_ticks = 0;
         around.output.calls.push(StoreCall::Cover { range, index });
         Ok(())
     }
@@ -271,7 +309,8 @@ impl<E: Engine> Carried<E> {
                 self.last_failure = None;
                 let estimate = self.snapshots.install().map_or(0, |install| install.head().content_bytes);
                 self.received_bytes = estimate.max(before.expected);
-                around.output.calls.push(StoreCall::Received { range, id });
+                let history = self.history(around)?;
+                around.output.calls.push(StoreCall::Received { range, id, history });
                 Ok(false)
             }
             Receiving::Failed(id, failure) => {

@@ -1,13 +1,19 @@
 //! Decoding of effects.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
+use raft::codec::decode_configuration;
+use raft::{Configuration, LogIndex, LogPosition, RangeId, Term};
 
 use super::error::{Damaged, DecodeError, Malformed};
 use super::reader::Reader;
 use super::{
-    Body, Change, ClusterVersion, ConditionFailed, Effects, FORMAT, Fingerprint, Record, Written, kind,
+    Body, Ceiling, Change, ClusterVersion, ConditionFailed, Effects, FORMAT, Fingerprint, Record, SessionUse,
+    Split, Written, kind,
 };
 use crate::canary::{Canary, planted};
+use crate::timestamp::Timestamp;
 
 /// The smallest encoded change: the length of a key, and the marker of a deletion.
 const LEAST_CHANGE: usize = 2;
@@ -18,6 +24,12 @@ const LEAST_CHANGE: usize = 2;
 /// The entry is damaged.
 pub fn verify(bytes: &[u8]) -> Result<(), Damaged> {
     content(bytes).map(drop)
+}
+
+/// Returns whether an entry claims to be a split, without decoding it.
+#[must_use]
+pub fn is_split(bytes: &[u8]) -> bool {
+    bytes.starts_with(&[FORMAT, kind::SPLIT])
 }
 
 /// Returns the bytes that the checksum covers, if it matches.
@@ -45,7 +57,8 @@ pub fn decode(bytes: &Bytes) -> Result<Effects, DecodeError> {
         FORMAT => {}
         found => return Err(DecodeError::NewerFormat { found }),
     }
-    let kind = reader.byte()?;
+    let found = reader.byte()?;
+    let kind = found & !kind::ANCHORED;
     let (epoch, timestamp) = (reader.number()?, reader.timestamp()?);
     let body = match kind {
         kind::TICK => Body::Tick,
@@ -83,13 +96,47 @@ pub fn decode(bytes: &Bytes) -> Result<Effects, DecodeError> {
         kind::SET_CLUSTER_VERSION => {
             Body::SetClusterVersion { version: ClusterVersion(reader.small_number()?) }
         }
-        found => return Err(DecodeError::NewerKind { found }),
+        kind::SPLIT => {
+            let (key, child) = (reader.sized()?, RangeId(reader.number()?));
+            Body::Split(Split { key, child, configuration: reader.configuration()? })
+        }
+        kind::CEILING => Body::Ceiling(reader.ceiling()?),
+        kind::SESSIONS_USED => Body::SessionsUsed(reader.session_uses()?),
+        kind::FORGET_SESSIONS => {
+            let count = reader.count(size_of::<Timestamp>())?;
+            Body::ForgetSessions((0..count).map(|_| reader.timestamp()).collect::<Result<_, _>>()?)
+        }
+        kind::FOLLOWED => Body::Followed { index: LogIndex(reader.number()?) },
+        _ => return Err(DecodeError::NewerKind { found }),
     };
+    let anchor = (found != kind).then(|| reader.sized()).transpose()?;
     reader.end()?;
-    Ok(Effects { epoch, timestamp, body })
+    Ok(Effects { epoch, timestamp, body, anchor })
 }
 
 impl Reader<'_> {
+    pub(crate) fn position(&mut self) -> Result<LogPosition, Malformed> {
+        Ok(LogPosition::new(LogIndex(self.number()?), Term(self.number()?)))
+    }
+
+    pub(crate) fn configuration(&mut self) -> Result<Arc<Configuration>, Malformed> {
+        let decoded = decode_configuration(&self.sized()?).ok().filter(|members| members.is_sound());
+        decoded.ok_or(Malformed::NotCanonical { what: "an invalid list of members" })
+    }
+
+    pub(crate) fn ceiling(&mut self) -> Result<Ceiling, Malformed> {
+        Ok(Ceiling { timestamp: self.timestamp()?, next_range: RangeId(self.number()?) })
+    }
+
+    pub(crate) fn session_uses(&mut self) -> Result<Vec<SessionUse>, Malformed> {
+        let count = self.count(2 * size_of::<Timestamp>())?;
+        let used = |_| {
+            let (session, last_active) = (self.timestamp()?, self.timestamp()?);
+            Ok(SessionUse { session, last_active, acknowledged_below: self.number()? })
+        };
+        (0..count).map(used).collect()
+    }
+
     fn written(&mut self, deleted: u64, record: Option<Record>) -> Result<Written, Malformed> {
         let count = self.count(LEAST_CHANGE)?;
         // Small changes take more memory than input. Reserve only as much as the input has; the rest follows if they

@@ -1,9 +1,13 @@
 //! Encoding of effects.
 
 use bytes::Bytes;
+use raft::codec::encode_configuration;
+use raft::{Configuration, LogPosition};
 
 use super::writer::{Sink, Writer};
-use super::{Body, ConditionFailed, Effects, FORMAT, Fingerprint, Record, Written, kind};
+use super::{
+    Body, Ceiling, ConditionFailed, Effects, FORMAT, Fingerprint, Record, SessionUse, Written, kind,
+};
 
 /// Encodes an entry in a single allocation.
 ///
@@ -24,11 +28,23 @@ pub fn encode(effects: &Effects) -> Bytes {
 fn write(effects: &Effects, out: &mut impl Sink) {
     let mut writer = Writer::new(out);
     writer.byte(FORMAT);
-    writer.byte(kind_of(&effects.body));
+    writer.byte(kind_of(&effects.body) | effects.anchor.as_ref().map_or(0, |_| kind::ANCHORED));
     writer.number(effects.epoch);
     writer.timestamp(effects.timestamp);
     match &effects.body {
         Body::Tick => {}
+        Body::Split(split) => {
+            writer.sized(&split.key);
+            writer.number(split.child.0);
+            writer.configuration(&split.configuration);
+        }
+        Body::Ceiling(ceiling) => writer.ceiling(*ceiling),
+        Body::SessionsUsed(uses) => writer.session_uses(uses),
+        Body::ForgetSessions(sessions) => {
+            writer.count(sessions.len());
+            sessions.iter().for_each(|session| writer.timestamp(*session));
+        }
+        Body::Followed { index } => writer.number(index.0),
         Body::OpenSession { owner } => writer.owner(*owner),
         Body::SetPolicy { content } => writer.sized(content),
         Body::Written(written) => writer.written(written),
@@ -45,6 +61,9 @@ fn write(effects: &Effects, out: &mut impl Sink) {
         }
         Body::ReleaseHold { id } => writer.number(*id),
         Body::SetClusterVersion { version } => writer.number(u64::from(version.0)),
+    }
+    if let Some(anchor) = &effects.anchor {
+        writer.sized(anchor);
     }
 }
 
@@ -66,10 +85,40 @@ fn kind_of(body: &Body) -> u8 {
         Body::SetPolicy { .. } => kind::SET_POLICY,
         Body::ReleaseHold { .. } => kind::RELEASE_HOLD,
         Body::SetClusterVersion { .. } => kind::SET_CLUSTER_VERSION,
+        Body::Split(_) => kind::SPLIT,
+        Body::Ceiling(_) => kind::CEILING,
+        Body::SessionsUsed(_) => kind::SESSIONS_USED,
+        Body::ForgetSessions(_) => kind::FORGET_SESSIONS,
+        Body::Followed { .. } => kind::FOLLOWED,
     }
 }
 
 impl<S: Sink> Writer<'_, S> {
+    pub(crate) fn position(&mut self, position: LogPosition) {
+        self.number(position.index.0);
+        self.number(position.term.0);
+    }
+
+    pub(crate) fn configuration(&mut self, configuration: &Configuration) {
+        let mut encoded = Vec::new();
+        encode_configuration(configuration, &mut encoded);
+        self.sized(&encoded);
+    }
+
+    pub(crate) fn ceiling(&mut self, ceiling: Ceiling) {
+        self.timestamp(ceiling.timestamp);
+        self.number(ceiling.next_range.0);
+    }
+
+    pub(crate) fn session_uses(&mut self, uses: &[SessionUse]) {
+        self.count(uses.len());
+        for used in uses {
+            self.timestamp(used.session);
+            self.timestamp(used.last_active);
+            self.number(used.acknowledged_below);
+        }
+    }
+
     fn written(&mut self, written: &Written) {
         let rise = written.changes.is_sorted_by(|a, b| a.key < b.key);
         assert!(rise, "the changes of a write must be on keys that rise");

@@ -2,7 +2,7 @@
 //! replica.
 //!
 //! ```text
-//! entry    = FORMAT kind epoch timestamp body crc       nothing may follow
+//! entry    = FORMAT kind epoch timestamp body [anchor] crc
 //! written  = deleted recorded [record] count change*    the keys of the changes rise strictly
 //! change   = length key value
 //! failed   = record index version value
@@ -30,10 +30,13 @@ pub(crate) mod reader;
 mod types;
 pub(crate) mod writer;
 
-pub use decode::{decode, verify};
+pub use decode::{decode, is_split, verify};
 pub use encode::encode;
 pub use error::{Damaged, DecodeError, Malformed};
-pub use types::{Body, Change, ClusterVersion, ConditionFailed, Effects, Fingerprint, Record, Written};
+pub use types::{
+    Body, Ceiling, Change, ClusterVersion, ConditionFailed, Effects, Fingerprint, Record, SessionUse, Split,
+    Written,
+};
 
 /// The first byte of every encoding.
 pub const FORMAT: u8 = 1;
@@ -60,4 +63,11 @@ mod kind {
     /// [`HOLD`], followed by the 16 bytes of an owner.
     pub const OWNED_HOLD: u8 = 15;
     pub const SET_POLICY: u8 = 16;
+    pub const SPLIT: u8 = 17;
+    pub const CEILING: u8 = 18;
+    pub const SESSIONS_USED: u8 = 19;
+    pub const FORGET_SESSIONS: u8 = 20;
+    pub const FOLLOWED: u8 = 21;
+    /// Added to a kind if an anchor follows the body.
+    pub const ANCHORED: u8 = 0x80;
 }

@@ -1,6 +1,9 @@
 //! Decoded effects.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
+use raft::{Configuration, LogIndex, RangeId};
 
 use crate::request::{Owner, WriteOutcome};
 use crate::timestamp::Timestamp;
@@ -14,6 +17,8 @@ pub struct Effects {
     pub timestamp: Timestamp,
     /// The changes.
     pub body: Body,
+    /// In a child, the first key of a write with a record. The record goes where this key goes.
+    pub anchor: Option<Bytes>,
 }
 
 /// The changes of an entry.
@@ -74,6 +79,50 @@ pub enum Body {
         /// The policy.
         content: Bytes,
     },
+    /// Gives the upper part of the keys to a new range.
+    Split(Split),
+    /// Raises the ceiling of the clock. Only in the system range.
+    Ceiling(Ceiling),
+    /// Records that sessions have written to user ranges. Only in the system range.
+    SessionsUsed(Vec<SessionUse>),
+    /// Drops the records of sessions about which the system range knows all that matters. Only in user ranges.
+    ForgetSessions(Vec<Timestamp>),
+    /// Records that only voters of the system range vote here. Only in user ranges.
+    Followed {
+        /// The index of the configuration in the log of the system range.
+        index: LogIndex,
+    },
+}
+
+/// The split of a range.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Split {
+    /// The first key of the child.
+    pub key: Bytes,
+    /// The new range.
+    pub child: RangeId,
+    /// Its members, which are those of the parent.
+    pub configuration: Arc<Configuration>,
+}
+
+/// What the leaders of the system range may have handed out so far.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Ceiling {
+    /// The highest timestamp.
+    pub timestamp: Timestamp,
+    /// The range id after the highest one.
+    pub next_range: RangeId,
+}
+
+/// What a user range knows about a session.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct SessionUse {
+    /// The session.
+    pub session: Timestamp,
+    /// The timestamp of its last recorded write.
+    pub last_active: Timestamp,
+    /// The client has received the outcome of every write with a lower number.
+    pub acknowledged_below: u64,
 }
 
 /// The changes of a write.
@@ -138,15 +187,25 @@ impl ClusterVersion {
     pub const SETTLES: ClusterVersion = ClusterVersion(2);
     /// There is a policy, and sessions and holds have owners.
     pub const ACCESS: ClusterVersion = ClusterVersion(3);
+    /// Ranges can be split.
+    pub const RANGES: ClusterVersion = ClusterVersion(4);
     /// The newest version that this program supports.
-    pub const NEWEST: ClusterVersion = Self::ACCESS;
+    pub const NEWEST: ClusterVersion = Self::RANGES;
 }
 
 impl Effects {
     /// Returns the lowest cluster version at which these effects may be proposed.
     #[must_use]
     pub fn needed_version(&self) -> ClusterVersion {
+        if self.anchor.is_some() {
+            return ClusterVersion::RANGES;
+        }
         match self.body {
+            Body::Split(_)
+            | Body::Ceiling(_)
+            | Body::SessionsUsed(_)
+            | Body::ForgetSessions(_)
+            | Body::Followed { .. } => ClusterVersion::RANGES,
             Body::SetPolicy { .. }
             | Body::OpenSession { owner: Some(_) }
             | Body::Hold { owner: Some(_), .. } => ClusterVersion::ACCESS,

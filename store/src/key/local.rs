@@ -14,6 +14,9 @@ const CLUSTER_VERSION: u8 = 0x03;
 const GC_THRESHOLD: u8 = 0x04;
 const SESSION_FLOOR: u8 = 0x05;
 const POLICY: u8 = 0x06;
+const CEILING: u8 = 0x07;
+const BIRTH: u8 = 0x08;
+const FOLLOWED: u8 = 0x09;
 const SESSION: u8 = 0x10;
 const SESSION_WRITE: u8 = 0x11;
 const HOLD: u8 = 0x20;
@@ -34,6 +37,12 @@ pub enum Local {
     SessionFloor,
     /// The policy of the cluster.
     Policy,
+    /// The ceiling of the clock.
+    Ceiling,
+    /// The split that created the range.
+    Birth,
+    /// The last configuration of the system range that the voters have followed.
+    Followed,
     /// A session.
     Session(
         /// Its id: the timestamp at which it was opened.
@@ -67,6 +76,9 @@ impl fmt::Display for Local {
             Local::GcThreshold => f.write_str("the garbage collection threshold"),
             Local::SessionFloor => f.write_str("the session floor"),
             Local::Policy => f.write_str("the policy"),
+            Local::Ceiling => f.write_str("the ceiling of the clock"),
+            Local::Birth => f.write_str("the split that created the range"),
+            Local::Followed => f.write_str("the configuration that the range has followed"),
             Local::Session(session) => write!(f, "session {session}"),
             Local::SessionWrite(session, number) => write!(f, "write {number} of session {session}"),
             Local::Hold(id) => write!(f, "hold {id}"),
@@ -101,6 +113,9 @@ pub fn local(range: RangeId, what: Local) -> Vec<u8> {
         Local::GcThreshold => (GC_THRESHOLD, [None; 2]),
         Local::SessionFloor => (SESSION_FLOOR, [None; 2]),
         Local::Policy => (POLICY, [None; 2]),
+        Local::Ceiling => (CEILING, [None; 2]),
+        Local::Birth => (BIRTH, [None; 2]),
+        Local::Followed => (FOLLOWED, [None; 2]),
         Local::Session(session) => (SESSION, [Some(session.0), None]),
         Local::SessionWrite(session, number) => (SESSION_WRITE, [Some(session.0), Some(number)]),
         Local::Hold(id) => (HOLD, [Some(id), None]),
@@ -156,6 +171,9 @@ pub fn decode_local(engine_key: &[u8]) -> Result<(RangeId, Local), DecodeError> 
         GC_THRESHOLD => Local::GcThreshold,
         SESSION_FLOOR => Local::SessionFloor,
         POLICY => Local::Policy,
+        CEILING => Local::Ceiling,
+        BIRTH => Local::Birth,
+        FOLLOWED => Local::Followed,
         SESSION => Local::Session(Timestamp(number(&mut rest)?)),
         SESSION_WRITE => Local::SessionWrite(Timestamp(number(&mut rest)?), number(&mut rest)?),
         HOLD => Local::Hold(number(&mut rest)?),

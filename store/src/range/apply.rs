@@ -5,7 +5,7 @@ use thiserror::Error;
 
 use super::state::{Hold, Policy, RangeState, Recorded, Session, codec};
 use crate::canary::{Canary, planted};
-use crate::effects::{Body, ClusterVersion, DecodeError, Effects, Record, decode};
+use crate::effects::{Body, ClusterVersion, DecodeError, Effects, Record, SessionUse, decode};
 use crate::engine::Batch;
 use crate::key::{Local, encode_value, local, version};
 use crate::request::{Owner, WriteOutcome};
@@ -18,6 +18,8 @@ pub struct AppliedEntries {
     pub batch: Batch,
     /// The results of all entries that hold a command.
     pub commands: Vec<AppliedCommand>,
+    /// The new range, if the entry is a split. The caller must [finish](RangeState::finish_split) it.
+    pub child: Option<RangeState>,
 }
 
 /// The result of one command, for the client that proposed it.
@@ -90,9 +92,10 @@ pub enum ApplyFault {
 /// An entry cannot be applied. Nothing may be written, `state` is unusable, and the replica must stop.
 ///
 /// # Panics
-/// The entries do not follow the applied position.
+/// The entries do not follow the applied position, or are not one of their [runs](super::runs).
 pub fn apply(state: &mut RangeState, entries: &[Entry]) -> Result<AppliedEntries, ApplyError> {
     let mut batch = Batch::default();
+    let mut child = None;
     let mut commands = Vec::with_capacity(entries.len());
     if state.applied.position.index == LogIndex::ZERO && !entries.is_empty() {
         batch.put(local(state.range, Local::Descriptor), codec::encode_descriptor(&state.descriptor));
@@ -107,7 +110,9 @@ pub fn apply(state: &mut RangeState, entries: &[Entry]) -> Result<AppliedEntries
         if let Payload::Command(bytes) = &entry.payload {
             let effects = decode(bytes).map_err(|error| ApplyError { at, fault: error.into() })?;
             let (timestamp, outcome) = (effects.timestamp, effects.outcome());
-            state.command(effects, outcome.clone(), &mut batch).map_err(|fault| ApplyError { at, fault })?;
+            let applied = state.command(at, effects, &mut batch);
+            child = applied.map_err(|fault| ApplyError { at, fault })?;
+            assert!(child.is_none() || entries.len() == 1, "a split is applied alone");
             commands.push(AppliedCommand { position: at, timestamp, outcome });
         }
         state.applied.position = at;
@@ -116,7 +121,7 @@ pub fn apply(state: &mut RangeState, entries: &[Entry]) -> Result<AppliedEntries
     if !entries.is_empty() {
         batch.put(local(state.range, Local::Applied), codec::encode_applied(&state.applied));
     }
-    Ok(AppliedEntries { batch, commands })
+    Ok(AppliedEntries { batch, commands, child: child.map(|child| *child) })
 }
 
 impl RangeState {
@@ -135,12 +140,13 @@ impl RangeState {
         }
     }
 
+    /// Applies a command. Returns the child if it is a split.
     fn command(
         &mut self,
+        at: LogPosition,
         effects: Effects,
-        outcome: Option<WriteOutcome>,
         batch: &mut Batch,
-    ) -> Result<(), ApplyFault> {
+    ) -> Result<Option<Box<Self>>, ApplyFault> {
         let timestamp = effects.timestamp;
         if effects.epoch != self.descriptor.epoch {
             return Err(ApplyFault::WrongEpoch { found: effects.epoch, epoch: self.descriptor.epoch });
@@ -150,8 +156,9 @@ impl RangeState {
             return Err(ApplyFault::TimestampBack { found: timestamp, applied });
         }
         if let Some(record) = effects.record() {
-            self.record(record, outcome, timestamp, batch)?;
+            self.record(record, &Recorded::of(&effects), timestamp, batch)?;
         }
+        self.applied.timestamp = timestamp;
         match effects.body {
             Body::Tick | Body::ConditionFailed(_) | Body::GivenUp(_) => {}
             Body::Written(written) => {
@@ -183,37 +190,53 @@ impl RangeState {
                 self.policy = Policy { version: timestamp, content };
                 batch.put(local(self.range, Local::Policy), codec::encode_policy(&self.policy));
             }
+            Body::Split(split) => return Ok(Some(Box::new(self.split(split, at, timestamp, batch)))),
+            Body::Ceiling(ceiling) => {
+                self.ceiling = ceiling;
+                // User ranges may write up to here, so the GC threshold has to follow.
+                self.applied.last_write = ceiling.timestamp;
+                batch.put(local(self.range, Local::Ceiling), codec::encode_ceiling(ceiling));
+            }
+            Body::SessionsUsed(uses) => uses.iter().for_each(|used| self.use_session(used, batch)),
+            Body::ForgetSessions(ids) => ids.into_iter().for_each(|id| self.close_session(id, batch)),
+            Body::Followed { index } => {
+                self.followed = index;
+                batch.put(local(self.range, Local::Followed), codec::encode_followed(index));
+            }
         }
-        self.applied.timestamp = timestamp;
-        Ok(())
+        Ok(None)
     }
 
     fn record(
         &mut self,
         record: &Record,
-        outcome: Option<WriteOutcome>,
+        recorded: &Recorded,
         timestamp: Timestamp,
         batch: &mut Batch,
     ) -> Result<(), ApplyFault> {
-        let Record { session: id, number, acknowledged_below, request } = *record;
-        if planted(Canary::ExpiredSessionExecutes) && !self.sessions.contains_key(&id) {
+        let Record { session: id, number, acknowledged_below, .. } = *record;
+        // A child learns of a session with its first write. The leader has checked it against the system range.
+        if (self.is_child() || planted(Canary::ExpiredSessionExecutes)) && !self.sessions.contains_key(&id) {
             self.open_session(id, None, batch);
         }
-        let session = self.sessions.get_mut(&id).ok_or(ApplyFault::NoSession { session: id })?;
-        session.last_active = timestamp;
-        if acknowledged_below > session.acknowledged_below {
-            session.acknowledged_below = acknowledged_below;
-            while let Some(acknowledged) = session.writes.first().copied().filter(|n| *n < acknowledged_below)
-            {
-                session.writes.remove(&acknowledged);
-                batch.delete(local(self.range, Local::SessionWrite(id, acknowledged)));
-            }
-        }
-        session.writes.insert(number);
-        batch.put(local(self.range, Local::Session(id)), codec::encode_session(session));
-        let recorded = codec::encode_outcome(&Recorded { outcome, request });
+        self.sessions.get_mut(&id).ok_or(ApplyFault::NoSession { session: id })?.writes.insert(number);
+        self.use_session(&SessionUse { session: id, last_active: timestamp, acknowledged_below }, batch);
+        let recorded = codec::encode_outcome(recorded);
         batch.put(local(self.range, Local::SessionWrite(id, number)), recorded);
         Ok(())
+    }
+
+    /// Notes the use of a session, unless it has ended, and drops the outcomes that its client has received.
+    fn use_session(&mut self, used: &SessionUse, batch: &mut Batch) {
+        let SessionUse { session: id, last_active, acknowledged_below } = *used;
+        let Some(session) = self.sessions.get_mut(&id) else { return };
+        session.last_active = session.last_active.max(last_active);
+        session.acknowledged_below = session.acknowledged_below.max(acknowledged_below);
+        while let Some(acknowledged) = session.writes.first().copied().filter(|n| *n < acknowledged_below) {
+            session.writes.remove(&acknowledged);
+            batch.delete(local(self.range, Local::SessionWrite(id, acknowledged)));
+        }
+        batch.put(local(self.range, Local::Session(id)), codec::encode_session(session));
     }
 
     fn open_session(&mut self, id: Timestamp, owner: Option<Owner>, batch: &mut Batch) {

@@ -11,6 +11,7 @@
 //! and the log alone.
 
 mod apply;
+mod bounds;
 mod effort;
 mod error;
 mod evaluate;
@@ -19,6 +20,7 @@ pub mod gc;
 mod hash;
 mod overlay;
 pub mod read;
+mod split;
 mod state;
 #[cfg(test)]
 mod tests;
@@ -30,4 +32,5 @@ pub use evaluate::{Evaluated, Evaluator, Proposal, Survey, Tick};
 pub use flushed::{applied_in, flushed_applied};
 pub use hash::state_hash;
 pub use overlay::Overlay;
-pub use state::{Applied, Descriptor, Hold, Policy, RangeKind, RangeState, Recorded, Session};
+pub use split::{FIRST_CHILD, runs};
+pub use state::{Applied, Birth, Descriptor, Hold, Policy, RangeKind, RangeState, Recorded, Session};

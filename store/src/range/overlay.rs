@@ -9,8 +9,8 @@ use raft::{LogIndex, LogPosition, Term};
 
 use super::state::{Hold, RangeState, Recorded, Session};
 use crate::canary::{Canary, planted};
-use crate::effects::{Body, Effects};
-use crate::request::Owner;
+use crate::effects::{Body, Ceiling, Effects};
+use crate::request::{Owner, Query};
 use crate::timestamp::Timestamp;
 
 /// The effects in flight of one leadership. The overlay is dropped as a whole when the leadership ends.
@@ -101,10 +101,19 @@ impl Overlay {
                 (session.touched, session.expired) = (index, !planted(Canary::CloseMissedInFlight));
             }
             Body::ExpireSessions { floor } => self.expire_sessions(state, index, *floor),
+            Body::SessionsUsed(uses) => {
+                for used in uses {
+                    let Some(applied) = state.sessions().get(&used.session) else { continue };
+                    let new = || PendingSession::new(index, applied.last_active);
+                    let session = self.sessions.entry(used.session).or_insert_with(new);
+                    (session.touched, session.last_active) =
+                        (index, session.last_active.max(used.last_active));
+                }
+            }
             _ => {}
         }
         if let Some(record) = effects.record() {
-            let recorded = Recorded { outcome: effects.outcome(), request: record.request };
+            let recorded = Recorded::of(&effects);
             let session =
                 self.sessions.entry(record.session).or_insert_with(|| PendingSession::new(index, timestamp));
             session.touched = index;
@@ -150,10 +159,27 @@ impl Overlay {
                 }
             } else if matches!(
                 effects.body,
-                Body::OpenSession { .. } | Body::CloseSession { .. } | Body::ExpireSessions { .. }
+                Body::OpenSession { .. }
+                    | Body::CloseSession { .. }
+                    | Body::ExpireSessions { .. }
+                    | Body::SessionsUsed(_)
             ) {
                 self.sessions.retain(|_, session| session.touched > at);
             }
+        }
+    }
+
+    /// Returns whether a split is in flight. Nothing may be proposed after it until it is applied.
+    pub(crate) fn is_splitting(&self) -> bool {
+        self.in_flight.back().is_some_and(|(_, effects)| matches!(effects.body, Body::Split(_)))
+            && !planted(Canary::ProposesAfterSplit)
+    }
+
+    /// Returns the last entry in flight that may change the result of a query.
+    pub(crate) fn affecting(&self, query: &Query) -> LogIndex {
+        match query {
+            Query::Get { key } => self.key(key).map_or(LogIndex::ZERO, |pending| pending.index),
+            Query::Scan(_) => self.last,
         }
     }
 
@@ -240,6 +266,15 @@ impl Overlay {
             _ => None,
         });
         pending.fold(state.gc_threshold(), Timestamp::max)
+    }
+
+    /// Returns the ceiling of the clock after the effects in flight.
+    pub(crate) fn ceiling(&self, state: &RangeState) -> Ceiling {
+        let pending = self.in_flight.iter().rev().find_map(|(_, effects)| match effects.body {
+            Body::Ceiling(ceiling) => Some(ceiling),
+            _ => None,
+        });
+        pending.unwrap_or(state.ceiling())
     }
 
     /// Returns the version of the policy after the effects in flight.

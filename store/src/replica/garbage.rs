@@ -20,10 +20,6 @@ const CHANGED_PART: usize = 8;
 /// The next sweep also starts after a rest of this many times the duration of the last one.
 const REST: u32 = 10;
 
-/// The pause after a step, as a multiple of its duration. The duration includes the work that was done alongside, so
-/// that removal slows down when the disk is slow or the node is busy.
-const PAUSE: u32 = 4;
-
 /// The approximate size of a removal in memory and in the next flush.
 const REMOVAL_BYTES: usize = 64;
 
@@ -52,10 +48,6 @@ impl Held {
 /// The progress of garbage removal.
 #[derive(Debug, Default)]
 pub(super) struct Sweeping {
-    /// When the next step may be due.
-    due: Time,
-    /// When the last step started. `None` once its duration is known.
-    stepped: Option<Time>,
     /// Where the next step starts. `None` between two sweeps.
     from: Option<Vec<u8>>,
     /// The threshold of the current sweep.
@@ -73,18 +65,6 @@ pub(super) struct Sweeping {
 }
 
 impl Sweeping {
-    /// Returns when the next call is due. After a step it is due at once, so that its time marks the end of the step.
-    pub(super) fn due(&self) -> Time {
-        if self.stepped.is_some() { Time::ZERO } else { self.due }
-    }
-
-    /// Notes the end of a step, and schedules the next one after a pause of at least `least`.
-    fn pause(&mut self, now: Time, least: Duration) {
-        if let Some(stepped) = self.stepped.take() {
-            self.due = now + least.max(PAUSE * now.since(stepped));
-        }
-    }
-
     /// Counts applied changes and their total size.
     pub(super) fn applied(&mut self, changes: usize, bytes: usize) {
         self.written += changes + effort(bytes);
@@ -115,10 +95,9 @@ impl Replica {
         Ok(())
     }
 
-    pub(super) fn raise_threshold<L, E: Engine>(&mut self, host: &Host<'_, L, E>) -> Result<(), StoreFault> {
-        let retention = self.retention(host);
-        let Some(wanted) = wanted_threshold(&self.versions, host.now.time, retention) else { return Ok(()) };
-        self.propose_unasked(host, |evaluator, clock| evaluator.raise_gc_threshold(wanted, clock))
+    /// Returns the GC threshold that the retention time allows.
+    pub(super) fn wanted_threshold<L, E>(&self, host: &Host<'_, L, E>) -> Timestamp {
+        wanted_threshold(&self.versions, host.now.time, self.retention(host)).unwrap_or_default()
     }
 
     /// Returns the retention time: the configured one, or the minimum while disk space is low.
@@ -130,31 +109,31 @@ impl Replica {
         }
     }
 
-    /// Removes garbage below the flushed threshold in one step, if a step is due.
-    pub(super) fn sweep<L, E: Engine>(
+    /// Returns whether the threshold has risen since the last sweep.
+    pub(super) fn may_have_garbage(&self) -> bool {
+        self.state.gc_threshold() > self.sweeping.done
+    }
+
+    /// Removes some garbage below the flushed threshold. Returns whether the sweep has more steps.
+    pub(crate) fn sweep<L, E: Engine>(
         &mut self,
         host: &Host<'_, L, E>,
         out: &mut Gathered,
-    ) -> Result<(), StoreFault> {
+    ) -> Result<bool, StoreFault> {
         let now = host.now.time;
-        self.sweeping.pause(now, host.settings.sweep_pause);
-        if now < self.sweeping.due {
-            return Ok(());
-        }
-        self.sweeping.due = now + host.settings.upkeep;
         if self.installing || self.lost_disk {
-            return Ok(());
+            return Ok(false);
         }
         let span = user_span(&self.state.descriptor().start, &self.state.descriptor().end);
         if self.sweeping.from.is_none() {
             let threshold = flushed_threshold(host.engine, self.state.range())?;
             let is_short = host.peers.spare_bytes() == 0;
             if threshold <= self.sweeping.done || !is_short && !self.sweeping.is_worth_it(now) {
-                return Ok(());
+                return Ok(false);
             }
             self.sweeping.begin(now, threshold, span.start.clone());
         }
-        let Some(from) = self.sweeping.from.take() else { return Ok(()) };
+        let Some(from) = self.sweeping.from.take() else { return Ok(false) };
         let (threshold, budget) = (self.sweeping.threshold, host.settings.sweep_versions);
         let step = gc_batch(&host.engine.view().in_passing(), &span, &from, threshold, budget)?;
         self.sweeping.effort += step.effort;
@@ -163,26 +142,9 @@ impl Replica {
             host.engine.write(step.batch)?;
         }
         self.sweeping.from = step.next;
-        match self.sweeping.from {
-            Some(_) => self.sweeping.stepped = Some(now),
-            None => self.sweeping.end(now),
+        if self.sweeping.from.is_none() {
+            self.sweeping.end(now);
         }
-        Ok(())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn slow_steps_are_followed_by_long_pauses() {
-        let at = |millis| Time::ZERO + Duration::from_millis(millis);
-        for (over, next) in [(101, 111), (130, 250)] {
-            let mut sweeping = Sweeping { stepped: Some(at(100)), ..Sweeping::default() };
-            assert!(sweeping.due() < at(100), "the end of the step must be noticed at once");
-            sweeping.pause(at(over), Duration::from_millis(10));
-            assert_eq!(sweeping.due(), at(next));
-        }
+        Ok(self.sweeping.from.is_some())
     }
 }

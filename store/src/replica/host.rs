@@ -1,14 +1,18 @@
 //! The inputs that a replica needs for every call, and the outputs that it collects.
 
 use raft::{
-    ChangeResult, LogIndex, LogRead, NodeId, Outgoing, RangeId, SnapshotFetch, SnapshotMeta, WriteSeq,
+    ChangeResult, LogIndex, LogRead, NodeId, Outgoing, RangeId, SnapshotFetch, SnapshotMeta, Target, WriteSeq,
 };
 
+use super::Replica;
 use super::peers::{Now, Peers};
 use super::settings::Settings;
-use crate::effects::ClusterVersion;
+use crate::effects::{ClusterVersion, SessionUse};
 use crate::log_store::LogItem;
-use crate::request::{self, Reply, RequestError, Token};
+use crate::note::Note;
+use crate::range::RangeState;
+use crate::request::{self, Call, Reply, RequestError, Token};
+use crate::timestamp::Timestamp;
 
 /// The environment of a replica.
 #[derive(Debug)]
@@ -23,6 +27,14 @@ pub struct Host<'a, L, E> {
     pub settings: &'a Settings,
     /// Reports of other nodes.
     pub peers: &'a Peers,
+    /// For a child: this node's replica of the system range.
+    pub system: Option<&'a Replica>,
+    /// The last timestamp of the last grant. Every write that this node has yet to propose gets a higher one.
+    pub issued: Timestamp,
+    /// How many children this node has. They share its budgets.
+    pub children: usize,
+    /// How many of them have had writes lately.
+    pub busy: usize,
 }
 
 /// Everything that replicas want to be done since the last output was taken.
@@ -50,6 +62,18 @@ pub struct Gathered {
     pub applied_bytes: usize,
     /// Whether one of them replaced the policy, or changed the members of a cluster that has one.
     pub access_changed: bool,
+    /// Notes to send.
+    pub(crate) notes: Vec<(Target, Note)>,
+    /// Requests that have to be routed again.
+    pub(crate) returned: Vec<Call>,
+    /// Ranges that need timestamps.
+    pub(crate) asking: Vec<RangeId>,
+    /// Ranges that may have garbage to remove.
+    pub(crate) sweeps: Vec<RangeId>,
+    /// The children of the splits that were applied.
+    pub(crate) born: Vec<RangeState>,
+    /// What the system range should learn about sessions.
+    pub(crate) session_uses: Vec<SessionUse>,
 }
 
 impl Gathered {
@@ -85,6 +109,11 @@ pub enum SnapshotEvent {
         range: RangeId,
         /// The follower.
         to: NodeId,
+    },
+    /// The snapshots that were made of a range must no longer be offered.
+    Obsolete {
+        /// The range.
+        range: RangeId,
     },
     /// The response to [`StoreCall::Cover`](crate::store::StoreCall::Cover). The log after `meta` is kept until a
     /// snapshot of it is offered, up to the limit of a transfer.
@@ -149,6 +178,7 @@ impl SnapshotEvent {
             | SnapshotEvent::Fetch { range, .. }
             | SnapshotEvent::Install { range, .. }
             | SnapshotEvent::Unneeded { range }
+            | SnapshotEvent::Obsolete { range }
             | SnapshotEvent::IntentDurable { range }
             | SnapshotEvent::Installed { range }
             | SnapshotEvent::LogCut { range, .. } => *range,

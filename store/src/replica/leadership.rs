@@ -1,14 +1,16 @@
 //! State that a replica has only while it leads.
 
-use raft::{Configuration, LogIndex, RoleKind, Term, Time};
+use raft::{Configuration, FollowerState, LogIndex, NodeId, RoleKind, Term, Time};
 
 use super::Replica;
+use super::clock::Issuer;
 use super::error::SHORT_MILLIS;
 use super::host::{Gathered, Host};
+use super::jobs::Jobs;
 use crate::canary::{Canary, planted};
 use crate::range::Overlay;
 use crate::request::RequestError;
-use crate::timestamp::MedianClock;
+use crate::timestamp::{Earliest, MedianClock, Timestamp};
 
 /// The state of one leadership.
 #[derive(Debug)]
@@ -21,6 +23,14 @@ pub(super) struct Leadership {
     clock_at: Option<Time>,
     /// The earliest time of the next attempt to hand over the leadership because of low disk space.
     pub(super) hand_over_due: Time,
+    /// When the leadership began.
+    since: Time,
+    /// In the system range: the clock.
+    pub(super) issuer: Issuer,
+    /// In a child: the work that waits for timestamps.
+    pub(super) jobs: Jobs,
+    /// In a child: the timestamp of the job that is being done.
+    pub(super) granted: Option<Timestamp>,
 }
 
 impl Replica {
@@ -33,6 +43,8 @@ impl Replica {
         self.leader = status.leader;
         self.lost_disk = status.role == RoleKind::LostDisk;
         self.configuration = status.configuration;
+        self.members = status.committed_configuration;
+        self.lags = status.behind.unwrap_or(self.lags);
         let leads = (status.role == RoleKind::Leader).then_some(status.term);
         if self.leadership.as_ref().map(|leadership| leadership.term) == leads {
             return;
@@ -40,8 +52,10 @@ impl Replica {
         if leads.is_none() && planted(Canary::OverlaySurvives) {
             return;
         }
-        let before = self.leadership.take();
-        if before.is_some() {
+        let mut before = self.leadership.take();
+        if let Some(before) = &mut before {
+            before.jobs.abandon(out);
+            self.end_transfers(self.transfers.followers(), out);
             self.awaited.lost(host.now.time);
             self.abandon_reads(out);
             self.transfers.lost();
@@ -55,6 +69,10 @@ impl Replica {
             clock: MedianClock::default(),
             clock_at: None,
             hand_over_due: Time::default(),
+            since: host.now.time,
+            issuer: Issuer::after(self.state.ceiling()),
+            jobs: Jobs::default(),
+            granted: None,
         });
         self.abandon_surveys(out);
     }
@@ -64,8 +82,38 @@ impl Replica {
         let Some(leadership) = &mut self.leadership else { return };
         match &mut leadership.overlay {
             Some(overlay) => overlay.applied(index),
-            None => leadership.overlay = Overlay::begin(leadership.term, &self.state),
+            None => {
+                leadership.overlay = Overlay::begin(leadership.term, &self.state);
+                leadership.issuer = Issuer::after(self.state.ceiling());
+            }
         }
+    }
+
+    /// Returns the effects in flight, if this replica leads and is ready to evaluate requests.
+    pub(super) fn overlay(&self) -> Option<&Overlay> {
+        self.leadership.as_ref()?.overlay.as_ref()
+    }
+
+    pub(crate) fn leader(&self) -> Option<NodeId> {
+        self.leader
+    }
+
+    /// Returns since when this replica leads, if it does.
+    pub(crate) fn leads_since(&self) -> Option<Time> {
+        self.leadership.as_ref().map(|leadership| leadership.since)
+    }
+
+    /// Starts to transfer the leadership if that will be quick. Returns whether it did.
+    pub(crate) fn hand_over<L, E>(&mut self, host: &Host<'_, L, E>, to: NodeId) -> bool {
+        let status = self.raft.status(host.now.time);
+        let least = status.commit.0.saturating_sub(host.settings.raft.caught_up_entries);
+        let is_near = status.followers.iter().any(|of| {
+            of.node == to && of.state == FollowerState::Replicate && of.matched.0 >= least && !of.held_back
+        });
+        is_near
+            && self.configuration.is_voter(to)
+            && !self.is_unsettled()
+            && self.transfer_leadership(host, to).is_ok()
     }
 
     /// Returns the reason why this replica cannot evaluate requests.
@@ -88,14 +136,18 @@ pub(super) fn ready<'a, L, E>(
     leadership: Option<&'a mut Leadership>,
     host: &Host<'_, L, E>,
     configuration: &Configuration,
-) -> Option<(&'a Overlay, &'a mut MedianClock)> {
-    let Leadership { overlay, clock, clock_at, .. } = leadership?;
+) -> Option<(&'a Overlay, Earliest)> {
+    let Leadership { overlay, clock, clock_at, issuer, granted, .. } = leadership?;
     let overlay = overlay.as_ref()?;
+    if host.system.is_some() {
+        // Without a grant, a child only evaluates to see whether there is anything to do.
+        return Some((overlay, Earliest(granted.unwrap_or_default())));
+    }
     if *clock_at != Some(host.now.time) {
         *clock_at = Some(host.now.time);
         let clocks = host.peers.clocks(host.now, configuration);
         let mut millis: Vec<_> = clocks.into_iter().map(|(_, millis)| millis).collect();
         clock.observe(&mut millis);
     }
-    Some((overlay, clock))
+    Some((overlay, Earliest(clock.physical().max(issuer.issued().next()))))
 }

@@ -27,13 +27,25 @@ impl LogSize {
         Self { policy, begins_after: base, base: (base, 0), last: (base, 0), marks: VecDeque::new() }
     }
 
+    /// Changes the limits.
+    pub(super) fn set_policy(&mut self, policy: Compaction) {
+        self.policy = policy;
+        self.mark();
+    }
+
     /// Adds the next applied entry.
     pub(super) fn add(&mut self, index: LogIndex, bytes: usize) {
         self.last = (index, self.last.1 + bytes as u64);
+        self.mark();
+    }
+
+    /// Marks the last entry if it is far enough from the previous mark.
+    fn mark(&mut self) {
         let mark = self.marks.back().copied().unwrap_or(self.base);
-        let (entries, bytes) = (index.0 - mark.0.0, self.last.1 - mark.1);
+        let (entries, bytes) = (self.last.0.0 - mark.0.0, self.last.1 - mark.1);
         let Compaction { tail_bytes, tail_entries, .. } = self.policy;
-        if entries >= tail_entries.div_ceil(MARKS) || bytes >= (tail_bytes as u64).div_ceil(MARKS) {
+        let is_far = entries >= tail_entries.div_ceil(MARKS) || bytes >= (tail_bytes as u64).div_ceil(MARKS);
+        if is_far && entries > 0 {
             self.marks.push_back(self.last);
         }
     }

@@ -9,41 +9,55 @@
 //! are applied to the engine before anyone is told about them.
 
 mod awaited;
+mod clock;
 mod error;
 mod garbage;
 mod host;
+mod jobs;
+mod leader_read;
 mod leadership;
 mod log_size;
+mod members;
+mod parking;
 mod peers;
+mod presence;
 mod read;
+mod rest;
 mod settings;
+mod shares;
 mod snapshot;
+mod split;
 mod status;
 mod surveys;
 mod transfers;
 mod upkeep;
 mod write;
 
+pub(crate) use error::SHORT_MILLIS;
 pub use error::{ExitCode, StoreFault};
 pub use host::{Gathered, Host, SnapshotEvent};
 pub(crate) use peers::Report;
 pub use peers::{MAX_SKEW, Now, Peers};
 pub use settings::{Compaction, Settings};
+pub use snapshot::History;
+pub use split::MAX_RANGES;
 pub use status::ReplicaStatus;
+pub(crate) use status::Standing;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use raft::{
-    Change, ChangeError, Configuration, Entry, FollowerStatus, Header, LogIndex, LogPosition, LogRead,
-    Message, NodeId, Output, Raft, ReadPurpose, Time, TransferError, WriteSeq,
+    Body, Boot, Change, ChangeError, Configuration, Entry, FollowerStatus, Header, LogIndex, LogPosition,
+    LogRead, Message, NodeId, Output, Raft, ReadPurpose, Time, TransferError, WriteSeq,
 };
 
 use self::awaited::Awaited;
 use self::garbage::{Held, Sweeping};
 use self::leadership::Leadership;
 use self::log_size::LogSize;
+use self::parking::Parking;
 use self::read::Reads;
 use self::surveys::Surveys;
 use self::transfers::Transfers;
@@ -56,6 +70,8 @@ use crate::request::{RequestError, Token};
 
 /// Writes are stuck if nothing is committed for `1 / STUCK` of an election timeout.
 const STUCK: u32 = 10;
+/// The token for calls of the core whose result nobody waits for.
+const UNASKED: u64 = 0;
 
 /// One range on one node.
 #[derive(Debug)]
@@ -76,6 +92,19 @@ pub struct Replica {
     /// Whether this disk has lost data, as of the last look at the core's role.
     lost_disk: bool,
     configuration: Arc<Configuration>,
+    /// The committed configuration and its position, as of the last look at the core's role.
+    members: (LogPosition, Arc<Configuration>),
+    /// Whether this replica is far behind, as a leader last said. It is assumed after a start.
+    lags: bool,
+    parking: Parking,
+    /// Whether the core gets no ticks, because the range is idle.
+    is_resting: bool,
+    /// When the range last had something to do.
+    active_at: Time,
+    /// When a write was last applied.
+    written_at: Option<Time>,
+    /// Whether a child that is not born will get its data from a snapshot, and not from its parent on this node.
+    is_orphan: bool,
     /// Whether a snapshot is replacing the data. No reads are served meanwhile.
     installing: bool,
     /// How many completed installations of snapshots were reported.
@@ -126,6 +155,13 @@ impl Replica {
             leader: status.leader,
             lost_disk: status.role == raft::RoleKind::LostDisk,
             configuration: status.configuration,
+            members: status.committed_configuration,
+            lags: true,
+            parking: Parking::default(),
+            is_resting: false,
+            active_at: now.time,
+            written_at: None,
+            is_orphan: false,
             installing: false,
             installed: 0,
             transfers: Transfers::default(),
@@ -152,9 +188,38 @@ impl Replica {
     }
 
     /// Handles a message.
-    pub fn step(&mut self, now: Now, header: &Header, message: Message) {
+    pub fn step<L, E>(
+        &mut self,
+        host: &Host<'_, L, E>,
+        header: &Header,
+        message: Message,
+        out: &mut Gathered,
+    ) {
+        match message.body {
+            Body::HeartbeatAck(_) if self.is_resting => return,
+            Body::HeartbeatAck(_) => {}
+            Body::Append(_) | Body::SnapshotOffer(_) if !self.may_be_fed() => {
+                return self.ask_origin(header, out);
+            }
+            _ => self.wake(host),
+        }
         self.role_may_differ = true;
-        self.raft.step(now.time, header, message);
+        self.raft.step(host.now.time, header, message);
+    }
+
+    /// Stops this replica, because another one has found that the disk lost data.
+    pub(crate) fn lose_disk(&mut self, overruled: bool) {
+        self.role_may_differ = true;
+        self.raft.lose_disk(overruled);
+    }
+
+    pub(crate) fn has_lost_disk(&self) -> bool {
+        self.lost_disk
+    }
+
+    /// Returns the boot of a follower that this leader has accepted.
+    pub(crate) fn accepted_boot(&self, node: NodeId) -> Option<Boot> {
+        self.raft.accepted_boot(node)
     }
 
     /// Notes a new connection from a peer.
@@ -186,6 +251,9 @@ impl Replica {
         changes: Vec<Change>,
     ) -> Result<(), ChangeError> {
         self.role_may_differ = true;
+        if self.may_be_splitting() {
+            return Err(ChangeError::InProgress);
+        }
         self.last_change += 1;
         self.changes.insert(self.last_change, token);
         let proposed = self.raft.propose_change(now.time, planned_on, changes, self.last_change);
@@ -199,9 +267,14 @@ impl Replica {
     ///
     /// # Errors
     /// The transfer was refused, and nothing was done.
-    pub fn transfer_leadership(&mut self, now: Now, to: NodeId) -> Result<(), TransferError> {
+    pub fn transfer_leadership<L, E>(
+        &mut self,
+        host: &Host<'_, L, E>,
+        to: NodeId,
+    ) -> Result<(), TransferError> {
+        self.wake(host);
         self.role_may_differ = true;
-        self.raft.transfer_leadership(now.time, to)
+        self.raft.transfer_leadership(host.now.time, to)
     }
 
     /// Carries out what the core requests from this replica, and collects the rest in `out`. Returns whether everything
@@ -219,7 +292,10 @@ impl Replica {
         while out.applied_bytes - before < host.settings.raft.apply_bytes {
             self.follow_role(host, out);
             self.tell_installed(out);
+            self.issue(host, out)?;
             let Some(output) = self.raft.poll_output(host.now.time) else {
+                self.unpark(host, out);
+                self.share_cache(host);
                 return Ok(!self.reads.are_late());
             };
             self.perform(host, *output, out)?;
@@ -239,8 +315,8 @@ impl Replica {
             out.writes.push((range, write.seq));
             out.items.push(LogItem::Write(range, write));
         }
-        if !output.apply.is_empty() {
-            self.apply(host, &output.apply, out)?;
+        for run in range::runs(&output.apply) {
+            self.apply(host, run, out)?;
         }
         for read in output.log_reads {
             if self.is_urgent(now, &read) {
@@ -322,7 +398,13 @@ impl Replica {
         out: &mut Gathered,
     ) -> Result<(), StoreFault> {
         let policy = self.state.policy().version;
-        let applied = range::apply(&mut self.state, entries)?;
+        let mut applied = range::apply(&mut self.state, entries)?;
+        if let Some(child) = applied.child.take() {
+            self.give_birth(host, child, &mut applied.batch, out)?;
+        }
+        if applied.commands.iter().any(|command| command.outcome.is_some()) {
+            self.written_at = Some(host.now.time);
+        }
         let changes_members = |entry: &Entry| matches!(entry.payload, raft::Payload::Configuration(_));
         out.access_changed |=
             self.state.policy().version != policy || policy.0 > 0 && entries.iter().any(changes_members);

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use raft::{Configuration, DiskId, NodeId, Target, Time};
 
+use super::presence::Presence;
 use crate::canary::{Canary, planted};
 use crate::effects::ClusterVersion;
 
@@ -24,6 +25,8 @@ pub const MAX_SKEW: Duration = Duration::from_secs(1);
 #[derive(Clone, Debug)]
 pub struct Peers {
     reports: BTreeMap<NodeId, Report>,
+    /// The nodes that are alive. Only known in a split cluster.
+    pub(crate) presence: Presence,
     me: Option<Target>,
     free_bytes: u64,
     /// The reserve of this node's disk. Other disks have other reserves.
@@ -45,11 +48,22 @@ pub(crate) struct Report {
 
 impl Peers {
     pub(crate) fn new(free_bytes: u64, reserve_bytes: u64, supported: ClusterVersion) -> Self {
-        Self { reports: BTreeMap::new(), me: None, free_bytes, reserve_bytes, supported }
+        Self {
+            reports: BTreeMap::new(),
+            presence: Presence::default(),
+            me: None,
+            free_bytes,
+            reserve_bytes,
+            supported,
+        }
     }
 
     pub(crate) fn set_me(&mut self, me: Target) {
         self.me = Some(me);
+    }
+
+    pub(crate) fn me(&self) -> Target {
+        self.me.unwrap_or_default()
     }
 
     pub(crate) fn set_free_bytes(&mut self, free_bytes: u64) {

@@ -4,16 +4,17 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use raft::{LogIndex, NodeId, ReadError, Time};
+use raft::{LogIndex, NodeId, ReadError, Target, Time};
 
 use super::error::{SHORT_MILLIS, StoreFault, not_read, refusal};
 use super::host::{Gathered, Host};
 use super::{Replica, RequestError};
 use crate::canary::{Canary, planted};
 use crate::engine::Engine;
+use crate::note::Question;
 use crate::range::Tick;
 use crate::range::read::{Admission, Reader, admit};
-use crate::request::{self, Consistency, Limits, Query, Read, Reply, Token};
+use crate::request::{self, Call, Consistency, Limits, Query, Read, Reply, Scan, Token};
 use crate::timestamp::Timestamp;
 
 /// The limit for the keys and values in waiting replies, as a multiple of [`Settings::answer_bytes`](super::Settings).
@@ -40,16 +41,20 @@ impl HeldReply {
 /// A read or reply that waits for a confirmed read index.
 #[derive(Debug)]
 pub(super) enum Waiting {
-    Read { token: Token, query: Query, consistency: Consistency },
+    Read {
+        token: Token,
+        query: Query,
+        consistency: Consistency,
+    },
     Reply(HeldReply),
-}
-
-impl Waiting {
-    fn token(&self) -> Token {
-        match self {
-            Waiting::Read { token, .. } | Waiting::Reply(HeldReply { token, .. }) => *token,
-        }
-    }
+    /// A read by the leader of a child, which must show the entries up to `on`.
+    InOffice {
+        token: Token,
+        read: Read,
+        on: LogIndex,
+    },
+    CatchUp(Token),
+    Question(Target, Question),
 }
 
 /// All waiting reads and replies.
@@ -63,6 +68,8 @@ pub(super) struct Reads {
     replies: BTreeMap<(LogIndex, u64), HeldReply>,
     /// The size of the keys and values in all waiting replies.
     reply_bytes: usize,
+    /// Reads by the leader of a child that are confirmed, and wait for an index to be applied.
+    in_office: BTreeMap<(LogIndex, u64), (Token, Read)>,
     /// Waiting for a timestamp to be applied.
     timed: BTreeMap<(Timestamp, u64), (Token, Query)>,
     /// Confirmed and applied, but waiting for the next output because the current one is full.
@@ -73,7 +80,7 @@ pub(super) struct Reads {
 
 impl Reads {
     pub(super) fn len(&self) -> usize {
-        self.asked.len() + self.replies.len() + self.timed.len() + self.late.len()
+        self.asked.len() + self.replies.len() + self.in_office.len() + self.timed.len() + self.late.len()
     }
 
     /// Returns whether reads are waiting for the next output.
@@ -104,9 +111,12 @@ impl Replica {
             out.refuse(token, error);
             return Ok(());
         }
+        if self.is_for_leader(host, &query, consistency) {
+            return self.read_as_leader(host, token, Read { query, consistency }, out);
+        }
         let applied = self.state.applied().timestamp;
         let at_once = match consistency {
-            Consistency::Linearizable => false,
+            Consistency::Linearizable | Consistency::Latest => false,
             Consistency::Snapshot(at) if at > applied && self.leadership.is_some() => {
                 return self.read_after_tick(host, token, query, at, out);
             }
@@ -175,6 +185,7 @@ impl Replica {
             });
         }
         let id = self.reads.next();
+        self.wake(host);
         self.raft.read_index(host.now.time, id).map_err(|error| not_read(error, self.leader))?;
         self.reads.reply_bytes += size;
         self.reads.asked.insert(id, (host.now.time, waiting));
@@ -192,7 +203,7 @@ impl Replica {
     ) -> Result<(), StoreFault> {
         let tick = self.evaluate(host, |evaluator, clock| {
             // A follower with a faster disk may already have returned what is still in flight here.
-            Ok(match admit(at, evaluator.overlay.timestamp(), clock.physical())? {
+            Ok(match admit(at, evaluator.overlay.timestamp(), clock.0)? {
                 Admission::Now => None,
                 Admission::AfterTick if planted(Canary::ReadAhead) => None,
                 Admission::AfterTick => match evaluator.tick(at, clock)? {
@@ -230,10 +241,25 @@ impl Replica {
                 self.release_replies(out);
                 return Ok(());
             }
+            Waiting::InOffice { token, read, on } if on <= self.state.applied().position.index => {
+                return self.serve_read(host, token, read.query, read.consistency, out);
+            }
+            Waiting::InOffice { token, read, on } => {
+                self.reads.in_office.insert((on, id), (token, read));
+                return Ok(());
+            }
+            Waiting::CatchUp(token) => {
+                out.reply(token, Reply::Done);
+                return Ok(());
+            }
+            Waiting::Question(from, question) => {
+                self.question_confirmed(from, question);
+                return Ok(());
+            }
             Waiting::Read { token, query, consistency } => (token, query, consistency),
         };
         let refused = match consistency {
-            Consistency::Linearizable => None,
+            Consistency::Linearizable | Consistency::Latest => None,
             Consistency::Snapshot(at) if at > self.state.applied().timestamp => {
                 // Only a leader can tell whether the timestamp is too far ahead.
                 Some(RequestError::NotLeader { leader: self.leader })
@@ -255,15 +281,19 @@ impl Replica {
     /// Handles a read that the core gave up.
     pub(super) fn read_failed(&mut self, id: u64, error: ReadError, out: &mut Gathered) {
         let Some((_, waiting)) = self.reads.asked.remove(&id) else { return };
-        let error = match &waiting {
+        match waiting {
             Waiting::Reply(reply) => {
                 self.reads.reply_bytes -= reply.size();
-                RequestError::NotLeader { leader: self.leader }
+                out.refuse(reply.token, RequestError::NotLeader { leader: self.leader });
             }
-            Waiting::Read { consistency: Consistency::Stale(_), .. } => RequestError::TooStale,
-            Waiting::Read { .. } => not_read(error, self.leader),
-        };
-        out.refuse(waiting.token(), error);
+            Waiting::Read { token, consistency: Consistency::Stale(_), .. } => {
+                out.refuse(token, RequestError::TooStale)
+            }
+            Waiting::Read { token, .. } | Waiting::InOffice { token, .. } | Waiting::CatchUp(token) => {
+                out.refuse(token, not_read(error, self.leader))
+            }
+            Waiting::Question(..) => {}
+        }
     }
 
     /// Releases the replies and reads that waited for the entries that are now applied.
@@ -273,6 +303,11 @@ impl Replica {
         out: &mut Gathered,
     ) -> Result<(), StoreFault> {
         self.release_replies(out);
+        let index = self.state.applied().position.index;
+        while let Some(entry) = self.reads.in_office.first_entry().filter(|entry| entry.key().0 <= index) {
+            let (token, read) = entry.remove();
+            self.serve_read(host, token, read.query, read.consistency, out)?;
+        }
         let applied = self.state.applied().timestamp;
         while let Some(entry) = self.reads.timed.first_entry().filter(|entry| entry.key().0 <= applied) {
             let ((at, _), (token, query)) = entry.remove_entry();
@@ -308,8 +343,21 @@ impl Replica {
     pub(super) fn abandon_reads(&mut self, out: &mut Gathered) {
         let leader = self.leader;
         self.reads.reply_bytes = 0;
-        let asked = self.reads.asked.extract_if(.., |_, (_, waiting)| matches!(waiting, Waiting::Reply(_)));
-        let asked: Vec<_> = asked.map(|(_, (_, waiting))| waiting.token()).collect();
+        let mut asked = Vec::new();
+        let mut in_office: Vec<_> = std::mem::take(&mut self.reads.in_office).into_values().collect();
+        for (id, (since, waiting)) in std::mem::take(&mut self.reads.asked) {
+            match waiting {
+                Waiting::Reply(reply) => asked.push(reply.token),
+                Waiting::InOffice { token, read, .. } => in_office.push((token, read)),
+                Waiting::Question(..) => {}
+                Waiting::Read { .. } | Waiting::CatchUp(_) => {
+                    self.reads.asked.insert(id, (since, waiting));
+                }
+            }
+        }
+        out.returned.extend(
+            in_office.into_iter().map(|(token, read)| Call::read(token, read.query, read.consistency)),
+        );
         let replies = std::mem::take(&mut self.reads.replies).into_values().map(|reply| reply.token);
         let timed = std::mem::take(&mut self.reads.timed).into_values().map(|(token, _)| token);
         for token in asked.into_iter().chain(replies).chain(timed) {
@@ -318,7 +366,7 @@ impl Replica {
     }
 
     /// Serves a read, or keeps it for the next output if this one is full.
-    fn serve_read<L, E: Engine>(
+    pub(super) fn serve_read<L, E: Engine>(
         &mut self,
         host: &Host<'_, L, E>,
         token: Token,
@@ -359,9 +407,18 @@ impl Replica {
         consistency: Consistency,
         out: &mut Gathered,
     ) -> Result<(), StoreFault> {
+        // The range may have been split while the read waited.
+        let has_left = !self.state.descriptor().contains(query.place())
+            || matches!(consistency, Consistency::Stale(_)) && self.is_for_leader(host, query, consistency);
+        if has_left && !planted(Canary::BoundsOnlyOnArrival) {
+            out.returned.push(Call::read(token, query.clone(), consistency));
+            return Ok(());
+        }
         let timestamp = match consistency {
             Consistency::Snapshot(at) => at,
-            Consistency::Linearizable | Consistency::Stale(_) => self.state.applied().timestamp,
+            Consistency::Linearizable | Consistency::Latest | Consistency::Stale(_) => {
+                self.state.applied().timestamp
+            }
         };
         let mut looked_at = 0;
         match self.read_at(host.engine, query, timestamp, &host.settings.limits, &mut looked_at) {
@@ -385,7 +442,16 @@ impl Replica {
         match query {
             Query::Get { key } => reader.get(key).map(|found| Reply::Value { timestamp, found }),
             Query::Scan(scan) => {
-                reader.scan(scan, limits, looked_at).map(|page| Reply::Page { timestamp, page })
+                let bound =
+                    self.state.descriptor().left_by(scan).filter(|_| !planted(Canary::PageBeyondRange));
+                let within = match bound.cloned() {
+                    Some(start) if scan.reverse => Scan { start, ..scan.clone() },
+                    Some(end) => Scan { end, ..scan.clone() },
+                    None => scan.clone(),
+                };
+                let mut page = reader.scan(&within, limits, looked_at)?;
+                page.resume = page.resume.or_else(|| bound.cloned());
+                Ok(Reply::Page { timestamp, page })
             }
         }
     }

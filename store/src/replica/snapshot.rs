@@ -1,7 +1,7 @@
 //! The interface to the [carrier](crate::carrier), which creates, transfers and installs snapshots at the request of a
 //! replica, and reports the results.
 
-use raft::{LogIndex, NodeId, SnapshotId, SnapshotMeta, Time};
+use raft::{LogIndex, LogPosition, NodeId, SnapshotId, SnapshotMeta, Time};
 
 use super::Replica;
 use super::error::StoreFault;
@@ -11,6 +11,15 @@ use super::log_size::LogSize;
 use crate::canary::{Canary, planted};
 use crate::engine::Engine;
 use crate::range::RangeState;
+
+/// The entries that a snapshot covers.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct History {
+    /// The first entry of each term, as far back as they are remembered.
+    pub terms: Vec<LogPosition>,
+    /// The last entry.
+    pub last: LogIndex,
+}
 
 impl Replica {
     /// Returns what a snapshot at an applied index covers. Returns `None` while this replica is installing a snapshot
@@ -32,7 +41,11 @@ impl Replica {
         to: NodeId,
         id: SnapshotId,
         meta: SnapshotMeta,
+        out: &mut Gathered,
     ) {
+        if self.shares_carrier() && self.transfers.in_need().all(|node| node != to) {
+            return self.end_transfers(vec![to], out);
+        }
         self.transfers.offered(to, meta.last.index, self.log_size.begins_after());
         self.raft.offer_snapshot(host.now.time, to, id, meta);
     }
@@ -59,8 +72,53 @@ impl Replica {
         }
         let followers = self.raft.status(host.now.time).followers;
         let range = self.state.range();
-        let left = self.transfers.look(&followers, &self.log_size).into_iter();
-        out.snapshots.extend(left.map(|to| SnapshotEvent::Unwanted { range, to }));
+        let left = self.transfers.look(&followers, &self.log_size);
+        out.snapshots.extend(left.iter().map(|&to| SnapshotEvent::Unwanted { range, to }));
+        if !self.shares_carrier() {
+            return;
+        }
+        let is_away =
+            |node: &NodeId| followers.iter().any(|of| of.node == *node && (!of.answers || of.held_back));
+        let away: Vec<_> = self.transfers.in_need().filter(is_away).collect();
+        if !away.is_empty() {
+            // The core asks again for those that respond.
+            self.raft.withdraw_snapshots(host.now.time);
+        }
+        if !away.is_empty() || !left.is_empty() {
+            self.end_transfers(away, out);
+        }
+    }
+
+    /// Returns whether there are other ranges. Only a few at a time can send snapshots.
+    fn shares_carrier(&self) -> bool {
+        self.state.is_child() || self.state.is_system()
+    }
+
+    /// Gives up the transfers to these followers, so that other ranges get their turn. The followers keep what they have
+    /// received for the next attempt.
+    pub(super) fn end_transfers(&mut self, followers: Vec<NodeId>, out: &mut Gathered) {
+        if !self.shares_carrier() {
+            return;
+        }
+        let range = self.state.range();
+        for to in followers {
+            self.transfers.forget(to);
+            out.snapshots.push(SnapshotEvent::Unwanted { range, to });
+        }
+        if self.transfers.in_need().next().is_none() {
+            out.snapshots.push(SnapshotEvent::Obsolete { range });
+        }
+    }
+
+    /// Commits the entries that a received snapshot covers, and returns whether all of them are applied. There may be a
+    /// split among them, and its child counts on the copy of every node that acknowledged it.
+    pub(crate) fn apply_history(&mut self, history: &History) -> bool {
+        if planted(Canary::InstallSkipsSplit) {
+            return true;
+        }
+        self.role_may_differ = true;
+        self.raft.learn_applied(&history.terms, history.last);
+        self.has_applied_all() || self.lost_disk
     }
 
     /// Notes that a snapshot was received completely and verified.
@@ -70,6 +128,11 @@ impl Replica {
         if !self.raft.status(host.now.time).receiving_snapshot {
             out.snapshots.push(SnapshotEvent::Unneeded { range: self.state.range() });
         }
+    }
+
+    /// Returns whether followers are catching up from a snapshot.
+    pub(crate) fn is_sending_snapshot(&self) -> bool {
+        self.transfers.in_need().next().is_some()
     }
 
     /// Returns whether a snapshot is replacing the data.
@@ -106,6 +169,7 @@ impl Replica {
         self.log_size = LogSize::new(host.settings.compaction, self.state.applied().position.index);
         self.sweeping = Sweeping::default();
         self.installing = false;
+        self.role_may_differ = true;
         self.awaited.overtaken(out);
         self.reads_applied(host, out)
     }

@@ -8,7 +8,7 @@ use super::Replica;
 use super::host::Host;
 use super::peers::MAX_SKEW;
 use crate::effects::ClusterVersion;
-use crate::range::Applied;
+use crate::range::{Applied, Descriptor};
 use crate::timestamp::Timestamp;
 
 /// The visible state of a replica.
@@ -16,8 +16,12 @@ use crate::timestamp::Timestamp;
 pub struct ReplicaStatus {
     /// The range.
     pub range: RangeId,
-    /// The epoch of the range's descriptor.
-    pub epoch: u64,
+    /// The kind, bounds and epoch of the range. Meaningless until the replica is born.
+    pub descriptor: Descriptor,
+    /// Whether the replica has data. A child gets them from its split or from a snapshot.
+    pub is_born: bool,
+    /// Whether the range is idle, and sends no heartbeats.
+    pub is_resting: bool,
     /// The status of the Raft core.
     pub raft: raft::Status,
     /// The event counters of the Raft core.
@@ -52,11 +56,43 @@ pub struct ReplicaStatus {
     pub catch_up_stalled: Vec<NodeId>,
 }
 
+/// What the store counts about a child.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct Standing {
+    pub(crate) leader: Option<NodeId>,
+    pub(crate) leads: bool,
+    pub(crate) is_resting: bool,
+    pub(crate) is_busy: bool,
+    pub(crate) is_behind: bool,
+    pub(crate) is_adapting: bool,
+}
+
 impl Replica {
+    pub(crate) fn standing<L, E>(&self, host: &Host<'_, L, E>) -> Standing {
+        let unapplied = self.raft.commit_index().0.saturating_sub(self.state.applied().position.index.0);
+        Standing {
+            leader: self.leader,
+            leads: self.leadership.is_some(),
+            is_resting: self.is_resting,
+            is_busy: self.is_busy(host),
+            is_behind: self.lags
+                || self.installing
+                || !self.state.is_born()
+                || unapplied > host.settings.raft.caught_up_entries,
+            is_adapting: self.is_adapting(host),
+        }
+    }
+
     /// Returns the visible state.
     #[must_use]
     pub fn status<L, E>(&self, host: &Host<'_, L, E>) -> ReplicaStatus {
-        let raft = self.raft.status(host.now.time);
+        let mut raft = self.raft.status(host.now.time);
+        if self.state.is_system() {
+            // Its followers stand for whole nodes.
+            raft.followers
+                .iter_mut()
+                .for_each(|of| of.caught_up &= host.peers.presence.is_caught_up(of.node));
+        }
         let clocks = offsets(host.peers.clocks(host.now, &raft.configuration));
         let is_skewed = |offset: &i64| Duration::from_millis(offset.unsigned_abs()) > MAX_SKEW;
         let skewed = clocks.iter().filter(|(_, offset)| is_skewed(offset)).map(|(node, _)| *node).collect();
@@ -66,7 +102,9 @@ impl Replica {
         let short = leads.then(|| host.peers.short_of_space(host.now, &raft.configuration, window));
         ReplicaStatus {
             range: self.state.range(),
-            epoch: self.state.descriptor().epoch,
+            descriptor: self.state.descriptor().clone(),
+            is_born: self.state.is_born(),
+            is_resting: self.is_resting,
             counters: *self.raft.counters(),
             applied: self.state.applied(),
             gc_threshold: self.state.gc_threshold(),

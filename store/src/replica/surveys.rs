@@ -1,7 +1,7 @@
 //! Surveys of writes that read a lot. They read in steps before the write is evaluated, so that neither heartbeats nor
 //! other requests are delayed.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 use super::Replica;
 use super::error::{SHORT_MILLIS, StoreFault};
@@ -9,31 +9,43 @@ use super::host::{Gathered, Host};
 use super::write::{Refused, refused};
 use crate::engine::{Batch, Engine, View};
 use crate::range::Survey;
-use crate::request::{RequestError, Token, Write};
+use crate::request::{Call, RequestError, Token};
 
 /// The maximum number of concurrent surveys. Each one holds the keys that its write deletes.
 const MAX_SURVEYS: usize = 8;
 
-/// The surveys in progress, which take turns.
+/// The maximum number of finished surveys whose writes wait for a timestamp.
+const MAX_FINISHED: usize = 128;
+
+/// The surveys of a replica.
 #[derive(Debug, Default)]
-pub(super) struct Surveys(VecDeque<Surveyed>);
+pub(super) struct Surveys {
+    /// They take turns.
+    running: VecDeque<Surveyed>,
+    /// They are kept up to date until their writes are evaluated.
+    finished: BTreeMap<Token, Survey>,
+}
 
 /// A write that is being surveyed before its evaluation.
 #[derive(Debug)]
 pub(super) struct Surveyed {
-    pub(super) token: Token,
-    pub(super) write: Write,
+    pub(super) call: Call,
     pub(super) survey: Survey,
 }
 
 impl Surveys {
     pub(super) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.running.is_empty()
+    }
+
+    pub(super) fn take_finished(&mut self, token: Token) -> Option<Survey> {
+        self.finished.remove(&token)
     }
 
     /// Updates the surveys with changes that are being applied.
     pub(super) fn applied(&mut self, batch: &Batch) {
-        self.0.iter_mut().for_each(|surveyed| surveyed.survey.applied(batch));
+        self.running.iter_mut().for_each(|surveyed| surveyed.survey.applied(batch));
+        self.finished.values_mut().for_each(|survey| survey.applied(batch));
     }
 }
 
@@ -47,17 +59,17 @@ impl Replica {
     ) -> Result<Result<(), Refused>, StoreFault> {
         let (view, limits) = (host.engine.view().in_passing(), &host.settings.limits);
         match surveyed.survey.step(&view, limits, host.settings.sweep_versions) {
-            Ok(true) => {
-                let Surveyed { token, write, survey } = surveyed;
-                self.evaluate_write(host, token, write, Some(&survey), out)
+            Ok(true) if self.surveys.finished.len() < MAX_FINISHED => {
+                self.surveys.finished.insert(surveyed.call.token, surveyed.survey);
+                self.schedule(host, surveyed.call, out).map(Ok)
             }
-            Ok(false) if self.surveys.0.len() >= MAX_SURVEYS => {
+            Ok(false) if self.surveys.running.len() < MAX_SURVEYS => {
+                self.surveys.running.push_back(surveyed);
+                Ok(Ok(()))
+            }
+            Ok(_) => {
                 let what = "too many writes that delete or compare large amounts of data are in progress";
                 Ok(Err(RequestError::Busy { what, delay_millis: SHORT_MILLIS }.into()))
-            }
-            Ok(false) => {
-                self.surveys.0.push_back(surveyed);
-                Ok(Ok(()))
             }
             Err(error) => Ok(Err(refused(error)?)),
         }
@@ -69,8 +81,8 @@ impl Replica {
         host: &Host<'_, L, E>,
         out: &mut Gathered,
     ) -> Result<(), StoreFault> {
-        let Some(surveyed) = self.surveys.0.pop_front() else { return Ok(()) };
-        let token = surveyed.token;
+        let Some(surveyed) = self.surveys.running.pop_front() else { return Ok(()) };
+        let token = surveyed.call.token;
         if let Err(refused) = self.survey(host, surveyed, out)? {
             self.refuse(host, token, refused, out);
         }
@@ -80,8 +92,8 @@ impl Replica {
     /// Refuses the writes that are being surveyed, because this replica no longer evaluates them. Nothing was done for
     /// them.
     pub(super) fn abandon_surveys(&mut self, out: &mut Gathered) {
-        for Surveyed { token, .. } in std::mem::take(&mut self.surveys.0) {
-            out.refuse(token, self.not_ready());
+        for Surveyed { call, .. } in std::mem::take(&mut self.surveys).running {
+            out.refuse(call.token, self.not_ready());
         }
     }
 }

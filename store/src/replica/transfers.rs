@@ -112,6 +112,19 @@ impl Transfers {
         self.followers.is_empty()
     }
 
+    pub(super) fn followers(&self) -> Vec<NodeId> {
+        self.followers.keys().copied().collect()
+    }
+
+    pub(super) fn forget(&mut self, node: NodeId) {
+        self.followers.remove(&node);
+    }
+
+    /// Returns the followers that wait for a snapshot or fetch one.
+    pub(super) fn in_need(&self) -> impl Iterator<Item = NodeId> {
+        self.followers.iter().filter(|(_, of)| !matches!(of.stage, Stage::Tail(_))).map(|(node, _)| *node)
+    }
+
     /// Updates the transfers from the status of the followers. Returns the followers that no longer need a snapshot.
     pub(super) fn look(&mut self, followers: &[FollowerStatus], log: &LogSize) -> Vec<NodeId> {
         let mut unwanted = Vec::new();

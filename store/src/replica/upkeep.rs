@@ -8,10 +8,12 @@ use raft::{FollowerStatus, LogIndex, Time};
 use super::Replica;
 use super::error::StoreFault;
 use super::host::{Gathered, Host, SnapshotEvent};
+use super::jobs::Job;
 use crate::canary::{Canary, planted};
+use crate::effects::{ClusterVersion, SessionUse};
 use crate::engine::Engine;
 use crate::range::{Evaluator, Proposal, RangeError, flushed_applied};
-use crate::timestamp::MedianClock;
+use crate::timestamp::Earliest;
 
 /// The pause between two attempts to hand over the leadership, in election timeouts.
 const HAND_OVER_PAUSE: u32 = 10;
@@ -26,8 +28,9 @@ impl Replica {
         if !self.surveys.is_empty() {
             return Time::ZERO;
         }
-        let deadline = self.raft.next_deadline().min(self.upkeep_due).min(self.sweeping.due());
-        self.awaited.deadline(self.outcome_timeout).map_or(deadline, |given_up| deadline.min(given_up))
+        let core = (!self.is_resting).then(|| self.raft.next_deadline());
+        let others = [core, self.awaited.deadline(self.outcome_timeout), self.parking.deadline()];
+        others.into_iter().flatten().fold(self.upkeep_due, Time::min)
     }
 
     /// Does everything that is due at the current time.
@@ -41,7 +44,15 @@ impl Replica {
     ) -> Result<(), StoreFault> {
         let now = host.now.time;
         let due = self.raft.next_deadline();
-        if due <= now {
+        if due <= now && !self.is_resting && self.state.is_child() {
+            self.follow_role(host, out);
+            self.look_at_members(host, out);
+            // Other ranges may be waiting for their turn to send a snapshot.
+            self.look_at_transfers(host, out);
+            self.rest_if_idle(host, out);
+            self.nudge_leader(host);
+        }
+        if due <= now && !self.is_resting {
             self.role_may_differ = true;
             if now.since(due) > LATE {
                 self.raft.slept(now);
@@ -52,15 +63,14 @@ impl Replica {
         let term = self.leadership.as_ref().map(|leadership| leadership.term);
         self.awaited.expire(now, self.outcome_timeout, term, out);
         if self.upkeep_due <= now {
-            self.upkeep_due = now + host.settings.upkeep;
+            self.upkeep_due = now + self.upkeep_interval(host);
             self.keep_up(host, out)?;
         }
-        self.go_on_surveying(host, out)?;
-        self.sweep(host, out)
+        self.go_on_surveying(host, out)
     }
 
     fn keep_up<L, E: Engine>(&mut self, host: &Host<'_, L, E>, out: &mut Gathered) -> Result<(), StoreFault> {
-        if self.installing || self.lost_disk {
+        if self.installing || self.lost_disk || !self.state.is_born() {
             return Ok(());
         }
         let (now, applied) = (host.now.time, self.state.applied().timestamp);
@@ -69,14 +79,58 @@ impl Replica {
         self.held.observe(now, self.state.holds());
         if self.leadership.is_some() {
             self.hold_back(host);
-            self.hand_over_if_short(host);
-            self.end_sessions(host)?;
-            self.end_holds(host)?;
-            self.raise_threshold(host)?;
-            self.raise_cluster_version(host)?;
+            match host.system {
+                Some(system) => {
+                    out.session_uses.extend(self.state.unreported(system.state()));
+                    if self.next_upkeep(host)?.is_some() {
+                        self.queue(Job::Upkeep, out);
+                    }
+                }
+                None => self.keep_up_cluster(host)?,
+            }
         }
         self.look_at_transfers(host, out);
+        if self.may_have_garbage() {
+            out.sweeps.push(self.state.range());
+        }
         self.compact(host, out)
+    }
+
+    /// Does the periodic work of the first range's leader.
+    fn keep_up_cluster<L, E: Engine>(&mut self, host: &Host<'_, L, E>) -> Result<(), StoreFault> {
+        self.hand_over_if_short(host);
+        self.end_sessions(host)?;
+        self.end_holds(host)?;
+        self.pass_ceiling(host)?;
+        let (threshold, version) = (self.wanted_threshold(host), self.wanted_version(host));
+        self.propose_unasked(host, |evaluator, clock| evaluator.raise_gc_threshold(threshold, clock))?;
+        self.propose_unasked(host, |evaluator, clock| evaluator.set_cluster_version(version, clock))
+    }
+
+    /// Returns the next entry that the leader of a child should propose by itself. The rarest come first.
+    pub(super) fn next_upkeep<L, E: Engine>(
+        &mut self,
+        host: &Host<'_, L, E>,
+    ) -> Result<Option<Proposal>, StoreFault> {
+        let (threshold, version) = (self.wanted_threshold(host), self.wanted_version(host));
+        let entry = self.evaluate(host, |evaluator, clock| {
+            let rare = evaluator
+                .set_cluster_version(version, clock)?
+                .or(evaluator.raise_gc_threshold(threshold, clock)?);
+            if rare.is_some() { Ok(rare) } else { evaluator.forget_sessions(clock) }
+        })?;
+        Ok(entry.unwrap_or_default())
+    }
+
+    /// Records in the system range what children have reported about sessions. They repeat it until it is applied.
+    pub(crate) fn use_sessions<L, E: Engine>(
+        &mut self,
+        host: &Host<'_, L, E>,
+        uses: Vec<SessionUse>,
+        out: &mut Gathered,
+    ) -> Result<(), StoreFault> {
+        self.follow_role(host, out);
+        self.propose_unasked(host, |evaluator, clock| evaluator.use_sessions(uses, clock))
     }
 
     /// Sends no entries to followers that are low on disk space.
@@ -116,7 +170,7 @@ impl Replica {
     pub(super) fn propose_unasked<L, E: Engine>(
         &mut self,
         host: &Host<'_, L, E>,
-        call: impl FnOnce(&Evaluator<'_, E>, &mut MedianClock) -> Result<Option<Proposal>, RangeError>,
+        call: impl FnOnce(&Evaluator<'_, E>, &mut Earliest) -> Result<Option<Proposal>, RangeError>,
     ) -> Result<(), StoreFault> {
         let proposal = self.evaluate(host, call)?;
         // If it is refused now, it is tried again later.
@@ -133,20 +187,18 @@ impl Replica {
         self.propose_unasked(host, |evaluator, clock| evaluator.expire_sessions(floor, clock))
     }
 
-    /// Raises the cluster version once all members support it. A member that does not understand the new effects would
-    /// have to stop.
-    fn raise_cluster_version<L, E: Engine>(&mut self, host: &Host<'_, L, E>) -> Result<(), StoreFault> {
-        let version = host.settings.supported;
-        if version <= self.state.cluster_version()
-            || !host.peers.without_version(host.now, &self.configuration, version).is_empty()
-        {
-            return Ok(());
-        }
-        self.propose_unasked(host, |evaluator, clock| evaluator.set_cluster_version(version, clock))
+    /// Returns the cluster version of this program once all members support it, and the current one until then. A member
+    /// that does not understand the new effects would have to stop.
+    fn wanted_version<L, E>(&self, host: &Host<'_, L, E>) -> ClusterVersion {
+        let (present, newest) = (self.state.cluster_version(), host.settings.supported);
+        let rises =
+            newest > present && host.peers.without_version(host.now, &self.configuration, newest).is_empty();
+        if rises { newest } else { present }
     }
 
     /// Cuts the log. Each replica cuts its own, and only the part that is durable in its data engine.
     fn compact<L, E: Engine>(&mut self, host: &Host<'_, L, E>, out: &mut Gathered) -> Result<(), StoreFault> {
+        self.log_size.set_policy(self.log_share(host));
         let pinned = self.transfers.pinned(&self.log_size, host.settings.raft.transfer_log_bytes);
         let mut failed = None;
         let cut = self.log_size.cut(|| {

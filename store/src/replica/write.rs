@@ -6,16 +6,19 @@ use raft::{LogIndex, LogPosition};
 use super::awaited::Awaits;
 use super::error::{SHORT_MILLIS, StoreFault, not_proposed, refusal};
 use super::host::{Gathered, Host};
+use super::jobs::Job;
 use super::leadership::ready;
 use super::read::{HeldReply, Waiting};
+use super::split::SPLITTING;
 use super::surveys::Surveyed;
 use super::{Replica, RequestError};
 use crate::canary::{Canary, planted};
 use crate::effects::{Body, Effects};
 use crate::engine::Engine;
-use crate::range::{Evaluated, Evaluator, Proposal, RangeError, Survey};
-use crate::request::{Attempt, Operation, Reply, Request, Requester, Token, Write};
-use crate::timestamp::MedianClock;
+use crate::note::Grant;
+use crate::range::{Evaluated, Evaluator, FIRST_CHILD, Proposal, RangeError, Survey};
+use crate::request::{Attempt, Call, Operation, Reply, Request, Requester, Token, Write};
+use crate::timestamp::Earliest;
 
 /// Why nothing was proposed.
 #[derive(Debug)]
@@ -43,18 +46,61 @@ pub(super) fn refused(error: RangeError) -> Result<Refused, StoreFault> {
 
 impl Replica {
     /// Handles a request. The reply follows in `out`, now or later.
-    ///
-    /// # Errors
-    /// Every error is fatal: the process must stop.
-    pub fn request<L, E: Engine>(
+    pub(crate) fn request<L, E: Engine>(
         &mut self,
         host: &Host<'_, L, E>,
-        token: Token,
-        Requester { owner, confined }: Requester,
-        request: Request,
+        call: Call,
         out: &mut Gathered,
     ) -> Result<(), StoreFault> {
         self.follow_role(host, out);
+        let Some(call) = self.let_through(host, call, out) else { return Ok(()) };
+        let token = call.token;
+        let refused = match call.request {
+            Request::Read(read) => return self.read(host, token, read, out),
+            Request::Split { ref key } if self.state.is_child() && *key == self.state.descriptor().start => {
+                out.reply(token, Reply::Done);
+                Ok(())
+            }
+            Request::Write(ref write) => {
+                match self.evaluate(host, |evaluator, _| Ok(evaluator.survey(write)))? {
+                    Ok(Some(survey)) => self.survey(host, Surveyed { call, survey }, out)?,
+                    Ok(None) => return self.schedule(host, call, out),
+                    Err(refused) => Err(refused),
+                }
+            }
+            _ => return self.schedule(host, call, out),
+        };
+        if let Err(refused) = refused {
+            self.refuse(host, token, refused, out);
+        }
+        Ok(())
+    }
+
+    /// Executes a request as soon as it has a timestamp. The first range makes its own.
+    pub(super) fn schedule<L, E: Engine>(
+        &mut self,
+        host: &Host<'_, L, E>,
+        call: Call,
+        out: &mut Gathered,
+    ) -> Result<(), StoreFault> {
+        if self.state.is_child() {
+            self.queue(Job::Call(call), out);
+            return Ok(());
+        }
+        self.execute(host, call, None, out)
+    }
+
+    /// Evaluates a request, and proposes the result. A child has a `grant` for it.
+    pub(super) fn execute<L, E: Engine>(
+        &mut self,
+        host: &Host<'_, L, E>,
+        call: Call,
+        grant: Option<Grant>,
+        out: &mut Gathered,
+    ) -> Result<(), StoreFault> {
+        let survey = self.surveys.take_finished(call.token);
+        let Some(Call { token, by, request }) = self.let_through(host, call, out) else { return Ok(()) };
+        let Requester { owner, confined } = by;
         if confined
             && request.is_write()
             && let Err(refused) =
@@ -64,9 +110,18 @@ impl Replica {
             return Ok(());
         }
         let refused = match request {
-            Request::Read(read) => return self.read(host, token, read, out),
-            Request::Write(write) => self.write(host, token, write, out)?,
-            Request::Settle(attempt) => self.settle(host, token, &attempt)?,
+            Request::Read(read) => {
+                return match grant {
+                    Some(grant) => self.read_granted(host, token, read, grant.timestamp, out),
+                    None => self.read(host, token, read, out),
+                };
+            }
+            Request::CatchUp => self.confirm(host, Waiting::CatchUp(token)).map_err(Refused::AtOnce),
+            Request::Write(write) => self.write(host, token, write, survey.as_ref(), out)?,
+            Request::Settle { attempt, key } => self.settle(host, token, &attempt, &key)?,
+            Request::Split { key } => {
+                self.split(host, token, key, grant.map_or(FIRST_CHILD, |grant| grant.range), out)?
+            }
             Request::OpenSession => {
                 // The log holds both entries in this order, or the second one is lost as well.
                 let room = self.evaluate(host, |evaluator, clock| evaluator.make_room_for_session(clock))?;
@@ -126,20 +181,6 @@ impl Replica {
         host: &Host<'_, L, E>,
         token: Token,
         write: Write,
-        out: &mut Gathered,
-    ) -> Result<Result<(), Refused>, StoreFault> {
-        match self.evaluate(host, |evaluator, _| Ok(evaluator.survey(&write)))? {
-            Ok(Some(survey)) => self.survey(host, Surveyed { token, write, survey }, out),
-            Ok(None) => self.evaluate_write(host, token, write, None, out),
-            Err(refused) => Ok(Err(refused)),
-        }
-    }
-
-    pub(super) fn evaluate_write<L, E: Engine>(
-        &mut self,
-        host: &Host<'_, L, E>,
-        token: Token,
-        write: Write,
         survey: Option<&Survey>,
         out: &mut Gathered,
     ) -> Result<Result<(), Refused>, StoreFault> {
@@ -172,8 +213,10 @@ impl Replica {
         host: &Host<'_, L, E>,
         token: Token,
         attempt: &Attempt,
+        first_key: &[u8],
     ) -> Result<Result<(), Refused>, StoreFault> {
-        let evaluated = self.evaluate(host, |evaluator, clock| evaluator.settle(attempt, clock))?;
+        let evaluated =
+            self.evaluate(host, |evaluator, clock| evaluator.settle(attempt, first_key, clock))?;
         Ok(evaluated.and_then(|evaluated| match evaluated {
             Evaluated::Propose(proposal) => self.propose(host, Some(proposal), Some(Awaits::GivenUp(token))),
             Evaluated::Reply { outcome, depends } => {
@@ -184,7 +227,7 @@ impl Replica {
     }
 
     /// Refuses writes that need space if too few voters have space to spare. Writes that free space are not checked.
-    fn check_space<L, E>(&self, host: &Host<'_, L, E>) -> Result<(), RequestError> {
+    pub(super) fn check_space<L, E>(&self, host: &Host<'_, L, E>) -> Result<(), RequestError> {
         let window = host.settings.raft.election_timeout;
         match host.peers.short_of_space(host.now, &self.configuration, window) {
             Some(nodes) => Err(RequestError::DiskReserve { nodes }),
@@ -196,15 +239,19 @@ impl Replica {
     pub(super) fn evaluate<L, E: Engine, T>(
         &mut self,
         host: &Host<'_, L, E>,
-        call: impl FnOnce(&Evaluator<'_, E>, &mut MedianClock) -> Result<T, RangeError>,
+        call: impl FnOnce(&Evaluator<'_, E>, &mut Earliest) -> Result<T, RangeError>,
     ) -> Result<Result<T, Refused>, StoreFault> {
+        if self.is_splitting() {
+            return Ok(Err(SPLITTING.into()));
+        }
         let Self { state, leadership, .. } = self;
-        let (overlay, clock) = match ready(leadership.as_mut(), host, &self.configuration) {
+        let (overlay, mut clock) = match ready(leadership.as_mut(), host, &self.configuration) {
             Some(ready) => ready,
             None => return Ok(Err(self.not_ready().into())),
         };
         let (engine, limits) = (host.engine, &host.settings.limits);
-        Ok(match call(&Evaluator { state, overlay, engine, limits }, clock) {
+        let system = host.system.map(Replica::state);
+        Ok(match call(&Evaluator { state, overlay, engine, limits, system }, &mut clock) {
             Ok(evaluated) => Ok(evaluated),
             Err(error) => Err(refused(error)?),
         })
@@ -223,6 +270,12 @@ impl Replica {
             let what = "too many writes are waiting";
             return Err(RequestError::Busy { what, delay_millis: SHORT_MILLIS }.into());
         }
+        let granted = self.leadership.as_ref().and_then(|leadership| leadership.granted);
+        assert!(
+            !self.state.is_child() || granted == Some(effects.timestamp),
+            "a child takes its timestamps from the clock"
+        );
+        self.wake(host);
         let position = self.raft.propose(host.now.time, entry).map_err(not_proposed)?;
         self.accept(position, effects);
         if let Some(awaits) = awaits {
@@ -239,7 +292,7 @@ impl Replica {
 
     /// Proposes an entry, or replies without one if there is nothing to propose: the requested state already exists, or
     /// will exist once everything in flight is applied.
-    fn propose_or_answer<L, E>(
+    pub(super) fn propose_or_answer<L, E>(
         &mut self,
         host: &Host<'_, L, E>,
         token: Token,

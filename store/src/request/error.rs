@@ -1,5 +1,6 @@
 //! Errors of requests. Their messages are for users.
 
+use bytes::Bytes;
 use raft::NodeId;
 use thiserror::Error;
 
@@ -135,10 +136,12 @@ pub enum RequestError {
     /// The write may have been done, or may still be done.
     #[error("the outcome of the write is unknown: it may still take effect; call Settle to find out")]
     OutcomeUnknown,
-    /// The request is for another epoch of the range.
-    #[error("the range has changed: its epoch is now {epoch}")]
-    WrongEpoch {
-        /// The current epoch.
-        epoch: u64,
+    /// The keys of the write are in more than one range. Nothing was done.
+    #[error(
+        "the keys of this write are in more than one range, and such writes are not supported: send one write per range"
+    )]
+    SpansRanges {
+        /// The first key of a range. The write has keys on both sides of it.
+        boundary: Bytes,
     },
 }

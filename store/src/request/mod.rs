@@ -2,12 +2,14 @@
 
 mod error;
 mod limits;
+mod place;
 mod read;
 mod requester;
 mod write;
 
 pub use error::RequestError;
 pub use limits::Limits;
+pub use place::{LOWEST_KEY, Place};
 pub use read::{Consistency, Page, Query, Read, Row, Scan, Versioned};
 pub use requester::{Owner, Requester};
 pub use write::{Attempt, Condition, Operation, Test, Write, WriteOutcome};
@@ -15,7 +17,7 @@ pub use write::{Attempt, Condition, Operation, Test, Write, WriteOutcome};
 use std::time::Duration;
 
 use bytes::Bytes;
-use raft::{LogIndex, RangeId};
+use raft::LogIndex;
 
 use crate::timestamp::Timestamp;
 
@@ -23,16 +25,7 @@ use crate::timestamp::Timestamp;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct Token(pub u64);
 
-/// The range that a request is for, as the caller knows it.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Address {
-    /// The range.
-    pub range: RangeId,
-    /// The epoch of its descriptor.
-    pub epoch: u64,
-}
-
-/// A request to a range. Any replica serves reads; only the leader serves the rest.
+/// A request. The store routes it to the range of its [`Place`], or else to the first range.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Request {
     /// Change keys.
@@ -40,7 +33,19 @@ pub enum Request {
     /// Read keys.
     Read(Read),
     /// Report the outcome of a write of a session. If the write did not take effect, it never will.
-    Settle(Attempt),
+    Settle {
+        /// The write.
+        attempt: Attempt,
+        /// Its [first key](Write::first_key). May be empty until the cluster is split.
+        key: Bytes,
+    },
+    /// Make a key the first one of a range.
+    Split {
+        /// The key.
+        key: Bytes,
+    },
+    /// Wait until this node has applied everything that the first range has committed.
+    CatchUp,
     /// Open a session.
     OpenSession,
     /// Close a session.
@@ -73,7 +78,36 @@ impl Request {
     /// Whether only the leader can serve it, because it may change something.
     #[must_use]
     pub fn is_write(&self) -> bool {
-        !matches!(self, Request::Read(_))
+        !matches!(self, Request::Read(_) | Request::CatchUp)
+    }
+
+    /// The bytes of keys and values in it, if it may be large.
+    pub(crate) fn size(&self) -> usize {
+        let Request::Write(write) = self else { return 0 };
+        let tested = write.conditions.iter().map(|Condition { key, test }| match test {
+            Test::ValueIs(value) => key.len() + value.len(),
+            Test::Exists | Test::Absent | Test::VersionIs(_) => key.len(),
+        });
+        let changed = write.operations.iter().map(|operation| match operation {
+            Operation::Put { key, value } => key.len() + value.len(),
+            Operation::Delete { key } => key.len(),
+            Operation::DeleteRange { start, end } => start.len() + end.len(),
+        });
+        tested.chain(changed).sum()
+    }
+}
+
+/// A request on its way through the store. Nothing has been done for it yet.
+#[derive(Debug)]
+pub(crate) struct Call {
+    pub(crate) token: Token,
+    pub(crate) by: Requester,
+    pub(crate) request: Request,
+}
+
+impl Call {
+    pub(crate) fn read(token: Token, query: Query, consistency: Consistency) -> Self {
+        Self { token, by: Requester::default(), request: Request::Read(Read { query, consistency }) }
     }
 }
 

@@ -32,6 +32,8 @@ pub enum Query {
 pub enum Consistency {
     /// The state at some moment between the request and its reply.
     Linearizable,
+    /// The same, for a caller that ignores the timestamp of the reply. A get then does not need the clock.
+    Latest,
     /// The state at this timestamp, which never changes.
     Snapshot(Timestamp),
     /// The state at some moment no longer than this before the request arrived.

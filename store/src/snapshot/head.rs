@@ -18,7 +18,7 @@ use crate::effects::writer::Writer;
 use crate::effects::{ClusterVersion, Malformed};
 use crate::engine::{EngineError, Span, View};
 use crate::key::{local_span, user_span};
-use crate::range::{RangeState, StateError};
+use crate::range::{Descriptor, RangeState, StateError};
 use crate::table::behind;
 use crate::timestamp::Timestamp;
 
@@ -86,6 +86,11 @@ impl Head {
             boot: 0,
             number: 0,
         })
+    }
+
+    /// Returns whether the range has been split, or comes from a split.
+    pub(crate) fn is_after_split(&self) -> bool {
+        self.epoch > Descriptor::whole().epoch
     }
 
     /// Returns the spans that the snapshot covers completely, in order.

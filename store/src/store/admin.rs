@@ -35,6 +35,8 @@ pub enum AdminRequest {
         /// The next leader.
         to: NodeId,
     },
+    /// Gives the leadership of all user ranges away, and takes none, because the process is stopping.
+    Resign,
 }
 
 /// A response to an administrative request.
@@ -62,6 +64,20 @@ pub enum AdminError {
     NoReplica {
         /// The requested range.
         range: RangeId,
+    },
+    /// Only the members of the first range can be changed.
+    #[error("range {range} follows the members of the cluster: change those instead")]
+    Follows {
+        /// The requested range.
+        range: RangeId,
+    },
+    /// The nodes to be removed are learners now, but some user ranges may still need their votes.
+    #[error(
+        "the node no longer votes in the cluster, but {ranges} of its ranges have yet to follow: repeat the removal, and check `kvctl ranges` if this goes on"
+    )]
+    RangesBehind {
+        /// How many ranges.
+        ranges: usize,
     },
     /// This disk is already a member of a cluster.
     #[error("this disk is already node {node} of cluster {:032x}: a disk never changes its cluster", cluster.0)]
@@ -111,7 +127,7 @@ pub enum AdminError {
     /// This disk is in the process of becoming a member.
     #[error("this disk is becoming a member: check its status and try again")]
     BecomingMember,
-    /// The first voters are invalid.
+    /// The requested voters are invalid.
     #[error("{what}")]
     Voters {
         /// What is wrong with them.

@@ -111,10 +111,10 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     /// that is newer and lacks this node is final. A leader that is in contact with this node, however, knows better
     /// than what others reported.
     pub(super) fn judge_membership(&mut self, now: Now) {
-        let (Some((_, me)), Some(replica)) = (self.identity.member, self.replicas.get(&FIRST_RANGE)) else {
+        let (Some((_, me)), Some(replica)) = (self.identity.member, self.replicas.first()) else {
             return;
         };
-        let status = replica.status(&self.host(now)).raft;
+        let status = replica.status(&self.host(now, FIRST_RANGE)).raft;
         let (at, configuration) = (status.configuration_at, status.configuration);
         let had_its_time = me < configuration.next_node && configuration.reserved != Some(me);
         let left = at.index <= status.commit && had_its_time && !configuration.members.contains_key(&me);
@@ -160,8 +160,8 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     }
 
     fn present_members(&self) -> Option<FirstVoters> {
-        let replica = self.replicas.get(&FIRST_RANGE)?;
-        let configuration = replica.status(&self.host(self.last)).raft.configuration;
+        let replica = self.replicas.first()?;
+        let configuration = replica.status(&self.host(self.last, FIRST_RANGE)).raft.configuration;
         Some(configuration.members.iter().map(|(node, member)| (*node, member.disk)).collect())
     }
 }

@@ -22,6 +22,9 @@ const MOST_OWED: i64 = 16 << 20;
 /// A follower is behind for this long after its last read.
 const BEHIND: Duration = Duration::from_secs(1);
 
+/// The most reads that wait. With more ranges than this, the log of each is short.
+const MOST_WAITING: usize = 256;
+
 /// The waiting reads, and how many bytes may be read.
 #[derive(Debug)]
 pub(super) struct CatchingUp {
@@ -110,7 +113,11 @@ impl<L: LogReader, E: Engine> Store<L, E> {
 
     /// Reads as much of the log for followers that are behind as the pace allows, and everything that has become urgent.
     pub(super) fn read_for_followers(&mut self, now: Now) {
-        let reads = std::mem::take(&mut self.gathered.patient_reads);
+        let mut reads = std::mem::take(&mut self.gathered.patient_reads);
+        let room = MOST_WAITING.saturating_sub(self.catching_up.waiting.len());
+        for (range, read) in reads.split_off(room.min(reads.len())) {
+            self.read_log(now, range, read);
+        }
         let catching_up = &mut self.catching_up;
         if reads.is_empty() && catching_up.behind.is_empty() {
             return;
@@ -133,7 +140,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         let waiting = std::mem::take(&mut self.catching_up.waiting);
         for (range, read) in waiting {
             let urgent =
-                self.replicas.get_mut(&range).is_none_or(|replica| replica.is_urgent(now.time, &read));
+                self.visit(now, range, |replica, _, _| replica.is_urgent(now.time, &read)).unwrap_or(true);
             if urgent {
                 self.read_log(now, range, read);
             } else {

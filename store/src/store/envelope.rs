@@ -7,12 +7,16 @@ use raft::codec::{DecodeError, MAX_MESSAGES, decode_envelope, encode_envelope};
 use raft::{Body, ClusterId, Entry, Envelope, Header, Message, Outgoing, Peer, Target};
 
 use crate::effects::ClusterVersion;
+use crate::effects::reader::Reader;
+use crate::note::{self, Note};
 
 /// Limits for one envelope, far below what a receiver accepts. A single message may exceed the size.
 const ENVELOPE_MESSAGES: usize = 16 * 1024;
 const ENVELOPE_BYTES: usize = 4 << 20;
 /// The first byte of the encoding.
 const FORMAT: u8 = 1;
+/// The first byte if notes follow the report. Only nodes that know ranges are sent any.
+const WITH_NOTES: u8 = 2;
 /// The encoded length of the format, clock, spare space and version.
 const REPORT: usize = 21;
 
@@ -21,6 +25,8 @@ const REPORT: usize = 21;
 pub struct NodeEnvelope {
     /// The sender, the receiver and the messages.
     pub envelope: Envelope,
+    /// Messages for the store itself.
+    pub notes: Vec<Note>,
     /// The sender's wall clock, in milliseconds since 1970.
     pub clock_millis: u64,
     /// Free space on the sender's disk above its own reserve, which only the sender knows; 0 means that it is short
@@ -33,10 +39,13 @@ pub struct NodeEnvelope {
 impl NodeEnvelope {
     /// Appends the encoded envelope to `out`.
     pub fn encode(&self, out: &mut Vec<u8>) {
-        out.put_u8(FORMAT);
+        out.put_u8(if self.notes.is_empty() { FORMAT } else { WITH_NOTES });
         out.put_u64_le(self.clock_millis);
         out.put_u64_le(self.spare_bytes);
         out.put_u32_le(self.supported.0);
+        if !self.notes.is_empty() {
+            note::encode(&self.notes, out);
+        }
         encode_envelope(&self.envelope, out);
     }
 
@@ -46,44 +55,58 @@ impl NodeEnvelope {
     /// The bytes are not a complete encoding as produced by [`NodeEnvelope::encode`].
     pub fn decode(mut bytes: Bytes) -> Result<Self, DecodeError> {
         match bytes.first() {
-            Some(&FORMAT) if bytes.len() >= REPORT => {}
-            None | Some(&FORMAT) => return Err(DecodeError::Truncated),
+            Some(&(FORMAT | WITH_NOTES)) if bytes.len() >= REPORT => {}
+            None | Some(&(FORMAT | WITH_NOTES)) => return Err(DecodeError::Truncated),
             Some(&found) => return Err(DecodeError::UnknownFormat { found }),
         }
-        let envelope = decode_envelope(bytes.split_off(REPORT))?;
-        bytes.advance(1);
+        let (mut rest, mut notes) = (bytes.split_off(REPORT), Vec::new());
+        if bytes.get_u8() == WITH_NOTES {
+            let mut reader = Reader::new(&rest, &rest);
+            notes = note::decode(&mut reader)
+                .map_err(|_| DecodeError::NotCanonical { what: "malformed notes" })?;
+            rest = rest.slice(rest.len() - reader.remaining()..);
+        }
+        let envelope = decode_envelope(rest)?;
         let (clock_millis, spare_bytes) = (bytes.get_u64_le(), bytes.get_u64_le());
         let supported = ClusterVersion(bytes.get_u32_le());
-        Ok(Self { envelope, clock_millis, spare_bytes, supported })
+        Ok(Self { envelope, notes, clock_millis, spare_bytes, supported })
     }
 }
 
-/// Groups messages by receiver into envelopes.
+/// Groups messages and notes by receiver into envelopes.
 pub(super) fn close(
     messages: Vec<Outgoing>,
+    notes: Vec<(Target, Note)>,
     (cluster, from): (ClusterId, Peer),
     (clock_millis, spare_bytes, supported): (u64, u64, ClusterVersion),
 ) -> Vec<NodeEnvelope> {
-    let mut by_target: BTreeMap<Target, (Vec<Message>, usize)> = BTreeMap::new();
+    let mut by_target: BTreeMap<Target, (NodeEnvelope, usize)> = BTreeMap::new();
     let mut closed = Vec::new();
-    let envelope = |to, messages| NodeEnvelope {
-        envelope: Envelope { header: Header { cluster, from, to }, messages },
+    let empty = |to| NodeEnvelope {
+        envelope: Envelope { header: Header { cluster, from, to }, messages: Vec::new() },
+        notes: Vec::new(),
         clock_millis,
         spare_bytes,
         supported,
     };
-    for Outgoing { to, message } in messages {
-        let (messages, bytes) = by_target.entry(to).or_default();
-        let size = size_of(&message);
-        let full = messages.len() >= ENVELOPE_MESSAGES.min(MAX_MESSAGES) || *bytes + size > ENVELOPE_BYTES;
-        if full && !messages.is_empty() {
-            closed.push(envelope(to, std::mem::take(messages)));
+    let mut add = |to, size, message: Option<Message>, note: Option<Note>| {
+        let (open, bytes) = by_target.entry(to).or_insert_with(|| (empty(to), 0));
+        let count = open.envelope.messages.len() + open.notes.len();
+        if count >= ENVELOPE_MESSAGES.min(MAX_MESSAGES) || count > 0 && *bytes + size > ENVELOPE_BYTES {
+            closed.push(std::mem::replace(open, empty(to)));
             *bytes = 0;
         }
-        messages.push(message);
+        open.envelope.messages.extend(message);
+        open.notes.extend(note);
         *bytes += size;
+    };
+    for Outgoing { to, message } in messages {
+        add(to, size_of(&message), Some(message), None);
     }
-    closed.extend(by_target.into_iter().map(|(to, (messages, _))| envelope(to, messages)));
+    for (to, note) in notes {
+        add(to, note.size(), None, Some(note));
+    }
+    closed.extend(by_target.into_values().map(|(open, _)| open));
     closed
 }
 
@@ -98,6 +121,9 @@ fn size_of(message: &Message) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::effects::SessionUse;
+    use crate::note::{Alive, Grant, Question, QuestionId};
+    use crate::timestamp::Timestamp;
     use raft::{Append, LogIndex, LogPosition, NodeId, Payload, RangeId, ReplicaId, Term};
 
     const REPORTED: (u64, u64, ClusterVersion) = (5, 6, ClusterVersion(7));
@@ -114,7 +140,7 @@ mod tests {
     #[test]
     fn messages_to_one_node_share_an_envelope_up_to_a_size() {
         let messages = vec![append(1, 3 << 20), append(2, 8 << 20), append(1, 2 << 20), append(1, 9)];
-        let closed = close(messages, (ClusterId(3), Peer::default()), REPORTED);
+        let closed = close(messages, Vec::new(), (ClusterId(3), Peer::default()), REPORTED);
         let found: Vec<_> = closed
             .iter()
             .map(|closed| (closed.envelope.header.to.node.0, closed.envelope.messages.len()))
@@ -123,8 +149,40 @@ mod tests {
     }
 
     #[test]
+    fn notes_survive_encoding_and_damage_causes_no_panic() {
+        let (range, timestamp, boot) =
+            (RangeId(300), Timestamp(1 << 50), raft::Boot { counter: 2, nonce: u64::MAX });
+        let id = QuestionId { boot, number: 9 };
+        let notes = [
+            Note::Alive(Alive { leads: 1, may_lead: true, is_caught_up: false, accepts: Some(boot) }),
+            Note::Question(Question { id, timestamps: 200, ranges: 1 }),
+            Note::Grant(Grant { id, timestamp, range, applied: LogIndex(4) }),
+            Note::SessionsUsed(vec![SessionUse {
+                session: Timestamp(5),
+                last_active: timestamp,
+                acknowledged_below: 6,
+            }]),
+            Note::Rest { range, last: LogPosition::new(LogIndex(7), Term(8)) },
+            Note::AskOrigin { range },
+            Note::Origin { range, parent: RangeId(2), start: "m".into() },
+        ];
+        let addressed = notes.clone().map(|note| (Target::default(), note)).to_vec();
+        let mut bytes = Vec::new();
+        close(Vec::new(), addressed, (ClusterId(3), Peer::default()), REPORTED)[0].encode(&mut bytes);
+        assert_eq!(NodeEnvelope::decode(bytes.clone().into()).unwrap().notes, notes);
+        for at in 0..bytes.len() {
+            assert!(NodeEnvelope::decode(Bytes::copy_from_slice(&bytes[..at])).is_err());
+            let mut damaged = bytes.clone();
+            damaged[at] ^= 0xff;
+            assert_ne!(NodeEnvelope::decode(damaged.into()), NodeEnvelope::decode(bytes.clone().into()));
+        }
+    }
+
+    #[test]
     fn envelopes_survive_encoding_and_truncation_is_detected() {
-        for sent in close(vec![append(1, 100), append(2, 0)], (ClusterId(3), Peer::default()), REPORTED) {
+        for sent in
+            close(vec![append(1, 100), append(2, 0)], Vec::new(), (ClusterId(3), Peer::default()), REPORTED)
+        {
             let mut bytes = Vec::new();
             sent.encode(&mut bytes);
             assert_eq!(NodeEnvelope::decode(bytes.clone().into()), Ok(sent));

@@ -11,8 +11,9 @@ use super::log_writes::BatchSeq;
 use crate::canary::{Canary, planted};
 use crate::engine::Engine;
 use crate::log_store::{self, LogReader};
-use crate::replica::{Now, Replica, Report};
-use crate::request::{Address, Request, RequestError, Requester, Token};
+use crate::note::Note;
+use crate::replica::{Now, Report};
+use crate::request::Token;
 
 /// The number of replicas that are prefetched into the CPU cache together.
 const WARM: usize = 8;
@@ -23,7 +24,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     /// Takes an envelope from a peer.
     pub fn receive(&mut self, now: Now, received: NodeEnvelope) {
         self.advance(now);
-        let NodeEnvelope { envelope, clock_millis, spare_bytes, supported } = received;
+        let NodeEnvelope { envelope, mut notes, clock_millis, spare_bytes, supported } = received;
         let header = envelope.header;
         if self.fault.is_some() || !self.is_for_me(&header) {
             self.counters.identity_drops += 1;
@@ -31,12 +32,22 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         }
         let (disk, at) = (header.from.disk, now.time);
         self.peers.heard(header.from.node, Report { disk, at, clock_millis, spare_bytes, supported });
+        if !self.may_be_member(header.from) {
+            notes.clear();
+        }
+        // It may allow this node to vote, whereas the other notes build on the messages.
+        for alive in notes.extract_if(.., |note| matches!(note, Note::Alive(_))) {
+            self.take_note(now, header.from, alive);
+        }
         let mut messages = envelope.messages.into_iter();
         while messages.len() > 0 {
             messages.as_slice().iter().take(WARM).for_each(|message| self.warm(message.range));
             for message in messages.by_ref().take(WARM) {
                 self.step(now, &header, message);
             }
+        }
+        for note in notes {
+            self.take_note(now, header.from, note);
         }
         if self.belonging.is_removed() {
             // The envelope may have come from a leader.
@@ -45,7 +56,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     }
 
     fn warm(&self, range: RangeId) {
-        if let Some(replica) = self.replicas.get(&range) {
+        if let Some(replica) = self.replicas.get(range) {
             replica.warm();
         }
     }
@@ -54,11 +65,32 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         // Damaged entries must not reach the log: once appended, they would be acknowledged.
         if !is_intact(&message) && !planted(Canary::AppendsDamaged) {
             self.counters.damaged_messages += 1;
-        } else if self.replicas.contains_key(&message.range) {
-            self.with(now, message.range, |replica, _, _| replica.step(now, header, message));
-        } else {
-            self.admit(header, &message);
+            return;
         }
+        if message.range != FIRST_RANGE {
+            if !self.is_for_child(header, &message) {
+                return;
+            }
+            let created = self.expect_child(now, &message);
+            self.fail(created);
+        } else if self.replicas.first().is_none() {
+            return self.admit(header, &message);
+        }
+        self.with(now, message.range, |replica, host, out| replica.step(host, header, message, out));
+    }
+
+    /// Returns whether a child may get a message. These checks concern the whole node, so the core cannot make them.
+    fn is_for_child(&self, header: &Header, message: &Message) -> bool {
+        let may_take = match message.body {
+            Body::PreVote(_)
+            | Body::Vote(_)
+            | Body::PreVoteReply(_)
+            | Body::VoteReply(_)
+            | Body::TimeoutNow(_) => self.is_accepted || planted(Canary::VotesBeforeAccepted),
+            Body::Append(_) => self.writes.bytes() <= self.settings.raft.unpersisted_bytes,
+            _ => true,
+        };
+        may_take && message.range > FIRST_RANGE && !self.has_lost_disk && self.may_be_member(header.from)
     }
 
     /// Returns whether a message is addressed to exactly this disk, as far as the disk knows its own identity.
@@ -71,36 +103,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     pub fn connected(&mut self, now: Now, header: &Header) {
         self.advance(now);
         if self.is_for_me(header) {
-            self.each(now, |replica| replica.connected(now, header));
-        }
-    }
-
-    /// Takes a client request. The reply carries the same `token`.
-    pub fn request(&mut self, now: Now, token: Token, address: Address, request: Request) {
-        self.request_by(now, token, address, Requester::default(), request);
-    }
-
-    /// Like [`Store::request`], for a caller that may own sessions and holds.
-    pub fn request_by(&mut self, now: Now, token: Token, address: Address, by: Requester, request: Request) {
-        self.advance(now);
-        if self.fault.is_some() {
-            return;
-        }
-        if self.belonging.is_removed() {
-            return self.gathered.refuse(token, RequestError::Removed);
-        }
-        let Address { range, epoch } = address;
-        let taken = self.with(now, range, |replica, host, out| {
-            let present = replica.state().descriptor().epoch;
-            if epoch != present {
-                out.refuse(token, RequestError::WrongEpoch { epoch: present });
-                return Ok(());
-            }
-            replica.request(host, token, by, request, out)
-        });
-        match taken {
-            Some(result) => self.fail(result),
-            None => self.gathered.refuse(token, RequestError::NotLeader { leader: None }),
+            self.each(now, |replica, _| replica.connected(now, header));
         }
     }
 
@@ -112,15 +115,17 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         }
         let answer = match request {
             AdminRequest::Bootstrap { cluster, voters } => self.bootstrap(token, cluster, voters),
-            AdminRequest::Change { range, planned_on, changes } => {
-                match self.with(now, range, |replica, _, _| replica.change(now, token, planned_on, changes)) {
-                    Some(Ok(())) => None,
-                    Some(Err(error)) => Some(Err(error.into())),
-                    None => Some(Err(AdminError::NoReplica { range })),
-                }
+            AdminRequest::Change { range: FIRST_RANGE, planned_on, changes } => {
+                self.change_members(now, token, planned_on, changes).err().map(Err)
+            }
+            AdminRequest::Change { range, .. } => Some(Err(AdminError::Follows { range })),
+            AdminRequest::Resign => {
+                self.spread.is_stopping = true;
+                self.yield_if_unfit(now);
+                Some(Ok(AdminReply::TransferStarted))
             }
             AdminRequest::Transfer { range, to } => {
-                Some(match self.with(now, range, |replica, _, _| replica.transfer_leadership(now, to)) {
+                Some(match self.with(now, range, |replica, host, _| replica.transfer_leadership(host, to)) {
                     Some(Ok(())) => Ok(AdminReply::TransferStarted),
                     Some(Err(error)) => Err(error.into()),
                     None => Err(AdminError::NoReplica { range }),
@@ -136,6 +141,8 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         if self.fault.is_some() {
             return;
         }
+        self.do_round(now);
+        self.sweep(now);
         for ranges in self.deadlines.due(now.time).chunks(WARM) {
             ranges.iter().for_each(|range| self.warm(*range));
             for range in ranges {
@@ -151,7 +158,10 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     /// Returns when [`Store::tick`] next has work to do.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Time> {
-        [self.deadlines.next(), self.catching_up.due()].into_iter().flatten().min()
+        [self.deadlines.next(), self.catching_up.due(), self.round_due(), self.sweeps.due()]
+            .into_iter()
+            .flatten()
+            .min()
     }
 
     /// Reports that the log batches up to `seq` are durable.
@@ -184,14 +194,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         self.last = Now { time: self.last.time.max(now.time), ..now };
         if apart > JUMP {
             self.counters.clock_jumps += 1;
-            self.each(now, |replica| replica.clock_jumped(now));
-        }
-    }
-
-    fn each(&mut self, now: Now, call: impl Fn(&mut Replica)) {
-        let ranges: Vec<RangeId> = self.replicas.keys().copied().collect();
-        for range in ranges {
-            self.with(now, range, |replica, _, _| call(replica));
+            self.each(now, |replica, _| replica.clock_jumped(now));
         }
     }
 }

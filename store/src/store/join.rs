@@ -1,7 +1,5 @@
-//! Joining a cluster. An empty disk becomes a member, and a node gets a new replica, only through a bootstrap or
+//! Joining a cluster. An empty disk becomes a member, and gets its first replica, only through a bootstrap or
 //! through a leader that names exactly this disk. Either is durable before the node replies.
-
-use std::collections::BTreeMap;
 
 use raft::{
     Body, ClusterId, Configuration, DiskId, Entry, HardState, Header, Identity, LogIndex, LogWrite, Message,
@@ -17,10 +15,9 @@ use crate::range::RangeState;
 use crate::replica::{Now, Replica, StoreFault};
 use crate::request::Token;
 
-/// A replica to create.
+/// The replica of the first range, before it is created.
 #[derive(Debug)]
 pub(super) struct Creation {
-    range: RangeId,
     replica: ReplicaId,
     /// The first entry of a new cluster.
     first: Option<(HardState, Entry)>,
@@ -33,8 +30,8 @@ pub(super) struct Creation {
 pub(super) struct Joining {
     /// The new membership of this disk, and its first replica.
     member: Option<(BatchSeq, (ClusterId, NodeId), Creation)>,
-    /// New replicas by range.
-    creations: BTreeMap<RangeId, (BatchSeq, Creation)>,
+    /// The first replica, once the disk is a member.
+    creation: Option<(BatchSeq, Creation)>,
 }
 
 /// Returns whether only a leader sends this message.
@@ -43,14 +40,14 @@ fn is_of_leader(message: &Message) -> bool {
 }
 
 impl<L: LogReader, E: Engine> Store<L, E> {
-    /// Handles a message for a range that has no replica here. The message itself is dropped; its sender will send
-    /// another.
+    /// Handles a message for the first range while it has no replica here. The message itself is dropped; its
+    /// sender will send another.
     pub(super) fn admit(&mut self, header: &Header, message: &Message) {
-        let known = self.joining.member.is_some() || self.joining.creations.contains_key(&message.range);
+        let known = self.joining.member.is_some() || self.joining.creation.is_some();
         if known || !is_of_leader(message) {
             return;
         }
-        let creation = Creation { range: message.range, replica: message.to, first: None, token: None };
+        let creation = Creation { replica: message.to, first: None, token: None };
         match self.identity.member {
             None => self.become_member((header.cluster, header.to.node), creation),
             Some(_) => self.create(creation),
@@ -85,16 +82,16 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             if let Err(error) = self.check_repeated_bootstrap(member, (cluster, me), &first) {
                 return Some(Err(error));
             }
-            if self.replicas.contains_key(&FIRST_RANGE) {
+            if self.replicas.first().is_some() {
                 return Some(Ok(AdminReply::Bootstrapped));
             }
         }
-        if self.joining.member.is_some() || self.joining.creations.contains_key(&FIRST_RANGE) {
+        if self.joining.member.is_some() || self.joining.creation.is_some() {
             return Some(Err(AdminError::BecomingMember));
         }
         let replica = configuration.members.get(&me).map(|member| member.replica).unwrap_or_default();
         let first = Some(bootstrap(configuration));
-        let creation = Creation { range: FIRST_RANGE, replica, first, token: Some(token) };
+        let creation = Creation { replica, first, token: Some(token) };
         match self.identity.member {
             None => self.become_member((cluster, me), creation),
             // An earlier bootstrap crashed after the membership was durable and before the replica was.
@@ -113,8 +110,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     }
 
     fn create(&mut self, creation: Creation) {
-        let range = creation.range;
-        self.gathered.items.push(LogItem::Create(range, creation.replica));
+        self.gathered.items.push(LogItem::Create(FIRST_RANGE, creation.replica));
         if let Some((hard_state, first)) = creation.first.clone() {
             let write = LogWrite {
                 seq: WriteSeq(0),
@@ -123,9 +119,9 @@ impl<L: LogReader, E: Engine> Store<L, E> {
                 truncate_from: None,
                 entries: vec![first],
             };
-            self.gathered.items.push(LogItem::Write(range, write));
+            self.gathered.items.push(LogItem::Write(FIRST_RANGE, write));
         }
-        self.joining.creations.insert(range, (self.writes.next(), creation));
+        self.joining.creation = Some((self.writes.next(), creation));
     }
 
     /// Handles log batches up to `seq` having become durable.
@@ -135,28 +131,33 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             mirror::write(&self.engine, member)?;
             self.create(creation);
         }
-        let created = self.joining.creations.extract_if(.., |_, (until, _)| *until <= seq);
-        let created: Vec<_> = created.map(|(_, (_, creation))| creation).collect();
-        for creation in created {
-            self.created(now, creation)?;
+        if let Some((_, creation)) = self.joining.creation.take_if(|(until, _)| *until <= seq) {
+            let state = RangeState::load(&self.engine.view(), FIRST_RANGE, self.settings.supported)?;
+            self.start_replica(now, state, creation.replica, creation.first)?;
+            self.admin_replies.extend(creation.token.map(|token| (token, Ok(AdminReply::Bootstrapped))));
         }
         Ok(())
     }
 
-    fn created(&mut self, now: Now, creation: Creation) -> Result<(), StoreFault> {
-        let Creation { range, replica, first, token } = creation;
+    /// Starts a replica whose log is empty, or only has the `first` entry of a cluster.
+    pub(super) fn start_replica(
+        &mut self,
+        now: Now,
+        state: RangeState,
+        replica: ReplicaId,
+        first: Option<(HardState, Entry)>,
+    ) -> Result<(), StoreFault> {
+        let range = state.range();
         let (hard_state, entries) =
             first.map_or_else(Default::default, |(state, entry)| (state, vec![entry]));
         let restored = Restored::scan(hard_state, SnapshotMeta::empty(), entries, LogIndex::ZERO);
         let raft = restored
             .and_then(|restored| self.start_core(now, range, replica, restored))
             .map_err(|cause| StoreFault::DamagedLog { range, cause })?;
-        let state = RangeState::load(&self.engine.view(), range, self.settings.supported)?;
+
         let replica = Replica::new(raft, state, &self.settings, now, (LogIndex::ZERO, Vec::new()));
         self.add(range, replica);
-        if let Some(token) = token {
-            self.admin_replies.push((token, Ok(AdminReply::Bootstrapped)));
-        }
+
         Ok(())
     }
 

@@ -2,7 +2,9 @@
 
 use std::collections::VecDeque;
 
-use raft::{RangeId, WriteSeq};
+use raft::{Entry, RangeId, WriteSeq};
+
+use crate::log_store::LogItem;
 
 /// The sequence number of a log batch. Batches become durable in this order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -12,12 +14,25 @@ pub struct BatchSeq(pub u64);
 #[derive(Debug)]
 pub(super) struct LogWrites {
     next: BatchSeq,
-    under_way: VecDeque<(BatchSeq, Vec<(RangeId, WriteSeq)>)>,
+    under_way: VecDeque<UnderWay>,
+    /// The size of their entries.
+    bytes: usize,
+}
+
+#[derive(Debug)]
+struct UnderWay {
+    seq: BatchSeq,
+    writes: Vec<(RangeId, WriteSeq)>,
+    bytes: usize,
 }
 
 impl LogWrites {
     pub(super) fn new() -> Self {
-        Self { next: BatchSeq(1), under_way: VecDeque::new() }
+        Self { next: BatchSeq(1), under_way: VecDeque::new(), bytes: 0 }
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        self.bytes
     }
 
     /// Returns the sequence number of the next batch.
@@ -26,18 +41,25 @@ impl LogWrites {
     }
 
     /// Registers a batch that is being handed out, and returns its sequence number.
-    pub(super) fn submit(&mut self, writes: Vec<(RangeId, WriteSeq)>) -> BatchSeq {
+    pub(super) fn submit(&mut self, writes: Vec<(RangeId, WriteSeq)>, items: &[LogItem]) -> BatchSeq {
         let seq = self.next;
         self.next = BatchSeq(seq.0 + 1);
-        self.under_way.push_back((seq, writes));
+        let size = |item: &LogItem| match item {
+            LogItem::Write(_, write) => write.entries.iter().map(Entry::size).sum(),
+            _ => 0,
+        };
+        let bytes = items.iter().map(size).sum();
+        self.bytes += bytes;
+        self.under_way.push_back(UnderWay { seq, writes, bytes });
         seq
     }
 
     /// Returns the writes that are complete now that the batches up to `seq` are durable.
     pub(super) fn completed(&mut self, seq: BatchSeq) -> Vec<(RangeId, WriteSeq)> {
         let mut completed = Vec::new();
-        while let Some((_, writes)) = self.under_way.pop_front_if(|(under_way, _)| *under_way <= seq) {
-            completed.extend(writes);
+        while let Some(batch) = self.under_way.pop_front_if(|batch| batch.seq <= seq) {
+            self.bytes -= batch.bytes;
+            completed.extend(batch.writes);
         }
         completed
     }
@@ -51,9 +73,9 @@ mod tests {
     fn a_durable_batch_also_completes_earlier_batches() {
         let mut writes = LogWrites::new();
         let write = |range, seq| (RangeId(range), WriteSeq(seq));
-        assert_eq!(writes.submit(vec![write(1, 1), write(2, 1)]), BatchSeq(1));
-        assert_eq!(writes.submit(vec![write(1, 2)]), BatchSeq(2));
-        assert_eq!(writes.submit(vec![write(2, 2)]), BatchSeq(3));
+        assert_eq!(writes.submit(vec![write(1, 1), write(2, 1)], &[]), BatchSeq(1));
+        assert_eq!(writes.submit(vec![write(1, 2)], &[]), BatchSeq(2));
+        assert_eq!(writes.submit(vec![write(2, 2)], &[]), BatchSeq(3));
         assert_eq!(writes.completed(BatchSeq(2)), [write(1, 1), write(2, 1), write(1, 2)]);
         assert!(writes.completed(BatchSeq(2)).is_empty());
         assert_eq!(writes.completed(BatchSeq(3)), [write(2, 2)]);

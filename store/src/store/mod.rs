@@ -16,19 +16,31 @@
 //! deterministic: it has no clock, threads or source of randomness.
 
 mod admin;
+mod admission;
+mod asking;
 mod belonging;
+mod births;
 mod catching_up;
 mod deadlines;
+mod departure;
+mod directory;
 mod envelope;
 mod flushing;
 mod inputs;
 mod join;
 mod log_writes;
 mod mirror;
+mod notes;
 mod open;
 mod output;
+mod replay;
+mod replicas;
+mod rounds;
+mod router;
 mod snapshots;
+mod spread;
 mod status;
+mod sweeps;
 
 pub use admin::{AdminError, AdminReply, AdminRequest, FIRST_RANGE};
 pub use belonging::Roster;
@@ -36,21 +48,30 @@ pub use deadlines::SLOT;
 pub use envelope::NodeEnvelope;
 pub use log_writes::BatchSeq;
 pub use output::Output;
+pub use replicas::RangeCounts;
 pub use snapshots::StoreCall;
-pub use status::{NodeCounters, NodeStatus};
+pub use status::{NodeCounters, NodeStatus, Route};
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use raft::{Boot, DiskId, Peer, RangeId};
+use raft::{Boot, DiskId, LogPosition, Peer, RangeId, SnapshotId};
 
+use self::admission::Admission;
+use self::asking::Asking;
 use self::belonging::Belonging;
 use self::catching_up::CatchingUp;
 use self::deadlines::Deadlines;
+use self::departure::Departure;
+use self::directory::Directory;
 use self::flushing::Flushing;
 use self::join::Joining;
 use self::log_writes::LogWrites;
+use self::replicas::Replicas;
+use self::rounds::Rounds;
+use self::spread::Spread;
+use self::sweeps::Sweeps;
 use crate::log_store::DiskIdentity;
-use crate::replica::{Gathered, Host, Now, Peers, Replica, Settings, StoreFault};
+use crate::replica::{Gathered, History, Host, Now, Peers, Replica, Settings, StoreFault};
 use crate::request::Token;
 
 /// The environment of a start.
@@ -79,7 +100,24 @@ pub struct Store<L, E> {
     belonging: Belonging,
     boot: Boot,
     joining: Joining,
-    replicas: BTreeMap<RangeId, Replica>,
+    replicas: Replicas,
+    directory: Directory,
+    admission: Admission,
+    asking: Asking,
+    rounds: Rounds,
+    spread: Spread,
+    sweeps: Sweeps,
+    /// The child to serve first. They take turns, because the size of the replies in an output is limited.
+    turn: RangeId,
+    departure: Option<Departure>,
+    /// The position of the configuration of the first range that the children have been told about.
+    members_at: LogPosition,
+    /// Whether a leader of the first range has accepted this boot. Until then, the disk may be an old copy.
+    is_accepted: bool,
+    /// Whether any replica has found that the disk lost data.
+    has_lost_disk: bool,
+    /// Received snapshots that wait until their replica has applied its own log.
+    received: BTreeMap<RangeId, (SnapshotId, History)>,
     peers: Peers,
     /// The time of the last input.
     last: Now,
@@ -120,7 +158,19 @@ impl<L, E> Store<L, E> {
             belonging,
             boot,
             joining: Joining::default(),
-            replicas: BTreeMap::new(),
+            replicas: Replicas::default(),
+            directory: Directory::default(),
+            admission: Admission::default(),
+            asking: Asking::default(),
+            rounds: Rounds::default(),
+            spread: Spread::default(),
+            sweeps: Sweeps::default(),
+            turn: FIRST_RANGE,
+            departure: None,
+            members_at: LogPosition::default(),
+            is_accepted: false,
+            has_lost_disk: false,
+            received: BTreeMap::new(),
             peers,
             last: now,
             dirty: BTreeSet::new(),
@@ -144,7 +194,9 @@ impl<L, E> Store<L, E> {
 
     fn add(&mut self, range: RangeId, replica: Replica) {
         self.deadlines.schedule(range, replica.next_deadline());
-        self.replicas.insert(range, replica);
+        self.directory.update(replica.state());
+        let standing = replica.standing(&self.host(self.last, range));
+        self.replicas.insert(range, replica, standing);
         self.dirty.insert(range);
     }
 
@@ -155,10 +207,41 @@ impl<L, E> Store<L, E> {
         range: RangeId,
         call: impl FnOnce(&mut Replica, &Host<'_, L, E>, &mut Gathered) -> T,
     ) -> Option<T> {
-        let replica = self.replicas.get_mut(&range)?;
-        let Self { log, engine, settings, peers, gathered, .. } = self;
+        let result = self.visit(now, range, call)?;
         self.dirty.insert(range);
-        Some(call(replica, &Host { now, log, engine, settings, peers }, gathered))
+        Some(result)
+    }
+
+    /// Calls a replica.
+    fn visit<T>(
+        &mut self,
+        now: Now,
+        range: RangeId,
+        call: impl FnOnce(&mut Replica, &Host<'_, L, E>, &mut Gathered) -> T,
+    ) -> Option<T> {
+        let Self { log, engine, settings, peers, gathered, replicas, .. } = self;
+        let (issued, (children, busy)) = (self.asking.issued(), replicas.sharing());
+        let (replica, system) = replicas.with_system(range)?;
+        Some(call(
+            replica,
+            &Host { now, log, engine, settings, peers, system, issued, children, busy },
+            gathered,
+        ))
+    }
+
+    /// Returns the environment of a replica.
+    fn host(&self, now: Now, range: RangeId) -> Host<'_, L, E> {
+        let Self { log, engine, settings, peers, replicas, .. } = self;
+        let (issued, (children, busy)) = (self.asking.issued(), replicas.sharing());
+        let system = replicas.first().filter(|_| range != FIRST_RANGE);
+        Host { now, log, engine, settings, peers, system, issued, children, busy }
+    }
+
+    /// Calls every replica.
+    fn each(&mut self, now: Now, call: impl Fn(&mut Replica, &Host<'_, L, E>)) {
+        for range in self.replicas.ids().collect::<Vec<_>>() {
+            self.with(now, range, |replica, host, _| call(replica, host));
+        }
     }
 
     fn fail(&mut self, result: Result<(), StoreFault>) {

@@ -6,16 +6,16 @@ use raft::{HardState, LogIndex, RangeId, RestoreError, Restored};
 
 use super::belonging::{self, Belonging};
 use super::mirror::{self, Mirror};
-use super::{Start, Store};
+use super::{Start, Store, replay};
 use crate::engine::Engine;
 use crate::log_store::{
     self, DiskIdentity, LogBatch, LogItem, LogReader, LogStore, LogStoreError, StoredReplica, next_boot,
 };
-use crate::range::RangeState;
+use crate::range::{RangeState, applied_in};
 use crate::replica::{Peers, Replica, Settings, StoreFault};
 
 /// The number of log bytes read at a time.
-const PAGE_BYTES: usize = 4 << 20;
+pub(super) const PAGE_BYTES: usize = 4 << 20;
 
 impl<L: LogReader, E: Engine> Store<L, E> {
     /// Opens the store of a node, and starts a new boot, which is durable when this returns. Interrupted snapshot
@@ -49,29 +49,41 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         // An earlier version did not record them.
         items.extend(first_voters.clone().map(LogItem::FirstVoters));
         log.write(&LogBatch { items })?;
+        let has_all_logs = match identity.member {
+            Some(member) if mirror::look(&engine, Some(member))? == Mirror::Same => {
+                replay::finish_splits(log, &engine, member.1, settings.supported)?
+            }
+            _ => true,
+        };
         // From here on, the applied state is also the durable state.
         engine.flush()?;
         let peers = Peers::new(start.free_bytes, settings.reserve_bytes, settings.supported);
         let identity = (identity, Belonging::new(first_voters));
         let mut store = Self::empty(reader, engine, settings, start.seed, start.now, identity, boot, peers);
-        store.restore(&start)?;
+        store.restore(&start, !has_all_logs)?;
         Ok(store)
     }
 
-    fn restore(&mut self, start: &Start) -> Result<(), StoreFault> {
+    fn restore(&mut self, start: &Start, mut lost: bool) -> Result<(), StoreFault> {
         let Some(member) = self.identity.member else { return Ok(()) };
         self.set_member(member);
         let replicas = self.log.replicas()?;
-        let mut lost = false;
+
         match mirror::look(&self.engine, Some(member))? {
             Mirror::Same => {}
             Mirror::Missing if replicas.is_empty() => mirror::write(&self.engine, member)?,
             Mirror::Missing | Mirror::Other => lost = true,
         }
-        for (range, stored) in replicas {
+        for (range, stored) in &replicas {
             if stored.intent.is_some() {
-                return Err(StoreFault::OpenIntent { range });
+                return Err(StoreFault::OpenIntent { range: *range });
             }
+            // Whichever range finds that the disk lost data, no replica on it takes part.
+            let applied = applied_in(&self.engine.view(), *range)?.position.index;
+            lost |= stored.hard_state.lost_disk || !(stored.base.last.index..=stored.last).contains(&applied);
+        }
+        self.has_lost_disk = lost;
+        for (range, stored) in replicas {
             self.restore_replica(start, range, stored, lost)?;
         }
         Ok(())
@@ -87,30 +99,16 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         let state = RangeState::load(&self.engine.view(), range, self.settings.supported)?;
         let applied = state.applied().position.index;
         let mut sizes = Vec::new();
-        let scanned = if lost || stored.hard_state.lost_disk {
-            None
-        } else {
-            match scan(&self.log, range, &stored, applied, &mut sizes)? {
-                Ok(restored) => Some(restored),
-                Err(RestoreError::DataBehindLog { .. } | RestoreError::LogBehindData { .. }) => None,
-                Err(cause) => return Err(StoreFault::DamagedLog { range, cause }),
-            }
-        };
-        let restored = match scanned {
-            Some(restored) => restored,
-            None => {
-                // The loss is not recorded on disk: if the right data are put back beside this log, the next start
-                // finds the replica whole again, and until then each start detects the loss anew. Promises made by
-                // earlier boots do not bind a replica that takes no part.
-                stored.hard_state =
-                    HardState { lost_disk: true, promise: Duration::ZERO, ..stored.hard_state };
-                // Such a replica no longer applies entries.
-                scan(&self.log, range, &stored, stored.last, &mut sizes)?
-                    .map_err(|cause| StoreFault::DamagedLog { range, cause })?
-            }
-        };
-        let raft = self
-            .start_core(start.now, range, stored.replica, restored)
+        if lost {
+            // The loss is not recorded on disk: if the right data are put back beside this log, the next start finds the
+            // replica whole again, and until then each start detects the loss anew. Promises made by earlier boots do not
+            // bind a replica that takes no part.
+            stored.hard_state = HardState { lost_disk: true, promise: Duration::ZERO, ..stored.hard_state };
+        }
+        // Such a replica no longer applies entries.
+        let done = if lost { stored.last } else { applied };
+        let raft = scan(&self.log, range, &stored, done, &mut sizes)?
+            .and_then(|restored| self.start_core(start.now, range, stored.replica, restored))
             .map_err(|cause| StoreFault::DamagedLog { range, cause })?;
         sizes.retain(|(index, _)| *index <= applied);
         let log = (stored.base.last.index, sizes);
@@ -128,7 +126,6 @@ fn scan<L: LogReader>(
     applied: LogIndex,
     sizes: &mut Vec<(LogIndex, usize)>,
 ) -> Result<Result<Restored, RestoreError>, LogStoreError> {
-    sizes.clear();
     let mut failed = None;
     let mut page = Vec::new().into_iter();
     let mut next = stored.base.last.index.next();

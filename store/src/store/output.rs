@@ -2,13 +2,15 @@
 
 use raft::RangeId;
 
-use super::Store;
 use super::admin::{AdminError, AdminReply};
 use super::envelope::{self, NodeEnvelope};
 use super::log_writes::BatchSeq;
+use super::{FIRST_RANGE, Store};
+use crate::canary::{Canary, planted};
 use crate::engine::Engine;
 use crate::log_store::{LogBatch, LogReader};
-use crate::replica::{Gathered, Host, Now, SnapshotEvent, StoreFault};
+use crate::range::FIRST_CHILD;
+use crate::replica::{Gathered, Now, SnapshotEvent, StoreFault};
 use crate::request::{self, Reply, Token};
 
 /// Work for the caller. All parts may run in parallel; a caller that runs them one by one should keep this order.
@@ -34,33 +36,94 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     /// Returns the work that has come up since the last call, or `None` if there is none. Call this until it returns
     /// `None`, passing in any new input between calls.
     pub fn poll_output(&mut self, now: Now) -> Option<Output> {
-        for range in std::mem::take(&mut self.dirty) {
-            if self.fault.is_some() {
-                break;
+        // The children depend on the first range, and on the timestamps that it hands out.
+        self.serve_if_dirty(now, FIRST_RANGE);
+        if self.replicas.system().is_some() && self.fault.is_none() {
+            self.do_round(now);
+            self.consult_clock(now);
+        }
+        self.serve_children(now);
+        while !self.gathered.returned.is_empty() {
+            for call in std::mem::take(&mut self.gathered.returned) {
+                self.route(now, call);
             }
-            self.serve(now, range);
         }
         self.read_for_followers(now);
         if let Some(fault) = &self.fault {
             let fault = (!std::mem::replace(&mut self.fault_reported, true)).then(|| fault.clone());
             return fault.map(|fault| Output { fault: Some(fault), ..Output::default() });
         }
+        let has_more = self.is_clock_due() || !self.dirty.is_empty();
         let output = self.take(now);
-        (!self.dirty.is_empty() || output != Output::default()).then_some(output)
+        (has_more || output != Output::default()).then_some(output)
     }
 
-    /// The range stays dirty if it has more work to do.
+    fn serve_children(&mut self, now: Now) {
+        let (children, turn) = (self.dirty.split_off(&FIRST_CHILD), self.turn);
+        for &range in children.range(turn..).chain(children.range(..turn)) {
+            if self.gathered.reply_bytes < self.settings.answer_bytes {
+                self.turn = RangeId(range.0.saturating_add(1));
+            }
+            self.serve(now, range);
+        }
+    }
+
+    pub(super) fn serve_if_dirty(&mut self, now: Now, range: RangeId) {
+        if self.dirty.remove(&range) {
+            self.serve(now, range);
+        }
+    }
+
+    /// Lets a replica do its work, and acts on what has changed. The range stays dirty if it has more to do.
     fn serve(&mut self, now: Now, range: RangeId) {
-        let Self { log, engine, settings, peers, gathered, .. } = self;
-        let Some(replica) = self.replicas.get_mut(&range) else { return };
-        let served = replica.serve(&Host { now, log, engine, settings, peers }, gathered);
-        self.deadlines.schedule(range, replica.next_deadline());
-        match served {
+        if self.fault.is_some() {
+            return;
+        }
+        let served = self.visit(now, range, |replica, host, out| {
+            let epoch = replica.state().descriptor().epoch;
+            let is_done = replica.serve(host, out);
+            let was_split = replica.state().descriptor().epoch != epoch;
+            (is_done, was_split, replica.has_lost_disk(), replica.standing(host), replica.next_deadline())
+        });
+        let Some((is_done, was_split, has_lost_disk, standing, deadline)) = served else { return };
+        self.deadlines.schedule(range, deadline);
+        match is_done {
             Ok(true) => {}
             Ok(false) => {
                 self.dirty.insert(range);
             }
-            Err(fault) => self.fail(Err(fault)),
+            Err(fault) => return self.fail(Err(fault)),
+        }
+        self.directory.version += u64::from(self.replicas.recount(range, standing));
+        if was_split {
+            self.update_directory(range);
+            let delivered = self.deliver_children(now, standing.leads);
+            self.fail(delivered);
+        }
+        if has_lost_disk && !self.has_lost_disk && !planted(Canary::LostDiskOfOneRange) {
+            self.has_lost_disk = true;
+            let overruled = self.replica_status(now, range).is_some_and(|status| status.raft.overruled);
+            self.each(now, |replica, _| replica.lose_disk(overruled));
+        }
+        self.install_if_ready(now, range);
+        if range == FIRST_RANGE {
+            self.is_accepted |= standing.leads;
+            self.follow_system(now);
+        }
+    }
+
+    pub(super) fn update_directory(&mut self, range: RangeId) {
+        if let Some(replica) = self.replicas.get(range) {
+            self.directory.update(replica.state());
+        }
+    }
+
+    /// Passes on what the system range has for the children.
+    fn follow_system(&mut self, now: Now) {
+        let Some((at, _)) = self.replicas.system().map(|system| system.members()) else { return };
+        self.take_own_notes(now);
+        if std::mem::replace(&mut self.members_at, at) != at {
+            self.wake_for(now, self.peer().node);
         }
     }
 
@@ -76,6 +139,9 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             applied_entries,
             applied_bytes,
             access_changed,
+            notes,
+            session_uses,
+            sweeps,
             ..
         } = gathered;
         self.flushing.applied(applied_entries, applied_bytes);
@@ -85,12 +151,14 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         }
         let cluster = self.identity.member.unwrap_or_default().0;
         let reported = (now.wall_millis, self.peers.spare_bytes(), self.settings.supported);
-        let changed = changes.into_iter().map(|(token, result)| (token, Ok(AdminReply::Changed(result))));
-        self.admin_replies.extend(changed);
+        changes.into_iter().for_each(|(token, result)| self.members_changed(now, token, result));
+        replies.iter().for_each(|(token, _)| self.admission.leave(*token));
+        self.rounds.report(session_uses);
+        self.sweeps.waiting.extend(sweeps);
         self.belonging.note(&mut items);
-        let log = (!items.is_empty()).then(|| (self.writes.submit(writes), LogBatch { items }));
+        let log = (!items.is_empty()).then(|| (self.writes.submit(writes, &items), LogBatch { items }));
         Output {
-            envelopes: envelope::close(messages, (cluster, self.peer()), reported),
+            envelopes: envelope::close(messages, notes, (cluster, self.peer()), reported),
             log,
             replies,
             admin: std::mem::take(&mut self.admin_replies),

@@ -9,7 +9,7 @@ use super::log_writes::BatchSeq;
 use crate::canary::{Canary, planted};
 use crate::engine::Engine;
 use crate::log_store::{LogItem, LogReader};
-use crate::replica::{Now, SnapshotEvent};
+use crate::replica::{History, Now, SnapshotEvent};
 
 /// A message from the snapshot carrier to the store.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -44,6 +44,8 @@ pub enum StoreCall {
         range: RangeId,
         /// The snapshot.
         id: SnapshotId,
+        /// The entries that it covers, if there may be a split among them.
+        history: Option<History>,
     },
     /// A snapshot could not be fetched.
     Failed {
@@ -80,12 +82,16 @@ impl<L: LogReader, E: Engine> Store<L, E> {
                 self.gathered.snapshots.push(SnapshotEvent::Covers { range, index, meta });
             }
             StoreCall::Offer { range, to, id, meta } => {
-                self.with(now, range, |replica, host, _| replica.offer_snapshot(host, to, id, meta));
+                self.with(now, range, |replica, host, out| replica.offer_snapshot(host, to, id, meta, out));
             }
             StoreCall::NoSpace { range } => {
                 self.with(now, range, |replica, host, _| replica.no_snapshot(host));
             }
-            StoreCall::Received { range, id } => {
+            StoreCall::Received { range, id, history: Some(history) } => {
+                self.with(now, range, |replica, _, _| replica.apply_history(&history));
+                self.received.insert(range, (id, history));
+            }
+            StoreCall::Received { range, id, history: None } => {
                 self.with(now, range, |replica, host, out| replica.snapshot_received(host, id, out));
             }
             StoreCall::Failed { range, id } => {
@@ -96,13 +102,24 @@ impl<L: LogReader, E: Engine> Store<L, E> {
                 let ingested =
                     self.with(now, range, |replica, host, out| replica.snapshot_ingested(host, out));
                 self.fail(ingested.unwrap_or(Ok(())));
+                self.update_directory(range);
             }
+        }
+    }
+
+    /// Begins to install a received snapshot once the replica has applied what its own log has of it.
+    pub(super) fn install_if_ready(&mut self, now: Now, range: RangeId) {
+        let Some((id, history)) = self.received.remove(&range) else { return };
+        if self.visit(now, range, |replica, _, _| replica.apply_history(&history)) == Some(true) {
+            self.with(now, range, |replica, host, out| replica.snapshot_received(host, id, out));
+        } else {
+            self.received.insert(range, (id, history));
         }
     }
 
     /// Adds the intent to the next log batch.
     fn intend(&mut self, range: RangeId, intent: Bytes) {
-        if self.replicas.get(&range).is_some_and(|replica| replica.is_installing()) {
+        if self.replicas.get(range).is_some_and(|replica| replica.is_installing()) {
             if planted(Canary::TornInstall) {
                 return self.gathered.snapshots.push(SnapshotEvent::IntentDurable { range });
             }

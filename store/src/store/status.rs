@@ -1,12 +1,13 @@
 //! The status of a node.
 
-use raft::{Boot, RangeId};
+use bytes::Bytes;
+use raft::{Boot, NodeId, RangeId};
 
-use super::{FIRST_RANGE, Store};
+use super::{FIRST_RANGE, RangeCounts, Store};
 use crate::engine::Engine;
 use crate::log_store::{DiskIdentity, FirstVoters};
 use crate::range::Policy;
-use crate::replica::{Host, Now, ReplicaStatus};
+use crate::replica::{Now, Replica, ReplicaStatus};
 
 /// A snapshot of the observable state of a node.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -25,8 +26,23 @@ pub struct NodeStatus {
     pub reserve_bytes: u64,
     /// Event counters.
     pub counters: NodeCounters,
-    /// The replicas, by range.
-    pub replicas: Vec<ReplicaStatus>,
+    /// The replica of the first range, if there is one.
+    pub first: Option<ReplicaStatus>,
+    /// The user ranges.
+    pub ranges: RangeCounts,
+}
+
+/// Where the requests for some keys should go.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Route {
+    /// Start key (inclusive).
+    pub start: Bytes,
+    /// End key (exclusive); empty for no upper bound.
+    pub end: Bytes,
+    /// The range with these keys.
+    pub range: RangeId,
+    /// Its leader, if known.
+    pub leader: Option<NodeId>,
 }
 
 /// Event counters for metrics. They never reset while the process runs.
@@ -38,13 +54,18 @@ pub struct NodeCounters {
     pub damaged_messages: u64,
     /// How often the wall clock was found to have been set.
     pub clock_jumps: u64,
+    /// Replicas that were created by a split.
+    pub splits: u64,
+    /// Questions to the clock of a split cluster.
+    pub clock_questions: u64,
+    /// Those that got no answer in time.
+    pub clock_timeouts: u64,
 }
 
 impl<L, E: Engine> Store<L, E> {
     /// Returns the observable state of this node.
     #[must_use]
     pub fn status(&self, now: Now) -> NodeStatus {
-        let host = self.host(now);
         NodeStatus {
             identity: self.identity,
             first_voters: self.belonging.first_voters().cloned(),
@@ -53,24 +74,56 @@ impl<L, E: Engine> Store<L, E> {
             free_bytes: self.peers.free_bytes(),
             reserve_bytes: self.settings.reserve_bytes,
             counters: self.counters,
-            replicas: self.replicas.values().map(|replica| replica.status(&host)).collect(),
+            first: self.replica_status(now, FIRST_RANGE),
+            ranges: self.range_counts(),
         }
     }
 
     /// Returns the policy that this node has applied, if it has a replica.
     #[must_use]
     pub fn policy(&self) -> Option<&Policy> {
-        self.replicas.get(&FIRST_RANGE).map(|replica| replica.state().policy())
+        self.replicas.first().map(|replica| replica.state().policy())
     }
 
     /// Returns the status of one replica.
     #[must_use]
     pub fn replica_status(&self, now: Now, range: RangeId) -> Option<ReplicaStatus> {
-        self.replicas.get(&range).map(|replica| replica.status(&self.host(now)))
+        self.replicas.get(range).map(|replica| replica.status(&self.host(now, range)))
     }
 
-    pub(super) fn host(&self, now: Now) -> Host<'_, L, E> {
-        let Self { log, engine, settings, peers, .. } = self;
-        Host { now, log, engine, settings, peers }
+    pub(super) fn range_counts(&self) -> RangeCounts {
+        self.replicas.counts(self.directory.has_all_keys())
+    }
+
+    /// Returns the ranges that have a replica here, born or not.
+    pub fn range_ids(&self) -> impl Iterator<Item = RangeId> {
+        self.replicas.ids()
+    }
+
+    /// Returns the status of up to `limit` replicas that have the key `from` or higher ones, in the order of their keys.
+    #[must_use]
+    pub fn ranges(&self, now: Now, from: &[u8], limit: usize) -> Vec<ReplicaStatus> {
+        self.directory.from(from).take(limit).filter_map(|range| self.replica_status(now, range)).collect()
+    }
+
+    /// Returns the routes that this node knows, in the order of their keys.
+    #[must_use]
+    pub fn routes(&self) -> Vec<Route> {
+        let route = |replica: &Replica| {
+            let (range, descriptor) = (replica.state().range(), replica.state().descriptor());
+            Route {
+                start: descriptor.start.clone(),
+                end: descriptor.end.clone(),
+                range,
+                leader: replica.leader(),
+            }
+        };
+        self.directory.from(&[]).filter_map(|range| self.replicas.get(range)).map(route).collect()
+    }
+
+    /// Returns a number that changes with the routes of a split cluster.
+    #[must_use]
+    pub fn routes_version(&self) -> u64 {
+        self.directory.version
     }
 }

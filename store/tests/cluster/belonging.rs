@@ -134,7 +134,7 @@ fn a_removed_node_refuses_all_requests() {
     let (mut world, removed, roster) = with_one_removed(5);
     world.pass_millis(1_000);
     let now = world.now(removed);
-    let seen = world.nodes[removed].store.as_ref().unwrap().status(now).replicas[0].applied.timestamp;
+    let seen = world.nodes[removed].store.as_ref().unwrap().status(now).first.unwrap().applied.timestamp;
     tell(&mut world, removed, &roster);
     assert!(is_removed(&world, removed));
     for consistency in [Consistency::Linearizable, Consistency::Snapshot(seen)] {

@@ -162,7 +162,9 @@ pub fn check(history: &[Done], versions: &Versions) {
             (Request::Read(read), reply) => {
                 let at = timestamp(reply).unwrap();
                 match read.consistency {
-                    Consistency::Linearizable => assert!(at >= before, "a stale state was read: {done:?}"),
+                    Consistency::Linearizable | Consistency::Latest => {
+                        assert!(at >= before, "a stale state was read: {done:?}")
+                    }
                     Consistency::Snapshot(wanted) => assert_eq!(at, wanted),
                     Consistency::Stale(bound) => {
                         let nanos = done.invoked_at.as_nanos().saturating_sub(bound.as_nanos() as u64 + 1);

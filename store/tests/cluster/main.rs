@@ -13,6 +13,7 @@ mod histories;
 mod members;
 mod node;
 mod random;
+mod ranges;
 mod requests;
 mod snapshots;
 mod space;

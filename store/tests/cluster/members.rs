@@ -23,7 +23,7 @@ fn an_empty_disk_waits_for_a_leader_to_name_it() {
     let timestamp = written(world.done(put("k", "1")));
     let status = |world: &World, at: usize| world.nodes[at].store.as_ref().unwrap().status(world.now(at));
     let empty = status(&world, 1);
-    assert_eq!((empty.identity.member, empty.replicas.len()), (None, 0));
+    assert_eq!((empty.identity.member, empty.first), (None, None));
     let refused = world.answer(1, get("k", Consistency::Snapshot(timestamp)));
     assert_eq!(refused, Err(RequestError::NotLeader { leader: None }));
 
@@ -67,7 +67,8 @@ fn only_a_leader_that_names_the_disk_makes_it_a_member() {
         let header = Header { cluster: world::CLUSTER, from, to };
         let envelope = Envelope { header, messages: vec![message] };
         let supported = ClusterVersion::FIRST;
-        let envelope = NodeEnvelope { envelope, clock_millis: 0, spare_bytes: 0, supported };
+        let envelope =
+            NodeEnvelope { envelope, notes: Vec::new(), clock_millis: 0, spare_bytes: 0, supported };
         let store = world.nodes[0].store.as_mut().unwrap();
         store.receive(now, envelope);
         store.poll_output(now)

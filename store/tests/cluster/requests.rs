@@ -4,16 +4,16 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use store::effects::ClusterVersion;
-use store::range::Descriptor;
+
 use store::request::{
-    Address, Attempt, Condition, Consistency, Operation, Query, Read, Reply, Request, RequestError, Scan,
-    Test, Token, Write, WriteOutcome,
+    Attempt, Condition, Consistency, Operation, Query, Read, Reply, Request, RequestError, Scan, Test, Token,
+    Write, WriteOutcome,
 };
-use store::store::FIRST_RANGE;
+
 use store::timestamp::Timestamp;
 
 use crate::node;
-use crate::world::{self, World};
+use crate::world::World;
 use crate::{get, isolate, put, value, written};
 
 #[test]
@@ -69,10 +69,9 @@ fn the_reply_bytes_of_one_output_are_bounded() {
     let (leader, limit) = (world.leader().unwrap(), node::settings().answer_bytes);
     let now = world.now(leader);
     let store = world.nodes[leader].store.as_mut().unwrap();
-    let whole = Address { range: FIRST_RANGE, epoch: Descriptor::whole().epoch };
     for token in 0..300 {
         let consistency = [Consistency::Linearizable, Consistency::Snapshot(at)][token as usize % 2];
-        store.request(now, Token(1_000 + token), whole, get("k", consistency));
+        store.request(now, Token(1_000 + token), get("k", consistency));
     }
     let mut answered = Vec::new();
     while let Some(output) = store.poll_output(now) {
@@ -99,7 +98,7 @@ fn waiting_values_of_failed_conditions_are_bounded() {
     let store = world.nodes[0].store.as_mut().unwrap();
     // The limit is eight outputs of 200 bytes each.
     for token in 1_000..1_010 {
-        store.request(now, Token(token), world::WHOLE, failing.clone());
+        store.request(now, Token(token), failing.clone());
     }
     world.pump(0);
     let answers = world.replies.iter().filter(|(token, _)| token.0 >= 1_000).map(|(_, answer)| answer);
@@ -217,19 +216,6 @@ fn a_replaced_proposal_is_reported_as_not_done() {
         assert_eq!(found.1, Some("1".into()), "seed {seed}");
     }
     assert!(replaced > 5, "{replaced}");
-}
-
-#[test]
-fn requests_with_a_wrong_epoch_are_refused() {
-    let mut world = World::new(22, 1);
-    world.bootstrap(1);
-    world.done(put("k", "1"));
-    let (now, token, other) = (world.now(0), Token(1 << 40), Address { range: FIRST_RANGE, epoch: 2 });
-    for request in [put("k", "2"), get("k", Consistency::Linearizable)] {
-        world.nodes[0].store.as_mut().unwrap().request(now, token, other, request);
-        world.pump(0);
-        assert_eq!(world.replies.pop(), Some((token, Err(RequestError::WrongEpoch { epoch: 1 }))));
-    }
 }
 
 #[test]

@@ -3,20 +3,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use raft::{Body, ClusterId, LogIndex, Message, NodeId, Payload, RoleKind, Time};
+use raft::{Body, ClusterId, LogIndex, Message, NodeId, Payload, RangeId, RoleKind, Time};
 use store::carrier::ChunkMessage;
 use store::effects::ClusterVersion;
 use store::engine::Engine;
 use store::range::{flushed_applied, state_hash};
 use store::replica::{Now, ReplicaStatus, SnapshotEvent};
-use store::request::{self, Address, Reply, Request, RequestError, Token};
+use store::request::{self, Reply, Request, RequestError, Token};
 use store::store::{AdminError, AdminReply, AdminRequest, FIRST_RANGE, NodeEnvelope};
 
 use crate::node::{Node, disk, id};
 use crate::random::Random;
 
 pub const CLUSTER: ClusterId = ClusterId(0xc1);
-pub const WHOLE: Address = Address { range: FIRST_RANGE, epoch: 1 };
 
 /// Network faults. `loss` and `twice` are the `n` in a probability of one in `n`; 0 disables the fault.
 #[derive(Clone, Copy, Default)]
@@ -44,6 +43,10 @@ pub struct World {
     pub damage: bool,
     /// Drops all chunks of snapshots.
     pub no_chunks: bool,
+    /// Drops the messages of a range to a node.
+    pub muted: BTreeSet<(RangeId, usize)>,
+    /// How many messages of user ranges were sent.
+    pub range_messages: usize,
     network: BTreeMap<(Time, u64), (usize, Packet)>,
     sent: u64,
     pub installed: u64,
@@ -69,6 +72,8 @@ impl World {
             cut: BTreeSet::new(),
             damage: false,
             no_chunks: false,
+            muted: BTreeSet::new(),
+            range_messages: 0,
             network: BTreeMap::new(),
             sent: 0,
             installed: 0,
@@ -107,7 +112,7 @@ impl World {
     pub fn request(&mut self, at: usize, request: Request) -> Token {
         let (now, token) = (self.now(at), self.token());
         if let Some(store) = &mut self.nodes[at].store {
-            store.request(now, token, WHOLE, request);
+            store.request(now, token, request);
             self.pump(at);
         }
         token
@@ -263,6 +268,9 @@ impl World {
         let mut bytes = Vec::new();
         envelope.encode(&mut bytes);
         assert_eq!(NodeEnvelope::decode(bytes.into()).as_ref(), Ok(&envelope));
+        let messages = &mut envelope.envelope.messages;
+        self.range_messages += messages.iter().filter(|message| message.range != FIRST_RANGE).count();
+        messages.retain(|message| !self.muted.contains(&(message.range, to)));
         if self.damage {
             envelope.envelope.messages.iter_mut().for_each(damage);
         }
@@ -287,8 +295,8 @@ impl World {
         let node = &mut self.nodes[at];
         match &event {
             SnapshotEvent::Installed { .. } => self.installed += 1,
-            SnapshotEvent::LogCut { base, .. } => {
-                let flushed = flushed_applied(&node.engine, FIRST_RANGE).unwrap();
+            SnapshotEvent::LogCut { range, base, .. } => {
+                let flushed = flushed_applied(&node.engine, *range).unwrap();
                 assert!(*base <= flushed.position.index, "the log was compacted beyond the flushed index");
             }
             _ => {}

@@ -131,3 +131,24 @@ fn concurrent_exports_are_limited() {
     side.carrier.tick(TICK).unwrap();
     assert_eq!(side.calls(), [StoreCall::Cover { range: other, index: LogIndex::ZERO }]);
 }
+
+#[test]
+fn ranges_take_turns_at_exporting_even_if_nobody_fetches() {
+    let mut side = Side::new(1, 0, Settings { exports: 1, ..settings() }, FREE);
+    for range in [2, 3, 4].map(RangeId) {
+        let supported = settings().supported;
+        side.event(SnapshotEvent::Wanted {
+            range,
+            to: NodeId(3),
+            base: LogIndex::ZERO,
+            supported,
+            is_late: false,
+        });
+    }
+    for range in [2, 3, 4, 2].map(RangeId) {
+        assert_eq!(side.calls(), [StoreCall::Cover { range, index: LogIndex::ZERO }]);
+        for _ in 0..=settings().snapshots.give_up_ticks {
+            side.carrier.tick(TICK).unwrap();
+        }
+    }
+}

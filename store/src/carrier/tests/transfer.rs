@@ -22,7 +22,7 @@ fn the_data_are_replaced_once_the_intent_is_durable() {
     let offer = sender.offer(receiver.node.id);
     receiver.fetch(sender.node.id, &offer);
     let StoreCall::Offer { id, meta, .. } = offer else { panic!() };
-    assert_eq!(carry(&mut sender, &mut receiver).0, StoreCall::Received { range: RANGE, id });
+    assert_eq!(carry(&mut sender, &mut receiver).0, StoreCall::Received { range: RANGE, id, history: None });
     let before = receiver.node.hash();
     receiver.event(SnapshotEvent::Install { range: RANGE, meta });
     let calls = receiver.calls();
@@ -59,7 +59,7 @@ fn the_status_shows_how_much_has_arrived() {
     let Arrived { bytes, expected } = arrived(&receiver);
     assert!(bytes == expected && expected > 0, "all of it is here until it is installed");
     receiver.event(SnapshotEvent::Unneeded { range: RANGE });
-    assert_eq!(arrived(&receiver), Arrived::default());
+    assert!(receiver.carrier.status().is_empty());
 }
 
 #[test]

@@ -31,22 +31,29 @@ impl<E: Engine> Evaluator<'_, E> {
     /// # Errors
     /// It does.
     pub fn check_owner(&self, owner: Option<Owner>, request: &Request) -> Result<(), RangeError> {
-        let of_session = |id| self.overlay.session_owner(self.state, id);
+        let of_session = |id| match self.system {
+            Some(system) => system.sessions().get(&id).map(|session| session.owner),
+            None => self.overlay.session_owner(self.state, id),
+        };
         let (what, found) = match request {
             Request::Write(write) => {
-                // A client whose name has changed then continues in a new session. A session that does not exist is
-                // refused here too, because somebody else may open it while the write waits for its survey.
+                // A client whose name has changed then continues in a new session.
                 return match write.attempt.filter(|attempt| of_session(attempt.session) != Some(owner)) {
                     Some(attempt) => Err(RequestError::SessionExpired { session: attempt.session }.into()),
                     None => Ok(()),
                 };
             }
-            Request::Settle(attempt) => ("session", of_session(attempt.session)),
+            Request::Settle { attempt, .. } => ("session", of_session(attempt.session)),
             Request::CloseSession { session } => ("session", of_session(*session)),
             Request::ReleaseHold { id } => {
                 ("hold", self.overlay.holds(self.state).get(id).map(|hold| hold.owner))
             }
-            Request::Read(_) | Request::OpenSession | Request::Hold { .. } | Request::SetPolicy { .. } => {
+            Request::Read(_)
+            | Request::Split { .. }
+            | Request::CatchUp
+            | Request::OpenSession
+            | Request::Hold { .. }
+            | Request::SetPolicy { .. } => {
                 return Ok(());
             }
         };

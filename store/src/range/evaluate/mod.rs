@@ -10,6 +10,8 @@ mod fingerprint;
 mod lookup;
 mod operations;
 mod session;
+mod session_use;
+mod split;
 mod survey;
 mod system;
 
@@ -29,7 +31,7 @@ use super::{RangeError, StateError};
 use crate::canary::{Canary, planted};
 use crate::effects::{Body, ClusterVersion, ConditionFailed, Effects, Record, Written, encode};
 use crate::engine::Engine;
-use crate::request::{Depends, Limits, RequestError, Write, WriteOutcome};
+use crate::request::{Condition, Depends, Limits, Operation, RequestError, Write, WriteOutcome};
 use crate::timestamp::{Timestamp, TimestampSource};
 
 /// The result of evaluating a request.
@@ -69,13 +71,16 @@ pub struct Evaluator<'a, E> {
     pub engine: &'a E,
     /// The limits of requests.
     pub limits: &'a Limits,
+    /// For a child: this node's copy of the system range. Results count only if the copy holds everything that was
+    /// committed when their timestamp was asked for.
+    pub system: Option<&'a RangeState>,
 }
 
 impl<E: Engine> Evaluator<'_, E> {
     /// Returns the survey that must precede the evaluation of a write. `None` if the write reads little.
     #[must_use]
     pub fn survey(&self, write: &Write) -> Option<Survey> {
-        if !Survey::is_worth_it(write) {
+        if !Survey::is_worth_it(write) || self.check_bounds(&write.conditions, &write.operations).is_err() {
             return None;
         }
         // If the write is invalid, its evaluation reports that.
@@ -101,8 +106,12 @@ impl<E: Engine> Evaluator<'_, E> {
         survey: Option<&Survey>,
         clock: &mut impl TimestampSource,
     ) -> Result<Evaluated, RangeError> {
+        let anchor = write.attempt.and_then(|_| self.anchor(write.first_key()));
         let Write { conditions, operations, attempt } = write;
         let mut lookup = Lookup::new(self.state, self.overlay, self.engine, survey);
+        if planted(Canary::SpansBeforeOutcome) {
+            self.check_bounds(&conditions, &operations)?;
+        }
         // This comes first: a retry gets the outcome of its first attempt, even if the request would be refused now.
         let record = match &attempt {
             None => None,
@@ -120,6 +129,7 @@ impl<E: Engine> Evaluator<'_, E> {
                 }
             }
         };
+        self.check_bounds(&conditions, &operations)?;
         let plan = self.plan(&conditions, operations)?;
         let body = match conditions::first_failed(&conditions, &mut lookup)? {
             None => {
@@ -132,24 +142,51 @@ impl<E: Engine> Evaluator<'_, E> {
                 match record.filter(|_| !planted(Canary::FailureNotRecorded)) {
                     Some(record) => Body::ConditionFailed(ConditionFailed { record, index, version, value }),
                     None => {
-                        let timestamp = lookup.timestamp();
+                        // The timestamp may be used for a snapshot of other ranges, so a child names a fresh one.
+                        let timestamp = if self.state.is_child() {
+                            clock.next(self.overlay.timestamp())
+                        } else {
+                            lookup.timestamp()
+                        };
                         let outcome = WriteOutcome::ConditionFailed { timestamp, index, version, value };
                         return Ok(Evaluated::Reply { outcome, depends: lookup.depends() });
                     }
                 }
             }
         };
-        self.propose(body, clock).map(Evaluated::Propose)
+        self.propose_at(clock.next(self.overlay.timestamp()), body, anchor).map(Evaluated::Propose)
     }
 
-    fn propose(&self, body: Body, clock: &mut impl TimestampSource) -> Result<Proposal, RangeError> {
+    fn anchor(&self, first_key: &[u8]) -> Option<Bytes> {
+        self.state.is_child().then(|| Bytes::copy_from_slice(first_key))
+    }
+
+    fn check_bounds(&self, conditions: &[Condition], operations: &[Operation]) -> Result<(), RequestError> {
+        match self.state.descriptor().crossed_by(conditions, operations) {
+            Some(boundary) if !planted(Canary::SpanningWriteExecuted) => {
+                Err(RequestError::SpansRanges { boundary: boundary.clone() })
+            }
+            _ => Ok(()),
+        }
+    }
+
+    pub(crate) fn propose(
+        &self,
+        body: Body,
+        clock: &mut impl TimestampSource,
+    ) -> Result<Proposal, RangeError> {
         let timestamp = clock.next(self.overlay.timestamp());
-        self.propose_at(timestamp, body)
+        self.propose_at(timestamp, body, None)
     }
 
-    fn propose_at(&self, timestamp: Timestamp, body: Body) -> Result<Proposal, RangeError> {
+    fn propose_at(
+        &self,
+        timestamp: Timestamp,
+        body: Body,
+        anchor: Option<Bytes>,
+    ) -> Result<Proposal, RangeError> {
         assert!(timestamp > self.overlay.timestamp(), "timestamps must rise along the log");
-        let effects = Effects { epoch: self.state.descriptor().epoch, timestamp, body };
+        let effects = Effects { epoch: self.state.descriptor().epoch, timestamp, body, anchor };
         let (needed, present) = (effects.needed_version(), self.state.cluster_version());
         if needed > present {
             return Err(RequestError::NeedsUpgrade { needed, present }.into());

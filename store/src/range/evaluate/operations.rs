@@ -67,7 +67,7 @@ impl<E: Engine> Evaluator<'_, E> {
         Ok(Plan { singles, ranges })
     }
 
-    fn check_key(&self, key: &Bytes) -> Result<usize, RangeError> {
+    pub(super) fn check_key(&self, key: &Bytes) -> Result<usize, RangeError> {
         if key.is_empty() {
             return Err(invalid("a key is empty: keys have at least one byte"));
         }

@@ -3,11 +3,11 @@
 use raft::LogIndex;
 
 use super::lookup::Lookup;
-use super::{Evaluated, Evaluator, RangeError, invalid};
+use super::{Evaluated, Evaluator, RangeError, invalid, within};
 use crate::canary::{Canary, planted};
 use crate::effects::{Body, Fingerprint, Record};
 use crate::engine::Engine;
-use crate::range::Recorded;
+use crate::range::{RangeState, Recorded};
 use crate::request::{Attempt, Depends, RequestError, WriteOutcome};
 use crate::timestamp::TimestampSource;
 
@@ -32,8 +32,16 @@ impl<E: Engine> Evaluator<'_, E> {
     pub fn settle(
         &self,
         attempt: &Attempt,
+        first_key: &[u8],
         clock: &mut impl TimestampSource,
     ) -> Result<Evaluated<Option<WriteOutcome>>, RangeError> {
+        if self.state.is_system() {
+            return Err(invalid(
+                "key is missing: this cluster has several ranges, so set it to the first key of the write",
+            ));
+        }
+        // The start of a DeleteRange may be one byte longer than a key.
+        within("a key", first_key.len(), self.limits.key_bytes + 1)?;
         let lookup = Lookup::new(self.state, self.overlay, self.engine, None);
         match self.known(attempt, &lookup)? {
             Known::Recorded(Recorded { outcome, .. }, on) => {
@@ -43,7 +51,13 @@ impl<E: Engine> Evaluator<'_, E> {
                 Ok(Evaluated::Reply { outcome: None, depends: lookup.depends() })
             }
             // An attempt that is still on its way must find a record, so that it is not executed.
-            Known::Nothing(record) => self.propose(Body::GivenUp(record), clock).map(Evaluated::Propose),
+            Known::Nothing(record) => self
+                .propose_at(
+                    clock.next(self.overlay.timestamp()),
+                    Body::GivenUp(record),
+                    self.anchor(first_key),
+                )
+                .map(Evaluated::Propose),
         }
     }
 
@@ -57,13 +71,17 @@ impl<E: Engine> Evaluator<'_, E> {
             )));
         }
         let (applied, pending) = (self.state.sessions().get(&id), self.overlay.session(id));
-        let expired =
-            applied.is_none() && pending.is_none() || pending.is_some_and(|pending| pending.expired);
+        let in_system = self.system.map(|system| system.sessions().get(&id));
+        let expired = match in_system {
+            Some(session) => session.is_none(),
+            None => pending.map_or(applied.is_none(), |pending| pending.expired),
+        };
         if expired && !planted(Canary::ExpiredSessionExecutes) {
             return Err(RequestError::SessionExpired { session: id }.into());
         }
         let floors = (applied.map(|s| s.acknowledged_below), pending.map(|s| s.acknowledged_below));
-        let floor = floors.0.max(floors.1).unwrap_or(0);
+        let floor =
+            floors.0.max(floors.1).max(in_system.flatten().map(|s| s.acknowledged_below)).unwrap_or(0);
         if number < floor && !planted(Canary::AcknowledgedExecutes) {
             return Err(RequestError::AlreadyAcknowledged { session: id, number }.into());
         }
@@ -72,7 +90,7 @@ impl<E: Engine> Evaluator<'_, E> {
             return Ok(Known::Recorded(recorded.clone(), *index));
         }
         if applied.is_some_and(|applied| applied.writes.contains(&number)) {
-            let recorded = self.state.recorded(lookup.view(), id, number)?;
+            let recorded = RangeState::recorded_in(lookup.view(), self.state.range(), id, number)?;
             return Ok(Known::Recorded(recorded, self.state.applied().position.index));
         }
         let floor = floor.max(acknowledged_below);

@@ -33,7 +33,7 @@ impl<E: Engine> Evaluator<'_, E> {
         if timestamp <= last {
             return Ok(Tick::InFlight(Depends { on: self.overlay.reaching(timestamp) }));
         }
-        self.propose_at(clock.next(last).max(timestamp), Body::Tick).map(Tick::Propose)
+        self.propose_at(clock.next(last).max(timestamp), Body::Tick, None).map(Tick::Propose)
     }
 
     /// Closes the least used session if the limit of sessions is reached. Returns `None` if there is room. To be called
@@ -134,6 +134,9 @@ impl<E: Engine> Evaluator<'_, E> {
         // Never above the applied timestamp, so that the current state stays readable.
         let wanted = wanted.min(self.state.applied().timestamp);
         let threshold = held.map_or(wanted, |held| wanted.min(held));
+        // The holds of a child are in the system range, whose threshold they stop.
+        let system = self.system.filter(|_| !planted(Canary::RangeIgnoresHolds));
+        let threshold = system.map_or(threshold, |system| threshold.min(system.gc_threshold()));
         let present = self.overlay.gc_threshold(self.state);
         if threshold <= present || present >= self.state.applied().last_write {
             return Ok(None);
@@ -157,8 +160,10 @@ impl<E: Engine> Evaluator<'_, E> {
         if timestamp < oldest {
             return Err(RequestError::TooOld { timestamp, oldest }.into());
         }
-        // Effects in flight precede the hold, and a follower may already have returned them.
-        let latest = self.overlay.timestamp();
+        // Effects in flight precede the hold, and a follower may already have returned them. The system range
+        // also issues timestamps that are not in its log.
+        let now = clock.next(self.overlay.timestamp());
+        let latest = if self.state.is_system() { now } else { self.overlay.timestamp() };
         if timestamp > latest {
             return Err(RequestError::InTheFuture { timestamp, latest }.into());
         }
@@ -173,9 +178,13 @@ impl<E: Engine> Evaluator<'_, E> {
             let what = "the limit of holds is reached";
             return Err(RequestError::Busy { what, delay_millis: RETRY_MILLIS }.into());
         }
-        let now = clock.next(self.overlay.timestamp());
+
         let expires = Timestamp(now.0.saturating_add(Timestamp::from_millis(millis).0));
-        self.propose_at(now, Body::Hold { id: now.0, timestamp, expires, owner: self.recordable(owner) })
+        self.propose_at(
+            now,
+            Body::Hold { id: now.0, timestamp, expires, owner: self.recordable(owner) },
+            None,
+        )
     }
 
     /// Releases a hold. Returns `None` if it has already ended.

@@ -5,23 +5,27 @@
 //! applied    = index term timestamp last-write
 //! descriptor = kind epoch start end
 //! session    = last-active acknowledged-below [owner]
+//! recorded   = [ANCHOR key] outcome
 //! outcome    = [REQUEST request] WRITTEN timestamp deleted
 //!            | [REQUEST request] FAILED timestamp index version value
 //!            | GIVEN-UP
 //! hold       = timestamp expires [owner]
 //! policy     = version content
 //! term       = number
+//! ceiling    = timestamp next-range
+//! birth      = parent index term configuration
+//! followed   = index
 //! ```
 //!
 //! Numbers, timestamps and byte strings are encoded as in [`effects`](crate::effects).
 
 use bytes::Bytes;
-use raft::{LogIndex, LogPosition, Term};
+use raft::{LogIndex, RangeId, Term};
 
-use super::{Applied, Descriptor, Hold, Policy, RangeKind, Recorded, Session};
+use super::{Applied, Birth, Descriptor, Hold, Policy, RangeKind, Recorded, Session};
 use crate::effects::reader::Reader;
 use crate::effects::writer::Writer;
-use crate::effects::{ClusterVersion, Fingerprint, Malformed};
+use crate::effects::{Ceiling, ClusterVersion, Fingerprint, Malformed};
 use crate::key::Local;
 use crate::range::StateError;
 use crate::request::{Owner, WriteOutcome};
@@ -30,17 +34,20 @@ use crate::timestamp::Timestamp;
 /// The first byte of every value.
 const FORMAT: u8 = 1;
 
-/// The first byte of a cluster version from 3 on, with the same layout. Version 0.1.0 then reports a newer format. It
-/// would otherwise read on, and take the kinds of state that it does not know for damage.
+/// The first byte of a cluster version from 3 on, and of the descriptor of the system range, with the same layout.
+/// Version 0.1.0 then reports a newer format. It would otherwise take what it does not know for damage.
 const VERSION_FORMAT: u8 = 2;
 
 const USER: u8 = 1;
+const SYSTEM: u8 = 2;
 
 const WRITTEN: u8 = 1;
 const FAILED: u8 = 2;
 // The following exist since cluster version 2.
 const GIVEN_UP: u8 = 3;
 const REQUEST: u8 = 4;
+// Since cluster version 4.
+const ANCHOR: u8 = 5;
 
 fn encoded(room: usize, write: impl FnOnce(&mut Writer<'_, Vec<u8>>)) -> Bytes {
     let mut out = Vec::with_capacity(1 + room);
@@ -57,7 +64,7 @@ fn decoded<T>(
 ) -> Result<T, StateError> {
     match value.first() {
         Some(&FORMAT) => {}
-        Some(&VERSION_FORMAT) if what == Local::ClusterVersion => {}
+        Some(&VERSION_FORMAT) if matches!(what, Local::ClusterVersion | Local::Descriptor) => {}
         Some(&found) => return Err(StateError::NewerFormat { what, found }),
         None => return Err(StateError::Local { what, cause: Malformed::Truncated }),
     }
@@ -68,8 +75,7 @@ fn decoded<T>(
 
 pub(crate) fn encode_applied(applied: &Applied) -> Bytes {
     encoded(36, |out| {
-        out.number(applied.position.index.0);
-        out.number(applied.position.term.0);
+        out.position(applied.position);
         out.timestamp(applied.timestamp);
         out.timestamp(applied.last_write);
     })
@@ -77,27 +83,28 @@ pub(crate) fn encode_applied(applied: &Applied) -> Bytes {
 
 pub(crate) fn decode_applied(value: &Bytes) -> Result<Applied, StateError> {
     decoded(Local::Applied, value, |from| {
-        let position = LogPosition { index: LogIndex(from.number()?), term: Term(from.number()?) };
+        let position = from.position()?;
         Ok(Applied { position, timestamp: from.timestamp()?, last_write: from.timestamp()? })
     })
 }
 
 pub(crate) fn encode_descriptor(descriptor: &Descriptor) -> Bytes {
-    let room = 1 + 3 * 10 + descriptor.start.len() + descriptor.end.len();
-    encoded(room, |out| {
-        out.byte(match descriptor.kind {
-            RangeKind::User => USER,
-        });
-        out.number(descriptor.epoch);
-        out.sized(&descriptor.start);
-        out.sized(&descriptor.end);
-    })
+    let mut encoded = match descriptor.kind {
+        RangeKind::User => vec![FORMAT, USER],
+        RangeKind::System => vec![VERSION_FORMAT, SYSTEM],
+    };
+    let mut out = Writer::new(&mut encoded);
+    out.number(descriptor.epoch);
+    out.sized(&descriptor.start);
+    out.sized(&descriptor.end);
+    encoded.into()
 }
 
 pub(crate) fn decode_descriptor(value: &Bytes) -> Result<Descriptor, StateError> {
     decoded(Local::Descriptor, value, |from| {
         let kind = match from.byte()? {
             USER => RangeKind::User,
+            SYSTEM => RangeKind::System,
             found => return Err(Malformed::UnknownFlag { found }),
         };
         Ok(Descriptor { kind, epoch: from.number()?, start: from.sized()?, end: from.sized()? })
@@ -151,7 +158,11 @@ pub(crate) fn encode_outcome(recorded: &Recorded) -> Bytes {
         Some(WriteOutcome::ConditionFailed { value: Some(value), .. }) => value.len(),
         _ => 0,
     };
-    encoded(38 + value, |out| {
+    encoded(41 + value + recorded.anchor.as_ref().map_or(0, Bytes::len), |out| {
+        if let Some(anchor) = &recorded.anchor {
+            out.byte(ANCHOR);
+            out.sized(anchor);
+        }
         if let Some(Fingerprint(request)) = recorded.request {
             out.byte(REQUEST);
             out.number(request.into());
@@ -176,7 +187,11 @@ pub(crate) fn encode_outcome(recorded: &Recorded) -> Bytes {
 
 pub(crate) fn decode_outcome(what: Local, value: &Bytes) -> Result<Recorded, StateError> {
     decoded(what, value, |from| {
-        let (mut kind, mut request) = (from.byte()?, None);
+        let (mut kind, mut request, mut anchor) = (from.byte()?, None, None);
+        if kind == ANCHOR {
+            anchor = Some(from.sized()?);
+            kind = from.byte()?;
+        }
         if kind == REQUEST {
             request = Some(Fingerprint(from.small_number()?));
             kind = from.byte()?;
@@ -192,7 +207,7 @@ pub(crate) fn decode_outcome(what: Local, value: &Bytes) -> Result<Recorded, Sta
             GIVEN_UP => None,
             found => return Err(Malformed::UnknownFlag { found }),
         };
-        Ok(Recorded { outcome, request })
+        Ok(Recorded { outcome, request, anchor })
     })
 }
 
@@ -224,4 +239,38 @@ pub(crate) fn encode_policy(policy: &Policy) -> Bytes {
 
 pub(crate) fn decode_policy(value: &Bytes) -> Result<Policy, StateError> {
     decoded(Local::Policy, value, |from| Ok(Policy { version: from.timestamp()?, content: from.sized()? }))
+}
+
+pub(crate) fn encode_ceiling(ceiling: Ceiling) -> Bytes {
+    encoded(18, |out| out.ceiling(ceiling))
+}
+
+pub(crate) fn decode_ceiling(value: &Bytes) -> Result<Ceiling, StateError> {
+    decoded(Local::Ceiling, value, |from| from.ceiling())
+}
+
+pub(crate) fn encode_birth(birth: &Birth) -> Bytes {
+    encoded(128, |out| {
+        out.number(birth.parent.0);
+        out.position(birth.at);
+        out.configuration(&birth.configuration);
+    })
+}
+
+pub(crate) fn decode_birth(value: &Bytes) -> Result<Birth, StateError> {
+    decoded(Local::Birth, value, |from| {
+        Ok(Birth {
+            parent: RangeId(from.number()?),
+            at: from.position()?,
+            configuration: from.configuration()?,
+        })
+    })
+}
+
+pub(crate) fn encode_followed(index: LogIndex) -> Bytes {
+    encoded(10, |out| out.number(index.0))
+}
+
+pub(crate) fn decode_followed(value: &Bytes) -> Result<LogIndex, StateError> {
+    decoded(Local::Followed, value, |from| from.number().map(LogIndex))
 }

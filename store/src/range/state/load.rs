@@ -49,6 +49,9 @@ impl RangeState {
             Local::GcThreshold => self.gc_threshold = codec::decode_timestamp(what, value)?,
             Local::SessionFloor => self.session_floor = codec::decode_timestamp(what, value)?,
             Local::Policy => self.policy = codec::decode_policy(value)?,
+            Local::Ceiling => self.ceiling = codec::decode_ceiling(value)?,
+            Local::Birth => self.birth = Some(codec::decode_birth(value)?),
+            Local::Followed => self.followed = codec::decode_followed(value)?,
             Local::Session(id) => {
                 self.sessions.insert(id, codec::decode_session(what, value)?);
             }
@@ -64,15 +67,15 @@ impl RangeState {
     }
 
     /// Returns the record of a session's write.
-    pub(in crate::range) fn recorded<V: View>(
-        &self,
+    pub(in crate::range) fn recorded_in<V: View>(
         view: &V,
+        range: RangeId,
         session: Timestamp,
         number: u64,
     ) -> Result<Recorded, StateError> {
         let what = Local::SessionWrite(session, number);
         let cause = Malformed::Truncated;
-        let stored = view.get(&local(self.range, what))?.ok_or(StateError::Local { what, cause })?;
+        let stored = view.get(&local(range, what))?.ok_or(StateError::Local { what, cause })?;
         codec::decode_outcome(what, &stored)
     }
 }

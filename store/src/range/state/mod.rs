@@ -5,13 +5,16 @@ pub(super) mod codec;
 mod load;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use raft::{LogIndex, LogPosition, RangeId, Term};
+use raft::{Configuration, LogIndex, LogPosition, RangeId, SnapshotMeta, Term};
 
-use crate::effects::{ClusterVersion, Fingerprint};
+use super::FIRST_CHILD;
+use crate::effects::{Ceiling, ClusterVersion, Effects, Fingerprint};
 use crate::request::{Owner, WriteOutcome};
+use crate::store::FIRST_RANGE;
 use crate::timestamp::Timestamp;
 
 /// The applied position of a replica.
@@ -30,6 +33,8 @@ pub struct Applied {
 pub enum RangeKind {
     /// The range holds user keys.
     User,
+    /// The first range after it was split. It has no keys, only what concerns the whole cluster.
+    System,
 }
 
 /// The definition of a range.
@@ -53,7 +58,31 @@ impl Descriptor {
     }
 }
 
-/// An open session.
+/// The split that created a range.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Birth {
+    /// The range that was split.
+    pub parent: RangeId,
+    /// The position of the split in its log.
+    pub at: LogPosition,
+    /// The first members.
+    pub configuration: Arc<Configuration>,
+}
+
+impl Birth {
+    /// Returns what the log of the child begins after. It continues the indexes and terms of the parent, so a log with
+    /// this base proves that the split was committed.
+    #[must_use]
+    pub fn base(&self) -> SnapshotMeta {
+        SnapshotMeta {
+            last: self.at,
+            configuration: Arc::clone(&self.configuration),
+            configuration_at: self.at,
+        }
+    }
+}
+
+/// An open session, or what a child knows about one.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Session {
     /// The timestamp of its last recorded write, or of its opening.
@@ -81,6 +110,16 @@ pub struct Recorded {
     pub outcome: Option<WriteOutcome>,
     /// The fingerprint of the request, if known.
     pub request: Option<Fingerprint>,
+    /// The first key of the write. `None` if it was recorded before the first split.
+    pub anchor: Option<Bytes>,
+}
+
+impl Recorded {
+    /// Returns what is recorded for effects that have a record.
+    pub(super) fn of(effects: &Effects) -> Self {
+        let request = effects.record().and_then(|record| record.request);
+        Self { outcome: effects.outcome(), request, anchor: effects.anchor.clone() }
+    }
 }
 
 /// A hold, which protects versions from garbage collection.
@@ -124,6 +163,9 @@ pub struct RangeState {
     pub(super) gc_threshold: Timestamp,
     pub(super) session_floor: Timestamp,
     pub(super) policy: Policy,
+    pub(super) ceiling: Ceiling,
+    pub(super) birth: Option<Birth>,
+    pub(super) followed: LogIndex,
     pub(super) sessions: BTreeMap<Timestamp, Session>,
     pub(super) holds: BTreeMap<u64, Hold>,
     pub(super) terms: BTreeMap<LogIndex, Term>,
@@ -131,7 +173,7 @@ pub struct RangeState {
 
 impl RangeState {
     /// Returns the state before the first entry, which is the same on every replica.
-    fn empty(range: RangeId, supported: ClusterVersion) -> Self {
+    pub(crate) fn empty(range: RangeId, supported: ClusterVersion) -> Self {
         Self {
             range,
             supported,
@@ -141,6 +183,9 @@ impl RangeState {
             gc_threshold: Timestamp::ZERO,
             session_floor: Timestamp::ZERO,
             policy: Policy::default(),
+            ceiling: Ceiling { timestamp: Timestamp::ZERO, next_range: RangeId(FIRST_CHILD.0 + 1) },
+            birth: None,
+            followed: LogIndex::ZERO,
             sessions: BTreeMap::new(),
             holds: BTreeMap::new(),
             terms: BTreeMap::new(),
@@ -156,6 +201,42 @@ impl RangeState {
     #[must_use]
     pub fn range(&self) -> RangeId {
         self.range
+    }
+
+    /// Returns whether a split created this range, as it did all but the first.
+    #[must_use]
+    pub fn is_child(&self) -> bool {
+        self.range != FIRST_RANGE
+    }
+
+    /// Returns whether this is the system range.
+    #[must_use]
+    pub fn is_system(&self) -> bool {
+        self.descriptor.kind == RangeKind::System
+    }
+
+    /// Returns whether there is any state. A child gets it from the split or from a snapshot.
+    #[must_use]
+    pub fn is_born(&self) -> bool {
+        !self.is_child() || self.birth.is_some()
+    }
+
+    /// Returns the split that created this range.
+    #[must_use]
+    pub fn birth(&self) -> Option<&Birth> {
+        self.birth.as_ref()
+    }
+
+    /// Returns the ceiling of the clock.
+    #[must_use]
+    pub fn ceiling(&self) -> Ceiling {
+        self.ceiling
+    }
+
+    /// Returns the index of the last configuration of the system range that the voters have followed.
+    #[must_use]
+    pub fn followed(&self) -> LogIndex {
+        self.followed
     }
 
     /// Returns the applied position.

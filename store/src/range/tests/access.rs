@@ -66,7 +66,10 @@ fn sessions_and_holds_are_only_for_their_owners() {
         let (session, id) = own(&mut leader, owner);
         let requests = [
             Request::Write(numbered(operations([put("a", "1")]), session, 1, 1)),
-            Request::Settle(Attempt { session, number: 1, acknowledged_below: 1 }),
+            Request::Settle {
+                attempt: Attempt { session, number: 1, acknowledged_below: 1 },
+                key: "k".into(),
+            },
             Request::CloseSession { session },
             Request::ReleaseHold { id },
         ];

@@ -13,7 +13,7 @@ fn entry(index: u64, payload: Payload) -> Entry {
 }
 
 fn command(index: u64, timestamp: u64, body: Body) -> Entry {
-    let effects = Effects { epoch: 1, timestamp: Timestamp(timestamp), body };
+    let effects = Effects { epoch: 1, timestamp: Timestamp(timestamp), body, anchor: None };
     entry(index, Payload::Command(encode(&effects)))
 }
 
@@ -135,7 +135,7 @@ fn an_entry_from_a_newer_version_stops_the_replica() {
 
 #[test]
 fn an_impossible_entry_stops_the_replica() {
-    let effects = Effects { epoch: 2, timestamp: Timestamp(11), body: Body::Tick };
+    let effects = Effects { epoch: 2, timestamp: Timestamp(11), body: Body::Tick, anchor: None };
     let other_epoch = fault(entry(2, Payload::Command(encode(&effects))));
     assert_eq!(other_epoch, ApplyFault::WrongEpoch { found: 2, epoch: 1 });
     for found in [9, 10].map(Timestamp) {

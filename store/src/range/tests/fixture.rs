@@ -14,7 +14,7 @@ use crate::request::{
 };
 use crate::timestamp::{MedianClock, Timestamp};
 
-pub(super) const RANGE: RangeId = RangeId(7);
+pub(super) const RANGE: RangeId = crate::store::FIRST_RANGE;
 pub(super) const SUPPORTED: ClusterVersion = ClusterVersion::NEWEST;
 
 pub(super) struct Leader {
@@ -61,7 +61,7 @@ impl Leader {
         call: impl FnOnce(&Evaluator<'_, MemoryEngine>, &mut MedianClock) -> T,
     ) -> T {
         let Self { state, overlay, engine, limits, clock, .. } = self;
-        call(&Evaluator { state, overlay, engine, limits }, clock)
+        call(&Evaluator { state, overlay, engine, limits, system: None }, clock)
     }
 
     /// Appends a proposal to the log.
@@ -76,7 +76,7 @@ impl Leader {
     /// Proposes effects without evaluating a request.
     pub(super) fn accept_body(&mut self, body: Body) -> Timestamp {
         let timestamp = self.overlay.timestamp().next();
-        let effects = Effects { epoch: 1, timestamp, body };
+        let effects = Effects { epoch: 1, timestamp, body, anchor: None };
         self.accept(Proposal { entry: encode(&effects), effects });
         timestamp
     }
@@ -148,7 +148,7 @@ impl Leader {
         number: u64,
     ) -> Result<Evaluated<Option<WriteOutcome>>, RangeError> {
         let attempt = Attempt { session, number, acknowledged_below: 0 };
-        let evaluated = self.evaluate(|evaluator, clock| evaluator.settle(&attempt, clock))?;
+        let evaluated = self.evaluate(|evaluator, clock| evaluator.settle(&attempt, b"", clock))?;
         if let Evaluated::Propose(proposal) = &evaluated {
             self.accept(proposal.clone());
         }

@@ -123,7 +123,10 @@ impl History {
 
     fn evaluate<T>(&mut self, call: impl FnOnce(&Evaluator<'_, MemoryEngine>, &mut MedianClock) -> T) -> T {
         let Replica { engine, state, .. } = &self.replicas[self.leader];
-        call(&Evaluator { state, overlay: &self.overlay, engine, limits: &self.limits }, &mut self.clock)
+        call(
+            &Evaluator { state, overlay: &self.overlay, engine, limits: &self.limits, system: None },
+            &mut self.clock,
+        )
     }
 
     /// Appends a proposal to the log, unless the log is full. `next` returns the state after the entry.
@@ -270,7 +273,7 @@ impl History {
         let tail = &self.models[self.log.len()];
         let Some(attempt) = self.random.attempt(tail) else { return };
         let expected = self.tail().known(&attempt, &self.limits).map(Option::<&Kept>::cloned);
-        let settled = self.evaluate(|evaluator, clock| evaluator.settle(&attempt, clock));
+        let settled = self.evaluate(|evaluator, clock| evaluator.settle(&attempt, b"", clock));
         match (expected, settled) {
             (Err(refusal), Err(RangeError::Refused(error))) => assert_eq!(refusal, Refusal::from(&error)),
             (Ok(Some(kept)), Ok(Evaluated::Reply { outcome, depends })) => {
@@ -376,7 +379,10 @@ impl History {
             assert_eq!((session.last_active, session.acknowledged_below), (expected.active, expected.floor));
             assert!(session.writes.iter().eq(expected.writes.keys()));
             for (number, kept) in &expected.writes {
-                assert_eq!(state.recorded(&view, *id, *number).unwrap().outcome, kept.outcome);
+                assert_eq!(
+                    RangeState::recorded_in(&view, state.range(), *id, *number).unwrap().outcome,
+                    kept.outcome
+                );
             }
         }
     }

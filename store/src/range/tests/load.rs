@@ -7,11 +7,11 @@ use raft::LogIndex;
 use super::access::{own, set_policy};
 use super::fixture::{Leader, RANGE, bytes, condition, load, numbered, operations, put, put_if};
 use crate::effects::Body;
-use crate::effects::{ClusterVersion, Malformed};
-use crate::engine::{Batch, Cursor, Engine, View};
+use crate::effects::{Ceiling, ClusterVersion, Malformed};
+use crate::engine::{Batch, Cursor, Engine, Span, View};
 use crate::key::{Local, local, local_span};
 use crate::memory::MemoryEngine;
-use crate::range::{Descriptor, RangeState, StateError};
+use crate::range::{Descriptor, FIRST_CHILD, RangeState, StateError, apply};
 use crate::request::Owner;
 use crate::request::Test;
 use crate::timestamp::Timestamp;
@@ -57,6 +57,7 @@ fn applied_state_is_loaded() {
 const STORED: &str = include_str!("local_state.txt");
 const STORED_2: &str = include_str!("local_state_2.txt");
 const STORED_3: &str = include_str!("local_state_3.txt");
+const STORED_4: &str = include_str!("local_state_4.txt");
 
 #[test]
 fn the_format_of_range_local_state_never_changes() {
@@ -72,7 +73,8 @@ fn the_format_of_range_local_state_never_changes() {
     newest.commit();
     assert_eq!(load(&newest.engine).unwrap(), newest.state);
     assert_eq!(stored(&newest.engine), STORED_2);
-    newest.upgrade();
+    newest.accept_body(Body::SetClusterVersion { version: ClusterVersion::ACCESS });
+    newest.commit();
     own(&mut newest, Some(Owner::named("certificate:CN=app")));
     set_policy(&mut newest, Timestamp::ZERO).unwrap();
     newest.commit();
@@ -80,8 +82,35 @@ fn the_format_of_range_local_state_never_changes() {
     assert_eq!(stored(&newest.engine), STORED_3);
 }
 
+#[test]
+fn the_format_of_both_halves_of_a_split_never_changes() {
+    let mut leader = full();
+    leader.upgrade();
+    let ceiling = Ceiling { timestamp: Timestamp(77), next_range: raft::RangeId(9) };
+    leader.accept_body(Body::Ceiling(ceiling));
+    leader.commit();
+    let members = raft::Configuration::bootstrap([(raft::NodeId(1), raft::DiskId(2))]);
+    let split =
+        leader.evaluate(|evaluator, clock| evaluator.split(&bytes("m"), FIRST_CHILD, &members, clock));
+    let last = leader.state.applied().position;
+    let entry = raft::Entry {
+        index: last.index.next(),
+        term: last.term,
+        payload: raft::Payload::Command(split.unwrap().unwrap().entry),
+    };
+    let mut applied = apply(&mut leader.state, &[entry]).unwrap();
+    let mut child = applied.child.unwrap();
+    let created = leader.state.finish_split(&mut child, &leader.engine.view(), &mut applied.batch).unwrap();
+    applied.batch.changes.extend(created.changes);
+    leader.engine.write(applied.batch).unwrap();
+    assert_eq!(load(&leader.engine), Ok(leader.state));
+    assert_eq!(RangeState::load(&leader.engine.view(), FIRST_CHILD, ClusterVersion::NEWEST), Ok(child));
+    assert_eq!(stored(&leader.engine), STORED_4);
+}
+
 fn stored(engine: &MemoryEngine) -> String {
-    let (view, span) = (engine.view(), local_span(RANGE));
+    let view = engine.view();
+    let span = Span { start: local_span(RANGE).start, end: local_span(FIRST_CHILD).end };
     let mut cursor = view.cursor(&span);
     cursor.seek(&span.start).unwrap();
     let mut stored = String::new();

@@ -35,7 +35,7 @@ fn the_overlay_begins_with_the_first_entry_of_the_term() {
 #[should_panic(expected = "one leadership")]
 fn accepting_an_entry_of_another_leadership_panics() {
     let mut leader = Leader::new();
-    let effects = Effects { epoch: 1, timestamp: Timestamp(9), body: Body::Tick };
+    let effects = Effects { epoch: 1, timestamp: Timestamp(9), body: Body::Tick, anchor: None };
     leader.overlay.accept(&leader.state, LogPosition::new(LogIndex(2), Term(2)), effects);
 }
 

@@ -92,7 +92,7 @@ impl Log {
         if body == (Body::OpenSession { owner: None }) {
             self.sessions.push(timestamp);
         }
-        let effects = Effects { epoch: 1, timestamp, body };
+        let effects = Effects { epoch: 1, timestamp, body, anchor: None };
         self.entries.push(Entry { index, term: Term(1), payload: Payload::Command(encode(&effects)) });
     }
 

@@ -1,0 +1,128 @@
+//! Encoding of notes: their number, then the kind and the fields of each, as in [`effects`](crate::effects).
+
+use raft::codec::MAX_MESSAGES;
+use raft::{Boot, LogIndex, RangeId};
+
+use super::{Alive, Grant, Note, Question, QuestionId};
+use crate::effects::Malformed;
+use crate::effects::reader::Reader;
+use crate::effects::writer::Writer;
+
+const ALIVE: u8 = 1;
+const QUESTION: u8 = 2;
+const GRANT: u8 = 3;
+const SESSIONS_USED: u8 = 4;
+const REST: u8 = 5;
+const ASK_ORIGIN: u8 = 6;
+const ORIGIN: u8 = 7;
+
+pub(crate) fn encode(notes: &[Note], out: &mut Vec<u8>) {
+    let mut writer = Writer::new(out);
+    writer.count(notes.len());
+    notes.iter().for_each(|note| writer.note(note));
+}
+
+pub(crate) fn decode(reader: &mut Reader<'_>) -> Result<Vec<Note>, Malformed> {
+    match reader.count(1)? {
+        count @ 1..=MAX_MESSAGES => (0..count).map(|_| reader.note()).collect(),
+        _ => Err(Malformed::NotCanonical { what: "no notes, or too many" }),
+    }
+}
+
+impl Writer<'_, Vec<u8>> {
+    fn note(&mut self, note: &Note) {
+        match note {
+            Note::Alive(alive) => {
+                self.byte(ALIVE);
+                self.number(alive.leads.into());
+                self.flag(alive.may_lead);
+                self.flag(alive.is_caught_up);
+                self.flag(alive.accepts.is_some());
+                alive.accepts.into_iter().for_each(|boot| self.boot(boot));
+            }
+            Note::Question(question) => {
+                self.byte(QUESTION);
+                self.question_id(question.id);
+                self.number(question.timestamps.into());
+                self.number(question.ranges.into());
+            }
+            Note::Grant(grant) => {
+                self.byte(GRANT);
+                self.question_id(grant.id);
+                self.timestamp(grant.timestamp);
+                self.number(grant.range.0);
+                self.number(grant.applied.0);
+            }
+            Note::SessionsUsed(uses) => {
+                self.byte(SESSIONS_USED);
+                self.session_uses(uses);
+            }
+            Note::Rest { range, last } => {
+                self.byte(REST);
+                self.number(range.0);
+                self.position(*last);
+            }
+            Note::AskOrigin { range } => {
+                self.byte(ASK_ORIGIN);
+                self.number(range.0);
+            }
+            Note::Origin { range, parent, start } => {
+                self.byte(ORIGIN);
+                self.number(range.0);
+                self.number(parent.0);
+                self.sized(start);
+            }
+        }
+    }
+
+    fn question_id(&mut self, id: QuestionId) {
+        self.boot(id.boot);
+        self.number(id.number);
+    }
+
+    fn boot(&mut self, boot: Boot) {
+        self.number(boot.counter);
+        self.number(boot.nonce);
+    }
+}
+
+impl Reader<'_> {
+    fn note(&mut self) -> Result<Note, Malformed> {
+        Ok(match self.byte()? {
+            ALIVE => Note::Alive(Alive {
+                leads: self.small_number()?,
+                may_lead: self.flag()?,
+                is_caught_up: self.flag()?,
+                accepts: self.flag()?.then(|| self.boot()).transpose()?,
+            }),
+            QUESTION => Note::Question(Question {
+                id: self.question_id()?,
+                timestamps: self.small_number()?,
+                ranges: self.small_number()?,
+            }),
+            GRANT => Note::Grant(Grant {
+                id: self.question_id()?,
+                timestamp: self.timestamp()?,
+                range: self.range()?,
+                applied: LogIndex(self.number()?),
+            }),
+            SESSIONS_USED => Note::SessionsUsed(self.session_uses()?),
+            REST => Note::Rest { range: self.range()?, last: self.position()? },
+            ASK_ORIGIN => Note::AskOrigin { range: self.range()? },
+            ORIGIN => Note::Origin { range: self.range()?, parent: self.range()?, start: self.sized()? },
+            found => return Err(Malformed::UnknownFlag { found }),
+        })
+    }
+
+    fn range(&mut self) -> Result<RangeId, Malformed> {
+        self.number().map(RangeId)
+    }
+
+    fn question_id(&mut self) -> Result<QuestionId, Malformed> {
+        Ok(QuestionId { boot: self.boot()?, number: self.number()? })
+    }
+
+    fn boot(&mut self) -> Result<Boot, Malformed> {
+        Ok(Boot { counter: self.number()?, nonce: self.number()? })
+    }
+}

@@ -1,0 +1,47 @@
+//! Checks requests against the bounds of a range.
+
+use bytes::Bytes;
+
+use super::Descriptor;
+use crate::request::{Condition, LOWEST_KEY, Operation, Place, Scan};
+
+impl Descriptor {
+    /// Returns whether a place belongs to the range.
+    #[must_use]
+    pub fn contains(&self, place: Place<'_>) -> bool {
+        place.is_within(&self.start, &self.end)
+    }
+
+    /// Returns whether the range ends before `end`, which is empty for no upper bound.
+    fn ends_before(&self, end: &[u8]) -> bool {
+        !self.end.is_empty() && (end.is_empty() || self.end < end)
+    }
+
+    fn starts_after(&self, start: &[u8]) -> bool {
+        self.start > start.max(LOWEST_KEY)
+    }
+
+    /// Returns the bound at which a scan that begins in this range leaves it, if it does.
+    pub(crate) fn left_by(&self, scan: &Scan) -> Option<&Bytes> {
+        if scan.reverse {
+            self.starts_after(&scan.start).then_some(&self.start)
+        } else {
+            self.ends_before(&scan.end).then_some(&self.end)
+        }
+    }
+
+    /// Returns a bound beyond which a write has keys, if there is one.
+    pub(super) fn crossed_by(&self, conditions: &[Condition], operations: &[Operation]) -> Option<&Bytes> {
+        let tested = conditions.iter().map(|condition| &condition.key[..]);
+        let mut keys = operations.iter().map(Operation::key).chain(tested);
+        // An empty key is invalid, which is the better error.
+        if let Some(key) = keys.find(|key| !key.is_empty() && !self.contains(Place::At(key))) {
+            return Some(if self.starts_after(key) { &self.start } else { &self.end });
+        }
+        operations.iter().find_map(|operation| match operation {
+            Operation::DeleteRange { start, .. } if self.starts_after(start) => Some(&self.start),
+            Operation::DeleteRange { end, .. } if self.ends_before(end) => Some(&self.end),
+            _ => None,
+        })
+    }
+}

@@ -1,0 +1,116 @@
+//! Applies a split. User keys stay where they are in the engine; only the range-local state of the child is written.
+
+use raft::{Entry, LogPosition, NodeId, Payload, RangeId, ReplicaId};
+
+use super::state::codec;
+use super::{Applied, Birth, Descriptor, RangeKind, RangeState, StateError};
+use crate::canary::{Canary, planted};
+use crate::effects::{Split, is_split};
+use crate::engine::{Batch, View};
+use crate::key::{Local, local};
+use crate::request::Place;
+use crate::timestamp::Timestamp;
+
+/// The range that takes over all keys when the first range becomes the system range.
+pub const FIRST_CHILD: RangeId = RangeId(2);
+
+/// Cuts entries into the runs that can be [applied](super::apply) together. A split is a run of its own.
+pub fn runs(entries: &[Entry]) -> impl Iterator<Item = &[Entry]> {
+    let splits = |entry: &Entry| matches!(&entry.payload, Payload::Command(command) if is_split(command));
+    entries.chunk_by(move |one, next| !splits(one) && !splits(next))
+}
+
+impl RangeState {
+    /// Ends this range at the key of the split, and returns the state of the child.
+    pub(super) fn split(
+        &mut self,
+        split: Split,
+        at: LogPosition,
+        timestamp: Timestamp,
+        batch: &mut Batch,
+    ) -> Self {
+        // A copy, so that the descriptors do not keep the whole message in memory that the entry arrived in.
+        let key = bytes::Bytes::copy_from_slice(&split.key);
+        self.descriptor.epoch += 1;
+        let mut child = Self {
+            applied: Applied { position: at, timestamp, ..self.applied },
+            descriptor: Descriptor { start: key.clone(), ..self.descriptor.clone() },
+            birth: Some(Birth { parent: self.range, at, configuration: split.configuration }),
+            cluster_version: self.cluster_version,
+            gc_threshold: self.gc_threshold,
+            followed: self.followed,
+            sessions: self.sessions.clone(),
+            terms: [(at.index, at.term)].into(),
+            ..Self::empty(split.child, self.supported)
+        };
+        if planted(Canary::ChildForgetsOutcomes) {
+            child.sessions.clear();
+        }
+        if planted(Canary::ChildForgetsThreshold) {
+            child.gc_threshold = Timestamp::ZERO;
+        }
+        self.descriptor.end = key;
+        if !self.is_child() {
+            self.descriptor.kind = RangeKind::System;
+        }
+        batch.put(local(self.range, Local::Descriptor), codec::encode_descriptor(&self.descriptor));
+        child
+    }
+
+    /// Returns the replica that the split gave to a node, if it was a member then.
+    pub(crate) fn first_replica_on(&self, node: NodeId) -> Option<ReplicaId> {
+        Some(self.birth.as_ref()?.configuration.members.get(&node)?.replica)
+    }
+
+    /// Divides the outcomes between this range and the child of the split that it has just applied. `view` holds everything
+    /// before the split. Adds the changes of this range to `batch`, and returns those that create the child.
+    ///
+    /// # Errors
+    /// Every error is fatal: the replica must stop.
+    pub fn finish_split<V: View>(
+        &mut self,
+        child: &mut Self,
+        view: &V,
+        batch: &mut Batch,
+    ) -> Result<Batch, StateError> {
+        let mut created = child.stored();
+        for (id, session) in &mut child.sessions {
+            created.put(local(child.range, Local::Session(*id)), codec::encode_session(session));
+            for number in std::mem::take(&mut session.writes) {
+                let (what, recorded) =
+                    (Local::SessionWrite(*id, number), Self::recorded_in(view, self.range, *id, number)?);
+                // An outcome without an anchor is kept by both halves.
+                let belongs_to = |half: &Descriptor| {
+                    recorded.anchor.as_ref().is_none_or(|key| half.contains(Place::At(key)))
+                };
+                if belongs_to(&child.descriptor) {
+                    session.writes.insert(number);
+                    created.put(local(child.range, what), codec::encode_outcome(&recorded));
+                }
+                if !belongs_to(&self.descriptor)
+                    && let Some(own) = self.sessions.get_mut(id)
+                {
+                    own.writes.remove(&number);
+                    batch.delete(local(self.range, what));
+                }
+            }
+        }
+        Ok(created)
+    }
+
+    /// Returns the changes that store the state of a new child, except for its sessions.
+    fn stored(&self) -> Batch {
+        let mut batch = Batch::default();
+        let mut put = |what, value| batch.put(local(self.range, what), value);
+        put(Local::Descriptor, codec::encode_descriptor(&self.descriptor));
+        put(Local::ClusterVersion, codec::encode_cluster_version(self.cluster_version));
+        put(Local::GcThreshold, codec::encode_timestamp(self.gc_threshold));
+        put(Local::Followed, codec::encode_followed(self.followed));
+        if let Some(birth) = &self.birth {
+            put(Local::Birth, codec::encode_birth(birth));
+            put(Local::Term(birth.at.index), codec::encode_term(birth.at.term));
+        }
+        put(Local::Applied, codec::encode_applied(&self.applied));
+        batch
+    }
+}

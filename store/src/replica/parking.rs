@@ -1,0 +1,88 @@
+//! Requests that arrive during a split, or while the leader of a child changes. Both take a few round trips, so the
+//! requests wait here for a moment instead of making their clients back off.
+
+use raft::Time;
+
+use super::Replica;
+use super::host::{Gathered, Host};
+use super::split::SPLITTING;
+use crate::request::{Call, Request};
+
+/// How long requests wait, in heartbeats. After that they are refused at once until the range has settled.
+const PATIENCE: u32 = 3;
+
+/// The waiting requests.
+#[derive(Debug, Default)]
+pub(super) struct Parking {
+    calls: Vec<Call>,
+    /// When the patience ends, counted from the first request that had to wait.
+    until: Option<Time>,
+}
+
+impl Parking {
+    /// Returns when the waiting requests are given up, if there are any.
+    pub(super) fn deadline(&self) -> Option<Time> {
+        self.until.filter(|_| !self.calls.is_empty())
+    }
+}
+
+impl Replica {
+    /// Returns whether it is about to change who serves the keys of this range.
+    pub(super) fn is_unsettled(&self) -> bool {
+        self.is_splitting()
+            || self.state.is_child()
+                && match &self.leadership {
+                    Some(leadership) => leadership.overlay.is_none() || self.raft.is_transferring(),
+                    None => self.leader.is_none() && !self.lost_disk,
+                }
+    }
+
+    /// Returns the request if it can go on. Otherwise it is parked, routed again or refused.
+    pub(super) fn let_through<L, E>(
+        &mut self,
+        host: &Host<'_, L, E>,
+        call: Call,
+        out: &mut Gathered,
+    ) -> Option<Call> {
+        if call.request.place().is_some_and(|place| !self.state.descriptor().contains(place)) {
+            out.returned.push(call);
+            return None;
+        }
+        // Clients that split a range at several keys take turns, so that no range ids are wasted.
+        let is_next_split = matches!(call.request, Request::Split { .. }) && self.has_split_job();
+        let is_splitting = self.is_splitting() || is_next_split;
+        let waits = match &call.request {
+            Request::CatchUp => false,
+            Request::Read(read) if !self.is_for_leader(host, &read.query, read.consistency) => is_splitting,
+            _ => is_splitting || self.is_unsettled(),
+        };
+        if !waits {
+            return Some(call);
+        }
+        let until =
+            *self.parking.until.get_or_insert(host.now.time + PATIENCE * host.settings.raft.heartbeat);
+        if host.now.time < until && self.parking.calls.len() < host.settings.waiting {
+            self.parking.calls.push(call);
+        } else if is_splitting {
+            out.refuse(call.token, SPLITTING);
+        } else {
+            return Some(call);
+        }
+        None
+    }
+
+    fn has_split_job(&self) -> bool {
+        self.leadership.as_ref().is_some_and(|leadership| leadership.jobs.has_split())
+    }
+
+    /// Routes the waiting requests again once the range has settled or the patience is over.
+    pub(super) fn unpark<L, E>(&mut self, host: &Host<'_, L, E>, out: &mut Gathered) {
+        let Some(until) = self.parking.until else { return };
+        if !self.is_unsettled() && !self.has_split_job() {
+            self.parking.until = None;
+        } else if host.now.time < until {
+            return;
+        }
+        out.returned.extend(std::mem::take(&mut self.parking.calls));
+    }
+}

@@ -1,0 +1,56 @@
+//! Which other nodes are alive, according to their [`Alive`] notes.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use raft::{Boot, MAX_MEMBERS, NodeId, Peer, Time};
+
+use crate::note::Alive;
+
+/// The nodes that are alive.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Presence(BTreeMap<NodeId, Present>);
+
+#[derive(Clone, Copy, Debug)]
+struct Present {
+    boot: Boot,
+    at: Time,
+    /// How long this node has listened in vain since. Time during which it did not run does not count.
+    silence: Duration,
+    alive: Alive,
+}
+
+impl Presence {
+    /// Takes a note. Returns whether its sender was silent before, or has restarted.
+    pub(crate) fn heard(&mut self, at: Time, from: Peer, alive: Alive) -> bool {
+        let known = self.0.get(&from.node).map(|known| known.boot);
+        if known.map_or(self.0.len() >= 2 * MAX_MEMBERS, |known| known.counter > from.boot.counter) {
+            return false;
+        }
+        self.0.insert(from.node, Present { boot: from.boot, at, silence: Duration::ZERO, alive });
+        known != Some(from.boot)
+    }
+
+    /// Lets time pass, and returns the nodes that have now been silent for longer than `timeout`.
+    pub(crate) fn expire(&mut self, elapsed: Duration, timeout: Duration) -> Vec<NodeId> {
+        self.0.values_mut().for_each(|present| present.silence += elapsed);
+        self.0.extract_if(.., |_, present| present.silence > timeout).map(|(node, _)| node).collect()
+    }
+
+    /// Returns the last note of a node that is alive.
+    pub(crate) fn get(&self, node: NodeId) -> Option<Alive> {
+        self.0.get(&node).map(|present| present.alive)
+    }
+
+    pub(crate) fn is_alive(&self, node: NodeId) -> bool {
+        self.0.contains_key(&node)
+    }
+
+    pub(crate) fn is_caught_up(&self, node: NodeId) -> bool {
+        self.get(node).is_some_and(|alive| alive.is_caught_up)
+    }
+
+    pub(crate) fn heard_at(&self, node: NodeId) -> Option<Time> {
+        self.0.get(&node).map(|present| present.at)
+    }
+}

@@ -1,0 +1,134 @@
+//! Splits on a replica: the parent proposes and applies them, and the child is born.
+//!
+//! A replica of the child may exist before that, because another node was faster. It votes, but takes no data while
+//! the parent on this node may still write to the same keys.
+
+use bytes::Bytes;
+use raft::{Header, RangeId, Target};
+
+use super::Replica;
+use super::error::{SHORT_MILLIS, StoreFault};
+use super::host::{Gathered, Host, SnapshotEvent};
+use super::log_size::LogSize;
+use super::write::Refused;
+use crate::canary::{Canary, planted};
+use crate::effects::ClusterVersion;
+use crate::engine::{Batch, Engine};
+use crate::note::Note;
+use crate::range::{Applied, Overlay, RangeState, applied_in};
+use crate::request::{Call, Request, RequestError, Requester, Token};
+
+/// The maximum number of user ranges.
+pub const MAX_RANGES: usize = 16_384;
+
+pub(super) const SPLITTING: RequestError =
+    RequestError::Busy { what: "the range is being split", delay_millis: SHORT_MILLIS };
+
+impl Replica {
+    /// Returns whether this leader has proposed a split that is not applied yet.
+    pub(super) fn is_splitting(&self) -> bool {
+        self.overlay().is_some_and(Overlay::is_splitting)
+    }
+
+    /// The same, but a split of an earlier leader may also be among the committed entries that are not applied yet.
+    pub(super) fn may_be_splitting(&self) -> bool {
+        let is_applying = self.leadership.is_some() && self.overlay().is_none() && !self.has_applied_all();
+        self.is_splitting() || is_applying && self.state.cluster_version() >= ClusterVersion::RANGES
+    }
+
+    pub(crate) fn has_applied_all(&self) -> bool {
+        self.state.applied().position.index >= self.raft.commit_index()
+    }
+
+    /// Proposes a split that creates the range `child`.
+    pub(super) fn split<L, E: Engine>(
+        &mut self,
+        host: &Host<'_, L, E>,
+        token: Token,
+        key: Bytes,
+        child: RangeId,
+        out: &mut Gathered,
+    ) -> Result<Result<(), Refused>, StoreFault> {
+        let members = self.raft.status(host.now.time).configuration;
+        let proposal =
+            self.evaluate(host, |evaluator, clock| evaluator.split(&key, child, &members, clock))?;
+        Ok(proposal.and_then(|proposal| {
+            if proposal.is_some() {
+                self.check_split(host)?;
+            }
+            if proposal.is_none() || self.state.is_child() {
+                return self.propose_or_answer(host, token, proposal);
+            }
+            self.propose(host, proposal, None)?;
+            out.returned.push(Call { token, by: Requester::default(), request: Request::Split { key } });
+            Ok(())
+        }))
+    }
+
+    fn check_split<L, E>(&self, host: &Host<'_, L, E>) -> Result<(), RequestError> {
+        if host.children >= MAX_RANGES {
+            return Err(RequestError::TooLarge {
+                what: "the number of ranges",
+                size: host.children + 1,
+                limit: MAX_RANGES,
+            });
+        }
+        if self.raft.is_changing() && !planted(Canary::SplitDuringChange) {
+            return Err(RequestError::Busy {
+                what: "the members of the range are changing",
+                delay_millis: SHORT_MILLIS,
+            });
+        }
+        self.check_space(host)
+    }
+
+    /// Adds the child to the batch of its split.
+    pub(super) fn give_birth<L, E: Engine>(
+        &mut self,
+        host: &Host<'_, L, E>,
+        mut child: RangeState,
+        batch: &mut Batch,
+        out: &mut Gathered,
+    ) -> Result<(), StoreFault> {
+        let (range, view) = (self.state.range(), host.engine.view());
+        let created = self.state.finish_split(&mut child, &view, batch)?;
+        out.snapshots.push(SnapshotEvent::Obsolete { range });
+        // A node that joined later gets the child from a snapshot, which replaces the keys that are left here.
+        if child.first_replica_on(host.peers.me().node).is_none() {
+            return Ok(());
+        }
+        if applied_in(&view, child.range())? != Applied::default() {
+            return Err(StoreFault::LostDisk {
+                detail: "the log creates a range that the data already contain",
+            });
+        }
+        batch.changes.extend(created.changes);
+        out.born.push(child);
+        Ok(())
+    }
+
+    /// Takes the state that the parent has just written. If the parent leads, the child `campaigns` at once.
+    pub(crate) fn be_born<L, E>(&mut self, host: &Host<'_, L, E>, state: RangeState, campaigns: bool) {
+        let Some(base) = state.birth().map(|birth| birth.base()) else { return };
+        self.raft.begin_after(host.now.time, &base);
+        self.log_size = LogSize::new(host.settings.compaction, base.last.index);
+        (self.state, self.lags, self.role_may_differ) = (state, false, true);
+        if campaigns {
+            self.raft.campaign(host.now.time);
+        }
+    }
+
+    pub(super) fn may_be_fed(&self) -> bool {
+        self.state.is_born() || self.is_orphan || planted(Canary::FedBeforeParent)
+    }
+
+    pub(super) fn ask_origin(&self, leader: &Header, out: &mut Gathered) {
+        let to = Target { node: leader.from.node, disk: leader.from.disk };
+        out.notes.push((to, Note::AskOrigin { range: self.state.range() }));
+    }
+
+    /// Notes that the parent on this node is past the split, so that this replica can only be born from a snapshot.
+    pub(crate) fn become_orphan(&mut self) {
+        self.is_orphan = true;
+    }
+}

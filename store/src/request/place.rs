@@ -1,0 +1,95 @@
+//! The place of a request in the key space, which decides the range that serves it.
+
+use super::{Operation, Query, Request, Write};
+
+/// The lowest valid key. The system range ends here, so it has no keys.
+pub const LOWEST_KEY: &[u8] = &[0];
+
+/// A place in the key space.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Place<'a> {
+    /// This key.
+    At(&'a [u8]),
+    /// The keys just below this one.
+    Below(&'a [u8]),
+    /// The highest keys.
+    End,
+}
+
+impl<'a> Place<'a> {
+    /// Returns the place of a key or of a start bound, which may be empty.
+    #[must_use]
+    pub fn at(key: &'a [u8]) -> Self {
+        Place::At(key.max(LOWEST_KEY))
+    }
+
+    /// Returns whether the place is between `start` and `end` (exclusive; empty for no upper bound).
+    #[must_use]
+    pub fn is_within(self, start: &[u8], end: &[u8]) -> bool {
+        match self {
+            Place::At(key) => start <= key && (end.is_empty() || key < end),
+            Place::Below(key) => start < key && (end.is_empty() || key <= end),
+            Place::End => end.is_empty(),
+        }
+    }
+
+    /// Returns the place of the last keys before an end bound, which may be empty.
+    #[must_use]
+    pub fn before(end: &'a [u8]) -> Self {
+        match end {
+            [] => Place::End,
+            LOWEST_KEY => Place::At(end),
+            _ => Place::Below(end),
+        }
+    }
+}
+
+impl Query {
+    /// Returns where the read begins.
+    #[must_use]
+    pub fn place(&self) -> Place<'_> {
+        match self {
+            Query::Get { key } => Place::at(key),
+            Query::Scan(scan) if scan.reverse => Place::before(&scan.end),
+            Query::Scan(scan) => Place::at(&scan.start),
+        }
+    }
+}
+
+impl Operation {
+    /// Returns its key, or the start of its keys.
+    pub(crate) fn key(&self) -> &[u8] {
+        let (Operation::Put { key, .. }
+        | Operation::Delete { key }
+        | Operation::DeleteRange { start: key, .. }) = self;
+        key
+    }
+}
+
+impl Write {
+    /// Returns the key of the first operation, or else of the first condition.
+    #[must_use]
+    pub fn first_key(&self) -> &[u8] {
+        let tested = self.conditions.first().map(|condition| &condition.key[..]);
+        self.operations.first().map(Operation::key).or(tested).unwrap_or_default().max(LOWEST_KEY)
+    }
+}
+
+impl Request {
+    /// Returns the place of the request, or `None` if it concerns the whole cluster.
+    #[must_use]
+    pub fn place(&self) -> Option<Place<'_>> {
+        match self {
+            Request::Write(write) => Some(Place::At(write.first_key())),
+            Request::Read(read) => Some(read.query.place()),
+            Request::Settle { key, .. } => (!key.is_empty()).then(|| Place::at(key)),
+            Request::Split { key } => Some(Place::at(key)),
+            Request::CatchUp
+            | Request::OpenSession
+            | Request::CloseSession { .. }
+            | Request::Hold { .. }
+            | Request::ReleaseHold { .. }
+            | Request::SetPolicy { .. } => None,
+        }
+    }
+}

@@ -1,0 +1,128 @@
+//! Asks the clock for the timestamps of all ranges that this node leads, one question at a time.
+
+use std::collections::BTreeSet;
+
+use raft::{RangeId, Target, Time};
+
+use super::{FIRST_RANGE, Store};
+use crate::canary::{Canary, planted};
+use crate::engine::Engine;
+use crate::log_store::LogReader;
+use crate::note::{Grant, Note, Question, QuestionId};
+use crate::replica::Now;
+use crate::timestamp::Timestamp;
+
+/// The questions of this boot.
+#[derive(Debug, Default)]
+pub(super) struct Asking {
+    /// The ranges that wait for the next question.
+    waiting: BTreeSet<RangeId>,
+    open: Option<Open>,
+    last_number: u64,
+    issued: Timestamp,
+}
+
+#[derive(Debug)]
+struct Open {
+    question: Question,
+    ranges: BTreeSet<RangeId>,
+    since: Time,
+    /// `None` if the question has to be sent, or sent again.
+    sent_to: Option<Target>,
+    grant: Option<Grant>,
+}
+
+impl Asking {
+    /// Returns the last timestamp that a job has used.
+    pub(super) fn issued(&self) -> Timestamp {
+        self.issued
+    }
+
+    /// Takes a grant, unless its question is over.
+    pub(super) fn granted(&mut self, grant: Grant) {
+        if let Some(open) = &mut self.open
+            && (open.question.id == grant.id || planted(Canary::LateGrantCounts))
+        {
+            open.grant.get_or_insert(grant);
+        }
+    }
+}
+
+impl<L: LogReader, E: Engine> Store<L, E> {
+    /// Uses a grant that has arrived, and asks the next question. If this node has the clock and a lease, the answer
+    /// comes at once.
+    pub(super) fn consult_clock(&mut self, now: Now) {
+        self.use_grant(now);
+        self.asking.waiting.extend(self.gathered.asking.drain(..));
+        if self.asking.open.is_none() && !self.asking.waiting.is_empty() {
+            self.open_question(now);
+        }
+        let clock = self.system_leader();
+        if let Some(open) = &mut self.asking.open
+            && open.grant.is_none()
+            && std::mem::replace(&mut open.sent_to, clock) != clock
+        {
+            let note = Note::Question(open.question);
+            self.tell_system_leader(now, note);
+            self.serve_if_dirty(now, FIRST_RANGE);
+            self.use_grant(now);
+        }
+    }
+
+    /// Returns whether [`Store::consult_clock`] has more to do.
+    pub(super) fn is_clock_due(&mut self) -> bool {
+        self.asking.waiting.extend(self.gathered.asking.drain(..));
+        self.asking.open.is_none() && !self.asking.waiting.is_empty() || self.usable_grant().is_some()
+    }
+
+    /// Has a question repeated that may have been lost, or gives it up after an election timeout.
+    pub(super) fn look_at_question(&mut self, now: Now) {
+        let Some(open) = &mut self.asking.open else { return };
+        let waited = now.time.since(open.since);
+        if waited >= self.settings.raft.election_timeout {
+            self.counters.clock_timeouts += 1;
+            self.close_question(now, None);
+        } else if waited >= self.settings.raft.heartbeat / 2 {
+            open.sent_to = None;
+        }
+    }
+
+    fn open_question(&mut self, now: Now) {
+        self.asking.last_number += 1;
+        let id = QuestionId { boot: self.boot, number: self.asking.last_number };
+        let mut question = Question { id, timestamps: 0, ranges: 0 };
+        let ranges = std::mem::take(&mut self.asking.waiting);
+        for range in &ranges {
+            self.visit(now, *range, |replica, _, _| replica.ask(&mut question));
+        }
+        if question.timestamps > 0 {
+            self.counters.clock_questions += 1;
+            self.asking.open = Some(Open { question, ranges, since: now.time, sent_to: None, grant: None });
+        }
+    }
+
+    /// Returns the grant once the copy of the system range is as new. Jobs read sessions and members from it.
+    fn usable_grant(&self) -> Option<Grant> {
+        let grant = self.asking.open.as_ref()?.grant?;
+        let applied = self.replicas.first()?.state().applied().position.index;
+        (applied >= grant.applied || planted(Canary::GrantBeforeSystemCopy)).then_some(grant)
+    }
+
+    fn use_grant(&mut self, now: Now) {
+        if let Some(grant) = self.usable_grant() {
+            self.close_question(now, Some(grant));
+        }
+    }
+
+    fn close_question(&mut self, now: Now, mut grant: Option<Grant>) {
+        let Some(open) = self.asking.open.take() else { return };
+        for range in open.ranges {
+            let done =
+                self.with(now, range, |replica, host, out| replica.answered(host, grant.as_mut(), out));
+            self.fail(done.unwrap_or(Ok(())));
+        }
+        if let Some(rest) = grant {
+            self.asking.issued = self.asking.issued.max(Timestamp(rest.timestamp.0.saturating_sub(1)));
+        }
+    }
+}

@@ -1,0 +1,63 @@
+//! Creates the replicas of children.
+//!
+//! Replicas of one node never overlap, because data are stored by key alone. So a child takes a snapshot only after
+//! its parent on this node is born and past the split.
+
+use raft::{Body, Message, RangeId, ReplicaId};
+
+use super::Store;
+use crate::engine::Engine;
+use crate::log_store::{LogItem, LogReader};
+use crate::note::Note;
+use crate::range::RangeState;
+use crate::replica::{MAX_RANGES, Now, Replica, StoreFault};
+use crate::request::Place;
+
+impl<L: LogReader, E: Engine> Store<L, E> {
+    /// Creates a replica that is not born yet, if a leader or a candidate addresses one that does not exist.
+    pub(super) fn expect_child(&mut self, now: Now, message: &Message) -> Result<(), StoreFault> {
+        let creates =
+            matches!(message.body, Body::PreVote(_) | Body::Vote(_) | Body::Heartbeat(_) | Body::Append(_));
+        // Splits on several nodes at once may exceed the limit.
+        if creates && self.replicas.sharing().0 < 2 * MAX_RANGES {
+            self.create_child(now, message.range, message.to)?;
+        }
+        Ok(())
+    }
+
+    fn create_child(&mut self, now: Now, range: RangeId, replica: ReplicaId) -> Result<(), StoreFault> {
+        if self.replicas.get(range).is_some() {
+            return Ok(());
+        }
+        // Nothing waits for this item: whatever the replica promises waits for a write that comes after it.
+        self.gathered.items.push(LogItem::Create(range, replica));
+        self.start_replica(now, RangeState::empty(range, self.settings.supported), replica, None)
+    }
+
+    /// Starts the children of the splits that a range has just applied.
+    pub(super) fn deliver_children(&mut self, now: Now, parent_leads: bool) -> Result<(), StoreFault> {
+        for state in std::mem::take(&mut self.gathered.born) {
+            let (range, Some(replica)) = (state.range(), state.first_replica_on(self.peer().node)) else {
+                continue;
+            };
+            self.create_child(now, range, replica)?;
+            self.directory.update(&state);
+            self.with(now, range, |child, host, _| child.be_born(host, state, parent_leads));
+            self.counters.splits += 1;
+        }
+        Ok(())
+    }
+
+    /// Returns the answer to [`Note::AskOrigin`].
+    pub(super) fn origin(&self, range: RangeId) -> Option<Note> {
+        let state = self.replicas.get(range)?.state();
+        Some(Note::Origin { range, parent: state.birth()?.parent, start: state.descriptor().start.clone() })
+    }
+
+    pub(super) fn told_origin(&mut self, now: Now, range: RangeId, parent: RangeId, start: &[u8]) {
+        let parent = self.replicas.get(parent).map(Replica::state);
+        if parent.is_some_and(|parent| parent.is_born() && !parent.descriptor().contains(Place::At(start))) {
+            self.with(now, range, |child, _, _| child.become_orphan());
+        }
+    }
+}

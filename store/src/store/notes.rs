@@ -1,0 +1,80 @@
+//! Handles [notes](crate::note).
+
+use raft::{NodeId, Peer, Target};
+
+use super::{FIRST_RANGE, Store};
+use crate::engine::Engine;
+use crate::log_store::LogReader;
+use crate::note::Note;
+use crate::replica::Now;
+
+impl<L: LogReader, E: Engine> Store<L, E> {
+    /// Returns whether a node is a member with this disk, or may have joined without this node knowing yet.
+    pub(super) fn may_be_member(&self, Peer { node, disk, .. }: Peer) -> bool {
+        let Some((_, members)) = self.replicas.first().map(|first| first.members()) else { return false };
+        let is_new = node >= members.next_node || members.reserved == Some(node);
+        members.members.get(&node).map_or(is_new, |member| member.disk == disk)
+    }
+
+    pub(super) fn take_note(&mut self, now: Now, from: Peer, note: Note) {
+        let sender = Target { node: from.node, disk: from.disk };
+        match note {
+            Note::Alive(alive) => {
+                self.is_accepted |= alive.accepts == Some(self.boot);
+                if self.peers.presence.heard(now.time, from, alive) {
+                    self.wake_for(now, from.node);
+                }
+            }
+            Note::Question(question) => {
+                self.with(now, FIRST_RANGE, |system, host, out| system.question(host, sender, question, out));
+            }
+            Note::Grant(grant) => self.asking.granted(grant),
+            Note::SessionsUsed(uses) => {
+                let used =
+                    self.with(now, FIRST_RANGE, |system, host, out| system.use_sessions(host, uses, out));
+                self.fail(used.unwrap_or(Ok(())));
+            }
+            Note::Rest { range, last } => {
+                self.with(now, range, |replica, host, _| replica.rest_with(host, from.node, last));
+            }
+            Note::AskOrigin { range } => {
+                let origin = self.origin(range);
+                self.gathered.notes.extend(origin.map(|origin| (sender, origin)));
+            }
+            Note::Origin { range, parent, start } => self.told_origin(now, range, parent, &start),
+        }
+    }
+
+    /// Wakes the ranges that depend on a node that has fallen silent, returned or restarted.
+    pub(super) fn wake_for(&mut self, now: Now, node: NodeId) {
+        let me = self.peer().node;
+        self.each(now, |replica, host| {
+            if replica.leader().is_none_or(|leader| leader == node || leader == me) {
+                replica.wake(host);
+            }
+        });
+    }
+
+    pub(super) fn system_leader(&self) -> Option<Target> {
+        let system = self.replicas.system()?;
+        let node = system.leader()?;
+        Some(Target { node, disk: system.configuration().members.get(&node)?.disk })
+    }
+
+    /// Sends a note to the leader of the system range, which may be this node. It is lost if there is none.
+    pub(super) fn tell_system_leader(&mut self, now: Now, note: Note) {
+        match self.system_leader() {
+            Some(leader) if leader == self.peers.me() => self.take_note(now, self.peer(), note),
+            Some(leader) => self.gathered.notes.push((leader, note)),
+            None => {}
+        }
+    }
+
+    /// Takes the notes that the system range has addressed to this node.
+    pub(super) fn take_own_notes(&mut self, now: Now) {
+        let me = self.peers.me();
+        for (_, note) in self.gathered.notes.extract_if(.., |(to, _)| *to == me).collect::<Vec<_>>() {
+            self.take_note(now, self.peer(), note);
+        }
+    }
+}

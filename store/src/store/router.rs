@@ -1,0 +1,54 @@
+//! Takes each request to the replica that has its keys.
+
+use super::{FIRST_RANGE, Store};
+use crate::engine::Engine;
+use crate::log_store::LogReader;
+use crate::replica::{Now, Replica, SHORT_MILLIS};
+use crate::request::{Call, Request, RequestError, Requester, Token};
+
+impl<L: LogReader, E: Engine> Store<L, E> {
+    /// Takes a client request. The reply carries the same `token`.
+    pub fn request(&mut self, now: Now, token: Token, request: Request) {
+        self.request_by(now, token, Requester::default(), request);
+    }
+
+    /// Like [`Store::request`], for a caller that may own sessions and holds.
+    pub fn request_by(&mut self, now: Now, token: Token, by: Requester, request: Request) {
+        self.advance(now);
+        self.route(now, Call { token, by, request });
+    }
+
+    pub(super) fn route(&mut self, now: Now, call: Call) {
+        let token = call.token;
+        if self.fault.is_some() {
+            return;
+        }
+        if self.belonging.is_removed() {
+            return self.gathered.refuse(token, RequestError::Removed);
+        }
+        let place = self.replicas.system().and_then(|_| call.request.place());
+        let Some(range) = place.map_or(Some(FIRST_RANGE), |place| self.directory.find(place)) else {
+            let error = self.not_here();
+            return self.gathered.refuse(token, error);
+        };
+        if range != FIRST_RANGE && !self.admission.enter(token, range, call.request.size(), &self.settings) {
+            let what = "too many requests for this range are in progress";
+            return self.gathered.refuse(token, RequestError::Busy { what, delay_millis: SHORT_MILLIS });
+        }
+        match self.with(now, range, |replica, host, out| replica.request(host, call, out)) {
+            Some(result) => self.fail(result),
+            None => self.gathered.refuse(token, RequestError::NotLeader { leader: None }),
+        }
+    }
+
+    /// Returns the error for keys that have no replica here yet. It names a node that knows more.
+    fn not_here(&self) -> RequestError {
+        let system = self.replicas.first();
+        let leader = system.and_then(Replica::leader).filter(|leader| *leader != self.peer().node);
+        let mut voters = system.into_iter().flat_map(|system| system.configuration().voters());
+        match voters.find(|node| self.peers.presence.is_caught_up(*node)).or(leader) {
+            Some(node) => RequestError::NotLeader { leader: Some(node) },
+            None => RequestError::NoLeader,
+        }
+    }
+}

@@ -1,0 +1,75 @@
+//! Lets one range at a time remove its garbage, in steps with pauses between them.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use raft::{RangeId, Time};
+
+use super::Store;
+use crate::engine::Engine;
+use crate::replica::Now;
+
+/// The pause after a step, as a multiple of its duration. The duration includes the work that was done alongside, so
+/// that removal slows down when the disk is slow or the node is busy.
+const PAUSE: u32 = 4;
+
+/// The ranges that may have garbage.
+#[derive(Debug, Default)]
+pub(super) struct Sweeps {
+    pub(super) waiting: BTreeSet<RangeId>,
+    /// The first waiting range from here on takes the next step.
+    turn: RangeId,
+    /// When the next step may start.
+    due: Time,
+    /// When the last step started. `None` once its duration is known.
+    stepped: Option<Time>,
+}
+
+impl Sweeps {
+    /// Returns when the next call is due. After a step it is due at once, so that its time marks the end of the step.
+    pub(super) fn due(&self) -> Option<Time> {
+        self.stepped.or((!self.waiting.is_empty()).then_some(self.due))
+    }
+
+    /// Notes the end of a step, and schedules the next one after a pause of at least `least`.
+    fn pause(&mut self, now: Time, least: Duration) {
+        if let Some(stepped) = self.stepped.take() {
+            self.due = now + least.max(PAUSE * now.since(stepped));
+        }
+    }
+}
+
+impl<L, E: Engine> Store<L, E> {
+    /// Takes the next step, if one is due.
+    pub(super) fn sweep(&mut self, now: Now) {
+        let sweeps = &mut self.sweeps;
+        sweeps.pause(now.time, self.settings.sweep_pause);
+        let next = sweeps.waiting.range(sweeps.turn..).next().or(sweeps.waiting.first());
+        let Some(&range) = next.filter(|_| sweeps.due <= now.time) else { return };
+        (sweeps.turn, sweeps.stepped) = (range, Some(now.time));
+        let goes_on =
+            self.visit(now, range, |replica, host, out| replica.sweep(host, out)).unwrap_or(Ok(false));
+        if goes_on != Ok(true) {
+            self.sweeps.waiting.remove(&range);
+            self.sweeps.turn = RangeId(range.0.saturating_add(1));
+        }
+        self.fail(goes_on.map(drop));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn slow_steps_are_followed_by_long_pauses() {
+        let at = |millis| Time::ZERO + Duration::from_millis(millis);
+        for (over, next) in [(101, 111), (130, 250)] {
+            let mut sweeps =
+                Sweeps { waiting: [RangeId(1)].into(), stepped: Some(at(100)), ..Sweeps::default() };
+            assert_eq!(sweeps.due(), Some(at(100)), "the end of the step must be noticed at once");
+            sweeps.pause(at(over), Duration::from_millis(10));
+            assert_eq!(sweeps.due(), Some(at(next)));
+        }
+    }
+}

@@ -1,0 +1,308 @@
+//! Clusters with several ranges. The simulator checks their safety under faults; these tests show what they are like to use.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use raft::{Change, RangeId};
+use store::effects::ClusterVersion;
+use store::replica::ReplicaStatus;
+use store::request::{
+    self, Attempt, Consistency, Operation, Query, Read, Reply, Request, RequestError, Scan, Token, Write,
+};
+use store::store::{AdminError, AdminReply, AdminRequest, FIRST_RANGE, RangeCounts};
+use store::timestamp::Timestamp;
+
+use crate::node::id;
+use crate::world::World;
+use crate::{get, put, value, written};
+
+fn bytes(text: &str) -> Bytes {
+    Bytes::copy_from_slice(text.as_bytes())
+}
+
+fn split(key: &str) -> Request {
+    Request::Split { key: bytes(key) }
+}
+
+impl World {
+    /// Returns a cluster of three nodes that is split at these keys.
+    fn split_at(keys: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
+        let mut world = World::of(7, 3, ClusterVersion::NEWEST);
+        world.bootstrap(3);
+        world.until("the upgrade", |world| {
+            (0..3).all(|at| world.status(at).is_some_and(|of| of.cluster_version == ClusterVersion::NEWEST))
+        });
+        for key in keys {
+            assert_eq!(world.routed(split(key.as_ref())), Ok(Reply::Done));
+        }
+        world
+    }
+
+    fn until(&mut self, what: &str, holds: impl Fn(&World) -> bool) {
+        for _ in 0..10_000 {
+            if holds(self) {
+                return;
+            }
+            self.pass_millis(1);
+        }
+        panic!("waited in vain for {what}: {:#?}", self.counts());
+    }
+
+    /// Sends a request, and follows the hints to its leader.
+    fn routed(&mut self, request: Request) -> request::Result<Reply> {
+        let mut at = self.leader().unwrap();
+        for _ in 0..3 {
+            match self.answer(at, request.clone()) {
+                Err(RequestError::NotLeader { leader: Some(leader) }) => at = leader.0 as usize - 1,
+                answer => return answer,
+            }
+        }
+        panic!("the hints for {request:?} go in circles");
+    }
+
+    /// Returns the counts of the nodes that run.
+    fn counts(&self) -> Vec<RangeCounts> {
+        let of = |at: usize| Some(self.nodes[at].store.as_ref()?.status(self.now(at)).ranges);
+        (0..self.nodes.len()).filter_map(of).collect()
+    }
+
+    fn ranges(&self, at: usize) -> Vec<ReplicaStatus> {
+        self.nodes[at].store.as_ref().unwrap().ranges(self.now(at), b"", usize::MAX)
+    }
+
+    fn rests(&self) -> bool {
+        self.counts().iter().all(|of| of.resting == of.total)
+    }
+
+    fn open_session(&mut self) -> Timestamp {
+        let Ok(Reply::Session(session)) = self.routed(Request::OpenSession) else { panic!("no session") };
+        session
+    }
+
+    fn mute(&mut self, range: RangeId) {
+        self.muted.extend((0..3).map(|at| (range, at)));
+    }
+}
+
+/// Returns a cluster of twelve resting ranges whose leaders are spread.
+fn spread() -> World {
+    let mut world = World::split_at(('b'..='l').map(String::from));
+    world.until("even leaders", |world| world.counts().iter().all(|of| of.led == 4) && world.rests());
+    world
+}
+
+fn numbered(keys: &[&str], session: Timestamp, number: u64) -> Request {
+    let operations = keys.iter().map(|key| Operation::Put { key: bytes(key), value: bytes("v") }).collect();
+    let attempt = Some(Attempt { session, number, acknowledged_below: number });
+    Request::Write(Write { operations, attempt, ..Write::default() })
+}
+
+#[test]
+fn a_split_waits_for_the_upgrade() {
+    let mut world = World::of(1, 1, ClusterVersion::ACCESS);
+    world.bootstrap(1);
+    world.done(put("a", "1"));
+    assert!(matches!(world.routed(split("m")), Err(RequestError::NeedsUpgrade { .. })));
+}
+
+#[test]
+fn repeated_and_pointless_splits_change_nothing() {
+    let mut world = World::split_at(["\0"]);
+    assert!(matches!(world.routed(split("")), Err(RequestError::Invalid { .. })));
+    assert!(matches!(world.routed(split(&"k".repeat(5_000))), Err(RequestError::TooLarge { .. })));
+    assert!(world.counts().iter().all(|of| !of.is_split));
+
+    let world = World::split_at(["m", "m", "\0", "f"]);
+    let ranges = world.ranges(world.leader().unwrap());
+    let starts: Vec<_> = ranges.iter().map(|of| (of.range.0, &of.descriptor.start[..])).collect();
+    assert_eq!(starts, [(2, &b"\0"[..]), (4, b"f"), (3, b"m")]);
+}
+
+#[test]
+fn scans_over_ranges_show_one_moment() {
+    let mut world = World::split_at(["f", "g", "m"]);
+    for reverse in [false, true] {
+        let mut keys = ["a", "g", "l", "m", "z"];
+        for key in keys {
+            world.routed(put(key, "old")).unwrap();
+        }
+        let mut scan = Scan { start: Bytes::new(), end: Bytes::new(), reverse, limit: 0, keys_only: false };
+        let (mut consistency, mut rows) = (Consistency::Stale(Duration::from_secs(60)), Vec::new());
+        loop {
+            let read = Request::Read(Read { query: Query::Scan(scan.clone()), consistency });
+            let Ok(Reply::Page { timestamp, page }) = world.routed(read) else { panic!("no page") };
+            rows.extend(page.rows.into_iter().map(|row| (row.key, row.value)));
+            let Some(resume) = page.resume else { break };
+            if reverse {
+                scan.end = resume
+            } else {
+                scan.start = resume
+            }
+            consistency = Consistency::Snapshot(timestamp);
+            for key in keys {
+                world.routed(put(key, "new")).unwrap();
+            }
+        }
+        if reverse {
+            keys.reverse();
+        }
+        assert_eq!(rows, keys.map(|key| (bytes(key), bytes("old"))));
+    }
+}
+
+#[test]
+fn a_write_over_two_ranges_is_refused_unless_it_was_done_before_the_split() {
+    let mut world = World::split_at([""; 0]);
+    let session = world.open_session();
+    let first = world.routed(numbered(&["z", "a"], session, 1)).unwrap();
+    world.routed(split("m")).unwrap();
+    assert_eq!(world.routed(numbered(&["z", "a"], session, 1)), Ok(first));
+    let spans = Err(RequestError::SpansRanges { boundary: bytes("m") });
+    assert_eq!(world.routed(numbered(&["z", "a"], session, 2)), spans);
+    let delete = |end| {
+        Request::Write(Write {
+            operations: vec![Operation::DeleteRange { start: Bytes::new(), end: bytes(end) }],
+            ..Write::default()
+        })
+    };
+    assert_eq!(world.routed(delete("")), spans);
+    assert!(world.routed(delete("m")).is_ok());
+}
+
+#[test]
+fn a_session_lives_while_it_writes_to_any_range() {
+    let mut world = World::split_at(["m"]);
+    let session = world.open_session();
+    world.routed(numbered(&["a"], session, 1)).unwrap();
+    for number in 2..10 {
+        world.pass_millis(400);
+        world.routed(numbered(&["z"], session, number)).unwrap();
+    }
+    assert_eq!(world.ranges(0).iter().map(|of| of.sessions).collect::<Vec<_>>(), [0, 1]);
+    assert_eq!(
+        world.routed(numbered(&["a"], session, 1)),
+        Err(RequestError::AlreadyAcknowledged { session, number: 1 })
+    );
+    world.until("the expiry", |world| world.ranges(0).iter().all(|of| of.sessions == 0));
+    assert_eq!(world.routed(numbered(&["z"], session, 9)), Err(RequestError::SessionExpired { session }));
+}
+
+#[test]
+fn an_outcome_goes_where_the_first_key_of_its_write_goes() {
+    let mut world = World::split_at(["b"]);
+    let session = world.open_session();
+    let first = world.routed(numbered(&["n", "c"], session, 1)).unwrap();
+    for key in ["m", "x"] {
+        world.routed(split(key)).unwrap();
+    }
+    world.until("a single record", |world| world.ranges(0).iter().map(|of| of.sessions).eq([0, 0, 1, 0]));
+    assert_eq!(world.routed(numbered(&["n", "c"], session, 1)), Ok(first));
+}
+
+#[test]
+fn garbage_is_collected_in_resting_ranges_up_to_the_holds() {
+    let mut world = World::split_at(["m"]);
+    let old = written(world.routed(put("z", "1")).unwrap());
+    let hold = Request::Hold { timestamp: old, duration: Duration::from_secs(80) };
+    world.routed(hold).unwrap();
+    let new = written(world.routed(put("z", "2")).unwrap());
+    (0..15_000).for_each(|_| world.pass(5_000));
+    assert_eq!(value(world.routed(get("z", Consistency::Snapshot(old)))).1, Some(bytes("1")));
+    world.until("the threshold", |world| world.ranges(0)[1].gc_threshold >= new && world.rests());
+}
+
+#[test]
+fn resting_ranges_send_nothing_but_replace_a_dead_leader() {
+    let mut world = spread();
+    let sent = world.range_messages;
+    world.pass_millis(3_000);
+    assert_eq!(world.range_messages, sent);
+    world.crash(0);
+    world.until("new leaders", |world| world.counts().iter().all(|of| of.led == 6) && world.rests());
+    world.start(0);
+    world.until("the return", |world| {
+        world.counts().iter().all(|of| of.led == 4 && of.is_caught_up()) && world.rests()
+    });
+}
+
+#[test]
+fn a_node_that_stops_or_cannot_reach_the_clock_gives_its_ranges_away() {
+    let mut world = spread();
+    let clock = world.leader().unwrap();
+    let (cut_off, stopping) = ((clock + 1) % 3, (clock + 2) % 3);
+    world.cut.extend([(clock, cut_off), (cut_off, clock)]);
+    world.until("the transfers", |world| world.counts()[cut_off].led == 0);
+    world.cut.clear();
+    world.administer(stopping, AdminRequest::Resign).unwrap();
+    world.until("the transfers", |world| {
+        world.counts()[stopping].led == 0 && world.counts()[cut_off].led == 6
+    });
+}
+
+#[test]
+fn a_silent_clock_stops_writes_but_not_plain_gets() {
+    let mut world = World::split_at(["m"]);
+    let at = written(world.routed(put("a", "1")).unwrap());
+    let leader = world.leader().unwrap();
+    world.mute(FIRST_RANGE);
+    world.until("the end of the clock", |world| world.leader().is_none());
+    assert_eq!(world.answer(leader, put("a", "2")), Err(RequestError::NoLeader));
+    assert_eq!(value(world.answer(leader, get("a", Consistency::Latest))).1, Some(bytes("1")));
+    assert_eq!(value(world.answer(leader, get("z", Consistency::Snapshot(at)))), (at, None));
+}
+
+#[test]
+fn a_range_without_quorum_holds_up_only_its_own_keys_and_removals() {
+    let mut world = World::split_at(["m"]);
+    let leader = world.leader().unwrap();
+    world.mute(RangeId(3));
+    assert!(world.routed(put("z", "1")).is_err());
+    world.routed(put("a", "1")).unwrap();
+
+    let node = id((leader + 1) % 3);
+    let remove = |world: &mut World| {
+        let planned_on = world.status(leader).unwrap().raft.configuration_at;
+        world.administer(
+            leader,
+            AdminRequest::Change { range: FIRST_RANGE, planned_on, changes: vec![Change::Remove { node }] },
+        )
+    };
+    assert_eq!(remove(&mut world), Err(AdminError::RangesBehind { ranges: 1 }));
+    world.muted.clear();
+    world.until("the demotions", |world| world.counts()[leader].adapting == 0);
+    assert!(matches!(remove(&mut world), Ok(AdminReply::Changed(result)) if result.error.is_none()));
+    world.until("the removals", |world| {
+        world.ranges(leader).iter().all(|of| of.raft.configuration.members.len() == 2)
+    });
+}
+
+#[test]
+fn large_reads_in_one_range_do_not_starve_another() {
+    let mut world = World::split_at(["m"]);
+    let at = written(world.routed(put("a", &"v".repeat(300))).unwrap());
+    world.routed(put("z", "1")).unwrap();
+    let (leader, last) = (world.leader().unwrap(), Token(1_100));
+    let now = world.now(leader);
+    let store = world.nodes[leader].store.as_mut().unwrap();
+    for token in 1_000..last.0 {
+        store.request(now, Token(token), get("a", Consistency::Snapshot(at)));
+    }
+    store.request(now, last, get("z", Consistency::Snapshot(at)));
+    world.replies.clear();
+    world.pump(leader);
+    assert!(world.replies[..4].iter().any(|(token, _)| *token == last));
+}
+
+#[test]
+fn idle_ranges_take_nothing_from_the_log_of_a_busy_one() {
+    let mut world = spread();
+    for _ in 0..40 {
+        world.routed(put("z", "1")).unwrap();
+    }
+    // This wakes most of the ranges.
+    world.crash(1);
+    world.until("new leaders", |world| world.counts().iter().all(|of| of.led == 6) && world.rests());
+    let tail = world.nodes[0].settings.compaction.tail_entries;
+    let logs: Vec<_> = world.ranges(0).iter().map(|of| of.log.0).collect();
+    assert!(logs[11] >= tail && logs[..11].iter().all(|entries| *entries < tail), "{logs:?}");
+}
