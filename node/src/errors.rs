@@ -5,8 +5,8 @@ use prost::Message;
 use proto::v1::error_detail::Kind;
 use proto::v1::{
     AlreadyAcknowledged, Busy, DeadlineExceeded, Denied, DiskReserve, ErrorDetail, GivenUp, InTheFuture,
-    Invalid, NeedsUpgrade, NoLeader, NotLeader, OutcomeUnknown, SessionExpired, TooLarge, TooOld, TooStale,
-    WrongCluster,
+    Invalid, NeedsUpgrade, NoLeader, NotLeader, OutcomeUnknown, SessionExpired, SpansRanges, TooLarge,
+    TooOld, TooStale, WrongCluster,
 };
 use raft::NodeId;
 use store::request::RequestError;
@@ -18,9 +18,14 @@ const RETRY_TYPE: &str = "type.googleapis.com/google.rpc.RetryInfo";
 /// When to retry if nothing better is known, in milliseconds.
 const RETRY_MILLIS: u64 = 50;
 
+/// Returns an error that has nothing but a kind and a message.
+pub(crate) fn of_kind(kind: Kind, message: impl Into<String>) -> ErrorDetail {
+    ErrorDetail { message: message.into(), kind: Some(kind), ..ErrorDetail::default() }
+}
+
 /// The request itself is wrong.
 pub(crate) fn invalid(message: impl Into<String>) -> ErrorDetail {
-    ErrorDetail { message: message.into(), kind: Some(Kind::Invalid(Invalid {})), denied: None }
+    of_kind(Kind::Invalid(Invalid {}), message)
 }
 
 /// The caller may not make the request, at least not here and now.
@@ -42,7 +47,7 @@ pub(crate) fn refused(refusal: &Refusal) -> ErrorDetail {
 
 /// Nothing was done, and another attempt may succeed. All clients retry this kind of error.
 pub(crate) fn try_again(refusal: &Refusal) -> ErrorDetail {
-    ErrorDetail { message: refusal.to_string(), kind: Some(Kind::NoLeader(NoLeader {})), denied: None }
+    of_kind(Kind::NoLeader(NoLeader {}), refusal.to_string())
 }
 
 /// A whole call is refused.
@@ -57,17 +62,19 @@ pub(crate) fn wrong_cluster(cluster_id: String) -> ErrorDetail {
     let message = format!(
         "this node belongs to {other}: the address leads to another cluster than the client expected"
     );
-    ErrorDetail { message, kind: Some(Kind::WrongCluster(WrongCluster { cluster_id })), denied: None }
+    of_kind(Kind::WrongCluster(WrongCluster { cluster_id }), message)
+}
+
+/// A write has keys on both sides of a split, whose key the caller may not read.
+pub(crate) fn spans_hidden_split() -> ErrorDetail {
+    let message = "the keys of the write are in several ranges: send one write for each range";
+    ErrorDetail { spans_ranges: Some(Box::default()), ..invalid(message) }
 }
 
 /// The deadline of the request has passed.
 pub(crate) fn deadline() -> ErrorDetail {
     let message = "the deadline has passed; a write may still take effect";
-    ErrorDetail {
-        message: message.into(),
-        kind: Some(Kind::DeadlineExceeded(DeadlineExceeded {})),
-        denied: None,
-    }
+    of_kind(Kind::DeadlineExceeded(DeadlineExceeded {}), message)
 }
 
 /// The node is stopping and will not answer. `changes` tells whether the request was a write.
@@ -90,11 +97,7 @@ pub(crate) fn too_many_parts(size: usize, limit: usize) -> Status {
 /// The client has not read its earlier answers.
 pub(crate) fn unread_answers() -> ErrorDetail {
     let message = "too many answers are unread: read them, or request less at a time";
-    ErrorDetail {
-        message: message.into(),
-        kind: Some(Kind::Busy(Busy { retry_after_millis: RETRY_MILLIS })),
-        denied: None,
-    }
+    of_kind(Kind::Busy(Busy { retry_after_millis: RETRY_MILLIS }), message)
 }
 
 /// Converts an error of the store. `address` returns where a node serves clients.
@@ -126,8 +129,10 @@ pub(crate) fn detail(error: &RequestError, address: impl Fn(NodeId) -> Option<St
             Kind::DiskReserve(DiskReserve { nodes: nodes.iter().map(|node| node.0).collect() })
         }
         RequestError::OutcomeUnknown => Kind::OutcomeUnknown(OutcomeUnknown {}),
-        // The node chooses the range and its epoch; clients know of neither, and can only retry.
-        RequestError::WrongEpoch { .. } => Kind::Busy(Busy { retry_after_millis: RETRY_MILLIS }),
+        RequestError::SpansRanges { boundary } => {
+            let spans_ranges = Some(Box::new(SpansRanges { boundary: boundary.clone() }));
+            return ErrorDetail { spans_ranges, ..invalid(error.to_string()) };
+        }
     };
     let message = match &kind {
         Kind::NotLeader(NotLeader { leader_node, leader_address }) if !leader_address.is_empty() => {
@@ -135,7 +140,7 @@ pub(crate) fn detail(error: &RequestError, address: impl Fn(NodeId) -> Option<St
         }
         _ => error.to_string(),
     };
-    ErrorDetail { message, kind: Some(kind), denied: None }
+    of_kind(kind, message)
 }
 
 fn code(kind: Option<&Kind>) -> Code {
@@ -221,7 +226,7 @@ mod tests {
             (RequestError::NeedsUpgrade { needed, present }, Code::Unimplemented, "needed: 2, present: 1"),
             (RequestError::DiskReserve { nodes }, Code::ResourceExhausted, "[1, 2]"),
             (RequestError::OutcomeUnknown, Code::Unknown, "OutcomeUnknown"),
-            (RequestError::WrongEpoch { epoch: 3 }, Code::ResourceExhausted, "Busy"),
+            (RequestError::SpansRanges { boundary: "m".into() }, Code::InvalidArgument, "boundary: b\"m\""),
             (RequestError::Busy { what: "x", delay_millis: 5 }, Code::ResourceExhausted, "Busy"),
         ];
         for (error, code, shown) in cases {
@@ -241,7 +246,7 @@ mod tests {
             if let Some(retry) = rich.details.get(1) {
                 let retry = RetryInfo::decode(&retry.value[..]).unwrap().retry_delay.unwrap();
                 let millis = retry.seconds * 1_000 + i64::from(retry.nanos) / 1_000_000;
-                assert!(millis == 1_070 || millis == 5 || millis == 50);
+                assert!(millis == 1_070 || millis == 5);
             }
         }
     }

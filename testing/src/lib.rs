@@ -7,6 +7,7 @@ mod cluster;
 mod http;
 mod ports;
 mod process;
+mod ranges;
 mod tokens;
 
 pub use cluster::Cluster;

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use proto::admin::v1::{BootstrapRequest, FirstVoter};
 use raft::{ClusterId, DiskId, NodeId};
-use store::store::{AdminRequest, FIRST_RANGE, NodeStatus};
+use store::store::{AdminRequest, NodeStatus};
 use tonic::Status;
 
 use super::newcomer::check_first_voters;
@@ -66,7 +66,7 @@ fn read(voters: Vec<FirstVoter>) -> Result<Voters, Status> {
 
 /// Returns whether this disk already belongs to a cluster.
 fn has_data(status: &NodeStatus) -> bool {
-    status.replicas.iter().any(|replica| replica.range == FIRST_RANGE)
+    status.first.is_some()
 }
 
 impl AdminService {

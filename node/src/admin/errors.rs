@@ -50,6 +50,16 @@ pub fn not_now(message: impl Into<String>) -> Status {
     status(Code::Unavailable, message.into(), Kind::NotNow(NotNow {}))
 }
 
+/// The call may have taken effect, or may still do so.
+pub fn unknown(message: impl Into<String>) -> Status {
+    status(Code::Unknown, message.into(), Kind::NotNow(NotNow {}))
+}
+
+/// Some members do not know the call yet. They return the same code themselves.
+pub fn needs_upgrade(message: String) -> Status {
+    status(Code::Unimplemented, message, Kind::Invalid(Invalid {}))
+}
+
 /// This node does not lead. `address` returns where a node serves administration calls.
 pub fn not_leader(
     message: String,
@@ -81,8 +91,9 @@ pub fn refused(
         },
         // Only members can lead.
         AdminError::NoReplica { .. } => not_leader(message, None, address),
-        AdminError::BecomingMember => not_now(message),
+        AdminError::BecomingMember | AdminError::RangesBehind { .. } => not_now(message),
         AdminError::Member { .. }
+        | AdminError::Follows { .. }
         | AdminError::Begun { .. }
         | AdminError::OtherDisk { .. }
         | AdminError::Removed { .. } => impossible(message),
@@ -109,7 +120,7 @@ fn change(
             status(Code::Aborted, message, Kind::Fenced(fenced))
         }
         // Not a refusal: the change may have been made, or may still be made.
-        ChangeError::LeadershipLost => status(Code::Unknown, message, Kind::NotNow(NotNow {})),
+        ChangeError::LeadershipLost => unknown(message),
         ChangeError::Transferring { .. }
         | ChangeError::TermNotCommitted
         | ChangeError::InProgress
@@ -187,6 +198,10 @@ mod tests {
         let (code, kind) = of(ChangeError::NoQuorum { answering: 1, voters: 3 });
         assert_eq!((code, kind), (Code::FailedPrecondition, Some(Kind::Unsafe(Unsafe { silent: vec![3] }))));
         assert_eq!(of(ChangeError::TermNotCommitted).0, Code::Unavailable);
+        assert_eq!(
+            of(AdminError::RangesBehind { ranges: 2 }),
+            (Code::Unavailable, Some(Kind::NotNow(NotNow {})))
+        );
         assert_eq!(of(ChangeError::LeadershipLost).0, Code::Unknown);
         assert_eq!(of(ChangeError::LastVoter { node: NodeId(1) }).0, Code::FailedPrecondition);
         assert_eq!(of(AdminError::Voters { what: "x" }).0, Code::InvalidArgument);

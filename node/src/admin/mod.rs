@@ -5,13 +5,15 @@ mod beginning;
 mod damaged;
 mod errors;
 mod newcomer;
+mod ranges;
 mod removal;
 mod security;
 mod status;
+mod transfer;
 
 use proto::admin::v1 as pb;
 use proto::admin::v1::admin_server::Admin;
-use raft::{Change, DiskId, NodeId, RoleKind};
+use raft::{Change, DiskId, NodeId};
 use store::replica::ReplicaStatus;
 use store::store::{AdminReply, AdminRequest, FIRST_RANGE};
 use tokio::sync::watch;
@@ -19,6 +21,7 @@ use tonic::{Request, Response, Status};
 
 pub use beginning::Beginning;
 pub use damaged::DamagedAdmin;
+pub use ranges::RangesService;
 pub use removal::look_for_removal;
 pub use security::SecurityService;
 pub(crate) use status::most_caught_up;
@@ -50,7 +53,7 @@ fn stopping() -> Status {
 impl AdminService {
     async fn replica(&self) -> Result<Option<ReplicaStatus>, Status> {
         let status = self.handle.status().await.ok_or_else(stopping)?;
-        Ok(status.replicas.into_iter().find(|replica| replica.range == FIRST_RANGE))
+        Ok(status.first)
     }
 
     async fn call(&self, request: AdminRequest) -> Result<AdminReply, Status> {
@@ -110,18 +113,6 @@ impl AdminService {
         let pb::MemberRequest { planned_on, node } = Call::message(request)?;
         let (_, response) = self.one(planned_on, change(member(node)?)).await?;
         Ok(Response::new(response))
-    }
-
-    async fn best_successor(&self) -> Result<NodeId, Status> {
-        let replica = self.replica().await?;
-        match replica.as_ref().and_then(most_caught_up) {
-            Some(best) => Ok(best),
-            None if replica.is_some_and(|of| of.raft.role == RoleKind::Leader) => {
-                Err(errors::not_now("there is no other voter that could take over leadership"))
-            }
-            // The store will return an error that names the leader.
-            None => Ok(NodeId(0)),
-        }
     }
 }
 
@@ -243,12 +234,8 @@ impl Admin for AdminService {
         &self,
         request: Request<pb::TransferLeadershipRequest>,
     ) -> Result<Response<pb::TransferLeadershipResponse>, Status> {
-        let to = match Call::message(request)?.to {
-            0 => self.best_successor().await?,
-            node => NodeId(node),
-        };
-        self.call(AdminRequest::Transfer { range: FIRST_RANGE, to }).await?;
-        tracing::info!(to = to.0, "handing over leadership");
+        let to =
+            transfer::start(&self.handle, &self.addresses, FIRST_RANGE, Call::message(request)?.to).await?;
         Ok(Response::new(pb::TransferLeadershipResponse { to: to.0 }))
     }
 }

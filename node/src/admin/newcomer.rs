@@ -124,7 +124,7 @@ pub(super) async fn check_learner(
     leader: &NodeStatus,
     book: &AddressBook,
 ) -> Result<(), Status> {
-    let replica = leader.replicas.iter().find(|replica| replica.raft.role == RoleKind::Leader);
+    let replica = leader.first.as_ref().filter(|replica| replica.raft.role == RoleKind::Leader);
     let Some((replica, (cluster, _))) = replica.zip(leader.identity.member) else { return Ok(()) };
     let members = &replica.raft.configuration.members;
     if members.contains_key(&newcomer.node) {

@@ -1,7 +1,7 @@
 //! Converts the status of a node to its protobuf type.
 
 use proto::admin::v1::{
-    FirstVoter, LogPosition, Member, MemberProgress, MemberRole, NodeState, NodeStatusResponse,
+    FirstVoter, LogPosition, Member, MemberProgress, MemberRole, NodeState, NodeStatusResponse, RangeCounts,
 };
 use raft::{Configuration, DiskId, FollowerState, FollowerStatus, LogIndex, NodeId, RoleKind};
 use store::replica::ReplicaStatus;
@@ -14,7 +14,7 @@ use crate::process::Termination;
 use crate::store_loop::SnapshotSummary;
 use crate::transport::AddressBook;
 
-/// Returns the status of a running node. A node currently has only one range. `snapshots` may be up to a second old.
+/// Returns the status of a running node. `snapshots` may be up to a second old.
 pub fn response(
     status: &NodeStatus,
     readiness: &Readiness,
@@ -43,17 +43,34 @@ pub fn response(
         first_voters: status.first_voters.iter().flatten().map(first_voter).collect(),
         removed: status.removed,
         begins,
+        ranges: Some(counts(status.ranges)),
         security: Some(addresses.guard().status(&addresses.guard().gate())),
         ..NodeStatusResponse::default()
     };
     response.set_state(NodeState::Waiting);
-    if let Some(replica) = status.replicas.first() {
+    if let Some(replica) = &status.first {
         add_replica(&mut response, replica, addresses);
     }
     response.snapshot_failure = snapshots.failure();
-    let arrived = snapshots.arrived(response.receiving_snapshot);
+    let arrived = snapshots.arrived(response.receiving_snapshot, status.ranges);
+    response.receiving_snapshot |= arrived.is_some();
+    let arrived = arrived.unwrap_or_default();
     (response.snapshot_bytes, response.snapshot_expected_bytes) = (arrived.bytes, arrived.expected);
     response
+}
+
+fn counts(ranges: store::store::RangeCounts) -> RangeCounts {
+    let count = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
+    RangeCounts {
+        split: ranges.is_split,
+        total: count(ranges.total),
+        led: count(ranges.led),
+        resting: count(ranges.resting),
+        leaderless: count(ranges.leaderless),
+        behind: count(ranges.behind),
+        adapting: count(ranges.adapting),
+        has_all_keys: ranges.has_all_keys,
+    }
 }
 
 fn first_voter((node, disk): (&NodeId, &DiskId)) -> FirstVoter {

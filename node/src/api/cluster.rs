@@ -1,16 +1,25 @@
 //! The `Cluster` service.
 
+use access::{Caller, Gate};
+use bytes::Bytes;
 use proto::v1::cluster_server::Cluster;
-use proto::v1::{ClusterMember, GetClusterRequest, GetClusterResponse};
+use proto::v1::{
+    ClusterMember, GetClusterRequest, GetClusterResponse, GetRoutesRequest, GetRoutesResponse, Route,
+};
 use raft::MemberRole;
 use store::request::RequestError;
 use tokio::sync::watch;
 use tonic::{Request, Response, Status};
 
 use crate::errors;
+use crate::guard::Call;
 use crate::hex;
-use crate::store_loop::{Handle, SnapshotSummary, Summary};
+use crate::net::Remote;
+use crate::store_loop::{Handle, Routes, SnapshotSummary, Summary, shown_start};
 use crate::transport::AddressBook;
+
+/// The starts of routes are cut off after this many bytes, so that those of 16,384 ranges fit into one message.
+const START_BYTES: usize = 128;
 
 /// Implements `kvcluster.v1.Cluster`.
 pub struct ClusterService {
@@ -48,7 +57,9 @@ impl Cluster for ClusterService {
             voter: member.role == MemberRole::Voter,
             client_address: mine(*node).or_else(|| self.book.client_now(*node)).unwrap_or_default(),
         });
-        let arrived = self.snapshots.borrow().arrived(summary.receiving_snapshot);
+        let arrived =
+            self.snapshots.borrow().arrived(summary.receiving_snapshot, summary.ranges).unwrap_or_default();
+        let (ranges, count) = (summary.ranges, |count| u32::try_from(count).unwrap_or(u32::MAX));
         Ok(Response::new(GetClusterResponse {
             cluster_id: hex::write(cluster.0),
             node: me.0,
@@ -58,6 +69,44 @@ impl Cluster for ClusterService {
             applied_timestamp: summary.applied_timestamp.0,
             snapshot_bytes: arrived.bytes,
             snapshot_expected_bytes: arrived.expected,
+            ranges: count(ranges.total),
+            leaderless_ranges: count(ranges.leaderless),
+            ranges_behind: count(ranges.behind).max((ranges.is_split && !ranges.has_all_keys).into()),
         }))
     }
+
+    async fn get_routes(
+        &self,
+        mut request: Request<GetRoutesRequest>,
+    ) -> Result<Response<GetRoutesResponse>, Status> {
+        let call = Call::of(request.extensions_mut())?;
+        let Summary { removed, routes, .. } = self.summary.borrow().clone();
+        if removed {
+            return Err(errors::status(errors::detail(&RequestError::Removed, |_| None)));
+        }
+        // Other rules may show the caller other routes.
+        let version = (routes.digest() ^ call.gate().rules.version()).max(1);
+        let is_known = version == request.get_ref().known_version;
+        let routes = if is_known { Vec::new() } else { visible(&routes, call.gate(), call.caller()) };
+        let response = GetRoutesResponse { version, routes };
+        match request.extensions().get::<Remote>() {
+            None => Ok(Response::new(response)),
+            Some(remote) => remote.answers.answer(response),
+        }
+    }
+}
+
+/// Returns the routes of the keys that a caller may read.
+fn visible(routes: &Routes, gate: &Gate, caller: &Caller) -> Vec<Route> {
+    let mut visible: Vec<Route> = Vec::new();
+    for route in routes.all() {
+        let Some(first) = gate.first_readable(caller, shown_start(&route.start)) else { break };
+        let is_inside = route.end.is_empty() || *first < route.end[..];
+        let start = &first[..first.len().min(START_BYTES)];
+        let leader = route.leader.map_or(0, |leader| leader.0);
+        if is_inside && visible.last().is_none_or(|last| last.leader != leader && last.start != start) {
+            visible.push(Route { start: Bytes::copy_from_slice(start), leader });
+        }
+    }
+    visible
 }

@@ -41,7 +41,11 @@ pub(super) fn request(request: ProtoRequest) -> Result<Request, Refused> {
         ProtoRequest::Get(get) => {
             no_keyspace(&get.keyspace)?;
             let query = Query::Get { key: get.key };
-            Request::Read(Read { query, consistency: consistency(get.consistency)? })
+            let consistency = match consistency(get.consistency)? {
+                Consistency::Linearizable if get.omit_timestamp => Consistency::Latest,
+                asked => asked,
+            };
+            Request::Read(Read { query, consistency })
         }
         ProtoRequest::Scan(scan) => {
             no_keyspace(&scan.keyspace)?;
@@ -107,7 +111,7 @@ pub(super) fn request(request: ProtoRequest) -> Result<Request, Refused> {
             let asked = settle
                 .attempt
                 .ok_or_else(|| invalid("attempt is missing: set the session and the number of the write"))?;
-            Request::Settle(attempt(asked))
+            Request::Settle { attempt: attempt(asked), key: settle.key }
         }
         ProtoRequest::CloseSession(close) => {
             no_keyspace(&close.keyspace)?;

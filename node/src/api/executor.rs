@@ -1,19 +1,20 @@
-//! Checks requests, and executes them on this node or forwards them to the leader.
+//! Checks requests, and sends them on their way.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use access::{Caller, Refusal};
-use proto::v1::batch_item::Request as ProtoRequest;
+use access::Caller;
 use proto::v1::batch_result::Result as ProtoResult;
 use proto::v1::{BatchItem, BatchResult, ErrorDetail};
 use raft::{ClusterId, NodeId};
-use store::request::{self, Owner, Reply, RequestError, Requester};
+use store::request::{Owner, RequestError, Requester};
 use tokio::sync::watch;
 use tonic::Extensions;
 
 use super::convert;
+use super::journey::Journey;
 use super::method::Method;
+use super::router::Destination;
 use super::times::RequestTimes;
 use crate::errors;
 use crate::guard::Call;
@@ -34,15 +35,15 @@ pub struct ApiSettings {
 
 /// Executes requests for one runtime; cheap to clone.
 #[derive(Clone)]
-pub struct Executor(Arc<Inner>);
+pub struct Executor(pub(super) Arc<Inner>);
 
-struct Inner {
-    requests: RequestSender,
+pub(super) struct Inner {
+    pub(super) requests: RequestSender,
     summary: watch::Receiver<Summary>,
-    book: AddressBook,
+    pub(super) book: AddressBook,
     /// `None` if requests arrive here that were already forwarded.
-    forwarder: Option<Forwarder>,
-    settings: ApiSettings,
+    pub(super) forwarder: Option<Forwarder>,
+    pub(super) settings: ApiSettings,
     times: Arc<RequestTimes>,
     response_memory: Arc<ResponseMemory>,
 }
@@ -109,81 +110,25 @@ impl Executor {
             Ok(caller) => caller,
             Err(refused) => return then(refusal(id, errors::refused(&refused))),
         };
-        let forwarder = self.0.forwarder.as_ref().filter(|_| method.is_write());
-        if let Some(forwarder) = forwarder
-            && let Some(leader) = self.other_leader()
-        {
-            return forwarder.forward(
-                leader,
-                &caller,
-                BatchItem { id, deadline_millis, request: Some(request) },
-                then,
-            );
-        }
-        // Kept in case leadership has just moved, or only the leader can serve the read. The clone shares keys and
-        // values.
-        let again = self.0.forwarder.is_some().then(|| request.clone());
-        let request = match convert::request(request) {
-            Ok(converted) => converted,
-            Err(error) => return then(refusal(id, error)),
+        let Destination { range, other } = Destination::of(&request, &self.0.summary.borrow());
+        let journey = Journey {
+            executor: self.clone(),
+            id,
+            method,
+            begun,
+            deadline_millis,
+            by: if method.is_write() { requester(&caller, call) } else { Requester::default() },
+            caller,
+            checked_by: call.gate().rules.version(),
+            range,
+            redirects: 0,
+            then,
         };
-        let executor = self.clone();
-        let by = if method.is_write() { requester(&caller, call) } else { Requester::default() };
-        let checked_by = call.gate().rules.version();
-        self.0.requests.send_by(by, request, move |reply: request::Result<Reply>| {
-            let read = again.as_ref().filter(|_| !method.is_write());
-            if let Some(refused) = executor.late_refusal(&caller, checked_by, read, &reply) {
-                executor.0.book.guard().tally().refused(&refused);
-                return then(refusal(id, errors::refused(&refused)));
-            }
-            let error = match reply {
-                Ok(reply) => {
-                    let response = convert::response(method, reply, executor.0.settings.session_expiry);
-                    let response = response.unwrap_or_else(|| {
-                        ProtoResult::Error(errors::invalid(
-                            "the answer does not fit the request: this is a bug, please report it",
-                        ))
-                    });
-                    return then(BatchResult { id, result: Some(response) });
-                }
-                Err(error) => error,
-            };
-            match (&error, &executor.0.forwarder, again) {
-                // Nothing was executed on this node.
-                (RequestError::NotLeader { leader: Some(leader) }, Some(forwarder), Some(request))
-                    if Some(*leader) != executor.me() =>
-                {
-                    let item = BatchItem { id, deadline_millis, request: Some(request) };
-                    forwarder.forward(*leader, &caller, item, then);
-                }
-                _ => then(refusal(id, executor.detail(&error))),
-            }
-        });
+        journey.go(other, request);
     }
 
-    /// Returns why a caller must not get a reply, although the rules of version `checked_by` allowed its request.
-    fn late_refusal(
-        &self,
-        caller: &Caller,
-        checked_by: u64,
-        read: Option<&ProtoRequest>,
-        reply: &request::Result<Reply>,
-    ) -> Option<Refusal> {
-        if let Err(RequestError::NotOwner { what }) = reply {
-            return Some(Refusal::NotOwner(caller.clone(), what));
-        }
-        // A follower that caught up for this read may return what was written after the right was taken away.
-        let guard = self.0.book.guard();
-        let read = read.filter(|_| guard.has_newer_rules(checked_by))?;
-        guard.gate().check(caller, read).err()
-    }
-
-    fn detail(&self, error: &RequestError) -> ErrorDetail {
+    pub(super) fn detail(&self, error: &RequestError) -> ErrorDetail {
         errors::detail(error, |node| self.0.book.client_now(node))
-    }
-
-    fn me(&self) -> Option<NodeId> {
-        self.0.summary.borrow().identity.member.map(|(_, me)| me)
     }
 
     /// Returns the cluster and the node id, if this node is a member.
@@ -191,11 +136,8 @@ impl Executor {
         self.0.summary.borrow().identity.member
     }
 
-    /// Returns the leader, if it is known and another node. A removed node forwards nothing to its former cluster.
-    fn other_leader(&self) -> Option<NodeId> {
-        let summary = self.0.summary.borrow();
-        let (_, me) = summary.identity.member?;
-        summary.leader.filter(|leader| *leader != me && !summary.removed)
+    pub(super) fn is_split(&self) -> bool {
+        self.0.summary.borrow().ranges.is_split
     }
 }
 

@@ -1,21 +1,24 @@
 //! The services for clients, and the one for requests that other nodes forward.
 //!
 //! ```text
-//!   Kv (unary) ─┐                 ┌─ writes led elsewhere ─► Forwarder ─► Forward service of the leader
+//!   Kv (unary) ─┐                 ┌─ for another leader ───► Forwarder ─► Forward service of the leader
 //!   Kv.Batch   ─┼─► Executor ─────┤
 //!   Forward    ─┘   one request   └─ all others ───────────► RequestSender ► store loop
 //! ```
 //!
-//! Every call becomes an item of a batch, so that all requests take the same path.
+//! Every call becomes an item of a batch, so that all requests take the same path. `router` picks the
+//! first node by a copy of the directory, and `journey` follows the hints of the stores if that was out of date.
 
 mod batch;
 mod cluster;
 mod convert;
 mod executor;
 mod forward;
+mod journey;
 mod kv;
 mod method;
 mod outgoing;
+mod router;
 mod times;
 
 pub use batch::Batches;

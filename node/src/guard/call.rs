@@ -112,7 +112,7 @@ impl Call {
     /// Logs the call before it is executed, so that a caller cannot avoid that by going away.
     fn audit(&self, method: &str, refusal: Option<&Refusal>) {
         let is_routine = matches!(self.caller, Caller::Member(_) | Caller::Operator)
-            && (self.audience == Audience::Observers || method.contains("/Get"));
+            && (self.audience == Audience::Observers || method.contains("/Get") || method.contains("/List"));
         if !is_routine || refusal.is_some() {
             let (caller, address) =
                 (self.caller.to_string(), self.pass.address.map(|address| address.to_string()));

@@ -3,9 +3,8 @@
 use std::time::Duration;
 
 use access::CONFIRMED_FOR;
-use bytes::Bytes;
 use proto::admin::v1::MemberTls;
-use store::request::{Consistency, Query, Read, Request};
+use store::request::Request;
 use tokio::runtime::Handle as Runtime;
 use tokio::time::{sleep, timeout};
 
@@ -45,16 +44,14 @@ impl Guard {
         }
     }
 
-    /// A linearizable read is only answered once this node has applied everything that was committed before it. That
-    /// includes the policy.
+    /// The request is only answered once this node has applied everything that the first range committed before it.
+    /// That includes the policy.
     async fn confirm_rules(self, handle: Handle, requests: RequestSender) {
         let mut summary = handle.summary();
-        let query = Query::Get { key: Bytes::from_static(b"\0") };
-        let read = Request::Read(Read { query, consistency: Consistency::Linearizable });
         let period = CONFIRMED_FOR / 12;
         while summary.wait_for(|summary| summary.leader.is_some()).await.is_ok() {
             let asked = uptime();
-            if let Ok(Ok(_)) = timeout(CONFIRMED_FOR, requests.call(read.clone())).await {
+            if let Ok(Ok(_)) = timeout(CONFIRMED_FOR, requests.call(Request::CatchUp)).await {
                 // A node that was away learns of removals before it serves again.
                 if !self.gate().knows_rules(asked)
                     && let Some(status) = handle.status().await

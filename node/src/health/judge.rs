@@ -54,6 +54,8 @@ pub struct Judge {
     was_ready: bool,
     /// When the leader was lost, if none is known.
     leaderless: Option<Instant>,
+    /// Since when some range with keys has had no known leader.
+    ranges_leaderless: Option<Instant>,
     caught_up: bool,
     /// Since when the node's distance to the leader contradicts `caught_up`.
     contrary: Option<Instant>,
@@ -67,6 +69,7 @@ impl Judge {
             window: election_timeout,
             was_ready: false,
             leaderless: None,
+            ranges_leaderless: None,
             caught_up: false,
             contrary: None,
         }
@@ -113,7 +116,12 @@ impl Judge {
         if let Some(silence) = silence.filter(|silence| !self.was_ready || *silence >= PATIENCE) {
             return Readiness::not("no_leader", format!("no leader for {} s", silence.as_secs()));
         }
-        self.look_at_distance(summary.caught_up, member.role, now);
+        // Only its leader can tell a replica that it is behind. A range that finds none must not keep all nodes from
+        // serving the others.
+        self.ranges_leaderless =
+            self.ranges_leaderless.or(Some(now)).filter(|_| summary.ranges.leaderless > 0);
+        let is_unsure = self.ranges_leaderless.is_some_and(|since| now < since + PATIENCE);
+        self.look_at_distance(summary.caught_up.filter(|near| !(*near && is_unsure)), member.role, now);
         if !self.caught_up {
             return Readiness::not(
                 "catching_up",
@@ -198,6 +206,19 @@ mod tests {
             assert!(judge.judge(&far, begin + WINDOW * 6).ready, "the lag may be brief");
             assert_eq!(judge.judge(&far, begin + WINDOW * 7).reason, "catching_up");
         }
+    }
+
+    #[test]
+    fn a_range_without_a_leader_only_delays_a_start() {
+        let (led, begin) = (member(MemberRole::Voter), Instant::now());
+        let mut leaderless = led.clone();
+        leaderless.ranges.leaderless = 1;
+        let mut starting = Judge::new(WINDOW);
+        assert_eq!(starting.judge(&leaderless, begin).reason, "catching_up");
+        assert!(starting.judge(&leaderless, begin + PATIENCE).ready);
+        let mut running = Judge::new(WINDOW);
+        running.judge(&led, begin);
+        assert!((0..30).all(|turn| running.judge(&leaderless, begin + WINDOW * turn).ready));
     }
 
     #[test]

@@ -2,6 +2,7 @@
 
 mod page;
 mod process;
+mod ranges;
 mod replica;
 mod rocks;
 mod security;
@@ -23,6 +24,7 @@ use crate::net::Rooms;
 use crate::store_loop::Handle;
 use crate::transport::TransportCounters;
 use page::{Labels, Page};
+use replica::Sums;
 
 const PREFIX: &str = "kvcluster";
 
@@ -68,8 +70,12 @@ impl Scrape {
             Some(sources) => sources.handle.status().await,
             None => None,
         };
+        let sums = match (&sources, &status) {
+            (Some(sources), Some(status)) if status.ranges.is_split => Sums::gather(&sources.handle).await,
+            _ => None,
+        };
         let mut registry = Registry::with_prefix(PREFIX);
-        registry.register_collector(Box::new(Shown { ready, sources, status }));
+        registry.register_collector(Box::new(Shown { ready, sources, status, sums }));
         let mut page = String::new();
         text::encode(&mut page, &registry)?;
         Ok(page)
@@ -81,6 +87,7 @@ struct Shown {
     ready: bool,
     sources: Option<Sources>,
     status: Option<NodeStatus>,
+    sums: Option<Sums>,
 }
 
 impl fmt::Debug for Shown {
@@ -131,6 +138,7 @@ impl Collector for Shown {
         for (name, help, value) in events {
             page.counters(name, help, [(Labels::new(), value as f64)])?;
         }
-        replica::write(&mut page, &status.replicas)
+        ranges::write(&mut page, status)?;
+        status.first.as_ref().map_or(Ok(()), |first| replica::write(&mut page, first, self.sums.as_ref()))
     }
 }

@@ -1,11 +1,13 @@
-//! Metrics of the ranges on a node.
+//! Metrics of the replicas on a node: those of the first range, and sums over the others.
 
 use std::fmt;
 
+use bytes::Bytes;
 use raft::{Counters, FollowerState, RoleKind};
 use store::replica::ReplicaStatus;
 
 use super::page::{Labels, Page};
+use crate::store_loop::Handle;
 
 /// The name, the help text and the value of a counter.
 type Event = (&'static str, &'static str, fn(&Counters) -> u64);
@@ -51,7 +53,7 @@ const EVENTS: [Event; 22] = [
     ("raft_clock_jumps", "Leases voided by a clock jump", |of| of.clock_jumps),
 ];
 
-const LEVELS: [Level; 19] = [
+const LEVELS: [Level; 13] = [
     ("raft_term", "Current term", |of| of.raft.term.0 as f64),
     ("raft_leader", "Node id of the leader, 0 if unknown", |of| {
         of.raft.leader.map_or(0.0, |leader| leader.0 as f64)
@@ -68,82 +70,102 @@ const LEVELS: [Level; 19] = [
     ("raft_persisted_index", "Index up to which this node's log is durable", |of| of.raft.persisted.0 as f64),
     ("raft_last_index", "Index of the last log entry", |of| of.raft.last.index.0 as f64),
     ("raft_base_index", "Index after which the log begins", |of| of.raft.base.index.0 as f64),
+    ("raft_members", "Members, including learners", |of| of.raft.configuration.members.len() as f64),
+    ("raft_voters", "Voters", |of| of.raft.configuration.voters().count() as f64),
+    ("store_sessions", "Open sessions", |of| of.sessions as f64),
+];
+
+/// The gauges that can be added up.
+const AMOUNTS: [Level; 6] = [
     ("raft_uncommitted_bytes", "Size of own proposals that are not committed yet", |of| {
         of.raft.uncommitted_bytes as f64
     }),
     ("raft_receiving_snapshot", "1 if a snapshot is being fetched or installed", |of| {
         flag(of.raft.receiving_snapshot)
     }),
-    ("raft_members", "Members, including learners", |of| of.raft.configuration.members.len() as f64),
-    ("raft_voters", "Voters", |of| of.raft.configuration.voters().count() as f64),
-    ("store_sessions", "Open sessions", |of| of.sessions as f64),
     ("store_waiting_writes", "Writes waiting for their result", |of| of.waiting_writes as f64),
     ("store_waiting_reads", "Reads and answers that are waiting", |of| of.waiting_reads as f64),
     ("store_log_entries", "Applied entries in the log", |of| of.log.0 as f64),
     ("store_log_bytes", "Size of the applied entries in the log", |of| of.log.1 as f64),
 ];
 
+/// The sums over all ranges with keys.
+#[derive(Default)]
+pub(super) struct Sums {
+    events: [u64; EVENTS.len()],
+    amounts: [f64; AMOUNTS.len()],
+}
+
+impl Sums {
+    /// Asks the store for one page of ranges at a time, so that it can serve requests in between.
+    pub(super) async fn gather(handle: &Handle) -> Option<Self> {
+        let (mut sums, mut next) = (Self::default(), Some(Bytes::new()));
+        while let Some(from) = next {
+            let (replicas, resume) = handle.ranges(from, 0).await?;
+            for (sum, (.., value)) in sums.events.iter_mut().zip(EVENTS) {
+                *sum += replicas.iter().map(|replica| value(&replica.counters)).sum::<u64>();
+            }
+            for (sum, (.., value)) in sums.amounts.iter_mut().zip(AMOUNTS) {
+                *sum += replicas.iter().map(value).sum::<f64>();
+            }
+            next = resume;
+        }
+        Some(sums)
+    }
+}
+
 fn flag(holds: bool) -> f64 {
     f64::from(u8::from(holds))
 }
 
-fn of_range(replica: &ReplicaStatus) -> Labels {
-    vec![("range", replica.range.0.to_string())]
+/// Returns the samples for a value of the first range, and for the sum over the others.
+pub(super) fn by_range(first: Option<f64>, others: Option<f64>) -> impl Iterator<Item = (Labels, f64)> {
+    let samples = [("1", first), ("user", others)].into_iter();
+    samples.filter_map(|(range, value)| Some((vec![("range", range.to_owned())], value?)))
 }
 
-/// Returns the labels for a value about another node.
-fn and(replica: &ReplicaStatus, name: &'static str, value: impl ToString) -> Labels {
-    let mut labels = of_range(replica);
-    labels.push((name, value.to_string()));
-    labels
-}
-
-pub(super) fn write(page: &mut Page<'_>, replicas: &[ReplicaStatus]) -> fmt::Result {
-    for (name, help, value) in EVENTS {
-        let samples = replicas.iter().map(|replica| (of_range(replica), value(&replica.counters) as f64));
-        page.counters(name, help, samples)?;
+pub(super) fn write(page: &mut Page<'_>, first: &ReplicaStatus, sums: Option<&Sums>) -> fmt::Result {
+    for (at, (name, help, value)) in EVENTS.into_iter().enumerate() {
+        let sum = sums.map(|sums| sums.events[at] as f64);
+        page.counters(name, help, by_range(Some(value(&first.counters) as f64), sum))?;
     }
     for (name, help, value) in LEVELS {
-        page.gauges(name, help, replicas.iter().map(|replica| (of_range(replica), value(replica))))?;
+        page.gauges(name, help, by_range(Some(value(first)), None))?;
     }
-    write_peers(page, replicas)
+    for (at, (name, help, value)) in AMOUNTS.into_iter().enumerate() {
+        page.gauges(name, help, by_range(Some(value(first)), sums.map(|sums| sums.amounts[at])))?;
+    }
+    let age = first.staleness.map(|age| age.as_secs_f64());
+    page.gauges("store_staleness_seconds", "Maximum age of data read from this node", by_range(age, None))?;
+    write_peers(page, first)
 }
 
-fn write_peers(page: &mut Page<'_>, replicas: &[ReplicaStatus]) -> fmt::Result {
-    let ages = replicas.iter().filter_map(|replica| Some((replica, replica.staleness?)));
-    let ages = ages.map(|(replica, age)| (of_range(replica), age.as_secs_f64()));
-    page.gauges("store_staleness_seconds", "Maximum age of data read from this node", ages)?;
-    let clocks = replicas.iter().flat_map(|replica| {
-        let offset =
-            move |(node, millis): &(raft::NodeId, i64)| (and(replica, "node", node), *millis as f64 / 1e3);
-        replica.clocks.iter().map(offset)
-    });
+fn write_peers(page: &mut Page<'_>, first: &ReplicaStatus) -> fmt::Result {
+    let about =
+        |name, node: raft::NodeId| vec![("range", first.range.0.to_string()), (name, node.to_string())];
+    let clocks = first.clocks.iter().map(|(node, millis)| (about("node", *node), *millis as f64 / 1e3));
     page.gauges("clock_offset_seconds", "Offset of a voter's clock from the median", clocks)?;
-    let short = replicas
-        .iter()
-        .flat_map(|replica| replica.short_of_space.iter().map(move |node| (and(replica, "node", node), 1.0)));
+    let short = first.short_of_space.iter().map(|node| (about("node", *node), 1.0));
     page.gauges(
         "disk_reserve_node",
         "1 if writes are refused because this voter is low on disk space",
         short,
     )?;
-    let followers =
-        || replicas.iter().flat_map(|replica| replica.raft.followers.iter().map(move |of| (replica, of)));
-    let matched = followers().map(|(replica, of)| (and(replica, "follower", of.node), of.matched.0 as f64));
+    let followers = || first.raft.followers.iter();
+    let matched = followers().map(|of| (about("follower", of.node), of.matched.0 as f64));
     page.gauges(
         "raft_follower_matched_index",
         "Index up to which a follower's log is durable, on the leader",
         matched,
     )?;
-    let silent =
-        followers().map(|(replica, of)| (and(replica, "follower", of.node), of.silent_for.as_secs_f64()));
+    let silent = followers().map(|of| (about("follower", of.node), of.silent_for.as_secs_f64()));
     page.gauges(
         "raft_follower_silent_seconds",
         "Time since a follower was last heard from, on the leader",
         silent,
     )?;
-    let snapshots = followers()
-        .map(|(replica, of)| (and(replica, "follower", of.node), flag(of.state == FollowerState::Snapshot)));
+    let snapshots =
+        followers().map(|of| (about("follower", of.node), flag(of.state == FollowerState::Snapshot)));
     page.gauges(
         "raft_follower_snapshot",
         "1 if a follower is being sent a snapshot, on the leader",

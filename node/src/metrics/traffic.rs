@@ -3,8 +3,10 @@
 use std::fmt;
 
 use store::carrier::{Counters, RangeStatus};
+use store::store::FIRST_RANGE;
 
 use super::page::{Labels, Page};
+use super::replica::by_range;
 use crate::net::Rooms;
 use crate::store_loop::SnapshotSummary;
 use crate::transport::TransportCounters;
@@ -91,9 +93,11 @@ pub(super) fn write_snapshots(page: &mut Page<'_>, snapshots: &SnapshotSummary) 
         page.counters(name, help, [(Labels::new(), value(&snapshots.counters) as f64)])?;
     }
     for (name, help, value) in SNAPSHOT_STATES {
-        let ranges = snapshots.ranges.iter();
-        let samples = ranges.map(|of| (vec![("range", of.range.0.to_string())], value(of) as f64));
-        page.gauges(name, help, samples)?;
+        let sum = |is_first| {
+            let ranges = snapshots.ranges.iter().filter(|of| (of.range == FIRST_RANGE) == is_first);
+            ranges.map(|of| value(of) as f64).reduce(|sum, next| sum + next)
+        };
+        page.gauges(name, help, by_range(sum(true), sum(false)))?;
     }
     Ok(())
 }

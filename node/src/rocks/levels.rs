@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use store::engine::EngineError;
+use rocksdb::Range;
+use store::engine::{EngineError, Span};
 
 use super::database::Database;
 
@@ -44,6 +45,18 @@ impl Gauge {
     /// The process must exit.
     pub fn look_for_space(&self) -> Result<u64, EngineError> {
         self.0.look_for_space().map_err(|cause| cause.of_engine("look for space"))
+    }
+
+    /// Returns about how much disk space each span takes, without what is not flushed yet. This may read from the disk.
+    #[must_use]
+    pub fn disk_bytes(&self, spans: &[Span]) -> Vec<u64> {
+        let value = |name| self.0.property(name).unwrap_or_default() as f64;
+        // RocksDB does not report which keys large values belong to, so they are distributed like the tables.
+        let factor =
+            1.0 + value("rocksdb.live-blob-file-size") / value("rocksdb.live-sst-files-size").max(1.0);
+        let ranges: Vec<_> = spans.iter().map(|span| Range::new(&span.start, &span.end)).collect();
+        let tables = self.0.db.get_approximate_sizes(&ranges);
+        tables.into_iter().map(|bytes| (bytes as f64 * factor) as u64).collect()
     }
 
     /// Returns the current metrics. Those that RocksDB does not provide are zero.

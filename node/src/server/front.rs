@@ -50,10 +50,11 @@ impl Front {
         let call =
             Call::admit(&self.pass, path, audience, request.headers()).map_err(errors::not_admitted)?;
         let (Services { kv, others, request_memory }, shape) = (&mut self.services, Shape::of(path));
+        let is_for_kv = path.starts_with("/kvcluster.v1.Kv/");
         request.extensions_mut().insert(call);
         let request = request.map(|body| request_memory.bounded(body, shape));
         Ok(match kv {
-            Some(kv) if audience == Audience::Clients => kv.call(request),
+            Some(kv) if is_for_kv => kv.call(request),
             _ => {
                 let mut request = request.map(Body::new);
                 // `Request::remote_addr` looks for it there.

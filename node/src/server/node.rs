@@ -14,7 +14,7 @@ use tokio::sync::watch;
 
 use super::http::{self, Shown};
 use super::services::{self, Serving};
-use crate::admin::{DamagedAdmin, SecurityService, look_for_removal};
+use crate::admin::{DamagedAdmin, RangesService, SecurityService, look_for_removal};
 use crate::api::RequestTimes;
 use crate::config::{Budget, Config, memory_limit};
 use crate::guard::Guard;
@@ -185,6 +185,7 @@ impl Node {
         let (requests, replies) = handle.requests();
         peers.runtime().spawn(replies);
         book.guard().follow(&handle, requests.clone(), peers.runtime());
+        let ranges = RangesService { handle: handle.clone(), requests: requests.clone(), book: book.clone() };
         let security = SecurityService { requests, book: book.clone() };
         peers.runtime().spawn(security.clone().advance(handle.clone()));
         mark.remember(handle.summary().borrow().identity.disk);
@@ -206,6 +207,7 @@ impl Node {
             handle: handle.clone(),
             book: book.clone(),
             security,
+            ranges,
             readiness: readiness.subscribe(),
             transport,
             times,

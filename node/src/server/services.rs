@@ -8,6 +8,7 @@ use std::time::Duration;
 use futures_util::Stream;
 use futures_util::future::join_all;
 use proto::admin::v1::admin_server::AdminServer;
+use proto::admin::v1::ranges_server::RangesServer;
 use proto::admin::v1::security_server::SecurityServer;
 use proto::peer::v1::forward_server::ForwardServer;
 use proto::peer::v1::raft_server::RaftServer;
@@ -24,7 +25,7 @@ use tonic_health::server::HealthReporter;
 
 use super::front::Services;
 use super::{connections, local};
-use crate::admin::{AdminService, Beginning, DamagedAdmin, SecurityService};
+use crate::admin::{AdminService, Beginning, DamagedAdmin, RangesService, SecurityService};
 use crate::api::{ApiSettings, ClusterService, Executor, ForwardService, KvService, RequestTimes};
 use crate::config::{Config, PEER_MESSAGE_BYTES};
 use crate::health::Readiness;
@@ -50,6 +51,8 @@ pub struct Parts {
     pub book: AddressBook,
     /// Manages the policy.
     pub security: SecurityService,
+    /// Lists and splits ranges.
+    pub ranges: RangesService,
     /// Whether this node is ready for traffic.
     pub readiness: watch::Receiver<Readiness>,
     /// Counters of the transport between nodes.
@@ -230,6 +233,7 @@ fn administration(parts: &Parts) -> Routes {
         beginning: Beginning::default(),
     }))
     .add_service(SecurityServer::new(parts.security.clone()))
+    .add_service(RangesServer::new(parts.ranges.clone()))
     .add_service(ClusterServer::new(cluster))
 }
 

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use futures_util::future::join;
 use raft::{NodeId, RoleKind};
 use store::store::{AdminRequest, FIRST_RANGE};
 use tokio::time::timeout;
@@ -28,7 +29,7 @@ impl Node {
         self.readiness.send_replace(Readiness::stopping());
         let Self { config, state, peers, clients, lock, .. } = self;
         let State::Running { handle, running, serving, .. } = state else { return Ok(()) };
-        if timeout(config.transfer_timeout, hand_over(&handle)).await.is_err() {
+        if timeout(config.transfer_timeout, join(hand_over(&handle), resign(&handle))).await.is_err() {
             tracing::warn!("leadership was not handed over in time: the other nodes will elect a leader");
         }
         serving.drain(config.drain_timeout).await;
@@ -52,13 +53,28 @@ impl Node {
     }
 }
 
-/// Hands leadership to the most caught-up voter. Returns when this node no longer leads, or if there is no other
-/// voter.
+/// Hands over all ranges but the first. Returns when this node leads none of them, or if there is no other voter.
+async fn resign(handle: &Handle) {
+    let mut summary = handle.summary();
+    if handle.admin(AdminRequest::Resign).await.is_err() {
+        return;
+    }
+    while let Some(status) = handle.status().await
+        && let Some(first) = status.first
+        && status.ranges.led > 0
+        && first.raft.configuration.voters().any(|voter| voter != first.raft.node)
+    {
+        let _ = timeout(AGAIN, summary.changed()).await;
+    }
+}
+
+/// Hands the first range to the most caught-up voter. Returns when this node no longer leads it, or if there is no
+/// other voter.
 async fn hand_over(handle: &Handle) {
     let mut summary = handle.summary();
     // The summary may be too old to show that this node has just been elected.
     while let Some(status) = handle.status().await {
-        let replica = status.replicas.iter().find(|replica| replica.range == FIRST_RANGE);
+        let replica = status.first.as_ref();
         let Some(replica) = replica.filter(|replica| replica.raft.role == RoleKind::Leader) else { return };
         if replica.raft.configuration.voters().count() <= 1 {
             return;

@@ -2,8 +2,10 @@
 
 use std::sync::Arc;
 
-use raft::{Header, NodeId};
+use bytes::Bytes;
+use raft::{Header, NodeId, RangeId};
 use store::range::Policy;
+use store::replica::ReplicaStatus;
 use store::snapshot::{ChunkContent, ChunkReply, ChunkRequest};
 use store::store::{AdminError, AdminReply, AdminRequest, NodeEnvelope, NodeStatus, Roster};
 use thiserror::Error;
@@ -11,11 +13,15 @@ use tokio::sync::{oneshot, watch};
 
 use super::{
     Counters, Inbox, Input, Mailbox, Queue, RequestSender, SnapshotSummary, Summary, Task, distribute,
+    folders,
 };
 use crate::rocks::Gauge;
 
 /// The maximum number of snapshot pieces, requested or received, in the queue of the upkeep thread.
 const MAX_CHUNKS: usize = 64;
+/// The maximum number of ranges on a page. The loop does nothing else while it describes them, and their bounds have to
+/// fit into a message.
+const PAGE_RANGES: usize = 256;
 
 /// The databases of a node, by name.
 pub(crate) type Databases = Arc<[(&'static str, Gauge)]>;
@@ -80,6 +86,25 @@ impl Handle {
         answer.await.ok()
     }
 
+    /// Returns the status of a replica, or `None` if there is none or the process is stopping.
+    pub async fn replica(&self, range: RangeId) -> Option<ReplicaStatus> {
+        let (answered, answer) = oneshot::channel();
+        self.inbox.send(Input::Replica(range, answered)).await;
+        answer.await.ok()?
+    }
+
+    /// Returns a page of the ranges with keys, from the one that has `from`, and where the next page begins. A `limit`
+    /// of 0 asks for a full page. Returns `None` if the process is stopping.
+    pub async fn ranges(&self, from: Bytes, limit: usize) -> Option<(Vec<ReplicaStatus>, Option<Bytes>)> {
+        let limit = if limit == 0 { PAGE_RANGES } else { limit.min(PAGE_RANGES) };
+        let (answered, answer) = oneshot::channel();
+        self.inbox.send(Input::Ranges { from, limit: limit + 1, answered }).await;
+        let mut page = answer.await.ok()?;
+        let resume = page.get(limit).map(|next| next.descriptor.start.clone());
+        page.truncate(limit);
+        Some((page, resume))
+    }
+
     /// Passes on the list of members that another node of the cluster reported.
     pub async fn told_members(&self, roster: Roster) {
         self.inbox.send(Input::Members(roster)).await;
@@ -122,6 +147,11 @@ impl Handle {
     #[must_use]
     pub fn databases(&self) -> &[(&'static str, Gauge)] {
         &self.databases
+    }
+
+    /// Returns the database with the keys and values.
+    pub(crate) fn engine(&self) -> Option<&Gauge> {
+        self.databases.iter().find(|(name, _)| *name == folders::ENGINE).map(|(_, engine)| engine)
     }
 
     /// Returns the counters of the threads.

@@ -5,7 +5,9 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use raft::{Header, NodeId};
+use bytes::Bytes;
+use raft::{Header, NodeId, RangeId};
+use store::replica::ReplicaStatus;
 use store::request::{Request, RequestError, Requester};
 use store::snapshot::ChunkRequest;
 use store::store::{AdminReply, AdminRequest, BatchSeq, NodeEnvelope, NodeStatus, Roster, StoreCall};
@@ -46,6 +48,12 @@ pub(crate) enum Input {
     Connected(Header),
     Admin(AdminRequest, oneshot::Sender<Result<AdminReply, AdminCallError>>),
     Status(oneshot::Sender<NodeStatus>),
+    Replica(RangeId, oneshot::Sender<Option<ReplicaStatus>>),
+    Ranges {
+        from: Bytes,
+        limit: usize,
+        answered: oneshot::Sender<Vec<ReplicaStatus>>,
+    },
     Members(Roster),
     /// A runtime is going to send requests. Mailboxes are numbered in the order in which they arrive.
     Mailbox(Arc<Mailbox>),
@@ -71,6 +79,8 @@ pub(super) struct ClientRequest {
     pub(super) bytes: usize,
     /// Writes have a limit of their own, which depends on how long they take.
     pub(super) is_write: bool,
+    /// The range whose share of that limit a write takes, on a cluster that has been split.
+    pub(super) range: Option<RangeId>,
     /// When the request was sent, by the monotonic clock.
     pub(super) sent_at: Duration,
     pub(super) callback: Callback,
@@ -214,7 +224,7 @@ impl Inbox {
             return Err((request.callback, busy));
         }
         if request.is_write
-            && let Err(delay) = lanes.write_limit.enter()
+            && let Err(delay) = lanes.write_limit.enter(request.range)
         {
             drop(lanes);
             self.counters.refused_requests.add(1);
@@ -270,7 +280,7 @@ impl Inbox {
         lanes.foreground_load.bytes -= bytes;
         let answered = std::mem::take(&mut taken.answered);
         if answered.count > 0 {
-            lanes.write_limit.answered(answered, clock::monotonic());
+            lanes.write_limit.answered(&answered, clock::monotonic());
         }
         if let Some(patience) = patience
             && taken.foreground.is_empty()
@@ -350,7 +360,13 @@ mod tests {
     fn envelope() -> Input {
         let envelope = Envelope { header: Header::default(), messages: Vec::new() };
         let supported = ClusterVersion::FIRST;
-        Input::Envelope(NodeEnvelope { envelope, clock_millis: 0, spare_bytes: 0, supported })
+        Input::Envelope(NodeEnvelope {
+            envelope,
+            clock_millis: 0,
+            spare_bytes: 0,
+            supported,
+            notes: Vec::new(),
+        })
     }
 
     fn inbox(limits: InboxLimits) -> Inbox {
@@ -364,6 +380,7 @@ mod tests {
             request: Request::OpenSession,
             bytes,
             is_write: false,
+            range: None,
             sent_at: Duration::ZERO,
             callback: Box::new(|_| ()),
         }

@@ -3,6 +3,7 @@
 
 use std::sync::{Arc, Mutex};
 
+use raft::RangeId;
 use store::request::{self, Reply, Request, RequestError, Requester};
 use tokio::sync::{Notify, oneshot};
 
@@ -27,18 +28,21 @@ impl RequestSender {
     /// was executed, and [`RequestError::OutcomeUnknown`] otherwise. If a thread panics, it is dropped without a
     /// call.
     pub fn send(&self, request: Request, callback: impl FnOnce(request::Result<Reply>) + Send + 'static) {
-        self.send_by(Requester::default(), request, callback);
+        self.send_by(Requester::default(), None, request, callback);
     }
 
-    /// Like [`RequestSender::send`], for a caller that may own sessions and holds.
+    /// Like [`RequestSender::send`], for a caller that may own sessions and holds. A write counts towards the share of
+    /// `range`, which is where the caller expects it to be served.
     pub fn send_by(
         &self,
         by: Requester,
+        range: Option<RangeId>,
         request: Request,
         callback: impl FnOnce(request::Result<Reply>) + Send + 'static,
     ) {
         let request = ClientRequest {
             by,
+            range,
             mailbox: self.mailbox,
             bytes: size::of_request(&request),
             is_write: request.is_write(),

@@ -9,7 +9,6 @@ use store::engine::Engine;
 use store::log_store::{LogBatch, LogReader};
 use store::range::Policy;
 use store::replica::{Now, StoreFault};
-use store::request::Address;
 use store::snapshot::ChunkRequest;
 use store::store::{BatchSeq, NodeEnvelope, Output, Store};
 use tokio::sync::watch;
@@ -47,8 +46,6 @@ pub trait Outbound: Send {
 /// The state of the store loop's thread.
 pub(super) struct StoreLoop<L, E> {
     pub(super) store: Store<L, E>,
-    /// The address of the only range, which holds all keys.
-    pub(super) whole: Address,
     pub(super) log: Owner<(BatchSeq, LogBatch)>,
     pub(super) upkeep: Owner<Task>,
     pub(super) flushes: SyncSender<()>,
@@ -132,8 +129,7 @@ impl<L: LogReader, E: Engine> StoreLoop<L, E> {
         let busy = output.is_some() || !taken.foreground.is_empty();
         output.map_or(Ok(()), |output| self.perform(output))?;
         taken.answered = self.waiting.take_answered();
-        let Self { publisher, store, .. } = self;
-        publisher.publish(now.time, || store.status(now));
+        self.publisher.publish(now, &self.store);
         Ok(busy)
     }
 
@@ -152,6 +148,12 @@ impl<L: LogReader, E: Engine> StoreLoop<L, E> {
                 // The caller may have gone away.
                 let _ = answered.send(self.store.status(now));
             }
+            Input::Replica(range, answered) => {
+                let _ = answered.send(self.store.replica_status(now, range));
+            }
+            Input::Ranges { from, limit, answered } => {
+                let _ = answered.send(self.store.ranges(now, &from, limit));
+            }
             Input::Members(roster) => self.store.told_members(now, roster),
             Input::Mailbox(mailbox) => self.waiting.add_runtime(mailbox),
             Input::FreeBytes(free_bytes) => self.store.set_free_bytes(free_bytes),
@@ -162,7 +164,7 @@ impl<L: LogReader, E: Engine> StoreLoop<L, E> {
     fn request(&mut self, now: Now, request: ClientRequest) {
         let by = request.by;
         let (token, request) = self.waiting.add_client(request);
-        self.store.request_by(now, token, self.whole, by, request);
+        self.store.request_by(now, token, by, request);
     }
 
     fn perform(&mut self, output: Output) -> Result<(), StoreFault> {

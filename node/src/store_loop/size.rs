@@ -1,6 +1,7 @@
 //! Estimates the memory that waiting inputs take.
 
 use raft::{Body, Entry};
+use store::note::Note;
 use store::request::{Operation, Query, Read, Request, Test, Write};
 use store::store::NodeEnvelope;
 
@@ -16,7 +17,8 @@ pub(super) fn of_request(request: &Request) -> usize {
             Request::Read(Read { query: Query::Get { key }, .. }) => key.len(),
             Request::Read(Read { query: Query::Scan(scan), .. }) => scan.start.len() + scan.end.len(),
             Request::SetPolicy { content, .. } => content.len(),
-            Request::Settle(_)
+            Request::Settle { key, .. } | Request::Split { key } => key.len(),
+            Request::CatchUp
             | Request::OpenSession
             | Request::CloseSession { .. }
             | Request::Hold { .. }
@@ -59,5 +61,5 @@ fn of_envelope(envelope: &NodeEnvelope) -> usize {
                 _ => 0,
             }
     });
-    OVERHEAD + messages.sum::<usize>()
+    OVERHEAD + messages.chain(envelope.notes.iter().map(Note::size)).sum::<usize>()
 }

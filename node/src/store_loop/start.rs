@@ -8,10 +8,8 @@ use raft::DiskId;
 use store::carrier::{self, Carrier, finish_open_intents};
 use store::engine::Engine;
 use store::log_store::{LogReader, LogStore};
-use store::range::Descriptor;
 use store::replica::Settings;
-use store::request::Address;
-use store::store::{FIRST_RANGE, Start, Store};
+use store::store::{Start, Store};
 use tokio::sync::watch;
 
 use super::ballast::Ballast;
@@ -71,7 +69,7 @@ pub fn start(parts: Parts) -> Result<(Handle, Running), Fault> {
     let log = RocksLogStore::open(&parts.data.join(folders::LOG), &parts.log)?;
     folders.check_engine(!log.reader().replicas()?.is_empty())?;
     let engine = RocksEngine::open(&parts.data.join(folders::ENGINE), &parts.engine)?;
-    let databases: Databases = Arc::new([("log", log.gauge()), ("engine", engine.gauge())]);
+    let databases: Databases = Arc::new([(folders::LOG, log.gauge()), (folders::ENGINE, engine.gauge())]);
     start_on(log, engine, databases, ballast, parts)
 }
 
@@ -126,7 +124,6 @@ where
 
     let store_loop = StoreLoop {
         store,
-        whole: Address { range: FIRST_RANGE, epoch: Descriptor::whole().epoch },
         log: Owner(Arc::clone(&batches)),
         upkeep: Owner(Arc::clone(&tasks)),
         flushes,

@@ -5,13 +5,19 @@ use std::time::Duration;
 
 use access::Roster;
 use raft::{Boot, Configuration, NodeId, RoleKind, Term, Time};
-use store::log_store::DiskIdentity;
-use store::store::{FIRST_RANGE, NodeStatus};
+use store::engine::Engine;
+use store::log_store::{DiskIdentity, LogReader};
+use store::replica::Now;
+use store::store::{NodeStatus, RangeCounts, Store};
 use store::timestamp::Timestamp;
 use tokio::sync::watch;
 
+use super::Routes;
+
 /// The interval between updates, because creating a summary costs as much as a few requests.
 const PERIOD: Duration = Duration::from_millis(20);
+/// The interval between updates of the routes, for each route. Copying one takes about a hundredth of that.
+const PERIOD_PER_ROUTE: Duration = Duration::from_micros(20);
 
 /// The state of a node, at most a moment old. Replica means the replica of the first range.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -36,13 +42,17 @@ pub struct Summary {
     pub roster: Roster,
     /// Whether the replica evaluates requests: it is the leader and has applied its first entry.
     pub serves_writes: bool,
-    /// Whether the node has applied all but a few of the entries that the leader has committed. `None` if no leader
-    /// has reported its commit index in this term.
+    /// Whether the node has applied all but a few of the committed entries, in all ranges. `None` if no leader of the
+    /// first range has reported its commit index in this term.
     pub caught_up: Option<bool>,
-    /// Whether a snapshot is being fetched or installed.
+    /// Whether a snapshot of the first range is being fetched or installed.
     pub receiving_snapshot: bool,
-    /// The latest timestamp that can be read here without waiting.
+    /// The timestamp of the last command that the replica has applied.
     pub applied_timestamp: Timestamp,
+    /// The counts of the ranges with keys.
+    pub ranges: RangeCounts,
+    /// Their leaders. With thousands of ranges, these are some tenths of a second old.
+    pub routes: Arc<Routes>,
 }
 
 impl Summary {
@@ -62,13 +72,16 @@ impl Summary {
             caught_up: None,
             receiving_snapshot: false,
             applied_timestamp: Timestamp::ZERO,
+            ranges: RangeCounts::default(),
+            routes: Arc::default(),
         }
     }
 
     pub(crate) fn of(status: NodeStatus, caught_up_entries: u64) -> Self {
         let mut summary = Self::without_replica(status.identity, status.boot);
         summary.removed = status.removed;
-        if let Some(replica) = status.replicas.into_iter().find(|replica| replica.range == FIRST_RANGE) {
+        summary.ranges = status.ranges;
+        if let Some(replica) = status.first {
             let raft = replica.raft;
             let behind = raft.commit.0.saturating_sub(raft.applied.0);
             summary.role = Some(raft.role);
@@ -80,7 +93,11 @@ impl Summary {
             let nodes = committed.members.keys().chain(&committed.reserved).map(|node| node.0).collect();
             summary.roster = Roster { index: at.index.0, nodes, next_node: committed.next_node.0 };
             summary.serves_writes = replica.serves_writes;
-            summary.caught_up = raft.behind.map(|lacks| !lacks && behind <= caught_up_entries);
+            // After a start, a range counts as behind for as long as it has no leader. No other node could serve it either.
+            let ranges = status.ranges;
+            let is_near =
+                behind <= caught_up_entries && ranges.has_all_keys && ranges.behind <= ranges.leaderless;
+            summary.caught_up = raft.behind.map(|lacks| !lacks && is_near);
             summary.receiving_snapshot = raft.receiving_snapshot;
             summary.applied_timestamp = replica.applied.timestamp;
         }
@@ -95,12 +112,25 @@ pub(super) struct Publisher {
     /// When to publish next, if anything may have changed.
     due: Option<Time>,
     last: Time,
+    routes: Arc<Routes>,
+    /// The store's version of `routes`, once they have been copied.
+    routes_version: Option<u64>,
+    /// When they may be copied again.
+    routes_due: Time,
 }
 
 impl Publisher {
     pub(super) fn new(first: NodeStatus, caught_up_entries: u64) -> Self {
         let summaries = watch::Sender::new(Summary::of(first, caught_up_entries));
-        Self { summaries, caught_up_entries, due: None, last: Time::ZERO }
+        Self {
+            summaries,
+            caught_up_entries,
+            due: None,
+            last: Time::ZERO,
+            routes: Arc::default(),
+            routes_version: None,
+            routes_due: Time::ZERO,
+        }
     }
 
     pub(super) fn subscribe(&self) -> watch::Receiver<Summary> {
@@ -118,18 +148,31 @@ impl Publisher {
     }
 
     /// Publishes a summary if it is due.
-    pub(super) fn publish(&mut self, now: Time, status: impl FnOnce() -> NodeStatus) {
-        if self.due.take_if(|due| *due <= now).is_none() {
+    pub(super) fn publish<L: LogReader, E: Engine>(&mut self, now: Now, store: &Store<L, E>) {
+        if self.due.take_if(|due| *due <= now.time).is_none() {
             return;
         }
-        self.last = now;
-        let summary = Summary::of(status(), self.caught_up_entries);
+        self.last = now.time;
+        let mut summary = Summary::of(store.status(now), self.caught_up_entries);
+        if summary.ranges.is_split && self.routes_version != Some(store.routes_version()) {
+            self.copy_routes(now.time, store);
+        }
+        summary.routes = Arc::clone(&self.routes);
         self.summaries.send_if_modified(|published| {
             let changed = *published != summary;
-            if changed {
-                *published = summary;
-            }
+            // Also if it is equal: routes are only compared quickly while both sides share them.
+            *published = summary;
             changed
         });
+    }
+
+    fn copy_routes<L: LogReader, E: Engine>(&mut self, now: Time, store: &Store<L, E>) {
+        if now < self.routes_due {
+            self.due = Some(self.routes_due);
+            return;
+        }
+        let routes = store.routes();
+        self.routes_due = now + PERIOD_PER_ROUTE * u32::try_from(routes.len()).unwrap_or(u32::MAX);
+        (self.routes, self.routes_version) = (Arc::new(Routes::new(routes)), Some(store.routes_version()));
     }
 }

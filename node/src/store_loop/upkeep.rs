@@ -9,7 +9,7 @@ use store::carrier::{self, Carrier, ChunkMessage, RangeStatus};
 use store::engine::Engine;
 use store::replica::SnapshotEvent;
 use store::snapshot::{Arrived, ChunkContent, ChunkReply, ChunkRequest};
-use store::store::FIRST_RANGE;
+use store::store::{FIRST_RANGE, RangeCounts};
 use tokio::sync::{oneshot, watch};
 
 use super::Databases;
@@ -56,24 +56,25 @@ pub struct SnapshotSummary {
 }
 
 impl SnapshotSummary {
-    /// Returns how much is here of the snapshot that the first range is fetching or installing. `is_receiving` says
-    /// whether it still is, because this summary can be up to a second old.
+    /// Returns how much is here of the snapshots that are being fetched or installed, if there are any. This summary
+    /// can be up to a second old, so the arguments say whether the first range and the others still need them.
     #[must_use]
-    pub fn arrived(&self, is_receiving: bool) -> Arrived {
-        self.first().filter(|_| is_receiving).map(|status| status.arrived).unwrap_or_default()
+    pub fn arrived(&self, first_receives: bool, others: RangeCounts) -> Option<Arrived> {
+        let receives = |status: &&RangeStatus| match status.range {
+            FIRST_RANGE => first_receives,
+            _ => (status.fetching || status.installing) && !others.is_caught_up(),
+        };
+        self.ranges.iter().filter(receives).map(|status| status.arrived).reduce(|sum, next| Arrived {
+            bytes: sum.bytes.saturating_add(next.bytes),
+            expected: sum.expected.saturating_add(next.expected),
+        })
     }
 
-    /// Returns why the last snapshot of the first range failed, or an empty string.
+    /// Returns why the last snapshot of some range failed, or an empty string.
     #[must_use]
     pub fn failure(&self) -> String {
-        self.first()
-            .and_then(|status| status.last_failure.as_ref())
-            .map(ToString::to_string)
-            .unwrap_or_default()
-    }
-
-    fn first(&self) -> Option<&RangeStatus> {
-        self.ranges.iter().find(|status| status.range == FIRST_RANGE)
+        let failure = self.ranges.iter().find_map(|status| status.last_failure.as_ref());
+        failure.map(ToString::to_string).unwrap_or_default()
     }
 }
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use raft::RangeId;
 use store::request::{self, Reply, Request, RequestError, Token};
 use store::store::{AdminError, AdminReply};
 use tokio::sync::oneshot;
@@ -29,6 +30,7 @@ struct Client {
     runtime: usize,
     callback: Callback,
     is_write: bool,
+    range: Option<RangeId>,
     /// When the request was sent, by the monotonic clock.
     sent_at: Duration,
 }
@@ -56,8 +58,8 @@ impl Waiting {
 
     /// Stores the caller of a request, and returns the token for its reply.
     pub(super) fn add_client(&mut self, request: ClientRequest) -> (Token, Request) {
-        let ClientRequest { mailbox: runtime, request, is_write, sent_at, callback, .. } = request;
-        (self.clients.insert(Client { runtime, callback, is_write, sent_at }), request)
+        let ClientRequest { mailbox: runtime, request, is_write, range, sent_at, callback, .. } = request;
+        (self.clients.insert(Client { runtime, callback, is_write, range, sent_at }), request)
     }
 
     pub(super) fn add_administrator(&mut self, answered: Answered) -> Token {
@@ -66,9 +68,10 @@ impl Waiting {
 
     /// Takes the reply for a client. [`Waiting::deliver`] hands it over.
     pub(super) fn reply(&mut self, token: Token, reply: request::Result<Reply>, now: Duration) {
-        if let Some(Client { runtime, callback, is_write, sent_at }) = self.clients.remove(token) {
+        if let Some(Client { runtime, callback, is_write, range, sent_at }) = self.clients.remove(token) {
             if is_write {
                 self.answered.count += 1;
+                self.answered.ranges.extend(range);
                 if reply.is_ok() {
                     self.answered.executed += 1;
                     self.answered.waited += now.saturating_sub(sent_at);

@@ -3,8 +3,15 @@
 //!
 //! Like the window of a TCP connection in slow start, the limit grows with each write that is answered quickly. If
 //! answers are late, it falls to what the measured rate allows.
+//!
+//! A range without a quorum answers nothing, and would take the whole limit. So a range that has less than an equal
+//! share of the limit may exceed it.
 
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::time::Duration;
+
+use raft::RangeId;
 
 /// The initial limit: far less than a node executes in a second, far more than a burst of a few clients.
 const FIRST: usize = 2_048;
@@ -15,7 +22,7 @@ const MAX: usize = 65_536;
 const DELAY: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
 
 /// Answered writes.
-#[derive(Clone, Copy, Default)]
+#[derive(Default)]
 pub(super) struct WriteAnswers {
     /// All answered writes.
     pub(super) count: usize,
@@ -23,6 +30,8 @@ pub(super) struct WriteAnswers {
     pub(super) executed: u32,
     /// The total time that these waited.
     pub(super) waited: Duration,
+    /// The range of each answered write that was admitted with one.
+    pub(super) ranges: Vec<RangeId>,
 }
 
 impl WriteAnswers {
@@ -38,6 +47,8 @@ pub(super) struct WriteLimit {
     wait: Duration,
     limit: usize,
     under_way: usize,
+    /// The writes in progress of each range that has any. Empty until the cluster is split.
+    by_range: BTreeMap<RangeId, usize>,
     /// The answers since `since`, by the monotonic clock.
     recent: WriteAnswers,
     since: Duration,
@@ -47,25 +58,41 @@ pub(super) struct WriteLimit {
 impl WriteLimit {
     pub(super) fn new(wait: Duration) -> Self {
         let (since, recent) = (Duration::ZERO, WriteAnswers::default());
-        Self { wait, limit: FIRST, under_way: 0, recent, since, delay: DELAY.0 }
+        Self { wait, limit: FIRST, under_way: 0, by_range: BTreeMap::new(), recent, since, delay: DELAY.0 }
     }
 
     /// Admits a write.
     ///
     /// # Errors
     /// The write would wait too long. Returns when it may try again.
-    pub(super) fn enter(&mut self) -> Result<(), Duration> {
-        if self.under_way >= self.limit {
+    pub(super) fn enter(&mut self, range: Option<RangeId>) -> Result<(), Duration> {
+        if self.under_way >= self.limit && !range.is_some_and(|range| self.is_below_share(range)) {
             return Err(self.delay);
         }
         self.under_way += 1;
+        if let Some(range) = range {
+            *self.by_range.entry(range).or_default() += 1;
+        }
         Ok(())
     }
 
+    fn is_below_share(&self, range: RangeId) -> bool {
+        let own = self.by_range.get(&range).copied().unwrap_or_default();
+        own < self.limit / (self.by_range.len() + usize::from(own == 0))
+    }
+
     /// Updates the limit after writes were answered.
-    pub(super) fn answered(&mut self, answered: WriteAnswers, now: Duration) {
+    pub(super) fn answered(&mut self, answered: &WriteAnswers, now: Duration) {
         let busy = self.under_way >= self.limit / 2;
         self.under_way -= answered.count;
+        for range in &answered.ranges {
+            if let Entry::Occupied(mut own) = self.by_range.entry(*range) {
+                *own.get_mut() -= 1;
+                if *own.get() == 0 {
+                    own.remove();
+                }
+            }
+        }
         let Some(waited) = answered.mean() else { return };
         if busy && waited <= self.wait / 2 {
             self.limit = (self.limit + answered.executed as usize).min(MAX);
@@ -127,7 +154,7 @@ mod tests {
             let (mut executed, mut refused, mut longest) = (0, 0, Duration::ZERO);
             for _ in 0..turns {
                 for _ in 0..offered {
-                    match self.write_limit.enter() {
+                    match self.write_limit.enter(None) {
                         Ok(()) => self.queue.push_back(self.now),
                         Err(delay) => {
                             assert!(delay >= DELAY.0 && delay <= DELAY.1);
@@ -141,8 +168,10 @@ mod tests {
                 longest = longest.max(waits.iter().max().copied().unwrap_or_default());
                 executed += waits.len();
                 let (count, executed) = (waits.len(), u32::try_from(waits.len()).unwrap());
-                self.write_limit
-                    .answered(WriteAnswers { count, executed, waited: waits.iter().sum() }, self.now);
+                self.write_limit.answered(
+                    &WriteAnswers { count, executed, waited: waits.iter().sum(), ranges: Vec::new() },
+                    self.now,
+                );
             }
             (executed, refused, longest)
         }
@@ -172,12 +201,28 @@ mod tests {
     #[test]
     fn writes_that_the_store_refuses_do_not_change_the_limit() {
         let mut write_limit = WriteLimit::new(WAIT);
-        (0..FIRST).for_each(|_| write_limit.enter().unwrap());
-        assert!(write_limit.enter().is_err());
+        (0..FIRST).for_each(|_| write_limit.enter(None).unwrap());
+        assert!(write_limit.enter(None).is_err());
         write_limit
-            .answered(WriteAnswers { count: FIRST, ..WriteAnswers::default() }, Duration::from_secs(9));
+            .answered(&WriteAnswers { count: FIRST, ..WriteAnswers::default() }, Duration::from_secs(9));
         assert_eq!((write_limit.limit(), write_limit.under_way()), (FIRST, 0));
-        assert!(write_limit.enter().is_ok());
+        assert!(write_limit.enter(None).is_ok());
+    }
+
+    #[test]
+    fn a_range_that_answers_nothing_leaves_the_others_their_share() {
+        let mut write_limit = WriteLimit::new(WAIT);
+        let fill = |write_limit: &mut WriteLimit, range| {
+            (0..MAX).take_while(|_| write_limit.enter(Some(RangeId(range))).is_ok()).count()
+        };
+        assert_eq!(fill(&mut write_limit, 2), FIRST);
+        for range in [3, 4] {
+            let count = fill(&mut write_limit, range);
+            assert_eq!(count, FIRST / 2);
+            let ranges = vec![RangeId(range); count];
+            write_limit.answered(&WriteAnswers { count, ranges, ..WriteAnswers::default() }, TURN);
+        }
+        assert_eq!(fill(&mut write_limit, 2), 0);
     }
 
     #[test]

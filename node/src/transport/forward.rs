@@ -13,17 +13,15 @@ use proto::peer::v1::forward_client::ForwardClient;
 use proto::v1::batch_item::Request;
 use proto::v1::batch_result::Result as Outcome;
 use proto::v1::error_detail::Kind;
-use proto::v1::{
-    BatchItem, BatchResult, Busy, DeadlineExceeded, ErrorDetail, NoLeader, OutcomeUnknown, TooLarge,
-};
+use proto::v1::{BatchItem, BatchResult, Busy, DeadlineExceeded, NoLeader, OutcomeUnknown, TooLarge};
 use raft::{ClusterId, NodeId};
 use tokio::sync::{Notify, OwnedSemaphorePermit, watch};
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 
 use super::{AddressBook, Encrypt, channel, lock};
 use crate::config::PEER_MESSAGE_BYTES;
-use crate::hex;
 use crate::net::{Room, parts_of};
+use crate::{errors, hex};
 
 /// The maximum number of requests in progress to one leader.
 const MAX_UNDER_WAY: usize = 8_192;
@@ -85,7 +83,7 @@ struct Waiting {
 
 impl Waiting {
     fn end(self, kind: Kind, message: &str) {
-        let error = ErrorDetail { message: message.into(), kind: Some(kind), denied: None };
+        let error = errors::of_kind(kind, message);
         (self.then)(BatchResult { id: self.id, result: Some(Outcome::Error(error)) });
     }
 

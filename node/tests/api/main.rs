@@ -4,6 +4,7 @@
 
 mod batch;
 mod random;
+mod ranges;
 mod refusals;
 mod rig;
 mod routing;

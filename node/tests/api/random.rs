@@ -96,7 +96,12 @@ impl Maker {
         let (attempt, consistency, keyspace) = (self.attempt(), self.consistency(), self.keyspace());
         Some(match self.0.random_range(0..9) {
             0 => return None,
-            1 => ProtoRequest::Get(GetRequest { key, consistency, keyspace }),
+            1 => ProtoRequest::Get(GetRequest {
+                omit_timestamp: key.len() % 2 == 1,
+                key,
+                consistency,
+                keyspace,
+            }),
             2 => ProtoRequest::Put(PutRequest { key, value, attempt, keyspace }),
             3 => {
                 let own = if self.one_in(3) { self.bytes() } else { Bytes::new() };

@@ -53,7 +53,7 @@ fn an_empty_node_serves_no_requests_and_reports_its_disk() {
     block_on(async {
         let node = Node::start(data.path(), Nowhere);
         let status = node.handle.status().await.unwrap();
-        assert_eq!((status.identity.member, status.replicas.len()), (None, 0));
+        assert_eq!((status.identity.member, status.first.is_some()), (None, false));
         assert!(status.free_bytes > 0);
         assert_eq!(node.requests.call(get("a")).await, Err(RequestError::NotLeader { leader: None }));
         let voters = vec![(NodeId(1), raft::DiskId(1))];

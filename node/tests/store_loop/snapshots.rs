@@ -19,7 +19,7 @@ fn it_installs_a_snapshot_and_keeps_it() {
             for place in &others {
                 let status = cluster.node(*place).handle.status().await.unwrap();
                 // Far beyond the last entry of the node that is away.
-                logs_are_cut &= status.replicas[0].raft.base.index.0 > 50;
+                logs_are_cut &= status.first.unwrap().raft.base.index.0 > 50;
             }
         }
         cluster.start_node(away);

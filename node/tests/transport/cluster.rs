@@ -108,7 +108,7 @@ fn a_node_that_moved_is_found_and_fetches_a_snapshot() {
             logs_are_cut = true;
             for member in cluster.running() {
                 let status = member.node.handle.status().await.unwrap();
-                logs_are_cut &= status.replicas[0].raft.base.index.0 > 50;
+                logs_are_cut &= status.first.unwrap().raft.base.index.0 > 50;
             }
         }
         // It uses another port. It remembers the addresses of the others, and announces its new one to them.

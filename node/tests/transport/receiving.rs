@@ -52,8 +52,14 @@ fn hello(header: &Header) -> Hello {
 fn envelope(header: Header) -> Bytes {
     let envelope = Envelope { header, messages: Vec::new() };
     let mut bytes = Vec::new();
-    NodeEnvelope { envelope, clock_millis: 0, spare_bytes: 0, supported: ClusterVersion::FIRST }
-        .encode(&mut bytes);
+    NodeEnvelope {
+        envelope,
+        clock_millis: 0,
+        spare_bytes: 0,
+        supported: ClusterVersion::FIRST,
+        notes: Vec::new(),
+    }
+    .encode(&mut bytes);
     bytes.into()
 }
 

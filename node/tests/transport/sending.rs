@@ -32,7 +32,13 @@ fn envelope(to: u64, number: u64, command: &Bytes) -> NodeEnvelope {
     let (from, body) = (ReplicaId(1), Body::Append(append));
     let message = Message { range: RangeId(1), from, to: ReplicaId(to), term: Term(1), body };
     let envelope = Envelope { header: header(to), messages: vec![message] };
-    NodeEnvelope { envelope, clock_millis: number, spare_bytes: 0, supported: ClusterVersion::FIRST }
+    NodeEnvelope {
+        envelope,
+        clock_millis: number,
+        spare_bytes: 0,
+        supported: ClusterVersion::FIRST,
+        notes: Vec::new(),
+    }
 }
 
 fn small(to: u64, number: u64) -> NodeEnvelope {

@@ -1,0 +1,155 @@
+//! The way of a checked request to the store that serves it, and of its answer back.
+
+use std::time::{Duration, Instant};
+
+use access::{Caller, Refusal};
+use proto::v1::batch_item::Request as ProtoRequest;
+use proto::v1::batch_result::Result as ProtoResult;
+use proto::v1::error_detail::Kind;
+use proto::v1::{BatchItem, BatchResult, ErrorDetail};
+use raft::{NodeId, RangeId};
+use store::request::{self, Reply, RequestError, Requester};
+
+use super::convert;
+use super::executor::{Executor, refusal};
+use super::method::Method;
+use crate::errors;
+
+/// How often a request is sent on to the leader that a store has named. Nodes may name each other for a moment.
+const MAX_REDIRECTS: u8 = 3;
+
+/// A request on its way. It only goes to the next node once the one before has said that it did nothing.
+pub(super) struct Journey<F> {
+    pub(super) executor: Executor,
+    pub(super) id: u64,
+    pub(super) method: Method,
+    pub(super) begun: Instant,
+    /// The time that the request may take from `begun` on; 0 for the default.
+    pub(super) deadline_millis: u32,
+    pub(super) caller: Caller,
+    pub(super) by: Requester,
+    /// The version of the rules that allowed the request.
+    pub(super) checked_by: u64,
+    pub(super) range: Option<RangeId>,
+    pub(super) redirects: u8,
+    /// Called with the answer.
+    pub(super) then: F,
+}
+
+impl<F: FnOnce(BatchResult) + Send + 'static> Journey<F> {
+    /// Sends the request to another node, or else to the store of this one.
+    pub(super) fn go(self, other: Option<NodeId>, request: ProtoRequest) {
+        let executor = self.executor.clone();
+        let Some((leader, forwarder)) = other.zip(executor.0.forwarder.as_ref()) else {
+            return self.serve(&executor, request);
+        };
+        let (id, deadline_millis) = (self.id, self.millis_left());
+        let item = |request| BatchItem { id, deadline_millis, request: Some(request) };
+        if !executor.is_split() {
+            // If another node leads by now, the client should learn that.
+            return forwarder.forward(leader, &self.caller, item(request), self.then);
+        }
+        let caller = self.caller.clone();
+        forwarder.forward(leader, &caller, item(request.clone()), move |answer| match &answer.result {
+            Some(ProtoResult::Error(ErrorDetail { kind: Some(Kind::NotLeader(named)), .. })) => {
+                self.redirect(NodeId(named.leader_node), request);
+            }
+            _ => (self.then)(answer),
+        });
+    }
+
+    fn serve(self, executor: &Executor, request: ProtoRequest) {
+        // Kept in case another node leads, or a read has to be checked again. The clone shares keys and values.
+        let kept = (executor.0.forwarder.is_some() || !self.method.is_write()).then(|| request.clone());
+        match convert::request(request) {
+            Ok(request) => {
+                executor
+                    .0
+                    .requests
+                    .send_by(self.by, self.range, request, move |reply| self.served(kept, reply));
+            }
+            Err(error) => self.refuse(error),
+        }
+    }
+
+    fn served(self, kept: Option<ProtoRequest>, reply: request::Result<Reply>) {
+        if let Some(refused) = self.late_refusal(kept.as_ref(), &reply) {
+            self.executor.0.book.guard().tally().refused(&refused);
+            return self.refuse(errors::refused(&refused));
+        }
+        match (reply, kept) {
+            (Ok(reply), kept) => self.answer(kept.as_ref(), reply),
+            (Err(RequestError::NotLeader { leader: Some(leader) }), Some(request))
+                if self.executor.0.forwarder.is_some() =>
+            {
+                self.redirect(leader, request);
+            }
+            (Err(RequestError::SpansRanges { boundary }), _) if !self.may_read(&boundary) => {
+                self.refuse(errors::spans_hidden_split());
+            }
+            (Err(error), _) => {
+                let detail = self.executor.detail(&error);
+                self.refuse(detail);
+            }
+        }
+    }
+
+    /// Follows a hint. Clients are never told the leader of a range, because they would send it all their requests.
+    fn redirect(mut self, leader: NodeId, request: ProtoRequest) {
+        if self.redirects == MAX_REDIRECTS {
+            return self.refuse(errors::detail(&RequestError::NoLeader, |_| None));
+        }
+        self.redirects += 1;
+        let is_other = self.executor.member().is_some_and(|(_, me)| me != leader);
+        self.go(is_other.then_some(leader), request);
+    }
+
+    /// Returns the deadline for the next node.
+    fn millis_left(&self) -> u32 {
+        let patience = match self.deadline_millis {
+            millis if self.redirects == 0 => return millis,
+            0 => self.executor.default_deadline(),
+            millis => Duration::from_millis(millis.into()),
+        };
+        u32::try_from(patience.saturating_sub(self.begun.elapsed()).as_millis()).unwrap_or(u32::MAX).max(1)
+    }
+
+    /// Returns why the caller must not get a reply, although its request was allowed.
+    fn late_refusal(
+        &self,
+        request: Option<&ProtoRequest>,
+        reply: &request::Result<Reply>,
+    ) -> Option<Refusal> {
+        if let Err(RequestError::NotOwner { what }) = reply {
+            return Some(Refusal::NotOwner(self.caller.clone(), what));
+        }
+        // A node that caught up for this read may return what was written after the right was taken away.
+        let guard = self.executor.0.book.guard();
+        let read = request.filter(|_| !self.method.is_write() && guard.has_newer_rules(self.checked_by))?;
+        guard.gate().check(&self.caller, read).err()
+    }
+
+    fn may_read(&self, key: &[u8]) -> bool {
+        self.executor.0.book.guard().gate().first_readable(&self.caller, key) == Some(key)
+    }
+
+    fn answer(self, request: Option<&ProtoRequest>, reply: Reply) {
+        let Some(mut response) =
+            convert::response(self.method, reply, self.executor.0.settings.session_expiry)
+        else {
+            let bug = "the answer does not fit the request: this is a bug, please report it";
+            return self.refuse(errors::invalid(bug));
+        };
+        // The store's timestamp is only right for this key. A snapshot at it could miss writes to other ranges.
+        if let (Some(ProtoRequest::Get(get)), ProtoResult::Get(got)) = (request, &mut response)
+            && get.omit_timestamp
+        {
+            got.timestamp = 0;
+        }
+        (self.then)(BatchResult { id: self.id, result: Some(response) });
+    }
+
+    fn refuse(self, error: ErrorDetail) {
+        (self.then)(refusal(self.id, error));
+    }
+}

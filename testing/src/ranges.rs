@@ -1,0 +1,48 @@
+//! Lists, splits and moves the ranges of a cluster.
+
+use proto::admin::v1::{ListRangesRequest, Range, SplitRangeRequest, TransferRangeRequest};
+
+use crate::{Cluster, NodeProcess, wait_until};
+
+impl NodeProcess {
+    /// Returns all ranges that the node knows, if it answers.
+    pub async fn list_ranges(&self) -> Option<Vec<Range>> {
+        let (mut ranges, mut request) = (Vec::new(), ListRangesRequest::default());
+        loop {
+            let page = self.ranges().list_ranges(request.clone()).await.ok()?.into_inner();
+            ranges.extend(page.ranges);
+            let Some(resume) = page.resume else { return Some(ranges) };
+            request.start = resume;
+        }
+    }
+}
+
+impl Cluster {
+    /// Makes a range start at `key`.
+    pub async fn split(&self, key: &str) {
+        let request = SplitRangeRequest { key: key.to_owned().into() };
+        wait_until("the range is split", async || {
+            for node in &self.nodes {
+                if node.ranges().split_range(request.clone()).await.is_ok() {
+                    return Some(());
+                }
+            }
+            None
+        })
+        .await;
+    }
+
+    /// Makes node `to` the leader of the range that starts at `start`. The cluster may move it again after a while.
+    pub async fn lead_range(&self, start: &str, to: u64) {
+        wait_until("the node leads the range", async || {
+            let range = self.node(to).list_ranges().await?.into_iter().find(|range| range.start == start)?;
+            if ![0, to].contains(&range.leader) {
+                // The leader refuses while a transfer is in progress.
+                let request = TransferRangeRequest { range: range.id, to };
+                let _ = self.node(range.leader).ranges().transfer_range(request).await;
+            }
+            (range.leader == to).then_some(())
+        })
+        .await;
+    }
+}
