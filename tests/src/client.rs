@@ -79,13 +79,13 @@ impl Client {
         for _ in 0..ATTEMPTS {
             let asked = match request {
                 // Sometimes gives up the write and asks for its outcome instead.
-                Request::Write(Write { attempt: Some(attempt), .. }) if maybe && self.one_in(3) => {
-                    Request::Settle(*attempt)
+                Request::Write(write @ Write { attempt: Some(attempt), .. }) if maybe && self.one_in(3) => {
+                    Request::Settle { attempt: *attempt, key: Bytes::copy_from_slice(write.first_key()) }
                 }
                 request => request.clone(),
             };
             let node = self.random.random_range(0..self.nodes.len());
-            let settles = matches!(asked, Request::Settle(_));
+            let settles = matches!(asked, Request::Settle { .. });
             let answer = timeout(self.patience, ask(&mut self.nodes[node], asked)).await;
             match answer.unwrap_or(Err(Failure::Broken)) {
                 Ok(Reply::Settled(Some(outcome))) => return Outcome::Answered(Reply::Write(outcome)),
@@ -107,6 +107,9 @@ impl Client {
                     Failure::Broken | Failure::Reported(Kind::OutcomeUnknown(_) | Kind::DeadlineExceeded(_)),
                 ) => {
                     maybe |= !matches!(request, Request::Read(_));
+                }
+                Err(Failure::SpansRanges(boundary)) => {
+                    return Outcome::Refused(RequestError::SpansRanges { boundary });
                 }
                 Err(Failure::Reported(kind)) => return refused(request, maybe, kind),
             }
@@ -233,6 +236,7 @@ impl Client {
             0 if seen > Timestamp::ZERO => Consistency::Snapshot(seen),
             1 if seen > Timestamp::ZERO => Consistency::Snapshot(Timestamp(seen.0 - 1)),
             2 => Consistency::Stale(Duration::from_millis(self.random.random_range(1..500))),
+            3 | 4 if matches!(query, Query::Get { .. }) => Consistency::Latest,
             _ => Consistency::Linearizable,
         };
         Read { query, consistency }

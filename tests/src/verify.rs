@@ -1,20 +1,23 @@
 //! Checks what the clients saw against what the nodes have on their disks.
 
+use std::collections::BTreeMap;
+
 use node::rocks::{EngineSettings, LogSettings, RocksEngine, RocksLogStore};
-use raft::{Entry, LogIndex, Payload};
+use raft::{Entry, LogIndex, Payload, RangeId};
 use rustix::process::Signal;
 use sim::nodes::check::Check;
-use sim::nodes::history::Outcome;
+use sim::nodes::history::{self, Done, Outcome};
 use sim::nodes::model::Model;
 use sim::nodes::rules::Rules;
-use store::effects::{ClusterVersion, decode};
+use store::effects::{ClusterVersion, Record, decode};
 use store::engine::Engine;
 use store::log_store::{LogReader, LogStore};
 use store::memory::MemoryEngine;
-use store::range::{RangeState, apply, state_hash};
+use store::range::{RangeState, apply, runs, state_hash};
 use store::replica::Settings;
-use store::request::{Limits, RequestError};
+use store::request::{Attempt, Consistency, Limits, Query, Read, Reply, Request, RequestError};
 use store::store::FIRST_RANGE;
+use store::timestamp::Timestamp;
 use testing::{Cluster, NodeProcess, wait_until};
 
 use crate::load::Seen;
@@ -28,7 +31,7 @@ const READ_BYTES: usize = 4 << 20;
 ///
 /// # Panics
 /// Panics if a check fails.
-pub async fn verify(fault: &str, cluster: &mut Cluster, members: &[u64], seen: Seen) {
+pub async fn verify(fault: &str, cluster: &mut Cluster, members: &[u64], mut seen: Seen) {
     let committed = settled(cluster, members).await;
     for member in members {
         cluster.node(*member).signal(Signal::TERM);
@@ -36,23 +39,17 @@ pub async fn verify(fault: &str, cluster: &mut Cluster, members: &[u64], seen: S
     for member in members {
         assert_eq!(cluster.node_mut(*member).wait().await.code(), Some(0), "exit code of node {member}");
     }
-    let logs: Vec<_> = members.iter().map(|member| Log::read(cluster.node(*member))).collect();
+    let stores: Vec<_> = members.iter().map(|member| open_log(cluster.node(*member))).collect();
     let engines: Vec<_> = members.iter().map(|member| open_engine(cluster.node(*member))).collect();
-    let applied = engines.iter().map(|(_, state)| state.applied().position.index.0).max();
-    let end = applied.unwrap_or_default().max(committed);
-    let entries = common(&logs, committed, end);
-
-    let settings = Settings::default();
-    let mut model = Model::default();
-    let mut rules = Rules::new(settings.session_expiry, &settings.limits, settings.retention);
-    for entry in &entries {
-        if let Payload::Command(bytes) = &entry.payload {
-            let effects = decode(bytes).unwrap();
-            let at = effects.timestamp.millis() * 1_000_000;
-            rules.command(at, &effects).unwrap_or_else(|violation| panic!("{fault}: {violation:?}"));
-            model.add(effects);
-        }
+    let mut entries = BTreeMap::new();
+    for (range, committed) in committed {
+        let logs: Vec<_> = stores.iter().map(|store| Log::read(store, range)).collect();
+        let applied = engines.iter().map(|engine| state(engine, range).applied().position.index.0).max();
+        entries.insert(range, common(&logs, committed, applied.unwrap_or_default().max(committed)));
     }
+
+    let (model, rules) = model(fault, &entries);
+    date_plain_gets(&mut seen.history, &model);
     let checked =
         Check { failures_recorded: false, history: &seen.history, model: &model, limits: &Limits::default() }
             .run();
@@ -63,35 +60,88 @@ pub async fn verify(fault: &str, cluster: &mut Cluster, members: &[u64], seen: S
         }
     }
 
-    let empty = MemoryEngine::default();
-    let state = RangeState::load(&empty.view(), FIRST_RANGE, ClusterVersion::NEWEST).unwrap();
-    let expected = replay(&empty, state, &entries);
-    for (member, (engine, state)) in members.iter().zip(engines) {
-        assert_eq!(replay(&engine, state, &entries), expected, "the data of node {member} at index {end}");
+    let expected = replay(&MemoryEngine::default(), &entries);
+    for (member, engine) in members.iter().zip(engines) {
+        assert_eq!(replay(&engine, &entries), expected, "the data of node {member}");
     }
     let (longest, written) = (seen.longest.as_secs_f64(), seen.written);
     crate::say(&format!(
         "{fault}: longest time without a successful write {longest:.2} s; {written} writes, {checked} answers and \
          {} entries checked",
-        entries.len()
+        entries.values().map(Vec::len).sum::<usize>()
     ));
 }
 
-/// Waits until all members have applied everything that is committed now. Returns the commit index.
-async fn settled(cluster: &Cluster, members: &[u64]) -> u64 {
-    let mut committed = 0;
+/// Executes the commands of all ranges in the order of their timestamps.
+fn model(fault: &str, entries: &BTreeMap<RangeId, Vec<Entry>>) -> (Model, Rules) {
+    let mut commands = Vec::new();
+    for (range, entries) in entries {
+        let mut last = Timestamp::ZERO;
+        for entry in entries {
+            let Payload::Command(bytes) = &entry.payload else { continue };
+            let effects = decode(bytes).unwrap();
+            assert!(effects.timestamp > last, "{fault}: {effects:?} follows {last:?} in range {range}");
+            last = effects.timestamp;
+            commands.push((*range, effects));
+        }
+    }
+    commands.sort_by_key(|(_, effects)| effects.timestamp);
+    let (settings, mut model) = (Settings::default(), Model::default());
+    let mut rules = Rules::new(settings.session_expiry, &settings.limits, settings.retention);
+    for (range, effects) in commands {
+        // A write has arrived before it gets its timestamp.
+        if let Some(&Record { session, number, acknowledged_below, .. }) = effects.record() {
+            rules.arrived(&Attempt { session, number, acknowledged_below });
+        }
+        let at = effects.timestamp.millis() * 1_000_000;
+        rules.command_of(range, at, &effects).unwrap_or_else(|violation| panic!("{fault}: {violation:?}"));
+        model.add(effects);
+    }
+    (model, rules)
+}
+
+/// Gives each answer without a timestamp the first one after its request at which it was right.
+fn date_plain_gets(history: &mut [Done], model: &Model) {
+    let seen = history::Seen::new(history);
+    for done in history {
+        if let Request::Read(Read { query: Query::Get { key }, consistency: Consistency::Latest }) =
+            &done.request
+            && let Outcome::Answered(Reply::Value { timestamp, found }) = &mut done.outcome
+        {
+            let before = seen.before(done.invoked);
+            let found = found.as_ref().map(|found| (found.version, &found.value));
+            let mut moments = [before].into_iter().chain(model.commands.range(before..).map(|(at, _)| *at));
+            *timestamp = moments.find(|at| model.get(key, *at) == found).unwrap_or(before);
+        }
+    }
+}
+
+/// Waits until all members have applied everything that is committed now. Returns that index for each range.
+async fn settled(cluster: &Cluster, members: &[u64]) -> BTreeMap<RangeId, u64> {
+    let mut committed = BTreeMap::new();
     for member in members {
-        let status = wait_until("a member answers", async || cluster.node(*member).status().await).await;
-        committed = committed.max(status.commit_index);
+        let (applied, first) =
+            wait_until("a member answers", async || progress(cluster.node(*member)).await).await;
+        for (range, index) in applied.into_iter().chain([(FIRST_RANGE, first)]) {
+            let highest = committed.entry(range).or_default();
+            *highest = index.max(*highest);
+        }
     }
     for member in members {
         wait_until("a member has applied everything", async || {
-            let status = cluster.node(*member).status().await?;
-            (status.applied_index >= committed).then_some(())
+            let (applied, _) = progress(cluster.node(*member)).await?;
+            committed.iter().all(|(range, index)| applied.get(range) >= Some(index)).then_some(())
         })
         .await;
     }
     committed
+}
+
+/// Returns the applied index of each range, and the commit index of the first one.
+async fn progress(node: &NodeProcess) -> Option<(BTreeMap<RangeId, u64>, u64)> {
+    let (ranges, first) = (node.list_ranges().await?, node.status().await?);
+    let applied = ranges.iter().map(|range| (RangeId(range.id), range.applied_index));
+    Some((applied.chain([(FIRST_RANGE, first.applied_index)]).collect(), first.commit_index))
 }
 
 /// The part of the log that a node still has.
@@ -101,11 +151,10 @@ struct Log {
 }
 
 impl Log {
-    fn read(node: &NodeProcess) -> Self {
-        let log = RocksLogStore::open(&node.data().join("log"), &LogSettings::default()).unwrap();
+    fn read(log: &RocksLogStore, range: RangeId) -> Self {
         let reader = log.reader();
         let replicas = reader.replicas().unwrap();
-        let (_, replica) = replicas.iter().find(|(range, _)| *range == FIRST_RANGE).expect("the range");
+        let (_, replica) = replicas.iter().find(|(stored, _)| *stored == range).expect("the range");
         let base = replica.base.last.index.0;
         let mut entries: Vec<Entry> = Vec::new();
         loop {
@@ -113,7 +162,7 @@ impl Log {
             if next > replica.last {
                 return Self { base, entries };
             }
-            entries.extend(reader.entries(FIRST_RANGE, next, replica.last, READ_BYTES).unwrap());
+            entries.extend(reader.entries(range, next, replica.last, READ_BYTES).unwrap());
         }
     }
 
@@ -131,7 +180,8 @@ impl Log {
 fn common(logs: &[Log], committed: u64, end: u64) -> Vec<Entry> {
     assert!(logs.iter().all(|log| log.last() >= committed), "a member lacks committed entries");
     let mut entries = Vec::new();
-    for index in 1..=end {
+    let base = logs.iter().map(|log| log.base).min().unwrap_or_default();
+    for index in base + 1..=end {
         let mut found: Vec<&Entry> = Vec::new();
         for log in logs {
             found.extend(log.get(index));
@@ -147,17 +197,37 @@ fn common(logs: &[Log], committed: u64, end: u64) -> Vec<Entry> {
     entries
 }
 
-fn open_engine(node: &NodeProcess) -> (RocksEngine, RangeState) {
-    let engine = RocksEngine::open(&node.data().join("engine"), &EngineSettings::default()).unwrap();
-    let state = RangeState::load(&engine.view(), FIRST_RANGE, ClusterVersion::NEWEST).unwrap();
-    (engine, state)
+fn open_log(node: &NodeProcess) -> RocksLogStore {
+    RocksLogStore::open(&node.data().join("log"), &LogSettings::default()).unwrap()
 }
 
-/// Applies the entries that an engine does not have yet. Returns the hash of its data.
-fn replay<E: Engine>(engine: &E, mut state: RangeState, entries: &[Entry]) -> [u8; 32] {
-    let applied = usize::try_from(state.applied().position.index.0).unwrap();
-    for step in entries[applied..].chunks(STEP) {
-        engine.write(apply(&mut state, step).unwrap().batch).unwrap();
+fn open_engine(node: &NodeProcess) -> RocksEngine {
+    RocksEngine::open(&node.data().join("engine"), &EngineSettings::default()).unwrap()
+}
+
+fn state<E: Engine>(engine: &E, range: RangeId) -> RangeState {
+    RangeState::load(&engine.view(), range, ClusterVersion::NEWEST).unwrap()
+}
+
+/// Applies the entries that an engine does not have yet. Returns the hash of each range.
+fn replay<E: Engine>(engine: &E, entries: &BTreeMap<RangeId, Vec<Entry>>) -> Vec<[u8; 32]> {
+    // A child has a higher id than its parent.
+    for (range, entries) in entries {
+        let mut state = state(engine, *range);
+        let next = state.applied().position.index.next();
+        let missing = &entries[entries.partition_point(|entry| entry.index < next)..];
+        assert!(
+            missing.first().is_none_or(|entry| entry.index == next),
+            "no member still has entry {next} of range {range}"
+        );
+        for run in missing.chunks(STEP).flat_map(runs) {
+            let mut applied = apply(&mut state, run).unwrap();
+            if let Some(mut child) = applied.child {
+                let created = state.finish_split(&mut child, &engine.view(), &mut applied.batch).unwrap();
+                applied.batch.changes.extend(created.changes);
+            }
+            engine.write(applied.batch).unwrap();
+        }
     }
-    state_hash(&engine.view(), FIRST_RANGE).unwrap()
+    entries.keys().map(|range| state_hash(&engine.view(), *range).unwrap()).collect()
 }

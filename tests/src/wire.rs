@@ -1,5 +1,6 @@
 //! Converts between protobuf messages and the request and reply types that the checkers use.
 
+use bytes::Bytes;
 use prost::Message;
 use proto::v1;
 use proto::v1::condition::Test as AskedTest;
@@ -20,6 +21,8 @@ use tonic::{ConnectError, Status};
 pub(crate) enum Failure {
     /// The node answered with an error.
     Reported(Kind),
+    /// The write has keys on both sides of the split at this key.
+    SpansRanges(Bytes),
     /// The node could not be reached, so the request was not sent.
     NotSent,
     /// The connection broke, so the outcome is unknown.
@@ -29,12 +32,19 @@ pub(crate) enum Failure {
 /// Returns the error detail of a gRPC status, if it has one.
 #[must_use]
 pub fn refusal(status: &Status) -> Option<Kind> {
+    detail(status)?.kind
+}
+
+fn detail(status: &Status) -> Option<v1::ErrorDetail> {
     let rich = tonic_types::Status::decode(status.details()).ok()?;
-    v1::ErrorDetail::decode(rich.details.first()?.value.as_slice()).ok()?.kind
+    v1::ErrorDetail::decode(rich.details.first()?.value.as_slice()).ok()
 }
 
 impl From<Status> for Failure {
     fn from(status: Status) -> Self {
+        if let Some(spans) = detail(&status).and_then(|detail| detail.spans_ranges) {
+            return Self::SpansRanges(spans.boundary);
+        }
         if let Some(kind) = refusal(&status) {
             return Self::Reported(kind);
         }
@@ -57,7 +67,9 @@ pub(crate) async fn ask(kv: &mut KvClient<Channel>, request: Request) -> Result<
             let keyspace = String::new();
             match read.query {
                 Query::Get { key } => {
-                    let reply = kv.get(v1::GetRequest { key, consistency, keyspace }).await?.into_inner();
+                    let omit_timestamp = read.consistency == Consistency::Latest;
+                    let request = v1::GetRequest { key, consistency, omit_timestamp, keyspace };
+                    let reply = kv.get(request).await?.into_inner();
                     let found = reply
                         .value
                         .map(|found| Versioned { value: found.value, version: Timestamp(found.version) });
@@ -89,8 +101,9 @@ pub(crate) async fn ask(kv: &mut KvClient<Channel>, request: Request) -> Result<
             let reply = kv.open_session(v1::OpenSessionRequest::default()).await?.into_inner();
             Reply::Session(Timestamp(reply.session))
         }
-        Request::Settle(attempt) => {
-            let settle = v1::SettleRequest { attempt: Some(wire_attempt(attempt)), keyspace: String::new() };
+        Request::Settle { attempt, key } => {
+            let settle =
+                v1::SettleRequest { attempt: Some(wire_attempt(attempt)), key, keyspace: String::new() };
             Reply::Settled(kv.settle(settle).await?.into_inner().answer.map(outcome))
         }
         request => panic!("clients cannot send {request:?}"),
@@ -99,7 +112,7 @@ pub(crate) async fn ask(kv: &mut KvClient<Channel>, request: Request) -> Result<
 
 fn consistency(consistency: Consistency) -> v1::Consistency {
     let level = match consistency {
-        Consistency::Linearizable => Level::Linearizable(v1::Linearizable {}),
+        Consistency::Linearizable | Consistency::Latest => Level::Linearizable(v1::Linearizable {}),
         Consistency::Snapshot(at) => Level::SnapshotTimestamp(at.0),
         Consistency::Stale(bound) => Level::StaleWithinMillis(bound.as_millis() as u64),
     };

@@ -18,7 +18,7 @@ async fn answers_nothing(node: &NodeProcess) {
     let mut kv = node.kv();
     for level in [Level::Linearizable(Linearizable {}), Level::StaleWithinMillis(600_000)] {
         let consistency = Some(Consistency { level: Some(level) });
-        let request = GetRequest { key: "key-01".into(), consistency, keyspace: String::new() };
+        let request = GetRequest { key: "key-01".into(), consistency, ..GetRequest::default() };
         let answer = kv.get(request).await;
         assert!(answer.is_err(), "a node without its data answered {answer:?}");
     }

@@ -7,6 +7,7 @@ mod full;
 mod kill;
 mod partition;
 mod pause;
+mod ranges;
 mod snapshot;
 mod sync;
 mod upgrade;

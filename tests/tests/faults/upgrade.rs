@@ -3,11 +3,13 @@
 use std::process::{Command, Output};
 
 use process_tests::{Load, released, verify};
+use proto::admin::v1::SplitRangeRequest;
 use testing::{Cluster, Options, wait_until};
+use tonic::Code;
 
-use crate::{alone, cluster_of};
+use crate::{alone, cluster_of, lead};
 
-/// Upgrades the followers first and the leader last, like the operator.
+/// Upgrades the followers first and the leader last, like the operator. Only then can the cluster be split.
 #[tokio::test]
 async fn a_cluster_is_upgraded_node_by_node_under_load() {
     let _alone = alone().await;
@@ -20,6 +22,16 @@ async fn a_cluster_is_upgraded_node_by_node_under_load() {
     load.more(300).await;
     let leader = cluster.leader().await.node;
     for node in [leader % 3 + 1, (leader + 1) % 3 + 1, leader] {
+        if node == leader {
+            // A leader that knows ranges has to wait for the member that does not.
+            let upgraded = leader % 3 + 1;
+            lead(&cluster, upgraded).await;
+            load.more(20).await;
+            let split = SplitRangeRequest { key: "key-12".into() };
+            let refused = cluster.node(upgraded).ranges().split_range(split).await.unwrap_err();
+            assert_eq!(refused.code(), Code::Unimplemented, "{refused:?}");
+            lead(&cluster, leader).await;
+        }
         let process = cluster.node_mut(node);
         assert_eq!(process.stop().await.code(), Some(0));
         process.options.program = None;
@@ -29,6 +41,10 @@ async fn a_cluster_is_upgraded_node_by_node_under_load() {
         })
         .await;
         load.more(300).await;
+    }
+    for key in ["key-12", "bulk-5", "key-20"] {
+        cluster.split(key).await;
+        load.more(100).await;
     }
     let fault = "upgrade from the released version";
     verify(fault, &mut cluster, &[1, 2, 3], load.stop().await).await;
@@ -104,10 +120,36 @@ async fn the_released_kvctl_works_with_this_version() {
         (&["admin", "status"], 0, ""),
         (&["admin", "transfer", "9"], 6, ""),
     ];
-    for (arguments, code, printed) in steps {
-        let output = run(arguments);
-        assert_eq!(output.status.code(), Some(*code), "kvctl {arguments:?}: {output:?}");
-        let text = String::from_utf8(output.stdout).unwrap();
-        assert!(text.contains(printed), "kvctl {arguments:?} printed {text:?}");
+    let check = |steps: &[(&[&str], i32, &str)]| {
+        for (arguments, code, printed) in steps {
+            let output = run(arguments);
+            assert_eq!(output.status.code(), Some(*code), "kvctl {arguments:?}: {output:?}");
+            let text = String::from_utf8(output.stdout).unwrap();
+            assert!(text.contains(printed), "kvctl {arguments:?} printed {text:?}");
+        }
+    };
+    check(steps);
+
+    for key in ["f", "m", "t"] {
+        cluster.split(key).await;
     }
+    for (start, node) in [("", 1), ("f", 2), ("t", 3)] {
+        cluster.lead_range(start, node).await;
+    }
+    let export = format!("{export}-of-ranges");
+    let follower = crate::follower(&cluster).await.to_string();
+    check(&[
+        (&["put", "a", "1"], 0, ""),
+        (&["put", "g", "2"], 0, ""),
+        (&["cas", "z", "3", "--if-absent"], 0, ""),
+        (&["get", "g"], 0, "2"),
+        (&["scan", "--all"], 0, "a\t1\ng\t2\nz\t3"),
+        (&["scan", "--all", "--reverse"], 0, "z\t3\ng\t2\na\t1"),
+        (&["export", &export], 0, ""),
+        (&["del-range", "--all"], 2, ""),
+        (&["del-range", "--prefix", "g"], 0, ""),
+        (&["status"], 0, ""),
+        (&["admin", "status"], 0, ""),
+        (&["admin", "remove", &follower], 0, ""),
+    ]);
 }

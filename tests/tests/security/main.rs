@@ -7,4 +7,5 @@ mod isolation;
 mod matrix;
 mod members;
 mod methods;
+mod ranges;
 mod site;

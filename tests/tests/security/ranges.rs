@@ -1,0 +1,53 @@
+//! Rights on a cluster that has been split. The key of a split is as secret as any other.
+
+use certificates::Purpose;
+use proto::admin::v1::{AccessMode, TlsMode};
+use proto::v1::cluster_client::ClusterClient;
+use proto::v1::condition::Test;
+use proto::v1::{Condition, ErrorDetail, GetRoutesRequest, Route, WriteRequest};
+use testing::wait_until;
+use tonic::Code;
+
+use crate::site::{HOUR, Site, channel, get};
+
+#[tokio::test]
+async fn callers_only_see_the_keys_and_splits_that_they_may_read() {
+    let site = Site::start(3, &[]).await;
+    for key in ["app/m", "bank/secret"] {
+        site.cluster.split(key).await;
+    }
+    let mut policy = site.policy(TlsMode::Permissive, AccessMode::Enforced);
+    policy.grants[0].prefixes.push("cache/".into());
+    site.apply(policy).await;
+
+    let routes = async |name, known_version| {
+        let tls = site.certify("own", name, &Purpose::Client, HOUR);
+        let mut cluster = ClusterClient::new(channel(site.cluster.node(1).client_address(), Some(&tls)));
+        cluster.get_routes(GetRoutesRequest { known_version }).await.unwrap().into_inner()
+    };
+    let expected = [("app/", 1), ("app/m", 2), ("cache/", 3)]
+        .map(|(start, leader)| Route { start: start.into(), leader });
+    wait_until("the routes show the leaders, and are not sent twice", async || {
+        for (start, node) in [("", 1), ("app/m", 2), ("bank/secret", 3)] {
+            site.cluster.lead_range(start, node).await;
+        }
+        let first = routes("app", 0).await;
+        (first.routes == expected && routes("app", first.version).await.routes.is_empty()).then_some(())
+    })
+    .await;
+    assert_eq!(routes("nobody", 0).await.routes, []);
+
+    for node in 1..=3 {
+        let mut app = site.kv(node, "app");
+        wait_until("a read succeeds", async || app.get(get("cache/a")).await.ok()).await;
+        assert_eq!(app.get(get("bank/z")).await.unwrap_err().code(), Code::PermissionDenied);
+        for (keys, shown) in [(["app/a", "app/z"], "app/m"), (["app/z", "cache/a"], "")] {
+            let conditions =
+                keys.map(|key| Condition { key: key.into(), test: Some(Test::Exists(false)) }).into();
+            let refused = app.write(WriteRequest { conditions, ..Default::default() }).await.unwrap_err();
+            let detail: ErrorDetail = client::status_detail(&refused, "kvcluster.v1.ErrorDetail").unwrap();
+            assert_eq!(detail.spans_ranges.unwrap().boundary, shown);
+            assert!(!format!("{refused:?}").contains("secret"), "{refused:?}");
+        }
+    }
+}
