@@ -63,12 +63,13 @@ pub fn canaries<S: Simulation>(arguments: &Arguments) -> bool {
 /// Runs seeds from `base` on until one of them fails.
 fn hunt<S: Simulation>((name, planted): (&'static str, S::Canary), base: u64, most_seeds: u64) -> Found {
     let canary = name;
-    for number in 0..most_seeds {
-        let report = S::run(&Job { canary: Some(planted), ..Job::of(base + number) });
+    let seeds = (base..).filter(|seed| S::is_hunted_in(planted, *seed));
+    for (number, seed) in (0..most_seeds).zip(seeds) {
+        let report = S::run(&Job { canary: Some(planted), ..Job::of(seed) });
         if let Some(violation) = report.violation {
             // The planted bug is not what was found if the seed also fails without it.
-            if let Some(real) = S::run(&Job::of(base + number)).violation {
-                let by = format!("seed {} fails without it: {}", base + number, real.invariant);
+            if let Some(real) = S::run(&Job::of(seed)).violation {
+                let by = format!("seed {seed} fails without it: {}", real.invariant);
                 return Found { canary, seeds: None, by };
             }
             return Found { canary, seeds: Some(number + 1), by: violation.invariant };

@@ -147,6 +147,7 @@ impl World {
             | FaultKind::ShortOfSpace { .. }
             | FaultKind::DataLost { .. }
             | FaultKind::Suspend { .. }
+            | FaultKind::Ranges { .. }
             | FaultKind::Kube { .. } => {}
         }
         Ok(true)

@@ -181,7 +181,7 @@ impl World {
             self.coverage.hit(match change {
                 Change::Reserve { abandon: None } => Mark::Reserve,
                 Change::Reserve { abandon: Some(_) } => Mark::Abandon,
-                Change::AddLearner { .. } => Mark::AddLearner,
+                Change::AddLearner { .. } | Change::AddReplica { .. } => Mark::AddLearner,
                 Change::Promote { .. } => Mark::Promote,
                 Change::Demote { node } if at_leader(node) => Mark::DemoteLeader,
                 Change::Demote { .. } => Mark::Demote,

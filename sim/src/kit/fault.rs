@@ -194,6 +194,63 @@ pub enum KubeFault {
     },
 }
 
+/// A fault that strikes right after a host has applied a split.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Blow {
+    /// All hosts crash.
+    PowerLoss,
+    /// That host crashes.
+    Crash,
+    /// Another host crashes before it learns of the commit, and stays down while logs are cut.
+    Strand,
+    /// The messages of that host no longer arrive.
+    Isolate,
+    /// It loses its disk.
+    Wipe,
+    /// The operator removes the leader of the first range.
+    RemoveLeader,
+}
+
+/// A part of the traffic between nodes.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Traffic {
+    /// All messages of one range are lost.
+    Range,
+    /// The appends of one range are lost, so its leader stays in office but commits nothing.
+    Appends,
+    /// The notes between nodes are late, including the answers of the clock.
+    Notes,
+}
+
+/// Faults specific to clusters that split.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum RangeFault {
+    /// An administrator asks for splits.
+    Split {
+        /// The number of splits.
+        count: usize,
+        /// The fault that follows one of them.
+        then: Option<Blow>,
+    },
+    /// A part of a host's traffic is disturbed.
+    Filter {
+        /// That part.
+        traffic: Traffic,
+        /// Duration of the disturbance.
+        length: u64,
+    },
+    /// The clients start no requests, so ranges come to rest.
+    Idle {
+        /// Duration of the pause.
+        length: u64,
+    },
+    /// A process hands over its ranges and restarts.
+    Resign {
+        /// Time until it stops.
+        after: u64,
+    },
+}
+
 /// A fault. `pick` selects the victim at the moment of injection; times are in nanoseconds.
 #[derive(Clone, Copy, Debug)]
 pub enum FaultKind {
@@ -346,6 +403,13 @@ pub enum FaultKind {
         /// Duration of the sleep.
         length: u64,
     },
+    /// Clusters that split only.
+    Ranges {
+        /// The fault.
+        fault: RangeFault,
+        /// Selects the key, the range and the host.
+        pick: u32,
+    },
     /// Clusters under the planner only.
     Kube {
         /// The fault.
@@ -392,6 +456,10 @@ pub enum Family {
     User,
     Destroy,
     Operator,
+    Split,
+    Filter,
+    Idle,
+    Resign,
 }
 
 /// Faults for groups of cores, with their relative frequencies.
@@ -437,6 +505,18 @@ pub const OF_NODES: [(Family, u64); 20] = [
     (Family::ShortOfSpace, 1),
     (Family::DataLost, 1),
     (Family::Suspend, 2),
+];
+
+/// Additional faults for whole nodes that split, with their relative frequencies.
+pub const OF_RANGES: [(Family, u64); 8] = [
+    (Family::Split, 8),
+    (Family::Filter, 8),
+    (Family::Transfer, 5),
+    (Family::Idle, 2),
+    (Family::Pause, 4),
+    (Family::Rollback, 3),
+    (Family::Member, 1),
+    (Family::Resign, 1),
 ];
 
 /// Faults for clusters under the planner, with their relative frequencies.
@@ -558,6 +638,26 @@ fn draw(rng: &mut Rng, family: Family, election: u64) -> FaultKind {
             FaultKind::Kube { fault: kube(rng, family, election), pick }
         }
         Family::Suspend => FaultKind::Suspend { length: rng.range(58_000, 140_000) * 1_000_000 },
+        Family::Split => {
+            let blows = [
+                Blow::PowerLoss,
+                Blow::PowerLoss,
+                Blow::Crash,
+                Blow::Strand,
+                Blow::Strand,
+                Blow::Isolate,
+                Blow::Wipe,
+                Blow::RemoveLeader,
+            ];
+            let then = rng.per_mille(400).then(|| rng.pick(&blows));
+            FaultKind::Ranges { fault: RangeFault::Split { count: rng.pick(&[1, 1, 1, 3]), then }, pick }
+        }
+        Family::Filter => {
+            let traffic = rng.pick(&[Traffic::Range, Traffic::Range, Traffic::Appends, Traffic::Notes]);
+            FaultKind::Ranges { fault: RangeFault::Filter { traffic, length: length * 3 / 2 }, pick }
+        }
+        Family::Idle => FaultKind::Ranges { fault: RangeFault::Idle { length: election + length }, pick },
+        Family::Resign => FaultKind::Ranges { fault: RangeFault::Resign { after: length / 4 }, pick },
     }
 }
 
@@ -616,12 +716,12 @@ mod tests {
     fn a_schedule_is_sorted_and_every_family_is_drawn() {
         let mut drawn = std::collections::BTreeSet::new();
         for seed in 0..200 {
-            let families = [&OF_GROUPS[..], &OF_NODES, &OF_CLUSTERS][seed as usize % 3];
+            let families = [&OF_GROUPS[..], &OF_NODES, &OF_CLUSTERS, &OF_RANGES][seed as usize % 4];
             let faults = schedule(&mut Rng::new(seed, 9), families, 20, (5, 5_000), 100_000);
             assert_eq!(faults.len(), 20);
             assert!(faults.is_sorted_by_key(|f| f.at));
             drawn.extend(faults.iter().map(|f| format!("{:?}", f.kind).split(' ').next().map(str::to_owned)));
         }
-        assert_eq!(drawn.len(), OF_GROUPS.len() + 5);
+        assert_eq!(drawn.len(), OF_GROUPS.len() + 6);
     }
 }

@@ -23,6 +23,11 @@ pub trait Simulation: 'static {
     /// Returns all bugs that can be planted, with their names on the command line.
     fn canaries() -> Vec<(&'static str, Self::Canary)>;
 
+    /// Returns whether a seed is of the kind that is searched for this bug.
+    fn is_hunted_in(_canary: Self::Canary, _seed: u64) -> bool {
+        true
+    }
+
     /// Returns the fault schedule of a seed.
     fn faults(seed: u64) -> Vec<Fault>;
 

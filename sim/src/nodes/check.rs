@@ -10,8 +10,8 @@ use store::request::{
 };
 use store::timestamp::Timestamp;
 
-use super::history::{Done, Outcome, Seen, timestamp};
-use super::model::{Changes, Model, changes_of, is_invalid};
+use super::history::{Done, Outcome, Seen, earlier, timestamp};
+use super::model::{Changes, Model, changes_of, crosses, is_invalid, within};
 use crate::kit::Violation;
 
 /// A history, and the state to check it against.
@@ -51,6 +51,13 @@ impl Check<'_> {
                     let before = seen.before(done.invoked);
                     let ahead = before <= *latest && latest < timestamp;
                     ensure(ahead, "in the future for a reason", || format!("{done:?}, {before:?} was seen"))?;
+                }
+                Outcome::Refused(RequestError::SpansRanges { boundary }) => {
+                    let spans = self.model.boundaries.contains(boundary)
+                        && matches!(&done.request, Request::Write(write) if crosses(write, boundary));
+                    ensure(spans, "only writes over several ranges are refused as such", || {
+                        format!("{done:?}")
+                    })?;
                 }
                 Outcome::Refused(_) | Outcome::Unknown => {}
             }
@@ -94,7 +101,14 @@ impl Check<'_> {
         let in_time = match read.consistency {
             Consistency::Linearizable => at >= before,
             Consistency::Snapshot(wanted) => at == wanted,
-            Consistency::Stale(bound) => at >= seen.until(done.invoked_at, bound),
+            Consistency::Latest => {
+                at >= self.in_every_range(before) && self.missed(&read.query, at).all(|write| write > before)
+            }
+            Consistency::Stale(bound) => {
+                let time = earlier(done.invoked_at, bound);
+                at >= self.in_every_range(seen.until(done.invoked_at, bound))
+                    && !self.missed(&read.query, at).any(|write| seen.was_shown(write, time))
+            }
         };
         ensure(in_time, "a read shows what was there before it", || format!("{done:?} after {before:?}"))?;
         match (&read.query, reply) {
@@ -108,6 +122,33 @@ impl Check<'_> {
             (Query::Scan(scan), Reply::Page { page, .. }) => self.page(scan, page, at),
             _ => Err(Violation::new("an answer fits its request", format!("{done:?}"))),
         }
+    }
+
+    /// Returns what every range must have applied once `seen` was answered. After a split, the last timestamp of an idle
+    /// range falls behind those of the others.
+    fn in_every_range(&self, seen: Timestamp) -> Timestamp {
+        self.model.split_at.map_or(seen, |split| split.min(seen))
+    }
+
+    /// Returns, for each key of a query, the timestamp of the first write that a read at `at` does not show.
+    fn missed(&self, query: &Query, at: Timestamp) -> impl Iterator<Item = Timestamp> {
+        let (start, end) = match query {
+            Query::Get { key } => (key.clone(), [&key[..], &[0]].concat().into()),
+            Query::Scan(scan) => (scan.start.clone(), scan.end.clone()),
+        };
+        self.model.next_versions(start, end, at)
+    }
+
+    /// Returns whether a page ends where a range does, within the scan and exactly between its rows and the `rest`.
+    fn ends_with_range(&self, scan: &Scan, page: &Page, rest: &[Bytes]) -> bool {
+        page.resume.as_ref().is_some_and(|resume| {
+            let follows = |key: &Bytes| (key >= resume) != scan.reverse;
+            self.model.boundaries.contains(resume)
+                && *resume != scan.start
+                && within(resume, &scan.start, &scan.end)
+                && rest.iter().all(follows)
+                && !page.rows.iter().any(|row| follows(&row.key))
+        })
     }
 
     fn page(&self, scan: &Scan, page: &Page, at: Timestamp) -> Result<(), Violation> {
@@ -134,6 +175,7 @@ impl Check<'_> {
         let rest = &expected[page.rows.len()..];
         match (&page.resume, page.rows.last()) {
             (None, _) => ensure(rest.is_empty(), rule, detail),
+            _ if self.ends_with_range(scan, page, rest) => Ok(()),
             (Some(resume), Some(last)) => {
                 let behind =
                     if scan.reverse { last.key.clone() } else { [&last.key[..], &[0]].concat().into() };
@@ -246,7 +288,11 @@ impl Check<'_> {
             }
             let told = match &done.outcome {
                 outcome if matches!(effects.body, Body::GivenUp(_)) => {
-                    matches!(outcome, Outcome::Refused(RequestError::GivenUp { .. }) | Outcome::Unknown)
+                    matches!(
+                        outcome,
+                        Outcome::Refused(RequestError::GivenUp { .. } | RequestError::SpansRanges { .. })
+                            | Outcome::Unknown
+                    )
                 }
                 Outcome::Answered(Reply::Write(WriteOutcome::Written { timestamp: told, .. })) => {
                     told == timestamp

@@ -2,11 +2,12 @@
 //! known or can no longer be learned.
 
 use bytes::Bytes;
-use raft::NodeId;
+use raft::{NodeId, RoleKind};
 use store::effects::{Effects, Record};
 use store::request::{
     Consistency, Operation, Query, Read, Reply, Request, RequestError, Scan, Write, WriteOutcome,
 };
+use store::store::FIRST_RANGE;
 use store::timestamp::Timestamp;
 
 use super::coverage::Mark;
@@ -45,16 +46,18 @@ struct Op {
 /// A client.
 #[derive(Debug)]
 pub struct Client {
-    pub(super) name: usize,
+    name: usize,
     /// The host that the client takes for the leader.
     leader: usize,
     /// Until the faults end, this client only asks that host.
     pub(super) pinned: bool,
     /// The number of values written so far. Each value is unique.
-    pub(super) writes: u64,
+    writes: u64,
     pub(super) session: Option<Timestamp>,
     /// The number of the next write in the session.
     pub(super) number: u64,
+    /// The key that the last answered write of the session was routed by.
+    last_key: Bytes,
     /// All numbers below this one are acknowledged.
     pub(super) acknowledged: u64,
     /// The last timestamp that the client saw, and a version and value that it saw.
@@ -81,6 +84,7 @@ impl Client {
             writes: 0,
             session: None,
             number: 1,
+            last_key: Bytes::new(),
             acknowledged: 1,
             seen: Timestamp::ZERO,
             version: Timestamp::ZERO,
@@ -92,6 +96,12 @@ impl Client {
             stopped: false,
         };
         (0..plan.clients).map(client).collect()
+    }
+
+    /// Returns a value that nobody has written before.
+    pub fn next_value(&mut self) -> Bytes {
+        self.writes += 1;
+        format!("{}-{}", self.name, self.writes).into()
     }
 
     /// Lets the client follow the leader from now on.
@@ -172,8 +182,14 @@ impl Client {
         }
         if is_numbered(request) {
             self.number += 1;
+            self.last_key = key_of(request);
         }
     }
+}
+
+fn key_of(request: &Request) -> Bytes {
+    let Request::Write(write) = request else { return Bytes::new() };
+    Bytes::copy_from_slice(write.first_key())
 }
 
 fn is_numbered(request: &Request) -> bool {
@@ -195,13 +211,20 @@ impl World {
         if self.clients[client].stopped || !self.clients[client].is_idle() {
             return Ok(());
         }
+        if self.now < self.idle_until {
+            self.queue.push(self.idle_until, Event::Wake { client });
+            return Ok(());
+        }
         let Some(mut request) = self.choose(client) else { return Ok(()) };
         match request {
             Request::ReleaseHold { id } => self.monitor.rules.release(id),
             Request::CloseSession { session } => self.monitor.rules.close(session),
             _ => {}
         }
+        // Only the range of the first write can detect the mistake.
+        let is_detected = !self.plan.splits || self.clients[client].last_key == key_of(&request);
         let reuses_number = self.rng.client.per_mille(40)
+            && is_detected
             && self.clients[client].reuse_number(&mut request, &self.monitor.model);
         self.moments += 1;
         self.operations += 1;
@@ -219,7 +242,23 @@ impl World {
         self.attempt(client)
     }
 
+    /// Points a client to a host that considers itself the leader of the request's range, as a cache of routes would. That
+    /// host may be deposed.
+    fn route(&mut self, client: usize) {
+        let state = &self.clients[client];
+        let Some(op) = state.op.as_ref().filter(|_| self.monitor.is_split() && !state.pinned) else { return };
+        let range = op.request.place().map_or(FIRST_RANGE, |place| self.monitor.range_at(place));
+        let leads = |host: &usize| {
+            self.replica(*host, range).is_some_and(|status| status.raft.role == RoleKind::Leader)
+        };
+        let leaders: Vec<usize> = (0..self.hosts.len()).filter(leads).collect();
+        if op.attempts == 0 && !leaders.is_empty() {
+            self.clients[client].leader = self.rng.client.pick(&leaders);
+        }
+    }
+
     fn attempt(&mut self, client: usize) -> Result<(), Violation> {
+        self.route(client);
         let token = self.token();
         let rng = &mut self.rng.client;
         let state = &mut self.clients[client];
@@ -227,11 +266,14 @@ impl World {
         op.attempts += 1;
         op.token = Some(token);
         let request = match &op.request {
-            Request::Write(Write { attempt: Some(attempt), .. }) if op.settles => Request::Settle(*attempt),
+            Request::Write(Write { attempt: Some(attempt), .. }) if op.settles => {
+                Request::Settle { attempt: *attempt, key: key_of(&op.request) }
+            }
             request => request.clone(),
         };
         let anywhere = match &request {
-            Request::Read(Read { consistency: Consistency::Linearizable, .. }) => 300,
+            Request::Read(Read { consistency: Consistency::Linearizable | Consistency::Latest, .. }) => 300,
+            Request::Read(_) if self.monitor.is_split() => 300,
             Request::Read(_) => 700,
             _ => 0,
         };
@@ -307,7 +349,7 @@ impl World {
 
     /// An answer arrives.
     pub(super) fn reply(&mut self, token: u64, answer: Result<Reply, RequestError>) -> Result<(), Violation> {
-        let Some(client) = self.waiting.remove(&token) else { return Ok(()) };
+        let Some(client) = self.waiting.remove(&token) else { return self.split_answered(token, &answer) };
         let state = &mut self.clients[client];
         let Some(op) = state.op.as_mut().filter(|op| op.token == Some(token)) else { return Ok(()) };
         let error = match answer {
@@ -354,6 +396,13 @@ impl World {
                 op.maybe = true;
                 self.again(client)
             }
+            // A recorded outcome comes first, so this also settles all earlier attempts.
+            RequestError::SpansRanges { .. } if is_numbered(&op.request) && !op.reuses_number => {
+                state.number += 1;
+                self.end(client, Outcome::Refused(error));
+                Ok(())
+            }
+            RequestError::SpansRanges { .. } => self.refused(client, error),
             RequestError::GivenUp { .. } => self.given_up(client),
             RequestError::NeedsUpgrade { .. } if op.settles => {
                 op.settles = false;
@@ -391,7 +440,6 @@ impl World {
             }
             RequestError::Invalid { .. }
             | RequestError::AlreadyAcknowledged { .. }
-            | RequestError::WrongEpoch { .. }
             | RequestError::NotOwner { .. }
             | RequestError::PolicyChanged => {
                 let detail = format!("client {client} receives: {error}");

@@ -2,10 +2,13 @@
 
 use raft::Counters;
 use store::carrier;
+use store::effects::Body;
+use store::replica::ReplicaStatus;
 use store::request::{Consistency, Operation, Read, Reply, Request, RequestError, Write, WriteOutcome};
-use store::store::NodeStatus;
+use store::store::{FIRST_RANGE, NodeStatus};
 
 use super::history::{Done, Outcome};
+use super::model::Model;
 use crate::kit::coverage::{Counts, Table, marks};
 
 marks! {
@@ -93,6 +96,31 @@ marks! {
     TooStale => "client: refused, too stale",
     Invalid => "client: refused, contradictory operations",
     TooLarge => "client: refused, too large",
+    LatestRead => "client: plain get",
+    SpansRanges => "client: refused, keys in several ranges",
+    EmptyPage => "client: empty page at the end of a range",
+    Split => "ranges: split",
+    ManyRanges => "ranges: split into more than eight",
+    PowerLossAtSplit => "ranges: all processes crashed right after a split",
+    WipeAtSplit => "ranges: disk wiped right after a split",
+    SplitOnlyInLog => "ranges: start with a child's log but not its data",
+    SplitOnlyInData => "ranges: start with a child's data but not its log",
+    SplitBySnapshot => "ranges: parent skipped a split by a snapshot",
+    BornBySnapshot => "ranges: child born from a snapshot",
+    UnbornVoted => "ranges: unborn replica seen with a vote",
+    Resting => "ranges: replica seen resting during the faults",
+    RangeMessageLost => "ranges: message of one range lost",
+    NotesLate => "ranges: notes between nodes late",
+    ClockTimeout => "ranges: question to the clock ended without an answer",
+    ChildTransfer => "ranges: leadership transfer of a child requested",
+    ChildRollback => "ranges: disk rolled back, visible only in a child",
+    RetriedAcrossSplit => "ranges: outcome repeated for a write that now spans ranges",
+    Resigned => "ranges: process resigned",
+    ChangedWithRanges => "ranges: members changed",
+    RangesBehind => "ranges: removal refused, ranges have not followed",
+    SessionsUsed => "ranges: use of sessions reported",
+    SessionsForgotten => "ranges: records of sessions dropped",
+    ChildCollected => "ranges: replica of a child seen with a GC threshold",
 }
 
 /// Counts of every mark.
@@ -100,10 +128,12 @@ pub type Coverage = Counts<Mark>;
 
 impl Coverage {
     /// Adds what a store that stops has counted.
-    pub fn add_node(&mut self, status: &NodeStatus) {
+    pub fn add_node(&mut self, status: &NodeStatus, replicas: &[ReplicaStatus]) {
         self.add(Mark::DamagedMessage, status.counters.damaged_messages);
         self.add(Mark::ClockJump, status.counters.clock_jumps);
-        for replica in &status.replicas {
+        self.add(Mark::ClockTimeout, status.counters.clock_timeouts);
+        for replica in replicas {
+            self.hit_if(replica.range != FIRST_RANGE && replica.gc_threshold.0 > 0, Mark::ChildCollected);
             let Counters { elections_won, truncated, .. } = replica.counters;
             self.add(Mark::Elected, elections_won);
             self.add(Mark::Truncated, truncated);
@@ -118,6 +148,14 @@ impl Coverage {
         self.add(Mark::NoSpace, counters.no_space);
     }
 
+    /// Adds what the ranges have logged on their own.
+    pub fn add_commands(&mut self, model: &Model) {
+        for effects in model.commands.values() {
+            self.hit_if(matches!(effects.body, Body::SessionsUsed(_)), Mark::SessionsUsed);
+            self.hit_if(matches!(effects.body, Body::ForgetSessions(_)), Mark::SessionsForgotten);
+        }
+    }
+
     /// Adds what clients met.
     pub fn add_history(&mut self, history: &[Done]) {
         for done in history {
@@ -128,6 +166,7 @@ impl Coverage {
                 (_, Outcome::Refused(RequestError::InTheFuture { .. })) => Mark::InTheFuture,
                 (_, Outcome::Refused(RequestError::TooStale)) => Mark::TooStale,
                 (_, Outcome::Refused(RequestError::Invalid { .. })) => Mark::Invalid,
+                (_, Outcome::Refused(RequestError::SpansRanges { .. })) => Mark::SpansRanges,
                 (_, Outcome::Refused(_)) => continue,
                 (_, Outcome::Answered(Reply::Write(WriteOutcome::ConditionFailed { .. }))) => {
                     Mark::ConditionFailed
@@ -142,9 +181,12 @@ impl Coverage {
                     }
                 }
                 (Request::Write(_), _) => Mark::Written,
-                (_, Outcome::Answered(Reply::Page { page, .. })) if page.resume.is_some() => Mark::Paged,
+                (_, Outcome::Answered(Reply::Page { page, .. })) if page.resume.is_some() => {
+                    if page.rows.is_empty() { Mark::EmptyPage } else { Mark::Paged }
+                }
                 (Request::Read(Read { consistency: Consistency::Snapshot(_), .. }), _) => Mark::SnapshotRead,
                 (Request::Read(Read { consistency: Consistency::Stale(_), .. }), _) => Mark::StaleRead,
+                (Request::Read(Read { consistency: Consistency::Latest, .. }), _) => Mark::LatestRead,
                 (Request::Read(_), _) => Mark::Read,
                 (Request::OpenSession, _) => Mark::Session,
                 (Request::CloseSession { .. }, _) => Mark::SessionClosed,

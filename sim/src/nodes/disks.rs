@@ -3,10 +3,11 @@
 
 use std::sync::Arc;
 
-use raft::{Configuration, DiskId, LogIndex, LogPosition, NodeId, Payload, RoleKind, Term};
+use raft::{Configuration, DiskId, LogIndex, LogPosition, NodeId, Payload, RangeId, RoleKind, Term};
 use store::log_store::{LogReader, LogStore, StoredReplica};
 use store::memory::MemoryEngine;
 use store::range::flushed_applied;
+use store::replica::ReplicaStatus;
 use store::store::FIRST_RANGE;
 
 use super::coverage::Mark;
@@ -19,6 +20,8 @@ use crate::kit::{Condition, Violation, random_disk};
 #[derive(Clone, Copy, Debug)]
 pub struct Watch {
     host: usize,
+    /// The range in which the disk lacks something.
+    range: RangeId,
     /// This leader has been in office since before the rollback.
     leader: NodeId,
     term: Term,
@@ -28,9 +31,22 @@ pub struct Watch {
     end: u64,
 }
 
-fn stored(disk: &Disk) -> Option<StoredReplica> {
+impl Watch {
+    /// Returns whether the leader of this range must recognise the disk of this host.
+    pub fn is_on(&self, host: usize, range: RangeId) -> bool {
+        (self.host, self.range) == (host, range)
+    }
+}
+
+/// Returns what the log store holds for a range.
+pub fn stored(disk: &Disk, range: RangeId) -> Option<StoredReplica> {
     let replicas = disk.log.reader().replicas().ok()?;
-    replicas.into_iter().find(|(range, _)| *range == FIRST_RANGE).map(|(_, stored)| stored)
+    replicas.into_iter().find(|(of, _)| *of == range).map(|(_, stored)| stored)
+}
+
+/// Returns the index up to which the data of a range are durable.
+pub fn flushed(disk: &Disk, range: RangeId) -> LogIndex {
+    flushed_applied(&disk.engine, range).unwrap_or_default().position.index
 }
 
 impl World {
@@ -54,31 +70,56 @@ impl World {
     /// could shrink the group without knowing of the loss.
     pub(crate) fn may_destroy(&self, host: usize) -> bool {
         let Some(node) = self.hosts[host].disk.node() else { return true };
-        let is_doomed = |host: &usize| self.hosts[*host].rolled_back || self.hosts[*host].damaged;
+        let is_doomed = |host: &usize| self.hosts[*host].rolled_back || self.hosts[*host].damaged.is_some();
         let doomed = |other: NodeId| self.address.get(&other).is_some_and(is_doomed);
         !self.operator.is_busy()
             && !self.outside.as_ref().is_some_and(|outside| outside.is_busy)
-            && self.configurations_in_force().iter().all(|(_, configuration)| {
-                let voters = configuration.voters().count();
-                let bad = configuration.voters().filter(|other| {
-                    let member = &configuration.members[other];
-                    *other == node || self.is_gone(*other, member.disk) || doomed(*other)
-                });
-                !configuration.is_voter(node) || bad.count() * 2 < voters
+            && !self.ranges_adapt()
+            && self.monitor.ranges.keys().flat_map(|range| self.configurations_in_force(*range)).all(
+                |(_, configuration)| {
+                    let voters = configuration.voters().count();
+                    let bad = configuration.voters().filter(|other| {
+                        let member = &configuration.members[other];
+                        *other == node || self.is_gone(*other, member.disk) || doomed(*other)
+                    });
+                    !configuration.is_voter(node) || bad.count() * 2 < voters
+                },
+            )
+    }
+
+    /// Returns whether some range is about to change its voters, to follow those of the first range.
+    fn ranges_adapt(&self) -> bool {
+        let differs = |members: &Configuration| !members.voters().eq(self.monitor.first().members.voters());
+        self.monitor.is_split()
+            && self.monitor.ranges.iter().any(|(range, reference)| {
+                let mut in_force = self.configurations_in_force(*range).into_iter();
+                differs(&reference.members)
+                    || in_force.any(|(at, members)| at.index > reference.members_at && differs(&members))
             })
     }
 
-    /// Returns every configuration that some replica considers in force, in memory or on disk.
-    pub(crate) fn configurations_in_force(&self) -> Vec<(LogPosition, Arc<Configuration>)> {
+    /// Counts the splits that only one of the two databases of a starting host has.
+    pub(super) fn count_torn_splits(&mut self, host: usize) {
+        let disk = &self.hosts[host].disk;
+        for (range, _) in self.monitor.children() {
+            let has_log = stored(disk, range).is_some_and(|stored| stored.last > LogIndex::ZERO);
+            let has_data = flushed(disk, range) > LogIndex::ZERO;
+            self.coverage.hit_if(has_log && !has_data, Mark::SplitOnlyInLog);
+            self.coverage.hit_if(has_data && !has_log, Mark::SplitOnlyInData);
+        }
+    }
+
+    /// Returns every configuration that some replica of a range considers in force, in memory or on disk.
+    pub(crate) fn configurations_in_force(&self, range: RangeId) -> Vec<(LogPosition, Arc<Configuration>)> {
         let mut found = Vec::new();
         for host in 0..self.hosts.len() {
-            if let Some(status) = self.status(host) {
+            if let Some(status) = self.replica(host, range) {
                 found.push((status.raft.configuration_at, status.raft.configuration));
             }
             let disk = &self.hosts[host].disk;
-            let Some(stored) = stored(disk) else { continue };
+            let Some(stored) = stored(disk, range) else { continue };
             let first = stored.base.last.index.next();
-            let entries = disk.log.reader().entries(FIRST_RANGE, first, stored.last, usize::MAX);
+            let entries = disk.log.reader().entries(range, first, stored.last, usize::MAX);
             let in_log = entries.unwrap_or_default().into_iter().rev().find_map(|entry| {
                 let at = entry.position();
                 match entry.payload {
@@ -100,7 +141,7 @@ impl World {
         let state = &mut self.hosts[host];
         state.disk = Disk::empty(random_disk(&mut self.rng.identity));
         state.condition = Condition::Fine;
-        (state.rolled_back, state.damaged) = (false, false);
+        (state.rolled_back, state.damaged) = (false, None);
         state.checkpoint = None;
         Ok(())
     }
@@ -108,11 +149,14 @@ impl World {
     /// Stops the process and flips a bit in the log, in a whole record or in a single entry. The restart or a
     /// later use detects the damage.
     pub(crate) fn flip_bit(&mut self, host: usize, pick: u32, down: u64) -> Result<bool, Violation> {
-        let Some(status) = self.status(host).filter(|_| self.may_destroy(host)) else { return Ok(false) };
+        let range = self.some_range(pick);
+        let Some(status) = self.replica(host, range).filter(|_| self.may_destroy(host)) else {
+            return Ok(false);
+        };
         self.crash(host, down)?;
         let disk = &self.hosts[host].disk;
-        let Some(stored) = stored(disk) else { return Ok(false) };
-        let flushed = flushed_applied(&disk.engine, FIRST_RANGE).unwrap_or_default().position.index;
+        let Some(stored) = stored(disk, range) else { return Ok(false) };
+        let flushed = flushed(disk, range);
         let (first, last) = (stored.base.last.index.next(), stored.last);
         // An entry whose damage passes the log's own checksum must be used soon, and other nodes must have
         // it.
@@ -122,18 +166,20 @@ impl World {
             let index = self.rng.fault.range(unused.0, last_unused.0);
             let bit = self.rng.fault.index(1 << 12);
             self.coverage.hit(Mark::EntryFlip);
-            disk.log.flip_bit(FIRST_RANGE, LogIndex(index), bit)
+            disk.log.flip_bit(range, LogIndex(index), bit)
         } else if first <= last {
             let index = self.rng.fault.range(first.0, last.0);
             self.coverage.hit(Mark::LogFlip);
-            disk.log.damage(FIRST_RANGE, LogIndex(index))
+            disk.log.damage(range, LogIndex(index))
         } else {
             false
         };
         self.trace.note(self.now, [18, host as u64, 2, flushed.0], || {
-            format!("the log of h{host} from {first} to {last} is damaged: {hit}; flushed {flushed}")
+            format!("log {range} of h{host} from {first} to {last} is damaged: {hit}; flushed {flushed}")
         });
-        self.hosts[host].damaged |= hit;
+        if hit {
+            self.hosts[host].damaged = Some(range);
+        }
         Ok(hit)
     }
 
@@ -141,73 +187,101 @@ impl World {
     pub(crate) fn lose_data(&mut self, host: usize) -> Result<(), Violation> {
         let Some(copy) = self.hosts[host].checkpoint.take() else { return Ok(()) };
         let free = self.watch.is_none() && self.healing.is_none();
-        if !free || !self.hosts[host].is_live() || self.hosts[host].damaged || !self.may_destroy(host) {
+        if !free
+            || !self.hosts[host].is_live()
+            || self.hosts[host].damaged.is_some()
+            || !self.may_destroy(host)
+        {
             return Ok(());
         }
         self.stop(host)?;
         let disk = &mut self.hosts[host].disk;
-        let Some(stored) = stored(disk).filter(|stored| stored.intent.is_none()) else {
+        let logs = disk.log.reader().replicas().unwrap_or_default();
+        if logs.is_empty() || logs.iter().any(|(_, stored)| stored.intent.is_some()) {
             return self.boot(host);
-        };
+        }
         let nothing = self.rng.fault.per_mille(300);
         disk.engine = if nothing { MemoryEngine::default() } else { copy.engine };
-        let applied = flushed_applied(&disk.engine, FIRST_RANGE).unwrap_or_default().position.index;
-        let lost = nothing || applied < stored.base.last.index;
+        let bases = logs.iter().map(|(range, stored)| (*range, stored.base.last.index));
+        let gaps: Vec<_> = bases.filter(|(range, base)| flushed(disk, *range) < *base).collect();
+        // The log of its parent may still lead to the birth of a range.
+        let lost = nothing || gaps.iter().any(|(range, base)| *base > self.monitor.birth(*range));
         self.coverage.hit_if(lost, Mark::DataLost);
         self.injected += 1;
-        self.hosts[host].rolled_back = lost;
-        self.trace.note(self.now, [18, host as u64, 1, applied.0], || {
-            format!("h{host} starts with data at {applied} and a log after {:?}", stored.base.last)
+        self.hosts[host].rolled_back = lost || !gaps.is_empty();
+        self.trace.note(self.now, [18, host as u64, 1, gaps.len() as u64], || {
+            format!("h{host} starts with older data, which end before the logs {gaps:?}")
         });
         self.boot(host)?;
-        if lost && self.hosts[host].condition != Condition::Lost {
-            let detail = format!("h{host} takes part with data at {applied}, but its log begins later");
+        self.hosts[host].rolled_back = self.hosts[host].condition == Condition::Lost;
+        if lost && !self.hosts[host].rolled_back {
+            let detail = format!("h{host} takes part, but its data end before the logs {gaps:?}");
             return Err(Violation::new("a disk that lost data is recognised", detail));
         }
         Ok(())
     }
 
-    /// Puts back an old copy of a disk if the current leader can recognise it: an earlier boot of this disk
+    /// Puts back an old copy of a disk if a current leader can recognise it: an earlier boot of this disk
     /// acknowledged more in the leader's term, or the leader knows of more boots.
     pub(crate) fn roll_back(&mut self, host: usize) -> Result<(), Violation> {
         let Some(copy) = self.hosts[host].checkpoint.take() else { return Ok(()) };
         let free = self.watch.is_none() && self.healing.is_none();
-        if !free || !self.hosts[host].is_live() || self.hosts[host].damaged || !self.may_destroy(host) {
+        if !free
+            || !self.hosts[host].is_live()
+            || self.hosts[host].damaged.is_some()
+            || !self.may_destroy(host)
+        {
             return Ok(());
         }
-        let Some((leader, status)) = self.leader().filter(|(leader, _)| *leader != host) else {
+        let Some(watch) = self.monitor.ranges.keys().find_map(|range| self.witness(host, *range, &copy))
+        else {
             return Ok(());
         };
-        let node = self.hosts[host].disk.node().unwrap_or_default();
-        let follower = status.followers.iter().find(|follower| follower.node == node);
-        let (Some(follower), Some(old)) = (follower, stored(&copy)) else { return Ok(()) };
-        let lacks = old.hard_state.term < status.term || old.last < follower.matched;
-        let acked_in_this_term = follower.matched > LogIndex::ZERO && old.intent.is_none();
-        let same = copy.node() == Some(node);
-        if !lacks || !acked_in_this_term || !same || !self.hosts[leader].is_live() {
-            return Ok(());
-        }
         self.stop(host)?;
-        self.coverage.hit(Mark::Rollback);
+        self.coverage.hit(if watch.range == FIRST_RANGE { Mark::Rollback } else { Mark::ChildRollback });
         self.injected += 1;
-        self.trace.note(self.now, [18, host as u64, 0, 0], || format!("the disk of h{host} is rolled back"));
+        self.trace.note(self.now, [18, host as u64, 0, 0], || {
+            format!("the disk of h{host} is rolled back: {watch:?}")
+        });
         let state = &mut self.hosts[host];
         state.disk = *copy;
         state.rolled_back = true;
-        let (deadline, end) = (self.now + self.plan.election * 8, self.now + self.plan.election * 30);
-        self.watch = Some(Watch { host, leader: status.node, term: status.term, deadline, end });
+        self.watch = Some(watch);
         self.boot(host)
     }
 
-    /// A store reports that its disk lost data, which may only happen if the disk really did.
-    pub(crate) fn note_lost(&mut self, host: usize) -> Result<(), Violation> {
-        let lost = self.status(host).is_some_and(|status| status.raft.role == RoleKind::LostDisk);
-        if !lost {
+    /// Returns a watch if the leader of a range can recognise this copy of a host's disk.
+    fn witness(&self, host: usize, range: RangeId, copy: &Disk) -> Option<Watch> {
+        let (_, status) = self.leader_of(range).filter(|(leader, _)| *leader != host)?;
+        let node = self.hosts[host].disk.node().filter(|node| copy.node() == Some(*node))?;
+        let follower = status.followers.iter().find(|follower| follower.node == node)?;
+        let old = stored(copy, range).filter(|old| old.last >= self.monitor.birth(range))?;
+        let lacks = old.hard_state.term < status.term || old.last < follower.matched;
+        let acked_in_this_term = follower.matched > LogIndex::ZERO && old.intent.is_none();
+        let (deadline, end) = (self.now + self.plan.election * 8, self.now + self.plan.election * 30);
+        (lacks && acked_in_this_term).then_some(Watch {
+            host,
+            range,
+            leader: status.node,
+            term: status.term,
+            deadline,
+            end,
+        })
+    }
+
+    /// Checks whether a store reports that its disk lost data, which may only happen if the disk really did.
+    pub(crate) fn note_lost(&mut self, host: usize, replicas: &[ReplicaStatus]) -> Result<(), Violation> {
+        let is_lost = |status: &ReplicaStatus| status.raft.role == RoleKind::LostDisk;
+        if !replicas.iter().any(is_lost) {
             return Ok(());
         }
         if !self.hosts[host].rolled_back {
             let detail = format!("h{host} reports that its disk lost data, but the disk is intact");
             return Err(Violation::new("only a lost disk is called lost", detail));
+        }
+        if let Some(status) = replicas.iter().find(|status| !is_lost(status)) {
+            let detail = format!("h{host} still takes part in range {}", status.range);
+            return Err(Violation::new("a lost disk stops all its replicas", detail));
         }
         if self.hosts[host].condition == Condition::Fine {
             self.coverage.hit(Mark::LostDisk);
@@ -231,7 +305,7 @@ impl World {
             let detail = format!("h{host} runs from an older disk, but h{leader} has not reported it");
             return Err(Violation::new("a rolled-back disk is recognised", detail));
         }
-        if self.now >= watch.end || self.office_is_in_doubt(&watch) {
+        if self.now >= watch.end || self.office_is_in_doubt(&watch) || self.others_are_exposed(&watch) {
             self.watch = None;
             self.replace_disk(host)?;
             self.queue.push(self.now + self.plan.election / 2, Event::Boot { host });
@@ -239,11 +313,28 @@ impl World {
         Ok(())
     }
 
+    /// Returns whether another range could use the disk before it is recognised: by a deposed leader whose successor the
+    /// disk has forgotten, or in an election after the first range has accepted the boot.
+    fn others_are_exposed(&self, watch: &Watch) -> bool {
+        self.monitor.ranges.keys().filter(|range| **range != watch.range).any(|range| {
+            let terms =
+                self.hosts.iter().filter_map(|host| Some(stored(&host.disk, *range)?.hard_state.term));
+            let newest = terms.max().unwrap_or_default();
+            (0..self.hosts.len()).filter_map(|host| self.replica(host, *range)).any(|status| {
+                match status.raft.role {
+                    RoleKind::Leader => status.raft.term < newest,
+                    RoleKind::Candidate => watch.range != FIRST_RANGE,
+                    RoleKind::Follower | RoleKind::PreCandidate | RoleKind::LostDisk => false,
+                }
+            })
+        })
+    }
+
     /// Returns whether the watching leader is no longer in office, or a node asks for votes in any term.
     fn office_is_in_doubt(&self, watch: &Watch) -> bool {
         let mut in_office = false;
         for host in 0..self.hosts.len() {
-            let Some(status) = self.status(host).map(|status| status.raft) else { continue };
+            let Some(status) = self.replica(host, watch.range).map(|status| status.raft) else { continue };
             let is_the_leader = status.node == watch.leader && status.term == watch.term;
             match status.role {
                 RoleKind::Leader if is_the_leader => in_office = self.hosts[host].is_live(),

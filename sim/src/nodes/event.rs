@@ -1,9 +1,12 @@
 //! The events of the simulation of whole nodes.
 
+use bytes::Bytes;
 use raft::NodeId;
 use store::carrier::ChunkMessage;
 use store::request::{Reply, Request, RequestError};
 use store::store::{BatchSeq, NodeEnvelope};
+
+use crate::kit::fault::Blow;
 
 /// A packet between two hosts.
 #[derive(Clone, Debug)]
@@ -52,6 +55,12 @@ pub enum Event {
     GiveUp { client: usize, token: u64 },
     /// A fault of the schedule is due.
     Fault(usize),
+    /// The administrator asks for a split, or asks again.
+    Split { key: Bytes },
+    /// A fault follows the split that a host has applied.
+    Blow { host: usize, blow: Blow },
+    /// A process that has resigned stops.
+    Quit { host: usize, process: u64 },
     /// A partition begins, which cuts these directed links.
     Cut { pairs: Vec<(usize, usize)>, length: u64 },
     /// A partition ends.
@@ -94,6 +103,9 @@ impl Event {
             | Event::Reply { .. }
             | Event::GiveUp { .. }
             | Event::Fault(_)
+            | Event::Split { .. }
+            | Event::Blow { .. }
+            | Event::Quit { .. }
             | Event::Cut { .. }
             | Event::Mend(_)
             | Event::Calm

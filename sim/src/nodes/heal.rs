@@ -1,6 +1,7 @@
 //! The end of a run: all faults end, and the nodes must recover on their own.
 
-use raft::Status;
+use raft::{Configuration, RangeId, Status};
+use store::store::FIRST_RANGE;
 
 use super::event::Event;
 use super::world::World;
@@ -16,6 +17,7 @@ const PROGRESS: u64 = 3;
 /// The progress of the recovery.
 #[derive(Clone, Debug)]
 pub struct Healing {
+    since: u64,
     deadline: u64,
     /// For each client, the number of requests answered when the faults ended.
     done_before: Vec<u64>,
@@ -28,11 +30,13 @@ impl World {
     pub(super) fn heal(&mut self) -> Result<(), Violation> {
         self.trace.note(self.now, [19, 0, 0, 0], || "all faults end".to_owned());
         self.net.heal();
+        self.filters.clear();
+        self.idle_until = 0;
         self.net.weather = Weather { loss: 0, duplicate: 0, reorder: 0, straggle: 0, ..self.plan.weather };
         let done_before = self.clients.iter().map(|client| client.done()).collect();
         let patience = if self.outside.is_some() { LONG_PATIENCE } else { PATIENCE };
         let deadline = self.now + self.plan.election * patience;
-        self.healing = Some(Healing { deadline, done_before, settling: false });
+        self.healing = Some(Healing { since: self.now, deadline, done_before, settling: false });
         self.operator.settle();
         self.clients.iter_mut().for_each(super::client::Client::unpin);
         self.free_space()?;
@@ -50,7 +54,7 @@ impl World {
 
     /// Checks whether everything has recovered.
     pub(super) fn check_healed(&mut self) -> Result<(), Violation> {
-        let Some(mut healing) = self.healing.take() else { return Ok(()) };
+        let Some(mut healing) = self.healing.clone() else { return Ok(()) };
         let trouble = if healing.settling { self.unsettled() } else { self.unwell(&healing) };
         match trouble {
             None if healing.settling => self.done = true,
@@ -81,6 +85,12 @@ impl World {
         if let Some((node, _)) = members.find(|(node, member)| self.is_gone(**node, member.disk)) {
             return Some(format!("{node:?}, whose disk is lost, is still a member"));
         }
+        if let Some(key) = self.splits.wanted.first() {
+            return Some(format!("the split at {key:?} is not acknowledged"));
+        }
+        if let Some(range) = self.unproven() {
+            return Some(format!("range {range} has not executed a write"));
+        }
         let stuck = self.clients.iter().zip(&healing.done_before);
         let stuck = stuck.enumerate().find(|(_, (client, before))| client.done() < *before + PROGRESS);
         stuck.map(|(client, _)| format!("client {client} has not had {PROGRESS} requests answered"))
@@ -96,7 +106,53 @@ impl World {
             Some(outside) => outside.trouble.clone(),
             None => self.wrong_size(&leader),
         };
-        trouble.or_else(|| self.behind(&leader))
+        trouble
+            .or_else(|| self.behind(FIRST_RANGE, &leader))
+            .or_else(|| self.monitor.children().find_map(|(range, _)| self.unsettled_child(range, &leader)))
+            .or_else(|| self.miscounted(&leader))
+    }
+
+    /// Returns a range that has yet to execute a write after the end of the faults.
+    pub(super) fn unproven(&self) -> Option<RangeId> {
+        let since = self.healing.as_ref()?.since;
+        self.monitor.children().find(|(_, reference)| reference.written_at < since).map(|(range, _)| range)
+    }
+
+    /// Returns what is missing until a range has the members of the first one, and rests on all of them.
+    fn unsettled_child(&self, range: RangeId, first: &Status) -> Option<String> {
+        let Some((_, leader)) = self.leader_of(range) else {
+            return Some(format!("range {range} has no leader"));
+        };
+        let roles = |of: &Configuration| -> Vec<_> {
+            of.members.iter().map(|(node, member)| (*node, member.role)).collect()
+        };
+        let (found, wanted) = (roles(&leader.configuration), roles(&first.configuration));
+        if found != wanted {
+            return Some(format!("range {range} has the members {found:?}, not {wanted:?}"));
+        }
+        let is_awake = |host: &usize| self.replica(*host, range).is_some_and(|status| !status.is_resting);
+        let awake = self.member_hosts(first).find(is_awake);
+        self.behind(range, &leader).or(awake.map(|host| format!("range {range} does not rest on h{host}")))
+    }
+
+    /// Returns a member whose status or routes do not show that all ranges have settled.
+    fn miscounted(&self, first: &Status) -> Option<String> {
+        let total = self.monitor.children().count();
+        self.member_hosts(first).filter(|_| total > 0).find_map(|host| {
+            let store = self.hosts[host].store.as_ref()?;
+            let (counts, routes) = (store.status(self.hosts[host].now(self.now)).ranges, store.routes());
+            let is_right = counts.is_caught_up()
+                && (counts.total, counts.resting, counts.leaderless, counts.adapting) == (total, total, 0, 0)
+                && routes.len() == total
+                && routes
+                    .iter()
+                    .all(|route| route.leader == self.leader_of(route.range).map(|(_, leader)| leader.node));
+            (!is_right).then(|| format!("h{host} reports {counts:?} and {routes:?}"))
+        })
+    }
+
+    fn member_hosts(&self, leader: &Status) -> impl Iterator<Item = usize> {
+        leader.configuration.members.keys().filter_map(|node| self.address.get(node).copied())
     }
 
     /// Returns how the cluster differs from its target size, as far as there are enough hosts.
@@ -111,18 +167,22 @@ impl World {
         })
     }
 
-    fn behind(&self, leader: &Status) -> Option<String> {
+    fn behind(&self, range: RangeId, leader: &Status) -> Option<String> {
         if leader.applied < leader.last.index {
-            return Some(format!("{:?} has not committed and applied {:?}", leader.node, leader.last));
+            return Some(format!(
+                "{:?} has not committed and applied {:?} of range {range}",
+                leader.node, leader.last
+            ));
         }
         leader.configuration.members.keys().find_map(|node| {
             let Some(host) = self.address.get(node).copied() else {
                 return Some(format!("{node:?} has no host"));
             };
             let fine = self.hosts[host].up && self.hosts[host].condition == Condition::Fine;
-            let applied = self.applied(host);
-            (!fine || applied < leader.last.index)
-                .then(|| format!("{node:?} has applied only {applied:?} of {:?}", leader.last))
+            let applied = self.applied(host, range);
+            (!fine || applied < leader.last.index).then(|| {
+                format!("{node:?} has applied only {applied:?} of {:?} in range {range}", leader.last)
+            })
         })
     }
 }

@@ -1,5 +1,6 @@
 //! Records of client requests and their outcomes.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use store::request::{Consistency, Reply, Request, RequestError, WriteOutcome};
@@ -62,26 +63,41 @@ pub fn timestamp(reply: &Reply) -> Option<Timestamp> {
     }
 }
 
+/// Returns the last time that is `bound` before `time` on every clock.
+pub fn earlier(time: u64, bound: Duration) -> u64 {
+    let bound = bound.as_nanos() as u64;
+    time.saturating_sub(bound + bound / 20 + 1)
+}
+
 /// The highest timestamp that clients had seen, by event and by time.
 pub struct Seen {
     by_event: Vec<(u64, Timestamp)>,
     by_time: Vec<(u64, Timestamp)>,
+    /// The time at which each timestamp was first seen.
+    first: BTreeMap<Timestamp, u64>,
 }
 
 impl Seen {
     /// Collects what the clients of a history saw.
     pub fn new(history: &[Done]) -> Self {
         let (mut highest, mut by_event, mut by_time) = (Timestamp::ZERO, Vec::new(), Vec::new());
+        let mut first = BTreeMap::new();
         let mut in_order: Vec<_> = history.iter().collect();
         in_order.sort_by_key(|done| done.returned);
         for done in in_order {
             if let Some(timestamp) = done.shows_present() {
+                first.entry(timestamp).or_insert(done.returned_at);
                 highest = highest.max(timestamp);
                 by_event.push((done.returned, highest));
                 by_time.push((done.returned_at, highest));
             }
         }
-        Self { by_event, by_time }
+        Self { by_event, by_time, first }
+    }
+
+    /// Returns whether an answer had exactly this timestamp by `time`.
+    pub fn was_shown(&self, timestamp: Timestamp, time: u64) -> bool {
+        self.first.get(&timestamp).is_some_and(|first| *first <= time)
     }
 
     /// Returns the highest timestamp seen before an event.
@@ -92,8 +108,7 @@ impl Seen {
 
     /// Returns the highest timestamp seen at least `bound` before `time`, allowing for clock drift.
     pub fn until(&self, time: u64, bound: Duration) -> Timestamp {
-        let bound = bound.as_nanos() as u64;
-        let time = time.saturating_sub(bound + bound / 20 + 1);
+        let time = earlier(time, bound);
         let count = self.by_time.partition_point(|(returned, _)| *returned <= time);
         count.checked_sub(1).map_or(Timestamp::ZERO, |at| self.by_time[at].1)
     }

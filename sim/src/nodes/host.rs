@@ -1,8 +1,8 @@
 //! A machine: its disk, its clocks and, while its process runs, a store.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
-use raft::{DiskId, LogIndex, NodeId};
+use raft::{DiskId, LogIndex, NodeId, RangeId};
 use store::carrier::Carrier;
 use store::log_store::{LogReader, LogStore};
 use store::memory::{MemoryEngine, MemoryLogReader, MemoryLogStore};
@@ -10,6 +10,7 @@ use store::replica::{Now, SnapshotEvent};
 use store::store::{BatchSeq, Store, StoreCall};
 
 use super::event::Event;
+use super::notes::Told;
 use crate::kit::{Armed, Clock, Condition, Rng};
 
 /// A store on the in-memory storage models.
@@ -96,8 +97,8 @@ pub struct Host {
     pub begun: VecDeque<BatchSeq>,
     /// The number of batches covered by the current sync.
     pub syncing: usize,
-    /// The applied index when it was last checked.
-    pub applied: LogIndex,
+    /// The applied index of each born replica when it was last checked.
+    pub applied: BTreeMap<RangeId, LogIndex>,
     /// The snapshot carrier, which runs beside the store on its own thread.
     pub carrier: Option<NodeCarrier>,
     /// Events from the store that the carrier has not handled yet.
@@ -114,14 +115,16 @@ pub struct Host {
     pub armed: Option<Armed>,
     /// For each host, the process whose connection was last seen.
     pub heard: Vec<u64>,
+    /// What the notes of other nodes have told the process.
+    pub told: Told,
     /// The disk completes nothing before this time.
     pub stalled_until: u64,
     /// The disk is slow until this time.
     pub slow_until: u64,
     /// If set, the disk is about to fail, and the process is then down for this long.
     pub failing: Option<u64>,
-    /// Whether an entry of the log was damaged.
-    pub damaged: bool,
+    /// The range in whose log an entry was damaged.
+    pub damaged: Option<RangeId>,
     /// Whether the disk was rolled back to an older state.
     pub rolled_back: bool,
     /// A copy of the disk for a later rollback.
@@ -147,7 +150,7 @@ impl Host {
             store: None,
             begun: VecDeque::new(),
             syncing: 0,
-            applied: LogIndex::ZERO,
+            applied: BTreeMap::new(),
             carrier: None,
             carrier_events: Vec::new(),
             carrier_calls: Vec::new(),
@@ -156,10 +159,11 @@ impl Host {
             tick_at: 0,
             armed: None,
             heard: vec![0; hosts],
+            told: Told::default(),
             stalled_until: 0,
             slow_until: 0,
             failing: None,
-            damaged: false,
+            damaged: None,
             rolled_back: false,
             checkpoint: None,
         }

@@ -1,13 +1,14 @@
 //! Injects the faults of the schedule into whole nodes, without exceeding the fault model.
 
-use raft::NodeId;
+use raft::{NodeId, RangeId};
 use store::memory::DiskFault;
 use store::store::{AdminRequest, FIRST_RANGE};
 
 use super::coverage::Mark;
 use super::event::Event;
+use super::workload::KEYS;
 use super::world::World;
-use crate::kit::fault::{CrashPoint, FaultKind, Shape};
+use crate::kit::fault::{CrashPoint, FaultKind, RangeFault, Shape};
 use crate::kit::{Armed, Violation};
 
 impl World {
@@ -32,7 +33,7 @@ impl World {
     }
 
     /// Injects a fault. Returns true if it found a victim.
-    fn carry_out(&mut self, kind: FaultKind) -> Result<bool, Violation> {
+    pub(super) fn carry_out(&mut self, kind: FaultKind) -> Result<bool, Violation> {
         match kind {
             FaultKind::CrashMany { mask, down } => self.crash_many(mask, down),
             FaultKind::Partition { shape, pick, length } => Ok(self.partition(shape, pick, length)),
@@ -50,6 +51,17 @@ impl World {
             FaultKind::ShortOfSpace { mask, length } => Ok(self.short_of_space(mask, length)),
             FaultKind::Suspend { length } => {
                 self.suspend(length);
+                Ok(true)
+            }
+            FaultKind::Ranges { fault: RangeFault::Split { count, then }, pick } => {
+                self.want_splits(count, then, pick);
+                Ok(true)
+            }
+            FaultKind::Ranges { fault: RangeFault::Filter { traffic, length }, pick } => {
+                Ok(self.add_filter(traffic, pick, length))
+            }
+            FaultKind::Ranges { fault: RangeFault::Idle { length }, .. } => {
+                self.idle_until = self.now + length;
                 Ok(true)
             }
             FaultKind::Kube { fault, pick } => {
@@ -70,6 +82,7 @@ impl World {
             | FaultKind::Drift { pick, .. }
             | FaultKind::WallJump { pick }
             | FaultKind::Campaign { pick }
+            | FaultKind::Ranges { fault: RangeFault::Resign { .. }, pick }
             | FaultKind::SlowDisk { pick, .. }
             | FaultKind::DataLost { pick, .. } => match self.victim(pick, kind) {
                 Some(host) => self.strike(host, pick, kind),
@@ -79,7 +92,7 @@ impl World {
     }
 
     /// Injects a fault into one host. Returns true if it took effect.
-    fn strike(&mut self, host: usize, pick: u32, kind: FaultKind) -> Result<bool, Violation> {
+    pub(super) fn strike(&mut self, host: usize, pick: u32, kind: FaultKind) -> Result<bool, Violation> {
         match kind {
             // Entries are applied to the data in one batch, so a crash around that is the same as a crash at
             // any moment.
@@ -110,6 +123,7 @@ impl World {
                 self.hosts[host].paused = true;
                 self.queue.push(self.now + length, Event::Resume { host });
                 self.coverage.hit(Mark::Pause);
+                self.probe_reads(host);
             }
             FaultKind::LaneStall { lane, length, .. } => {
                 let Some(other) = self.victims().into_iter().find(|other| *other != host) else {
@@ -169,9 +183,24 @@ impl World {
                 state.wall = state.wall.saturating_add(self.rng.fault.below(far * 2)).saturating_sub(far);
                 self.coverage.hit(Mark::WallJump);
             }
+            FaultKind::Ranges { fault: RangeFault::Resign { after }, .. } => {
+                self.queue.push(self.now + after, Event::Quit { host, process: self.hosts[host].process });
+                self.coverage.hit(Mark::Resigned);
+                self.admin(host, AdminRequest::Resign)?;
+            }
             _ => return Ok(false),
         }
         Ok(true)
+    }
+
+    /// Returns a range to inject a fault into: mostly one that clients use, or the one with the clock.
+    pub(super) fn some_range(&self, pick: u32) -> RangeId {
+        let (ranges, which) = (&self.monitor.ranges, pick as usize >> 2 & 0x3f);
+        match pick & 3 {
+            0 => FIRST_RANGE,
+            1 => ranges.keys().nth(which % ranges.len()).copied().unwrap_or(FIRST_RANGE),
+            _ => self.monitor.range_of(KEYS[which % self.plan.keys]),
+        }
     }
 
     /// Returns a running host to inject the fault into.
@@ -180,7 +209,7 @@ impl World {
         // is cut off without knowing it.
         let rarely = !matches!(kind, FaultKind::Fade { .. } | FaultKind::Pause { .. });
         if pick & (if rarely { 0x300 } else { 0x100 }) == 0
-            && let Some((leader, _)) = self.leader()
+            && let Some((leader, _)) = self.leader_of(self.some_range(pick))
         {
             return Some(leader);
         }
@@ -201,11 +230,12 @@ impl World {
     }
 
     fn transfer(&mut self, pick: u32) -> Result<bool, Violation> {
-        let Some((host, status)) = self.leader() else { return Ok(false) };
+        let range = self.some_range(pick);
+        let Some((host, status)) = self.leader_of(range) else { return Ok(false) };
         let voters: Vec<NodeId> = status.configuration.voters().filter(|node| *node != status.node).collect();
         let Some(to) = voters.get((pick >> 8) as usize % voters.len().max(1)) else { return Ok(false) };
-        self.coverage.hit(Mark::Transfer);
-        self.admin(host, AdminRequest::Transfer { range: FIRST_RANGE, to: *to })?;
+        self.coverage.hit(if range == FIRST_RANGE { Mark::Transfer } else { Mark::ChildTransfer });
+        self.admin(host, AdminRequest::Transfer { range, to: *to })?;
         Ok(true)
     }
 

@@ -10,30 +10,39 @@
 //!   operator   membership changes; belonging: mistakes of administrators, and removed nodes;
 //!              outside: an external driver that replaces the operator
 //!   inject     faults; disks: faults that destroy disks; heal: the end of the faults
+//!   splits     splits, and faults right around them; filters: faults in the traffic of one range
+//!   observe    checks the replicas of a host after each of its steps; births: rules that protect children
+//!   notes      checks the notes between nodes; probes: requests at the worst moments
 //!   monitor    compares every replica with a reference state machine that no fault affects
-//!   rules      invariants of the log; check: replays the histories by timestamp on a model map
+//!   rules      invariants of the logs; check: replays the histories by timestamp on a model map
 //!   tails      the parts of the log that leaders keep for followers that catch up
 //! ```
 
 mod belonging;
+mod births;
 pub mod check;
 mod client;
 mod coverage;
 mod disks;
 mod event;
+mod filters;
 mod heal;
 pub mod history;
 pub(crate) mod host;
 mod inject;
 pub mod model;
 mod monitor;
+mod notes;
+mod observe;
 mod operator;
 pub(crate) mod outside;
 pub(crate) mod plan;
+mod probes;
 mod process;
 pub mod rules;
 mod shell;
 mod snapshot;
+mod splits;
 mod tails;
 mod workload;
 pub(crate) mod world;
@@ -60,6 +69,11 @@ impl Simulation for Nodes {
 
     fn canaries() -> Vec<(&'static str, Canary)> {
         Canary::ALL.iter().map(|canary| (canary.name(), *canary)).collect()
+    }
+
+    fn is_hunted_in(canary: Canary, seed: u64) -> bool {
+        // The bugs that need several ranges come last.
+        Plan::splits(seed) == (canary as usize >= Canary::ClockUnconfirmed as usize)
     }
 
     fn faults(seed: u64) -> Vec<Fault> {

@@ -1,6 +1,6 @@
 //! A model of the stored data: every version ever written, by key and timestamp, including collected ones.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use store::effects::{Body, Effects};
@@ -16,9 +16,14 @@ pub struct Model {
     keys: BTreeMap<Bytes, BTreeMap<Timestamp, Option<Bytes>>>,
     /// The executed commands, by timestamp.
     pub commands: BTreeMap<Timestamp, Effects>,
+    /// The timestamp of the first split, which moves all keys out of the first range.
+    pub split_at: Option<Timestamp>,
+    /// The keys of all later splits.
+    pub boundaries: BTreeSet<Bytes>,
 }
 
-fn within(key: &[u8], start: &[u8], end: &[u8]) -> bool {
+/// Returns whether a key is in a span. An empty `end` is no bound.
+pub fn within(key: &[u8], start: &[u8], end: &[u8]) -> bool {
     start <= key && (end.is_empty() || key < end)
 }
 
@@ -38,6 +43,21 @@ pub fn is_invalid(write: &Write) -> bool {
     operations.iter().any(|one| operations.iter().any(|other| contradict(one, other)))
 }
 
+/// Returns whether a write names keys on both sides of a boundary.
+pub fn crosses(write: &Write, boundary: &Bytes) -> bool {
+    let mut sides: BTreeSet<bool> =
+        write.conditions.iter().map(|condition| condition.key >= boundary).collect();
+    for operation in &write.operations {
+        match operation {
+            Operation::Put { key, .. } | Operation::Delete { key } => sides.extend([key >= boundary]),
+            Operation::DeleteRange { start, end } => {
+                sides.extend([start >= boundary, start >= boundary || end.is_empty() || end > boundary]);
+            }
+        }
+    }
+    sides.len() > 1
+}
+
 /// Returns the changes that a command made.
 pub fn changes_of(effects: &Effects) -> Changes {
     match &effects.body {
@@ -54,6 +74,13 @@ impl Model {
         for (key, value) in changes_of(&effects) {
             self.keys.entry(key).or_default().insert(effects.timestamp, value);
         }
+        match &effects.body {
+            Body::Split(_) if self.split_at.is_none() => self.split_at = Some(effects.timestamp),
+            Body::Split(split) => {
+                self.boundaries.insert(split.key.clone());
+            }
+            _ => {}
+        }
         self.commands.insert(effects.timestamp, effects);
     }
 
@@ -61,6 +88,12 @@ impl Model {
     pub fn get(&self, key: &[u8], at: Timestamp) -> Option<(Timestamp, &Bytes)> {
         let (version, value) = self.keys.get(key)?.range(..=at).next_back()?;
         Some((*version, value.as_ref()?))
+    }
+
+    /// Returns the first version after `at` of each key in a span.
+    pub fn next_versions(&self, start: Bytes, end: Bytes, at: Timestamp) -> impl Iterator<Item = Timestamp> {
+        let keys = self.keys.range(start..).take_while(move |(key, _)| end.is_empty() || **key < end);
+        keys.filter_map(move |(_, versions)| Some(*versions.range(Timestamp(at.0 + 1)..).next()?.0))
     }
 
     /// Returns the keys that have a value at a timestamp, in order.

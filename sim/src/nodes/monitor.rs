@@ -1,40 +1,119 @@
-//! Watches the log as it is applied, and compares every replica with a reference state machine that applies
-//! the same entries and is never subject to faults.
+//! Watches the logs of all ranges as they are applied, and compares every replica with a reference state machine that
+//! applies the same entries and is never subject to faults.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use raft::{Entry, LogIndex, LogPosition, Payload, RangeId};
+use raft::{Configuration, Entry, LogIndex, LogPosition, NodeId, Payload, RangeId, Term};
 use store::canary;
-use store::effects::decode;
+use store::effects::{Body, Effects, decode};
 use store::engine::Engine;
 use store::memory::{MemoryEngine, MemoryView};
-use store::range::{RangeState, apply, state_hash};
+use store::range::{Descriptor, RangeState, apply, state_hash};
 use store::replica::Settings;
+use store::request::Place;
 use store::store::FIRST_RANGE;
 
-use super::model::Model;
+use super::model::{Model, within};
 use super::rules::Rules;
 use crate::kit::Violation;
 
 /// Everything that any host has applied.
 #[derive(Debug)]
 pub struct Monitor {
-    /// The invariants of the log.
+    /// The invariants of the logs.
     pub rules: Rules,
     /// All versions ever written.
     pub model: Model,
-    entries: Vec<Entry>,
-    state: RangeState,
+    /// The references of all ranges.
+    pub ranges: BTreeMap<RangeId, Reference>,
     engine: MemoryEngine,
-    /// The state after each entry.
+}
+
+/// Everything that any host has applied of one range.
+#[derive(Debug)]
+pub struct Reference {
+    /// The position that the log begins after.
+    pub birth: LogPosition,
+    /// The last applied configuration.
+    pub members: Arc<Configuration>,
+    /// The index of that configuration.
+    pub members_at: LogIndex,
+    /// The time at which the last write was applied.
+    pub written_at: u64,
+    entries: Vec<Entry>,
+    /// The state after the last entry.
+    pub state: RangeState,
+    /// The state at the birth, and after each entry.
     views: Vec<MemoryView>,
     hashes: BTreeMap<LogIndex, [u8; 32]>,
 }
 
-const RANGE: RangeId = FIRST_RANGE;
-
 fn broken(rule: &str, detail: impl ToString) -> Violation {
     Violation::new(rule, detail.to_string())
+}
+
+fn unknown(host: usize, range: RangeId) -> Violation {
+    broken("a range begins with a split", format!("h{host} has data of range {range}"))
+}
+
+impl Reference {
+    fn new(state: RangeState, members: Arc<Configuration>, view: MemoryView) -> Self {
+        let birth = state.applied().position;
+        let (entries, hashes) = Default::default();
+        Self {
+            birth,
+            members,
+            members_at: birth.index,
+            written_at: 0,
+            entries,
+            state,
+            views: vec![view],
+            hashes,
+        }
+    }
+
+    /// Returns the last index that any host has applied.
+    pub fn last(&self) -> LogIndex {
+        self.state.applied().position.index
+    }
+
+    /// Returns the last term in which any host has applied an entry.
+    pub fn term(&self) -> Term {
+        self.state.applied().position.term
+    }
+
+    /// Returns the last descriptor that any host has applied.
+    pub fn descriptor(&self) -> &Descriptor {
+        self.state.descriptor()
+    }
+
+    fn has(&self, key: &[u8]) -> bool {
+        within(key, &self.descriptor().start, &self.descriptor().end)
+    }
+
+    fn entry(&self, index: LogIndex) -> Option<&Entry> {
+        self.entries.get(index.0.checked_sub(self.birth.index.0 + 1)? as usize)
+    }
+
+    /// Checks a command against the keys and the members of the range.
+    fn command(&mut self, now: u64, effects: &Effects) -> Result<(), Violation> {
+        match &effects.body {
+            Body::Written(written) => {
+                self.written_at = now;
+                if !written.changes.iter().all(|change| self.has(&change.key)) {
+                    let detail = format!("{effects:?} in {:?}", self.descriptor());
+                    return Err(broken("a range writes only its own keys", detail));
+                }
+            }
+            Body::Split(split) if !split.configuration.voters().eq(self.members.voters()) => {
+                let detail = format!("{effects:?} in a range with {:?}", self.members);
+                return Err(broken("a child begins with the voters of its parent", detail));
+            }
+            _ => {}
+        }
+        Ok(())
+    }
 }
 
 impl Monitor {
@@ -44,81 +123,170 @@ impl Monitor {
     /// Fails if the empty state cannot be loaded.
     pub fn new(settings: &Settings) -> Result<Self, Violation> {
         let engine = MemoryEngine::default();
-        let state = RangeState::load(&engine.view(), RANGE, settings.supported);
+        let state = RangeState::load(&engine.view(), FIRST_RANGE, settings.supported);
+        let state = state.map_err(|error| broken("an empty state is sound", error))?;
         Ok(Self {
             rules: Rules::new(settings.session_expiry, &settings.limits, settings.retention),
             model: Model::default(),
-            entries: Vec::new(),
-            state: state.map_err(|error| broken("an empty state is sound", error))?,
-            views: vec![engine.view()],
+            ranges: BTreeMap::from([(FIRST_RANGE, Reference::new(state, Arc::default(), engine.view()))]),
             engine,
-            hashes: BTreeMap::new(),
         })
     }
 
-    /// Returns the last index that any host has applied.
-    pub fn last(&self) -> LogIndex {
-        LogIndex(self.entries.len() as u64)
+    /// Returns the reference of the first range.
+    pub fn first(&self) -> &Reference {
+        &self.ranges[&FIRST_RANGE]
     }
 
-    /// Returns all entries that any host has applied, from the first one on.
+    /// Returns the ranges that splits have created.
+    pub fn children(&self) -> impl Iterator<Item = (RangeId, &Reference)> {
+        self.ranges.iter().skip(1).map(|(range, reference)| (*range, reference))
+    }
+
+    /// Returns whether any host has applied a split.
+    pub fn is_split(&self) -> bool {
+        self.ranges.len() > 1
+    }
+
+    /// Returns the range that has a key.
+    pub fn range_of(&self, key: &[u8]) -> RangeId {
+        self.range_at(Place::at(key))
+    }
+
+    /// Returns the range that a request for this place is routed to.
+    pub fn range_at(&self, place: Place<'_>) -> RangeId {
+        self.children()
+            .find(|(_, reference)| reference.descriptor().contains(place))
+            .map_or(FIRST_RANGE, |(range, _)| range)
+    }
+
+    /// Returns the index that the log of a range begins after.
+    pub fn birth(&self, range: RangeId) -> LogIndex {
+        self.ranges.get(&range).map_or(LogIndex::ZERO, |reference| reference.birth.index)
+    }
+
+    /// Returns all entries of the first range that any host has applied, from the first one on.
     pub fn entries(&self) -> &[Entry] {
-        &self.entries
+        &self.first().entries
     }
 
     /// A host has applied an entry.
     ///
     /// # Errors
     /// Fails if other hosts applied another entry there, or if the entry violates an invariant.
-    pub fn applied(&mut self, now: u64, host: usize, entry: &Entry) -> Result<(), Violation> {
-        let at = entry.index.0 as usize;
-        if let Some(known) = at.checked_sub(1).and_then(|at| self.entries.get(at)) {
+    pub fn applied(&mut self, now: u64, host: usize, range: RangeId, entry: &Entry) -> Result<(), Violation> {
+        let reference = self.ranges.get_mut(&range).ok_or_else(|| unknown(host, range))?;
+        if let Some(known) = reference.entry(entry.index) {
             if known != entry {
-                let detail = format!("h{host} applied {entry:?}, but others applied {known:?}");
+                let detail =
+                    format!("h{host} applied {entry:?} in range {range}, but others applied {known:?}");
                 return Err(broken("all apply the same entries", detail));
             }
             return Ok(());
         }
-        if at != self.entries.len() + 1 {
-            let detail = format!("h{host} applied {at}, but nobody {}", self.entries.len() + 1);
+        let next = reference.last().next();
+        if entry.index != next {
+            let detail = format!("h{host} applied {} in range {range}, but nobody {next}", entry.index);
             return Err(broken("entries are applied in order", detail));
         }
-        if let Payload::Command(bytes) = &entry.payload {
-            let effects = canary::without(|| decode(bytes));
-            let effects = effects.map_err(|error| broken("applied commands can be decoded", error))?;
-            self.rules.command(now, &effects)?;
-            self.model.add(effects);
+        match &entry.payload {
+            Payload::Command(bytes) => {
+                let effects = canary::without(|| decode(bytes));
+                let effects = effects.map_err(|error| broken("applied commands can be decoded", error))?;
+                reference.command(now, &effects)?;
+                self.rules.command_of(range, now, &effects)?;
+                if let Some(other) = self.model.commands.get(&effects.timestamp) {
+                    return Err(broken("a timestamp has one command", format!("{other:?} and {effects:?}")));
+                }
+                self.model.add(effects);
+            }
+            Payload::Configuration(members) => {
+                (reference.members, reference.members_at) = (Arc::clone(members), entry.index);
+                self.check_voters()?;
+            }
+            Payload::Noop => {}
         }
-        let applied = canary::without(|| apply(&mut self.state, std::slice::from_ref(entry)));
-        let applied = applied.map_err(|error| broken("committed entries can be applied", error))?;
+        canary::without(|| self.follow(host, range, entry))
+    }
+
+    /// Applies an entry to the reference of its range.
+    fn follow(&mut self, host: usize, range: RangeId, entry: &Entry) -> Result<(), Violation> {
+        let reference = self.ranges.get_mut(&range).ok_or_else(|| unknown(host, range))?;
+        let applied = apply(&mut reference.state, std::slice::from_ref(entry));
+        let mut applied = applied.map_err(|error| broken("committed entries can be applied", error))?;
+        if let Some(child) = &mut applied.child {
+            let created = reference.state.finish_split(child, &self.engine.view(), &mut applied.batch);
+            applied.batch.changes.extend(created.map_err(|error| broken("the model works", error))?.changes);
+        }
         self.engine.write(applied.batch).map_err(|error| broken("the model works", error))?;
-        self.entries.push(entry.clone());
-        self.views.push(self.engine.view());
+        reference.entries.push(entry.clone());
+        reference.views.push(self.engine.view());
+        let Some(child) = applied.child else { return Ok(()) };
+        let inherited = |of: &RangeState| (of.gc_threshold(), of.cluster_version(), of.applied().timestamp);
+        if inherited(&child) != inherited(&reference.state) {
+            return Err(broken("a child begins with the state of its parent", format!("{child:?}")));
+        }
+        let members = Arc::clone(&reference.members);
+        self.ranges.insert(child.range(), Reference::new(child, members, self.engine.view()));
+        self.check_tiling()
+    }
+
+    fn check_tiling(&self) -> Result<(), Violation> {
+        let mut all: Vec<_> = self.ranges.values().map(Reference::descriptor).collect();
+        all.sort_by_key(|descriptor| &descriptor.start);
+        let meet = |pair: &[&Descriptor]| pair[0].start < pair[0].end && pair[0].end == pair[1].start;
+        let is_open = all[0].start.is_empty() && all[all.len() - 1].end.is_empty();
+        if !is_open || !all.windows(2).all(meet) {
+            return Err(broken("every key has exactly one range", format!("{all:?}")));
+        }
         Ok(())
     }
 
-    /// Compares the state hash of a host at `position` with the reference state.
+    /// The disk of a node is deleted once it has left the first range, so no quorum may depend on it.
+    fn check_voters(&self) -> Result<(), Violation> {
+        let has_left = |node: &NodeId| !self.first().members.members.contains_key(node);
+        for (range, reference) in self.children() {
+            if let Some(node) = reference.members.voters().find(has_left) {
+                let detail = format!("node {node} is a voter of range {range}");
+                return Err(broken("a node leaves only when it votes nowhere", detail));
+            }
+        }
+        Ok(())
+    }
+
+    /// Compares the state hash of a replica at `position` with the reference state.
     ///
     /// # Errors
     /// Fails if they differ.
-    pub fn compare(&mut self, host: usize, position: LogPosition, found: &[u8; 32]) -> Result<(), Violation> {
-        let index = position.index;
-        let (at, rule) = (index.0 as usize, "equal state at an equal index");
-        let term = at.checked_sub(1).map(|at| self.entries.get(at).map(|entry| entry.term));
-        let Some(view) = self.views.get(at).filter(|_| term.is_none_or(|term| term == Some(position.term)))
-        else {
-            return Err(broken(rule, format!("h{host} is at {position:?}, which is not in the log")));
-        };
-        let expected = match self.hashes.get(&index) {
+    pub fn compare(
+        &mut self,
+        host: usize,
+        range: RangeId,
+        position: LogPosition,
+        found: &[u8; 32],
+    ) -> Result<(), Violation> {
+        let reference = self.ranges.get_mut(&range).ok_or_else(|| unknown(host, range))?;
+        let (index, rule) = (position.index, "equal state at an equal index");
+        if reference.entry(index).map_or(reference.birth, Entry::position) != position {
+            return Err(broken(
+                rule,
+                format!("h{host} is at {position:?}, which is not in the log of range {range}"),
+            ));
+        }
+        let expected = match reference.hashes.get(&index) {
             Some(hash) => *hash,
             None => {
-                let hash = canary::without(|| state_hash(view, RANGE));
+                let view = &reference.views[(index.0 - reference.birth.index.0) as usize];
+                let hash = canary::without(|| state_hash(view, range));
                 hash.map_err(|error| broken("the model can be read", error))?
             }
         };
-        self.hashes.insert(index, expected);
+        reference.hashes.insert(index, expected);
         if expected != *found {
-            return Err(broken(rule, format!("the state of h{host} at {index} differs from the reference")));
+            return Err(broken(
+                rule,
+                format!("range {range} of h{host} at {index} differs from the reference"),
+            ));
         }
         Ok(())
     }

@@ -117,11 +117,18 @@ impl World {
             return;
         }
         match answer {
-            Ok(AdminReply::Changed(result)) if result.error.is_none() => self.coverage.hit(Mark::Changed),
+            Ok(AdminReply::Changed(result)) if result.error.is_none() => {
+                self.coverage.hit(if self.monitor.is_split() {
+                    Mark::ChangedWithRanges
+                } else {
+                    Mark::Changed
+                });
+            }
             Ok(AdminReply::Changed(result)) => {
                 let lost = matches!(result.error, Some(ChangeError::LeadershipLost));
                 self.coverage.hit_if(lost, Mark::ChangeLost);
             }
+            Err(AdminError::RangesBehind { .. }) => self.coverage.hit(Mark::RangesBehind),
             Err(_) => self.coverage.hit(Mark::ChangeRefused),
             Ok(_) => {}
         }
@@ -134,7 +141,7 @@ impl World {
             return Some(vec![Change::Remove { node: *gone }]);
         }
         // The operator would not shrink a group while one of its members is about to fail.
-        if self.hosts.iter().any(|host| host.damaged && host.condition == Condition::Fine) {
+        if self.hosts.iter().any(|host| host.damaged.is_some() && host.condition == Condition::Fine) {
             return None;
         }
         while let Some((op, pick)) = self.operator.asked.pop_front() {
@@ -224,7 +231,7 @@ impl World {
         let (_, leader) = self.leader()?;
         let newer = |(at, _): &(LogPosition, _)| *at > leader.configuration_at;
         let committed = leader.configuration_at.index <= leader.commit;
-        if !committed || self.configurations_in_force().iter().any(newer) {
+        if !committed || self.configurations_in_force(FIRST_RANGE).iter().any(newer) {
             return None;
         }
         let mut known: BTreeSet<NodeId> = leader.configuration.members.keys().copied().collect();

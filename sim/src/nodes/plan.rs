@@ -1,5 +1,6 @@
 //! The plan that a seed draws before the run.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use store::carrier;
@@ -7,10 +8,12 @@ use store::replica::{Compaction, Settings};
 use store::request::Limits;
 use store::snapshot;
 
-use crate::kit::fault::{self, Fault};
+use crate::kit::fault::{self, Blow, Fault, FaultKind, RangeFault};
 use crate::kit::{Rng, Weather, core_settings};
 
 const MILLI: u64 = 1_000_000;
+/// Room for the entry of a split, which names all members.
+const SPLIT_BYTES: usize = 500;
 
 /// The parameters of a run, all fixed before it begins. Times are in nanoseconds.
 #[derive(Clone, Debug)]
@@ -61,14 +64,62 @@ pub struct Plan {
     pub most_events: u64,
     /// The time at which the faults end.
     pub end: u64,
+    /// Whether the cluster is split into ranges during the run.
+    pub splits: bool,
     /// The faults.
     pub faults: Vec<Fault>,
 }
 
 impl Plan {
+    /// Returns whether the cluster of a seed is split into ranges.
+    #[must_use]
+    pub fn splits(seed: u64) -> bool {
+        seed % 2 == 1
+    }
+
     /// Draws the plan of `seed`.
     #[must_use]
     pub fn draw(seed: u64) -> Plan {
+        let mut plan = Plan::of_one_range(seed);
+        if Plan::splits(seed) {
+            let (rng, election) = (&mut Rng::new(seed, 13), plan.election);
+            plan.keys = plan.keys.max(4);
+            // Some rules only matter while most of the cluster works.
+            let kept = rng.pick(&[300, 600, 1_000]);
+            plan.faults.retain(|_| rng.per_mille(kept));
+            let count = rng.range(5, 12) as usize;
+            plan.faults.extend(fault::schedule(
+                rng,
+                &fault::OF_RANGES,
+                count,
+                (election * 3, plan.end),
+                election,
+            ));
+            let at = election * 2 + rng.pick(&[0, election, election, plan.end / 3]) + rng.below(election);
+            let (count, then) = (
+                rng.pick(&[1, 2, 3, 4, 9]),
+                rng.pick(&[None, None, None, Some(Blow::PowerLoss), Some(Blow::Strand)]),
+            );
+            plan.add_split(at, RangeFault::Split { count, then }, rng);
+        }
+        plan
+    }
+
+    /// Adds splits to the schedule.
+    pub fn add_split(&mut self, at: u64, fault: RangeFault, rng: &mut Rng) {
+        self.splits = true;
+        self.faults.push(Fault { at, kind: FaultKind::Ranges { fault, pick: rng.next() as u32 } });
+        self.faults.sort_by_key(|fault| fault.at);
+        let raft = Arc::make_mut(&mut self.settings.raft);
+        raft.entry_bytes = raft.entry_bytes.max(raft::ENTRY_OVERHEAD + SPLIT_BYTES);
+        raft.uncommitted_bytes = raft.uncommitted_bytes.max(raft.entry_bytes);
+        raft.unpersisted_bytes = raft.unpersisted_bytes.max(raft.entry_bytes);
+        self.settings.limits.entry_bytes = raft.entry_bytes - raft::ENTRY_OVERHEAD;
+    }
+
+    /// Draws a plan without splits.
+    #[must_use]
+    pub fn of_one_range(seed: u64) -> Plan {
         let rng = &mut Rng::new(seed, 10);
         let election = rng.range(100, 300) * MILLI;
         let voters = rng.pick(&[1, 2, 3, 3, 3, 3, 3, 3, 3, 5]);
@@ -108,6 +159,7 @@ impl Plan {
             tick_late: rng.pick(&[0, 0, MILLI, election / 20]),
             most_events: 500_000,
             end,
+            splits: false,
             faults,
         }
     }

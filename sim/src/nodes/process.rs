@@ -6,6 +6,7 @@ use store::store::{Start, Store};
 
 use super::coverage::Mark;
 use super::event::Event;
+use super::notes::Told;
 use super::world::World;
 use crate::kit::fault::CrashPoint;
 use crate::kit::{Condition, Violation};
@@ -21,6 +22,7 @@ impl World {
         state.up = true;
         state.process += 1;
         state.heard.fill(0);
+        state.told = Told::default();
         state.tick_at = 0;
         if state.condition != Condition::Fine {
             return Ok(());
@@ -29,6 +31,7 @@ impl World {
         if let Err(fault) = self.finish_intents(host).and_then(|()| self.open_carrier(host, nonce)) {
             return self.stopped(host, &fault);
         }
+        self.count_torn_splits(host);
         let state = &mut self.hosts[host];
         let start = Start { now, disk: state.disk.id, nonce, seed, free_bytes: state.free };
         let (engine, settings) = (state.disk.engine.clone(), self.plan.settings.clone());
@@ -40,10 +43,12 @@ impl World {
             Ok(store) => self.hosts[host].store = Some(store),
             Err(fault) => return self.stopped(host, &fault),
         }
-        let applied = self.applied(host);
-        self.hosts[host].applied = applied;
-        self.coverage.hit_if(applied > LogIndex::ZERO, Mark::Restarted);
-        self.note_lost(host)?;
+        let replicas = self.replicas(host);
+        let applied = replicas.iter().map(|status| (status.range, status.applied.position.index));
+        self.hosts[host].applied = applied.filter(|(_, index)| *index > LogIndex::ZERO).collect();
+        self.coverage.hit_if(!self.hosts[host].applied.is_empty(), Mark::Restarted);
+        self.note_lost(host, &replicas)?;
+        self.check_children_started(host)?;
         self.compare(host)?;
         self.pump(host)
     }
@@ -57,7 +62,7 @@ impl World {
                 self.injected += 1;
                 self.crash(host, down)
             }
-            (ExitCode::Corruption, _) if state.damaged => {
+            (ExitCode::Corruption, _) if state.damaged.is_some() => {
                 self.coverage.hit(Mark::DamageFound);
                 self.stop(host)?;
                 self.hosts[host].condition = Condition::Corrupt;
@@ -79,13 +84,18 @@ impl World {
         Ok(())
     }
 
+    /// Restarts a process that has resigned.
+    pub(super) fn quit(&mut self, host: usize, process: u64) -> Result<(), Violation> {
+        if self.runs(host, process) { self.crash(host, self.plan.election / 4) } else { Ok(()) }
+    }
+
     /// Stops the process of a host.
     pub(crate) fn stop(&mut self, host: usize) -> Result<(), Violation> {
         if !self.hosts[host].up {
             return Ok(());
         }
         self.count_core(host);
-        if let Some(status) = self.status(host) {
+        for status in self.replicas(host) {
             self.note_applied(host, &status)?;
         }
         let state = &mut self.hosts[host];
@@ -165,7 +175,7 @@ impl World {
         let now = self.hosts[host].now(self.now);
         let Some(store) = &self.hosts[host].store else { return };
         let status = store.status(now);
-        self.coverage.add_node(&status);
+        self.coverage.add_node(&status, &self.replicas(host));
         if let Some(carrier) = &self.hosts[host].carrier {
             self.coverage.add_carrier(carrier.counters());
         }

@@ -1,13 +1,15 @@
-//! Invariants of the log: what each entry may do, given the ones before it. They hold no matter who proposed
+//! Invariants of the logs: what each entry may do, given the ones before it. They hold no matter who proposed
 //! it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use raft::RangeId;
 use store::effects::{Body, Effects, Record};
 use store::range::Hold;
 use store::range::gc::LEAST_RETENTION;
-use store::request::Limits;
+use store::request::{Attempt, Limits};
+use store::store::FIRST_RANGE;
 use store::timestamp::Timestamp;
 
 use crate::kit::Violation;
@@ -18,7 +20,14 @@ struct Session {
     acknowledged_below: u64,
 }
 
-/// The state that the log has led to.
+/// The state of a range that a split has created.
+#[derive(Clone, Debug)]
+struct Child {
+    last: Timestamp,
+    threshold: Timestamp,
+}
+
+/// The state that the logs have led to.
 #[derive(Debug)]
 pub struct Rules {
     session_expiry: u64,
@@ -40,6 +49,11 @@ pub struct Rules {
     released: BTreeSet<u64>,
     /// The oldest timestamp that can be read.
     pub threshold: Timestamp,
+    children: BTreeMap<RangeId, Child>,
+    /// The clock may issue timestamps up to this one.
+    ceiling: Timestamp,
+    /// The writes that reached a node before the first range knew of their session's end or their acknowledgement.
+    timely: BTreeSet<(Timestamp, u64)>,
 }
 
 /// Returns the time that has certainly elapsed on every clock when one of them has measured `time`.
@@ -65,6 +79,9 @@ impl Rules {
             holds: BTreeMap::new(),
             released: BTreeSet::new(),
             threshold: Timestamp::ZERO,
+            children: BTreeMap::new(),
+            ceiling: Timestamp::ZERO,
+            timely: BTreeSet::new(),
         }
     }
 
@@ -77,6 +94,17 @@ impl Rules {
     /// A client asks to close a session.
     pub fn close(&mut self, session: Timestamp) {
         self.asked_to_close.insert(session);
+    }
+
+    /// An attempt of a numbered write reaches a node.
+    pub fn arrived(&mut self, attempt: &Attempt) {
+        if self
+            .sessions
+            .get(&attempt.session)
+            .is_some_and(|session| attempt.number >= session.acknowledged_below)
+        {
+            self.timely.insert((attempt.session, attempt.number));
+        }
     }
 
     /// A client asks to release a hold.
@@ -95,7 +123,61 @@ impl Rules {
         count.checked_sub(1).map_or(Timestamp::ZERO, |at| self.applied_at[at].1)
     }
 
-    /// Checks the next command, which is applied for the first time at real time `now`.
+    /// Checks the next command of any range, which is applied for the first time at real time `now`.
+    ///
+    /// # Errors
+    /// The invariant that the command violates.
+    pub fn command_of(&mut self, range: RangeId, now: u64, effects: &Effects) -> Result<(), Violation> {
+        let Some(state) = self.children.get_mut(&range) else { return self.command(now, effects) };
+        let broken = |rule| Err(Violation::new(rule, format!("{effects:?} in range {range}")));
+        if effects.timestamp <= state.last {
+            return broken("timestamps rise along the log");
+        }
+        if effects.timestamp > self.ceiling {
+            return broken("the clock stays below its committed ceiling");
+        }
+        state.last = effects.timestamp;
+        if let Some(write) = effects.record().map(|record| (record.session, record.number)) {
+            if !self.recorded.insert(write) {
+                return broken("a write of a session is executed once");
+            }
+            if !self.timely.contains(&write) {
+                return broken("nothing expired or acknowledged is executed");
+            }
+        }
+        match &effects.body {
+            // The threshold of the first range is checked against the holds and the retention.
+            Body::GcThreshold { threshold } if *threshold > self.threshold => {
+                return broken("no range collects beyond the first");
+            }
+            Body::GcThreshold { threshold } if *threshold < state.threshold => {
+                return broken("the GC threshold rises");
+            }
+            Body::GcThreshold { threshold } => state.threshold = *threshold,
+            Body::Split(split) => {
+                let state = state.clone();
+                self.split(split.child, state)?;
+            }
+            Body::Tick
+            | Body::Written(_)
+            | Body::ConditionFailed(_)
+            | Body::GivenUp(_)
+            | Body::ForgetSessions(_)
+            | Body::Followed { .. }
+            | Body::SetClusterVersion { .. } => {}
+            _ => return broken("a command is in the right kind of range"),
+        }
+        Ok(())
+    }
+
+    fn split(&mut self, child: RangeId, state: Child) -> Result<(), Violation> {
+        if child == FIRST_RANGE || self.children.insert(child, state).is_some() {
+            return Err(Violation::new("the id of a range is used once", format!("range {child}")));
+        }
+        Ok(())
+    }
+
+    /// Checks the next command of the first range, which is applied for the first time at real time `now`.
     ///
     /// # Errors
     /// The invariant that the command violates.
@@ -156,6 +238,21 @@ impl Rules {
                 if early.is_some() && !self.released.contains(id) {
                     return broken("holds last as long as they were asked for", format!("hold {id}"));
                 }
+            }
+            Body::Split(split) => {
+                self.split(split.child, Child { last: timestamp, threshold: self.threshold })?
+            }
+            Body::Ceiling(ceiling) => self.ceiling = self.ceiling.max(ceiling.timestamp),
+            Body::SessionsUsed(uses) => {
+                for used in uses {
+                    if let Some(session) = self.sessions.get_mut(&used.session) {
+                        session.last_active = session.last_active.max(used.last_active);
+                        session.acknowledged_below = session.acknowledged_below.max(used.acknowledged_below);
+                    }
+                }
+            }
+            Body::ForgetSessions(_) | Body::Followed { .. } => {
+                return broken("a command is in the right kind of range", format!("{:?}", effects.body));
             }
             Body::Tick
             | Body::Written(_)

@@ -1,18 +1,15 @@
 //! The shell around the store of a host: handles its output and reports completions.
 
-use raft::{Body, LogIndex, LogPosition, Message, Payload, RoleKind};
+use raft::{Body, Message, Payload};
 use store::engine::Engine;
-use store::log_store::{LogReader, LogStore};
-use store::range::state_hash;
-use store::replica::ReplicaStatus;
-use store::request::{Address, Request, Token};
-use store::store::{BatchSeq, FIRST_RANGE, NodeEnvelope, Output};
+use store::request::{Request, Token};
+use store::store::{BatchSeq, NodeEnvelope, Output};
 
 use super::coverage::Mark;
 use super::event::{Content, Event, Packet};
 use super::world::World;
 use crate::kit::fault::CrashPoint;
-use crate::kit::{Condition, Rng, Violation};
+use crate::kit::{Rng, Violation};
 
 /// Timers beyond this many nanoseconds are not set.
 const FAR: u64 = 3_600_000_000_000;
@@ -20,20 +17,23 @@ const FAR: u64 = 3_600_000_000_000;
 const SLOW: u64 = 40;
 /// One in this many envelopes is encoded and decoded, to test the codec.
 const CODED: u64 = 8;
-/// The state is compared after one in this many rounds.
-const COMPARED: u64 = 48;
-/// The address of the only range, whose epoch never changes.
-const WHOLE: Address = Address { range: FIRST_RANGE, epoch: 1 };
+/// A store with more outputs in a row than this is in an endless loop.
+const MOST_OUTPUTS: usize = 10_000;
 
 impl World {
     /// Handles all output of a host's store, then sets the timer.
     pub(super) fn pump(&mut self, host: usize) -> Result<(), Violation> {
         let process = self.hosts[host].process;
+        let mut outputs = 0;
         while self.runs(host, process) {
             let now = self.hosts[host].now(self.now);
             let output = self.hosts[host].store.as_mut().and_then(|store| store.poll_output(now));
             let Some(output) = output else { break };
             self.perform(host, output)?;
+            outputs += 1;
+            if outputs > MOST_OUTPUTS {
+                return Err(Violation::new("liveness", format!("the output of h{host} never ends")));
+            }
         }
         if self.runs(host, process) {
             if self.rng.disk.per_mille(self.plan.self_flush) {
@@ -56,6 +56,7 @@ impl World {
             self.send(host, envelope)?;
         }
         if let Some((seq, batch)) = output.log {
+            self.check_proposed_splits(host, &batch)?;
             if self.strikes(host, CrashPoint::BeforeSubmit)? {
                 return Ok(());
             }
@@ -72,6 +73,10 @@ impl World {
             }
         }
         for (token, answer) in output.replies {
+            self.trace.note(self.now, [11, host as u64, token.0, 0], || {
+                format!("h{host} answers {}: {answer:?}", token.0)
+            });
+            self.check_answer(host, token.0, &answer)?;
             let at = self.now + self.rng.shell.range(100_000, 1_500_000);
             self.queue.push(at, Event::Reply { token: token.0, answer: Box::new(answer) });
         }
@@ -185,69 +190,15 @@ impl World {
         self.queue.push(at, Event::Tick { host });
     }
 
-    /// Checks a host after it has done something.
-    fn observe(&mut self, host: usize) -> Result<(), Violation> {
-        let Some(status) = self.status(host) else { return Ok(()) };
-        let more = self.note_applied(host, &status)?;
-        if status.raft.role == RoleKind::LostDisk {
-            self.note_lost(host)?;
-        }
-        if more && self.rng.shell.below(COMPARED) == 0 {
-            self.compare(host)?;
-        }
-        Ok(())
-    }
-
-    /// Reports newly applied entries of a host to the monitor. Returns whether there were any.
-    pub(super) fn note_applied(&mut self, host: usize, status: &ReplicaStatus) -> Result<bool, Violation> {
-        let LogPosition { index, term } = status.applied.position;
-        let known = self.hosts[host].applied;
-        if index <= known {
-            return Ok(false);
-        }
-        let reader = self.hosts[host].disk.log.reader();
-        let entries = reader.entries(FIRST_RANGE, known.next(), index, usize::MAX);
-        let entries = entries.map_err(|error| Violation::new("the log can be read", error.to_string()))?;
-        for entry in &entries {
-            self.monitor.applied(self.now, host, entry)?;
-        }
-        if self.monitor.last() < index {
-            let detail = format!("h{host} has applied {index}, but its log does not contain it");
-            return Err(Violation::new("applied entries are durable", detail));
-        }
-        self.hosts[host].applied = index;
-        self.trace.note(self.now, [8, host as u64, index.0, term.0], || {
-            format!("h{host} has applied {index:?}{term:?} at {:?}", status.applied.timestamp)
-        });
-        Ok(true)
-    }
-
-    /// Compares the data of a host with the reference state.
-    pub(super) fn compare(&mut self, host: usize) -> Result<(), Violation> {
-        let state = &self.hosts[host];
-        let Some(status) = self.status(host).filter(|_| state.condition == Condition::Fine) else {
-            return Ok(());
-        };
-        if status.installing
-            || status.raft.role == RoleKind::LostDisk
-            || status.applied.position.index == LogIndex::ZERO
-        {
-            return Ok(());
-        }
-        let hash = state_hash(&state.disk.engine.view(), FIRST_RANGE);
-        let hash = hash.map_err(|error| Violation::new("the data can be read", error.to_string()))?;
-        self.coverage.hit(Mark::Compared);
-        self.monitor.compare(host, status.applied.position, &hash)
-    }
-
     /// A request of a client arrives at a host.
     pub(super) fn request(&mut self, host: usize, token: u64, request: Request) -> Result<(), Violation> {
+        self.arrived(token, &request);
         let now = self.hosts[host].now(self.now);
         let Some(store) = &mut self.hosts[host].store else { return Ok(()) };
         self.trace.note(self.now, [9, host as u64, token, 0], || {
             format!("h{host} receives request {token}: {request:?}")
         });
-        store.request(now, Token(token), WHOLE, request);
+        store.request(now, Token(token), request);
         self.pump(host)
     }
 
@@ -264,6 +215,8 @@ impl World {
                 return Err(Violation::new("an envelope survives its encoding", format!("{envelope:?}")));
             }
         }
+        self.check_sent(host, target, &envelope)?;
+        self.filter(host, target, &mut envelope);
         let bulk = envelope.envelope.messages.iter().any(|message| matches!(message.body, Body::Append(_)));
         if bulk && self.healing.is_none() && self.plan.wire_flips > 0 {
             let flips = self.rng.net.below(self.plan.wire_flips) == 0;
@@ -302,6 +255,7 @@ impl World {
             Content::Chunk(from, message) => return self.receive_chunk(host, from, message),
         };
         let now = self.hosts[host].now(self.now);
+        self.notes_received(host, &envelope);
         let fresh = process == self.hosts[from].process;
         let state = &mut self.hosts[host];
         let Some(store) = &mut state.store else { return Ok(()) };
@@ -309,7 +263,7 @@ impl World {
         let number = (from as u64) << 8 | messages;
         let term = envelope.envelope.messages.first().map_or(0, |message| message.term.0);
         self.trace.note(self.now, [4, host as u64, number, term], || {
-            format!("h{host} receives from h{from} {:?}", envelope.envelope)
+            format!("h{host} receives from h{from} {:?} {:?}", envelope.envelope.messages, envelope.notes)
         });
         self.coverage.hit_if(!fresh, Mark::PacketOld);
         if fresh && state.heard[from] != process {

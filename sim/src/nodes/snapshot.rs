@@ -6,7 +6,7 @@ use store::carrier::{Carrier, ChunkMessage, finish_open_intents};
 use store::log_store::{LogReader, LogStore};
 use store::range::flushed_applied;
 use store::replica::{SnapshotEvent, StoreFault};
-use store::store::{FIRST_RANGE, StoreCall};
+use store::store::StoreCall;
 
 use super::coverage::Mark;
 use super::event::{Content, Event};
@@ -34,7 +34,8 @@ impl World {
             finish_open_intents(&mut disk.log, &disk.engine, supported, &no_files)?;
             self.coverage.hit(Mark::IntentFinished);
             // The install replaced the damaged log.
-            self.hosts[host].damaged = false;
+            let is_replaced = |range| open.iter().any(|(of, stored)| *of == range && stored.intent.is_some());
+            self.hosts[host].damaged.take_if(|range| is_replaced(*range));
             if again && self.rng.disk.coin() {
                 self.hosts[host].disk.crash(&mut self.rng.disk);
             }
@@ -55,20 +56,23 @@ impl World {
     /// The store sends an event to its carrier.
     pub(super) fn snapshot_event(&mut self, host: usize, event: SnapshotEvent) -> Result<(), Violation> {
         match &event {
-            SnapshotEvent::Installed { .. } => {
+            SnapshotEvent::Installed { range } => {
                 self.coverage.hit(Mark::Installed);
-                self.hosts[host].damaged = false;
+                self.hosts[host].damaged.take_if(|damaged| damaged == range);
             }
-            SnapshotEvent::LogCut { base, .. } => {
+            SnapshotEvent::LogCut { range, base, .. } => {
                 self.coverage.hit(Mark::LogCut);
-                self.check_tails(host, *base)?;
-                let flushed = flushed_applied(&self.hosts[host].disk.engine, FIRST_RANGE);
+                self.check_tails(host, *range, *base)?;
+                let flushed = flushed_applied(&self.hosts[host].disk.engine, *range);
                 if flushed.as_ref().is_ok_and(|flushed| *base > flushed.position.index) {
-                    let detail = format!("h{host} cuts its log at {base}, but {flushed:?} is flushed");
+                    let detail = format!(
+                        "h{host} cuts the log of range {range} at {base}, but {flushed:?} is flushed"
+                    );
                     return Err(Violation::new("only what is flushed is cut from the log", detail));
                 }
             }
-            SnapshotEvent::Unwanted { to, .. } => self.follows_by_log(host, *to),
+            SnapshotEvent::Unwanted { range, to } => self.follows_by_log(host, *range, *to),
+            SnapshotEvent::IntentDurable { range } => self.check_children_kept(host, *range)?,
             SnapshotEvent::Unneeded { .. } => self.coverage.hit(Mark::Unneeded),
             _ => {}
         }
@@ -108,9 +112,9 @@ impl World {
             return Ok(());
         };
         let ingested = output.calls.iter().any(|call| matches!(call, StoreCall::Ingested { .. }));
-        let installing = self.status(host).is_some_and(|status| status.installing);
+        let installing = more && self.replicas(host).iter().any(|status| status.installing);
         if ingested && self.strikes(host, CrashPoint::AfterIngest)?
-            || more && installing && self.strikes(host, CrashPoint::BeforeIngest)?
+            || installing && self.strikes(host, CrashPoint::BeforeIngest)?
         {
             return Ok(());
         }
@@ -161,20 +165,31 @@ impl World {
             return Ok(());
         }
         let now = self.hosts[host].now(self.now);
+        let mut has_ingested = false;
         for call in std::mem::take(&mut self.hosts[host].carrier_calls) {
-            let ingested = matches!(call, StoreCall::Ingested { .. });
-            self.trace.note(self.now, [21, host as u64, u64::from(ingested), 0], || {
+            let ingested = match call {
+                StoreCall::Ingested { range } => self.replica(host, range),
+                _ => None,
+            };
+            self.trace.note(self.now, [21, host as u64, u64::from(ingested.is_some()), 0], || {
                 format!("the carrier of h{host} calls: {call:?}")
             });
             if let Some(store) = &mut self.hosts[host].store {
                 store.snapshot_call(now, call);
             }
-            if ingested {
+            if let Some(old) = ingested
+                && let Some(new) = self.replica(host, old.range)
+            {
                 // The entries that led to this state are no longer in the log.
-                self.hosts[host].applied = self.applied(host);
+                self.hosts[host].applied.insert(new.range, new.applied.position.index);
+                self.coverage.hit_if(!old.is_born, Mark::BornBySnapshot);
+                self.coverage.hit_if(old.is_born && old.descriptor != new.descriptor, Mark::SplitBySnapshot);
+                has_ingested = true;
             }
         }
-        self.pump(host)
+        self.pump(host)?;
+        // An install must also leave the other replicas of the node alone.
+        if has_ingested { self.compare(host) } else { Ok(()) }
     }
 
     fn send_chunk(&mut self, host: usize, to: NodeId, message: ChunkMessage) {

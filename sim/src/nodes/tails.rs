@@ -3,14 +3,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use raft::{LogIndex, NodeId, RoleKind, Term};
+use raft::{LogIndex, NodeId, RangeId, RoleKind, Term};
 use store::replica::ReplicaStatus;
 
 use super::world::World;
 use crate::kit::Violation;
 
-/// A leader: its host, process and term.
-type Leader = (usize, u64, Term);
+/// A leader: its host and range, its process and term.
+type Leader = ((usize, RangeId), u64, Term);
+
+/// The matching index of each follower.
+type Matched = Vec<(NodeId, LogIndex)>;
 
 /// Everything observed of these followers.
 #[derive(Debug, Default)]
@@ -18,7 +21,7 @@ pub struct Tails {
     /// Followers that still lack entries after their snapshots, by leader.
     behind: BTreeSet<(Leader, NodeId)>,
     /// The applied index of each leader at its last tick, and the matching indexes of its followers.
-    seen: BTreeMap<usize, (LogIndex, Vec<(NodeId, LogIndex)>)>,
+    seen: BTreeMap<(usize, RangeId), (LogIndex, Matched)>,
 }
 
 impl Tails {
@@ -55,33 +58,42 @@ fn is_behind(has: &[(NodeId, LogIndex)], node: NodeId, applied: LogIndex, tail: 
 
 impl World {
     /// Returns the status of a leader. Only used where the log kept for a transfer never exceeds its limit.
-    fn leader_with_tails(&self, host: usize) -> Option<(Leader, ReplicaStatus)> {
-        let status = self.status(host).filter(|status| status.raft.role == RoleKind::Leader)?;
-        let leader = (host, self.hosts[host].process, status.raft.term);
+    fn leader_with_tails(&self, host: usize, range: RangeId) -> Option<(Leader, ReplicaStatus)> {
+        let status = self.replica(host, range).filter(|status| status.raft.role == RoleKind::Leader)?;
+        let leader = ((host, range), self.hosts[host].process, status.raft.term);
         (self.plan.settings.raft.transfer_log_bytes >= 1 << 20).then_some((leader, status))
     }
 
     /// The timer of a host is about to fire.
     pub(super) fn look_at_tails(&mut self, host: usize) {
-        if let Some((leader, status)) = self.leader_with_tails(host) {
-            self.tails.look(leader, &status, self.plan.settings.compaction.tail_entries);
+        for range in self.monitor.ranges.keys().copied() {
+            if let Some((leader, status)) = self.leader_with_tails(host, range) {
+                self.tails.look(leader, &status, self.plan.settings.compaction.tail_entries);
+            }
         }
     }
 
     /// A host no longer sends snapshots to a follower.
-    pub(super) fn follows_by_log(&mut self, host: usize, node: NodeId) {
-        if let Some((leader, _)) = self.leader_with_tails(host) {
+    pub(super) fn follows_by_log(&mut self, host: usize, range: RangeId, node: NodeId) {
+        let Some((leader, status)) = self.leader_with_tails(host, range) else { return };
+        // With several ranges, a leader also gives up transfers, so that other ranges get their turn.
+        let has_installed =
+            status.raft.followers.iter().any(|of| {
+                of.node == node && of.answers && !of.held_back && of.matched >= status.raft.base.index
+            });
+        if has_installed || !self.monitor.is_split() {
             self.tails.unwanted(leader, node, self.plan.settings.compaction.tail_entries);
         }
     }
 
     /// Checks the followers after a host has cut its log.
-    pub(super) fn check_tails(&self, host: usize, base: LogIndex) -> Result<(), Violation> {
-        let Some((leader, status)) = self.leader_with_tails(host) else { return Ok(()) };
+    pub(super) fn check_tails(&self, host: usize, range: RangeId, base: LogIndex) -> Result<(), Violation> {
+        let Some((leader, status)) = self.leader_with_tails(host, range) else { return Ok(()) };
         match self.tails.left_behind(leader, &status, base) {
             None => Ok(()),
             Some(node) => {
-                let detail = format!("h{host} cuts its log at {base}, which {node} still needs");
+                let detail =
+                    format!("h{host} cuts the log of range {range} at {base}, which {node} still needs");
                 Err(Violation::new("the log is kept until what followed a snapshot arrived", detail))
             }
         }

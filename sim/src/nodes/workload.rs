@@ -3,21 +3,22 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use store::range::Descriptor;
 use store::request::{Attempt, Condition, Consistency, Operation, Query, Read, Request, Scan, Test, Write};
 use store::timestamp::Timestamp;
 
-use super::model::contradict;
+use super::model::{contradict, within};
 use super::world::World;
 use crate::kit::Rng;
 
 /// Keys whose order a careless encoding would not preserve.
-const KEYS: [&[u8]; 8] = [b"a", b"b", b"b\0", b"b\0\xff", b"c", b"\xff", b"\xff\xff", b"d"];
+pub const KEYS: [&[u8]; 8] = [b"a", b"b", b"b\0", b"b\0\xff", b"c", b"\xff", b"\xff\xff", b"d"];
 
-fn key(rng: &mut Rng, keys: usize) -> Bytes {
-    Bytes::from_static(KEYS[rng.index(keys.min(KEYS.len()))])
+fn key(rng: &mut Rng, keys: &[&'static [u8]]) -> Bytes {
+    Bytes::from_static(rng.pick(keys))
 }
 
-fn range(rng: &mut Rng, keys: usize) -> (Bytes, Bytes) {
+fn range(rng: &mut Rng, keys: &[&'static [u8]]) -> (Bytes, Bytes) {
     let mut bound = || if rng.per_mille(250) { Bytes::new() } else { key(rng, keys) };
     let (one, other) = (bound(), bound());
     if one > other && !other.is_empty() { (other, one) } else { (one, other) }
@@ -26,6 +27,11 @@ fn range(rng: &mut Rng, keys: usize) -> (Bytes, Bytes) {
 impl World {
     /// Chooses the next request of a client.
     pub(super) fn choose(&mut self, client: usize) -> Option<Request> {
+        if let Some(range) = self.unproven() {
+            let key = self.monitor.ranges[&range].descriptor().start.clone();
+            let operations = vec![Operation::Put { key, value: self.clients[client].next_value() }];
+            return Some(Request::Write(Write { conditions: Vec::new(), operations, attempt: None }));
+        }
         let rng = &mut self.rng.client;
         if let Some((scan, timestamp)) = self.clients[client].rest.take()
             && rng.per_mille(700)
@@ -64,8 +70,19 @@ impl World {
         }
     }
 
+    /// Returns the span for the keys of a write. Few writes ignore the ranges, because most of those are refused.
+    fn span_of_write(&mut self) -> Descriptor {
+        if !self.monitor.is_split() || self.rng.client.per_mille(80) {
+            return Descriptor::whole();
+        }
+        let range = self.monitor.range_of(self.rng.client.pick(&KEYS[..self.plan.keys]));
+        self.monitor.ranges[&range].descriptor().clone()
+    }
+
     fn write(&mut self, client: usize) -> Write {
-        let keys = self.plan.keys;
+        let span = self.span_of_write();
+        let keys = KEYS[..self.plan.keys].iter().copied().filter(|key| within(key, &span.start, &span.end));
+        let keys = &keys.collect::<Vec<_>>();
         let rng = &mut self.rng.client;
         let state = &mut self.clients[client];
         let mut operations: Vec<Operation> = Vec::new();
@@ -76,14 +93,14 @@ impl World {
                 continue;
             }
             used.push(key.clone());
-            state.writes += 1;
-            let value = format!("{}-{}", state.name, state.writes).into();
+            let value = state.next_value();
             let deletes = rng.per_mille(200);
             operations.push(if deletes { Operation::Delete { key } } else { Operation::Put { key, value } });
         }
         if rng.per_mille(80) {
             let (start, end) = range(rng, keys);
-            let range = Operation::DeleteRange { start, end };
+            let end = if end.is_empty() { span.end } else { end };
+            let range = Operation::DeleteRange { start: start.max(span.start), end };
             // Sometimes keeps operations that contradict each other.
             if !rng.per_mille(100) {
                 operations.retain(|operation| !contradict(&range, operation));
@@ -121,7 +138,7 @@ impl World {
 
     fn read(&mut self, client: usize) -> Read {
         let physical = self.hosts[self.plan.voters / 2].now(self.now).wall_millis;
-        let (keys, election) = (self.plan.keys, self.plan.election);
+        let (keys, election) = (&KEYS[..self.plan.keys], self.plan.election);
         let rng = &mut self.rng.client;
         let state = &self.clients[client];
         let query = if rng.coin() {
@@ -132,6 +149,10 @@ impl World {
             Query::Scan(Scan { start, end, reverse, limit, keys_only })
         };
         let consistency = match rng.below(10) {
+            // Another client may have seen a timestamp in another range that this one has not reached.
+            0 if self.plan.splits => {
+                Consistency::Snapshot(self.clients.iter().map(|other| other.seen).fold(state.seen, Ord::max))
+            }
             0 => Consistency::Snapshot(state.seen),
             1 => Consistency::Snapshot(Timestamp(state.seen.0.saturating_sub(1))),
             2 => Consistency::Snapshot(Timestamp::from_millis(physical + rng.below(300))),
@@ -141,6 +162,7 @@ impl World {
                 let bound = rng.pick(&[2_000_000, 20_000_000, election * 2]);
                 Consistency::Stale(Duration::from_nanos(rng.below(bound)))
             }
+            7 | 8 if matches!(query, Query::Get { .. }) => Consistency::Latest,
             _ => Consistency::Linearizable,
         };
         Read { query, consistency }

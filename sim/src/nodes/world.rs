@@ -2,16 +2,18 @@
 
 use std::collections::BTreeMap;
 
-use raft::{ClusterId, LogIndex, NodeId, RoleKind, Status};
+use raft::{ClusterId, LogIndex, NodeId, RangeId, RoleKind, Status, Term};
 use store::replica::ReplicaStatus;
 use store::request::Token;
 use store::store::{AdminRequest, FIRST_RANGE};
+use store::timestamp::Timestamp;
 
 use super::check::Check;
 use super::client::Client;
 use super::coverage::{Coverage, Mark};
 use super::disks::Watch;
 use super::event::Event;
+use super::filters::Filter;
 use super::heal::Healing;
 use super::history::Done;
 use super::host::{Disk, Host};
@@ -19,6 +21,8 @@ use super::monitor::Monitor;
 use super::operator::Operator;
 use super::outside::Outside;
 use super::plan::Plan;
+use super::probes::Probes;
+use super::splits::Splits;
 use super::tails::Tails;
 use crate::kit::run::Report;
 use crate::kit::{Clock, Network, Queue, Streams, Trace, Violation, fault, random_disk};
@@ -45,6 +49,13 @@ pub struct World {
     pub(crate) history: Vec<Done>,
     pub(crate) monitor: Monitor,
     pub(crate) tails: Tails,
+    pub(crate) splits: Splits,
+    pub(crate) probes: Probes,
+    /// The highest timestamp that the clock has sent to another node.
+    pub(crate) granted: Timestamp,
+    pub(crate) filters: Vec<Filter>,
+    /// Clients start no requests before this time.
+    pub(crate) idle_until: u64,
     pub(crate) coverage: Coverage,
     pub(crate) cluster: ClusterId,
     pub(crate) watch: Option<Watch>,
@@ -83,6 +94,11 @@ impl World {
             cluster: ClusterId(u128::from(rng.identity.next())),
             monitor: Monitor::new(&plan.settings)?,
             tails: Tails::default(),
+            splits: Splits::default(),
+            probes: Probes::default(),
+            granted: Timestamp::ZERO,
+            filters: Vec::new(),
+            idle_until: 0,
             address: BTreeMap::new(),
             waiting: BTreeMap::new(),
             history: Vec::new(),
@@ -171,9 +187,10 @@ impl World {
             self.compare(host)?;
         }
         self.coverage.hit_if(self.monitor.rules.threshold > Default::default(), Mark::Collected);
+        self.coverage.add_commands(&self.monitor.model);
         let (model, limits) = (&self.monitor.model, &self.plan.settings.limits);
         self.checked = Check { failures_recorded: true, history: &self.history, model, limits }.run()?;
-        Ok(())
+        self.check_gets()
     }
 
     /// Adds the results of the run to the report.
@@ -214,6 +231,9 @@ impl World {
             Event::Reply { token, answer } => self.reply(token, *answer),
             Event::GiveUp { client, token } => self.give_up(client, token),
             Event::Fault(number) => self.inject(number),
+            Event::Split { key } => self.split(key),
+            Event::Blow { host, blow } => self.blow(host, blow),
+            Event::Quit { host, process } => self.quit(host, process),
             Event::Cut { pairs, length } => self.cut(pairs, length),
             Event::Mend(pairs) => self.mend(&pairs),
             Event::Calm => self.calm(),
@@ -233,22 +253,52 @@ impl World {
         self.hosts[host].store.is_some() && self.hosts[host].process == process
     }
 
-    /// Returns the status of a host's replica.
+    /// Returns the status of a host's replica of the first range.
     pub(crate) fn status(&self, host: usize) -> Option<ReplicaStatus> {
+        self.replica(host, FIRST_RANGE)
+    }
+
+    /// Returns the status of a replica.
+    pub(crate) fn replica(&self, host: usize, range: RangeId) -> Option<ReplicaStatus> {
         let state = &self.hosts[host];
-        state.store.as_ref()?.replica_status(state.now(self.now), FIRST_RANGE)
+        state.store.as_ref()?.replica_status(state.now(self.now), range)
     }
 
-    /// Returns the applied index of a host.
-    pub(crate) fn applied(&self, host: usize) -> LogIndex {
-        self.status(host).map_or(LogIndex::ZERO, |status| status.applied.position.index)
+    /// Returns the status of all replicas of a host, parents before their children.
+    pub(crate) fn replicas(&self, host: usize) -> Vec<ReplicaStatus> {
+        let Some(store) = &self.hosts[host].store else { return Vec::new() };
+        let now = self.hosts[host].now(self.now);
+        let mut replicas = Vec::with_capacity(self.monitor.ranges.len());
+        replicas.extend(store.range_ids().filter_map(|range| store.replica_status(now, range)));
+        replicas
     }
 
-    /// Returns the host that leads in the highest term, with its status.
+    /// Returns whether a host reports that it has all keys, and that none of its replicas lags.
+    pub(crate) fn has_caught_up(&self, host: usize) -> bool {
+        let state = &self.hosts[host];
+        state.store.as_ref().is_some_and(|store| store.status(state.now(self.now)).ranges.is_caught_up())
+    }
+
+    /// Returns whether a replica has not reached a term yet.
+    pub(crate) fn is_before(&self, host: usize, range: RangeId, term: Term) -> bool {
+        self.replica(host, range).is_some_and(|status| status.raft.term < term)
+    }
+
+    /// Returns the applied index of a replica.
+    pub(crate) fn applied(&self, host: usize, range: RangeId) -> LogIndex {
+        self.replica(host, range).map_or(LogIndex::ZERO, |status| status.applied.position.index)
+    }
+
+    /// Returns the host that leads the first range in the highest term, with its status.
     pub(crate) fn leader(&self) -> Option<(usize, Status)> {
+        self.leader_of(FIRST_RANGE)
+    }
+
+    /// Returns the host that leads a range in the highest term, with its status.
+    pub(crate) fn leader_of(&self, range: RangeId) -> Option<(usize, Status)> {
         let mut found: Option<(usize, Status)> = None;
         for host in (0..self.hosts.len()).filter(|host| self.hosts[*host].is_live()) {
-            let Some(status) = self.status(host).map(|status| status.raft) else { continue };
+            let Some(status) = self.replica(host, range).map(|status| status.raft) else { continue };
             if status.role == RoleKind::Leader && found.as_ref().is_none_or(|(_, f)| f.term < status.term) {
                 found = Some((host, status));
             }

@@ -51,15 +51,16 @@ impl World {
                 state,
                 fault: "damaged".to_owned(),
                 below_reserve: false,
+                ranges: None,
             };
             return Some(Answer { report, leads: None });
         };
         let status = store.status(host.now(self.now()));
-        let leads = status.replicas.first().filter(|replica| replica.raft.role == RoleKind::Leader);
-        Some(Answer { report: report(&status), leads: leads.map(|replica| self.view(replica)) })
+        let leads = status.first.as_ref().filter(|replica| replica.raft.role == RoleKind::Leader);
+        Some(Answer { report: report(&status), leads: leads.map(|replica| self.view(replica, &status)) })
     }
 
-    fn view(&self, replica: &ReplicaStatus) -> LeaderView {
+    fn view(&self, replica: &ReplicaStatus, status: &NodeStatus) -> LeaderView {
         let raft = &replica.raft;
         let member = |(id, member): (&raft::NodeId, &raft::Member)| {
             let follower = raft.followers.iter().find(|follower| follower.node == *id);
@@ -89,6 +90,7 @@ impl World {
             catch_up_stalled: ids(&replica.catch_up_stalled),
             short_of_space: ids(&replica.short_of_space),
             skewed_clocks: ids(&replica.skewed),
+            ranges: ranges(status),
         }
     }
 
@@ -135,8 +137,19 @@ impl World {
     }
 }
 
+fn ranges(status: &NodeStatus) -> Option<planner::Ranges> {
+    let counts = &status.ranges;
+    counts.is_split.then_some(planner::Ranges {
+        total: counts.total as u64,
+        leaderless: counts.leaderless as u64,
+        behind: counts.behind as u64,
+        adapting: counts.adapting as u64,
+        has_all_keys: counts.has_all_keys,
+    })
+}
+
 fn report(status: &NodeStatus) -> Report {
-    let role = status.replicas.first().map(|replica| replica.raft.role);
+    let role = status.first.as_ref().map(|replica| replica.raft.role);
     let member = status.identity.member;
     Report {
         cluster_id: member.map(|(cluster, _)| ClusterId(format!("{:032x}", cluster.0))),
@@ -150,5 +163,6 @@ fn report(status: &NodeStatus) -> Report {
         },
         fault: String::new(),
         below_reserve: status.free_bytes < status.reserve_bytes,
+        ranges: ranges(status),
     }
 }

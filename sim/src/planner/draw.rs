@@ -4,12 +4,14 @@ use planner::{Retention, Spec};
 
 use super::objects::template;
 use crate::kit::Rng;
-use crate::kit::fault::{self, Fault};
+use crate::kit::fault::{self, Fault, RangeFault};
 use crate::nodes::plan::Plan;
 
 const MILLI: u64 = 1_000_000;
 /// Maximum number of volumes at a time, including those of new and of removed members.
 const HOSTS: usize = 14;
+/// One in this many clusters is split into ranges.
+const SPLITTING: u64 = 4;
 
 /// Everything that is determined before a run.
 #[derive(Clone, Debug)]
@@ -37,7 +39,7 @@ pub struct Draw {
 impl Draw {
     /// Draws everything from `seed`.
     pub fn of(seed: u64) -> Draw {
-        let mut plan = Plan::draw(seed);
+        let mut plan = Plan::of_one_range(seed);
         let rng = &mut Rng::new(seed, 11);
         let election = plan.election;
         plan.voters = 1;
@@ -49,6 +51,13 @@ impl Draw {
         plan.end = election * rng.range(60, 140);
         plan.most_events = 3_000_000;
         plan.faults = schedule(rng, (election * 8, plan.end), election);
+        if seed % SPLITTING == 1 {
+            let rng = &mut Rng::new(seed, 13);
+            for latest in [election * 20, plan.end] {
+                let fault = RangeFault::Split { count: rng.pick(&[1, 1, 2, 5]), then: None };
+                plan.add_split(rng.range(election * 8, latest), fault, rng);
+            }
+        }
         let retention = if rng.coin() { Retention::Retain } else { Retention::Delete };
         Draw {
             spec: Spec {

@@ -136,7 +136,7 @@ impl World {
         let is_near = status.commit.0.saturating_sub(status.applied.0)
             <= self.draw.nodes.settings.raft.caught_up_entries;
         match (status.leader, status.behind) {
-            (Some(_), Some(behind)) => !behind && is_near,
+            (Some(_), Some(behind)) => !behind && is_near && self.nodes.has_caught_up(host),
             _ => was && self.rules.leaderless_for(self.now()) < self.election() * PATIENCE,
         }
     }

@@ -192,7 +192,7 @@ impl World {
 
     /// Handles what an event has caused outside the nodes, and checks the log.
     fn after_event(&mut self) -> Result<(), Violation> {
-        let is_damaged = |host: &Host| host.damaged && host.condition == Condition::Fine;
+        let is_damaged = |host: &Host| host.damaged.is_some() && host.condition == Condition::Fine;
         if self.nodes.watch.is_some() || self.nodes.hosts.iter().any(is_damaged) {
             self.expect_lost_disk();
         }

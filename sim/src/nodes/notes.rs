@@ -1,0 +1,133 @@
+//! Listens to the notes between nodes, and checks the rules of the clock, of rest and of boots.
+
+use std::collections::BTreeMap;
+
+use raft::{Body, Message, NodeId, RoleKind, Term};
+use store::note::Note;
+use store::store::{FIRST_RANGE, NodeEnvelope};
+use store::timestamp::Timestamp;
+
+use super::world::World;
+use crate::kit::Violation;
+
+/// Probability, in parts per thousand, that reads overtake a grant.
+const OVERTAKEN: u64 = 120;
+
+/// What one process has been told.
+#[derive(Debug, Default)]
+pub struct Told {
+    /// The last timestamp and term of the clock when each question first arrived, by node, boot and number.
+    questions: BTreeMap<(NodeId, u64, u64), (Timestamp, Term)>,
+    /// The number of heartbeats since each node last said that it is alive.
+    silence: BTreeMap<NodeId, u32>,
+    /// Whether a leader of the first range has accepted this boot.
+    is_accepted: bool,
+}
+
+impl World {
+    /// Returns the highest timestamp that is known to be issued.
+    pub(super) fn issued(&self) -> Timestamp {
+        self.monitor.model.commands.keys().next_back().map_or(self.granted, |last| self.granted.max(*last))
+    }
+
+    /// An envelope arrives at a host.
+    pub(super) fn notes_received(&mut self, host: usize, envelope: &NodeEnvelope) {
+        let (from, issued) = (envelope.envelope.header.from.node, self.issued());
+        let state = &mut self.hosts[host];
+        for note in &envelope.notes {
+            match note {
+                Note::Question(question) => {
+                    state
+                        .told
+                        .questions
+                        .entry((from, question.id.boot.counter, question.id.number))
+                        .or_insert((issued, self.monitor.first().term()));
+                }
+                Note::Alive(alive) => {
+                    state.told.silence.insert(from, 0);
+                    state.told.is_accepted |=
+                        alive.accepts.is_some_and(|boot| boot.counter == state.disk.boots());
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// Checks an envelope that a host sends.
+    pub(super) fn check_sent(
+        &mut self,
+        host: usize,
+        target: usize,
+        envelope: &NodeEnvelope,
+    ) -> Result<(), Violation> {
+        let to = envelope.envelope.header.to.node;
+        for note in &envelope.notes {
+            match note {
+                Note::Grant(grant) => {
+                    let issued =
+                        self.hosts[host].told.questions.get(&(to, grant.id.boot.counter, grant.id.number));
+                    if issued.is_none_or(|(issued, term)| {
+                        grant.timestamp <= *issued || self.is_before(host, FIRST_RANGE, *term)
+                    }) {
+                        let detail = format!("h{host} sends {grant:?} after {issued:?}");
+                        return Err(Violation::new(
+                            "only the current clock issues timestamps, and they rise",
+                            detail,
+                        ));
+                    }
+                    self.granted = self.granted.max(grant.timestamp);
+                    if self.now >= self.idle_until && self.rng.client.per_mille(OVERTAKEN) {
+                        self.probe_reads(target);
+                    }
+                }
+                Note::Alive(_) => self.check_rest(host, to)?,
+                _ => {}
+            }
+        }
+        self.check_votes(host, &envelope.envelope.messages)
+    }
+
+    /// Counts a heartbeat of a host. No replica may go on resting once the node of its leader is silent.
+    fn check_rest(&mut self, host: usize, peer: NodeId) -> Result<(), Violation> {
+        let (silence, raft) =
+            (self.hosts[host].told.silence.entry(peer).or_default(), &self.plan.settings.raft);
+        *silence += 1;
+        if raft.heartbeat * (*silence - 1) <= raft.election_timeout {
+            return Ok(());
+        }
+        *silence = 0;
+        match self.replicas(host).iter().find(|status| status.is_resting && status.raft.leader == Some(peer))
+        {
+            Some(status) => {
+                let detail = format!("range {} rests on h{host}, but node {peer} is silent", status.range);
+                Err(Violation::new("a range rests only while its leader is alive", detail))
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// Notes the role of a host in the first range, whose leader accepts its own boot.
+    pub(super) fn note_role(&mut self, host: usize, role: RoleKind) {
+        self.hosts[host].told.is_accepted |= role == RoleKind::Leader;
+    }
+
+    /// Checks that a host votes in other ranges only after the first one has accepted its boot, which it must not do
+    /// if it can tell that the disk was rolled back.
+    fn check_votes(&self, host: usize, messages: &[Message]) -> Result<(), Violation> {
+        if self.hosts[host].told.is_accepted
+            && !self.watch.is_some_and(|watch| watch.is_on(host, FIRST_RANGE))
+        {
+            return Ok(());
+        }
+        let votes = |message: &&Message| match &message.body {
+            Body::VoteReply(reply) => reply.granted,
+            body => matches!(body, Body::Vote(_)),
+        };
+        match messages.iter().filter(|message| message.range != FIRST_RANGE).find(votes) {
+            Some(vote) => {
+                Err(Violation::new("only an accepted boot votes", format!("h{host} sends {vote:?}")))
+            }
+            None => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,157 @@
+//! Requests at the worst moments, which clients rarely hit. Their answers are checked against everything that had
+//! happened anywhere when they arrived, not only against what clients had seen.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use raft::{LogIndex, RangeId, Term};
+use store::request::{Consistency, Query, Read, Reply, Request, RequestError};
+use store::store::FIRST_RANGE;
+use store::timestamp::Timestamp;
+
+use super::coverage::Mark;
+use super::event::Event;
+use super::history::{Done, Outcome, timestamp};
+use super::model::crosses;
+use super::workload::KEYS;
+use super::world::World;
+use crate::kit::Violation;
+
+/// What an answer has to show.
+#[derive(Debug)]
+enum Expected {
+    /// A timestamp that is at least this one.
+    Fresh(Timestamp),
+    /// Every write of a key up to this timestamp, from a leader of its range in this term or a later one.
+    Latest(Bytes, Timestamp, RangeId, Term),
+    /// The node has applied the first range up to this index.
+    Applied(LogIndex),
+    /// The answer to an earlier attempt.
+    Same(Reply),
+}
+
+/// The requests whose answers are checked.
+#[derive(Debug, Default)]
+pub struct Probes {
+    expected: BTreeMap<u64, Expected>,
+    /// The key of each plain get, the timestamp of its answer, and the last one issued before it arrived.
+    gets: Vec<(Bytes, Timestamp, Timestamp)>,
+}
+
+impl World {
+    fn probe(&mut self, host: usize, request: Request) -> u64 {
+        let token = self.token();
+        self.queue.push(self.now, Event::Request { host, token, request: Box::new(request) });
+        token
+    }
+
+    /// Reads from a host whose timestamps are on their way, or which has just been paused.
+    pub(super) fn probe_reads(&mut self, host: usize) {
+        if !self.monitor.is_split() || self.healing.is_some() {
+            return;
+        }
+        let get = |key, consistency| {
+            Request::Read(Read { query: Query::Get { key: Bytes::from_static(key) }, consistency })
+        };
+        let keys = &KEYS[..self.plan.keys];
+        for key in keys {
+            self.probe(host, get(key, Consistency::Latest));
+        }
+        let key = self.rng.client.pick(keys);
+        self.probe(host, get(key, Consistency::Linearizable));
+        self.probe(host, Request::CatchUp);
+    }
+
+    /// Repeats the last numbered write whose keys a new boundary has separated.
+    pub(super) fn probe_retry(&mut self, boundary: &Bytes) {
+        let separated = self.history.iter().rev().find_map(|done| match done {
+            Done { request: Request::Write(write), outcome: Outcome::Answered(reply), .. } => {
+                (write.attempt.is_some() && crosses(write, boundary)).then(|| (write.clone(), reply.clone()))
+            }
+            _ => None,
+        });
+        if let Some((write, reply)) = separated
+            && let Some((host, _)) = self.leader_of(self.monitor.range_of(write.first_key()))
+        {
+            let token = self.probe(host, Request::Write(write));
+            self.probes.expected.insert(token, Expected::Same(reply));
+        }
+    }
+
+    /// A request of a client or a probe reaches a store.
+    pub(super) fn arrived(&mut self, token: u64, request: &Request) {
+        let expected = match request {
+            Request::Settle { attempt, .. } => return self.monitor.rules.arrived(attempt),
+            Request::Write(write) => match &write.attempt {
+                Some(attempt) => return self.monitor.rules.arrived(attempt),
+                None => Expected::Fresh(self.issued()),
+            },
+            Request::Read(Read { consistency: Consistency::Linearizable, .. }) => {
+                Expected::Fresh(self.issued())
+            }
+            Request::Read(Read { consistency: Consistency::Latest, query: Query::Get { key } }) => {
+                let range = self.monitor.range_of(key);
+                Expected::Latest(key.clone(), self.issued(), range, self.monitor.ranges[&range].term())
+            }
+            Request::CatchUp => Expected::Applied(self.monitor.first().last()),
+            _ => return,
+        };
+        if self.monitor.is_split() {
+            self.probes.expected.insert(token, expected);
+        }
+    }
+
+    /// Checks an answer that leaves a store.
+    pub(super) fn check_answer(
+        &mut self,
+        host: usize,
+        token: u64,
+        answer: &Result<Reply, RequestError>,
+    ) -> Result<(), Violation> {
+        let Some(expected) = self.probes.expected.remove(&token) else { return Ok(()) };
+        let same = "a retry gets its outcome after a split";
+        let (holds, rule) = match (&expected, answer) {
+            (Expected::Same(_), Err(RequestError::SpansRanges { .. })) => (false, same),
+            (_, Err(_)) => return Ok(()),
+            (Expected::Same(first), Ok(reply)) => {
+                self.coverage.hit(Mark::RetriedAcrossSplit);
+                (first == reply, same)
+            }
+            (Expected::Fresh(issued), Ok(reply)) => {
+                (timestamp(reply) >= Some(*issued), "a timestamp is issued after its request arrived")
+            }
+            (Expected::Applied(index), Ok(_)) => {
+                (self.applied(host, FIRST_RANGE) >= *index, "a node that has caught up lacks nothing")
+            }
+            (Expected::Latest(key, issued, range, term), Ok(reply)) => {
+                self.probes.gets.push((key.clone(), timestamp(reply).unwrap_or_default(), *issued));
+                (!self.is_before(host, *range, *term), "a deposed leader answers no read")
+            }
+        };
+        if holds {
+            Ok(())
+        } else {
+            Err(Violation::new(
+                rule,
+                format!("h{host} answers {token} with {answer:?}, expected {expected:?}"),
+            ))
+        }
+    }
+
+    /// Checks the plain gets, once all writes are known.
+    pub(super) fn check_gets(&self) -> Result<(), Violation> {
+        let model = &self.monitor.model;
+        match self
+            .probes
+            .gets
+            .iter()
+            .find(|(key, at, issued)| at < issued && model.get(key, *at) != model.get(key, *issued))
+        {
+            Some((key, at, issued)) => {
+                let detail = format!("{key:?} was read at {at:?}, after {issued:?} was issued");
+                Err(Violation::new("a get waits for writes that have a timestamp", detail))
+            }
+            None => Ok(()),
+        }
+    }
+}
