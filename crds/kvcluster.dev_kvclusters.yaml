@@ -43,6 +43,20 @@ spec:
       jsonPath: .status.phase
       name: Phase
       type: string
+    - description: Ranges that hold the keys
+      jsonPath: .status.ranges.total
+      name: Ranges
+      type: integer
+    - description: Ranges without a leader
+      jsonPath: .status.ranges.leaderless
+      name: Leaderless
+      priority: 1
+      type: integer
+    - description: Ranges that are short of copies
+      jsonPath: .status.ranges.shortOfCopies
+      name: Short
+      priority: 1
+      type: integer
     - description: Feature version of the cluster, which all members support
       jsonPath: .status.clusterVersion
       name: Version
@@ -1205,7 +1219,7 @@ spec:
                 - node
                 type: object
               leader:
-                description: Node id of the leader.
+                description: Node id of the leader. Once the cluster has been split, this is the leader of the system range.
                 format: int64
                 minimum: 0.0
                 type: integer
@@ -1225,7 +1239,7 @@ spec:
                     lag:
                       description: |-
                         Number of log entries by which the member is behind the leader. 0 means that it has caught up, that is, it is at
-                        most 1,000 entries behind.
+                        most 1,000 entries behind. Once the cluster has been split, this covers only the system range.
                       format: int64
                       minimum: 0.0
                       type: integer
@@ -1274,7 +1288,7 @@ spec:
                   Running: it matches the spec.
                   Changing: it serves requests while members are added, removed, replaced or restarted.
                   Degraded: it serves requests, but members are missing or unhealthy.
-                  Unavailable: it has no leader or no quorum.
+                  Unavailable: it has no leader or no quorum, for all keys or for some.
                   Paused: spec.paused is set, and the operator changes nothing.
                   Deleting: it is being deleted.
                 enum:
@@ -1286,6 +1300,34 @@ spec:
                 - Paused
                 - Deleting
                 type: string
+              ranges:
+                description: The ranges that hold the keys. Only `total` is present while the cluster has no leader.
+                properties:
+                  adapting:
+                    description: Ranges that have yet to follow a change of members.
+                    format: int64
+                    minimum: 0.0
+                    type: integer
+                  leaderless:
+                    description: Ranges without a leader. Their keys are not served.
+                    format: int64
+                    minimum: 0.0
+                    type: integer
+                  shortOfCopies:
+                    description: |-
+                      Ranges that have caught up on fewer voters than spec.replicas asks for. If several voters are behind, there may
+                      be more.
+                    format: int64
+                    minimum: 0.0
+                    type: integer
+                  total:
+                    description: 'Number of ranges: 1 until the cluster is split.'
+                    format: int64
+                    minimum: 0.0
+                    type: integer
+                required:
+                - total
+                type: object
               replicas:
                 description: Number of members in the Raft configuration, as reported by the leader.
                 format: int64

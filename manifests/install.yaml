@@ -210,6 +210,20 @@ spec:
       jsonPath: .status.phase
       name: Phase
       type: string
+    - description: Ranges that hold the keys
+      jsonPath: .status.ranges.total
+      name: Ranges
+      type: integer
+    - description: Ranges without a leader
+      jsonPath: .status.ranges.leaderless
+      name: Leaderless
+      priority: 1
+      type: integer
+    - description: Ranges that are short of copies
+      jsonPath: .status.ranges.shortOfCopies
+      name: Short
+      priority: 1
+      type: integer
     - description: Feature version of the cluster, which all members support
       jsonPath: .status.clusterVersion
       name: Version
@@ -1372,7 +1386,7 @@ spec:
                 - node
                 type: object
               leader:
-                description: Node id of the leader.
+                description: Node id of the leader. Once the cluster has been split, this is the leader of the system range.
                 format: int64
                 minimum: 0.0
                 type: integer
@@ -1392,7 +1406,7 @@ spec:
                     lag:
                       description: |-
                         Number of log entries by which the member is behind the leader. 0 means that it has caught up, that is, it is at
-                        most 1,000 entries behind.
+                        most 1,000 entries behind. Once the cluster has been split, this covers only the system range.
                       format: int64
                       minimum: 0.0
                       type: integer
@@ -1441,7 +1455,7 @@ spec:
                   Running: it matches the spec.
                   Changing: it serves requests while members are added, removed, replaced or restarted.
                   Degraded: it serves requests, but members are missing or unhealthy.
-                  Unavailable: it has no leader or no quorum.
+                  Unavailable: it has no leader or no quorum, for all keys or for some.
                   Paused: spec.paused is set, and the operator changes nothing.
                   Deleting: it is being deleted.
                 enum:
@@ -1453,6 +1467,34 @@ spec:
                 - Paused
                 - Deleting
                 type: string
+              ranges:
+                description: The ranges that hold the keys. Only `total` is present while the cluster has no leader.
+                properties:
+                  adapting:
+                    description: Ranges that have yet to follow a change of members.
+                    format: int64
+                    minimum: 0.0
+                    type: integer
+                  leaderless:
+                    description: Ranges without a leader. Their keys are not served.
+                    format: int64
+                    minimum: 0.0
+                    type: integer
+                  shortOfCopies:
+                    description: |-
+                      Ranges that have caught up on fewer voters than spec.replicas asks for. If several voters are behind, there may
+                      be more.
+                    format: int64
+                    minimum: 0.0
+                    type: integer
+                  total:
+                    description: 'Number of ranges: 1 until the cluster is split.'
+                    format: int64
+                    minimum: 0.0
+                    type: integer
+                required:
+                - total
+                type: object
               replicas:
                 description: Number of members in the Raft configuration, as reported by the leader.
                 format: int64
@@ -1799,6 +1841,13 @@ spec:
       messageExpression: >-
         "the volume of member " + variables.node + " is needed, because other members of KvCluster " + params.metadata.name +
         " are not ready: wait until the KvCluster is Ready. To delete all data, delete the KvCluster first"
+    # Until the ranges have followed a change of members, their voters are not those in the status.
+    - expression: >-
+        size(variables.voters) == 0 || params.status.?ranges.?adapting.orValue(0) == 0 ||
+        !params.status.members.exists(one, string(one.node) == variables.node && has(one.role) && one.ready)
+      messageExpression: >-
+        "the volume of member " + variables.node + " may be needed, because ranges of KvCluster " + params.metadata.name +
+        " are changing their members: wait until the KvCluster is Ready"
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -17,6 +17,8 @@ tests:
       - { series: 'kvcluster_log_sync_seconds_count{namespace="data",kvcluster="kv",pod="kv-m1-0"}', values: 7x600 }
       - { series: 'kvcluster_log_sync_seconds_sum{namespace="data",kvcluster="kv",pod="kv-m1-0"}', values: 1x600 }
       - { series: 'kvcluster_raft_elections_won_total{namespace="data",kvcluster="kv",pod="kv-m1-0"}', values: 1x600 }
+      # Spreading the leaders of many ranges takes many elections.
+      - { series: 'kvcluster_raft_elections_won_total{namespace="data",kvcluster="kv",range="user"}', values: 0+9x600 }
       - { series: 'kvcluster_loop_refused_requests_total{namespace="data",kvcluster="kv",pod="kv-m1-0"}', values: 5x600 }
       - series: 'kvcluster_operator_cluster_condition{namespace="data",kvcluster="kv",condition="Available"}'
         values: 1x600
@@ -120,3 +122,24 @@ tests:
           - { labels: '{alertname="KvClusterCertificateExpires"}', value: 1 }
           - { labels: '{alertname="KvClusterCertificateRefused"}', value: 1 }
           - { labels: '{alertname="KvClusterCallsRefused"}', value: 1 }
+
+  - name: ranges without a leader and a silent clock, but not a member that is cut off or a single election
+    interval: 1m
+    input_series:
+      - { series: 'kvcluster_ranges{namespace="data",kvcluster="kv",pod="kv-m1-0"}', values: 50x20 }
+      - { series: 'kvcluster_ranges_leaderless{namespace="data",kvcluster="kv",pod="kv-m1-0"}', values: 2x20 }
+      - { series: 'kvcluster_ranges{namespace="data",kvcluster="kv",pod="kv-m2-0"}', values: 10x20 }
+      - { series: 'kvcluster_ranges_leaderless{namespace="data",kvcluster="kv",pod="kv-m2-0"}', values: 0x20 }
+      - { series: 'kvcluster_ranges{namespace="data",kvcluster="other",pod="other-m1-0"}', values: 50x20 }
+      - { series: 'kvcluster_ranges_leaderless{namespace="data",kvcluster="other",pod="other-m1-0"}', values: 0x20 }
+      - { series: 'kvcluster_ranges{namespace="data",kvcluster="other",pod="other-m2-0"}', values: 50x20 }
+      - { series: 'kvcluster_ranges_leaderless{namespace="data",kvcluster="other",pod="other-m2-0"}', values: 50x20 }
+      - { series: 'kvcluster_clock_timeouts_total{namespace="data",kvcluster="kv",pod="kv-m1-0"}', values: 0+30x20 }
+      - { series: 'kvcluster_clock_timeouts_total{namespace="data",kvcluster="other",pod="other-m1-0"}', values: 0x3 2x17 }
+      - { series: 'kvcluster_operator_lease_held{pod="operator-a"}', values: 1x20 }
+    promql_expr_test:
+      - expr: count by (alertname, kvcluster) (max_over_time(ALERTS{alertstate="firing"}[20m]))
+        eval_time: 20m
+        exp_samples:
+          - { labels: '{alertname="KvClusterRangesWithoutLeader", kvcluster="kv"}', value: 1 }
+          - { labels: '{alertname="KvClusterClockSilent", kvcluster="kv"}', value: 1 }

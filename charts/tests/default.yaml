@@ -312,6 +312,13 @@ spec:
       messageExpression: >-
         "the volume of member " + variables.node + " is needed, because other members of KvCluster " + params.metadata.name +
         " are not ready: wait until the KvCluster is Ready. To delete all data, delete the KvCluster first"
+    # Until the ranges have followed a change of members, their voters are not those in the status.
+    - expression: >-
+        size(variables.voters) == 0 || params.status.?ranges.?adapting.orValue(0) == 0 ||
+        !params.status.members.exists(one, string(one.node) == variables.node && has(one.role) && one.ready)
+      messageExpression: >-
+        "the volume of member " + variables.node + " may be needed, because ranges of KvCluster " + params.metadata.name +
+        " are changing their members: wait until the KvCluster is Ready"
 ---
 # Source: kvcluster/templates/admission.yaml
 apiVersion: admissionregistration.k8s.io/v1

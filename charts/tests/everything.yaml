@@ -520,7 +520,8 @@ data:
               "expr": "max(rate(kvcluster_raft_commit_index{namespace=\"$namespace\", kvcluster=\"$cluster\"}[$__rate_interval]))",
               "legendFormat": "entries"
             }
-          ]
+          ],
+          "description": "Once the cluster has been split, log entries are those of the system range only."
         },
         {
           "id": 10,
@@ -612,7 +613,8 @@ data:
               "expr": "kvcluster_raft_commit_index{namespace=\"$namespace\", kvcluster=\"$cluster\"} - kvcluster_raft_applied_index{namespace=\"$namespace\", kvcluster=\"$cluster\"}",
               "legendFormat": "{{pod}}"
             }
-          ]
+          ],
+          "description": "Once the cluster has been split, log entries are those of the system range only."
         },
         {
           "id": 13,
@@ -642,7 +644,7 @@ data:
               "legendFormat": "node {{follower}}"
             }
           ],
-          "description": "As seen by the leader."
+          "description": "As seen by the leader. Once the cluster has been split, log entries are those of the system range only."
         },
         {
           "id": 14,
@@ -702,7 +704,7 @@ data:
             },
             {
               "refId": "B",
-              "expr": "kvcluster_raft_receiving_snapshot{namespace=\"$namespace\", kvcluster=\"$cluster\"}",
+              "expr": "sum by (pod) (kvcluster_raft_receiving_snapshot{namespace=\"$namespace\", kvcluster=\"$cluster\"})",
               "legendFormat": "received by {{pod}}"
             }
           ]
@@ -731,7 +733,7 @@ data:
           "targets": [
             {
               "refId": "A",
-              "expr": "increase(kvcluster_raft_elections_won_total{namespace=\"$namespace\", kvcluster=\"$cluster\"}[$__rate_interval])",
+              "expr": "sum by (pod) (increase(kvcluster_raft_elections_won_total{namespace=\"$namespace\", kvcluster=\"$cluster\"}[$__rate_interval]))",
               "legendFormat": "{{pod}}"
             }
           ]
@@ -877,7 +879,7 @@ data:
           "targets": [
             {
               "refId": "A",
-              "expr": "kvcluster_store_log_bytes{namespace=\"$namespace\", kvcluster=\"$cluster\"}",
+              "expr": "sum by (pod) (kvcluster_store_log_bytes{namespace=\"$namespace\", kvcluster=\"$cluster\"})",
               "legendFormat": "{{pod}}"
             }
           ]
@@ -976,6 +978,108 @@ data:
               "refId": "B",
               "expr": "sum by (port) (rate(kvcluster_failed_handshakes_total{namespace=\"$namespace\", kvcluster=\"$cluster\"}[$__rate_interval]))",
               "legendFormat": "failed: {{port}}"
+            }
+          ]
+        },
+        {
+          "id": 25,
+          "type": "timeseries",
+          "title": "Ranges and their leaders",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "gridPos": {
+            "x": 0,
+            "y": 46,
+            "w": 8,
+            "h": 7
+          },
+          "fieldConfig": {
+            "defaults": {
+              "unit": "short",
+              "min": 0
+            },
+            "overrides": []
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "max(kvcluster_ranges{namespace=\"$namespace\", kvcluster=\"$cluster\"})",
+              "legendFormat": "all"
+            },
+            {
+              "refId": "B",
+              "expr": "kvcluster_ranges_led{namespace=\"$namespace\", kvcluster=\"$cluster\"}",
+              "legendFormat": "led by {{pod}}"
+            }
+          ]
+        },
+        {
+          "id": 26,
+          "type": "timeseries",
+          "title": "Ranges without a leader, behind or adapting",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "gridPos": {
+            "x": 8,
+            "y": 46,
+            "w": 8,
+            "h": 7
+          },
+          "fieldConfig": {
+            "defaults": {
+              "unit": "short",
+              "min": 0
+            },
+            "overrides": []
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "kvcluster_ranges_leaderless{namespace=\"$namespace\", kvcluster=\"$cluster\"}",
+              "legendFormat": "leaderless: {{pod}}"
+            },
+            {
+              "refId": "B",
+              "expr": "kvcluster_ranges_behind{namespace=\"$namespace\", kvcluster=\"$cluster\"}",
+              "legendFormat": "behind: {{pod}}"
+            },
+            {
+              "refId": "C",
+              "expr": "kvcluster_ranges_adapting{namespace=\"$namespace\", kvcluster=\"$cluster\"}",
+              "legendFormat": "adapting: {{pod}}"
+            }
+          ]
+        },
+        {
+          "id": 27,
+          "type": "timeseries",
+          "title": "Unanswered requests for timestamps",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "gridPos": {
+            "x": 16,
+            "y": 46,
+            "w": 8,
+            "h": 7
+          },
+          "fieldConfig": {
+            "defaults": {
+              "unit": "ops",
+              "min": 0
+            },
+            "overrides": []
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "rate(kvcluster_clock_timeouts_total{namespace=\"$namespace\", kvcluster=\"$cluster\"}[$__rate_interval])",
+              "legendFormat": "{{pod}}"
             }
           ]
         }
@@ -1330,6 +1434,29 @@ spec:
           annotations:
             summary: KvCluster {{ $labels.namespace }}/{{ $labels.kvcluster }} has no leader and serves no requests
             runbook_url: https://example.org/runbooks#kvclusternoleader
+        - alert: KvClusterRangesWithoutLeader
+          # A member that is cut off misses leaders that exist, and a new one lacks ranges. So this takes the lowest count
+          # among the members that have all ranges.
+          expr: |
+            min by (namespace, kvcluster) (
+              kvcluster_ranges_leaderless
+              and (kvcluster_ranges == on (namespace, kvcluster) group_left () max by (namespace, kvcluster) (kvcluster_ranges))
+            ) > 0
+          for: 1m
+          labels:
+            severity: critical
+          annotations:
+            summary: KvCluster {{ $labels.namespace }}/{{ $labels.kvcluster }} has {{ $value }} ranges without a leader
+            runbook_url: https://example.org/runbooks#kvclusterrangeswithoutleader
+        - alert: KvClusterClockSilent
+          # An election causes a few timeouts, which leave the window before the alert fires.
+          expr: rate(kvcluster_clock_timeouts_total[2m]) > 0
+          for: 5m
+          labels:
+            severity: critical
+          annotations:
+            summary: Member {{ $labels.pod }} in {{ $labels.namespace }} keeps refusing writes because it gets no timestamps
+            runbook_url: https://example.org/runbooks#kvclusterclocksilent
         - alert: KvClusterUnavailable
           # Uses a metric of the operator, since members that are not running report none.
           expr: max by (namespace, kvcluster) (kvcluster_operator_cluster_condition{condition="Available"}) == 0
@@ -1384,7 +1511,7 @@ spec:
             summary: Syncs of {{ $labels.pod }} in {{ $labels.namespace }} take {{ $value | humanizeDuration }} on average
             runbook_url: https://example.org/runbooks#kvclusterslowdisk
         - alert: KvClusterElections
-          expr: sum by (namespace, kvcluster) (increase(kvcluster_raft_elections_won_total[15m])) > 5
+          expr: sum by (namespace, kvcluster) (increase(kvcluster_raft_elections_won_total{range!="user"}[15m])) > 5
           for: 1m
           labels:
             severity: warning
@@ -1505,6 +1632,13 @@ spec:
       messageExpression: >-
         "the volume of member " + variables.node + " is needed, because other members of KvCluster " + params.metadata.name +
         " are not ready: wait until the KvCluster is Ready. To delete all data, delete the KvCluster first"
+    # Until the ranges have followed a change of members, their voters are not those in the status.
+    - expression: >-
+        size(variables.voters) == 0 || params.status.?ranges.?adapting.orValue(0) == 0 ||
+        !params.status.members.exists(one, string(one.node) == variables.node && has(one.role) && one.ready)
+      messageExpression: >-
+        "the volume of member " + variables.node + " may be needed, because ranges of KvCluster " + params.metadata.name +
+        " are changing their members: wait until the KvCluster is Ready"
 ---
 # Source: kvcluster/templates/admission.yaml
 apiVersion: admissionregistration.k8s.io/v1

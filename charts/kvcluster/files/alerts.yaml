@@ -11,6 +11,29 @@ groups:
         annotations:
           summary: KvCluster {{ $labels.namespace }}/{{ $labels.kvcluster }} has no leader and serves no requests
           runbook_url: RUNBOOK_URL#kvclusternoleader
+      - alert: KvClusterRangesWithoutLeader
+        # A member that is cut off misses leaders that exist, and a new one lacks ranges. So this takes the lowest count
+        # among the members that have all ranges.
+        expr: |
+          min by (namespace, kvcluster) (
+            kvcluster_ranges_leaderless
+            and (kvcluster_ranges == on (namespace, kvcluster) group_left () max by (namespace, kvcluster) (kvcluster_ranges))
+          ) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: KvCluster {{ $labels.namespace }}/{{ $labels.kvcluster }} has {{ $value }} ranges without a leader
+          runbook_url: RUNBOOK_URL#kvclusterrangeswithoutleader
+      - alert: KvClusterClockSilent
+        # An election causes a few timeouts, which leave the window before the alert fires.
+        expr: rate(kvcluster_clock_timeouts_total[2m]) > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: Member {{ $labels.pod }} in {{ $labels.namespace }} keeps refusing writes because it gets no timestamps
+          runbook_url: RUNBOOK_URL#kvclusterclocksilent
       - alert: KvClusterUnavailable
         # Uses a metric of the operator, since members that are not running report none.
         expr: max by (namespace, kvcluster) (kvcluster_operator_cluster_condition{condition="Available"}) == 0
@@ -65,7 +88,7 @@ groups:
           summary: Syncs of {{ $labels.pod }} in {{ $labels.namespace }} take {{ $value | humanizeDuration }} on average
           runbook_url: RUNBOOK_URL#kvclusterslowdisk
       - alert: KvClusterElections
-        expr: sum by (namespace, kvcluster) (increase(kvcluster_raft_elections_won_total[15m])) > 5
+        expr: sum by (namespace, kvcluster) (increase(kvcluster_raft_elections_won_total{range!="user"}[15m])) > 5
         for: 1m
         labels:
           severity: warning

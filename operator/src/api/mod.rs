@@ -14,5 +14,7 @@ pub use pods::PullPolicy;
 pub use raft::{RaftTimings, ReadMode};
 pub use security::{AUTHORITY_HOURS, Access, CERTIFICATE_HOURS, SecurityStatus, TlsMode};
 pub use spec::{KvCluster, KvClusterSpec};
-pub use status::{Configuration, FirstMember, KvClusterStatus, MemberRole, MemberStatus, Phase};
+pub use status::{
+    Configuration, FirstMember, KvClusterStatus, MemberRole, MemberStatus, Phase, RangesStatus,
+};
 pub use storage::{AccessMode, RetainedVolumes, Retention, Storage};

@@ -77,6 +77,26 @@ use super::storage::{RetainedVolumes, Storage};
         description = "Summary of the state of the cluster"
     ),
     printcolumn(
+        name = "Ranges",
+        type_ = "integer",
+        json_path = ".status.ranges.total",
+        description = "Ranges that hold the keys"
+    ),
+    printcolumn(
+        name = "Leaderless",
+        type_ = "integer",
+        json_path = ".status.ranges.leaderless",
+        description = "Ranges without a leader",
+        priority = 1
+    ),
+    printcolumn(
+        name = "Short",
+        type_ = "integer",
+        json_path = ".status.ranges.shortOfCopies",
+        description = "Ranges that are short of copies",
+        priority = 1
+    ),
+    printcolumn(
         name = "Version",
         type_ = "string",
         json_path = ".status.clusterVersion",

@@ -27,9 +27,13 @@ pub struct KvClusterStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub voters: Option<u32>,
 
-    /// Node id of the leader.
+    /// Node id of the leader. Once the cluster has been split, this is the leader of the system range.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leader: Option<u64>,
+
+    /// The ranges that hold the keys. Only `total` is present while the cluster has no leader.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ranges: Option<RangesStatus>,
 
     /// Feature version of the cluster, which all members support.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -81,7 +85,7 @@ pub struct KvClusterStatus {
 /// Running: it matches the spec.
 /// Changing: it serves requests while members are added, removed, replaced or restarted.
 /// Degraded: it serves requests, but members are missing or unhealthy.
-/// Unavailable: it has no leader or no quorum.
+/// Unavailable: it has no leader or no quorum, for all keys or for some.
 /// Paused: spec.paused is set, and the operator changes nothing.
 /// Deleting: it is being deleted.
 #[derive(Serialize, Deserialize, JsonSchema, Clone, Copy, Debug, PartialEq, Eq)]
@@ -94,12 +98,30 @@ pub enum Phase {
     Changing,
     /// It serves requests, but members are missing or unhealthy.
     Degraded,
-    /// It has no leader or no quorum.
+    /// It has no leader or no quorum, for all keys or for some.
     Unavailable,
     /// `spec.paused` is set, and the operator changes nothing.
     Paused,
     /// It is being deleted.
     Deleting,
+}
+
+/// Numbers of ranges.
+#[derive(Serialize, Deserialize, JsonSchema, Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[serde(rename_all = "camelCase")]
+pub struct RangesStatus {
+    /// Number of ranges: 1 until the cluster is split.
+    pub total: u64,
+    /// Ranges without a leader. Their keys are not served.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub leaderless: Option<u64>,
+    /// Ranges that have caught up on fewer voters than spec.replicas asks for. If several voters are behind, there may
+    /// be more.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub short_of_copies: Option<u64>,
+    /// Ranges that have yet to follow a change of members.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub adapting: Option<u64>,
 }
 
 /// The member that bootstraps a cluster.
@@ -140,7 +162,7 @@ pub struct MemberStatus {
     #[serde(default)]
     pub ready: bool,
     /// Number of log entries by which the member is behind the leader. 0 means that it has caught up, that is, it is at
-    /// most 1,000 entries behind.
+    /// most 1,000 entries behind. Once the cluster has been split, this covers only the system range.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lag: Option<u64>,
     /// Id of the disk: 32 hexadecimal digits.

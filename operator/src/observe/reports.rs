@@ -5,9 +5,9 @@ use std::time::Instant;
 
 use futures_util::future::join_all;
 use planner::{
-    Answer, ClusterId, DiskId, LeaderView, MemberView, NodeId, Position, Report, ReportedState, Role,
+    Answer, ClusterId, DiskId, LeaderView, MemberView, NodeId, Position, Ranges, Report, ReportedState, Role,
 };
-use proto::admin::v1::{MemberRole, NodeState, NodeStatusResponse};
+use proto::admin::v1::{MemberRole, NodeState, NodeStatusResponse, RangeCounts};
 
 use super::Sight;
 use super::objects::pod_ip;
@@ -96,7 +96,14 @@ fn report(status: &NodeStatusResponse) -> Report {
         },
         fault: status.fault.clone(),
         below_reserve: status.free_bytes < status.reserve_bytes,
+        ranges: ranges(status),
     }
+}
+
+fn ranges(status: &NodeStatusResponse) -> Option<Ranges> {
+    let RangeCounts { split, total, leaderless, behind, adapting, has_all_keys, .. } = status.ranges?;
+    let [total, leaderless, behind, adapting] = [total, leaderless, behind, adapting].map(u64::from);
+    split.then_some(Ranges { total, leaderless, behind, adapting, has_all_keys })
 }
 
 fn view(status: &NodeStatusResponse) -> LeaderView {
@@ -123,6 +130,7 @@ fn view(status: &NodeStatusResponse) -> LeaderView {
         catch_up_stalled: ids(&status.catch_up_stalled),
         short_of_space: ids(&status.short_of_space),
         skewed_clocks: ids(&status.skewed_clocks),
+        ranges: ranges(status),
     }
 }
 

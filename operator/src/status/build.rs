@@ -6,7 +6,7 @@ use planner::{Kind, Plan, Recorded, Truth};
 
 use super::recorded::record;
 use super::{conditions, members};
-use crate::api::{KvCluster, KvClusterStatus, Phase, SecurityStatus};
+use crate::api::{KvCluster, KvClusterStatus, Phase, RangesStatus, SecurityStatus};
 use crate::objects::labels;
 use crate::observe::Seen;
 
@@ -43,10 +43,24 @@ pub fn build(source: Source<'_>, now: Timestamp) -> KvClusterStatus {
         status.replicas = Some(count(leader.members.len()));
         status.voters = Some(count(members::voters(leader)));
     }
+    status.ranges = ranges(plan, status.ranges);
     status.members = members::table(cluster, seen, &status.members);
     status.security = security.cloned().or(status.security);
     record(&mut status, recorded);
     status
+}
+
+/// Without a leader, the number of ranges stays as it was, and their health is unknown.
+fn ranges(plan: &Plan, before: Option<RangesStatus>) -> Option<RangesStatus> {
+    let Some(now) = plan.ranges else {
+        return Some(RangesStatus { total: before?.total, ..RangesStatus::default() });
+    };
+    Some(RangesStatus {
+        total: now.total,
+        leaderless: Some(now.leaderless),
+        short_of_copies: Some(now.short_of_copies),
+        adapting: Some(now.adapting),
+    })
 }
 
 fn count(items: usize) -> u32 {

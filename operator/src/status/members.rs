@@ -48,7 +48,9 @@ fn row(
         node,
         role,
         leader: leads,
-        ready: sight.pod.as_ref().is_some_and(|pod| is_ready(pod)) && !is_being_deleted(sight),
+        ready: sight.pod.as_ref().is_some_and(|pod| is_ready(pod))
+            && !is_being_deleted(sight)
+            && !lacks_ranges(sight),
         // The exact value changes all the time, so only report it while the member is catching up.
         lag: progress.map(|progress| if progress.caught_up { 0 } else { progress.lag_entries }),
         disk: disk.or_else(|| member.map(|member| member.disk_id.clone())).or_else(|| old?.disk.clone()),
@@ -64,6 +66,12 @@ fn is_being_deleted(sight: &Sight) -> bool {
     let pod = sight.pod.as_ref().and_then(|pod| pod.metadata.deletion_timestamp.as_ref());
     let claim = sight.claim.as_ref().and_then(|claim| claim.metadata.deletion_timestamp.as_ref());
     pod.or(claim).is_some()
+}
+
+/// Whether the node reports ranges that have not caught up. The readiness of its pod follows only later.
+fn lacks_ranges(sight: &Sight) -> bool {
+    let ranges = sight.status.as_ref().and_then(|status| status.ranges);
+    ranges.is_some_and(|ranges| ranges.split && (!ranges.has_all_keys || ranges.behind > 0))
 }
 
 fn role(member: &Member) -> api::MemberRole {

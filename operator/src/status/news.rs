@@ -2,7 +2,7 @@
 
 use planner::News;
 
-use crate::api::{KvClusterStatus, MemberStatus};
+use crate::api::{KvClusterStatus, MemberStatus, RangesStatus};
 
 /// Returns how `wanted` differs from `told`, the existing status.
 #[must_use]
@@ -16,7 +16,9 @@ pub fn news(told: &KvClusterStatus, wanted: &KvClusterStatus) -> News {
         MemberStatus { lag, free_bytes, ..member.clone() }
     };
     let members = wanted.members.iter().map(figures).collect();
-    let with_old_figures = KvClusterStatus { members, ..wanted.clone() };
+    // The conditions report when the health of the ranges changes.
+    let ranges = wanted.ranges.map(|now| RangesStatus { total: now.total, ..told.ranges.unwrap_or(now) });
+    let with_old_figures = KvClusterStatus { members, ranges, ..wanted.clone() };
     if with_old_figures == *told { News::Figures } else { News::Something }
 }
 

@@ -121,6 +121,10 @@ impl Held {
             );
             return refused(500, "", &why);
         }
+        // Applying the whole status removes the fields that it omits.
+        if patch["status"]["phase"].is_string() {
+            object["status"] = Value::Null;
+        }
         merge(&mut object, patch);
         accepted(&self.put(path, object))
     }

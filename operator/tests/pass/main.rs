@@ -3,6 +3,7 @@
 
 mod api;
 mod node;
+mod ranges;
 mod security;
 mod world;
 
