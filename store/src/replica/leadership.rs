@@ -40,7 +40,9 @@ impl Replica {
             return;
         }
         let status = self.raft.status(host.now.time);
-        self.leader = status.leader;
+        // A child that rests does not miss the heartbeats of a dead leader.
+        let is_alive = |node: &NodeId| *node == status.node || host.peers.presence.is_alive(*node);
+        self.leader = status.leader.filter(|leader| !self.state.is_child() || is_alive(leader));
         self.lost_disk = status.role == RoleKind::LostDisk;
         self.configuration = status.configuration;
         self.members = status.committed_configuration;
@@ -92,6 +94,12 @@ impl Replica {
     /// Returns the effects in flight, if this replica leads and is ready to evaluate requests.
     pub(super) fn overlay(&self) -> Option<&Overlay> {
         self.leadership.as_ref()?.overlay.as_ref()
+    }
+
+    /// Notes that a node has fallen silent or returned.
+    pub(crate) fn look_at_leader<L, E>(&mut self, host: &Host<'_, L, E>, out: &mut Gathered) {
+        self.role_may_differ = true;
+        self.follow_role(host, out);
     }
 
     pub(crate) fn leader(&self) -> Option<NodeId> {

@@ -142,6 +142,8 @@ impl Replica {
         for (index, bytes) in log.1 {
             log_size.add(index, bytes);
         }
+        // After a start, the store wakes its children in turn.
+        let is_resting = state.birth().is_some();
         Self {
             raft,
             state,
@@ -158,7 +160,7 @@ impl Replica {
             members: status.committed_configuration,
             lags: true,
             parking: Parking::default(),
-            is_resting: false,
+            is_resting,
             active_at: now.time,
             written_at: None,
             is_orphan: false,

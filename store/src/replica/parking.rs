@@ -48,6 +48,9 @@ impl Replica {
             out.returned.push(call);
             return None;
         }
+        if self.leader.is_none() {
+            self.wake(host);
+        }
         // Clients that split a range at several keys take turns, so that no range ids are wasted.
         let is_next_split = matches!(call.request, Request::Split { .. }) && self.has_split_job();
         let is_splitting = self.is_splitting() || is_next_split;

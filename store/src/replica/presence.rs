@@ -31,10 +31,10 @@ impl Presence {
         known != Some(from.boot)
     }
 
-    /// Lets time pass, and returns the nodes that have now been silent for longer than `timeout`.
-    pub(crate) fn expire(&mut self, elapsed: Duration, timeout: Duration) -> Vec<NodeId> {
+    /// Lets time pass, and returns whether a node has now been silent for longer than `timeout`.
+    pub(crate) fn expire(&mut self, elapsed: Duration, timeout: Duration) -> bool {
         self.0.values_mut().for_each(|present| present.silence += elapsed);
-        self.0.extract_if(.., |_, present| present.silence > timeout).map(|(node, _)| node).collect()
+        self.0.extract_if(.., |_, present| present.silence > timeout).count() > 0
     }
 
     /// Returns the last note of a node that is alive.

@@ -15,12 +15,26 @@ const UPKEEPS: usize = 100;
 
 impl Replica {
     /// Notes that there is something to do, and ends a rest.
-    pub(crate) fn wake<L, E>(&mut self, host: &Host<'_, L, E>) {
+    pub(super) fn wake<L, E>(&mut self, host: &Host<'_, L, E>) {
         self.active_at = host.now.time;
         if std::mem::take(&mut self.is_resting) {
             self.raft.resume(host.now.time, |node| host.peers.presence.heard_at(node));
             self.upkeep_due = self.upkeep_due.min(host.now.time + host.settings.upkeep);
         }
+    }
+
+    /// Ends a rest, unless another node is known to lead. Returns whether it did.
+    pub(crate) fn wake_unless_led<L, E>(&mut self, host: &Host<'_, L, E>) -> bool {
+        let is_due = self.leader.is_none() || self.leadership.is_some();
+        let wakes = is_due && self.is_resting;
+        if is_due {
+            self.wake(host);
+        }
+        wakes
+    }
+
+    pub(crate) fn is_resting(&self) -> bool {
+        self.is_resting
     }
 
     fn has_clients(&self) -> bool {

@@ -41,6 +41,7 @@ mod snapshots;
 mod spread;
 mod status;
 mod sweeps;
+mod waking;
 
 pub use admin::{AdminError, AdminReply, AdminRequest, FIRST_RANGE};
 pub use belonging::Roster;
@@ -70,6 +71,7 @@ use self::replicas::Replicas;
 use self::rounds::Rounds;
 use self::spread::Spread;
 use self::sweeps::Sweeps;
+use self::waking::Waking;
 use crate::log_store::DiskIdentity;
 use crate::replica::{Gathered, History, Host, Now, Peers, Replica, Settings, StoreFault};
 use crate::request::Token;
@@ -107,6 +109,7 @@ pub struct Store<L, E> {
     rounds: Rounds,
     spread: Spread,
     sweeps: Sweeps,
+    waking: Waking,
     /// The child to serve first. They take turns, because the size of the replies in an output is limited.
     turn: RangeId,
     departure: Option<Departure>,
@@ -165,6 +168,7 @@ impl<L, E> Store<L, E> {
             rounds: Rounds::default(),
             spread: Spread::default(),
             sweeps: Sweeps::default(),
+            waking: Waking::default(),
             turn: FIRST_RANGE,
             departure: None,
             members_at: LogPosition::default(),

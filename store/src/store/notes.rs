@@ -1,6 +1,6 @@
 //! Handles [notes](crate::note).
 
-use raft::{NodeId, Peer, Target};
+use raft::{Peer, Target};
 
 use super::{FIRST_RANGE, Store};
 use crate::engine::Engine;
@@ -22,7 +22,8 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             Note::Alive(alive) => {
                 self.is_accepted |= alive.accepts == Some(self.boot);
                 if self.peers.presence.heard(now.time, from, alive) {
-                    self.wake_for(now, from.node);
+                    // It may have missed entries, or forgotten who leads.
+                    self.wake_ranges(now, true);
                 }
             }
             Note::Question(question) => {
@@ -43,16 +44,6 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             }
             Note::Origin { range, parent, start } => self.told_origin(now, range, parent, &start),
         }
-    }
-
-    /// Wakes the ranges that depend on a node that has fallen silent, returned or restarted.
-    pub(super) fn wake_for(&mut self, now: Now, node: NodeId) {
-        let me = self.peer().node;
-        self.each(now, |replica, host| {
-            if replica.leader().is_none_or(|leader| leader == node || leader == me) {
-                replica.wake(host);
-            }
-        });
     }
 
     pub(super) fn system_leader(&self) -> Option<Target> {

@@ -123,7 +123,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         let Some((at, _)) = self.replicas.system().map(|system| system.members()) else { return };
         self.take_own_notes(now);
         if std::mem::replace(&mut self.members_at, at) != at {
-            self.wake_for(now, self.peer().node);
+            self.wake_ranges(now, true);
         }
     }
 

@@ -45,11 +45,10 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         }
         let (heartbeat, timeout) = (self.settings.raft.heartbeat, self.settings.raft.election_timeout);
         self.rounds.due = now.time + heartbeat;
-        for node in self.peers.presence.expire(heartbeat, timeout) {
-            if !planted(Canary::RestsWithoutLeader) {
-                self.wake_for(now, node);
-            }
+        if self.peers.presence.expire(heartbeat, timeout) && !planted(Canary::RestsWithoutLeader) {
+            self.wake_ranges(now, false);
         }
+        self.wake_some(now);
         self.look_at_question(now);
         self.look_at_departure(now);
         if self.has_lost_disk || self.belonging.is_removed() {

@@ -13,7 +13,7 @@ use crate::replica::{Now, Replica};
 /// Fewer ranges than this are led by the node with the clock, where timestamps cost no round trip.
 const MANY: usize = 8;
 /// The maximum number of transfers that start together.
-const AT_ONCE: usize = 256;
+const AT_ONCE: usize = 128;
 /// A leadership is not moved for balance during its first election timeouts.
 const SETTLING: u32 = 5;
 /// A node that alone cannot reach the clock gives its ranges away after this many election timeouts.
@@ -98,11 +98,15 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         if left == 0 || takers.is_empty() {
             return;
         }
+        // A node that stops may not have the time for all of them.
+        let is_hurried = self.spread.is_stopping;
         let led = self.replicas.children().filter(|child| child.leads_since().is_some() && may_go(child));
-        let mut ranges: Vec<RangeId> = led.map(|child| child.state().range()).collect();
+        let mut ranges: Vec<(bool, RangeId)> =
+            led.map(|child| (is_hurried && child.is_resting(), child.state().range())).collect();
         // Mixed, because ranges with similar ids are often neighbours, and busy at the same time.
-        ranges.sort_unstable_by_key(|range| range.0.wrapping_mul(0x9e37_79b9_7f4a_7c15));
-        for range in ranges {
+        ranges
+            .sort_unstable_by_key(|(is_last, range)| (*is_last, range.0.wrapping_mul(0x9e37_79b9_7f4a_7c15)));
+        for (_, range) in ranges {
             takers.sort_unstable();
             for (leads, node) in takers.iter_mut().filter(|(leads, _)| *leads < limit) {
                 if self.with(now, range, |replica, host, _| replica.hand_over(host, *node)) == Some(true) {

@@ -299,10 +299,27 @@ fn idle_ranges_take_nothing_from_the_log_of_a_busy_one() {
     for _ in 0..40 {
         world.routed(put("z", "1")).unwrap();
     }
-    // This wakes most of the ranges.
+    // This wakes idle ranges, too.
     world.crash(1);
     world.until("new leaders", |world| world.counts().iter().all(|of| of.led == 6) && world.rests());
     let tail = world.nodes[0].settings.compaction.tail_entries;
     let logs: Vec<_> = world.ranges(0).iter().map(|of| of.log.0).collect();
     assert!(logs[11] >= tail && logs[..11].iter().all(|entries| *entries < tail), "{logs:?}");
+}
+
+#[test]
+fn a_restart_wakes_only_some_ranges_at_a_time() {
+    let mut world = World::of(1, 1, ClusterVersion::NEWEST);
+    world.bootstrap(1);
+    world.pass_millis(1_000);
+    for key in 0..400 {
+        world.done(split(&format!("{key:03}")));
+    }
+    world.crash(0);
+    world.start(0);
+    world.until("all leaders", |world| {
+        let counts = world.counts()[0];
+        assert!(counts.total - counts.resting < 300, "{counts:?}");
+        counts.led == 401
+    });
 }
