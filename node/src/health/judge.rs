@@ -116,12 +116,8 @@ impl Judge {
         if let Some(silence) = silence.filter(|silence| !self.was_ready || *silence >= PATIENCE) {
             return Readiness::not("no_leader", format!("no leader for {} s", silence.as_secs()));
         }
-        // Only its leader can tell a replica that it is behind. A range that finds none must not keep all nodes from
-        // serving the others.
-        self.ranges_leaderless =
-            self.ranges_leaderless.or(Some(now)).filter(|_| summary.ranges.leaderless > 0);
-        let is_unsure = self.ranges_leaderless.is_some_and(|since| now < since + PATIENCE);
-        self.look_at_distance(summary.caught_up.filter(|near| !(*near && is_unsure)), member.role, now);
+        let near = self.is_near(summary, now);
+        self.look_at_distance(near, member.role, now);
         if !self.caught_up {
             return Readiness::not(
                 "catching_up",
@@ -129,6 +125,23 @@ impl Judge {
             );
         }
         Readiness { ready: true, reason: "ready", message: String::new() }
+    }
+
+    /// Returns whether the node is near its leaders in all ranges, or far behind in the first range or in most others.
+    /// `None` in between: it forwards the requests for a few ranges that lag, as new ones do on all followers at once.
+    fn is_near(&mut self, summary: &Summary, now: Instant) -> Option<bool> {
+        let ranges = summary.ranges;
+        if !ranges.is_split || summary.caught_up == Some(false) {
+            return summary.caught_up;
+        }
+        // After a start, a replica counts as behind until it hears from a leader. A range that finds none must not keep
+        // all nodes from serving the others.
+        self.ranges_leaderless = self.ranges_leaderless.or(Some(now)).filter(|_| ranges.leaderless > 0);
+        let awaits_leaders = self.ranges_leaderless.is_some_and(|since| now < since + PATIENCE);
+        match ranges.behind.saturating_sub(ranges.leaderless) {
+            0 if ranges.has_all_keys && !awaits_leaders => summary.caught_up,
+            behind => (behind > ranges.total / 2).then_some(false),
+        }
     }
 
     /// Updates `caught_up`. A voter has caught up as soon as it is near its leader.
@@ -152,6 +165,7 @@ mod tests {
 
     use raft::{Boot, ClusterId, Configuration, DiskId, NodeId, Term};
     use store::log_store::DiskIdentity;
+    use store::store::RangeCounts;
 
     use super::*;
 
@@ -208,11 +222,38 @@ mod tests {
         }
     }
 
+    fn of_ten_ranges(behind: usize, leaderless: usize) -> Summary {
+        let ranges = RangeCounts {
+            is_split: true,
+            has_all_keys: true,
+            total: 10,
+            behind,
+            leaderless,
+            ..RangeCounts::default()
+        };
+        Summary { ranges, ..member(MemberRole::Voter) }
+    }
+
+    #[test]
+    fn a_node_becomes_ready_with_all_ranges_and_stays_so_with_most() {
+        let mut with_hole = of_ten_ranges(0, 0);
+        with_hole.ranges.has_all_keys = false;
+        assert_eq!(reason(&with_hole), "catching_up");
+        let (mut judge, begin) = (Judge::new(WINDOW), Instant::now());
+        let steps = [(1, false), (0, true), (5, true), (5, true), (6, true), (6, false), (1, false)];
+        for (turn, (behind, ready)) in (0..).zip(steps) {
+            assert_eq!(
+                judge.judge(&of_ten_ranges(behind, 0), begin + WINDOW * turn).ready,
+                ready,
+                "turn {turn}"
+            );
+        }
+    }
+
     #[test]
     fn a_range_without_a_leader_only_delays_a_start() {
         let (led, begin) = (member(MemberRole::Voter), Instant::now());
-        let mut leaderless = led.clone();
-        leaderless.ranges.leaderless = 1;
+        let leaderless = of_ten_ranges(1, 1);
         let mut starting = Judge::new(WINDOW);
         assert_eq!(starting.judge(&leaderless, begin).reason, "catching_up");
         assert!(starting.judge(&leaderless, begin + PATIENCE).ready);

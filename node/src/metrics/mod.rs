@@ -11,12 +11,14 @@ mod traffic;
 
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::DescriptorEncoder;
 use prometheus_client::encoding::text;
 use prometheus_client::registry::Registry;
 use store::store::NodeStatus;
+use tokio::time::timeout;
 
 use crate::api::RequestTimes;
 use crate::guard::Guard;
@@ -27,6 +29,8 @@ use page::{Labels, Page};
 use replica::Sums;
 
 const PREFIX: &str = "kvcluster";
+/// Sums over ranges that take longer are left out, so that an overloaded node still shows its other metrics.
+const SUMS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Renders the metrics on request.
 #[derive(Default)]
@@ -71,7 +75,9 @@ impl Scrape {
             None => None,
         };
         let sums = match (&sources, &status) {
-            (Some(sources), Some(status)) if status.ranges.is_split => Sums::gather(&sources.handle).await,
+            (Some(sources), Some(status)) if status.ranges.is_split => {
+                timeout(SUMS_TIMEOUT, Sums::gather(&sources.handle)).await.ok().flatten()
+            }
             _ => None,
         };
         let mut registry = Registry::with_prefix(PREFIX);

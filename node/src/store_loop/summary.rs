@@ -42,8 +42,8 @@ pub struct Summary {
     pub roster: Roster,
     /// Whether the replica evaluates requests: it is the leader and has applied its first entry.
     pub serves_writes: bool,
-    /// Whether the node has applied all but a few of the committed entries, in all ranges. `None` if no leader of the
-    /// first range has reported its commit index in this term.
+    /// Whether the replica has applied all but a few of the entries that the leader has committed. `None` if no leader
+    /// has reported its commit index in this term.
     pub caught_up: Option<bool>,
     /// Whether a snapshot of the first range is being fetched or installed.
     pub receiving_snapshot: bool,
@@ -93,11 +93,7 @@ impl Summary {
             let nodes = committed.members.keys().chain(&committed.reserved).map(|node| node.0).collect();
             summary.roster = Roster { index: at.index.0, nodes, next_node: committed.next_node.0 };
             summary.serves_writes = replica.serves_writes;
-            // After a start, a range counts as behind for as long as it has no leader. No other node could serve it either.
-            let ranges = status.ranges;
-            let is_near =
-                behind <= caught_up_entries && ranges.has_all_keys && ranges.behind <= ranges.leaderless;
-            summary.caught_up = raft.behind.map(|lacks| !lacks && is_near);
+            summary.caught_up = raft.behind.map(|lacks| !lacks && behind <= caught_up_entries);
             summary.receiving_snapshot = raft.receiving_snapshot;
             summary.applied_timestamp = replica.applied.timestamp;
         }
