@@ -124,6 +124,7 @@ impl World {
                 self.queue.push(self.now + length, Event::Resume { host });
                 self.coverage.hit(Mark::Pause);
                 self.probe_reads(host);
+                self.probe_condition(host);
             }
             FaultKind::LaneStall { lane, length, .. } => {
                 let Some(other) = self.victims().into_iter().find(|other| *other != host) else {

@@ -5,12 +5,15 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use raft::{LogIndex, RangeId, Term};
-use store::request::{Consistency, Query, Read, Reply, Request, RequestError};
+use store::note::{Note, Question, QuestionId};
+use store::request::{
+    Condition, Consistency, Operation, Query, Read, Reply, Request, RequestError, Test, Write,
+};
 use store::store::FIRST_RANGE;
 use store::timestamp::Timestamp;
 
 use super::coverage::Mark;
-use super::event::Event;
+use super::event::{Content, Event};
 use super::history::{Done, Outcome, timestamp};
 use super::model::crosses;
 use super::workload::KEYS;
@@ -24,6 +27,8 @@ enum Expected {
     Fresh(Timestamp),
     /// Every write of a key up to this timestamp, from a leader of its range in this term or a later one.
     Latest(Bytes, Timestamp, RangeId, Term),
+    /// It comes from a leader of the only range in this term or a later one.
+    InOffice(Term),
     /// The node has applied the first range up to this index.
     Applied(LogIndex),
     /// The answer to an earlier attempt.
@@ -62,6 +67,27 @@ impl World {
         self.probe(host, Request::CatchUp);
     }
 
+    /// Sends a host that has just been paused a write whose condition never holds.
+    pub(super) fn probe_condition(&mut self, host: usize) {
+        let key = Bytes::from_static(KEYS[0]);
+        let conditions = vec![Condition { key: key.clone(), test: Test::ValueIs(Bytes::new()) }];
+        self.probe(
+            host,
+            Request::Write(Write { conditions, operations: vec![Operation::Delete { key }], attempt: None }),
+        );
+    }
+
+    /// Returns a question to the clock from a peer whose envelope waits for a paused host. That peer ignores the grant.
+    pub(super) fn probe_clock(&mut self, backlog: &[Event]) -> Option<Event> {
+        let mut event = backlog.iter().find(|event| matches!(event, Event::Deliver { .. }))?.clone();
+        let Event::Deliver { packet, .. } = &mut event else { return None };
+        let Content::Envelope(envelope) = &mut packet.content else { return None };
+        let id = QuestionId { boot: envelope.envelope.header.from.boot, number: u64::MAX - self.token() };
+        envelope.envelope.messages.clear();
+        envelope.notes = vec![Note::Question(Question { id, timestamps: 1, ranges: 0 })];
+        Some(event)
+    }
+
     /// Repeats the last numbered write whose keys a new boundary has separated.
     pub(super) fn probe_retry(&mut self, boundary: &Bytes) {
         let separated = self.history.iter().rev().find_map(|done| match done {
@@ -84,6 +110,7 @@ impl World {
             Request::Settle { attempt, .. } => return self.monitor.rules.arrived(attempt),
             Request::Write(write) => match &write.attempt {
                 Some(attempt) => return self.monitor.rules.arrived(attempt),
+                None if !self.monitor.is_split() => Expected::InOffice(self.monitor.first().term()),
                 None => Expected::Fresh(self.issued()),
             },
             Request::Read(Read { consistency: Consistency::Linearizable, .. }) => {
@@ -96,7 +123,7 @@ impl World {
             Request::CatchUp => Expected::Applied(self.monitor.first().last()),
             _ => return,
         };
-        if self.monitor.is_split() {
+        if self.monitor.is_split() || matches!(expected, Expected::InOffice(_)) {
             self.probes.expected.insert(token, expected);
         }
     }
@@ -119,6 +146,9 @@ impl World {
             }
             (Expected::Fresh(issued), Ok(reply)) => {
                 (timestamp(reply) >= Some(*issued), "a timestamp is issued after its request arrived")
+            }
+            (Expected::InOffice(term), Ok(_)) => {
+                (!self.is_before(host, FIRST_RANGE, *term), "a deposed leader answers no write")
             }
             (Expected::Applied(index), Ok(_)) => {
                 (self.applied(host, FIRST_RANGE) >= *index, "a node that has caught up lacks nothing")

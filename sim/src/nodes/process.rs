@@ -164,6 +164,12 @@ impl World {
             backlog.sort_by_key(|event| !matches!(event, Event::Request { .. }));
         }
         self.trace.note(self.now, [7, host as u64, backlog.len() as u64, 0], || format!("h{host} resumes"));
+        if self.monitor.is_split()
+            && self.rng.shell.coin()
+            && let Some(question) = self.probe_clock(&backlog)
+        {
+            backlog.insert(0, question);
+        }
         for event in backlog {
             self.dispatch(event)?;
         }

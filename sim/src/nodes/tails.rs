@@ -59,9 +59,11 @@ fn is_behind(has: &[(NodeId, LogIndex)], node: NodeId, applied: LogIndex, tail: 
 impl World {
     /// Returns the status of a leader. Only used where the log kept for a transfer never exceeds its limit.
     fn leader_with_tails(&self, host: usize, range: RangeId) -> Option<(Leader, ReplicaStatus)> {
+        if self.plan.settings.raft.transfer_log_bytes < 1 << 20 {
+            return None;
+        }
         let status = self.replica(host, range).filter(|status| status.raft.role == RoleKind::Leader)?;
-        let leader = ((host, range), self.hosts[host].process, status.raft.term);
-        (self.plan.settings.raft.transfer_log_bytes >= 1 << 20).then_some((leader, status))
+        Some((((host, range), self.hosts[host].process, status.raft.term), status))
     }
 
     /// The timer of a host is about to fire.
