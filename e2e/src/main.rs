@@ -31,6 +31,9 @@ enum Command {
         /// Prefix of all keys; no such keys may exist yet
         #[arg(long, default_value = "load/")]
         prefix: String,
+        /// Also scan the keys that all clients write to, twice a second
+        #[arg(long)]
+        scan: bool,
         /// Use TLS, and trust the authorities in this file
         #[arg(long)]
         tls_ca_file: Option<PathBuf>,
@@ -60,8 +63,8 @@ enum Command {
 #[tokio::main]
 async fn main() -> ExitCode {
     match Command::parse() {
-        Command::Run { endpoints, clients, rate, most, prefix, tls_ca_file, token_file } => {
-            load(Options { endpoints, clients, rate, most, prefix, tls_ca_file, token_file }).await
+        Command::Run { endpoints, clients, rate, most, prefix, scan, tls_ca_file, token_file } => {
+            load(Options { endpoints, clients, rate, most, prefix, scan, tls_ca_file, token_file }).await
         }
         Command::Fill { endpoints, values, bytes, prefix } => {
             match fill(endpoints, &prefix, values, bytes).await {

@@ -45,9 +45,33 @@ impl<'a> LoadPod<'a> {
         rate: u32,
         credentials: &[Credential<'_>],
     ) -> Result<Self, CommandError> {
+        Self::run(namespace, name, endpoint, rate, credentials, &[]).await
+    }
+
+    /// Starts a load that also scans its keys.
+    ///
+    /// # Errors
+    /// See [`LoadPod::start`].
+    pub async fn start_scanning(
+        namespace: &'a Namespace,
+        name: &str,
+        endpoint: &str,
+        rate: u32,
+    ) -> Result<Self, CommandError> {
+        Self::run(namespace, name, endpoint, rate, &[], &["--scan"]).await
+    }
+
+    async fn run(
+        namespace: &'a Namespace,
+        name: &str,
+        endpoint: &str,
+        rate: u32,
+        credentials: &[Credential<'_>],
+        flags: &[&str],
+    ) -> Result<Self, CommandError> {
         let (prefix, rate) = (format!("{name}/"), rate.to_string());
         let command = ["kv-load", "run", "--endpoints", endpoint, "--prefix", &prefix, "--rate", &rate];
-        namespace.start_pod(name, &image("kv-load"), &command, credentials).await?;
+        namespace.start_pod(name, &image("kv-load"), &[&command, flags].concat(), credentials).await?;
         let load = Self { namespace, name: name.to_owned() };
         namespace.wait(&load.resource(), "jsonpath={.status.phase}=Running", 120).await?;
         Ok(load)

@@ -28,6 +28,20 @@ pub enum Violation {
         /// The timestamp of both writes.
         timestamp: u64,
     },
+    /// The pages of a scan have different timestamps.
+    #[error("the pages of a scan have the timestamps {timestamps:?}")]
+    TwoMoments {
+        /// The timestamp of each page.
+        timestamps: Vec<u64>,
+    },
+    /// A scan returned a key twice, or in the wrong place.
+    #[error("the scan with timestamp {timestamp} returned {key} twice or out of order")]
+    Unsorted {
+        /// The key.
+        key: String,
+        /// The timestamp of the scan.
+        timestamp: u64,
+    },
     /// A read did not see an acknowledged write.
     #[error("{read:?} does not see the write that was acknowledged with timestamp {missed}")]
     Missed {

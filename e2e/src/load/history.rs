@@ -51,6 +51,12 @@ pub struct Found {
     pub value: String,
 }
 
+impl Found {
+    pub(super) fn new(version: u64, value: &[u8]) -> Self {
+        Self { version, value: String::from_utf8_lossy(value).into_owned() }
+    }
+}
+
 impl Done {
     /// Returns the timestamp of the answer, if there was one.
     #[must_use]

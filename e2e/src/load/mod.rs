@@ -4,8 +4,9 @@ pub mod check;
 mod fill;
 pub mod history;
 mod report;
+mod scan;
 mod writer;
 
 pub use fill::fill;
 pub use report::Report;
-pub use writer::{Options, run};
+pub use writer::{Options, SCANNED_KEYS, own_prefix, run, shared_key};

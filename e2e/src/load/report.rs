@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::check::{Violation, check};
+use super::check::Violation;
 use super::history::{Done, Outcome};
 
 /// The result of a load.
@@ -19,8 +19,12 @@ pub struct Report {
     pub failed: u64,
     /// Writes with an unknown outcome.
     pub unknown: u64,
-    /// Reads without an answer after all retries.
+    /// Reads and scans without an answer after all retries.
     pub unread: u64,
+    /// Complete scans while the clients were writing.
+    pub scans: u64,
+    /// Highest number of pages of one of these scans.
+    pub most_pages: u64,
     /// Checked answers, including the final read of all keys.
     pub checked: u64,
     /// Median latency of acknowledged writes.
@@ -66,10 +70,10 @@ impl Report {
         report
     }
 
-    /// Adds the result of checking `history`, which must include the final read of all keys.
+    /// Adds the result of checking the history, which must include the final read of all keys.
     #[must_use]
-    pub fn checked(mut self, history: &[Done]) -> Self {
-        match check(history) {
+    pub fn checked(mut self, result: Result<usize, Violation>) -> Self {
+        match result {
             Ok(checked) => self.checked = checked as u64,
             Err(violation) => self.violation = Some(Violation::to_string(&violation)),
         }

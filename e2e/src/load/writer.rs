@@ -1,23 +1,28 @@
 //! Clients that write and read at a limited rate.
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use client::{Client, Error, Scan, Tls};
+use client::{Client, Error, Tls};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval};
 
+use super::check::{Violation, check};
 use super::history::{Done, Found, Outcome, Request};
 use super::report::Report;
+use super::scan::Scanned;
 
 /// Number of keys that all clients write to.
 const SHARED: u32 = 8;
+/// The same number for a load that scans: enough to spread them over many ranges.
+pub const SCANNED_KEYS: u32 = 100;
+/// Interval between the starts of two scans.
+const BETWEEN_SCANS: Duration = Duration::from_millis(500);
 /// Time limit for a request, including retries.
 const DEADLINE: Duration = Duration::from_secs(15);
 /// Interval between progress messages.
@@ -36,10 +41,24 @@ pub struct Options {
     pub most: u64,
     /// Prefix of all keys. No such keys may exist yet.
     pub prefix: String,
+    /// Whether another client keeps scanning the keys that all clients write to.
+    pub scan: bool,
     /// The authorities to trust. `None`: no TLS.
     pub tls_ca_file: Option<PathBuf>,
     /// The token to send.
     pub token_file: Option<PathBuf>,
+}
+
+/// Returns one of the keys that all clients write to.
+#[must_use]
+pub fn shared_key(prefix: &str, number: u32) -> String {
+    format!("{prefix}shared/{number:02}")
+}
+
+/// Returns the prefix of the keys that only this client writes, each once.
+#[must_use]
+pub fn own_prefix(prefix: &str, client: u32) -> String {
+    format!("{prefix}own/{client}/")
 }
 
 /// Sends requests until `stop` turns true, then reads all keys and checks the history.
@@ -66,6 +85,7 @@ pub async fn run(options: Options, stop: watch::Receiver<bool>) -> Result<Report
             begun,
             pause: Duration::from_secs(1) * options.clients / options.rate.max(1),
             prefix: options.prefix.clone(),
+            shared: if options.scan { SCANNED_KEYS } else { SHARED },
             left: Arc::clone(&left),
             written: Arc::clone(&written),
             random: StdRng::from_os_rng(),
@@ -74,12 +94,15 @@ pub async fn run(options: Options, stop: watch::Receiver<bool>) -> Result<Report
         writers.spawn(writer.run(stop.clone()));
     }
     let progress = tokio::spawn(say_progress(written));
-    let mut history: Vec<Done> = writers.join_all().await.into_iter().flatten().collect();
+    let scans = keep_scanning(&client, &options, begun, stop).await;
+    let history: Vec<Done> = writers.join_all().await.into_iter().flatten().collect();
     progress.abort();
-    let report = Report::of(&history);
-    let last = read_all(&client, &options.prefix, &history, begun).await?;
-    history.extend(last);
-    Ok(report.checked(&history))
+    let mut report = Report::of(&history);
+    report.scans = scans.iter().flatten().count() as u64;
+    report.unread += scans.len() as u64 - report.scans;
+    report.most_pages = scans.iter().flatten().map(Scanned::pages).max().unwrap_or_default() as u64;
+    let last = Scanned::read(&client, &options.prefix, false, begun).await?;
+    Ok(report.checked(check_all(history, scans.into_iter().flatten(), last, &options.prefix)))
 }
 
 async fn say_progress(written: Arc<AtomicU64>) {
@@ -99,6 +122,7 @@ struct Writer {
     begun: Instant,
     pause: Duration,
     prefix: String,
+    shared: u32,
     left: Arc<AtomicU64>,
     written: Arc<AtomicU64>,
     random: StdRng,
@@ -132,13 +156,13 @@ impl Writer {
     /// if one is lost.
     fn choose(&mut self) -> (String, Request) {
         let (prefix, name) = (&self.prefix, self.name);
-        let shared = format!("{prefix}shared/{}", self.random.random_range(0..SHARED));
+        let shared = shared_key(prefix, self.random.random_range(0..self.shared));
         if self.random.random_ratio(1, 3) {
             return (shared, Request::Get);
         }
         self.count += 1;
         let count = self.count;
-        let key = if self.random.random() { shared } else { format!("{prefix}own/{name}/{count}") };
+        let key = if self.random.random() { shared } else { format!("{}{count}", own_prefix(prefix, name)) };
         (key, Request::Put(format!("{name}-{count}")))
     }
 
@@ -149,7 +173,7 @@ impl Writer {
                 answer.map(|put| Outcome::Answered { timestamp: put.timestamp, found: None })
             }
             Request::Get => self.client.get(key.to_owned()).await.map(|got| {
-                let found = got.value.map(|value| found(value.version, &value.value));
+                let found = got.value.map(|value| Found::new(value.version, &value.value));
                 Outcome::Answered { timestamp: got.timestamp, found }
             }),
         };
@@ -168,38 +192,39 @@ impl Writer {
     }
 }
 
-fn found(version: u64, value: &[u8]) -> Found {
-    Found { version, value: String::from_utf8_lossy(value).into_owned() }
+/// Scans the shared keys until `stop` turns true, forwards and backwards in turn. A scan that failed is `None`.
+async fn keep_scanning(
+    client: &Client,
+    options: &Options,
+    begun: Instant,
+    mut stop: watch::Receiver<bool>,
+) -> Vec<Option<Scanned>> {
+    let prefix = format!("{}shared/", options.prefix);
+    let most = if options.scan { options.most / u64::from(SCANNED_KEYS) } else { 0 };
+    let (mut scans, mut ticks) = (Vec::new(), interval(BETWEEN_SCANS));
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    for number in 0..most {
+        tokio::select! {
+            _ = ticks.tick() => {}
+            _ = stop.wait_for(|stop| *stop) => break,
+        }
+        let scanned = Scanned::read(client, &prefix, number % 2 == 1, begun).await;
+        scans.push(scanned.inspect_err(|error| println!("scan of {prefix}: {error}")).ok());
+    }
+    scans
 }
 
-/// Reads all keys with the prefix in one snapshot. Keys of the history that are missing there count as read and not
-/// found.
-async fn read_all(
-    client: &Client,
+/// Checks the history together with the scans of the shared keys, and the `last` scan, which covers all keys.
+fn check_all(
+    mut history: Vec<Done>,
+    scans: impl Iterator<Item = Scanned>,
+    last: Scanned,
     prefix: &str,
-    history: &[Done],
-    begun: Instant,
-) -> Result<Vec<Done>, Error> {
-    let invoked = begun.elapsed();
-    let mut pages = client.pages(Scan::prefix(prefix.to_owned()));
-    let (mut rows, mut timestamp) = (BTreeMap::new(), 0);
-    while let Some(page) = pages.next().await? {
-        timestamp = page.timestamp;
-        let page = page.rows.into_iter();
-        rows.extend(page.map(|row| {
-            (String::from_utf8_lossy(&row.key).into_owned(), Some(found(row.version, &row.value)))
-        }));
+) -> Result<usize, Violation> {
+    let last = last.into_reads(history.iter().map(|done| done.key.clone()))?;
+    history.extend(last);
+    for scan in scans {
+        history.extend(scan.into_reads((0..SCANNED_KEYS).map(|number| shared_key(prefix, number)))?);
     }
-    for done in history {
-        rows.entry(done.key.clone()).or_insert(None);
-    }
-    let returned = begun.elapsed();
-    let read = |(key, found)| Done {
-        key,
-        request: Request::Get,
-        invoked,
-        returned,
-        outcome: Outcome::Answered { timestamp, found },
-    };
-    Ok(rows.into_iter().map(read).collect())
+    check(&history)
 }

@@ -11,6 +11,7 @@ mod maintenance;
 mod measure;
 mod operator;
 mod outages;
+mod ranges;
 mod security;
 mod short;
 
