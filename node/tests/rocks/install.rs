@@ -1,5 +1,7 @@
 //! The engine after the installation of a snapshot.
 
+use std::thread;
+
 use bytes::Bytes;
 use node::rocks::{EngineSettings, RocksEngine};
 use store::engine::{Batch, Engine, Span};
@@ -28,5 +30,24 @@ fn a_snapshot_of_many_files_does_not_fill_the_youngest_level() {
         engine.ingest(&spans, &mut entries).expect("the ingestion should succeed");
         let levels = engine.gauge().levels();
         assert!(levels.youngest_files < 4 && !levels.stopped, "had data: {had_data}, {levels:?}");
+    }
+}
+
+#[test]
+fn losing_what_other_ranges_wrote_during_an_install_is_no_damage() {
+    let folder = TempDir::new().expect("a temporary folder");
+    for key in 1..=5 {
+        let engine = RocksEngine::open(folder.path(), &EngineSettings::default()).expect("it should open");
+        let spans = [Span { start: vec![key], end: vec![key + 1] }];
+        let mut entries = std::iter::once(Ok((Bytes::from(vec![key]), Bytes::new())));
+        thread::scope(|scope| {
+            let install =
+                scope.spawn(|| engine.ingest(&spans, &mut entries).expect("the ingestion should succeed"));
+            while !install.is_finished() {
+                let mut batch = Batch::default();
+                batch.put(vec![0], vec![key]);
+                engine.write(batch).expect("the write should succeed");
+            }
+        });
     }
 }

@@ -72,7 +72,8 @@ impl<'a> Files<'a> {
             // soon rewrite all of the files to remove the numbers.
             let _view = (!shared.database.compacts()).then(|| self.engine.view());
             shared.database.db.ingest_external_file_opts(&options, self.paths.clone())?;
-            shared.database.mark(shared.database.db.latest_sequence_number())
+            // Moves the mark. Other ranges may have written since the flush above, and that is not durable yet.
+            shared.flush()
         })
     }
 
