@@ -103,15 +103,23 @@ fn model(fault: &str, entries: &BTreeMap<RangeId, Vec<Entry>>) -> (Model, Rules)
 /// Gives each answer without a timestamp the first one after its request at which it was right.
 fn date_plain_gets(history: &mut [Done], model: &Model) {
     let seen = history::Seen::new(history);
-    for done in history {
+    // What the gets before have shown, by the event at which they returned.
+    let (mut dated, mut shown) = (BTreeMap::<u64, Timestamp>::new(), Timestamp::ZERO);
+    let mut in_order: Vec<_> = history.iter_mut().collect();
+    in_order.sort_by_key(|done| done.invoked);
+    for done in in_order {
         if let Request::Read(Read { query: Query::Get { key }, consistency: Consistency::Latest }) =
             &done.request
             && let Outcome::Answered(Reply::Value { timestamp, found }) = &mut done.outcome
         {
-            let before = seen.before(done.invoked);
+            while let Some(first) = dated.first_entry().filter(|first| *first.key() < done.invoked) {
+                shown = shown.max(first.remove());
+            }
+            let before = seen.before(done.invoked).max(shown);
             let found = found.as_ref().map(|found| (found.version, &found.value));
             let mut moments = [before].into_iter().chain(model.commands.range(before..).map(|(at, _)| *at));
             *timestamp = moments.find(|at| model.get(key, *at) == found).unwrap_or(before);
+            dated.insert(done.returned, *timestamp);
         }
     }
 }
