@@ -1,8 +1,10 @@
 //! Clusters that are split into ranges under load.
 
+use std::time::Duration;
+
 use process_tests::{Load, verify};
 use proto::admin::v1::{AddLearnerRequest, MemberRequest, NodeStatusResponse, ReserveMemberRequest};
-use testing::{Cluster, wait_until};
+use testing::{Cluster, wait_until, wait_within};
 
 use crate::{alone, three};
 
@@ -58,7 +60,8 @@ async fn all_ranges_follow_when_a_member_replaces_the_leader() {
         .add_learner(AddLearnerRequest { planned_on, node: 4, disk_id, boot_counter, peer_address })
         .await
         .unwrap();
-    wait_until("the new member is promoted", async || {
+    // Each range needs a snapshot, and on a busy machine those only get what the load leaves.
+    wait_within(Duration::from_secs(120), "the new member is promoted", async || {
         let leader = cluster.leader().await;
         let request = MemberRequest { planned_on: leader.configuration_at, node: 4 };
         cluster.node(leader.node).admin().promote(request).await.ok()
