@@ -254,6 +254,10 @@ impl World {
     fn witness(&self, host: usize, range: RangeId, copy: &Disk) -> Option<Watch> {
         let (_, status) = self.leader_of(range).filter(|(leader, _)| *leader != host)?;
         let node = self.hosts[host].disk.node().filter(|node| copy.node() == Some(*node))?;
+        // The other ranges no longer listen to a node that has left the first one.
+        if range != FIRST_RANGE && !self.monitor.first().members.members.contains_key(&node) {
+            return None;
+        }
         let follower = status.followers.iter().find(|follower| follower.node == node)?;
         let old = stored(copy, range).filter(|old| old.last >= self.monitor.birth(range))?;
         let lacks = old.hard_state.term < status.term || old.last < follower.matched;
