@@ -292,6 +292,15 @@ pub(crate) fn is_intact(entry: &Entry) -> bool {
     }
 }
 
+/// Like [`is_intact`], for an entry that was read from the log of `range`.
+pub(crate) fn check_intact(range: RangeId, entry: &Entry) -> Result<(), LogStoreError> {
+    if is_intact(entry) {
+        return Ok(());
+    }
+    let detail = format!("range {range}: the checksum of entry {} does not match", entry.index);
+    Err(LogStoreError::Corruption { detail })
+}
+
 /// Returns the id of this boot, given the last boot counter on disk and a random nonce.
 #[must_use]
 pub fn next_boot(last: u64, nonce: u64) -> Boot {

@@ -138,10 +138,11 @@ fn scan<L: LogReader>(
         }
         let entry: raft::Entry = page.next()?;
         next = entry.index.next();
-        if entry.index > applied && !log_store::is_intact(&entry) {
+        if entry.index > applied
+            && let Err(error) = log_store::check_intact(range, &entry)
+        {
             // Peers would refuse it, so as a leader this node could never commit anything.
-            let detail = format!("range {range}: the checksum of entry {} does not match", entry.index);
-            failed = Some(LogStoreError::Corruption { detail });
+            failed = Some(error);
             return None;
         }
         sizes.push((entry.index, entry.size()));

@@ -13,7 +13,7 @@ use crate::canary::{Canary, planted};
 use crate::effects::{self, Body, ClusterVersion};
 use crate::engine::{Cursor, Engine, Span, View};
 use crate::key::{decode_local, local_span};
-use crate::log_store::{LogBatch, LogItem, LogReader, LogStore, StoredReplica};
+use crate::log_store::{LogBatch, LogItem, LogReader, LogStore, StoredReplica, check_intact};
 use crate::range::{self, FIRST_CHILD, RangeState, StateError};
 use crate::replica::StoreFault;
 
@@ -116,6 +116,7 @@ impl<L: LogReader, E: Engine> Replay<'_, L, E> {
         while after < last {
             let page = self.log.entries(range, after.next(), last, PAGE_BYTES)?;
             after = page.last().map_or(last, |entry| entry.index);
+            page.iter().try_for_each(|entry| check_intact(range, entry))?;
             visit(&page)?;
         }
         Ok(())
