@@ -196,7 +196,8 @@ pub trait Engine: Clone {
     fn discard_staging(&self, name: &str) -> Result<(), EngineError>;
 
     /// Like [`Engine::ingest`] with all entries of a staging area, which remain there as well. Copies nothing if the
-    /// disk can share the files, so damage may not be detected until an entry is read.
+    /// disk can share the files, so damage may not be detected until an entry is read. A large area is added in steps,
+    /// so a crash may leave a part of it.
     ///
     /// # Errors
     /// Any error is fatal: the process must stop.

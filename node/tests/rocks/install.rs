@@ -4,7 +4,7 @@ use std::thread;
 
 use bytes::Bytes;
 use node::rocks::{EngineSettings, RocksEngine};
-use store::engine::{Batch, Engine, Span};
+use store::engine::{Batch, Engine, Span, View};
 use tempfile::TempDir;
 
 /// More than the 36 files in the youngest level at which RocksDB stops all writes.
@@ -50,4 +50,24 @@ fn losing_what_other_ranges_wrote_during_an_install_is_no_damage() {
             }
         });
     }
+}
+
+#[test]
+fn a_snapshot_between_other_ranges_does_not_stop_their_writes() {
+    let folder = TempDir::new().expect("a temporary folder");
+    let engine = RocksEngine::open(folder.path(), &EngineSettings::default()).expect("it should open");
+    let mut around = Batch::default();
+    around.put(vec![0], vec![1]);
+    around.put(vec![0xff], vec![1]);
+    engine.write(around).expect("the write should succeed");
+    let staging = engine.staging("a").expect("it should open");
+    let files: Vec<_> = (1..=FILES).map(|key| Span { start: vec![key], end: vec![key, 0xff] }).collect();
+    let mut entries = (1..=FILES).map(|key| Ok((Bytes::from(vec![key, 1]), Bytes::from_static(b"7"))));
+    staging.ingest(&files, &mut entries).expect("the ingestion should succeed");
+    let spans = [Span { start: vec![1], end: vec![0xff] }];
+    engine.remove(&spans).expect("the removal should succeed");
+    engine.adopt(&spans, &staging).expect("the adoption should succeed");
+    let levels = engine.gauge().levels();
+    assert!(levels.youngest_files < 24 && !levels.stopped, "{levels:?}");
+    assert!((1..=FILES).all(|key| engine.view().get(&[key, 1]) == Ok(Some(Bytes::from_static(b"7")))));
 }

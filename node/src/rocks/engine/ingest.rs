@@ -59,7 +59,7 @@ impl<'a> Files<'a> {
     }
 
     /// Adds all files to the database at once, after making everything written before durable.
-    pub(super) fn ingest(self) -> Result<(), EngineError> {
+    pub(super) fn ingest(&mut self) -> Result<(), EngineError> {
         self.engine.change("ingest", |shared| {
             shared.flush()?;
             if self.paths.is_empty() {
@@ -74,7 +74,9 @@ impl<'a> Files<'a> {
             shared.database.db.ingest_external_file_opts(&options, self.paths.clone())?;
             // Moves the mark. Other ranges may have written since the flush above, and that is not durable yet.
             shared.flush()
-        })
+        })?;
+        self.paths.clear();
+        Ok(())
     }
 
     /// Adds a link to a file of another database, which must be as it was ingested there.

@@ -15,6 +15,9 @@ use super::{RocksEngine, RocksView, is_empty};
 use crate::rocks::database::{self, Database, sync_folder};
 use crate::rocks::failure::Cause;
 
+/// How many files are adopted in one step.
+const AT_ONCE: usize = 12;
+
 /// The extension of an area that is being deleted. No name of an area has one.
 const DISCARDED: &str = "discarded";
 /// The size of a memtable in bytes: RocksDB's minimum, because everything is ingested.
@@ -100,16 +103,30 @@ pub(super) fn release(engine: &RocksEngine, end: &[u8]) -> Result<(), EngineErro
 pub(super) fn adopt(engine: &RocksEngine, spans: &[Span], staging: &RocksEngine) -> Result<(), EngineError> {
     let mut files = Files::new(engine, spans)?;
     let db = &staging.shared.database.db;
-    let tables = db.live_files().map_err(|error| Cause::from(error).of_engine("list staged files"))?;
+    let mut tables = db.live_files().map_err(|error| Cause::from(error).of_engine("list staged files"))?;
+    tables.sort_unstable_by(|a, b| a.start_key.cmp(&b.start_key));
     let last = tables.iter().filter_map(|table| table.end_key.as_deref()).max().unwrap_or_default();
     if !is_covered(&staging.view(), spans, [last, &[0]].concat())? {
         return Err(refused("a staged entry is outside of the spans"));
     }
-    for table in &tables {
+    for (at, table) in tables.iter().enumerate() {
+        if at > 0 && at % AT_ONCE == 0 {
+            files.ingest()?;
+            make_room(engine, spans)?;
+        }
         // RocksDB puts a slash before the name.
         files.link(&db.path().join(table.name.trim_start_matches('/')))?;
     }
     files.ingest()
+}
+
+/// Compacts the youngest level if it is filling up. Adopted files end up there if tables of other ranges reach across
+/// their span, and RocksDB stops all writes when that level has too many files.
+fn make_room(engine: &RocksEngine, spans: &[Span]) -> Result<(), EngineError> {
+    if engine.gauge().levels().youngest_files < AT_ONCE as u64 {
+        return Ok(());
+    }
+    engine.change("compact adopted files", |shared| shared.compact(spans))
 }
 
 /// Returns whether `spans`, which are in order, contain all entries of a view. These are before `end`.
