@@ -180,6 +180,8 @@ impl<E: Engine> Carrier<E> {
         range: RangeId,
         call: impl FnOnce(&mut Carried<E>, &mut Surroundings<'_, E>) -> Result<T, StoreFault>,
     ) -> Result<T, StoreFault> {
+        let arriving = self.busy.iter().filter_map(|range| self.ranges.get(range)?.snapshots.fetching());
+        let promised = arriving.map(|of| of.expected.saturating_sub(of.bytes)).fold(0, u64::saturating_add);
         let Self { engine, settings, ranges, exporting, allowance, free_bytes, counters, output, .. } = self;
         let Some(carried) = ranges.get_mut(&range) else {
             return Err(EngineError::Refused { detail: format!("range {range} has no replica here") }.into());
@@ -193,6 +195,7 @@ impl<E: Engine> Carrier<E> {
                 || before > 0
                 || *exporting < settings.exports && (self.queued.is_empty() || range == self.next_export),
             free: free_bytes.saturating_sub(settings.reserve_bytes),
+            promised,
             counters,
             output,
         };

@@ -21,6 +21,8 @@ pub(super) struct Surroundings<'a, E> {
     pub(super) may_export: bool,
     /// Free space above the reserve.
     pub(super) free: u64,
+    /// How much of it the snapshots that are arriving will still take.
+    pub(super) promised: u64,
     pub(super) counters: &'a mut Counters,
     pub(super) output: &'a mut Output,
 }
@@ -301,7 +303,9 @@ impl<E: Engine> Carried<E> {
 
     fn fetch_on(&mut self, budget: u64, around: &mut Surroundings<'_, E>) -> Result<bool, StoreFault> {
         let (range, before) = (self.range, self.snapshots.fetching().unwrap_or_default());
-        match self.snapshots.receive_step(budget, around.free)? {
+        // A snapshot begins only if it fits beside those that have begun.
+        let free = around.free.saturating_sub(if before.expected == 0 { around.promised } else { 0 });
+        match self.snapshots.receive_step(budget, free)? {
             Receiving::Waiting => Ok(false),
             Receiving::Busy => Ok(true),
             Receiving::Received(id) => {
