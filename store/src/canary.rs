@@ -114,8 +114,6 @@ canaries::canaries! {
     PageBeyondRange,
     /// A range executes a write with keys of another range.
     SpanningWriteExecuted,
-    /// A retry is refused because it spans ranges, although it was executed before the split.
-    SpansBeforeOutcome,
     /// A child begins without the outcomes of its parent.
     ChildForgetsOutcomes,
     /// A child begins without the GC threshold of its parent.
@@ -144,6 +142,64 @@ canaries::canaries! {
     LostDiskOfOneRange,
     /// A node votes in user ranges before the system range has accepted its boot.
     VotesBeforeAccepted,
+    /// A commit misses a change in flight to what was read.
+    ChangeMissedInFlight,
+    /// A commit misses that a key which was read has been deleted.
+    DeletionIsNoChange,
+    /// A commit misses a change to a span that is applied while the span is examined.
+    SurveyMissesPhantom,
+    /// Reads from below the GC threshold count as unchanged.
+    OldSnapshotCommits,
+    /// A transaction begins at the last timestamp that its node knows.
+    BeginsInThePast,
+    /// A lock leaves out the keys that were only read.
+    ReadsNotLocked,
+    /// A lock leaves out spans.
+    SpansNotLocked,
+    /// The keys of a failed condition may change before the failure gets its timestamp.
+    FailureNotLocked,
+    /// A write does not wait for locks.
+    WriteIgnoresLocks,
+    /// A read at a timestamp ignores locks.
+    ReadIgnoresLocks,
+    /// A read without a timestamp ignores locks.
+    GetIgnoresLocks,
+    /// After one answer that a transaction is undecided, reads at all timestamps pass its lock.
+    UndecidedForGood,
+    /// A range answers another one before the entries that the answer depends on are applied.
+    AnswersBeforeApplied,
+    /// A transaction is decided before all votes are in.
+    CommitsOnFirstVote,
+    /// The reads in the range of the anchor are only tested before the other ranges vote.
+    AnchorTestedOnce,
+    /// A decision misses that another attempt at the write has an outcome by now.
+    DecidesWithoutOutcome,
+    /// A transaction goes on although the range of its anchor was split.
+    DecidesAfterSplit,
+    /// A transaction goes on after an older one was told that it is aborted.
+    AbortedCommits,
+    /// A transaction counts as aborted while its commit is in flight.
+    CommitMissedInFlight,
+    /// A leader calls an unknown transaction aborted without proving that it still leads.
+    AbortedByDeposed,
+    /// A leader reports that it has no lock without proving that its log is complete.
+    ResolvedByDeposed,
+    /// A write misses the changes of a lock that is being resolved.
+    ResolveMissedInFlight,
+    /// The changes of a lock get its own timestamp instead of that of the commit.
+    ResolvedAtLock,
+    /// A lock that a duplicate lays after the commit is committed, too.
+    LateLockCommits,
+    /// A commit is forgotten before all of its locks are resolved.
+    CommitForgottenEarly,
+    /// The lower half of a split answers for the locks of both halves.
+    ResolvedBeyondSplit,
+    /// A child begins without the locks on its keys.
+    ChildForgetsLocks,
+    /// A child begins without the commits that are anchored in it.
+    ChildForgetsCommits,
+    /// A range does not ask about locks that nobody resolves.
+    LeftLocksStay,
 }
 
 canaries::planting!();

@@ -14,6 +14,7 @@
 //!   replica      one range on one node: the Raft core, the range, and the waiting clients
 //!   store        all ranges of a node: takes envelopes and requests, returns envelopes, one log batch and replies
 //!   note         what the nodes of a split cluster tell each other outside of Raft
+//!   transaction  locks, commits, and the messages of a write over several ranges
 //!   memory       in-memory models of both kinds of storage, which lose unsynced data in a crash
 //!   canary       planted bugs that the simulator must catch
 //!   conformance  the tests that every implementation of the storage traits must pass
@@ -37,3 +38,4 @@ pub mod snapshot;
 pub mod store;
 pub mod table;
 pub mod timestamp;
+pub mod transaction;

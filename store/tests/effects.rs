@@ -6,12 +6,13 @@ use bytes::Bytes;
 use proptest::prelude::*;
 use raft::{Configuration, DiskId, LogIndex, NodeId, RangeId};
 use store::effects::{
-    Body, Ceiling, Change, ClusterVersion, ConditionFailed, Damaged, DecodeError, Effects, FORMAT,
+    Body, Ceiling, Change, ClusterVersion, ConditionFailed, Conflict, Damaged, DecodeError, Effects, FORMAT,
     Fingerprint, Malformed, Record, SessionUse, Split, Written, decode, encode, verify,
 };
 use store::request::Owner;
 use store::request::WriteOutcome;
 use store::timestamp::Timestamp;
+use store::transaction::{Access, Bounds, Commit, Keys, Lock, Priority};
 
 /// Numbers of every encoded length.
 fn number() -> impl Strategy<Value = u64> {
@@ -73,6 +74,37 @@ fn split(key: Bytes, child: u64) -> Body {
     Body::Split(Split { key, child: RangeId(child), configuration })
 }
 
+/// Returns one entry of each kind that transactions have added.
+fn of_transactions(
+    written: Written,
+    record: Record,
+    key: Bytes,
+    end: Option<Bytes>,
+    at: Timestamp,
+) -> Vec<Body> {
+    let record = Record { request: record.request.or(Some(Fingerprint(1))), ..record };
+    let (transaction, priority) = (Timestamp(5), Priority { age: Timestamp(3), id: 4 });
+    let accesses =
+        vec![Access { keys: Keys { start: key.clone(), end: end.clone() }, is_exclusive: end.is_none() }];
+    let lock = Lock {
+        transaction,
+        anchor: "anchor".into(),
+        priority,
+        laid: at,
+        accesses,
+        changes: written.changes.clone(),
+    };
+    let parts = vec![Bounds { start: key.clone(), end: end.clone().unwrap_or_default() }];
+    let commit = Commit { transaction, anchor: "anchor".into(), timestamp: at, parts };
+    vec![
+        Body::Conflict(Conflict { record, index: 2, version: at, key }),
+        Body::Lock(lock.into()),
+        Body::Commit(Written { record: written.record.and(Some(record)), ..written }, commit.into()),
+        Body::Resolve { transaction, committed: end.and(Some(at)) },
+        Body::ForgetCommits(vec![transaction, at]),
+    ]
+}
+
 fn owner() -> impl Strategy<Value = Option<Owner>> {
     any::<Option<[u8; 16]>>().prop_map(|owner| owner.map(Owner))
 }
@@ -80,6 +112,11 @@ fn owner() -> impl Strategy<Value = Option<Owner>> {
 fn body() -> impl Strategy<Value = Body> {
     prop_oneof![
         Just(Body::Tick),
+        (written(), record(), bytes(9), value(), timestamp(), 0..5usize).prop_map(
+            |(written, record, key, end, at, kind)| {
+                of_transactions(written, record, key, end, at).swap_remove(kind)
+            }
+        ),
         (bytes(9), number()).prop_map(|(key, child)| split(key, child)),
         (timestamp(), number().prop_map(RangeId))
             .prop_map(|(timestamp, next_range)| Body::Ceiling(Ceiling { timestamp, next_range })),
@@ -186,7 +223,7 @@ proptest! {
     }
 
     #[test]
-    fn random_bytes_are_rejected_or_canonical(kind in 0..16u8, noise in prop::collection::vec(any::<u8>(), 0..200)) {
+    fn random_bytes_are_rejected_or_canonical(kind in 0..32u8, noise in prop::collection::vec(any::<u8>(), 0..200)) {
         let _ = decoded(&Bytes::from(noise.clone()));
         let _ = decoded(&sealed(&noise));
         let _ = decoded(&sealed(&[&[FORMAT, kind], &*noise].concat()));
@@ -293,7 +330,7 @@ fn the_outcome_of_a_write_is_in_its_effects() {
             (Some(outcome), Some(301))
         };
         let (outcome, number) = match name {
-            "written" | "written-of-request" => {
+            "written" | "written-of-request" | "commit" => {
                 (Some(WriteOutcome::Written { timestamp, deleted: 1 }), Some(300))
             }
             "written-without-session" => (Some(WriteOutcome::Written { timestamp, deleted: 0 }), None),
@@ -301,6 +338,10 @@ fn the_outcome_of_a_write_is_in_its_effects() {
                 failed(Timestamp(77), Some(Bytes::from_static(b"other")))
             }
             "condition-failed-absent" => failed(Timestamp::ZERO, None),
+            "conflict" => (
+                Some(WriteOutcome::Conflict { timestamp, index: 2, key: "k".into(), version: Timestamp(77) }),
+                Some(300),
+            ),
             "given-up" => (None, Some(302)),
             _ => (None, None),
         };
@@ -316,7 +357,8 @@ fn effects_unknown_to_the_first_release_need_a_newer_cluster_version() {
             ..=9 => ClusterVersion::FIRST,
             10..=13 => ClusterVersion::SETTLES,
             14..=16 => ClusterVersion::ACCESS,
-            17.. => ClusterVersion::RANGES,
+            17..=21 => ClusterVersion::RANGES,
+            22.. => ClusterVersion::TRANSACTIONS,
         };
         assert_eq!(effects.needed_version(), version, "{name}");
     }
@@ -341,6 +383,9 @@ fn samples() -> Vec<(&'static str, Effects)> {
     };
     let version = ClusterVersion(2);
     let owner = Some(Owner::named("certificate:CN=app"));
+    let added =
+        of_transactions(written.clone(), of_request(300), "k".into(), Some("m".into()), Timestamp(77));
+    let added = ["conflict", "lock", "commit", "resolve", "forget-commits"].into_iter().zip(added);
     let bodies = [
         ("tick", Body::Tick),
         ("written", Body::Written(written.clone())),
@@ -383,7 +428,7 @@ fn samples() -> Vec<(&'static str, Effects)> {
         ("forget-sessions", Body::ForgetSessions(vec![session])),
         ("followed", Body::Followed { index: LogIndex(5) }),
     ];
-    bodies.into_iter().map(|(name, body)| (name, effects_of(body))).collect()
+    bodies.into_iter().chain(added).map(|(name, body)| (name, effects_of(body))).collect()
 }
 
 #[test]
@@ -418,5 +463,5 @@ fn the_samples_cover_every_kind() {
         assert_eq!(decoded(&bytes), Ok(effects), "{name}");
     }
     kinds.dedup();
-    assert_eq!(kinds, Vec::from_iter(1..=21));
+    assert_eq!(kinds, Vec::from_iter(1..=26));
 }

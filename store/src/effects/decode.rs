@@ -9,8 +9,8 @@ use raft::{Configuration, LogIndex, LogPosition, RangeId, Term};
 use super::error::{Damaged, DecodeError, Malformed};
 use super::reader::Reader;
 use super::{
-    Body, Ceiling, Change, ClusterVersion, ConditionFailed, Effects, FORMAT, Fingerprint, Record, SessionUse,
-    Split, Written, kind,
+    Body, Ceiling, Change, ClusterVersion, ConditionFailed, Conflict, Effects, FORMAT, Fingerprint, Record,
+    SessionUse, Split, Written, kind,
 };
 use crate::canary::{Canary, planted};
 use crate::timestamp::Timestamp;
@@ -102,11 +102,24 @@ pub fn decode(bytes: &Bytes) -> Result<Effects, DecodeError> {
         }
         kind::CEILING => Body::Ceiling(reader.ceiling()?),
         kind::SESSIONS_USED => Body::SessionsUsed(reader.session_uses()?),
-        kind::FORGET_SESSIONS => {
-            let count = reader.count(size_of::<Timestamp>())?;
-            Body::ForgetSessions((0..count).map(|_| reader.timestamp()).collect::<Result<_, _>>()?)
-        }
+        kind::FORGET_SESSIONS => Body::ForgetSessions(reader.list(Reader::timestamp)?),
         kind::FOLLOWED => Body::Followed { index: LogIndex(reader.number()?) },
+        kind::CONFLICT => Body::Conflict(Conflict {
+            record: reader.record_of_request()?,
+            index: reader.small_number()?,
+            version: reader.timestamp()?,
+            key: reader.sized()?,
+        }),
+        kind::LOCK => Body::Lock(Arc::new(reader.lock()?)),
+        kind::COMMIT => {
+            let deleted = reader.number()?;
+            let record = reader.flag()?.then(|| reader.record_of_request()).transpose()?;
+            Body::Commit(reader.written(deleted, record)?, Box::new(reader.commit()?))
+        }
+        kind::RESOLVE => {
+            Body::Resolve { transaction: reader.timestamp()?, committed: reader.optional_timestamp()? }
+        }
+        kind::FORGET_COMMITS => Body::ForgetCommits(reader.list(Reader::timestamp)?),
         _ => return Err(DecodeError::NewerKind { found }),
     };
     let anchor = (found != kind).then(|| reader.sized()).transpose()?;
@@ -138,6 +151,10 @@ impl Reader<'_> {
     }
 
     fn written(&mut self, deleted: u64, record: Option<Record>) -> Result<Written, Malformed> {
+        Ok(Written { changes: self.changes()?, deleted, record })
+    }
+
+    pub(crate) fn changes(&mut self) -> Result<Vec<Change>, Malformed> {
         let count = self.count(LEAST_CHANGE)?;
         // Small changes take more memory than input. Reserve only as much as the input has; the rest follows if they
         // exist.
@@ -150,7 +167,7 @@ impl Reader<'_> {
             }
             changes.push(change);
         }
-        Ok(Written { changes, deleted, record })
+        Ok(changes)
     }
 
     fn condition_failed(&mut self, record: Record) -> Result<ConditionFailed, Malformed> {

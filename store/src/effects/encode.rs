@@ -6,7 +6,7 @@ use raft::{Configuration, LogPosition};
 
 use super::writer::{Sink, Writer};
 use super::{
-    Body, Ceiling, ConditionFailed, Effects, FORMAT, Fingerprint, Record, SessionUse, Written, kind,
+    Body, Ceiling, Change, ConditionFailed, Effects, FORMAT, Fingerprint, Record, SessionUse, Written, kind,
 };
 
 /// Encodes an entry in a single allocation.
@@ -40,9 +40,26 @@ fn write(effects: &Effects, out: &mut impl Sink) {
         }
         Body::Ceiling(ceiling) => writer.ceiling(*ceiling),
         Body::SessionsUsed(uses) => writer.session_uses(uses),
-        Body::ForgetSessions(sessions) => {
-            writer.count(sessions.len());
-            sessions.iter().for_each(|session| writer.timestamp(*session));
+        Body::ForgetSessions(ids) | Body::ForgetCommits(ids) => {
+            writer.list(ids, |out, id| out.timestamp(*id))
+        }
+        Body::Conflict(conflict) => {
+            writer.record(&conflict.record);
+            writer.number(conflict.index.into());
+            writer.timestamp(conflict.version);
+            writer.sized(&conflict.key);
+        }
+        Body::Lock(lock) => writer.lock(lock),
+        Body::Commit(written, commit) => {
+            writer.number(written.deleted);
+            writer.flag(written.record.is_some());
+            written.record.iter().for_each(|record| writer.record(record));
+            writer.changes(&written.changes);
+            writer.commit(commit);
+        }
+        Body::Resolve { transaction, committed } => {
+            writer.timestamp(*transaction);
+            writer.optional_timestamp(*committed);
         }
         Body::Followed { index } => writer.number(index.0),
         Body::OpenSession { owner } => writer.owner(*owner),
@@ -90,6 +107,11 @@ fn kind_of(body: &Body) -> u8 {
         Body::SessionsUsed(_) => kind::SESSIONS_USED,
         Body::ForgetSessions(_) => kind::FORGET_SESSIONS,
         Body::Followed { .. } => kind::FOLLOWED,
+        Body::Conflict(_) => kind::CONFLICT,
+        Body::Lock(_) => kind::LOCK,
+        Body::Commit(..) => kind::COMMIT,
+        Body::Resolve { .. } => kind::RESOLVE,
+        Body::ForgetCommits(_) => kind::FORGET_COMMITS,
     }
 }
 
@@ -120,8 +142,6 @@ impl<S: Sink> Writer<'_, S> {
     }
 
     fn written(&mut self, written: &Written) {
-        let rise = written.changes.is_sorted_by(|a, b| a.key < b.key);
-        assert!(rise, "the changes of a write must be on keys that rise");
         self.number(written.deleted);
         match &written.record {
             // The kind of the entry already says that there is a record.
@@ -132,8 +152,16 @@ impl<S: Sink> Writer<'_, S> {
             }
             None => self.flag(false),
         }
-        self.count(written.changes.len());
-        for change in &written.changes {
+        self.changes(&written.changes);
+    }
+
+    pub(crate) fn changes(&mut self, changes: &[Change]) {
+        assert!(
+            changes.is_sorted_by(|a, b| a.key < b.key),
+            "the changes of a write must be on keys that rise"
+        );
+        self.count(changes.len());
+        for change in changes {
             self.sized(&change.key);
             self.optional(change.value.as_deref());
         }

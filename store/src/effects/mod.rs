@@ -6,6 +6,7 @@
 //! written  = deleted recorded [record] count change*    the keys of the changes rise strictly
 //! change   = length key value
 //! failed   = record index version value
+//! conflict = record index version key
 //! given-up = record
 //! record   = session number acknowledged-below [request]
 //! value    = length-plus-one bytes, or 0 for none
@@ -34,8 +35,8 @@ pub use decode::{decode, is_split, verify};
 pub use encode::encode;
 pub use error::{Damaged, DecodeError, Malformed};
 pub use types::{
-    Body, Ceiling, Change, ClusterVersion, ConditionFailed, Effects, Fingerprint, Record, SessionUse, Split,
-    Written,
+    Body, Ceiling, Change, ClusterVersion, ConditionFailed, Conflict, Effects, Fingerprint, Record,
+    SessionUse, Split, Written,
 };
 
 /// The first byte of every encoding.
@@ -68,6 +69,11 @@ mod kind {
     pub const SESSIONS_USED: u8 = 19;
     pub const FORGET_SESSIONS: u8 = 20;
     pub const FOLLOWED: u8 = 21;
+    pub const CONFLICT: u8 = 22;
+    pub const LOCK: u8 = 23;
+    pub const COMMIT: u8 = 24;
+    pub const RESOLVE: u8 = 25;
+    pub const FORGET_COMMITS: u8 = 26;
     /// Added to a kind if an anchor follows the body.
     pub const ANCHORED: u8 = 0x80;
 }

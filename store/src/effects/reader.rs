@@ -78,6 +78,18 @@ impl<'a> Reader<'a> {
         Ok(Timestamp(u64::from_le_bytes(*array)))
     }
 
+    pub(crate) fn optional_timestamp(&mut self) -> Result<Option<Timestamp>, Malformed> {
+        self.flag()?.then(|| self.timestamp()).transpose()
+    }
+
+    /// Reads a count and the elements.
+    pub(crate) fn list<T>(
+        &mut self,
+        read: impl Fn(&mut Self) -> Result<T, Malformed>,
+    ) -> Result<Vec<T>, Malformed> {
+        (0..self.count(1)?).map(|_| read(self)).collect()
+    }
+
     /// Reads the number of elements that follow, each of at least `least_bytes`.
     pub(crate) fn count(&mut self, least_bytes: usize) -> Result<usize, Malformed> {
         let count = usize::try_from(self.number()?).map_err(|_| Malformed::Truncated)?;

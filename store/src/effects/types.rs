@@ -7,6 +7,7 @@ use raft::{Configuration, LogIndex, RangeId};
 
 use crate::request::{Owner, WriteOutcome};
 use crate::timestamp::Timestamp;
+use crate::transaction::{Commit, Lock};
 
 /// The effects of one command.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -92,6 +93,34 @@ pub enum Body {
         /// The index of the configuration in the log of the system range.
         index: LogIndex,
     },
+    /// A session's write that depends on keys which have changed since they were read.
+    Conflict(Conflict),
+    /// Locks the part of a transaction that lies in this range.
+    Lock(Arc<Lock>),
+    /// Commits a transaction over several ranges, and writes the part in the range of its anchor.
+    Commit(Written, Box<Commit>),
+    /// Removes a lock.
+    Resolve {
+        /// The id of its transaction.
+        transaction: Timestamp,
+        /// The version that the changes of the lock get. `None` discards them.
+        committed: Option<Timestamp>,
+    },
+    /// Drops the records of transactions that have no locks left.
+    ForgetCommits(Vec<Timestamp>),
+}
+
+/// A key that has changed since it was read.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Conflict {
+    /// Identifies the write, so that a retry gets the same outcome. Always has a fingerprint.
+    pub record: Record,
+    /// The index of the condition, from 0.
+    pub index: u32,
+    /// When the key changed.
+    pub version: Timestamp,
+    /// The key.
+    pub key: Bytes,
 }
 
 /// The split of a range.
@@ -189,18 +218,23 @@ impl ClusterVersion {
     pub const ACCESS: ClusterVersion = ClusterVersion(3);
     /// Ranges can be split.
     pub const RANGES: ClusterVersion = ClusterVersion(4);
+    /// Writes can depend on reads and span ranges, and ranges split by themselves.
+    pub const TRANSACTIONS: ClusterVersion = ClusterVersion(5);
     /// The newest version that this program supports.
-    pub const NEWEST: ClusterVersion = Self::RANGES;
+    pub const NEWEST: ClusterVersion = Self::TRANSACTIONS;
 }
 
 impl Effects {
     /// Returns the lowest cluster version at which these effects may be proposed.
     #[must_use]
     pub fn needed_version(&self) -> ClusterVersion {
-        if self.anchor.is_some() {
-            return ClusterVersion::RANGES;
-        }
         match self.body {
+            Body::Conflict(_)
+            | Body::Lock(_)
+            | Body::Commit(..)
+            | Body::Resolve { .. }
+            | Body::ForgetCommits(_) => ClusterVersion::TRANSACTIONS,
+            _ if self.anchor.is_some() => ClusterVersion::RANGES,
             Body::Split(_)
             | Body::Ceiling(_)
             | Body::SessionsUsed(_)
@@ -230,9 +264,9 @@ impl Effects {
     #[must_use]
     pub fn record(&self) -> Option<&Record> {
         match &self.body {
-            Body::Written(written) => written.record.as_ref(),
+            Body::Written(written) | Body::Commit(written, _) => written.record.as_ref(),
             Body::ConditionFailed(failed) => Some(&failed.record),
-            Body::GivenUp(record) => Some(record),
+            Body::GivenUp(record) | Body::Conflict(Conflict { record, .. }) => Some(record),
             _ => None,
         }
     }
@@ -243,7 +277,12 @@ impl Effects {
     pub fn outcome(&self) -> Option<WriteOutcome> {
         let timestamp = self.timestamp;
         match &self.body {
-            Body::Written(written) => Some(WriteOutcome::Written { timestamp, deleted: written.deleted }),
+            Body::Written(written) | Body::Commit(written, _) => {
+                Some(WriteOutcome::Written { timestamp, deleted: written.deleted })
+            }
+            Body::Conflict(Conflict { index, version, key, .. }) => {
+                Some(WriteOutcome::Conflict { timestamp, index: *index, key: key.clone(), version: *version })
+            }
             Body::ConditionFailed(ConditionFailed { index, version, value, .. }) => {
                 let (index, version, value) = (*index, *version, value.clone());
                 Some(WriteOutcome::ConditionFailed { timestamp, index, version, value })

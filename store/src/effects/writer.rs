@@ -60,6 +60,17 @@ impl<'a, S: Sink> Writer<'a, S> {
         self.out.put(&timestamp.0.to_le_bytes());
     }
 
+    pub(crate) fn optional_timestamp(&mut self, timestamp: Option<Timestamp>) {
+        self.flag(timestamp.is_some());
+        timestamp.into_iter().for_each(|timestamp| self.timestamp(timestamp));
+    }
+
+    /// Writes a count and the elements.
+    pub(crate) fn list<T>(&mut self, elements: &[T], write: impl Fn(&mut Self, &T)) {
+        self.count(elements.len());
+        elements.iter().for_each(|element| write(self, element));
+    }
+
     /// Writes a length and the bytes.
     pub(crate) fn sized(&mut self, bytes: &[u8]) {
         self.count(bytes.len());

@@ -21,6 +21,8 @@ const SESSION: u8 = 0x10;
 const SESSION_WRITE: u8 = 0x11;
 const HOLD: u8 = 0x20;
 const TERM: u8 = 0x21;
+const LOCK: u8 = 0x30;
+const COMMIT: u8 = 0x31;
 
 /// A piece of range-local state.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -65,6 +67,16 @@ pub enum Local {
         /// The index of the entry.
         LogIndex,
     ),
+    /// The lock of a transaction.
+    Lock(
+        /// The id of the transaction.
+        Timestamp,
+    ),
+    /// The record that a transaction is committed.
+    Commit(
+        /// The id of the transaction.
+        Timestamp,
+    ),
 }
 
 impl fmt::Display for Local {
@@ -81,6 +93,8 @@ impl fmt::Display for Local {
             Local::Followed => f.write_str("the configuration that the range has followed"),
             Local::Session(session) => write!(f, "session {session}"),
             Local::SessionWrite(session, number) => write!(f, "write {number} of session {session}"),
+            Local::Lock(id) => write!(f, "the lock of transaction {id}"),
+            Local::Commit(id) => write!(f, "the commit of transaction {id}"),
             Local::Hold(id) => write!(f, "hold {id}"),
             Local::Term(first) => write!(f, "the term that begins with entry {first}"),
         }
@@ -120,6 +134,8 @@ pub fn local(range: RangeId, what: Local) -> Vec<u8> {
         Local::SessionWrite(session, number) => (SESSION_WRITE, [Some(session.0), Some(number)]),
         Local::Hold(id) => (HOLD, [Some(id), None]),
         Local::Term(first) => (TERM, [Some(first.0), None]),
+        Local::Lock(id) => (LOCK, [Some(id.0), None]),
+        Local::Commit(id) => (COMMIT, [Some(id.0), None]),
     };
     out.push(kind);
     out.extend(suffix.into_iter().flatten().flat_map(u64::to_be_bytes));
@@ -178,6 +194,8 @@ pub fn decode_local(engine_key: &[u8]) -> Result<(RangeId, Local), DecodeError> 
         SESSION_WRITE => Local::SessionWrite(Timestamp(number(&mut rest)?), number(&mut rest)?),
         HOLD => Local::Hold(number(&mut rest)?),
         TERM => Local::Term(LogIndex(number(&mut rest)?)),
+        LOCK => Local::Lock(Timestamp(number(&mut rest)?)),
+        COMMIT => Local::Commit(Timestamp(number(&mut rest)?)),
         kind => return Err(DecodeError::UnknownLocal { kind }),
     };
     match rest.len() {

@@ -15,6 +15,7 @@ const SESSIONS_USED: u8 = 4;
 const REST: u8 = 5;
 const ASK_ORIGIN: u8 = 6;
 const ORIGIN: u8 = 7;
+const TRANSACTION: u8 = 8;
 
 pub(crate) fn encode(notes: &[Note], out: &mut Vec<u8>) {
     let mut writer = Writer::new(out);
@@ -72,6 +73,10 @@ impl Writer<'_, Vec<u8>> {
                 self.number(parent.0);
                 self.sized(start);
             }
+            Note::Transaction(message) => {
+                self.byte(TRANSACTION);
+                self.message(message);
+            }
         }
     }
 
@@ -110,6 +115,7 @@ impl Reader<'_> {
             REST => Note::Rest { range: self.range()?, last: self.position()? },
             ASK_ORIGIN => Note::AskOrigin { range: self.range()? },
             ORIGIN => Note::Origin { range: self.range()?, parent: self.range()?, start: self.sized()? },
+            TRANSACTION => Note::Transaction(Box::new(self.message()?)),
             found => return Err(Malformed::UnknownFlag { found }),
         })
     }

@@ -9,6 +9,7 @@ use raft::{Boot, LogIndex, LogPosition, RangeId};
 
 use crate::effects::SessionUse;
 use crate::timestamp::Timestamp;
+use crate::transaction::Message;
 
 /// A message from one store to another.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -42,6 +43,8 @@ pub enum Note {
         /// The key of that split.
         start: Bytes,
     },
+    /// A message for the leader of a range.
+    Transaction(Box<Message>),
 }
 
 /// The state of the sender.
@@ -98,6 +101,9 @@ impl Note {
             + match self {
                 Note::SessionsUsed(uses) => size_of_val(&uses[..]),
                 Note::Origin { start, .. } => start.len(),
+                Note::Transaction(message) => {
+                    size_of::<Message>() + message.from.len() + message.to.len() + message.step.size()
+                }
                 _ => 0,
             }
     }

@@ -5,7 +5,7 @@ use thiserror::Error;
 
 use super::state::{Hold, Policy, RangeState, Recorded, Session, codec};
 use crate::canary::{Canary, planted};
-use crate::effects::{Body, ClusterVersion, DecodeError, Effects, Record, SessionUse, decode};
+use crate::effects::{Body, Change, ClusterVersion, DecodeError, Effects, Record, SessionUse, decode};
 use crate::engine::Batch;
 use crate::key::{Local, encode_value, local, version};
 use crate::request::{Owner, WriteOutcome};
@@ -160,13 +160,28 @@ impl RangeState {
         }
         self.applied.timestamp = timestamp;
         match effects.body {
-            Body::Tick | Body::ConditionFailed(_) | Body::GivenUp(_) => {}
-            Body::Written(written) => {
-                if !written.changes.is_empty() {
-                    self.applied.last_write = timestamp;
+            Body::Tick | Body::ConditionFailed(_) | Body::Conflict(_) | Body::GivenUp(_) => {}
+            Body::Written(written) => self.change(&written.changes, timestamp, batch),
+            Body::Lock(lock) => {
+                batch.put(local(self.range, Local::Lock(lock.transaction)), codec::encode_lock(&lock));
+                self.locks.insert(lock);
+            }
+            Body::Commit(written, commit) => {
+                self.change(&written.changes, timestamp, batch);
+                batch
+                    .put(local(self.range, Local::Commit(commit.transaction)), codec::encode_commit(&commit));
+                self.commits.insert(commit.transaction, commit.detached());
+            }
+            Body::Resolve { transaction, committed } => {
+                batch.delete(local(self.range, Local::Lock(transaction)));
+                if let Some((lock, committed)) = self.locks.remove(transaction).zip(committed) {
+                    self.change(&lock.changes, committed, batch);
                 }
-                for change in &written.changes {
-                    batch.put(version(&change.key, timestamp), encode_value(change.value.as_deref()));
+            }
+            Body::ForgetCommits(ids) => {
+                for id in ids {
+                    batch.delete(local(self.range, Local::Commit(id)));
+                    self.commits.remove(&id);
                 }
             }
             Body::OpenSession { owner } => self.open_session(timestamp, owner, batch),
@@ -205,6 +220,16 @@ impl RangeState {
             }
         }
         Ok(None)
+    }
+
+    /// Writes versions with this timestamp. For a lock, it is below that of the entry.
+    fn change(&mut self, changes: &[Change], timestamp: Timestamp, batch: &mut Batch) {
+        if !changes.is_empty() {
+            self.applied.last_write = self.applied.timestamp;
+        }
+        for change in changes {
+            batch.put(version(&change.key, timestamp), encode_value(change.value.as_deref()));
+        }
     }
 
     fn record(

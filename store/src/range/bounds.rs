@@ -3,9 +3,14 @@
 use bytes::Bytes;
 
 use super::Descriptor;
-use crate::request::{Condition, LOWEST_KEY, Operation, Place, Scan};
+use crate::request::{LOWEST_KEY, Operation, Place, Scan, Test, Write};
+use crate::transaction::Bounds;
 
 impl Descriptor {
+    pub(crate) fn bounds(&self) -> Bounds {
+        Bounds { start: self.start.clone(), end: self.end.clone() }
+    }
+
     /// Returns whether a place belongs to the range.
     #[must_use]
     pub fn contains(&self, place: Place<'_>) -> bool {
@@ -31,17 +36,23 @@ impl Descriptor {
     }
 
     /// Returns a bound beyond which a write has keys, if there is one.
-    pub(super) fn crossed_by(&self, conditions: &[Condition], operations: &[Operation]) -> Option<&Bytes> {
+    pub(crate) fn crossed_by(&self, Write { conditions, operations, .. }: &Write) -> Option<&Bytes> {
         let tested = conditions.iter().map(|condition| &condition.key[..]);
         let mut keys = operations.iter().map(Operation::key).chain(tested);
         // An empty key is invalid, which is the better error.
         if let Some(key) = keys.find(|key| !key.is_empty() && !self.contains(Place::At(key))) {
             return Some(if self.starts_after(key) { &self.start } else { &self.end });
         }
-        operations.iter().find_map(|operation| match operation {
-            Operation::DeleteRange { start, .. } if self.starts_after(start) => Some(&self.start),
-            Operation::DeleteRange { end, .. } if self.ends_before(end) => Some(&self.end),
+        let deleted = operations.iter().filter_map(|operation| match operation {
+            Operation::DeleteRange { start, end } => Some((start, end)),
             _ => None,
+        });
+        let read = conditions.iter().filter_map(|condition| match &condition.test {
+            Test::Unchanged { end: Some(end), .. } => Some((&condition.key, end)),
+            _ => None,
+        });
+        deleted.chain(read).find_map(|(start, end)| {
+            self.starts_after(start).then_some(&self.start).or(self.ends_before(end).then_some(&self.end))
         })
     }
 }

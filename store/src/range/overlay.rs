@@ -3,15 +3,17 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use raft::{LogIndex, LogPosition, Term};
 
 use super::state::{Hold, RangeState, Recorded, Session};
 use crate::canary::{Canary, planted};
-use crate::effects::{Body, Ceiling, Effects};
+use crate::effects::{Body, Ceiling, Change, Effects};
 use crate::request::{Owner, Query};
 use crate::timestamp::Timestamp;
+use crate::transaction::{Bounds, Lock, Locks};
 
 /// The effects in flight of one leadership. The overlay is dropped as a whole when the leadership ends.
 #[derive(Clone, Debug)]
@@ -25,6 +27,12 @@ pub struct Overlay {
     /// The latest version in flight of each key.
     keys: BTreeMap<Bytes, PendingVersion>,
     sessions: BTreeMap<Timestamp, PendingSession>,
+    /// All locks after the effects in flight, including the applied ones.
+    locks: Locks,
+    /// The locks whose changes are in flight, by the entry that resolves them.
+    resolved: BTreeMap<LogIndex, Arc<Lock>>,
+    /// The timestamps of the commits in flight, by transaction.
+    commits: BTreeMap<Timestamp, Timestamp>,
 }
 
 /// The latest version in flight of a key.
@@ -65,6 +73,9 @@ impl Overlay {
             in_flight: VecDeque::new(),
             keys: BTreeMap::new(),
             sessions: BTreeMap::new(),
+            locks: state.locks().clone(),
+            resolved: BTreeMap::new(),
+            commits: BTreeMap::new(),
         })
     }
 
@@ -85,11 +96,23 @@ impl Overlay {
         assert!(effects.timestamp > self.timestamp, "timestamps must rise along the log");
         let timestamp = effects.timestamp;
         match &effects.body {
-            Body::Written(written) => {
-                for change in &written.changes {
-                    let pending = PendingVersion { index, version: timestamp, value: change.value.clone() };
-                    self.keys.insert(change.key.clone(), pending);
+            Body::Written(written) => self.change(&written.changes, index, timestamp),
+            Body::Commit(written, commit) => {
+                self.change(&written.changes, index, timestamp);
+                self.commits.insert(commit.transaction, timestamp);
+            }
+            Body::Lock(lock) => self.locks.insert(Arc::clone(lock)),
+            Body::Resolve { transaction, committed } => {
+                if let Some((lock, committed)) = self.locks.remove(*transaction).zip(*committed)
+                    && !planted(Canary::ResolveMissedInFlight)
+                {
+                    self.change(&lock.changes, index, committed);
+                    self.resolved.insert(index, lock);
                 }
+            }
+            Body::Split(split) => {
+                self.locks =
+                    self.locks.within(&Bounds { end: split.key.clone(), ..state.descriptor().bounds() });
             }
             Body::OpenSession { .. } => {
                 self.sessions.insert(timestamp, PendingSession::new(index, timestamp));
@@ -126,6 +149,20 @@ impl Overlay {
         self.in_flight.push_back((index, effects));
     }
 
+    fn change(&mut self, changes: &[Change], index: LogIndex, version: Timestamp) {
+        for Change { key, value } in changes {
+            self.keys.insert(key.clone(), PendingVersion { index, version, value: value.clone() });
+        }
+    }
+
+    fn changes_applied(&mut self, changes: &[Change], index: LogIndex) {
+        for change in changes {
+            if self.keys.get(&change.key).is_some_and(|pending| pending.index == index) {
+                self.keys.remove(&change.key);
+            }
+        }
+    }
+
     fn expire_sessions(&mut self, state: &RangeState, index: LogIndex, floor: Timestamp) {
         for (id, session) in state.sessions() {
             if session.last_active < floor && !self.sessions.contains_key(id) {
@@ -143,12 +180,13 @@ impl Overlay {
     /// Removes all effects up to `index`, which are now part of the applied state.
     pub fn applied(&mut self, index: LogIndex) {
         while let Some((at, effects)) = self.in_flight.pop_front_if(|(at, _)| *at <= index) {
-            if let Body::Written(written) = &effects.body {
-                for change in &written.changes {
-                    if self.keys.get(&change.key).is_some_and(|pending| pending.index == at) {
-                        self.keys.remove(&change.key);
-                    }
-                }
+            if let Body::Written(written) | Body::Commit(written, _) = &effects.body {
+                self.changes_applied(&written.changes, at);
+            } else if let Some(lock) = self.resolved.remove(&at) {
+                self.changes_applied(&lock.changes, at);
+            }
+            if let Body::Commit(_, commit) = &effects.body {
+                self.commits.remove(&commit.transaction);
             }
             if let Some(record) = effects.record() {
                 if let Some(session) = self.sessions.get_mut(&record.session) {
@@ -181,6 +219,17 @@ impl Overlay {
             Query::Get { key } => self.key(key).map_or(LogIndex::ZERO, |pending| pending.index),
             Query::Scan(_) => self.last,
         }
+    }
+
+    /// Returns the locks after the effects in flight.
+    pub(crate) fn locks(&self) -> &Locks {
+        &self.locks
+    }
+
+    /// Returns the timestamp of a commit that is applied or in flight.
+    pub(crate) fn committed(&self, state: &RangeState, transaction: Timestamp) -> Option<Timestamp> {
+        let in_flight = self.commits.get(&transaction).filter(|_| !planted(Canary::CommitMissedInFlight));
+        state.commits().get(&transaction).map(|commit| commit.timestamp).or(in_flight.copied())
     }
 
     /// Returns whether nothing is in flight.

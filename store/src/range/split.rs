@@ -50,11 +50,34 @@ impl RangeState {
             child.gc_threshold = Timestamp::ZERO;
         }
         self.descriptor.end = key;
+        self.divide_transactions(&mut child, batch);
         if !self.is_child() {
             self.descriptor.kind = RangeKind::System;
         }
         batch.put(local(self.range, Local::Descriptor), codec::encode_descriptor(&self.descriptor));
         child
+    }
+
+    /// Gives the child the locks on its keys, and the commits that are anchored there.
+    fn divide_transactions(&mut self, child: &mut Self, batch: &mut Batch) {
+        let (lower, upper) = (self.descriptor.bounds(), child.descriptor.bounds());
+        let kept = self.locks.within(&lower);
+        for lock in self.locks.iter() {
+            let key = local(self.range, Local::Lock(lock.transaction));
+            match kept.get(lock.transaction) {
+                Some(kept) => batch.put(key, codec::encode_lock(kept)),
+                None => batch.delete(key),
+            }
+        }
+        if !planted(Canary::ChildForgetsLocks) {
+            child.locks = self.locks.within(&upper);
+        }
+        self.locks = kept;
+        child.commits = self.commits.extract_if(.., |_, commit| upper.contains(&commit.anchor)).collect();
+        child.commits.keys().for_each(|id| batch.delete(local(self.range, Local::Commit(*id))));
+        if planted(Canary::ChildForgetsCommits) {
+            child.commits.clear();
+        }
     }
 
     /// Returns the replica that the split gave to a node, if it was a member then.
@@ -110,6 +133,8 @@ impl RangeState {
             put(Local::Birth, codec::encode_birth(birth));
             put(Local::Term(birth.at.index), codec::encode_term(birth.at.term));
         }
+        self.locks.iter().for_each(|lock| put(Local::Lock(lock.transaction), codec::encode_lock(lock)));
+        self.commits.iter().for_each(|(id, commit)| put(Local::Commit(*id), codec::encode_commit(commit)));
         put(Local::Applied, codec::encode_applied(&self.applied));
         batch
     }

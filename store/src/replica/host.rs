@@ -1,5 +1,6 @@
 //! The inputs that a replica needs for every call, and the outputs that it collects.
 
+use bytes::Bytes;
 use raft::{
     ChangeResult, LogIndex, LogRead, NodeId, Outgoing, RangeId, SnapshotFetch, SnapshotMeta, Target, WriteSeq,
 };
@@ -12,7 +13,9 @@ use crate::log_store::LogItem;
 use crate::note::Note;
 use crate::range::RangeState;
 use crate::request::{self, Call, Reply, RequestError, Token};
+use crate::store::Directory;
 use crate::timestamp::Timestamp;
+use crate::transaction::{Message, TransactionCounters};
 
 /// The environment of a replica.
 #[derive(Debug)]
@@ -35,6 +38,8 @@ pub struct Host<'a, L, E> {
     pub children: usize,
     /// How many of them have had writes lately.
     pub busy: usize,
+    /// The bounds of the other ranges, as far as this node knows them.
+    pub(crate) directory: &'a Directory,
 }
 
 /// Everything that replicas want to be done since the last output was taken.
@@ -74,6 +79,12 @@ pub struct Gathered {
     pub(crate) born: Vec<RangeState>,
     /// What the system range should learn about sessions.
     pub(crate) session_uses: Vec<SessionUse>,
+    /// Messages for the leaders of other ranges.
+    pub(crate) steps: Vec<Message>,
+    /// Keys at which ranges should be split.
+    pub(crate) splits: Vec<Bytes>,
+    /// Counts since the start, which are kept when an output is taken.
+    pub(crate) transactions: TransactionCounters,
 }
 
 impl Gathered {

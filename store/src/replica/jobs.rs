@@ -23,6 +23,8 @@ pub(super) enum Job {
     Upkeep,
     /// The next step towards the members of the system range.
     Members,
+    /// Dropping the commits that have no locks left.
+    ForgetCommits,
 }
 
 impl Job {
@@ -194,6 +196,7 @@ impl Replica {
                 let entry = self.next_upkeep(host)?;
                 self.propose_unasked(host, |_, _| Ok(entry))?;
             }
+            Job::ForgetCommits => self.forget_commits(host)?,
             Job::Members => self.follow_members(host)?,
         }
         if let Some(leadership) = &mut self.leadership {

@@ -1,12 +1,14 @@
 //! State that a replica has only while it leads.
 
-use raft::{Configuration, FollowerState, LogIndex, NodeId, RoleKind, Term, Time};
+use raft::{Configuration, FollowerState, LogIndex, NodeId, RoleKind, Target, Term, Time};
 
 use super::Replica;
 use super::clock::Issuer;
 use super::error::SHORT_MILLIS;
+use super::growth::Growth;
 use super::host::{Gathered, Host};
 use super::jobs::Jobs;
+use super::transactions::Transactions;
 use crate::canary::{Canary, planted};
 use crate::range::Overlay;
 use crate::request::RequestError;
@@ -31,6 +33,8 @@ pub(super) struct Leadership {
     pub(super) jobs: Jobs,
     /// In a child: the timestamp of the job that is being done.
     pub(super) granted: Option<Timestamp>,
+    pub(super) transactions: Transactions,
+    pub(super) growth: Growth,
 }
 
 impl Replica {
@@ -57,6 +61,7 @@ impl Replica {
         let mut before = self.leadership.take();
         if let Some(before) = &mut before {
             before.jobs.abandon(out);
+            before.transactions.start_over(out);
             self.end_transfers(self.transfers.followers(), out);
             self.awaited.lost(host.now.time);
             self.abandon_reads(out);
@@ -75,6 +80,8 @@ impl Replica {
             issuer: Issuer::after(self.state.ceiling()),
             jobs: Jobs::default(),
             granted: None,
+            transactions: Transactions::default(),
+            growth: Growth::default(),
         });
         self.abandon_surveys(out);
     }
@@ -104,6 +111,12 @@ impl Replica {
 
     pub(crate) fn leader(&self) -> Option<NodeId> {
         self.leader
+    }
+
+    /// Returns where messages for the leader go.
+    pub(crate) fn leader_target(&self) -> Option<Target> {
+        let node = self.leader?;
+        Some(Target { node, disk: self.configuration.members.get(&node)?.disk })
     }
 
     /// Returns since when this replica leads, if it does.

@@ -12,6 +12,7 @@ mod awaited;
 mod clock;
 mod error;
 mod garbage;
+mod growth;
 mod host;
 mod jobs;
 mod leader_read;
@@ -29,6 +30,7 @@ mod snapshot;
 mod split;
 mod status;
 mod surveys;
+mod transactions;
 mod transfers;
 mod upkeep;
 mod write;
@@ -297,6 +299,7 @@ impl Replica {
             self.issue(host, out)?;
             let Some(output) = self.raft.poll_output(host.now.time) else {
                 self.unpark(host, out);
+                self.wake_waiters(out);
                 self.share_cache(host);
                 return Ok(!self.reads.are_late());
             };
@@ -400,11 +403,15 @@ impl Replica {
         out: &mut Gathered,
     ) -> Result<(), StoreFault> {
         let policy = self.state.policy().version;
+        let last_write = self.state.applied().last_write;
         let mut applied = range::apply(&mut self.state, entries)?;
+        let was_split = applied.child.is_some();
         if let Some(child) = applied.child.take() {
             self.give_birth(host, child, &mut applied.batch, out)?;
         }
-        if applied.commands.iter().any(|command| command.outcome.is_some()) {
+        if self.state.applied().last_write > last_write
+            || applied.commands.iter().any(|command| command.outcome.is_some())
+        {
             self.written_at = Some(host.now.time);
         }
         let changes_members = |entry: &Entry| matches!(entry.payload, raft::Payload::Configuration(_));
@@ -424,6 +431,7 @@ impl Replica {
         let index = self.state.applied().position.index;
         self.raft.applied(host.now.time, index);
         self.overlay_applied(index);
+        self.transactions_applied(was_split, out);
         self.awaited.settle(index, &applied.commands, self.leader, out);
         self.reads_applied(host, out)
     }

@@ -14,7 +14,7 @@ use crate::engine::Engine;
 use crate::note::Question;
 use crate::range::Tick;
 use crate::range::read::{Admission, Reader, admit};
-use crate::request::{self, Call, Consistency, Limits, Query, Read, Reply, Scan, Token};
+use crate::request::{self, Call, Consistency, Limits, Query, Read, Reply, Request, Scan, Token};
 use crate::timestamp::Timestamp;
 
 /// The limit for the keys and values in waiting replies, as a multiple of [`Settings::answer_bytes`](super::Settings).
@@ -54,6 +54,7 @@ pub(super) enum Waiting {
         on: LogIndex,
     },
     CatchUp(Token),
+    Begin(Token),
     Question(Target, Question),
 }
 
@@ -252,6 +253,15 @@ impl Replica {
                 out.reply(token, Reply::Done);
                 return Ok(());
             }
+            Waiting::Begin(token) => {
+                // After the first split, only the clock knows the present.
+                if self.state.is_system() {
+                    out.returned.push(Call::new(token, Request::Begin));
+                } else {
+                    out.reply(token, Reply::Begun(self.state.applied().timestamp));
+                }
+                return Ok(());
+            }
             Waiting::Question(from, question) => {
                 self.question_confirmed(from, question);
                 return Ok(());
@@ -289,9 +299,10 @@ impl Replica {
             Waiting::Read { token, consistency: Consistency::Stale(_), .. } => {
                 out.refuse(token, RequestError::TooStale)
             }
-            Waiting::Read { token, .. } | Waiting::InOffice { token, .. } | Waiting::CatchUp(token) => {
-                out.refuse(token, not_read(error, self.leader))
-            }
+            Waiting::Read { token, .. }
+            | Waiting::InOffice { token, .. }
+            | Waiting::CatchUp(token)
+            | Waiting::Begin(token) => out.refuse(token, not_read(error, self.leader)),
             Waiting::Question(..) => {}
         }
     }
@@ -325,17 +336,12 @@ impl Replica {
         }
     }
 
-    /// Implements the planted bugs that reply without confirming the leadership, either at once or when the entries
-    /// that the reply depends on are applied.
-    pub(super) fn reply_unconfirmed(&mut self, reply: HeldReply, out: &mut Gathered) {
-        if planted(Canary::ConditionOnUncommitted) {
-            out.replies.push((reply.token, reply.reply));
-        } else {
-            let id = self.reads.next();
-            self.reads.reply_bytes += reply.size();
-            self.reads.replies.insert((reply.on, id), reply);
-            self.release_replies(out);
-        }
+    /// Replies when the entries that the reply depends on are applied, without confirming the leadership.
+    pub(super) fn reply_when_applied(&mut self, reply: HeldReply, out: &mut Gathered) {
+        let id = self.reads.next();
+        self.reads.reply_bytes += reply.size();
+        self.reads.replies.insert((reply.on, id), reply);
+        self.release_replies(out);
     }
 
     /// Refuses the waiting replies and timed reads at the end of a leadership, because the effects in flight that they
@@ -350,7 +356,7 @@ impl Replica {
                 Waiting::Reply(reply) => asked.push(reply.token),
                 Waiting::InOffice { token, read, .. } => in_office.push((token, read)),
                 Waiting::Question(..) => {}
-                Waiting::Read { .. } | Waiting::CatchUp(_) => {
+                Waiting::Read { .. } | Waiting::CatchUp(_) | Waiting::Begin(_) => {
                     self.reads.asked.insert(id, (since, waiting));
                 }
             }
@@ -400,7 +406,7 @@ impl Replica {
     }
 
     fn answer_read<L, E: Engine>(
-        &self,
+        &mut self,
         host: &Host<'_, L, E>,
         token: Token,
         query: &Query,
@@ -422,7 +428,10 @@ impl Replica {
         };
         let mut looked_at = 0;
         match self.read_at(host.engine, query, timestamp, &host.settings.limits, &mut looked_at) {
-            Ok(reply) => out.reply(token, reply),
+            Ok(reply) => match &self.locks_over(query, consistency, &reply)[..] {
+                [] => out.reply(token, reply),
+                locks => self.read_after(host, locks, token, Read { query: query.clone(), consistency }, out),
+            },
             Err(error) => out.refuse(token, refusal(error)?),
         }
         out.reply_bytes += looked_at * LOOKED_AT_BYTES;

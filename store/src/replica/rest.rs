@@ -38,7 +38,9 @@ impl Replica {
     }
 
     fn has_clients(&self) -> bool {
-        self.reads.len() + self.awaited.len() > 0 || !self.surveys.is_empty()
+        self.reads.len() + self.awaited.len() > 0
+            || !self.surveys.is_empty()
+            || self.transactions_due().is_some()
     }
 
     /// Lets the range rest if this replica leads it, and it has had nothing to do for an election timeout.

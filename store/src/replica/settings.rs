@@ -41,6 +41,10 @@ pub struct Settings {
     pub sweep_versions: usize,
     /// The minimum pause between two steps of a sweep.
     pub sweep_pause: Duration,
+    /// A range is split when it takes more than this on the disk. 0: never.
+    pub split_bytes: u64,
+    /// A child is split when its leader keeps getting this many requests. 0: never.
+    pub split_requests_per_second: u64,
 }
 
 /// When a log is compacted, and how much of it is kept.
@@ -85,6 +89,8 @@ impl Default for Settings {
             // Faster than clients can write.
             sweep_versions: 500,
             sweep_pause: Duration::from_millis(10),
+            split_bytes: 512 << 20,
+            split_requests_per_second: 10_000,
         }
     }
 }

@@ -16,7 +16,7 @@ use crate::effects::ClusterVersion;
 use crate::engine::{Batch, Engine};
 use crate::note::Note;
 use crate::range::{Applied, Overlay, RangeState, applied_in};
-use crate::request::{Call, Request, RequestError, Requester, Token};
+use crate::request::{Call, Request, RequestError, Token};
 
 /// The maximum number of user ranges.
 pub const MAX_RANGES: usize = 16_384;
@@ -60,7 +60,7 @@ impl Replica {
                 return self.propose_or_answer(host, token, proposal);
             }
             self.propose(host, proposal, None)?;
-            out.returned.push(Call { token, by: Requester::default(), request: Request::Split { key } });
+            out.returned.push(Call::new(token, Request::Split { key }));
             Ok(())
         }))
     }

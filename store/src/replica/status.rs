@@ -34,6 +34,10 @@ pub struct ReplicaStatus {
     pub cluster_version: ClusterVersion,
     /// The number of open sessions.
     pub sessions: usize,
+    /// The number of transactions with a lock in the range.
+    pub locks: usize,
+    /// The number of committed transactions that are anchored in the range, and may still have locks.
+    pub commits: usize,
     /// Whether this replica evaluates writes.
     pub serves_writes: bool,
     /// The number of clients that wait for a write.
@@ -110,6 +114,8 @@ impl Replica {
             gc_threshold: self.state.gc_threshold(),
             cluster_version: self.state.cluster_version(),
             sessions: self.state.sessions().len(),
+            locks: self.state.locks().iter().len(),
+            commits: self.state.commits().len(),
             serves_writes: self.leadership.as_ref().is_some_and(|leadership| leadership.overlay.is_some()),
             waiting_writes: self.awaited.len(),
             waiting_reads: self.reads.len(),

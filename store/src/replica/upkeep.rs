@@ -29,7 +29,12 @@ impl Replica {
             return Time::ZERO;
         }
         let core = (!self.is_resting).then(|| self.raft.next_deadline());
-        let others = [core, self.awaited.deadline(self.outcome_timeout), self.parking.deadline()];
+        let others = [
+            core,
+            self.awaited.deadline(self.outcome_timeout),
+            self.parking.deadline(),
+            self.transactions_due(),
+        ];
         others.into_iter().flatten().fold(self.upkeep_due, Time::min)
     }
 
@@ -62,6 +67,7 @@ impl Replica {
         self.follow_role(host, out);
         let term = self.leadership.as_ref().map(|leadership| leadership.term);
         self.awaited.expire(now, self.outcome_timeout, term, out);
+        self.tend_transactions(host, out);
         if self.upkeep_due <= now {
             self.upkeep_due = now + self.upkeep_interval(host);
             self.keep_up(host, out)?;
@@ -79,11 +85,15 @@ impl Replica {
         self.held.observe(now, self.state.holds());
         if self.leadership.is_some() {
             self.hold_back(host);
+            self.split_if_due(host, out)?;
             match host.system {
                 Some(system) => {
                     out.session_uses.extend(self.state.unreported(system.state()));
                     if self.next_upkeep(host)?.is_some() {
                         self.queue(Job::Upkeep, out);
+                    }
+                    if self.resolved_commits().next().is_some() {
+                        self.queue(Job::ForgetCommits, out);
                     }
                 }
                 None => self.keep_up_cluster(host)?,

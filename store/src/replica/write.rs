@@ -17,7 +17,7 @@ use crate::effects::{Body, Effects};
 use crate::engine::Engine;
 use crate::note::Grant;
 use crate::range::{Evaluated, Evaluator, FIRST_CHILD, Proposal, RangeError, Survey};
-use crate::request::{Attempt, Call, Operation, Reply, Request, Requester, Token, Write};
+use crate::request::{Attempt, Call, Reply, Request, Requester, Token, Write, WriteOutcome};
 use crate::timestamp::Earliest;
 
 /// Why nothing was proposed.
@@ -44,6 +44,23 @@ pub(super) fn refused(error: RangeError) -> Result<Refused, StoreFault> {
     })
 }
 
+/// What has to be known about a write after its evaluation.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Traits {
+    has_puts: bool,
+    has_reads: bool,
+    /// Whether its transaction has read again since its first try.
+    is_repeat: bool,
+}
+
+impl From<&Write> for Traits {
+    fn from(write: &Write) -> Self {
+        let snapshot = write.snapshots().min();
+        let is_repeat = write.priority.is_some_and(|priority| Some(priority.age) < snapshot);
+        Self { has_puts: write.has_puts(), has_reads: snapshot.is_some(), is_repeat }
+    }
+}
+
 impl Replica {
     /// Handles a request. The reply follows in `out`, now or later.
     pub(crate) fn request<L, E: Engine>(
@@ -54,6 +71,9 @@ impl Replica {
     ) -> Result<(), StoreFault> {
         self.follow_role(host, out);
         let Some(call) = self.let_through(host, call, out) else { return Ok(()) };
+        if let Some(leadership) = self.leadership.as_mut().filter(|_| call.until.is_none()) {
+            leadership.growth.count(&call.request);
+        }
         let token = call.token;
         let refused = match call.request {
             Request::Read(read) => return self.read(host, token, read, out),
@@ -61,14 +81,15 @@ impl Replica {
                 out.reply(token, Reply::Done);
                 Ok(())
             }
-            Request::Write(ref write) => {
+
+            ref request => {
+                let Some(write) = request.write() else { return self.schedule(host, call, out) };
                 match self.evaluate(host, |evaluator, _| Ok(evaluator.survey(write)))? {
                     Ok(Some(survey)) => self.survey(host, Surveyed { call, survey }, out)?,
                     Ok(None) => return self.schedule(host, call, out),
                     Err(refused) => Err(refused),
                 }
             }
-            _ => return self.schedule(host, call, out),
         };
         if let Err(refused) = refused {
             self.refuse(host, token, refused, out);
@@ -99,23 +120,42 @@ impl Replica {
         out: &mut Gathered,
     ) -> Result<(), StoreFault> {
         let survey = self.surveys.take_finished(call.token);
-        let Some(Call { token, by, request }) = self.let_through(host, call, out) else { return Ok(()) };
-        let Requester { owner, confined } = by;
+        let Some(call) = self.let_through(host, call, out) else { return Ok(()) };
+        if survey.as_ref().is_some_and(|survey| survey.epoch() != self.state.descriptor().epoch) {
+            out.returned.push(call);
+            return Ok(());
+        }
+        let (token, Requester { owner, confined }) = (call.token, call.by);
         if confined
-            && request.is_write()
+            && call.request.is_write()
             && let Err(refused) =
-                self.evaluate(host, |evaluator, _| evaluator.check_owner(owner, &request))?
+                self.evaluate(host, |evaluator, _| evaluator.check_owner(owner, &call.request))?
         {
             self.refuse(host, token, refused, out);
             return Ok(());
         }
-        let refused = match request {
+        let Some(call) = self.take_turn(host, call, out) else { return Ok(()) };
+        if let Some(grant) = grant.filter(|_| self.coordinates(host, &call.request)) {
+            return self.coordinate(host, call, grant.timestamp, survey.as_ref(), out);
+        }
+        let refused = match call.request {
             Request::Read(read) => {
                 return match grant {
                     Some(grant) => self.read_granted(host, token, read, grant.timestamp, out),
                     None => self.read(host, token, read, out),
                 };
             }
+            Request::Begin if planted(Canary::BeginsInThePast) => {
+                out.reply(token, Reply::Begun(self.state.applied().timestamp));
+                Ok(())
+            }
+            Request::Begin => self.confirm(host, Waiting::Begin(token)).map_err(Refused::AtOnce),
+            Request::Claim { priority, access } => self.claim(host, token, priority, &access)?,
+            Request::ReleaseClaims { priority, .. } => {
+                self.release_claims(token, priority, out);
+                Ok(())
+            }
+            Request::Step(message) => self.take_step(host, token, &message, survey.as_ref(), out)?,
             Request::CatchUp => self.confirm(host, Waiting::CatchUp(token)).map_err(Refused::AtOnce),
             Request::Write(write) => self.write(host, token, write, survey.as_ref(), out)?,
             Request::Settle { attempt, key } => self.settle(host, token, &attempt, &key)?,
@@ -184,28 +224,54 @@ impl Replica {
         survey: Option<&Survey>,
         out: &mut Gathered,
     ) -> Result<Result<(), Refused>, StoreFault> {
-        let puts = write.operations.iter().any(|operation| matches!(operation, Operation::Put { .. }));
+        let traits = Traits::from(&write);
+        self.end_claims(write.priority);
         let evaluated =
             self.evaluate(host, |evaluator, clock| evaluator.surveyed_write(write, survey, clock))?;
-        Ok(evaluated.and_then(|evaluated| match evaluated {
+        Ok(evaluated.and_then(|evaluated| self.conclude(host, token, traits, evaluated, out)))
+    }
+
+    /// Proposes the result of a write, or replies with it once that is safe.
+    pub(super) fn conclude<L, E>(
+        &mut self,
+        host: &Host<'_, L, E>,
+        token: Token,
+        traits: Traits,
+        evaluated: Evaluated,
+        out: &mut Gathered,
+    ) -> Result<(), Refused> {
+        let counters = &mut out.transactions;
+        counters.repeats += u64::from(traits.is_repeat);
+        match evaluated {
             Evaluated::Propose(proposal) => {
-                let keeps_value =
-                    matches!(&proposal.effects.body, Body::ConditionFailed(failed) if failed.value.is_some());
-                if puts || keeps_value {
+                let body = &proposal.effects.body;
+                if traits.has_puts || matches!(body, Body::ConditionFailed(failed) if failed.value.is_some())
+                {
                     self.check_space(host)?;
                 }
-                self.propose(host, Some(proposal), Some(Awaits::Write(token)))
+                let counter = match body {
+                    Body::Written(_) if traits.has_reads => Some(&mut counters.commits_in_one_range),
+                    Body::Commit(..) => Some(&mut counters.commits_across_ranges),
+                    Body::Conflict(_) => Some(&mut counters.conflicts),
+                    _ => None,
+                };
+                self.propose(host, Some(proposal), Some(Awaits::Write(token)))?;
+                counter.into_iter().for_each(|counter| *counter += 1);
             }
             Evaluated::Reply { outcome, depends } => {
-                let on = if planted(Canary::ConditionBeforeApplied) { LogIndex::ZERO } else { depends.on };
+                counters.conflicts += u64::from(matches!(outcome, WriteOutcome::Conflict { .. }));
+                let is_early =
+                    planted(Canary::ConditionBeforeApplied) || planted(Canary::ConditionOnUncommitted);
+                let on = if is_early { LogIndex::ZERO } else { depends.on };
                 let reply = HeldReply { token, reply: Ok(Reply::Write(outcome)), on };
                 if planted(Canary::ConditionOnUncommitted) || planted(Canary::ConditionWithoutConfirmation) {
-                    self.reply_unconfirmed(reply, out);
-                    return Ok(());
+                    self.reply_when_applied(reply, out);
+                } else {
+                    self.confirm(host, Waiting::Reply(reply))?;
                 }
-                Ok(self.confirm(host, Waiting::Reply(reply))?)
             }
-        }))
+        }
+        Ok(())
     }
 
     fn settle<L, E: Engine>(

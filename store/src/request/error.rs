@@ -136,9 +136,9 @@ pub enum RequestError {
     /// The write may have been done, or may still be done.
     #[error("the outcome of the write is unknown: it may still take effect; call Settle to find out")]
     OutcomeUnknown,
-    /// The keys of the write are in more than one range. Nothing was done.
+    /// The keys of the write are in more than one range, and some members know no transactions. Nothing was done.
     #[error(
-        "the keys of this write are in more than one range, and such writes are not supported: send one write per range"
+        "the keys of this write are in more than one range, which needs a newer version: upgrade all members first"
     )]
     SpansRanges {
         /// The first key of a range. The write has keys on both sides of it.

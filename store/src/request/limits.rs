@@ -17,7 +17,8 @@ pub struct Limits {
     pub page_keys: usize,
     /// The maximum total length of the keys and values on a page of a scan. A single row may exceed it.
     pub page_bytes: usize,
-    /// The maximum number of keys that a page of a scan or a `DeleteRange` examines, including deleted ones.
+    /// The maximum number of keys that a page of a scan examines, including deleted ones. The same goes for the
+    /// `DeleteRange`s of a write in one range, and for the spans that it tests there.
     pub looked_at: usize,
     /// The maximum size of a log entry in bytes.
     pub entry_bytes: usize,

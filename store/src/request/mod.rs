@@ -17,13 +17,19 @@ pub use write::{Attempt, Condition, Operation, Test, Write, WriteOutcome};
 use std::time::Duration;
 
 use bytes::Bytes;
-use raft::LogIndex;
+use raft::{LogIndex, Time};
 
 use crate::timestamp::Timestamp;
+use crate::transaction::{Access, Message, Priority, Step};
 
 /// The caller's name for a request; it comes back with the reply.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct Token(pub u64);
+
+impl Token {
+    /// The store keeps the tokens from here on for its own requests.
+    pub const FIRST_OWN: Token = Token(1 << 63);
+}
 
 /// A request. The store routes it to the range of its [`Place`], or else to the first range.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -32,6 +38,25 @@ pub enum Request {
     Write(Write),
     /// Read keys.
     Read(Read),
+    /// Return a timestamp at which every acknowledged write is visible.
+    Begin,
+    /// Make younger transactions and other writes wait for some keys, until this transaction has tried to commit. A claim
+    /// only makes conflicts unlikely: it lives in the memory of the leader, for an election timeout.
+    Claim {
+        /// The transaction.
+        priority: Priority,
+        /// The keys.
+        access: Access,
+    },
+    /// End all claims of a transaction in one range.
+    ReleaseClaims {
+        /// The transaction.
+        priority: Priority,
+        /// A key of the range.
+        key: Bytes,
+    },
+    /// Take a step for a transaction. Only stores send this to each other.
+    Step(Box<Message>),
     /// Report the outcome of a write of a session. If the write did not take effect, it never will.
     Settle {
         /// The write.
@@ -78,22 +103,24 @@ impl Request {
     /// Whether only the leader can serve it, because it may change something.
     #[must_use]
     pub fn is_write(&self) -> bool {
-        !matches!(self, Request::Read(_) | Request::CatchUp)
+        !matches!(self, Request::Read(_) | Request::Begin | Request::CatchUp)
     }
 
     /// The bytes of keys and values in it, if it may be large.
     pub(crate) fn size(&self) -> usize {
-        let Request::Write(write) = self else { return 0 };
-        let tested = write.conditions.iter().map(|Condition { key, test }| match test {
-            Test::ValueIs(value) => key.len() + value.len(),
-            Test::Exists | Test::Absent | Test::VersionIs(_) => key.len(),
-        });
-        let changed = write.operations.iter().map(|operation| match operation {
-            Operation::Put { key, value } => key.len() + value.len(),
-            Operation::Delete { key } => key.len(),
-            Operation::DeleteRange { start, end } => start.len() + end.len(),
-        });
-        tested.chain(changed).sum()
+        self.write().map_or(0, Write::size)
+    }
+
+    /// Returns the write that it asks for, or the part of one.
+    pub(crate) fn write(&self) -> Option<&Write> {
+        match self {
+            Request::Write(write) => Some(write),
+            Request::Step(message) => match &message.step {
+                Step::Prepare(_, write) => Some(write),
+                _ => None,
+            },
+            _ => None,
+        }
     }
 }
 
@@ -103,11 +130,19 @@ pub(crate) struct Call {
     pub(crate) token: Token,
     pub(crate) by: Requester,
     pub(crate) request: Request,
+    /// When it stops waiting for other transactions and ranges. Set when it first has to.
+    pub(crate) until: Option<Time>,
+    /// For a write over several ranges: the transaction in which the other ranges have voted on it.
+    pub(crate) voted_in: Option<Timestamp>,
 }
 
 impl Call {
+    pub(crate) fn new(token: Token, request: Request) -> Self {
+        Self { token, by: Requester::default(), request, until: None, voted_in: None }
+    }
+
     pub(crate) fn read(token: Token, query: Query, consistency: Consistency) -> Self {
-        Self { token, by: Requester::default(), request: Request::Read(Read { query, consistency }) }
+        Self::new(token, Request::Read(Read { query, consistency }))
     }
 }
 
@@ -132,6 +167,17 @@ pub enum Reply {
         /// The page.
         page: Page,
     },
+    /// The timestamp at which a transaction can read.
+    Begun(Timestamp),
+    /// Keys were claimed.
+    Claimed {
+        /// As for [`Reply::Begun`]. While the claim lasts, only older transactions change the keys after it.
+        timestamp: Timestamp,
+        /// Where the span goes on in another range, which needs a claim of its own.
+        resume: Option<Bytes>,
+    },
+    /// The answer to [`Request::Step`].
+    Step(Box<Step>),
     /// A session was opened. Its id is its timestamp.
     Session(Timestamp),
     /// A hold was placed.
@@ -153,7 +199,14 @@ impl Reply {
             | Reply::Settled(Some(WriteOutcome::ConditionFailed { value, .. })) => {
                 value.as_ref().map_or(0, Bytes::len)
             }
-            Reply::Write(_) | Reply::Settled(_) | Reply::Session(_) | Reply::Hold { .. } | Reply::Done => 0,
+            Reply::Step(step) => step.size(),
+            Reply::Write(_)
+            | Reply::Settled(_)
+            | Reply::Begun(_)
+            | Reply::Claimed { .. }
+            | Reply::Session(_)
+            | Reply::Hold { .. }
+            | Reply::Done => 0,
         }
     }
 }

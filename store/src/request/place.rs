@@ -83,8 +83,11 @@ impl Request {
             Request::Write(write) => Some(Place::At(write.first_key())),
             Request::Read(read) => Some(read.query.place()),
             Request::Settle { key, .. } => (!key.is_empty()).then(|| Place::at(key)),
-            Request::Split { key } => Some(Place::at(key)),
-            Request::CatchUp
+            Request::Split { key } | Request::ReleaseClaims { key, .. } => Some(Place::at(key)),
+            Request::Claim { access, .. } => Some(Place::at(&access.keys.start)),
+            Request::Step(message) => Some(Place::at(&message.to)),
+            Request::Begin
+            | Request::CatchUp
             | Request::OpenSession
             | Request::CloseSession { .. }
             | Request::Hold { .. }

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 
 use crate::timestamp::Timestamp;
+use crate::transaction::Priority;
 
 /// One attempt at a numbered write of a session.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -15,7 +16,7 @@ pub struct Attempt {
     pub acknowledged_below: u64,
 }
 
-/// A test on one key. A write takes effect only if all of its conditions hold at the same moment.
+/// A test on keys. A write takes effect only if all of its conditions hold at the same moment.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Condition {
     /// The key.
@@ -35,6 +36,13 @@ pub enum Test {
     ValueIs(Bytes),
     /// The latest version of the key has this timestamp. [`Timestamp::ZERO`] means that the key has no value.
     VersionIs(Timestamp),
+    /// The key, or every key of the span that starts with it, was neither set nor deleted after a timestamp.
+    Unchanged {
+        /// The timestamp at which the keys were read.
+        since: Timestamp,
+        /// The end of the span (exclusive), which is empty for no upper bound. `None` for a single key.
+        end: Option<Bytes>,
+    },
 }
 
 /// A change of keys.
@@ -70,6 +78,36 @@ pub struct Write {
     pub operations: Vec<Operation>,
     /// Identifies the write, so that a retry takes effect only once.
     pub attempt: Option<Attempt>,
+    /// The transaction that this write commits. Without one, its age is the moment at which it first has to wait.
+    pub priority: Option<Priority>,
+}
+
+impl Write {
+    /// The bytes of keys and values in it.
+    pub(crate) fn size(&self) -> usize {
+        let tested = self.conditions.iter().map(|Condition { key, test }| match test {
+            Test::ValueIs(bytes) | Test::Unchanged { end: Some(bytes), .. } => key.len() + bytes.len(),
+            Test::Exists | Test::Absent | Test::VersionIs(_) | Test::Unchanged { .. } => key.len(),
+        });
+        let changed = self.operations.iter().map(|operation| match operation {
+            Operation::Put { key, value } => key.len() + value.len(),
+            Operation::Delete { key } => key.len(),
+            Operation::DeleteRange { start, end } => start.len() + end.len(),
+        });
+        tested.chain(changed).sum()
+    }
+
+    /// Returns the timestamps of the reads that it depends on.
+    pub(crate) fn snapshots(&self) -> impl Iterator<Item = Timestamp> {
+        self.conditions.iter().filter_map(|condition| match condition.test {
+            Test::Unchanged { since, .. } => Some(since),
+            _ => None,
+        })
+    }
+
+    pub(crate) fn has_puts(&self) -> bool {
+        self.operations.iter().any(|operation| matches!(operation, Operation::Put { .. }))
+    }
 }
 
 /// The outcome of a write.
@@ -92,5 +130,17 @@ pub enum WriteOutcome {
         version: Timestamp,
         /// The value of its key.
         value: Option<Bytes>,
+    },
+    /// A [`Test::Unchanged`] failed, and nothing was changed. A write over several ranges reports the conflict that is
+    /// found first, even if an earlier condition fails, too.
+    Conflict {
+        /// A timestamp at which the test fails.
+        timestamp: Timestamp,
+        /// The index of the condition, from 0.
+        index: u32,
+        /// The first of its keys that has changed.
+        key: Bytes,
+        /// When that key was set or deleted.
+        version: Timestamp,
     },
 }

@@ -19,13 +19,14 @@ pub(super) struct Admission {
 impl Admission {
     /// Counts a request of `bytes`, if it fits.
     pub(super) fn enter(&mut self, token: Token, range: RangeId, bytes: usize, settings: &Settings) -> bool {
-        self.leave(token);
+        // A request that has waited keeps its place.
+        let is_known = self.leave(token).is_some();
         let budget = settings.raft.uncommitted_bytes;
         // The minimum limits the number of small requests.
         let bytes = bytes.max(budget / settings.waiting.max(1)).max(1);
         let own = self.by_range.get(&range).copied().unwrap_or(0);
         let is_modest = own < budget / (self.by_range.len() + 1) && self.total / 2 < budget;
-        if self.total >= budget && !is_modest {
+        if self.total >= budget && !is_modest && !is_known {
             return false;
         }
         self.by_token.insert(token, (range, bytes));
@@ -34,9 +35,9 @@ impl Admission {
         true
     }
 
-    /// Notes that a request has been answered.
-    pub(super) fn leave(&mut self, token: Token) {
-        let Some((range, bytes)) = self.by_token.remove(&token) else { return };
+    /// Notes that a request has been answered, and returns its range.
+    pub(super) fn leave(&mut self, token: Token) -> Option<RangeId> {
+        let (range, bytes) = self.by_token.remove(&token)?;
         self.total -= bytes;
         match self.by_range.get_mut(&range) {
             Some(own) if *own > bytes => *own -= bytes,
@@ -44,6 +45,7 @@ impl Admission {
                 self.by_range.remove(&range);
             }
         }
+        Some(range)
     }
 }
 
@@ -63,7 +65,9 @@ mod tests {
         assert_eq!(admitted(2), 64);
         assert_eq!(admitted(3), 22);
         assert_eq!((4..100).map(admitted).sum::<usize>(), 64 - 22);
-        (0..10_000).for_each(|token| admission.leave(Token(token)));
+        for token in 0..10_000 {
+            admission.leave(Token(token));
+        }
         assert_eq!((admission.total, admission.by_range.len()), (0, 0));
     }
 }

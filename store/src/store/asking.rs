@@ -9,7 +9,8 @@ use crate::canary::{Canary, planted};
 use crate::engine::Engine;
 use crate::log_store::LogReader;
 use crate::note::{Grant, Note, Question, QuestionId};
-use crate::replica::Now;
+use crate::replica::{Now, SHORT_MILLIS};
+use crate::request::{Reply, RequestError, Token};
 use crate::timestamp::Timestamp;
 
 /// The questions of this boot.
@@ -17,6 +18,8 @@ use crate::timestamp::Timestamp;
 pub(super) struct Asking {
     /// The ranges that wait for the next question.
     waiting: BTreeSet<RangeId>,
+    /// The clients that wait for it to begin a transaction. They share one timestamp.
+    begins: Vec<Token>,
     open: Option<Open>,
     last_number: u64,
     issued: Timestamp,
@@ -26,6 +29,7 @@ pub(super) struct Asking {
 struct Open {
     question: Question,
     ranges: BTreeSet<RangeId>,
+    begins: Vec<Token>,
     since: Time,
     /// `None` if the question has to be sent, or sent again.
     sent_to: Option<Target>,
@@ -33,9 +37,13 @@ struct Open {
 }
 
 impl Asking {
-    /// Returns the last timestamp that a job has used.
+    /// Returns the last timestamp that was used.
     pub(super) fn issued(&self) -> Timestamp {
         self.issued
+    }
+
+    fn is_question_due(&self) -> bool {
+        self.open.is_none() && !(self.waiting.is_empty() && self.begins.is_empty())
     }
 
     /// Takes a grant, unless its question is over.
@@ -49,12 +57,24 @@ impl Asking {
 }
 
 impl<L: LogReader, E: Engine> Store<L, E> {
+    /// Answers [`Request::Begin`](crate::request::Request::Begin) with a timestamp from the next question.
+    pub(super) fn begin(&mut self, token: Token) {
+        if planted(Canary::BeginsInThePast) {
+            self.gathered.reply(token, Reply::Begun(self.asking.issued));
+        } else if self.asking.begins.len() < self.settings.waiting {
+            self.asking.begins.push(token);
+        } else {
+            let what = "too many transactions are waiting to begin";
+            self.gathered.refuse(token, RequestError::Busy { what, delay_millis: SHORT_MILLIS });
+        }
+    }
+
     /// Uses a grant that has arrived, and asks the next question. If this node has the clock and a lease, the answer
     /// comes at once.
     pub(super) fn consult_clock(&mut self, now: Now) {
         self.use_grant(now);
         self.asking.waiting.extend(self.gathered.asking.drain(..));
-        if self.asking.open.is_none() && !self.asking.waiting.is_empty() {
+        if self.asking.is_question_due() {
             self.open_question(now);
         }
         let clock = self.system_leader();
@@ -72,7 +92,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     /// Returns whether [`Store::consult_clock`] has more to do.
     pub(super) fn is_clock_due(&mut self) -> bool {
         self.asking.waiting.extend(self.gathered.asking.drain(..));
-        self.asking.open.is_none() && !self.asking.waiting.is_empty() || self.usable_grant().is_some()
+        self.asking.is_question_due() || self.usable_grant().is_some()
     }
 
     /// Has a question repeated that may have been lost, or gives it up after an election timeout.
@@ -90,14 +110,16 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     fn open_question(&mut self, now: Now) {
         self.asking.last_number += 1;
         let id = QuestionId { boot: self.boot, number: self.asking.last_number };
-        let mut question = Question { id, timestamps: 0, ranges: 0 };
+        let begins = std::mem::take(&mut self.asking.begins);
+        let mut question = Question { id, timestamps: u32::from(!begins.is_empty()), ranges: 0 };
         let ranges = std::mem::take(&mut self.asking.waiting);
         for range in &ranges {
             self.visit(now, *range, |replica, _, _| replica.ask(&mut question));
         }
         if question.timestamps > 0 {
             self.counters.clock_questions += 1;
-            self.asking.open = Some(Open { question, ranges, since: now.time, sent_to: None, grant: None });
+            self.asking.open =
+                Some(Open { question, ranges, begins, since: now.time, sent_to: None, grant: None });
         }
     }
 
@@ -121,8 +143,13 @@ impl<L: LogReader, E: Engine> Store<L, E> {
                 self.with(now, range, |replica, host, out| replica.answered(host, grant.as_mut(), out));
             self.fail(done.unwrap_or(Ok(())));
         }
+        let begun = grant.map(|rest| Reply::Begun(rest.timestamp)).ok_or(RequestError::NoLeader);
+        self.gathered.replies.extend(open.begins.iter().map(|token| (*token, begun.clone())));
         if let Some(rest) = grant {
-            self.asking.issued = self.asking.issued.max(Timestamp(rest.timestamp.0.saturating_sub(1)));
+            self.asking.issued = self
+                .asking
+                .issued
+                .max(Timestamp(rest.timestamp.0.saturating_sub(open.begins.is_empty().into())));
         }
     }
 }

@@ -10,10 +10,11 @@ use raft::RangeId;
 
 use crate::range::RangeState;
 use crate::request::Place;
+use crate::transaction::Bounds;
 
 /// The bounds of the replicas that are born.
 #[derive(Debug, Default)]
-pub(super) struct Directory {
+pub(crate) struct Directory {
     /// The end and the id of each range by its start, which never changes.
     by_start: BTreeMap<Bytes, (Bytes, RangeId)>,
     has_all_keys: OnceCell<bool>,
@@ -44,6 +45,12 @@ impl Directory {
 
     pub(super) fn find(&self, place: Place<'_>) -> Option<RangeId> {
         self.entry(place).map(|(_, range)| range)
+    }
+
+    /// Returns the bounds of the range that has a key.
+    pub(crate) fn bounds_at(&self, key: &[u8]) -> Option<Bounds> {
+        let (start, _) = self.entry(Place::at(key))?;
+        Some(Bounds { start: start.clone(), end: self.by_start.get(start)?.0.clone() })
     }
 
     /// Returns the ranges that have `key` or higher keys, in order.

@@ -25,6 +25,7 @@ mod deadlines;
 mod departure;
 mod directory;
 mod envelope;
+mod errands;
 mod flushing;
 mod inputs;
 mod join;
@@ -46,6 +47,7 @@ mod waking;
 pub use admin::{AdminError, AdminReply, AdminRequest, FIRST_RANGE};
 pub use belonging::Roster;
 pub use deadlines::SLOT;
+pub(crate) use directory::Directory;
 pub use envelope::NodeEnvelope;
 pub use log_writes::BatchSeq;
 pub use output::Output;
@@ -63,7 +65,7 @@ use self::belonging::Belonging;
 use self::catching_up::CatchingUp;
 use self::deadlines::Deadlines;
 use self::departure::Departure;
-use self::directory::Directory;
+use self::errands::Errands;
 use self::flushing::Flushing;
 use self::join::Joining;
 use self::log_writes::LogWrites;
@@ -106,6 +108,7 @@ pub struct Store<L, E> {
     directory: Directory,
     admission: Admission,
     asking: Asking,
+    errands: Errands,
     rounds: Rounds,
     spread: Spread,
     sweeps: Sweeps,
@@ -165,6 +168,7 @@ impl<L, E> Store<L, E> {
             directory: Directory::default(),
             admission: Admission::default(),
             asking: Asking::default(),
+            errands: Errands::default(),
             rounds: Rounds::default(),
             spread: Spread::default(),
             sweeps: Sweeps::default(),
@@ -223,22 +227,22 @@ impl<L, E> Store<L, E> {
         range: RangeId,
         call: impl FnOnce(&mut Replica, &Host<'_, L, E>, &mut Gathered) -> T,
     ) -> Option<T> {
-        let Self { log, engine, settings, peers, gathered, replicas, .. } = self;
+        let Self { log, engine, settings, peers, gathered, replicas, directory, .. } = self;
         let (issued, (children, busy)) = (self.asking.issued(), replicas.sharing());
         let (replica, system) = replicas.with_system(range)?;
         Some(call(
             replica,
-            &Host { now, log, engine, settings, peers, system, issued, children, busy },
+            &Host { now, log, engine, settings, peers, system, issued, children, busy, directory },
             gathered,
         ))
     }
 
     /// Returns the environment of a replica.
     fn host(&self, now: Now, range: RangeId) -> Host<'_, L, E> {
-        let Self { log, engine, settings, peers, replicas, .. } = self;
+        let Self { log, engine, settings, peers, replicas, directory, .. } = self;
         let (issued, (children, busy)) = (self.asking.issued(), replicas.sharing());
         let system = replicas.first().filter(|_| range != FIRST_RANGE);
-        Host { now, log, engine, settings, peers, system, issued, children, busy }
+        Host { now, log, engine, settings, peers, system, issued, children, busy, directory }
     }
 
     /// Calls every replica.

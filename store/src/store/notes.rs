@@ -29,6 +29,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             Note::Question(question) => {
                 self.with(now, FIRST_RANGE, |system, host, out| system.question(host, sender, question, out));
             }
+            Note::Transaction(message) => self.take_step(now, sender, message),
             Note::Grant(grant) => self.asking.granted(grant),
             Note::SessionsUsed(uses) => {
                 let used =
@@ -47,9 +48,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     }
 
     pub(super) fn system_leader(&self) -> Option<Target> {
-        let system = self.replicas.system()?;
-        let node = system.leader()?;
-        Some(Target { node, disk: system.configuration().members.get(&node)?.disk })
+        self.replicas.system()?.leader_target()
     }
 
     /// Sends a note to the leader of the system range, which may be this node. It is lost if there is none.

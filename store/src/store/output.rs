@@ -36,6 +36,8 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     /// Returns the work that has come up since the last call, or `None` if there is none. Call this until it returns
     /// `None`, passing in any new input between calls.
     pub fn poll_output(&mut self, now: Now) -> Option<Output> {
+        // Steps that have just arrived join the next question to the clock.
+        self.route_returned(now);
         // The children depend on the first range, and on the timestamps that it hands out.
         self.serve_if_dirty(now, FIRST_RANGE);
         if self.replicas.system().is_some() && self.fault.is_none() {
@@ -43,11 +45,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             self.consult_clock(now);
         }
         self.serve_children(now);
-        while !self.gathered.returned.is_empty() {
-            for call in std::mem::take(&mut self.gathered.returned) {
-                self.route(now, call);
-            }
-        }
+        self.run_errands(now);
         self.read_for_followers(now);
         if let Some(fault) = &self.fault {
             let fault = (!std::mem::replace(&mut self.fault_reported, true)).then(|| fault.clone());
@@ -129,6 +127,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
 
     fn take(&mut self, now: Now) -> Output {
         let gathered = std::mem::take(&mut self.gathered);
+        self.gathered.transactions = gathered.transactions;
         let Gathered {
             messages,
             mut items,
@@ -152,7 +151,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         let cluster = self.identity.member.unwrap_or_default().0;
         let reported = (now.wall_millis, self.peers.spare_bytes(), self.settings.supported);
         changes.into_iter().for_each(|(token, result)| self.members_changed(now, token, result));
-        replies.iter().for_each(|(token, _)| self.admission.leave(*token));
+
         self.rounds.report(session_uses);
         self.sweeps.waiting.extend(sweeps);
         self.belonging.note(&mut items);

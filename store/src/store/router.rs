@@ -15,10 +15,16 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     /// Like [`Store::request`], for a caller that may own sessions and holds.
     pub fn request_by(&mut self, now: Now, token: Token, by: Requester, request: Request) {
         self.advance(now);
-        self.route(now, Call { token, by, request });
+        self.route(now, Call { by, ..Call::new(token, request) });
     }
 
-    pub(super) fn route(&mut self, now: Now, call: Call) {
+    pub(super) fn route_returned(&mut self, now: Now) {
+        for call in std::mem::take(&mut self.gathered.returned) {
+            self.route(now, call);
+        }
+    }
+
+    fn route(&mut self, now: Now, call: Call) {
         let token = call.token;
         if self.fault.is_some() {
             return;
@@ -26,12 +32,18 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         if self.belonging.is_removed() {
             return self.gathered.refuse(token, RequestError::Removed);
         }
+        if matches!(call.request, Request::Begin) && self.replicas.system().is_some() {
+            return self.begin(token);
+        }
         let place = self.replicas.system().and_then(|_| call.request.place());
         let Some(range) = place.map_or(Some(FIRST_RANGE), |place| self.directory.find(place)) else {
             let error = self.not_here();
             return self.gathered.refuse(token, error);
         };
-        if range != FIRST_RANGE && !self.admission.enter(token, range, call.request.size(), &self.settings) {
+        if range != FIRST_RANGE
+            && token < Token::FIRST_OWN
+            && !self.admission.enter(token, range, call.request.size(), &self.settings)
+        {
             let what = "too many requests for this range are in progress";
             return self.gathered.refuse(token, RequestError::Busy { what, delay_millis: SHORT_MILLIS });
         }

@@ -8,6 +8,7 @@ use crate::engine::Engine;
 use crate::log_store::{DiskIdentity, FirstVoters};
 use crate::range::Policy;
 use crate::replica::{Now, Replica, ReplicaStatus};
+use crate::transaction::TransactionCounters;
 
 /// A snapshot of the observable state of a node.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -60,6 +61,8 @@ pub struct NodeCounters {
     pub clock_questions: u64,
     /// Those that got no answer in time.
     pub clock_timeouts: u64,
+    /// What was done for transactions.
+    pub transactions: TransactionCounters,
 }
 
 impl<L, E: Engine> Store<L, E> {
@@ -73,7 +76,7 @@ impl<L, E: Engine> Store<L, E> {
             boot: self.boot,
             free_bytes: self.peers.free_bytes(),
             reserve_bytes: self.settings.reserve_bytes,
-            counters: self.counters,
+            counters: NodeCounters { transactions: self.gathered.transactions, ..self.counters },
             first: self.replica_status(now, FIRST_RANGE),
             ranges: self.range_counts(),
         }

@@ -62,6 +62,7 @@ impl Versions {
             Test::Absent => found.is_none(),
             Test::ValueIs(value) => found.is_some_and(|(_, found)| found == value),
             Test::VersionIs(version) => found.map_or(Timestamp::ZERO, |(version, _)| version) == *version,
+            Test::Unchanged { .. } => unreachable!("the simulator covers transactions"),
         }
     }
 
@@ -113,7 +114,7 @@ fn timestamp(reply: &Reply) -> Option<Timestamp> {
         | Reply::Value { timestamp, .. }
         | Reply::Page { timestamp, .. }
         | Reply::Session(timestamp) => Some(*timestamp),
-        Reply::Settled(_) | Reply::Hold { .. } | Reply::Done => None,
+        _ => None,
     }
 }
 
@@ -198,6 +199,7 @@ fn check_write(
     written: &mut BTreeSet<Timestamp>,
 ) {
     match outcome {
+        WriteOutcome::Conflict { .. } => unreachable!("the simulator covers transactions"),
         WriteOutcome::Written { timestamp, deleted } => {
             assert!(*timestamp > before, "{write:?} at {timestamp:?} is not after {before:?}");
             assert!(written.insert(*timestamp), "two commands at {timestamp:?}");

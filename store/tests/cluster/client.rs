@@ -191,7 +191,7 @@ impl Client {
                         }
                     }
                     Reply::Page { timestamp, .. } => self.seen = *timestamp,
-                    Reply::Settled(_) | Reply::Hold { .. } | Reply::Done => {}
+                    _ => {}
                 }
                 if matches!(
                     &self.op,
@@ -227,7 +227,9 @@ impl Client {
 
     fn note(&mut self, outcome: &WriteOutcome) {
         match outcome {
-            WriteOutcome::Written { timestamp, .. } => self.seen = *timestamp,
+            WriteOutcome::Written { timestamp, .. } | WriteOutcome::Conflict { timestamp, .. } => {
+                self.seen = *timestamp
+            }
             WriteOutcome::ConditionFailed { timestamp, version, value, .. } => {
                 (self.seen, self.version) = (*timestamp, *version);
                 self.value = value.clone().unwrap_or_default();
@@ -270,7 +272,7 @@ impl Client {
             number: self.number,
             acknowledged_below: self.number,
         });
-        Write { conditions, operations, attempt }
+        Write { conditions, operations, attempt, priority: None }
     }
 
     fn condition(&self, random: &mut Random) -> Condition {

@@ -17,6 +17,7 @@ mod ranges;
 mod requests;
 mod snapshots;
 mod space;
+mod transactions;
 mod world;
 
 use bytes::Bytes;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use raft::{Change, RangeId};
 use store::effects::ClusterVersion;
-use store::replica::ReplicaStatus;
+use store::replica::{ReplicaStatus, Settings};
 use store::request::{
     self, Attempt, Consistency, Operation, Query, Read, Reply, Request, RequestError, Scan, Token, Write,
 };
@@ -16,21 +16,34 @@ use crate::node::id;
 use crate::world::World;
 use crate::{get, put, value, written};
 
-fn bytes(text: &str) -> Bytes {
+pub fn bytes(text: &str) -> Bytes {
     Bytes::copy_from_slice(text.as_bytes())
 }
 
-fn split(key: &str) -> Request {
+pub fn split(key: &str) -> Request {
     Request::Split { key: bytes(key) }
 }
 
 impl World {
     /// Returns a cluster of three nodes that is split at these keys.
-    fn split_at(keys: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
+    pub fn split_at(keys: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
+        Self::split_with(keys, |_| {})
+    }
+
+    pub fn split_with(
+        keys: impl IntoIterator<Item = impl AsRef<str>>,
+        change: impl Fn(&mut Settings),
+    ) -> Self {
         let mut world = World::of(7, 3, ClusterVersion::NEWEST);
+        for at in 0..3 {
+            world.crash(at);
+            change(&mut world.nodes[at].settings);
+            world.start(at);
+        }
+        let version = world.nodes[0].settings.supported;
         world.bootstrap(3);
         world.until("the upgrade", |world| {
-            (0..3).all(|at| world.status(at).is_some_and(|of| of.cluster_version == ClusterVersion::NEWEST))
+            (0..3).all(|at| world.status(at).is_some_and(|of| of.cluster_version == version))
         });
         for key in keys {
             assert_eq!(world.routed(split(key.as_ref())), Ok(Reply::Done));
@@ -38,7 +51,7 @@ impl World {
         world
     }
 
-    fn until(&mut self, what: &str, holds: impl Fn(&World) -> bool) {
+    pub fn until(&mut self, what: &str, holds: impl Fn(&World) -> bool) {
         for _ in 0..10_000 {
             if holds(self) {
                 return;
@@ -49,7 +62,7 @@ impl World {
     }
 
     /// Sends a request, and follows the hints to its leader.
-    fn routed(&mut self, request: Request) -> request::Result<Reply> {
+    pub fn routed(&mut self, request: Request) -> request::Result<Reply> {
         let mut at = self.leader().unwrap();
         for _ in 0..3 {
             match self.answer(at, request.clone()) {
@@ -66,20 +79,20 @@ impl World {
         (0..self.nodes.len()).filter_map(of).collect()
     }
 
-    fn ranges(&self, at: usize) -> Vec<ReplicaStatus> {
+    pub fn ranges(&self, at: usize) -> Vec<ReplicaStatus> {
         self.nodes[at].store.as_ref().unwrap().ranges(self.now(at), b"", usize::MAX)
     }
 
-    fn rests(&self) -> bool {
+    pub fn rests(&self) -> bool {
         self.counts().iter().all(|of| of.resting == of.total)
     }
 
-    fn open_session(&mut self) -> Timestamp {
+    pub fn open_session(&mut self) -> Timestamp {
         let Ok(Reply::Session(session)) = self.routed(Request::OpenSession) else { panic!("no session") };
         session
     }
 
-    fn mute(&mut self, range: RangeId) {
+    pub fn mute(&mut self, range: RangeId) {
         self.muted.extend((0..3).map(|at| (range, at)));
     }
 }
@@ -91,7 +104,7 @@ fn spread() -> World {
     world
 }
 
-fn numbered(keys: &[&str], session: Timestamp, number: u64) -> Request {
+pub fn numbered(keys: &[&str], session: Timestamp, number: u64) -> Request {
     let operations = keys.iter().map(|key| Operation::Put { key: bytes(key), value: bytes("v") }).collect();
     let attempt = Some(Attempt { session, number, acknowledged_below: number });
     Request::Write(Write { operations, attempt, ..Write::default() })
@@ -151,8 +164,8 @@ fn scans_over_ranges_show_one_moment() {
 }
 
 #[test]
-fn a_write_over_two_ranges_is_refused_unless_it_was_done_before_the_split() {
-    let mut world = World::split_at([""; 0]);
+fn before_the_upgrade_a_write_over_two_ranges_is_refused_unless_it_was_done_before_the_split() {
+    let mut world = World::split_with([""; 0], |settings| settings.supported = ClusterVersion::RANGES);
     let session = world.open_session();
     let first = world.routed(numbered(&["z", "a"], session, 1)).unwrap();
     world.routed(split("m")).unwrap();
@@ -322,4 +335,39 @@ fn a_restart_wakes_only_some_ranges_at_a_time() {
         assert!(counts.total - counts.resting < 300, "{counts:?}");
         counts.led == 401
     });
+}
+
+#[test]
+fn a_growing_range_is_halved_once_writes_can_span_ranges() {
+    for (supported, expected) in [(ClusterVersion::RANGES, 1..2), (ClusterVersion::TRANSACTIONS, 3..6)] {
+        let mut world = World::split_with([""; 0], |settings| {
+            (settings.supported, settings.split_bytes, settings.upkeep) =
+                (supported, 10_000, Duration::from_millis(100))
+        });
+        let keys = (0..200)
+            .map(|number| format!("a/long/common/prefix/{number:020}"))
+            .chain(["0".into(), "z".into()]);
+        let operations =
+            keys.map(|key| Operation::Put { key: key.into(), value: vec![0; 80].into() }).collect();
+        world.routed(Request::Write(Write { operations, ..Write::default() })).unwrap();
+        world.pass_millis(4_000);
+        assert!(expected.contains(&world.ranges(0).len()), "{:?}", world.counts());
+    }
+}
+
+#[test]
+fn a_range_under_load_is_split_but_not_the_only_one() {
+    for (splits, is_split) in [(&[][..], false), (&["a"], true)] {
+        let mut world = World::split_with(splits, |settings| {
+            (settings.split_requests_per_second, settings.upkeep) = (700, Duration::from_millis(20))
+        });
+        for number in 0..1_500 {
+            world.request(
+                world.leader().unwrap(),
+                get(&format!("k{:03}", number * 619 % 997), Consistency::Latest),
+            );
+            world.pass_millis(1);
+        }
+        assert_eq!(world.ranges(0).len(), if is_split { 3 } else { 1 });
+    }
 }

@@ -49,6 +49,10 @@ impl<E: Engine> Evaluator<'_, E> {
                 ("hold", self.overlay.holds(self.state).get(id).map(|hold| hold.owner))
             }
             Request::Read(_)
+            | Request::Begin
+            | Request::Claim { .. }
+            | Request::ReleaseClaims { .. }
+            | Request::Step(_)
             | Request::Split { .. }
             | Request::CatchUp
             | Request::OpenSession

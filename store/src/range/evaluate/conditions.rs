@@ -2,44 +2,116 @@
 
 use bytes::Bytes;
 
-use super::Lookup;
+use super::{Evaluator, Lookup, RangeError};
+use crate::canary::{Canary, planted};
+use crate::effects::ClusterVersion;
 use crate::engine::Engine;
-use crate::range::StateError;
-use crate::request::{Condition, Test, Versioned};
-use crate::timestamp::Timestamp;
+use crate::range::ReadBudget;
+use crate::range::read::{Changed, first_change};
+use crate::request::{Condition, Limits, RequestError, Test, Versioned, Write};
+use crate::timestamp::{Timestamp, TimestampSource};
+use crate::transaction::{Failure, Found, Keys};
 
-/// The first condition that does not hold.
-pub(super) struct Failed {
-    pub(super) index: u32,
-    pub(super) version: Timestamp,
-    pub(super) value: Option<Bytes>,
+pub(super) const READ_KEYS: &str = "the number of keys in the spans that were read, including deleted ones,";
+
+pub(super) fn too_many_read(limits: &Limits) -> RequestError {
+    RequestError::TooLarge {
+        what: READ_KEYS,
+        size: limits.looked_at.saturating_add(1),
+        limit: limits.looked_at,
+    }
 }
 
-pub(super) fn first_failed<E: Engine>(
-    conditions: &[Condition],
-    lookup: &mut Lookup<'_, E>,
-) -> Result<Option<Failed>, StateError> {
-    for (index, condition) in (0..).zip(conditions) {
-        if lookup.is_known_to_hold(&condition.key, index) {
-            continue;
+impl<E: Engine> Evaluator<'_, E> {
+    /// Checks that this range knows all changes since the reads that a write depends on.
+    pub(super) fn check_snapshots(
+        &self,
+        write: &Write,
+        clock: &mut impl TimestampSource,
+    ) -> Result<(), RequestError> {
+        let Some((first, last)) = write.snapshots().min().zip(write.snapshots().max()) else { return Ok(()) };
+        self.check_version(ClusterVersion::TRANSACTIONS)?;
+        // Deletions below the threshold leave no trace.
+        let (oldest, latest) = (self.state.gc_threshold(), clock.next(self.overlay.timestamp()));
+        if first < oldest && !planted(Canary::OldSnapshotCommits) {
+            return Err(RequestError::TooOld { timestamp: first, oldest });
         }
-        let found = lookup.get(&condition.key)?;
-        if !holds(&condition.test, found.as_ref()) {
-            let (version, value) = match found {
-                Some(Versioned { value, version }) => (version, Some(value)),
-                None => (Timestamp::ZERO, None),
-            };
-            return Ok(Some(Failed { index, version, value }));
+        if last >= latest {
+            return Err(RequestError::InTheFuture { timestamp: last, latest });
+        }
+        Ok(())
+    }
+
+    pub(super) fn first_failure(
+        &self,
+        conditions: &[Condition],
+        lookup: &mut Lookup<'_, E>,
+    ) -> Result<Option<Failure>, RangeError> {
+        for (index, condition) in (0..).zip(conditions) {
+            if lookup.is_known_to_hold(&condition.key, index) {
+                continue;
+            }
+            if let Test::Unchanged { since, .. } = condition.test {
+                match self.first_change(index, &condition.keys(), since, lookup)? {
+                    Some((key, version)) => {
+                        return Ok(Some(Failure { index, version, found: Found::Conflict(key) }));
+                    }
+                    None => continue,
+                }
+            }
+            let found = lookup.get(&condition.key)?;
+            if !holds(&condition.test, found.as_ref()) {
+                let (version, value) = found.map(|found| (found.version, found.value)).unzip();
+                return Ok(Some(Failure {
+                    index,
+                    version: version.unwrap_or_default(),
+                    found: Found::Value(value),
+                }));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns the first key of a condition that has changed after `since`, and its newest version.
+    fn first_change(
+        &self,
+        index: u32,
+        keys: &Keys,
+        since: Timestamp,
+        lookup: &mut Lookup<'_, E>,
+    ) -> Result<Option<(Bytes, Timestamp)>, RangeError> {
+        let applied = match lookup.survey().and_then(|survey| survey.first_change(index)) {
+            Some(changed) => changed.clone(),
+            None => {
+                first_change(lookup.view(), keys, since, &mut ReadBudget::of_keys(self.limits.looked_at))?
+            }
+        };
+        let applied = match applied {
+            Changed::Nothing => None,
+            Changed::Key(key, version) => Some((key, version)),
+            Changed::NothingBefore(_) => return Err(too_many_read(self.limits).into()),
+        };
+        let is_candidate =
+            |key: &Bytes| keys.contains(key) && applied.as_ref().is_none_or(|(first, _)| key <= first);
+        let mut in_flight = self.overlay.keys(&keys.start, &[]).take_while(|(key, _)| is_candidate(key));
+        match in_flight.find(|(_, pending)| pending.version > since && !planted(Canary::ChangeMissedInFlight))
+        {
+            Some((key, pending)) => {
+                lookup.saw(pending.index, pending.version);
+                Ok(Some((key.clone(), pending.version)))
+            }
+            None => Ok(applied.clone()),
         }
     }
-    Ok(None)
 }
 
+/// Returns whether the newest value of a key proves that a test holds.
 pub(super) fn holds(test: &Test, found: Option<&Versioned>) -> bool {
     match test {
         Test::Exists => found.is_some(),
         Test::Absent => found.is_none(),
         Test::ValueIs(value) => found.is_some_and(|found| found.value == value),
         Test::VersionIs(version) => found.map_or(Timestamp::ZERO, |found| found.version) == *version,
+        Test::Unchanged { since, end } => end.is_none() && found.is_some_and(|found| found.version <= *since),
     }
 }

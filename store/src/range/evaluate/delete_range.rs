@@ -17,6 +17,7 @@ use crate::timestamp::Timestamp;
 
 /// What [`RequestError::TooLarge`](crate::request::RequestError::TooLarge) names, where several places check a limit.
 pub(super) const PASSED: &str = "the number of keys in a DeleteRange, including deleted ones,";
+pub(super) const DELETED: &str = "the number of keys that a DeleteRange deletes, counted up to the limit,";
 pub(super) const REMOVAL_BYTES: &str = "the log entry of a DeleteRange, counted up to the limit,";
 
 impl<E: Engine> Evaluator<'_, E> {
@@ -101,8 +102,7 @@ impl Removal<'_> {
 
     fn check(&self) -> Result<(), RangeError> {
         let keys = self.changes.len();
-        let what = "the number of keys that a DeleteRange deletes, counted up to the limit,";
-        within(what, keys, self.limits.delete_range_keys)?;
+        within(DELETED, keys, self.limits.delete_range_keys)?;
         within(REMOVAL_BYTES, self.bytes, self.limits.entry_bytes)
     }
 }

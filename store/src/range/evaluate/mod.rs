@@ -14,14 +14,19 @@ mod session_use;
 mod split;
 mod survey;
 mod system;
+mod transaction;
 
 pub use survey::Survey;
 pub use system::Tick;
+pub(crate) use transaction::Voted;
+
+use std::ops::ControlFlow;
 
 use bytes::Bytes;
 use raft::LogIndex;
 
-use self::conditions::Failed;
+use crate::transaction::{Failure, Found, Part};
+
 use self::fingerprint::fingerprint;
 use self::lookup::Lookup;
 use self::session::{Known, repeated};
@@ -29,10 +34,24 @@ use super::overlay::Overlay;
 use super::state::RangeState;
 use super::{RangeError, StateError};
 use crate::canary::{Canary, planted};
-use crate::effects::{Body, ClusterVersion, ConditionFailed, Effects, Record, Written, encode};
+use crate::effects::{
+    Body, Change, ClusterVersion, ConditionFailed, Conflict, Effects, Record, Written, encode,
+};
 use crate::engine::Engine;
-use crate::request::{Condition, Depends, Limits, Operation, RequestError, Write, WriteOutcome};
+use crate::request::{Depends, Limits, RequestError, Write, WriteOutcome};
 use crate::timestamp::{Timestamp, TimestampSource};
+
+const ENTRY: &str = "the log entry of the request";
+
+/// What a range may find too large about its part of a write. Votes contain the index, so the order must not change.
+pub(crate) const LIMITED: [&str; 6] = [
+    "a part of the request",
+    ENTRY,
+    conditions::READ_KEYS,
+    delete_range::PASSED,
+    delete_range::DELETED,
+    delete_range::REMOVAL_BYTES,
+];
 
 /// The result of evaluating a request.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -80,12 +99,15 @@ impl<E: Engine> Evaluator<'_, E> {
     /// Returns the survey that must precede the evaluation of a write. `None` if the write reads little.
     #[must_use]
     pub fn survey(&self, write: &Write) -> Option<Survey> {
-        if !Survey::is_worth_it(write) || self.check_bounds(&write.conditions, &write.operations).is_err() {
+        if !Survey::is_worth_it(write) {
             return None;
         }
+        let descriptor = self.state.descriptor();
+        let part = descriptor.crossed_by(write).map(|_| Part::of(write, &descriptor.bounds()));
+        let write = part.as_ref().map_or(write, |part| &part.write);
         // If the write is invalid, its evaluation reports that.
         let plan = self.plan(&write.conditions, write.operations.clone()).ok()?;
-        Some(Survey::of(&write.conditions, plan))
+        Some(Survey::of(&write.conditions, plan, descriptor.epoch))
     }
 
     /// Evaluates a write.
@@ -107,62 +129,93 @@ impl<E: Engine> Evaluator<'_, E> {
         clock: &mut impl TimestampSource,
     ) -> Result<Evaluated, RangeError> {
         let anchor = write.attempt.and_then(|_| self.anchor(write.first_key()));
-        let Write { conditions, operations, attempt } = write;
         let mut lookup = Lookup::new(self.state, self.overlay, self.engine, survey);
-        if planted(Canary::SpansBeforeOutcome) {
-            self.check_bounds(&conditions, &operations)?;
+        let record = match self.new_record(&write, &lookup)? {
+            ControlFlow::Break(repeated) => return Ok(repeated),
+            ControlFlow::Continue(record) => record,
+        };
+        if write.conditions.is_empty() && write.operations.is_empty() {
+            return Err(invalid("the write is empty: give it an operation or a condition"));
         }
-        // This comes first: a retry gets the outcome of its first attempt, even if the request would be refused now.
-        let record = match &attempt {
-            None => None,
-            Some(attempt) => {
-                let request = fingerprint(&conditions, &operations);
-                match self.known(attempt, &lookup)? {
-                    Known::Recorded(recorded, on) => {
-                        let outcome = repeated(attempt, request, recorded)?;
-                        return Ok(Evaluated::Reply { outcome, depends: Depends { on } });
-                    }
-                    Known::Nothing(record) => {
-                        let is_understood = self.state.cluster_version() >= ClusterVersion::SETTLES;
-                        Some(Record { request: is_understood.then_some(request), ..record })
-                    }
-                }
-            }
-        };
-        self.check_bounds(&conditions, &operations)?;
-        let plan = self.plan(&conditions, operations)?;
-        let body = match conditions::first_failed(&conditions, &mut lookup)? {
-            None => {
-                let changes = self.changes(plan, &lookup)?;
-                let deleted = changes.iter().filter(|change| change.value.is_none()).count() as u64;
-                Body::Written(Written { changes, deleted, record })
-            }
-            Some(Failed { index, version, value }) => {
-                // An earlier attempt may still arrive later, and must then find this outcome.
-                match record.filter(|_| !planted(Canary::FailureNotRecorded)) {
-                    Some(record) => Body::ConditionFailed(ConditionFailed { record, index, version, value }),
-                    None => {
-                        // The timestamp may be used for a snapshot of other ranges, so a child names a fresh one.
-                        let timestamp = if self.state.is_child() {
-                            clock.next(self.overlay.timestamp())
-                        } else {
-                            lookup.timestamp()
-                        };
-                        let outcome = WriteOutcome::ConditionFailed { timestamp, index, version, value };
-                        return Ok(Evaluated::Reply { outcome, depends: lookup.depends() });
-                    }
-                }
-            }
-        };
+        self.check_bounds(&write)?;
+        self.check_snapshots(&write, clock)?;
+        let plan = self.plan(&write.conditions, write.operations)?;
+        if let Some(failure) = self.first_failure(&write.conditions, &mut lookup)? {
+            return self.fail(failure, record, anchor, &lookup, clock);
+        }
+        let changes = self.changes(plan, &lookup)?;
+        let body = Body::Written(Written { deleted: deletions(&changes), changes, record });
         self.propose_at(clock.next(self.overlay.timestamp()), body, anchor).map(Evaluated::Propose)
+    }
+
+    /// Returns the record that a write gets, or the outcome that it already has. This comes before all other checks: a
+    /// retry gets the outcome of its first attempt, even if the request would be refused now.
+    fn new_record(
+        &self,
+        write: &Write,
+        lookup: &Lookup<'_, E>,
+    ) -> Result<ControlFlow<Evaluated, Option<Record>>, RangeError> {
+        let Some(attempt) = &write.attempt else { return Ok(ControlFlow::Continue(None)) };
+        let request = fingerprint(&write.conditions, &write.operations);
+        Ok(match self.known(attempt, lookup)? {
+            Known::Recorded(recorded, on) => {
+                let outcome = repeated(attempt, request, recorded)?;
+                ControlFlow::Break(Evaluated::Reply { outcome, depends: Depends { on } })
+            }
+            Known::Nothing(record) => {
+                let is_understood = self.state.cluster_version() >= ClusterVersion::SETTLES;
+                ControlFlow::Continue(Some(Record { request: is_understood.then_some(request), ..record }))
+            }
+        })
+    }
+
+    /// Ends a write whose condition does not hold.
+    fn fail(
+        &self,
+        Failure { index, version, found }: Failure,
+        record: Option<Record>,
+        anchor: Option<Bytes>,
+        lookup: &Lookup<'_, E>,
+        clock: &mut impl TimestampSource,
+    ) -> Result<Evaluated, RangeError> {
+        // An earlier attempt may still arrive later, and must then find this outcome.
+        if let Some(record) = record.filter(|_| !planted(Canary::FailureNotRecorded)) {
+            let body = match found {
+                Found::Value(value) => {
+                    Body::ConditionFailed(ConditionFailed { record, index, version, value })
+                }
+                Found::Conflict(key) => Body::Conflict(Conflict { record, index, version, key }),
+            };
+            return self
+                .propose_at(clock.next(self.overlay.timestamp()), body, anchor)
+                .map(Evaluated::Propose);
+        }
+        // The timestamp may be used for a snapshot of other ranges, so a child names a fresh one.
+        let timestamp =
+            if self.state.is_child() { clock.next(self.overlay.timestamp()) } else { lookup.timestamp() };
+        let outcome = match found {
+            Found::Value(value) => WriteOutcome::ConditionFailed { timestamp, index, version, value },
+            Found::Conflict(key) => WriteOutcome::Conflict { timestamp, index, key, version },
+        };
+        Ok(Evaluated::Reply { outcome, depends: lookup.depends() })
+    }
+
+    /// Checks that all members support a version. An idle child may not have noted that in its own log yet.
+    fn check_version(&self, needed: ClusterVersion) -> Result<(), RequestError> {
+        let present = self
+            .system
+            .into_iter()
+            .map(RangeState::cluster_version)
+            .fold(self.state.cluster_version(), Ord::max);
+        if needed > present { Err(RequestError::NeedsUpgrade { needed, present }) } else { Ok(()) }
     }
 
     fn anchor(&self, first_key: &[u8]) -> Option<Bytes> {
         self.state.is_child().then(|| Bytes::copy_from_slice(first_key))
     }
 
-    fn check_bounds(&self, conditions: &[Condition], operations: &[Operation]) -> Result<(), RequestError> {
-        match self.state.descriptor().crossed_by(conditions, operations) {
+    fn check_bounds(&self, write: &Write) -> Result<(), RequestError> {
+        match self.state.descriptor().crossed_by(write) {
             Some(boundary) if !planted(Canary::SpanningWriteExecuted) => {
                 Err(RequestError::SpansRanges { boundary: boundary.clone() })
             }
@@ -187,14 +240,15 @@ impl<E: Engine> Evaluator<'_, E> {
     ) -> Result<Proposal, RangeError> {
         assert!(timestamp > self.overlay.timestamp(), "timestamps must rise along the log");
         let effects = Effects { epoch: self.state.descriptor().epoch, timestamp, body, anchor };
-        let (needed, present) = (effects.needed_version(), self.state.cluster_version());
-        if needed > present {
-            return Err(RequestError::NeedsUpgrade { needed, present }.into());
-        }
+        self.check_version(effects.needed_version())?;
         let entry = encode(&effects);
-        within("the log entry of the request", entry.len(), self.limits.entry_bytes)?;
+        within(ENTRY, entry.len(), self.limits.entry_bytes)?;
         Ok(Proposal { effects, entry })
     }
+}
+
+fn deletions(changes: &[Change]) -> u64 {
+    changes.iter().filter(|change| change.value.is_none()).count() as u64
 }
 
 /// Returns the error for a request that can never succeed.

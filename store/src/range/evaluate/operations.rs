@@ -8,6 +8,7 @@ use crate::canary::{Canary, planted};
 use crate::effects::Change;
 use crate::engine::Engine;
 use crate::request::{Condition, Operation, Test};
+use crate::transaction::Keys;
 
 /// Validated operations, sorted by key and without overlaps.
 pub(super) struct Plan {
@@ -24,14 +25,19 @@ impl<E: Engine> Evaluator<'_, E> {
         operations: Vec<Operation>,
     ) -> Result<Plan, RangeError> {
         let limits = self.limits;
-        if conditions.is_empty() && operations.is_empty() {
-            return Err(invalid("the write is empty: give it an operation or a condition"));
-        }
         within("the number of conditions", conditions.len(), limits.batch_operations)?;
         within("the number of operations", operations.len(), limits.batch_operations)?;
         let mut request = 0;
         for condition in conditions {
-            self.check_key(&condition.key)?;
+            match &condition.test {
+                Test::Unchanged { end: Some(end), .. } => {
+                    self.check_keys(&condition.keys())?;
+                    request += end.len();
+                }
+                _ => {
+                    self.check_key(&condition.key)?;
+                }
+            }
             if let Test::ValueIs(value) = &condition.test {
                 request += self.check_value(value)?;
             }
@@ -73,6 +79,14 @@ impl<E: Engine> Evaluator<'_, E> {
         }
         within("a key", key.len(), self.limits.key_bytes)?;
         Ok(key.len())
+    }
+
+    pub(crate) fn check_keys(&self, Keys { start, end }: &Keys) -> Result<(), RangeError> {
+        let Some(end) = end else { return self.check_key(start).map(drop) };
+        if !end.is_empty() && start > end {
+            return Err(invalid("a span of keys ends before its start: swap them"));
+        }
+        within("a bound of a span of keys", start.len().max(end.len()), self.limits.key_bytes + 1)
     }
 
     fn check_value(&self, value: &Bytes) -> Result<usize, RangeError> {

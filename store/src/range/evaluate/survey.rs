@@ -5,7 +5,7 @@
 //! A survey describes the *applied* state, and is updated with everything that is applied after its first step. The
 //! effects in flight are considered when the write is evaluated.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::{Bound, ControlFlow};
 
 use bytes::Bytes;
@@ -17,9 +17,10 @@ use crate::canary::{Canary, planted};
 use crate::engine::{Batch, Change, View};
 use crate::key::{decode_value, decode_version, user_span};
 use crate::range::effort::{ReadBudget, effort};
-use crate::range::read::{self, Left};
-use crate::request::{Condition, Limits, Operation, RequestError, Write};
+use crate::range::read::{self, Changed, Left};
+use crate::request::{Condition, Limits, Operation, RequestError, Test, Write};
 use crate::timestamp::Timestamp;
+use crate::transaction::Keys;
 
 /// A write that reads at most this many keys is evaluated without a survey.
 const FEW: usize = 4;
@@ -27,7 +28,13 @@ const FEW: usize = 4;
 /// What is known about the keys that a write reads.
 #[derive(Debug)]
 pub struct Survey {
+    /// The epoch of the range. After a split, another part of the write may lie in it.
+    epoch: u64,
     left: VecDeque<Look>,
+    /// The spans that must be unchanged, by the index of their condition.
+    read: BTreeMap<u32, ReadSpan>,
+    /// The number of keys that were examined in them.
+    read_keys: usize,
     /// The single keys that the write deletes.
     singles: BTreeSet<Bytes>,
     /// The ranges that the write deletes, in order.
@@ -46,8 +53,34 @@ pub struct Survey {
 }
 
 #[derive(Debug)]
+struct ReadSpan {
+    keys: Keys,
+    since: Timestamp,
+    changed: Changed,
+}
+
+impl ReadSpan {
+    /// Notes a new version. Those beyond the examined keys will be found anyway.
+    fn applied(&mut self, key: &[u8], version: Timestamp) {
+        let is_first = match &self.changed {
+            Changed::Nothing => true,
+            Changed::Key(first, _) | Changed::NothingBefore(first) => key <= first,
+        };
+        if is_first
+            && version > self.since
+            && self.keys.contains(key)
+            && !planted(Canary::SurveyMissesPhantom)
+        {
+            self.changed = Changed::Key(Bytes::copy_from_slice(key), version);
+        }
+    }
+}
+
+#[derive(Debug)]
 enum Look {
     Condition(u32, Condition),
+    /// The index of a condition on a span.
+    Read(u32),
     Key(Bytes),
     /// The next key, and the end of the range.
     Range(Bytes, Bytes),
@@ -62,17 +95,38 @@ impl Survey {
             Operation::DeleteRange { .. } => FEW + 1,
         });
         write.conditions.len() + looks.sum::<usize>() > FEW
+            || write.conditions.iter().any(|of| matches!(of.test, Test::Unchanged { end: Some(_), .. }))
     }
 
-    pub(super) fn of(conditions: &[Condition], plan: Plan) -> Self {
+    pub(super) fn of(conditions: &[Condition], plan: Plan, epoch: u64) -> Self {
         let Plan { singles, ranges } = plan;
         let removed = singles.into_iter().filter(|change| change.value.is_none());
         let singles: BTreeSet<Bytes> = removed.map(|change| change.key).collect();
-        let looks = (0..).zip(conditions).map(|(index, condition)| Look::Condition(index, condition.clone()));
+        let mut read = BTreeMap::new();
+        let looks = (0..).zip(conditions).map(|(index, condition)| match condition.test {
+            Test::Unchanged { since, end: Some(_) } => {
+                let changed = Changed::NothingBefore(condition.key.clone());
+                read.insert(index, ReadSpan { keys: condition.keys(), since, changed });
+                Look::Read(index)
+            }
+            _ => Look::Condition(index, condition.clone()),
+        });
         let looks = looks.chain(singles.iter().cloned().map(Look::Key));
         let left = looks.chain(ranges.iter().cloned().map(|(start, end)| Look::Range(start, end))).collect();
         let (present, holding) = (BTreeSet::new(), BTreeSet::new());
-        Self { left, singles, ranges, present, holding, passed: 0, bytes: 0, too_large: None }
+        Self {
+            epoch,
+            left,
+            read,
+            read_keys: 0,
+            singles,
+            ranges,
+            present,
+            holding,
+            passed: 0,
+            bytes: 0,
+            too_large: None,
+        }
     }
 
     /// Reads about `budget` versions, where large ones count as several. Returns whether the survey is complete.
@@ -95,6 +149,7 @@ impl Survey {
                     }
                     effort(bytes)
                 }
+                Look::Read(index) => self.look_for_changes(view, limits, index, left)?,
                 Look::Key(key) => {
                     let found = read::size(view, &key)?;
                     if found.is_some() {
@@ -114,6 +169,28 @@ impl Survey {
             left = left.saturating_sub(looked_at);
         }
         Ok(true)
+    }
+
+    /// Examines more of a span that was read. Beyond the limit, the span stays unfinished.
+    fn look_for_changes<V: View>(
+        &mut self,
+        view: &V,
+        limits: &Limits,
+        index: u32,
+        budget: usize,
+    ) -> Result<usize, RangeError> {
+        let Some(span) = self.read.get_mut(&index) else { return Ok(0) };
+        let Changed::NothingBefore(next) = &span.changed else { return Ok(0) };
+        let allowed = limits.looked_at.saturating_sub(self.read_keys);
+        let mut budget =
+            if allowed == 0 { ReadBudget::of_keys(0) } else { ReadBudget::of_scan(budget.min(allowed)) };
+        let rest = Keys { start: next.clone(), end: span.keys.end.clone() };
+        span.changed = read::first_change(view, &rest, span.since, &mut budget)?;
+        self.read_keys += budget.keys_taken();
+        if allowed > 0 && matches!(span.changed, Changed::NothingBefore(_)) {
+            self.left.push_front(Look::Read(index));
+        }
+        Ok(budget.effort().max(1))
     }
 
     fn pass<V: View>(
@@ -150,8 +227,9 @@ impl Survey {
         for change in &batch.changes {
             // All other changes in a batch are range-local state.
             if let Change::Put { key, value } = change
-                && let Ok((key, _)) = decode_version(key, &mut buffer)
+                && let Ok((key, version)) = decode_version(key, &mut buffer)
             {
+                self.read.values_mut().for_each(|span| span.applied(key, version));
                 self.changed(Bytes::copy_from_slice(key), matches!(decode_value(value), Ok(Some(_))));
             }
         }
@@ -183,6 +261,15 @@ impl Survey {
     /// Returns whether a condition is known to hold in the applied state. If not, it has to be tested.
     pub(super) fn holds(&self, key: &Bytes, index: u32) -> bool {
         self.holding.contains(&(key.clone(), index))
+    }
+
+    /// Returns what has changed in the applied state, if the condition at `index` is one on a span.
+    pub(super) fn first_change(&self, index: u32) -> Option<&Changed> {
+        self.read.get(&index).map(|span| &span.changed)
+    }
+
+    pub(crate) fn epoch(&self) -> u64 {
+        self.epoch
     }
 
     /// Returns the reason why the ranges of the write cannot be deleted.

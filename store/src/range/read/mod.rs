@@ -12,7 +12,7 @@ mod scan;
 
 pub(super) use point::{newest, size};
 pub use read_timestamp::{Admission, admit};
-pub(super) use rows::{FoundRow, Left, forward};
+pub(super) use rows::{Changed, FoundRow, Left, first_change, forward};
 
 use crate::engine::View;
 use crate::range::RangeError;

@@ -5,11 +5,17 @@
 
 use std::ops::ControlFlow;
 
+use bytes::Bytes;
+
+use crate::canary::{Canary, planted};
 use crate::engine::{Cursor, Span, View};
-use crate::key::{after_versions, decode_value, seek_version, split_version, user_key};
+use crate::key::{
+    after_versions, decode_value, seek_version, split_version, user_key, user_span, versions_span,
+};
 use crate::range::StateError;
 use crate::range::effort::ReadBudget;
 use crate::timestamp::Timestamp;
+use crate::transaction::Keys;
 
 /// How many versions are skipped one by one before the cursor seeks past the rest.
 const STEPS: usize = 8;
@@ -86,6 +92,51 @@ fn forward_from<C: Cursor>(
         }
     }
     Ok(Left::of(cursor))
+}
+
+/// The result of a search for changes.
+#[derive(Clone, Debug)]
+pub(crate) enum Changed {
+    Nothing,
+    /// The first key that has changed, and its newest version.
+    Key(Bytes, Timestamp),
+    /// The budget is used up. Nothing has changed before this key.
+    NothingBefore(Bytes),
+}
+
+/// Finds the first of `keys` that was set or deleted after `since`, which must not be below the GC threshold.
+pub(crate) fn first_change<V: View>(
+    view: &V,
+    keys: &Keys,
+    since: Timestamp,
+    budget: &mut ReadBudget,
+) -> Result<Changed, StateError> {
+    let span =
+        keys.end.as_ref().map_or_else(|| versions_span(&keys.start), |end| user_span(&keys.start, end));
+    let mut cursor = view.cursor(&span);
+    cursor.seek(&span.start)?;
+    let (mut prefix, mut target) = (Vec::new(), Vec::new());
+    while let Some((key, stored)) = cursor.entry() {
+        let (found, version) = split_version(key)?;
+        let key = || user_key(found, &mut Vec::new()).map(Bytes::copy_from_slice);
+        if !budget.takes_key() {
+            return Ok(Changed::NothingBefore(key()?));
+        }
+        budget.read(stored.len());
+        if version > since && !(planted(Canary::DeletionIsNoChange) && decode_value(stored)?.is_none()) {
+            return Ok(Changed::Key(key()?, version));
+        }
+        if keys.end.is_none() {
+            break;
+        }
+        found.clone_into(&mut prefix);
+        cursor.next()?;
+        if !pass(&mut cursor, &prefix, budget, |_| true)? {
+            after_versions(&prefix, &mut target);
+            cursor.seek(&target)?;
+        }
+    }
+    Ok(Changed::Nothing)
 }
 
 /// Moves forward while the cursor is at an `unwanted` version of the key with `prefix`. Returns false if more of them

@@ -8,6 +8,7 @@
 //! recorded   = [ANCHOR key] outcome
 //! outcome    = [REQUEST request] WRITTEN timestamp deleted
 //!            | [REQUEST request] FAILED timestamp index version value
+//!            | REQUEST request CONFLICT timestamp index version key
 //!            | GIVEN-UP
 //! hold       = timestamp expires [owner]
 //! policy     = version content
@@ -30,6 +31,7 @@ use crate::key::Local;
 use crate::range::StateError;
 use crate::request::{Owner, WriteOutcome};
 use crate::timestamp::Timestamp;
+use crate::transaction::{Commit, Lock};
 
 /// The first byte of every value.
 const FORMAT: u8 = 1;
@@ -48,6 +50,8 @@ const GIVEN_UP: u8 = 3;
 const REQUEST: u8 = 4;
 // Since cluster version 4.
 const ANCHOR: u8 = 5;
+// Since cluster version 5.
+const CONFLICT: u8 = 6;
 
 fn encoded(room: usize, write: impl FnOnce(&mut Writer<'_, Vec<u8>>)) -> Bytes {
     let mut out = Vec::with_capacity(1 + room);
@@ -180,6 +184,13 @@ pub(crate) fn encode_outcome(recorded: &Recorded) -> Bytes {
                 out.timestamp(*version);
                 out.optional(value.as_deref());
             }
+            Some(WriteOutcome::Conflict { timestamp, index, key, version }) => {
+                out.byte(CONFLICT);
+                out.timestamp(*timestamp);
+                out.number(u64::from(*index));
+                out.timestamp(*version);
+                out.sized(key);
+            }
             None => out.byte(GIVEN_UP),
         }
     })
@@ -203,6 +214,12 @@ pub(crate) fn decode_outcome(what: Local, value: &Bytes) -> Result<Recorded, Sta
                 index: from.small_number()?,
                 version: from.timestamp()?,
                 value: from.optional()?,
+            }),
+            CONFLICT => Some(WriteOutcome::Conflict {
+                timestamp: from.timestamp()?,
+                index: from.small_number()?,
+                version: from.timestamp()?,
+                key: from.sized()?,
             }),
             GIVEN_UP => None,
             found => return Err(Malformed::UnknownFlag { found }),
@@ -273,4 +290,20 @@ pub(crate) fn encode_followed(index: LogIndex) -> Bytes {
 
 pub(crate) fn decode_followed(value: &Bytes) -> Result<LogIndex, StateError> {
     decoded(Local::Followed, value, |from| from.number().map(LogIndex))
+}
+
+pub(crate) fn encode_lock(lock: &Lock) -> Bytes {
+    encoded(lock.size(), |out| out.lock(lock))
+}
+
+pub(crate) fn decode_lock(what: Local, value: &Bytes) -> Result<Lock, StateError> {
+    decoded(what, value, |from| from.lock())
+}
+
+pub(crate) fn encode_commit(commit: &Commit) -> Bytes {
+    encoded(128, |out| out.commit(commit))
+}
+
+pub(crate) fn decode_commit(what: Local, value: &Bytes) -> Result<Commit, StateError> {
+    decoded(what, value, |from| from.commit())
 }

@@ -61,6 +61,10 @@ impl RangeState {
             Local::Term(first) => {
                 self.terms.insert(first, codec::decode_term(what, value)?);
             }
+            Local::Lock(_) => self.locks.insert(codec::decode_lock(what, value)?.into()),
+            Local::Commit(id) => {
+                self.commits.insert(id, codec::decode_commit(what, value)?);
+            }
             Local::SessionWrite(..) => {}
         }
         Ok(())

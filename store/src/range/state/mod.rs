@@ -16,6 +16,7 @@ use crate::effects::{Ceiling, ClusterVersion, Effects, Fingerprint};
 use crate::request::{Owner, WriteOutcome};
 use crate::store::FIRST_RANGE;
 use crate::timestamp::Timestamp;
+use crate::transaction::{Commit, Locks};
 
 /// The applied position of a replica.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -169,6 +170,8 @@ pub struct RangeState {
     pub(super) sessions: BTreeMap<Timestamp, Session>,
     pub(super) holds: BTreeMap<u64, Hold>,
     pub(super) terms: BTreeMap<LogIndex, Term>,
+    pub(super) locks: Locks,
+    pub(super) commits: BTreeMap<Timestamp, Commit>,
 }
 
 impl RangeState {
@@ -189,6 +192,8 @@ impl RangeState {
             sessions: BTreeMap::new(),
             holds: BTreeMap::new(),
             terms: BTreeMap::new(),
+            locks: Locks::default(),
+            commits: BTreeMap::new(),
         }
     }
 
@@ -284,6 +289,18 @@ impl RangeState {
     /// Returns the first entry of each term, as far back as they are remembered.
     pub fn terms(&self) -> impl Iterator<Item = LogPosition> {
         self.terms.iter().map(|(first, term)| LogPosition::new(*first, *term))
+    }
+
+    /// Returns the locks of transactions.
+    #[must_use]
+    pub fn locks(&self) -> &Locks {
+        &self.locks
+    }
+
+    /// Returns the committed transactions that may still have locks in other ranges, by id.
+    #[must_use]
+    pub fn commits(&self) -> &BTreeMap<Timestamp, Commit> {
+        &self.commits
     }
 
     /// Returns the holds by id. This includes holds whose duration is over until the leader releases them.

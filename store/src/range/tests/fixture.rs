@@ -215,7 +215,7 @@ pub(super) fn condition(key: &str, test: Test) -> Condition {
 
 /// Returns a write that sets a key under conditions.
 pub(super) fn put_if(conditions: impl Into<Vec<Condition>>, key: &str, value: &str) -> Write {
-    Write { conditions: conditions.into(), operations: vec![put(key, value)], attempt: None }
+    Write { conditions: conditions.into(), operations: vec![put(key, value)], ..Write::default() }
 }
 
 pub(super) fn numbered(write: Write, session: Timestamp, number: u64, acknowledged_below: u64) -> Write {
@@ -224,8 +224,8 @@ pub(super) fn numbered(write: Write, session: Timestamp, number: u64, acknowledg
 
 pub(super) fn timestamp(outcome: &WriteOutcome) -> Timestamp {
     match outcome {
-        WriteOutcome::Written { timestamp, .. } | WriteOutcome::ConditionFailed { timestamp, .. } => {
-            *timestamp
-        }
+        WriteOutcome::Written { timestamp, .. }
+        | WriteOutcome::ConditionFailed { timestamp, .. }
+        | WriteOutcome::Conflict { timestamp, .. } => *timestamp,
     }
 }

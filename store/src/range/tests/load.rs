@@ -6,7 +6,7 @@ use raft::LogIndex;
 
 use super::access::{own, set_policy};
 use super::fixture::{Leader, RANGE, bytes, condition, load, numbered, operations, put, put_if};
-use crate::effects::Body;
+use crate::effects::{Body, Change, Written};
 use crate::effects::{Ceiling, ClusterVersion, Malformed};
 use crate::engine::{Batch, Cursor, Engine, Span, View};
 use crate::key::{Local, local, local_span};
@@ -15,6 +15,7 @@ use crate::range::{Descriptor, FIRST_CHILD, RangeState, StateError, apply};
 use crate::request::Owner;
 use crate::request::Test;
 use crate::timestamp::Timestamp;
+use crate::transaction::{Bounds, Commit, Lock, Priority};
 
 /// Returns a leader whose range has every kind of local state.
 fn full() -> Leader {
@@ -58,6 +59,7 @@ const STORED: &str = include_str!("local_state.txt");
 const STORED_2: &str = include_str!("local_state_2.txt");
 const STORED_3: &str = include_str!("local_state_3.txt");
 const STORED_4: &str = include_str!("local_state_4.txt");
+const STORED_5: &str = include_str!("local_state_5.txt");
 
 #[test]
 fn the_format_of_range_local_state_never_changes() {
@@ -85,7 +87,8 @@ fn the_format_of_range_local_state_never_changes() {
 #[test]
 fn the_format_of_both_halves_of_a_split_never_changes() {
     let mut leader = full();
-    leader.upgrade();
+    leader.accept_body(Body::SetClusterVersion { version: ClusterVersion::RANGES });
+    leader.commit();
     let ceiling = Ceiling { timestamp: Timestamp(77), next_range: raft::RangeId(9) };
     leader.accept_body(Body::Ceiling(ceiling));
     leader.commit();
@@ -106,6 +109,34 @@ fn the_format_of_both_halves_of_a_split_never_changes() {
     assert_eq!(load(&leader.engine), Ok(leader.state));
     assert_eq!(RangeState::load(&leader.engine.view(), FIRST_CHILD, ClusterVersion::NEWEST), Ok(child));
     assert_eq!(stored(&leader.engine), STORED_4);
+}
+
+#[test]
+fn the_format_of_conflicts_locks_and_commits_never_changes() {
+    let mut leader = Leader::new();
+    leader.accept_body(Body::SetClusterVersion { version: ClusterVersion::TRANSACTIONS });
+    leader.commit();
+    let since = leader.open_session();
+    let laid = leader.put("a", "1");
+    leader.done(numbered(
+        put_if([condition("a", Test::Unchanged { since, end: None })], "a", "2"),
+        since,
+        1,
+        1,
+    ));
+    let part = put_if([condition("b", Test::Unchanged { since, end: Some(bytes("c")) })], "d", "3");
+    let (transaction, anchor, priority) = (Timestamp(7), bytes("z"), Priority { age: since, id: 9 });
+    let changes = vec![Change { key: bytes("d"), value: Some(bytes("3")) }];
+    leader.accept_body(Body::Lock(
+        Lock { transaction, anchor, priority, laid, accesses: part.accesses().collect(), changes }.into(),
+    ));
+    let parts = vec![Bounds { start: bytes("m"), end: Bytes::new() }];
+    let commit = Commit { transaction: Timestamp(8), anchor: bytes("e"), timestamp: laid, parts };
+    leader
+        .accept_body(Body::Commit(Written { changes: Vec::new(), deleted: 0, record: None }, commit.into()));
+    leader.commit();
+    assert_eq!(load(&leader.engine), Ok(leader.state));
+    assert_eq!(stored(&leader.engine), STORED_5);
 }
 
 fn stored(engine: &MemoryEngine) -> String {

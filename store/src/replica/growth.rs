@@ -1,0 +1,126 @@
+//! Splits a range that has grown too large, or gets too many requests.
+
+use bytes::Bytes;
+use raft::Time;
+
+use super::host::{Gathered, Host};
+use super::{MAX_RANGES, Replica, StoreFault};
+use crate::effects::ClusterVersion;
+use crate::engine::Engine;
+use crate::key::user_span;
+use crate::range::middle_key;
+use crate::request::{Place, Request};
+
+/// How many keys are sampled between two upkeeps.
+const SAMPLES: usize = 8;
+/// The samples of this many upkeeps choose a key, and as many more have to confirm it.
+const WINDOW: usize = 10;
+/// The pause after a search for the middle of a range, in upkeeps. The search reads from the disk, and may find nothing.
+const PAUSE: u32 = 10;
+
+/// What one leadership has seen of its load and size.
+#[derive(Debug, Default)]
+pub(super) struct Growth {
+    /// The requests since the last upkeep.
+    requests: u64,
+    counted_since: Time,
+    /// Keys of requests since the load has been high.
+    samples: Vec<Bytes>,
+    wanted_samples: usize,
+    size_due: Time,
+}
+
+impl Growth {
+    pub(super) fn count(&mut self, request: &Request) {
+        self.requests += 1;
+        // A step is addressed to the start of the range, whatever its keys are.
+        if self.samples.len() < self.wanted_samples
+            && !matches!(request, Request::Step(_))
+            && let Some(Place::At(key)) = request.place()
+        {
+            self.samples.push(Bytes::copy_from_slice(key));
+        }
+    }
+
+    /// Returns the key that halves the requests, once there have been at least `limit` per second for long enough.
+    fn key_by_load(&mut self, now: Time, limit: u64) -> Option<Bytes> {
+        let elapsed = now.since(std::mem::replace(&mut self.counted_since, now));
+        let requests = u128::from(std::mem::take(&mut self.requests));
+        if limit == 0 || requests * 1_000 < u128::from(limit) * elapsed.as_millis() {
+            (self.samples, self.wanted_samples) = (Vec::new(), 0);
+            return None;
+        }
+        if self.samples.len() < 2 * WINDOW * SAMPLES {
+            self.wanted_samples = self.samples.len() + SAMPLES;
+            return None;
+        }
+        self.wanted_samples = 0;
+        let mut earlier = std::mem::take(&mut self.samples);
+        let later = earlier.split_off(WINDOW * SAMPLES);
+        earlier.sort_unstable();
+        let key = earlier.swap_remove(earlier.len() / 2);
+        // No split helps with one hot key, or with keys that keep rising.
+        let below = later.iter().filter(|sample| **sample < key).count();
+        (4 * below.min(later.len() - below) >= later.len()).then_some(key)
+    }
+}
+
+impl Replica {
+    /// Asks for a split if one is due.
+    pub(super) fn split_if_due<L, E: Engine>(
+        &mut self,
+        host: &Host<'_, L, E>,
+        out: &mut Gathered,
+    ) -> Result<(), StoreFault> {
+        // Writes must stay atomic across the split. A snapshot that is on its way would have to start over.
+        let version = host.system.unwrap_or(self).state.cluster_version();
+        let may_split = version >= ClusterVersion::TRANSACTIONS
+            && !self.state.is_system()
+            && !self.is_sending_snapshot()
+            && host.children < MAX_RANGES;
+        let Some(leadership) = self.leadership.as_mut().filter(|_| may_split) else { return Ok(()) };
+        let (growth, now, settings) = (&mut leadership.growth, host.now.time, host.settings);
+        // A single range needs no clock and has the largest batches, so load alone is no reason for the first split.
+        let limit = if self.state.is_child() { settings.split_requests_per_second } else { 0 };
+        out.splits.extend(growth.key_by_load(now, limit));
+        if settings.split_bytes == 0 || now < growth.size_due {
+            return Ok(());
+        }
+        let span = user_span(&self.state.descriptor().start, &self.state.descriptor().end);
+        let bytes = host.engine.estimate_bytes(std::slice::from_ref(&span))?;
+        if bytes > settings.split_bytes {
+            growth.size_due = now + PAUSE * settings.upkeep;
+            out.splits.extend(middle_key(host.engine, &span, bytes)?);
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    /// Returns the first split for a minute of 100 requests per second, whose keys depend on their number.
+    fn split(limit: u64, key: impl Fn(u32) -> u32) -> Option<u32> {
+        let mut growth = Growth::default();
+        let found = (1..=60).find_map(|second| {
+            for number in 100 * second..100 * (second + 1) {
+                growth.count(&Request::Split { key: Bytes::copy_from_slice(&key(number).to_be_bytes()) });
+            }
+            growth.key_by_load(Time::ZERO + Duration::from_secs(second.into()), limit)
+        });
+        found.map(|key| u32::from_be_bytes(key[..].try_into().unwrap()))
+    }
+
+    #[test]
+    fn only_a_high_load_on_many_keys_is_halved() {
+        let spread = |number| number * 619 % 1_009;
+        assert!(matches!(split(100, spread), Some(400..600)));
+        assert_eq!(split(101, spread), None);
+        assert_eq!(split(0, spread), None);
+        assert_eq!(split(100, |_| 7), None, "one hot key");
+        assert_eq!(split(100, |number| number), None, "rising keys");
+    }
+}

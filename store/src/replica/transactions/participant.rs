@@ -1,0 +1,185 @@
+//! Lays and resolves the locks of a range, and asks their anchors about those that are in the way or stay too long.
+
+use std::sync::Arc;
+
+use super::waiting::Obstacle;
+use super::{Silence, Transactions};
+use crate::canary::{Canary, planted};
+use crate::engine::Engine;
+use crate::range::{Overlay, RangeState, Survey};
+use crate::replica::leadership::Leadership;
+use crate::replica::write::Refused;
+use crate::replica::{Gathered, Host, Replica, SHORT_MILLIS, StoreFault};
+use crate::request::{Call, Consistency, Query, Read, Reply, RequestError, Scan, Token, Write};
+use crate::timestamp::Timestamp;
+use crate::transaction::{Access, Keys, Lock, Message, Priority, Step};
+
+/// What is known about a lock.
+#[derive(Debug, Default)]
+pub(super) struct Watch {
+    /// Its transaction does not commit at or below this timestamp.
+    undecided_at: Timestamp,
+    /// Whether an inquiry is under way.
+    is_asked: bool,
+    /// Whether an older transaction waits for it.
+    aborts: bool,
+    /// Whether it has stayed for more than a round.
+    is_left: bool,
+    silence: Silence,
+}
+
+impl Watch {
+    fn ask(&mut self, state: &RangeState, lock: &Lock, out: &mut Gathered) {
+        self.is_asked = true;
+        let (from, to) = (state.descriptor().start.clone(), lock.anchor.clone());
+        out.steps.push(Message {
+            transaction: lock.transaction,
+            from,
+            to,
+            step: Step::Inquire { aborts: self.aborts },
+        });
+    }
+}
+
+impl Transactions {
+    /// Asks about a lock, unless the same question is under way.
+    pub(super) fn inquire(&mut self, state: &RangeState, lock: &Lock, aborts: bool, out: &mut Gathered) {
+        let watch = self.watches.entry(lock.transaction).or_default();
+        if !watch.is_asked || aborts && !watch.aborts {
+            watch.aborts |= aborts;
+            watch.ask(state, lock, out);
+        }
+    }
+
+    pub(super) fn told_undecided(&mut self, transaction: Timestamp, at: Timestamp, out: &mut Gathered) {
+        let Some(watch) = self.watches.get_mut(&transaction) else { return };
+        let at = if planted(Canary::UndecidedForGood) { Timestamp::MAX } else { at };
+        (watch.undecided_at, watch.is_asked) = (watch.undecided_at.max(at), false);
+        self.waiters.wake(|obstacle| obstacle == Obstacle::Outcome(transaction), out);
+    }
+
+    pub(super) fn tend_locks(&mut self, state: &RangeState, overlay: &Overlay, out: &mut Gathered) {
+        let gone = self.watches.extract_if(.., |transaction, _| overlay.locks().get(*transaction).is_none());
+        out.transactions.locks_cleared += gone.filter(|(_, watch)| watch.is_left).count() as u64;
+        for lock in overlay.locks().iter() {
+            let watch = self.watches.entry(lock.transaction).or_default();
+            if watch.silence.repeats() && !planted(Canary::LeftLocksStay) {
+                out.transactions.locks_left += u64::from(!std::mem::replace(&mut watch.is_left, true));
+                watch.ask(state, lock, out);
+            }
+        }
+    }
+}
+
+impl Replica {
+    /// Locks the part of a write, and returns the vote.
+    pub(super) fn prepare<L, E: Engine>(
+        &mut self,
+        host: &Host<'_, L, E>,
+        message: &Message,
+        priority: Priority,
+        part: &Write,
+        survey: Option<&Survey>,
+    ) -> Result<Result<Step, Refused>, StoreFault> {
+        self.end_claims(Some(priority));
+        let prepared = self
+            .evaluate(host, |evaluator, clock| evaluator.prepare(message, priority, part, survey, clock))?;
+        Ok(prepared.and_then(|(vote, lock)| {
+            if lock.is_some() && part.has_puts() {
+                self.check_space(host)?;
+            }
+            let locked = self.overlay().map_or(0, |overlay| overlay.locks().bytes());
+            if lock.is_some() && locked >= host.settings.raft.uncommitted_bytes {
+                return Err(
+                    RequestError::Busy { what: "too much is locked", delay_millis: SHORT_MILLIS }.into()
+                );
+            }
+            self.propose(host, lock, None).map(|()| Step::Vote(vote))
+        }))
+    }
+
+    /// Resolves the lock of a transaction. Only a commit needs an answer.
+    pub(super) fn resolve<L, E: Engine>(
+        &mut self,
+        host: &Host<'_, L, E>,
+        transaction: Timestamp,
+        committed: Option<Timestamp>,
+        out: &mut Gathered,
+    ) -> Result<Result<Option<Step>, Refused>, StoreFault> {
+        if let Some(own) = self.transactions().filter(|_| committed.is_none()) {
+            for call in own.waiters.remove(|call| call.transaction() == Some(transaction)) {
+                let what = "the transaction was aborted";
+                own.give_up(&call, RequestError::Busy { what, delay_millis: SHORT_MILLIS }, out);
+            }
+        }
+        let entry =
+            self.evaluate(host, |evaluator, clock| evaluator.resolve(transaction, committed, clock))?;
+        let answer = committed.map(|_| Step::Resolved(self.state.descriptor().end.clone()));
+        Ok(entry.and_then(|entry| self.propose(host, entry, None)).map(|()| answer))
+    }
+
+    /// Returns the locks that may hide changes which the reply to a read has to show. Locks in flight do not count:
+    /// their transactions have yet to ask for a timestamp.
+    pub(in crate::replica) fn locks_over(
+        &self,
+        query: &Query,
+        consistency: Consistency,
+        reply: &Reply,
+    ) -> Vec<Arc<Lock>> {
+        if self.state.locks().is_empty() {
+            return Vec::new();
+        }
+        let at = match consistency {
+            Consistency::Snapshot(_) if planted(Canary::ReadIgnoresLocks) => Timestamp::ZERO,
+            Consistency::Snapshot(at) => at,
+            _ if planted(Canary::GetIgnoresLocks) => Timestamp::ZERO,
+            _ => Timestamp::MAX,
+        };
+        let watch = |lock: &Lock| self.leadership.as_ref()?.transactions.watches.get(&lock.transaction);
+        let may_hide =
+            |lock: &&Arc<Lock>| lock.laid < at && watch(lock).is_none_or(|watch| watch.undecided_at < at);
+        let access = Access { keys: shown(query, reply), is_exclusive: false };
+        self.state.locks().colliding(&access).filter(may_hide).cloned().collect()
+    }
+
+    /// Repeats a read once more is known about these locks. Only the leader asks about them.
+    pub(in crate::replica) fn read_after<L, E>(
+        &mut self,
+        host: &Host<'_, L, E>,
+        locks: &[Arc<Lock>],
+        token: Token,
+        Read { query, consistency }: Read,
+        out: &mut Gathered,
+    ) {
+        if !matches!(consistency, Consistency::Snapshot(_)) {
+            // At a fixed timestamp, later locks cannot hold it up again.
+            return out.returned.push(Call::read(token, query, Consistency::Linearizable));
+        }
+        let (Some(Leadership { overlay: Some(overlay), transactions, .. }), Some(last)) =
+            (&mut self.leadership, locks.last())
+        else {
+            self.wake(host);
+            return out.refuse(token, self.not_ready());
+        };
+        for lock in locks.iter().filter(|lock| overlay.locks().get(lock.transaction).is_some()) {
+            transactions.inquire(&self.state, lock, false, out);
+        }
+        transactions.wait(
+            host,
+            Obstacle::Outcome(last.transaction),
+            Call::read(token, query, consistency),
+            out,
+        );
+    }
+}
+
+/// Returns the keys that a reply says something about.
+fn shown(query: &Query, reply: &Reply) -> Keys {
+    let resume = if let Reply::Page { page, .. } = reply { page.resume.as_ref() } else { None };
+    let (start, end) = match query {
+        Query::Get { key } => (key, None),
+        Query::Scan(Scan { start, end, reverse: true, .. }) => (resume.unwrap_or(start), Some(end)),
+        Query::Scan(Scan { start, end, .. }) => (start, Some(resume.unwrap_or(end))),
+    };
+    Keys { start: start.clone(), end: end.cloned() }
+}

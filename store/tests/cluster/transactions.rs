@@ -1,0 +1,226 @@
+//! Transactions. The simulator checks their safety under faults; these tests show who waits, and for how long.
+
+use store::effects::ClusterVersion;
+use store::request::{
+    self, Condition, Consistency, Operation, Reply, Request, RequestError, Test, Token, Write, WriteOutcome,
+};
+use store::timestamp::Timestamp;
+use store::transaction::{Access, Keys, Priority};
+
+use crate::ranges::{bytes, numbered, split};
+use crate::world::World;
+use crate::{delete, get, put, value, written};
+
+/// One range, and one for each of the keys that the tests use.
+const LAYOUTS: [&[&str]; 2] = [&[], &["h", "p"]];
+
+/// Returns the commit of a transaction that has read keys and spans such as "a..c", and sets keys to "new".
+fn commit(priority: Priority, since: Timestamp, reads: &[&str], writes: &[&str]) -> Request {
+    let read = |keys: &&str| {
+        let (key, end) =
+            keys.split_once("..").map_or((*keys, None), |(start, end)| (start, Some(bytes(end))));
+        Condition { key: bytes(key), test: Test::Unchanged { since, end } }
+    };
+    let operations =
+        writes.iter().map(|key| Operation::Put { key: bytes(key), value: bytes("new") }).collect();
+    Request::Write(Write {
+        conditions: reads.iter().map(read).collect(),
+        operations,
+        attempt: None,
+        priority: Some(priority),
+    })
+}
+
+fn claim(priority: Priority, key: &str) -> Request {
+    Request::Claim {
+        priority,
+        access: Access { keys: Keys { start: bytes(key), end: None }, is_exclusive: true },
+    }
+}
+
+impl World {
+    fn begin(&mut self, id: u64) -> Priority {
+        let follower = (self.leader().unwrap() + 1) % 3;
+        let Ok(Reply::Begun(age)) = self.answer(follower, Request::Begin) else { panic!("not begun") };
+        Priority { age, id }
+    }
+
+    /// Sends a request to the node with the clock, which leads all ranges as long as there are few.
+    fn submit(&mut self, request: Request) -> Token {
+        self.request(self.leader().unwrap(), request)
+    }
+
+    fn reply(&self, token: Token) -> Option<request::Result<Reply>> {
+        self.replies.iter().find(|(of, _)| *of == token).map(|(_, reply)| reply.clone())
+    }
+
+    fn wait_for(&mut self, token: Token) -> request::Result<Reply> {
+        self.until("a reply", |world| world.reply(token).is_some());
+        self.reply(token).unwrap()
+    }
+
+    fn has_no_transactions(&self) -> bool {
+        let running = (0..3).filter(|at| self.nodes[*at].store.is_some());
+        running.flat_map(|at| self.ranges(at)).all(|range| range.locks + range.commits == 0)
+    }
+
+    /// Starts a write of "a", "k" and "z" that gets stuck with a lock on "k".
+    fn stuck_write(&mut self) -> Token {
+        written(self.routed(put("z", "old")).unwrap());
+        let priority = self.begin(1);
+        self.mute(self.ranges(self.leader().unwrap())[2].range);
+        let token = self.submit(commit(priority, priority.age, &[], &["a", "k", "z"]));
+        self.until("the lock", |world| (0..3).all(|at| world.ranges(at)[1].locks == 1));
+        token
+    }
+}
+
+#[test]
+fn a_conflict_names_the_key_that_was_added_or_deleted() {
+    for layout in LAYOUTS {
+        let mut world = World::split_at(layout);
+        for (change, read) in [(put("q", "1"), "b..y"), (delete("q"), "q")] {
+            let own = world.begin(1);
+            let changed = written(world.routed(change).unwrap());
+            let reply = world.routed(commit(own, own.age, &["z", read], &["a"]));
+            let Ok(Reply::Write(WriteOutcome::Conflict { index, key, version, .. })) = reply else {
+                panic!("{reply:?}")
+            };
+            assert_eq!((index, key, version), (1, bytes("q"), changed));
+            written(world.routed(commit(own, changed, &["z", read], &["a"])).unwrap());
+        }
+    }
+}
+
+#[test]
+fn all_keys_get_one_version_and_nothing_is_left_behind() {
+    let mut world = World::split_at(LAYOUTS[1]);
+    let (session, keys) = (world.open_session(), ["k", "a", "z"]);
+    let attempts = [(); 3].map(|()| world.submit(numbered(&keys, session, 1)));
+    let versions = attempts.map(|token| written(world.wait_for(token).unwrap()));
+    assert_eq!(versions, [versions[0]; 3]);
+    for key in keys {
+        let mut at = |timestamp| value(world.routed(get(key, Consistency::Snapshot(timestamp)))).1;
+        assert_eq!((at(Timestamp(versions[0].0 - 1)), at(versions[0])), (None, Some(bytes("v"))));
+    }
+    world.until("rest", |world| world.has_no_transactions() && world.rests());
+}
+
+#[test]
+fn limits_hold_across_ranges() {
+    for layout in LAYOUTS {
+        let mut world = World::split_with(layout, |settings| {
+            (settings.limits.delete_range_keys, settings.limits.looked_at) = (4, 5)
+        });
+        let own = world.begin(1);
+        let now = written(
+            world
+                .routed(commit(own, own.age, &[], &["a", "b", "k", "l", "q", "u", "v", "w", "x", "y"]))
+                .unwrap(),
+        );
+        world.until("the versions", World::has_no_transactions);
+        let is_too_large =
+            |reply, about| matches!(reply, Err(RequestError::TooLarge { what, .. }) if what.contains(about));
+        assert!(is_too_large(world.routed(commit(own, now, &["q.."], &["a"])), "that were read"));
+        written(world.routed(commit(own, now, &["u.."], &["a"])).unwrap());
+        assert!(matches!(
+            world.routed(commit(own, Timestamp::MAX, &["z"], &["a"])),
+            Err(RequestError::InTheFuture { .. })
+        ));
+        assert!(matches!(
+            world.routed(commit(own, now, &["z..k"], &["a"])),
+            Err(RequestError::Invalid { .. })
+        ));
+        let delete_below = |end| {
+            Request::Write(Write {
+                operations: vec![Operation::DeleteRange { start: bytes(""), end: bytes(end) }],
+                ..Write::default()
+            })
+        };
+        assert!(is_too_large(world.routed(delete_below("r")), "deletes"));
+        assert!(matches!(
+            world.routed(delete_below("q")),
+            Ok(Reply::Write(WriteOutcome::Written { deleted: 4, .. }))
+        ));
+    }
+}
+
+#[test]
+fn a_commit_waits_for_the_upgrade() {
+    let mut world = World::split_with(LAYOUTS[0], |settings| settings.supported = ClusterVersion::RANGES);
+    let own = world.begin(1);
+    assert!(matches!(
+        world.routed(commit(own, own.age, &["a"], &["a"])),
+        Err(RequestError::NeedsUpgrade { .. })
+    ));
+}
+
+#[test]
+fn a_claim_holds_up_younger_writes_until_it_is_used_released_or_expired() {
+    for layout in LAYOUTS {
+        let mut world = World::split_at(layout);
+        for end in 0..3 {
+            let (older, own) = (world.begin(1), world.begin(2));
+            world.routed(claim(own, "z")).unwrap();
+            let since = written(world.routed(commit(older, older.age, &[], &["z"])).unwrap());
+            let younger = world.submit(put("z", "younger"));
+            world.pass_millis(50);
+            assert_eq!(value(world.routed(get("z", Consistency::Linearizable))).1, Some(bytes("new")));
+            match end {
+                0 => assert!(written(world.routed(commit(own, since, &["z"], &["a", "z"])).unwrap()) > since),
+                1 => assert_eq!(
+                    world.routed(Request::ReleaseClaims { priority: own, key: bytes("z") }),
+                    Ok(Reply::Done)
+                ),
+                _ => world.pass_millis(170),
+            }
+            world.pass_millis(30);
+            written(world.reply(younger).unwrap().unwrap());
+        }
+    }
+}
+
+#[test]
+fn writes_that_lock_in_opposite_orders_all_get_through() {
+    let mut world = World::split_at(LAYOUTS[1]);
+    let (session, orders) = (world.open_session(), [["a", "k", "z"], ["k", "z", "a"], ["z", "a", "k"]]);
+    let tokens: Vec<_> = (0..18)
+        .map(|n| {
+            world.submit(commit(Priority { age: session, id: 99 - n as u64 }, session, &[], &orders[n % 3]))
+        })
+        .collect();
+    for token in tokens {
+        written(world.wait_for(token).unwrap());
+    }
+}
+
+#[test]
+fn a_range_without_a_majority_holds_up_no_read_and_frees_the_keys_in_time() {
+    let mut world = World::split_at(LAYOUTS[1]);
+    let stuck = world.stuck_write();
+    assert_eq!(value(world.routed(get("k", Consistency::Latest))).1, None);
+    written(world.routed(put("l", "1")).unwrap());
+    assert_eq!(world.reply(stuck), None);
+    assert!(matches!(world.wait_for(stuck), Err(RequestError::Busy { .. })));
+    written(world.routed(put("k", "1")).unwrap());
+}
+
+#[test]
+fn a_lock_survives_a_split() {
+    let mut world = World::split_at(LAYOUTS[1]);
+    let stuck = world.stuck_write();
+    world.routed(split("j")).unwrap();
+    world.muted.clear();
+    let version = written(world.wait_for(stuck).unwrap());
+    assert_eq!(value(world.routed(get("k", Consistency::Snapshot(version)))).1, Some(bytes("new")));
+}
+
+#[test]
+fn the_locks_of_a_dead_coordinator_are_cleared_without_a_request() {
+    let mut world = World::split_at(LAYOUTS[1]);
+    world.stuck_write();
+    world.crash(world.leader().unwrap());
+    world.muted.clear();
+    world.until("the cleanup", World::has_no_transactions);
+    assert_eq!(value(world.routed(get("k", Consistency::Latest))).1, None);
+}
