@@ -172,7 +172,7 @@ canaries::canaries! {
     CommitsOnFirstVote,
     /// The reads in the range of the anchor are only tested before the other ranges vote.
     AnchorTestedOnce,
-    /// A decision misses that another attempt at the write has an outcome by now.
+    /// A decision misses that the write has been given up by now.
     DecidesWithoutOutcome,
     /// A transaction goes on although the range of its anchor was split.
     DecidesAfterSplit,

@@ -9,7 +9,7 @@ use crate::effects::ClusterVersion;
 use crate::engine::Engine;
 use crate::key::user_span;
 use crate::range::middle_key;
-use crate::request::{Place, Request};
+use crate::request::{Limits, Place, Request};
 
 /// How many keys are sampled between two upkeeps.
 const SAMPLES: usize = 8;
@@ -31,12 +31,13 @@ pub(super) struct Growth {
 }
 
 impl Growth {
-    pub(super) fn count(&mut self, request: &Request) {
+    pub(super) fn count(&mut self, request: &Request, limits: &Limits) {
         self.requests += 1;
         // A step is addressed to the start of the range, whatever its keys are.
         if self.samples.len() < self.wanted_samples
             && !matches!(request, Request::Step(_))
             && let Some(Place::At(key)) = request.place()
+            && key.len() <= limits.key_bytes
         {
             self.samples.push(Bytes::copy_from_slice(key));
         }
@@ -107,7 +108,10 @@ mod tests {
         let mut growth = Growth::default();
         let found = (1..=60).find_map(|second| {
             for number in 100 * second..100 * (second + 1) {
-                growth.count(&Request::Split { key: Bytes::copy_from_slice(&key(number).to_be_bytes()) });
+                growth.count(
+                    &Request::Split { key: Bytes::copy_from_slice(&key(number).to_be_bytes()) },
+                    &Limits::default(),
+                );
             }
             growth.key_by_load(Time::ZERO + Duration::from_secs(second.into()), limit)
         });

@@ -72,7 +72,7 @@ impl Replica {
         self.follow_role(host, out);
         let Some(call) = self.let_through(host, call, out) else { return Ok(()) };
         if let Some(leadership) = self.leadership.as_mut().filter(|_| call.until.is_none()) {
-            leadership.growth.count(&call.request);
+            leadership.growth.count(&call.request, &host.settings.limits);
         }
         let token = call.token;
         let refused = match call.request {
@@ -82,6 +82,12 @@ impl Replica {
                 Ok(())
             }
 
+            Request::Claim { ref access, .. } => {
+                match self.evaluate(host, |evaluator, _| evaluator.check_keys(&access.keys))? {
+                    Ok(()) => return self.schedule(host, call, out),
+                    refused => refused,
+                }
+            }
             ref request => {
                 let Some(write) = request.write() else { return self.schedule(host, call, out) };
                 match self.evaluate(host, |evaluator, _| Ok(evaluator.survey(write)))? {
@@ -134,7 +140,10 @@ impl Replica {
             self.refuse(host, token, refused, out);
             return Ok(());
         }
-        let Some(call) = self.take_turn(host, call, out) else { return Ok(()) };
+        let is_new = call.until.is_none();
+        let Some(call) = self.take_turn(host, call, out) else {
+            return if is_new && !self.state.is_child() { self.pass_age(host) } else { Ok(()) };
+        };
         if let Some(grant) = grant.filter(|_| self.coordinates(host, &call.request)) {
             return self.coordinate(host, call, grant.timestamp, survey.as_ref(), out);
         }

@@ -106,7 +106,7 @@ impl Request {
         !matches!(self, Request::Read(_) | Request::Begin | Request::CatchUp)
     }
 
-    /// The bytes of keys and values in it, if it may be large.
+    /// Returns about how many bytes it takes in memory, if it may be large.
     pub(crate) fn size(&self) -> usize {
         self.write().map_or(0, Write::size)
     }

@@ -67,11 +67,12 @@ impl Operation {
 }
 
 impl Write {
-    /// Returns the key of the first operation, or else of the first condition.
+    /// Returns the lowest key of the operations, or else of the conditions. A retry may list them in another order, and
+    /// must still reach the range with the outcome.
     #[must_use]
     pub fn first_key(&self) -> &[u8] {
-        let tested = self.conditions.first().map(|condition| &condition.key[..]);
-        self.operations.first().map(Operation::key).or(tested).unwrap_or_default().max(LOWEST_KEY)
+        let tested = || self.conditions.iter().map(|condition| &condition.key[..]).min();
+        self.operations.iter().map(Operation::key).min().or_else(tested).unwrap_or_default().max(LOWEST_KEY)
     }
 }
 

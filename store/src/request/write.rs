@@ -83,7 +83,7 @@ pub struct Write {
 }
 
 impl Write {
-    /// The bytes of keys and values in it.
+    /// Returns about how many bytes it takes in memory.
     pub(crate) fn size(&self) -> usize {
         let tested = self.conditions.iter().map(|Condition { key, test }| match test {
             Test::ValueIs(bytes) | Test::Unchanged { end: Some(bytes), .. } => key.len() + bytes.len(),
@@ -94,7 +94,9 @@ impl Write {
             Operation::Delete { key } => key.len(),
             Operation::DeleteRange { start, end } => start.len() + end.len(),
         });
-        tested.chain(changed).sum()
+        tested.chain(changed).sum::<usize>()
+            + size_of_val(&self.conditions[..])
+            + size_of_val(&self.operations[..])
     }
 
     /// Returns the timestamps of the reads that it depends on.

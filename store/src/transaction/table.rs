@@ -5,20 +5,49 @@ use std::ops::Bound::{Included, Unbounded};
 
 use bytes::Bytes;
 
-use super::Access;
+use super::{Access, Keys};
 
 /// The accesses of holders of type `H`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct AccessTable<H> {
     /// The holders of single keys: those that share the key, and those with exclusive access.
     keys: [BTreeMap<Bytes, BTreeSet<H>>; 2],
-    /// Spans are rare, so they have no index.
-    spans: BTreeMap<H, Vec<Access>>,
+    /// The spans of each holder, divided in the same way.
+    spans: [BTreeMap<H, Spans>; 2],
+}
+
+/// Spans that do not overlap, by their start.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+struct Spans(BTreeMap<Bytes, Keys>);
+
+impl Spans {
+    fn first_overlapping(&self, keys: &Keys) -> Option<&Keys> {
+        let before = self.0.range::<Bytes, _>(..&keys.start).next_back();
+        let after = self.0.range::<Bytes, _>(&keys.start..).next();
+        before.into_iter().chain(after).map(|(_, span)| span).find(|span| span.overlap(keys))
+    }
+
+    /// Adds a span that is not empty. Returns whether that has added any keys.
+    fn insert(&mut self, mut span: Keys) -> bool {
+        while let Some(other) = self.first_overlapping(&span).cloned() {
+            // An empty end is the highest.
+            let end = std::cmp::max_by_key(span.end, other.end.clone(), |end| {
+                end.clone().map(|end| (end.is_empty(), end))
+            });
+            span = Keys { start: span.start.min(other.start.clone()), end };
+            if span == other {
+                return false;
+            }
+            self.0.remove(&other.start);
+        }
+        self.0.insert(span.start.clone(), span);
+        true
+    }
 }
 
 impl<H> Default for AccessTable<H> {
     fn default() -> Self {
-        Self { keys: Default::default(), spans: BTreeMap::new() }
+        Self { keys: Default::default(), spans: Default::default() }
     }
 }
 
@@ -29,15 +58,14 @@ impl<H: Copy + Ord> AccessTable<H> {
             let keys = &mut self.keys[usize::from(access.is_exclusive)];
             return keys.entry(access.keys.start.clone()).or_default().insert(holder);
         }
-        let spans = self.spans.entry(holder).or_default();
-        let is_new = !spans.contains(access);
-        spans.extend(is_new.then(|| access.clone()));
-        is_new
+        self.spans[usize::from(access.is_exclusive)].entry(holder).or_default().insert(access.keys.clone())
     }
 
     /// Removes a holder, given all of its accesses.
     pub(crate) fn remove(&mut self, holder: H, accesses: &[Access]) {
-        self.spans.remove(&holder);
+        for spans in &mut self.spans {
+            spans.remove(&holder);
+        }
         for access in accesses {
             let keys = &mut self.keys[usize::from(access.is_exclusive)];
             if let Some(holders) = keys.get_mut(&access.keys.start)
@@ -56,8 +84,48 @@ impl<H: Copy + Ord> AccessTable<H> {
             let from_start = held.range::<Bytes, _>((Included(&keys.start), Unbounded));
             from_start.take_while(|(key, _)| keys.contains(key)).flat_map(|(_, holders)| holders)
         });
-        let collides = |held: &Access| (held.is_exclusive || *is_exclusive) && held.keys.overlap(keys);
-        let of_spans = self.spans.iter().filter(move |(_, held)| held.iter().any(collides));
+        let of_spans = self.spans[usize::from(!is_exclusive)..]
+            .iter()
+            .flatten()
+            .filter(|(_, held)| held.first_overlapping(keys).is_some());
         of_keys.chain(of_spans.map(|(holder, _)| holder)).copied()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn access() -> impl Strategy<Value = Access> {
+        (0..12u8, prop::option::of(0..5u8), any::<bool>()).prop_map(|(start, length, is_exclusive)| {
+            let end =
+                length.map(|length| if length == 0 { Bytes::new() } else { vec![start + length].into() });
+            Access { keys: Keys { start: vec![start].into(), end }, is_exclusive }
+        })
+    }
+
+    proptest! {
+            #[test]
+            fn collisions_are_those_of_a_comparison_key_by_key(
+                holders in prop::collection::vec(prop::collection::vec(access(), 0..8), 4),
+                wanted in access(),
+            ) {
+                let mut table = AccessTable::default();
+                for (holder, accesses) in holders.iter().enumerate() {
+                    for access in accesses {
+                        table.insert(holder, access);
+                        prop_assert!(!table.insert(holder, access));
+                    }
+                }
+                table.remove(0, &holders[0]);
+                let collides = |held: &Access| {
+                    (held.is_exclusive || wanted.is_exclusive)
+                        && (0..20).any(|key| held.keys.contains(&[key]) && wanted.keys.contains(&[key]))
+                };
+                let expected: BTreeSet<_> = (1..4).filter(|at| holders[*at].iter().any(collides)).collect();
+                prop_assert_eq!(table.colliding(&wanted).collect::<BTreeSet<_>>(), expected);
+            }
     }
 }

@@ -96,7 +96,8 @@ fn a_conflict_names_the_key_that_was_added_or_deleted() {
 fn all_keys_get_one_version_and_nothing_is_left_behind() {
     let mut world = World::split_at(LAYOUTS[1]);
     let (session, keys) = (world.open_session(), ["k", "a", "z"]);
-    let attempts = [(); 3].map(|()| world.submit(numbered(&keys, session, 1)));
+    // Some clients build each attempt anew from an unordered map.
+    let attempts = [keys, keys, ["z", "k", "a"]].map(|keys| world.submit(numbered(&keys, session, 1)));
     let versions = attempts.map(|token| written(world.wait_for(token).unwrap()));
     assert_eq!(versions, [versions[0]; 3]);
     for key in keys {
@@ -223,4 +224,32 @@ fn the_locks_of_a_dead_coordinator_are_cleared_without_a_request() {
     world.muted.clear();
     world.until("the cleanup", World::has_no_transactions);
     assert_eq!(value(world.routed(get("k", Consistency::Latest))).1, None);
+}
+
+#[test]
+fn writes_that_wait_leave_room_for_the_others() {
+    let mut world = World::split_with(LAYOUTS[1], |settings| settings.waiting = 40);
+    world.stuck_write();
+    for _ in 0..50 {
+        world.submit(put("k", "waits"));
+    }
+    written(world.routed(put("l", "1")).unwrap());
+}
+
+#[test]
+fn claims_in_a_loop_do_not_starve_a_write() {
+    for is_repeated in [false, true] {
+        let mut world = World::split_at(LAYOUTS[0]);
+        let mut own = world.begin(0);
+        world.routed(claim(own, "a")).unwrap();
+        let write = world.submit(put("a", "1"));
+        for id in 1..=15 {
+            world.pass_millis(40);
+            if !is_repeated {
+                own = world.begin(id);
+            }
+            world.submit(claim(own, "a"));
+        }
+        written(world.wait_for(write).unwrap());
+    }
 }

@@ -8,9 +8,9 @@ use bytes::Bytes;
 use super::delete_range::DELETED;
 use super::{Evaluated, Evaluator, Lookup, Proposal, RangeError, Survey, deletions, within};
 use crate::canary::{Canary, planted};
-use crate::effects::{Body, Record, Written};
+use crate::effects::{Body, Written};
 use crate::engine::Engine;
-use crate::request::{Attempt, Limits, Operation, Write};
+use crate::request::{Limits, Operation, Write};
 use crate::timestamp::{Timestamp, TimestampSource};
 use crate::transaction::{Bounds, Commit, Failure, Lock, Message, Part, Priority, Vote};
 
@@ -44,14 +44,13 @@ impl<E: Engine> Evaluator<'_, E> {
         clock: &mut impl TimestampSource,
     ) -> Result<Option<Evaluated>, RangeError> {
         let mut lookup = Lookup::new(self.state, self.overlay, self.engine, survey);
-        let record = match self.new_record(write, &lookup)? {
-            ControlFlow::Break(_) if voted.is_some() && planted(Canary::DecidesWithoutOutcome) => {
-                write.attempt.map(|attempt| {
-                    let Attempt { session, number, acknowledged_below } = attempt;
-                    let request = Some(super::fingerprint(&write.conditions, &write.operations));
-                    Record { session, number, acknowledged_below, request }
-                })
+        let record = match self.new_record(write, &lookup) {
+            Err(_) if voted.is_some() && planted(Canary::DecidesWithoutOutcome) => {
+                ControlFlow::Continue(None)
             }
+            known => known?,
+        };
+        let record = match record {
             ControlFlow::Break(repeated) => return Ok(Some(repeated)),
             ControlFlow::Continue(record) => record,
         };

@@ -45,7 +45,7 @@ pub struct Sweep {
 /// Examines the versions of user keys in `span`, starting at `from`, until about `budget` versions were examined or are
 /// to be removed. Large values count as several versions. The batch must be written before the next step.
 ///
-/// The removals stay correct whatever is written meanwhile, because new versions are above every threshold.
+/// The removals stay correct whatever is written meanwhile, because a new version is the newest of its key.
 ///
 /// # Errors
 /// Every error is fatal: the replica must stop.

@@ -33,20 +33,28 @@ impl Claims {
         self.by_owner.contains_key(&owner)
     }
 
-    /// Adds claims, and renews the others of their owner. Returns whether there was room.
+    /// Adds claims. A new one renews the others of its owner. Returns whether there was room.
     pub(super) fn add<L, E>(&mut self, host: &Host<'_, L, E>, owner: Priority, accesses: &[Access]) -> bool {
+        if accesses.is_empty() {
+            return true;
+        }
         if self.bytes >= MAX_BYTES {
             return false;
         }
         let (expires, own) = self.by_owner.entry(owner).or_default();
-        *expires = host.now.time + host.settings.raft.election_timeout;
+
         for access in accesses.iter().map(Access::detached) {
             if self.table.insert(owner, &access) {
+                *expires = host.now.time + host.settings.raft.election_timeout;
                 self.bytes += access.size();
                 own.push(access);
             }
         }
         true
+    }
+
+    pub(super) fn renew(&mut self, owner: Priority, until: Time) {
+        self.by_owner.entry(owner).and_modify(|(expires, _)| *expires = until);
     }
 
     fn release(&mut self, owner: Priority) {
@@ -91,7 +99,6 @@ impl Replica {
         access: &Access,
     ) -> Result<Result<(), Refused>, StoreFault> {
         let timestamp = self.evaluate(host, |evaluator, clock| {
-            evaluator.check_keys(&access.keys)?;
             Ok(if evaluator.state.is_child() { clock.0 } else { evaluator.overlay.timestamp() })
         })?;
         Ok(timestamp.and_then(|timestamp| {

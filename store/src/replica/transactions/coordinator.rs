@@ -14,10 +14,15 @@ use crate::effects::{Body, ClusterVersion};
 use crate::engine::Engine;
 use crate::range::{Evaluated, RangeError, Survey, Voted};
 use crate::replica::write::Refused;
-use crate::replica::{Gathered, Host, Replica, StoreFault};
+use crate::replica::{Gathered, Host, Replica, SHORT_MILLIS, StoreFault};
 use crate::request::{Call, Request, RequestError, Token};
 use crate::timestamp::Timestamp;
 use crate::transaction::{Bounds, Message, Part, Priority, Step, Vote};
+
+/// The limit for the parts that are sent again in one round, in bytes. They share their way with heartbeats.
+const REPEATED_BYTES: usize = 2 << 20;
+/// The limit for the extra bytes of all undecided transactions.
+const EXTRA_BYTES: usize = 8 << 20;
 
 /// An undecided transaction.
 #[derive(Debug)]
@@ -26,8 +31,10 @@ pub(super) struct Coordination {
     call: Option<Call>,
     token: Token,
     anchor: Bytes,
-    priority: Priority,
+    pub(super) priority: Priority,
     deadline: Time,
+    /// How many more bytes the parts take than the write, whose spans are repeated for each range.
+    extra_bytes: usize,
     unasked: BTreeMap<Bounds, Part>,
     /// The parts that have yet to vote, by the start of their range.
     asked: BTreeMap<Bytes, Part>,
@@ -119,9 +126,12 @@ impl Transactions {
                 self.give_up(&call, TIMED_OUT, out);
             }
         }
+        self.attempts.retain(|_, transaction| self.undecided.contains_key(transaction));
+        let mut repeated = 0;
         for coordination in self.undecided.values_mut() {
-            if coordination.silence.repeats() {
+            if repeated < REPEATED_BYTES && coordination.silence.repeats() {
                 for (to, part) in &coordination.asked {
+                    repeated += part.write.size();
                     coordination.send(to, Step::Prepare(coordination.priority, part.write.clone()), out);
                 }
             }
@@ -183,6 +193,14 @@ impl Replica {
         self.wake(host);
         let (here, token, deadline) = (self.state.descriptor().bounds(), call.token, call.deadline(host));
         let (Some(own), Request::Write(write)) = (self.transactions(), &mut call.request) else { return };
+        // Attempts at the same write would only abort each other.
+        let attempt = write.attempt.map(|attempt| (attempt.session, attempt.number));
+        if attempt
+            .and_then(|attempt| own.attempts.get(&attempt))
+            .is_some_and(|other| own.undecided.contains_key(other))
+        {
+            return own.wait(host, Obstacle::Round, call, out);
+        }
         let bounds_at = |key: &[u8]| {
             if here.contains(key) {
                 Some(here.clone())
@@ -195,6 +213,12 @@ impl Replica {
             Ok(parts) => parts,
             Err(error) => return own.give_up(&call, error, out),
         };
+        let extra_bytes =
+            unasked.values().map(|part| part.write.size()).sum::<usize>().saturating_sub(write.size());
+        if extra_bytes > 0 && own.undecided.values().map(|of| of.extra_bytes).sum::<usize>() >= EXTRA_BYTES {
+            let what = "too many writes with spans over many ranges are in progress";
+            return own.give_up(&call, RequestError::Busy { what, delay_millis: SHORT_MILLIS }, out);
+        }
         let priority = *write.priority.get_or_insert(Priority { age: transaction, id: token.0 });
         // The decision tests these keys again, so a claim is enough for them.
         let accesses: Vec<_> = unasked.remove(&here).unwrap_or_default().write.accesses().collect();
@@ -205,6 +229,7 @@ impl Replica {
             token,
             priority,
             deadline,
+            extra_bytes,
             unasked,
             asked: BTreeMap::new(),
             voted: Voted { transaction, parts: Vec::new(), vote: Vote::Ready { deleted: 0 } },
@@ -215,6 +240,7 @@ impl Replica {
             // All spans in other ranges are empty.
             out.returned.extend(coordination.call.take());
         }
+        own.attempts.extend(attempt.zip(Some(transaction)));
         own.undecided.insert(transaction, coordination);
     }
 

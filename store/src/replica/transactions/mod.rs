@@ -47,6 +47,8 @@ pub(super) struct Transactions {
     wanted: Claims,
     /// The undecided transactions that are anchored here.
     undecided: BTreeMap<Timestamp, Coordination>,
+    /// The latest of them for each session and number of a write.
+    attempts: BTreeMap<(Timestamp, u64), Timestamp>,
     /// Those whose commit is in flight.
     committing: BTreeSet<Timestamp>,
     /// Those whose commit is applied.
@@ -93,6 +95,7 @@ impl Replica {
             && own.claims.is_empty()
             && own.wanted.is_empty()
             && own.undecided.is_empty()
+            && own.attempts.is_empty()
             && own.committed.is_empty()
             && own.watches.is_empty();
         (!is_idle).then_some(own.due)
@@ -105,6 +108,11 @@ impl Replica {
         let Some(leadership) = self.leadership.as_mut().filter(|_| is_due) else { return };
         let (Some(overlay), own) = (&leadership.overlay, &mut leadership.transactions) else { return };
         own.due = now + host.settings.raft.heartbeat;
+        // Time that is spent waiting here does not count against a claim.
+        for owner in own.waiters.priorities().chain(own.undecided.values().map(|of| of.priority)) {
+            own.claims.renew(owner, now + host.settings.raft.election_timeout);
+            own.wanted.renew(owner, now + host.settings.raft.election_timeout);
+        }
         out.transactions.claims_expired += own.claims.expire(now);
         own.wanted.expire(now);
         own.tend_waiters(now, out);

@@ -12,7 +12,7 @@ use crate::replica::write::Refused;
 use crate::replica::{Gathered, Host, Replica, SHORT_MILLIS, StoreFault};
 use crate::request::{Call, Consistency, Query, Read, Reply, RequestError, Scan, Token, Write};
 use crate::timestamp::Timestamp;
-use crate::transaction::{Access, Keys, Lock, Message, Priority, Step};
+use crate::transaction::{Access, Keys, Lock, Locks, Message, Priority, Step};
 
 /// What is known about a lock.
 #[derive(Debug, Default)]
@@ -88,8 +88,12 @@ impl Replica {
             if lock.is_some() && part.has_puts() {
                 self.check_space(host)?;
             }
-            let locked = self.overlay().map_or(0, |overlay| overlay.locks().bytes());
-            if lock.is_some() && locked >= host.settings.raft.uncommitted_bytes {
+            // The oldest always gets its lock, because the others may be waiting for it elsewhere.
+            let is_full = |locks: &Locks| {
+                locks.bytes() >= host.settings.raft.uncommitted_bytes
+                    && locks.iter().any(|lock| lock.priority <= priority)
+            };
+            if lock.is_some() && self.overlay().map(Overlay::locks).is_some_and(is_full) {
                 return Err(
                     RequestError::Busy { what: "too much is locked", delay_millis: SHORT_MILLIS }.into()
                 );

@@ -7,13 +7,17 @@ use raft::Time;
 
 use super::Transactions;
 use crate::canary::{Canary, planted};
-use crate::replica::{Gathered, Host, Replica, SHORT_MILLIS};
+use crate::engine::Engine;
+use crate::range::Tick;
+use crate::replica::{Gathered, Host, Replica, SHORT_MILLIS, StoreFault};
 use crate::request::{Call, Request, RequestError};
 use crate::timestamp::Timestamp;
 use crate::transaction::{Priority, Step};
 
 /// How long a request waits in all, in election timeouts. That is enough for another range to replace its leader.
 const PATIENCE: u32 = 3;
+/// Waiters get one part in so many of the budget for requests. Those that they wait for need some of it, too.
+const SHARE: usize = 4;
 
 pub(super) const TIMED_OUT: RequestError = RequestError::Busy {
     what: "the request has waited too long for other transactions, or for a range that does not answer",
@@ -29,7 +33,7 @@ pub(super) enum Obstacle {
     Outcome(Timestamp),
     /// The claims of this transaction.
     Claim(Priority),
-    /// The next round, by which this node may have learned of a split.
+    /// The next round, by which this node may have learned of a split, or decided another attempt at the write.
     Round,
 }
 
@@ -38,6 +42,7 @@ pub(super) enum Obstacle {
 pub(super) struct Waiters {
     by_obstacle: BTreeMap<Obstacle, Vec<Call>>,
     count: usize,
+    bytes: usize,
 }
 
 impl Call {
@@ -69,10 +74,15 @@ impl Waiters {
         self.count == 0
     }
 
+    pub(super) fn priorities(&self) -> impl Iterator<Item = Priority> {
+        self.by_obstacle.values().flatten().filter_map(Call::priority)
+    }
+
     /// Routes the requests again whose obstacle is gone, the oldest first.
     pub(super) fn wake(&mut self, is_gone: impl Fn(Obstacle) -> bool, out: &mut Gathered) {
         for (_, mut calls) in self.by_obstacle.extract_if(.., |obstacle, _| is_gone(*obstacle)) {
             self.count -= calls.len();
+            self.bytes -= calls.iter().map(|call| call.request.size()).sum::<usize>();
             calls.sort_by_key(Call::priority);
             out.returned.append(&mut calls);
         }
@@ -85,6 +95,7 @@ impl Waiters {
             !calls.is_empty()
         });
         self.count -= removed.len();
+        self.bytes -= removed.iter().map(|call| call.request.size()).sum::<usize>();
         removed
     }
 }
@@ -100,12 +111,15 @@ impl Transactions {
         if call.deadline(host) <= host.now.time {
             return self.give_up(&call, TIMED_OUT, out);
         }
-        if self.waiters.count >= host.settings.waiting {
+        if self.waiters.count * SHARE >= host.settings.waiting
+            || self.waiters.bytes * SHARE >= host.settings.raft.uncommitted_bytes
+        {
             let what = "too many requests are waiting for other transactions";
             return self.give_up(&call, RequestError::Busy { what, delay_millis: SHORT_MILLIS }, out);
         }
         out.transactions.waits += 1;
         self.waiters.count += 1;
+        self.waiters.bytes += call.request.size();
         self.waiters.by_obstacle.entry(obstacle).or_default().push(call);
     }
 
@@ -179,6 +193,20 @@ impl Replica {
         }
         own.wait(host, obstacle, call, out);
         None
+    }
+
+    /// Advances the log of the first range past the age of a request that has begun to wait. Transactions begin at its
+    /// applied timestamp, so all that follow would otherwise be older.
+    pub(in crate::replica) fn pass_age<L, E: Engine>(
+        &mut self,
+        host: &Host<'_, L, E>,
+    ) -> Result<(), StoreFault> {
+        self.propose_unasked(host, |evaluator, clock| {
+            Ok(match evaluator.tick(evaluator.overlay.timestamp().next().next(), clock)? {
+                Tick::Propose(proposal) => Some(proposal),
+                Tick::InFlight(_) => None,
+            })
+        })
     }
 
     /// Routes the requests again whose obstacle is gone.
