@@ -3,15 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use store::effects::Body;
+use store::effects::{Body, Effects};
 use store::request::{
-    Consistency, Limits, Operation, Page, Query, Read, Reply, Request, RequestError, Scan, Write,
+    Consistency, Limits, Operation, Page, Query, Read, Reply, Request, RequestError, Scan, Test, Write,
     WriteOutcome,
 };
 use store::timestamp::Timestamp;
 
 use super::history::{Done, Outcome, Seen, earlier, timestamp};
-use super::model::{Changes, Model, changes_of, crosses, is_invalid, within};
+use super::model::{Changes, Model, crosses, is_invalid, within};
 use crate::kit::Violation;
 
 /// A history, and the state to check it against.
@@ -27,7 +27,8 @@ pub struct Check<'a> {
     pub limits: &'a Limits,
 }
 
-fn ensure(holds: bool, rule: &str, detail: impl FnOnce() -> String) -> Result<(), Violation> {
+/// Reports a violation of `rule` unless it `holds`.
+pub(super) fn ensure(holds: bool, rule: &str, detail: impl FnOnce() -> String) -> Result<(), Violation> {
     if holds { Ok(()) } else { Err(Violation::new(rule, detail())) }
 }
 
@@ -84,7 +85,14 @@ impl Check<'_> {
                     format!("{done:?}")
                 })
             }
-            (Request::ReleaseHold { .. } | Request::CloseSession { .. }, Reply::Done) => Ok(()),
+            (Request::Begin, Reply::Begun(at))
+            | (Request::Claim { .. }, Reply::Claimed { timestamp: at, .. }) => {
+                ensure(*at >= before, "real-time order", || format!("{done:?} follows {before:?}"))
+            }
+            (
+                Request::ReleaseHold { .. } | Request::ReleaseClaims { .. } | Request::CloseSession { .. },
+                Reply::Done,
+            ) => Ok(()),
             _ => Err(Violation::new("an answer fits its request", format!("{done:?}"))),
         }
     }
@@ -197,6 +205,22 @@ impl Check<'_> {
         written: &mut BTreeSet<Timestamp>,
     ) -> Result<(), Violation> {
         match outcome {
+            WriteOutcome::Conflict { timestamp, index, key, version } => {
+                let detail = || format!("{write:?}: {outcome:?}");
+                let was_read_before = write.conditions.get(*index as usize).is_some_and(|condition| {
+                    condition.keys().contains(key)
+                        && matches!(condition.test, Test::Unchanged { since, .. } if since < *version)
+                });
+                let is_true =
+                    was_read_before && version <= timestamp && self.model.has_version(key, *version);
+                ensure(is_true, "a conflict is true", detail)?;
+                let recorded = self.model.commands.get(timestamp).and_then(Effects::outcome);
+                ensure(
+                    write.attempt.is_none() || recorded.as_ref() == Some(outcome),
+                    "a failure in a session is recorded",
+                    detail,
+                )
+            }
             WriteOutcome::Written { timestamp, deleted } => {
                 ensure(*timestamp > before, "real-time order", || {
                     format!("{write:?} at {timestamp:?} follows {before:?}")
@@ -206,7 +230,7 @@ impl Check<'_> {
                     let detail = format!("{write:?} at {timestamp:?}");
                     return Err(Violation::new("acknowledged writes are in the log", detail));
                 };
-                let changes = changes_of(effects);
+                let changes = self.model.changes_of(effects);
                 self.executed(write, *timestamp, &changes)?;
                 let removed = changes.values().filter(|value| value.is_none()).count() as u64;
                 ensure(removed == *deleted, "removed keys are counted", || format!("{write:?}: {outcome:?}"))
@@ -264,7 +288,7 @@ impl Check<'_> {
         }
         let mut executed = BTreeSet::new();
         for (timestamp, effects) in &self.model.commands {
-            let changes = changes_of(effects);
+            let changes = self.model.changes_of(effects);
             let value: Option<&Bytes> = changes.values().flatten().next();
             let of_record =
                 effects.record().map(|record| by_number.get(&(record.session, record.number)).copied());
@@ -277,7 +301,12 @@ impl Check<'_> {
             let Request::Write(write) = &done.request else { continue };
             ensure(executed.insert(at), "a write is executed once", || format!("{done:?}"))?;
             match &effects.body {
-                Body::Written(_) => self.executed(write, *timestamp, &changes)?,
+                Body::Written(_) | Body::Commit(..) => self.executed(write, *timestamp, &changes)?,
+                Body::Conflict(conflict) => {
+                    let condition = write.conditions.get(conflict.index as usize).cloned();
+                    let found = self.model.first_failed(condition.as_slice(), *timestamp);
+                    ensure(found.is_some(), "a conflict is true", || format!("{effects:?} of {done:?}"))?;
+                }
                 Body::ConditionFailed(failed) => {
                     let found = self.model.first_failed(&write.conditions, *timestamp);
                     ensure(found == Some(failed.index as usize), "a failed condition was false", || {
@@ -300,6 +329,7 @@ impl Check<'_> {
                 Outcome::Answered(Reply::Write(WriteOutcome::ConditionFailed {
                     timestamp: told, ..
                 })) => told == timestamp && matches!(effects.body, Body::ConditionFailed(_)),
+                Outcome::Answered(Reply::Write(conflict)) => effects.outcome().as_ref() == Some(conflict),
                 Outcome::Unknown => true,
                 Outcome::Answered(_) | Outcome::Refused(_) => false,
             };

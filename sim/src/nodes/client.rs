@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 use raft::{NodeId, RoleKind};
-use store::effects::{Effects, Record};
+use store::effects::{ClusterVersion, Effects, Record};
 use store::request::{
     Consistency, Operation, Query, Read, Reply, Request, RequestError, Scan, Write, WriteOutcome,
 };
@@ -16,6 +16,7 @@ use super::history::{Done, Outcome};
 use super::host::Host;
 use super::model::{Model, is_invalid};
 use super::plan::Plan;
+use super::transaction::Transaction;
 use super::world::World;
 use crate::kit::{Rng, Violation};
 
@@ -68,6 +69,8 @@ pub struct Client {
     pub(super) hold: Option<(u64, Timestamp)>,
     /// The rest of a scan, with the timestamp to read it at.
     pub(super) rest: Option<(Scan, Timestamp)>,
+    /// The transaction that its requests belong to.
+    pub(super) transaction: Option<Transaction>,
     op: Option<Op>,
     /// Number of requests that were answered.
     done: u64,
@@ -91,6 +94,7 @@ impl Client {
             value: Bytes::new(),
             hold: None,
             rest: None,
+            transaction: None,
             op: None,
             done: 0,
             stopped: false,
@@ -109,7 +113,7 @@ impl Client {
         self.pinned = false;
     }
 
-    /// Stops the client after its current request.
+    /// Stops the client after its current request or transaction.
     pub fn stop(&mut self) {
         self.stopped = true;
     }
@@ -119,9 +123,9 @@ impl Client {
         self.done
     }
 
-    /// Returns whether the client has no request running.
+    /// Returns whether the client has no request or transaction running.
     pub fn is_idle(&self) -> bool {
-        self.op.is_none()
+        self.op.is_none() && self.transaction.is_none()
     }
 
     /// Gives a write the number of the previous one by mistake, if the record of that write identifies its
@@ -148,8 +152,12 @@ impl Client {
             Reply::Session(session) => {
                 (self.session, self.number, self.acknowledged) = (Some(*session), 1, 1)
             }
-            Reply::Write(WriteOutcome::Written { timestamp, .. }) => self.seen = *timestamp,
-            Reply::Settled(_) => {}
+            Reply::Write(
+                WriteOutcome::Written { timestamp, .. } | WriteOutcome::Conflict { timestamp, .. },
+            )
+            | Reply::Begun(timestamp)
+            | Reply::Claimed { timestamp, .. } => self.seen = *timestamp,
+            Reply::Settled(_) | Reply::Step(_) => {}
             Reply::Write(WriteOutcome::ConditionFailed { timestamp, version, value, .. }) => {
                 (self.seen, self.version) = (*timestamp, *version);
                 self.value = value.clone().unwrap_or_default();
@@ -177,7 +185,8 @@ impl Client {
             }
             Reply::Done => match request {
                 Request::CloseSession { session } => self.session = self.session.filter(|own| own != session),
-                _ => self.hold = None,
+                Request::ReleaseHold { .. } => self.hold = None,
+                _ => {}
             },
         }
         if is_numbered(request) {
@@ -208,7 +217,8 @@ impl World {
         if self.clients[client].op.as_ref().is_some_and(|op| op.token.is_none()) {
             return self.attempt(client);
         }
-        if self.clients[client].stopped || !self.clients[client].is_idle() {
+        let state = &self.clients[client];
+        if state.op.is_some() || state.stopped && state.is_idle() {
             return Ok(());
         }
         if self.now < self.idle_until {
@@ -225,6 +235,7 @@ impl World {
         let is_detected = !self.plan.splits || self.clients[client].last_key == key_of(&request);
         let reuses_number = self.rng.client.per_mille(40)
             && is_detected
+            && self.clients[client].transaction.is_none()
             && self.clients[client].reuse_number(&mut request, &self.monitor.model);
         self.moments += 1;
         self.operations += 1;
@@ -265,13 +276,33 @@ impl World {
         let Some(op) = &mut state.op else { return Ok(()) };
         op.attempts += 1;
         op.token = Some(token);
-        let request = match &op.request {
+        let mut request = match &op.request {
             Request::Write(Write { attempt: Some(attempt), .. }) if op.settles => {
                 Request::Settle { attempt: *attempt, key: key_of(&op.request) }
             }
             request => request.clone(),
         };
+        if let Request::Write(write) = &mut request
+            && op.attempts > 1
+        {
+            rng.shuffle(&mut write.operations);
+        }
+        // A second attempt, or the question about the outcome, may arrive while the write is undecided.
+        let rival = match &request {
+            Request::Write(Write { attempt: Some(attempt), .. })
+                if !op.reuses_number && rng.per_mille(self.plan.rivals) =>
+            {
+                op.maybe = true;
+                Some(if rng.coin() {
+                    request.clone()
+                } else {
+                    Request::Settle { attempt: *attempt, key: key_of(&request) }
+                })
+            }
+            _ => None,
+        };
         let anywhere = match &request {
+            Request::Begin => 300,
             Request::Read(Read { consistency: Consistency::Linearizable | Consistency::Latest, .. }) => 300,
             Request::Read(_) if self.monitor.is_split() => 300,
             Request::Read(_) => 700,
@@ -284,6 +315,10 @@ impl World {
         self.waiting.insert(token, client);
         self.queue.push(at, Event::Request { host, token, request: Box::new(request) });
         self.queue.push(self.now + self.plan.patience, Event::GiveUp { client, token });
+        if let Some(rival) = rival {
+            let (at, token) = (at + self.rng.client.below(self.plan.election / 20), self.token());
+            self.queue.push(at, Event::Request { host, token, request: Box::new(rival) });
+        }
         Ok(())
     }
 
@@ -292,7 +327,10 @@ impl World {
         self.waiting.remove(&token);
         let state = &mut self.clients[client];
         let Some(op) = state.op.as_mut().filter(|op| op.token == Some(token)) else { return Ok(()) };
-        op.maybe |= !matches!(op.request, Request::Read(_));
+        op.maybe |= !matches!(
+            op.request,
+            Request::Read(_) | Request::Begin | Request::Claim { .. } | Request::ReleaseClaims { .. }
+        );
         if !state.pinned {
             state.leader = somewhere(&self.hosts, &mut self.rng.client);
         }
@@ -326,7 +364,9 @@ impl World {
 
     fn end(&mut self, client: usize, outcome: Outcome) {
         let Some(op) = self.clients[client].op.take() else { return };
-        let at = self.now + self.rng.client.below(self.plan.think);
+        self.advance_transaction(client, &op.request, &outcome);
+        let think = if self.clients[client].is_idle() { self.plan.think } else { self.plan.think / 8 };
+        let at = self.now + self.rng.client.below(think);
         self.queue.push(at, Event::Wake { client });
         if op.reuses_number {
             // Whatever the answer is, it belongs to none of the executed writes.
@@ -395,6 +435,14 @@ impl World {
             RequestError::OutcomeUnknown => {
                 op.maybe = true;
                 self.again(client)
+            }
+            RequestError::SpansRanges { .. }
+                if self.plan.settings.supported >= ClusterVersion::TRANSACTIONS =>
+            {
+                Err(Violation::new(
+                    "clients are refused for a reason",
+                    format!("client {client} receives: {error}"),
+                ))
             }
             // A recorded outcome comes first, so this also settles all earlier attempts.
             RequestError::SpansRanges { .. } if is_numbered(&op.request) && !op.reuses_number => {

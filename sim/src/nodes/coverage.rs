@@ -121,6 +121,31 @@ marks! {
     SessionsUsed => "ranges: use of sessions reported",
     SessionsForgotten => "ranges: records of sessions dropped",
     ChildCollected => "ranges: replica of a child seen with a GC threshold",
+    SplitBySize => "ranges: split by size",
+    SplitByLoad => "ranges: split by load",
+    Begun => "transactions: begun",
+    Claimed => "transactions: keys claimed",
+    ClaimsReleased => "transactions: claims released",
+    ClaimAbandoned => "transactions: claims abandoned",
+    ClaimExpired => "transactions: claims expired",
+    CommittedInOne => "transactions: commit proposed in one range",
+    CommittedAcross => "transactions: committed over two ranges",
+    CommittedAcrossMany => "transactions: committed over three or more ranges",
+    Conflict => "transactions: conflict",
+    ConflictRecorded => "transactions: conflict recorded in a session",
+    Repeated => "transactions: committed after a repeat",
+    SnapshotTooOld => "transactions: refused, snapshot too old",
+    StartedOver => "transactions: coordinator started over",
+    Waited => "transactions: request waited",
+    WaitedTooLong => "transactions: request waited too long",
+    LockDiscarded => "transactions: lock discarded",
+    LockCleared => "transactions: left lock cleared",
+    LateLock => "transactions: lock laid after its commit",
+    LocksSplit => "transactions: child born with locks",
+    CommitsSplit => "transactions: child born with commit records",
+    StepLate => "transactions: note late",
+    StepTwice => "transactions: note duplicated",
+    LeaderStruck => "transactions: leader crashed or cut off during a commit",
 }
 
 /// Counts of every mark.
@@ -132,6 +157,13 @@ impl Coverage {
         self.add(Mark::DamagedMessage, status.counters.damaged_messages);
         self.add(Mark::ClockJump, status.counters.clock_jumps);
         self.add(Mark::ClockTimeout, status.counters.clock_timeouts);
+        let transactions = &status.counters.transactions;
+        self.add(Mark::CommittedInOne, transactions.commits_in_one_range);
+        self.add(Mark::StartedOver, transactions.restarts);
+        self.add(Mark::Waited, transactions.waits);
+        self.add(Mark::WaitedTooLong, transactions.timeouts);
+        self.add(Mark::LockCleared, transactions.locks_cleared);
+        self.add(Mark::ClaimExpired, transactions.claims_expired);
         for replica in replicas {
             self.hit_if(replica.range != FIRST_RANGE && replica.gc_threshold.0 > 0, Mark::ChildCollected);
             let Counters { elections_won, truncated, .. } = replica.counters;
@@ -148,11 +180,21 @@ impl Coverage {
         self.add(Mark::NoSpace, counters.no_space);
     }
 
-    /// Adds what the ranges have logged on their own.
+    /// Adds what the ranges have logged.
     pub fn add_commands(&mut self, model: &Model) {
         for effects in model.commands.values() {
-            self.hit_if(matches!(effects.body, Body::SessionsUsed(_)), Mark::SessionsUsed);
-            self.hit_if(matches!(effects.body, Body::ForgetSessions(_)), Mark::SessionsForgotten);
+            self.hit(match &effects.body {
+                Body::SessionsUsed(_) => Mark::SessionsUsed,
+                Body::ForgetSessions(_) => Mark::SessionsForgotten,
+                Body::Commit(_, commit) if commit.parts.len() > 1 => Mark::CommittedAcrossMany,
+                Body::Commit(_, commit) if commit.parts.len() == 1 => Mark::CommittedAcross,
+                Body::Conflict(_) => Mark::ConflictRecorded,
+                Body::Resolve { committed: None, .. } => Mark::LockDiscarded,
+                Body::Lock(lock) if model.committed(lock.transaction).is_some_and(|at| at < lock.laid) => {
+                    Mark::LateLock
+                }
+                _ => continue,
+            });
         }
     }
 
@@ -162,12 +204,17 @@ impl Coverage {
             let mark = match (&done.request, &done.outcome) {
                 (_, Outcome::Unknown) => Mark::Unknown,
                 (_, Outcome::Refused(RequestError::SessionExpired { .. })) => Mark::Expired,
+                (Request::Write(_), Outcome::Refused(RequestError::TooOld { .. })) => Mark::SnapshotTooOld,
                 (_, Outcome::Refused(RequestError::TooOld { .. })) => Mark::TooOld,
                 (_, Outcome::Refused(RequestError::InTheFuture { .. })) => Mark::InTheFuture,
                 (_, Outcome::Refused(RequestError::TooStale)) => Mark::TooStale,
                 (_, Outcome::Refused(RequestError::Invalid { .. })) => Mark::Invalid,
                 (_, Outcome::Refused(RequestError::SpansRanges { .. })) => Mark::SpansRanges,
                 (_, Outcome::Refused(_)) => continue,
+                (Request::Begin, _) => Mark::Begun,
+                (Request::Claim { .. }, _) => Mark::Claimed,
+                (Request::ReleaseClaims { .. }, _) => Mark::ClaimsReleased,
+                (_, Outcome::Answered(Reply::Write(WriteOutcome::Conflict { .. }))) => Mark::Conflict,
                 (_, Outcome::Answered(Reply::Write(WriteOutcome::ConditionFailed { .. }))) => {
                     Mark::ConditionFailed
                 }

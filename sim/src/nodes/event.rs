@@ -6,6 +6,7 @@ use store::carrier::ChunkMessage;
 use store::request::{Reply, Request, RequestError};
 use store::store::{BatchSeq, NodeEnvelope};
 
+use super::ambush::Ambush;
 use crate::kit::fault::Blow;
 
 /// A packet between two hosts.
@@ -59,6 +60,8 @@ pub enum Event {
     Split { key: Bytes },
     /// A fault follows the split that a host has applied.
     Blow { host: usize, blow: Blow },
+    /// A fault strikes the range of a key.
+    Ambush { key: Bytes, ambush: Ambush },
     /// A process that has resigned stops.
     Quit { host: usize, process: u64 },
     /// A partition begins, which cuts these directed links.
@@ -105,6 +108,7 @@ impl Event {
             | Event::Fault(_)
             | Event::Split { .. }
             | Event::Blow { .. }
+            | Event::Ambush { .. }
             | Event::Quit { .. }
             | Event::Cut { .. }
             | Event::Mend(_)

@@ -40,6 +40,11 @@ impl World {
         true
     }
 
+    /// Makes a host lose all messages of one range.
+    pub(super) fn cut_off_replica(&mut self, host: usize, range: RangeId, length: u64) {
+        self.filters.push(Filter { traffic: Traffic::Range, range, host, until: self.now + length });
+    }
+
     /// Takes out of an envelope what is lost or late.
     pub(super) fn filter(&mut self, from: usize, to: usize, envelope: &mut NodeEnvelope) {
         self.filters.retain(|filter| filter.until > self.now);

@@ -3,6 +3,7 @@
 use raft::{Configuration, RangeId, Status};
 use store::store::FIRST_RANGE;
 
+use super::client::Client;
 use super::event::Event;
 use super::world::World;
 use crate::kit::{Condition, Violation, Weather};
@@ -38,7 +39,7 @@ impl World {
         let deadline = self.now + self.plan.election * patience;
         self.healing = Some(Healing { since: self.now, deadline, done_before, settling: false });
         self.operator.settle();
-        self.clients.iter_mut().for_each(super::client::Client::unpin);
+        self.clients.iter_mut().for_each(Client::unpin);
         self.free_space()?;
         for host in 0..self.hosts.len() {
             let state = &mut self.hosts[host];
@@ -60,7 +61,7 @@ impl World {
             None if healing.settling => self.done = true,
             None => {
                 healing.settling = true;
-                self.clients.iter_mut().for_each(super::client::Client::stop);
+                self.clients.iter_mut().for_each(Client::stop);
             }
             Some(trouble) if self.now > healing.deadline => {
                 let since = self.plan.end / self.plan.election;
@@ -91,6 +92,11 @@ impl World {
         if let Some(range) = self.unproven() {
             return Some(format!("range {range} has not executed a write"));
         }
+        let starves =
+            |client: &Client| client.transaction.as_ref().is_some_and(|of| of.began <= healing.since);
+        if let Some(client) = self.clients.iter().position(starves) {
+            return Some(format!("the transaction of client {client} has not got through"));
+        }
         let stuck = self.clients.iter().zip(&healing.done_before);
         let stuck = stuck.enumerate().find(|(_, (client, before))| client.done() < *before + PROGRESS);
         stuck.map(|(client, _)| format!("client {client} has not had {PROGRESS} requests answered"))
@@ -102,6 +108,9 @@ impl World {
             return Some(format!("client {client} is waiting for an answer"));
         }
         let Some((_, leader)) = self.leader() else { return Some("there is no leader".to_owned()) };
+        if let Some(range) = self.monitor.range_with_transaction() {
+            return Some(format!("range {range} still has a lock or the record of a commit"));
+        }
         let trouble = match &self.outside {
             Some(outside) => outside.trouble.clone(),
             None => self.wrong_size(&leader),

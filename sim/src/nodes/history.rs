@@ -52,14 +52,18 @@ impl Done {
 pub fn timestamp(reply: &Reply) -> Option<Timestamp> {
     match reply {
         Reply::Write(
-            WriteOutcome::Written { timestamp, .. } | WriteOutcome::ConditionFailed { timestamp, .. },
+            WriteOutcome::Written { timestamp, .. }
+            | WriteOutcome::ConditionFailed { timestamp, .. }
+            | WriteOutcome::Conflict { timestamp, .. },
         )
         | Reply::Value { timestamp, .. }
         | Reply::Page { timestamp, .. }
+        | Reply::Begun(timestamp)
+        | Reply::Claimed { timestamp, .. }
         | Reply::Session(timestamp) => Some(*timestamp),
         Reply::Hold { id } => Some(Timestamp(*id)),
         // The answer to the write itself has the timestamp.
-        Reply::Settled(_) | Reply::Done => None,
+        Reply::Settled(_) | Reply::Step(_) | Reply::Done => None,
     }
 }
 

@@ -47,7 +47,7 @@ impl World {
                 self.operator.ask(op, pick);
                 Ok(true)
             }
-            FaultKind::Transfer { pick } => self.transfer(pick),
+            FaultKind::Transfer { pick } => self.transfer(self.some_range(pick), pick),
             FaultKind::ShortOfSpace { mask, length } => Ok(self.short_of_space(mask, length)),
             FaultKind::Suspend { length } => {
                 self.suspend(length);
@@ -230,8 +230,8 @@ impl World {
         Ok(!struck.is_empty())
     }
 
-    fn transfer(&mut self, pick: u32) -> Result<bool, Violation> {
-        let range = self.some_range(pick);
+    /// Asks the leader of a range to hand it over. Returns true if there is another voter.
+    pub(super) fn transfer(&mut self, range: RangeId, pick: u32) -> Result<bool, Violation> {
         let Some((host, status)) = self.leader_of(range) else { return Ok(false) };
         let voters: Vec<NodeId> = status.configuration.voters().filter(|node| *node != status.node).collect();
         let Some(to) = voters.get((pick >> 8) as usize % voters.len().max(1)) else { return Ok(false) };

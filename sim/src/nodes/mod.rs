@@ -15,9 +15,13 @@
 //!   notes      checks the notes between nodes; probes: requests at the worst moments
 //!   monitor    compares every replica with a reference state machine that no fault affects
 //!   rules      invariants of the logs; check: replays the histories by timestamp on a model map
+//!   transaction  the transactions of clients; atomicity: rules of commits over several ranges;
+//!              ambush: faults in the middle of them
 //!   tails      the parts of the log that leaders keep for followers that catch up
 //! ```
 
+mod ambush;
+mod atomicity;
 mod belonging;
 mod births;
 pub mod check;
@@ -44,6 +48,7 @@ mod shell;
 mod snapshot;
 mod splits;
 mod tails;
+mod transaction;
 mod workload;
 pub(crate) mod world;
 
@@ -72,8 +77,9 @@ impl Simulation for Nodes {
     }
 
     fn is_hunted_in(canary: Canary, seed: u64) -> bool {
-        // The bugs that need several ranges come last.
+        // The bugs that need several ranges come last, and those of transactions last among them.
         Plan::splits(seed) == (canary as usize >= Canary::ClockUnconfirmed as usize)
+            && Plan::has_transactions(seed) == (canary as usize >= Canary::ChangeMissedInFlight as usize)
     }
 
     fn faults(seed: u64) -> Vec<Fault> {

@@ -1,11 +1,13 @@
 //! A model of the stored data: every version ever written, by key and timestamp, including collected ones.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use store::effects::{Body, Effects};
 use store::request::{Condition, Operation, Test, Write};
 use store::timestamp::Timestamp;
+use store::transaction::{Commit, Lock};
 
 /// New values by key; `None` for a removed key.
 pub type Changes = BTreeMap<Bytes, Option<Bytes>>;
@@ -14,6 +16,10 @@ pub type Changes = BTreeMap<Bytes, Option<Bytes>>;
 #[derive(Debug, Default)]
 pub struct Model {
     keys: BTreeMap<Bytes, BTreeMap<Timestamp, Option<Bytes>>>,
+    /// All locks that were ever laid, by transaction.
+    locks: BTreeMap<Timestamp, Vec<Arc<Lock>>>,
+    /// The timestamps of the commits over several ranges, by transaction.
+    commits: BTreeMap<Timestamp, Timestamp>,
     /// The executed commands, by timestamp.
     pub commands: BTreeMap<Timestamp, Effects>,
     /// The timestamp of the first split, which moves all keys out of the first range.
@@ -45,36 +51,61 @@ pub fn is_invalid(write: &Write) -> bool {
 
 /// Returns whether a write names keys on both sides of a boundary.
 pub fn crosses(write: &Write, boundary: &Bytes) -> bool {
-    let mut sides: BTreeSet<bool> =
-        write.conditions.iter().map(|condition| condition.key >= boundary).collect();
-    for operation in &write.operations {
-        match operation {
-            Operation::Put { key, .. } | Operation::Delete { key } => sides.extend([key >= boundary]),
-            Operation::DeleteRange { start, end } => {
-                sides.extend([start >= boundary, start >= boundary || end.is_empty() || end > boundary]);
-            }
+    let mut sides = BTreeSet::new();
+    for keys in
+        write.conditions.iter().map(Condition::keys).chain(write.operations.iter().map(Operation::keys))
+    {
+        sides.insert(keys.start >= boundary);
+        if keys.end.is_some_and(|end| end.is_empty() || end > boundary) {
+            sides.insert(true);
         }
     }
     sides.len() > 1
 }
 
-/// Returns the changes that a command made.
-pub fn changes_of(effects: &Effects) -> Changes {
-    match &effects.body {
-        Body::Written(written) => {
-            written.changes.iter().map(|change| (change.key.clone(), change.value.clone())).collect()
-        }
-        _ => Changes::new(),
-    }
-}
-
 impl Model {
-    /// Adds an applied command.
+    /// Returns the changes that a command made. Those of a commit include the other ranges.
+    pub fn changes_of(&self, effects: &Effects) -> Changes {
+        let (written, commit) = match &effects.body {
+            Body::Written(written) => (written, None),
+            Body::Commit(written, commit) => (written, Some(commit)),
+            _ => return Changes::new(),
+        };
+        let locked =
+            commit.into_iter().flat_map(|commit| self.locks_of(commit)).flat_map(|lock| &lock.changes);
+        written
+            .changes
+            .iter()
+            .chain(locked)
+            .map(|change| (change.key.clone(), change.value.clone()))
+            .collect()
+    }
+
+    /// Returns the locks of a commit, without those that late duplicates have laid.
+    pub fn locks_of(&self, commit: &Commit) -> impl Iterator<Item = &Arc<Lock>> {
+        self.locks.get(&commit.transaction).into_iter().flatten().filter(|lock| lock.laid < commit.timestamp)
+    }
+
+    /// Returns the timestamp at which a transaction over several ranges has committed.
+    pub fn committed(&self, transaction: Timestamp) -> Option<Timestamp> {
+        self.commits.get(&transaction).copied()
+    }
+
+    /// Returns whether a key was set or deleted at exactly this timestamp.
+    pub fn has_version(&self, key: &[u8], at: Timestamp) -> bool {
+        self.keys.get(key).is_some_and(|versions| versions.contains_key(&at))
+    }
+
+    /// Adds an applied command. A commit has to come after its locks.
     pub fn add(&mut self, effects: Effects) {
-        for (key, value) in changes_of(&effects) {
+        for (key, value) in self.changes_of(&effects) {
             self.keys.entry(key).or_default().insert(effects.timestamp, value);
         }
         match &effects.body {
+            Body::Lock(lock) => self.locks.entry(lock.transaction).or_default().push(Arc::clone(lock)),
+            Body::Commit(_, commit) => {
+                self.commits.insert(commit.transaction, effects.timestamp);
+            }
             Body::Split(_) if self.split_at.is_none() => self.split_at = Some(effects.timestamp),
             Body::Split(split) => {
                 self.boundaries.insert(split.key.clone());
@@ -114,6 +145,11 @@ impl Model {
             Test::Absent => found.is_none(),
             Test::ValueIs(value) => found.is_some_and(|(_, found)| found == value),
             Test::VersionIs(version) => found.map_or(Timestamp::ZERO, |(version, _)| version) == *version,
+            Test::Unchanged { since, end } => {
+                let end = end.clone().unwrap_or_else(|| [&condition.key[..], &[0]].concat().into());
+                *since >= at
+                    || self.next_versions(condition.key.clone(), end, *since).all(|version| version > at)
+            }
         }
     }
 

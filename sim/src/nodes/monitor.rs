@@ -13,7 +13,9 @@ use store::range::{Descriptor, RangeState, apply, state_hash};
 use store::replica::Settings;
 use store::request::Place;
 use store::store::FIRST_RANGE;
+use store::transaction::Lock;
 
+use super::atomicity::Promises;
 use super::model::{Model, within};
 use super::rules::Rules;
 use crate::kit::Violation;
@@ -27,7 +29,10 @@ pub struct Monitor {
     pub model: Model,
     /// The references of all ranges.
     pub ranges: BTreeMap<RangeId, Reference>,
-    engine: MemoryEngine,
+    /// The locks that were laid or committed since faults were last aimed at them.
+    pub fresh_locks: Vec<Arc<Lock>>,
+    pub(super) promises: Promises,
+    pub(super) engine: MemoryEngine,
 }
 
 /// Everything that any host has applied of one range.
@@ -99,7 +104,13 @@ impl Reference {
     /// Checks a command against the keys and the members of the range.
     fn command(&mut self, now: u64, effects: &Effects) -> Result<(), Violation> {
         match &effects.body {
-            Body::Written(written) => {
+            Body::Lock(lock) if !lock.changes.iter().all(|change| self.has(&change.key)) => {
+                return Err(broken(
+                    "a range writes only its own keys",
+                    format!("{effects:?} in {:?}", self.descriptor()),
+                ));
+            }
+            Body::Written(written) | Body::Commit(written, _) => {
                 self.written_at = now;
                 if !written.changes.iter().all(|change| self.has(&change.key)) {
                     let detail = format!("{effects:?} in {:?}", self.descriptor());
@@ -128,6 +139,8 @@ impl Monitor {
         Ok(Self {
             rules: Rules::new(settings.session_expiry, &settings.limits, settings.retention),
             model: Model::default(),
+            fresh_locks: Vec::new(),
+            promises: Promises::default(),
             ranges: BTreeMap::from([(FIRST_RANGE, Reference::new(state, Arc::default(), engine.view()))]),
             engine,
         })
@@ -197,6 +210,12 @@ impl Monitor {
                 self.rules.command_of(range, now, &effects)?;
                 if let Some(other) = self.model.commands.get(&effects.timestamp) {
                     return Err(broken("a timestamp has one command", format!("{other:?} and {effects:?}")));
+                }
+                self.check_atomic(range, &effects)?;
+                match &effects.body {
+                    Body::Lock(lock) => self.fresh_locks.push(Arc::clone(lock)),
+                    Body::Commit(_, commit) => self.fresh_locks.extend(self.model.locks_of(commit).cloned()),
+                    _ => {}
                 }
                 self.model.add(effects);
             }

@@ -80,6 +80,7 @@ impl World {
                         self.probe_reads(target);
                     }
                 }
+                Note::Transaction(message) => self.monitor.promises.sent.push((**message).clone()),
                 Note::Alive(_) => self.check_rest(host, to)?,
                 _ => {}
             }

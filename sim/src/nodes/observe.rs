@@ -33,6 +33,8 @@ impl World {
             self.coverage.hit_if(!status.is_born && status.raft.vote.is_some(), Mark::UnbornVoted);
             self.coverage.hit_if(status.is_resting && self.healing.is_none(), Mark::Resting);
         }
+        self.monitor.check_promises()?;
+        self.aim_at_locks();
         if has_changed { self.check_overlap(host, &replicas) } else { Ok(()) }
     }
 
@@ -56,7 +58,7 @@ impl World {
             return Err(Violation::new("applied entries are durable", detail));
         }
         if self.monitor.ranges.len() > ranges {
-            self.split_applied(host);
+            self.split_applied(host, range);
         }
         self.hosts[host].applied.insert(range, index);
         self.trace.note(self.now, [8, host as u64, index.0, term.0], || {

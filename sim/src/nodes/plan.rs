@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use store::carrier;
+use store::effects::ClusterVersion;
 use store::replica::{Compaction, Settings};
 use store::request::Limits;
 use store::snapshot;
@@ -14,6 +15,8 @@ use crate::kit::{Rng, Weather, core_settings};
 const MILLI: u64 = 1_000_000;
 /// Room for the entry of a split, which names all members.
 const SPLIT_BYTES: usize = 500;
+/// Every schedule has at least this many faults.
+const LEAST_FAULTS: usize = 6;
 
 /// The parameters of a run, all fixed before it begins. Times are in nanoseconds.
 #[derive(Clone, Debug)]
@@ -48,6 +51,16 @@ pub struct Plan {
     pub keys: usize,
     /// Share of reads among the requests, in parts per thousand.
     pub reads: u64,
+    /// Share of transactions among the things that clients do, in parts per thousand.
+    pub transactions: u64,
+    /// Share of writes whose keys are drawn from all ranges, in parts per thousand.
+    pub spanning: u64,
+    /// Share of numbered writes that race with a duplicate or with `Settle`, in parts per thousand.
+    pub rivals: u64,
+    /// Share of the steps of transactions that a fault is aimed at, in parts per thousand.
+    pub ambushes: u64,
+    /// Share of the notes about transactions that are late or duplicated, in parts per thousand.
+    pub late_steps: u64,
     /// Share of clients that always ask the same node, in parts per thousand.
     pub pinned: u64,
     /// Share of requests that go to an arbitrary node, in parts per thousand.
@@ -77,6 +90,12 @@ impl Plan {
         seed % 2 == 1
     }
 
+    /// Returns whether the clients of a seed run transactions.
+    #[must_use]
+    pub fn has_transactions(seed: u64) -> bool {
+        seed % 4 >= 2
+    }
+
     /// Draws the plan of `seed`.
     #[must_use]
     pub fn draw(seed: u64) -> Plan {
@@ -101,8 +120,39 @@ impl Plan {
                 rng.pick(&[None, None, None, Some(Blow::PowerLoss), Some(Blow::Strand)]),
             );
             plan.add_split(at, RangeFault::Split { count, then }, rng);
+            plan.settings.split_bytes = rng.pick(&[0, 0, 0, 0, 0, 0, 300, 1_000]);
+            plan.settings.split_requests_per_second = u64::from(plan.settings.split_bytes == 0 && rng.coin());
+        }
+        let rng = &mut Rng::new(seed, 14);
+        if Plan::has_transactions(seed) {
+            plan.add_transactions(rng);
+        } else if plan.splits && rng.per_mille(200) {
+            // Such a cluster refuses writes over several ranges.
+            plan.settings.supported = ClusterVersion::RANGES;
         }
         plan
+    }
+
+    fn add_transactions(&mut self, rng: &mut Rng) {
+        self.transactions = rng.pick(&[150, 400, 800]);
+        self.spanning = rng.pick(&[400, 900]);
+        self.rivals = rng.pick(&[0, 100, 300]);
+        self.ambushes = rng.pick(&[0, 10, 30, 80]);
+        self.late_steps = rng.pick(&[0, 50, 250]);
+        self.pinned /= 3;
+        if self.splits {
+            self.keys = self.keys.max(rng.pick(&[4, 8]));
+            // A commit needs the clock and several leaders at once, which a full schedule rarely leaves.
+            let (kept, mut number) = (rng.pick(&[0, 400, 1_000]), 0);
+            rng.shuffle(&mut self.faults);
+            self.faults.retain(|fault| {
+                number += 1;
+                number <= LEAST_FAULTS
+                    || rng.per_mille(kept)
+                    || matches!(fault.kind, FaultKind::Ranges { fault: RangeFault::Split { .. }, .. })
+            });
+            self.faults.sort_by_key(|fault| fault.at);
+        }
     }
 
     /// Adds splits to the schedule.
@@ -151,6 +201,11 @@ impl Plan {
             clients: rng.range(3, 6) as usize,
             keys: rng.range(2, 8) as usize,
             reads: rng.pick(&[200, 400, 600]),
+            transactions: 0,
+            spanning: 80,
+            rivals: 0,
+            ambushes: 0,
+            late_steps: 0,
             pinned: rng.pick(&[0, 300, 600]),
             stray: rng.pick(&[20, 100, 400]),
             late: rng.pick(&[0, 10, 80]),
@@ -202,6 +257,8 @@ fn settings(rng: &mut Rng, election: u64) -> Settings {
         catch_up_bytes_per_second: rng.pick(&[Some(10_000), Some(1_000_000), None]),
         reserve_bytes: 1 << 20,
         sweep_versions: rng.pick(&[1, 2, 5, 1_000]),
+        split_bytes: 0,
+        split_requests_per_second: 0,
         ..Settings::default()
     }
 }

@@ -7,11 +7,13 @@ use bytes::Bytes;
 use raft::{LogIndex, RangeId, Term};
 use store::note::{Note, Question, QuestionId};
 use store::request::{
-    Condition, Consistency, Operation, Query, Read, Reply, Request, RequestError, Test, Write,
+    Condition, Consistency, Operation, Query, Read, Reply, Request, RequestError, Test, Write, WriteOutcome,
 };
 use store::store::FIRST_RANGE;
 use store::timestamp::Timestamp;
+use store::transaction::{Lock, Message, Step};
 
+use super::check::ensure;
 use super::coverage::Mark;
 use super::event::{Content, Event};
 use super::history::{Done, Outcome, timestamp};
@@ -33,6 +35,10 @@ enum Expected {
     Applied(LogIndex),
     /// The answer to an earlier attempt.
     Same(Reply),
+    /// The range has committed an entry at or above this timestamp, so no successor of its leader was in office before.
+    Proven(RangeId, Timestamp),
+    /// Nothing is written, because the snapshot is below the GC threshold.
+    Unwritten,
 }
 
 /// The requests whose answers are checked.
@@ -41,6 +47,8 @@ pub struct Probes {
     expected: BTreeMap<u64, Expected>,
     /// The key of each plain get, the timestamp of its answer, and the last one issued before it arrived.
     gets: Vec<(Bytes, Timestamp, Timestamp)>,
+    /// The key of each plain get, the timestamp of its answer, and the version that it found.
+    found: Vec<(Bytes, Timestamp, Option<Timestamp>)>,
 }
 
 impl World {
@@ -67,13 +75,47 @@ impl World {
         self.probe(host, Request::CatchUp);
     }
 
+    /// Sometimes reads a locked key, or asks a range about a transaction that only a successor of its leader could know.
+    pub(super) fn probe_lock(&mut self, lock: &Lock) {
+        let Some(change) = lock.changes.first().filter(|_| self.rng.client.per_mille(300)) else { return };
+        if let Some((host, _)) = self.leader_of(self.monitor.range_of(&change.key)) {
+            let query = Query::Get { key: change.key.clone() };
+            self.probe(host, Request::Read(Read { query, consistency: Consistency::Latest }));
+        }
+        let (range, issued) = (self.monitor.range_of(self.rng.client.pick(&KEYS)), self.issued());
+        if self.rng.client.per_mille(200)
+            && let Some((host, _)) = self.leader_of(range)
+        {
+            let step = if self.rng.client.coin() {
+                Step::Inquire { aborts: false }
+            } else {
+                Step::Resolve(Some(issued))
+            };
+            let to = self.monitor.ranges[&range].descriptor().start.clone();
+            // The timestamp of an entry is the id of no transaction.
+            let message = Message { transaction: lock.laid, from: lock.anchor.clone(), to, step };
+            let token = self.probe(host, Request::Step(Box::new(message)));
+            self.probes.expected.insert(token, Expected::Proven(range, issued));
+        }
+    }
+
+    /// Returns whether a condition on one key reaches back beyond the GC threshold of its range.
+    fn is_too_old(&self, condition: &Condition) -> bool {
+        let Test::Unchanged { since, end: None } = condition.test else { return false };
+        since < self.monitor.ranges[&self.monitor.range_of(&condition.key)].state.gc_threshold()
+    }
+
     /// Sends a host that has just been paused a write whose condition never holds.
     pub(super) fn probe_condition(&mut self, host: usize) {
         let key = Bytes::from_static(KEYS[0]);
         let conditions = vec![Condition { key: key.clone(), test: Test::ValueIs(Bytes::new()) }];
         self.probe(
             host,
-            Request::Write(Write { conditions, operations: vec![Operation::Delete { key }], attempt: None }),
+            Request::Write(Write {
+                conditions,
+                operations: vec![Operation::Delete { key }],
+                ..Write::default()
+            }),
         );
     }
 
@@ -96,9 +138,10 @@ impl World {
             }
             _ => None,
         });
-        if let Some((write, reply)) = separated
+        if let Some((mut write, reply)) = separated
             && let Some((host, _)) = self.leader_of(self.monitor.range_of(write.first_key()))
         {
+            write.operations.reverse();
             let token = self.probe(host, Request::Write(write));
             self.probes.expected.insert(token, Expected::Same(reply));
         }
@@ -110,12 +153,15 @@ impl World {
             Request::Settle { attempt, .. } => return self.monitor.rules.arrived(attempt),
             Request::Write(write) => match &write.attempt {
                 Some(attempt) => return self.monitor.rules.arrived(attempt),
+                None if write.conditions.iter().any(|condition| self.is_too_old(condition)) => {
+                    Expected::Unwritten
+                }
                 None if !self.monitor.is_split() => Expected::InOffice(self.monitor.first().term()),
                 None => Expected::Fresh(self.issued()),
             },
-            Request::Read(Read { consistency: Consistency::Linearizable, .. }) => {
-                Expected::Fresh(self.issued())
-            }
+            Request::Read(Read { consistency: Consistency::Linearizable, .. })
+            | Request::Begin
+            | Request::Claim { .. } => Expected::Fresh(self.issued()),
             Request::Read(Read { consistency: Consistency::Latest, query: Query::Get { key } }) => {
                 let range = self.monitor.range_of(key);
                 Expected::Latest(key.clone(), self.issued(), range, self.monitor.ranges[&range].term())
@@ -123,7 +169,7 @@ impl World {
             Request::CatchUp => Expected::Applied(self.monitor.first().last()),
             _ => return,
         };
-        if self.monitor.is_split() || matches!(expected, Expected::InOffice(_)) {
+        if self.monitor.is_split() || matches!(expected, Expected::InOffice(_) | Expected::Unwritten) {
             self.probes.expected.insert(token, expected);
         }
     }
@@ -144,6 +190,14 @@ impl World {
                 self.coverage.hit(Mark::RetriedAcrossSplit);
                 (first == reply, same)
             }
+            (Expected::Proven(range, issued), Ok(_)) => {
+                let applied = self.replica(host, *range).map(|status| status.applied.timestamp);
+                (applied >= Some(*issued), "only a log proves that a transaction is unknown")
+            }
+            (Expected::Unwritten, Ok(reply)) => (
+                !matches!(reply, Reply::Write(WriteOutcome::Written { .. })),
+                "no snapshot below the GC threshold commits",
+            ),
             (Expected::Fresh(issued), Ok(reply)) => {
                 (timestamp(reply) >= Some(*issued), "a timestamp is issued after its request arrived")
             }
@@ -154,6 +208,13 @@ impl World {
                 (self.applied(host, FIRST_RANGE) >= *index, "a node that has caught up lacks nothing")
             }
             (Expected::Latest(key, issued, range, term), Ok(reply)) => {
+                if let Reply::Value { timestamp, found } = reply {
+                    self.probes.found.push((
+                        key.clone(),
+                        *timestamp,
+                        found.as_ref().map(|found| found.version),
+                    ));
+                }
                 self.probes.gets.push((key.clone(), timestamp(reply).unwrap_or_default(), *issued));
                 (!self.is_before(host, *range, *term), "a deposed leader answers no read")
             }
@@ -171,6 +232,12 @@ impl World {
     /// Checks the plain gets, once all writes are known.
     pub(super) fn check_gets(&self) -> Result<(), Violation> {
         let model = &self.monitor.model;
+        for (key, at, found) in &self.probes.found {
+            let expected = model.get(key, *at).map(|(version, _)| version);
+            ensure(*found == expected, "a read shows the state at its timestamp", || {
+                format!("{key:?} at {at:?} has the version {expected:?}, not {found:?}")
+            })?;
+        }
         match self
             .probes
             .gets

@@ -161,9 +161,14 @@ impl Rules {
             Body::Tick
             | Body::Written(_)
             | Body::ConditionFailed(_)
+            | Body::Conflict(_)
             | Body::GivenUp(_)
             | Body::ForgetSessions(_)
             | Body::Followed { .. }
+            | Body::Lock(_)
+            | Body::Commit(..)
+            | Body::Resolve { .. }
+            | Body::ForgetCommits(_)
             | Body::SetClusterVersion { .. } => {}
             _ => return broken("a command is in the right kind of range"),
         }
@@ -251,12 +256,18 @@ impl Rules {
                     }
                 }
             }
-            Body::ForgetSessions(_) | Body::Followed { .. } => {
+            Body::ForgetSessions(_)
+            | Body::Followed { .. }
+            | Body::Lock(_)
+            | Body::Commit(..)
+            | Body::Resolve { .. }
+            | Body::ForgetCommits(_) => {
                 return broken("a command is in the right kind of range", format!("{:?}", effects.body));
             }
             Body::Tick
             | Body::Written(_)
             | Body::ConditionFailed(_)
+            | Body::Conflict(_)
             | Body::GivenUp(_)
             | Body::SetPolicy { .. }
             | Body::SetClusterVersion { .. } => {}

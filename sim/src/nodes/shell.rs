@@ -217,6 +217,7 @@ impl World {
         }
         self.check_sent(host, target, &envelope)?;
         self.filter(host, target, &mut envelope);
+        self.disturb_steps(host, target, &mut envelope);
         let bulk = envelope.envelope.messages.iter().any(|message| matches!(message.body, Body::Append(_)));
         if bulk && self.healing.is_none() && self.plan.wire_flips > 0 {
             let flips = self.rng.net.below(self.plan.wire_flips) == 0;

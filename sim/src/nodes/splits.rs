@@ -3,8 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use store::request::{Reply, Request, RequestError};
+use raft::RangeId;
+use store::request::{LOWEST_KEY, Reply, Request, RequestError};
 
+use super::ambush::Ambush;
 use super::coverage::Mark;
 use super::event::Event;
 use super::workload::KEYS;
@@ -33,11 +35,16 @@ impl World {
     pub(super) fn want_splits(&mut self, count: usize, then: Option<Blow>, pick: u32) {
         let keys = KEYS.iter().chain(&BETWEEN).cycle().skip(pick as usize % (KEYS.len() + BETWEEN.len()));
         for key in keys.step_by(3).take(count).map(|key| Bytes::from_static(key)) {
-            if self.splits.wanted.insert(key.clone()) {
-                self.queue.push(self.now, Event::Split { key });
-            }
+            self.want_split(key);
         }
         self.splits.blows.extend(then);
+    }
+
+    /// Asks for a split at a key.
+    pub(super) fn want_split(&mut self, key: Bytes) {
+        if self.splits.wanted.insert(key.clone()) {
+            self.queue.push(self.now, Event::Split { key });
+        }
     }
 
     /// Sends the request for a split, again and again until it is acknowledged.
@@ -81,11 +88,29 @@ impl World {
         }
     }
 
-    /// A host is the first to apply a split.
-    pub(super) fn split_applied(&mut self, host: usize) {
+    /// A host is the first to apply a split of `parent`.
+    pub(super) fn split_applied(&mut self, host: usize, parent: RangeId) {
+        let key = self.monitor.ranges[&parent].descriptor().end.clone();
+        let child = &self.monitor.ranges[&self.monitor.range_of(&key)].state;
+        self.coverage.hit_if(child.locks().iter().len() > 0, Mark::LocksSplit);
+        self.coverage.hit_if(!child.commits().is_empty(), Mark::CommitsSplit);
+        if key != LOWEST_KEY && !self.splits.wanted.contains(&key) {
+            self.coverage.hit(if self.plan.settings.split_bytes > 0 {
+                Mark::SplitBySize
+            } else {
+                Mark::SplitByLoad
+            });
+        }
+        // Ranges whose leaders share a node send no notes to each other.
+        if self.plan.transactions > 0 && self.rng.fault.per_mille(700) {
+            let at = self.now + self.rng.fault.below(self.plan.election);
+            self.queue.push(at, Event::Ambush { key, ambush: Ambush::Transfer });
+        }
+
         self.coverage.hit(Mark::Split);
         self.coverage.hit_if(self.monitor.children().count() > MANY, Mark::ManyRanges);
         if let Some(blow) = self.splits.blows.pop() {
+            self.coverage.hit_if(blow == Blow::PowerLoss && self.healing.is_none(), Mark::PowerLossAtSplit);
             let sync = self.plan.sync + self.plan.sync_jitter;
             let most = if blow == Blow::Strand {
                 0
@@ -96,7 +121,7 @@ impl World {
         }
     }
 
-    /// A fault strikes shortly after `host` has applied a split.
+    /// A fault strikes shortly after `host` has applied a split, or taken a step of a transaction.
     pub(super) fn blow(&mut self, host: usize, blow: Blow) -> Result<(), Violation> {
         if self.healing.is_some() || self.watch.is_some() || !self.hosts[host].is_live() {
             return Ok(());
@@ -105,10 +130,7 @@ impl World {
         let (down, length) =
             (self.rng.fault.below(election / 2), self.rng.fault.range(election, election * 4));
         let hit = match blow {
-            Blow::PowerLoss => {
-                self.coverage.hit(Mark::PowerLossAtSplit);
-                self.carry_out(FaultKind::CrashMany { mask: u32::MAX, down })?
-            }
+            Blow::PowerLoss => self.carry_out(FaultKind::CrashMany { mask: u32::MAX, down })?,
             Blow::Crash => self.carry_out(FaultKind::CrashMany { mask: 1 << host, down })?,
             Blow::Strand => {
                 let other = self.victims().into_iter().rfind(|other| *other != host).unwrap_or(host);
@@ -124,7 +146,7 @@ impl World {
         };
         self.injected += u64::from(hit);
         self.trace.note(self.now, [24, host as u64, u64::from(hit), 0], || {
-            format!("fault after the split on h{host}: {blow:?}, {hit}")
+            format!("aimed fault on h{host}: {blow:?}, {hit}")
         });
         Ok(())
     }

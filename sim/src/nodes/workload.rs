@@ -14,11 +14,13 @@ use crate::kit::Rng;
 /// Keys whose order a careless encoding would not preserve.
 pub const KEYS: [&[u8]; 8] = [b"a", b"b", b"b\0", b"b\0\xff", b"c", b"\xff", b"\xff\xff", b"d"];
 
-fn key(rng: &mut Rng, keys: &[&'static [u8]]) -> Bytes {
+/// Draws a key.
+pub fn key(rng: &mut Rng, keys: &[&'static [u8]]) -> Bytes {
     Bytes::from_static(rng.pick(keys))
 }
 
-fn range(rng: &mut Rng, keys: &[&'static [u8]]) -> (Bytes, Bytes) {
+/// Draws the bounds of a span.
+pub fn range(rng: &mut Rng, keys: &[&'static [u8]]) -> (Bytes, Bytes) {
     let mut bound = || if rng.per_mille(250) { Bytes::new() } else { key(rng, keys) };
     let (one, other) = (bound(), bound());
     if one > other && !other.is_empty() { (other, one) } else { (one, other) }
@@ -27,10 +29,13 @@ fn range(rng: &mut Rng, keys: &[&'static [u8]]) -> (Bytes, Bytes) {
 impl World {
     /// Chooses the next request of a client.
     pub(super) fn choose(&mut self, client: usize) -> Option<Request> {
+        if let Some(request) = self.continue_transaction(client) {
+            return Some(request);
+        }
         if let Some(range) = self.unproven() {
             let key = self.monitor.ranges[&range].descriptor().start.clone();
             let operations = vec![Operation::Put { key, value: self.clients[client].next_value() }];
-            return Some(Request::Write(Write { conditions: Vec::new(), operations, attempt: None }));
+            return Some(Request::Write(Write { operations, ..Write::default() }));
         }
         let rng = &mut self.rng.client;
         if let Some((scan, timestamp)) = self.clients[client].rest.take()
@@ -52,6 +57,13 @@ impl World {
                 return Some(Request::CloseSession { session });
             }
         }
+        if rng.per_mille(self.plan.transactions) {
+            if rng.per_mille(100) {
+                return Some(Request::Write(self.write_out_of_time(client)));
+            }
+            self.begin_transaction(client);
+            return self.continue_transaction(client);
+        }
         let pinned = self.clients[client].pinned;
         let reads = self.rng.client.per_mille(if pinned { self.plan.reads / 4 } else { self.plan.reads });
         Some(if reads { Request::Read(self.read(client)) } else { Request::Write(self.write(client)) })
@@ -70,16 +82,17 @@ impl World {
         }
     }
 
-    /// Returns the span for the keys of a write. Few writes ignore the ranges, because most of those are refused.
+    /// Returns the span for the keys of a write: that of one range, or of all.
     fn span_of_write(&mut self) -> Descriptor {
-        if !self.monitor.is_split() || self.rng.client.per_mille(80) {
+        if !self.monitor.is_split() || self.rng.client.per_mille(self.plan.spanning) {
             return Descriptor::whole();
         }
         let range = self.monitor.range_of(self.rng.client.pick(&KEYS[..self.plan.keys]));
         self.monitor.ranges[&range].descriptor().clone()
     }
 
-    fn write(&mut self, client: usize) -> Write {
+    /// Draws a write that depends on no snapshot.
+    pub(super) fn write(&mut self, client: usize) -> Write {
         let span = self.span_of_write();
         let keys = KEYS[..self.plan.keys].iter().copied().filter(|key| within(key, &span.start, &span.end));
         let keys = &keys.collect::<Vec<_>>();
@@ -133,7 +146,7 @@ impl World {
             }
             Attempt { session, number: state.number, acknowledged_below: state.acknowledged }
         });
-        Write { conditions, operations, attempt }
+        Write { conditions, operations, attempt, priority: None }
     }
 
     fn read(&mut self, client: usize) -> Read {

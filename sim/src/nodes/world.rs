@@ -190,6 +190,7 @@ impl World {
         self.coverage.add_commands(&self.monitor.model);
         let (model, limits) = (&self.monitor.model, &self.plan.settings.limits);
         self.checked = Check { failures_recorded: true, history: &self.history, model, limits }.run()?;
+        self.monitor.check_commits()?;
         self.check_gets()
     }
 
@@ -233,6 +234,7 @@ impl World {
             Event::Fault(number) => self.inject(number),
             Event::Split { key } => self.split(key),
             Event::Blow { host, blow } => self.blow(host, blow),
+            Event::Ambush { key, ambush } => self.ambush(&key, ambush),
             Event::Quit { host, process } => self.quit(host, process),
             Event::Cut { pairs, length } => self.cut(pairs, length),
             Event::Mend(pairs) => self.mend(&pairs),

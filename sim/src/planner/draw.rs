@@ -45,6 +45,7 @@ impl Draw {
         plan.voters = 1;
         plan.learners = 0;
         plan.hosts = HOSTS;
+        plan.transactions = 50;
         plan.clients = rng.range(2, 3) as usize;
         plan.think = rng.pick(&[20, 60, 150]) * MILLI;
         plan.patience = rng.pick(&[election / 2, election, election * 2]);
