@@ -23,7 +23,8 @@ impl Audience {
             (
                 "kvcluster.v1.Kv",
                 "Get" | "Put" | "ConditionalPut" | "Delete" | "DeleteRange" | "Scan" | "Write"
-                | "OpenSession" | "Settle" | "CloseSession" | "Hold" | "ReleaseHold" | "Batch",
+                | "OpenSession" | "Settle" | "CloseSession" | "Hold" | "ReleaseHold" | "Begin" | "Claim"
+                | "ReleaseClaims" | "Batch",
             )
             | ("kvcluster.v1.Cluster", "GetRoutes") => Self::Clients,
             ("kvcluster.v1.Cluster", "GetCluster")

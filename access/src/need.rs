@@ -2,6 +2,7 @@
 
 use proto::admin::v1::Verb;
 use proto::v1::batch_item::Request;
+use proto::v1::condition::Test;
 use proto::v1::operation::Kind;
 
 use crate::canary::{Canary, planted};
@@ -36,23 +37,31 @@ pub fn verb_name(verb: Verb) -> &'static str {
     }
 }
 
+/// Returns the need for a right on one key, or on a span if there is an end.
+fn on_keys<'a>(verb: Verb, key: &'a [u8], end: Option<&'a [u8]>) -> Need<'a> {
+    end.map_or(Need::Key(verb, key), |end| Need::Range(verb, key, end))
+}
+
 /// Passes everything that a request needs to `check`, until that fails.
 pub(crate) fn each<E>(request: &Request, check: impl Fn(Need<'_>) -> Result<(), E>) -> Result<(), E> {
-    // A condition that fails returns the value of its key.
-    let condition = |key: &[u8]| {
-        if planted(Canary::ConditionUnchecked) { Ok(()) } else { check(Need::Key(Verb::Read, key)) }
+    // A condition that fails returns the value of its key, or names a key of its span.
+    let condition = |key: &[u8], end: Option<&[u8]>| {
+        if planted(Canary::ConditionUnchecked) { Ok(()) } else { check(on_keys(Verb::Read, key, end)) }
     };
     match request {
         Request::Get(get) => check(Need::Key(Verb::Read, &get.key)),
         Request::Scan(scan) => check(Need::Range(Verb::Read, &scan.start, &scan.end)),
         Request::Put(put) => check(Need::Key(Verb::Write, &put.key)),
         Request::ConditionalPut(put) => {
-            check(Need::Key(Verb::Write, &put.key)).and_then(|()| condition(&put.key))
+            check(Need::Key(Verb::Write, &put.key)).and_then(|()| condition(&put.key, None))
         }
         Request::Delete(delete) => check(Need::Key(Verb::Write, &delete.key)),
         Request::DeleteRange(delete) => check(Need::Range(Verb::Write, &delete.start, &delete.end)),
         Request::Write(write) => {
-            write.conditions.iter().try_for_each(|tested| condition(&tested.key))?;
+            write.conditions.iter().try_for_each(|tested| match &tested.test {
+                Some(Test::Unchanged(read)) => condition(&tested.key, read.end.as_deref()),
+                _ => condition(&tested.key, None),
+            })?;
             write.operations.iter().filter_map(|operation| operation.kind.as_ref()).try_for_each(|kind| {
                 check(match kind {
                     Kind::Put(put) => Need::Key(Verb::Write, &put.key),
@@ -63,7 +72,12 @@ pub(crate) fn each<E>(request: &Request, check: impl Fn(Need<'_>) -> Result<(), 
             // Even an empty write can ask for an outcome in a session.
             check(SESSION)
         }
-        Request::OpenSession(_) | Request::Settle(_) | Request::CloseSession(_) => check(SESSION),
+        // Even a shared claim makes writers wait.
+        Request::Claim(claim) => check(on_keys(Verb::Write, &claim.key, claim.end.as_deref())),
+        Request::ReleaseClaims(release) => check(Need::Key(Verb::Write, &release.key)),
+        Request::Begin(_) | Request::OpenSession(_) | Request::Settle(_) | Request::CloseSession(_) => {
+            check(SESSION)
+        }
         Request::Hold(_) | Request::ReleaseHold(_) => check(Need::AnyOf(&[Verb::Read])),
     }
 }

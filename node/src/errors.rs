@@ -67,7 +67,7 @@ pub(crate) fn wrong_cluster(cluster_id: String) -> ErrorDetail {
 
 /// A write has keys on both sides of a split, whose key the caller may not read.
 pub(crate) fn spans_hidden_split() -> ErrorDetail {
-    let message = "the keys of the write are in several ranges: send one write for each range";
+    let message = "the keys of the write are in several ranges: upgrade all members first";
     ErrorDetail { spans_ranges: Some(Box::default()), ..invalid(message) }
 }
 

@@ -108,9 +108,6 @@ impl Client {
                 ) => {
                     maybe |= !matches!(request, Request::Read(_));
                 }
-                Err(Failure::SpansRanges(boundary)) => {
-                    return Outcome::Refused(RequestError::SpansRanges { boundary });
-                }
                 Err(Failure::Reported(kind)) => return refused(request, maybe, kind),
             }
             let repeatable = matches!(request, Request::Write(Write { attempt: Some(_), .. }));
@@ -208,7 +205,7 @@ impl Client {
             number,
             acknowledged_below: number,
         });
-        Write { conditions, operations, attempt }
+        Write { conditions, operations, attempt, priority: None }
     }
 
     fn condition(&mut self) -> Condition {

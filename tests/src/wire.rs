@@ -1,6 +1,5 @@
 //! Converts between protobuf messages and the request and reply types that the checkers use.
 
-use bytes::Bytes;
 use prost::Message;
 use proto::v1;
 use proto::v1::condition::Test as AskedTest;
@@ -21,8 +20,6 @@ use tonic::{ConnectError, Status};
 pub(crate) enum Failure {
     /// The node answered with an error.
     Reported(Kind),
-    /// The write has keys on both sides of the split at this key.
-    SpansRanges(Bytes),
     /// The node could not be reached, so the request was not sent.
     NotSent,
     /// The connection broke, so the outcome is unknown.
@@ -32,19 +29,12 @@ pub(crate) enum Failure {
 /// Returns the error detail of a gRPC status, if it has one.
 #[must_use]
 pub fn refusal(status: &Status) -> Option<Kind> {
-    detail(status)?.kind
-}
-
-fn detail(status: &Status) -> Option<v1::ErrorDetail> {
     let rich = tonic_types::Status::decode(status.details()).ok()?;
-    v1::ErrorDetail::decode(rich.details.first()?.value.as_slice()).ok()
+    v1::ErrorDetail::decode(rich.details.first()?.value.as_slice()).ok()?.kind
 }
 
 impl From<Status> for Failure {
     fn from(status: Status) -> Self {
-        if let Some(spans) = detail(&status).and_then(|detail| detail.spans_ranges) {
-            return Self::SpansRanges(spans.boundary);
-        }
         if let Some(kind) = refusal(&status) {
             return Self::Reported(kind);
         }
@@ -124,6 +114,7 @@ fn wire_write(write: Write) -> v1::WriteRequest {
         conditions: write.conditions.into_iter().map(condition).collect(),
         operations: write.operations.into_iter().map(operation).collect(),
         attempt: write.attempt.map(wire_attempt),
+        priority: write.priority.map(|priority| v1::Priority { age: priority.age.0, id: priority.id }),
         keyspace: String::new(),
     }
 }
@@ -138,6 +129,7 @@ fn condition(Condition { key, test }: Condition) -> v1::Condition {
         Test::Absent => AskedTest::Exists(false),
         Test::ValueIs(value) => AskedTest::Value(value),
         Test::VersionIs(version) => AskedTest::Version(version.0),
+        Test::Unchanged { since, end } => AskedTest::Unchanged(v1::Unchanged { since: since.0, end }),
     };
     v1::Condition { key, test: Some(test) }
 }
@@ -157,7 +149,10 @@ fn outcome(reply: v1::WriteResponse) -> WriteOutcome {
     let timestamp = Timestamp(reply.timestamp);
     match reply.failure {
         None => WriteOutcome::Written { timestamp, deleted: reply.deleted },
-        Some(v1::ConditionFailure { index, current }) => WriteOutcome::ConditionFailed {
+        Some(v1::ConditionFailure { index, conflict: Some(v1::Conflict { key, version }), .. }) => {
+            WriteOutcome::Conflict { timestamp, index, key, version: Timestamp(version) }
+        }
+        Some(v1::ConditionFailure { index, current, conflict: None }) => WriteOutcome::ConditionFailed {
             timestamp,
             index,
             version: Timestamp(current.as_ref().map_or(0, |current| current.version)),

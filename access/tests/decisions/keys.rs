@@ -54,7 +54,21 @@ pub(crate) fn a_request_passes_exactly_if_all_its_keys_are_granted() {
             })
         };
         let (reads, writes) = (may(Verb::Read, &one), may(Verb::Write, &one));
+        let claim =
+            |end| Request::Claim(ClaimRequest { key: key(), end, shared: true, ..Default::default() });
+        let unchanged = |end| {
+            let test = Some(condition::Test::Unchanged(Unchanged { since: 1, end }));
+            Request::Write(WriteRequest {
+                conditions: vec![Condition { key: key(), test }],
+                ..Default::default()
+            })
+        };
         let cases = [
+            (unchanged(None), reads),
+            (unchanged(Some(end())), may_all(Verb::Read)),
+            (claim(None), writes),
+            (claim(Some(end())), may_all(Verb::Write)),
+            (Request::ReleaseClaims(ReleaseClaimsRequest { key: key(), ..Default::default() }), writes),
             (get(key()), reads),
             (
                 Request::Scan(ScanRequest { start: key(), end: end(), ..Default::default() }),

@@ -13,6 +13,7 @@ use store::request::{
     Versioned, Write, WriteOutcome,
 };
 use store::timestamp::Timestamp;
+use store::transaction::{Access, Keys, Priority};
 
 use super::method::Method;
 use crate::errors::invalid;
@@ -70,6 +71,9 @@ pub(super) fn request(request: ProtoRequest) -> Result<Request, Refused> {
                     "condition.key is not empty: the condition always applies to the key of the request",
                 ));
             }
+            if let Some(ProtoTest::Unchanged(_)) = asked.test {
+                return Err(invalid("ConditionalPut cannot test unchanged: use Write"));
+            }
             let condition = Condition { key: put.key.clone(), test: test(asked.test)? };
             let operation = Operation::Put { key: put.key, value: put.value };
             write(vec![condition], vec![operation], put.attempt)
@@ -88,7 +92,25 @@ pub(super) fn request(request: ProtoRequest) -> Result<Request, Refused> {
             no_keyspace(&asked.keyspace)?;
             let conditions = asked.conditions.into_iter().map(condition).collect::<Result<_, _>>()?;
             let operations = asked.operations.into_iter().map(operation).collect::<Result<_, _>>()?;
-            write(conditions, operations, asked.attempt)
+            let priority = asked.priority.map(priority).transpose()?;
+            Request::Write(Write { conditions, operations, attempt: asked.attempt.map(attempt), priority })
+        }
+        ProtoRequest::Begin(begin) => {
+            no_keyspace(&begin.keyspace)?;
+            Request::Begin
+        }
+        ProtoRequest::Claim(claim) => {
+            no_keyspace(&claim.keyspace)?;
+            let access =
+                Access { keys: Keys { start: claim.key, end: claim.end }, is_exclusive: !claim.shared };
+            Request::Claim { priority: priority(claim.priority.unwrap_or_default())?, access }
+        }
+        ProtoRequest::ReleaseClaims(release) => {
+            no_keyspace(&release.keyspace)?;
+            Request::ReleaseClaims {
+                priority: priority(release.priority.unwrap_or_default())?,
+                key: release.key,
+            }
         }
         ProtoRequest::OpenSession(open) => {
             no_keyspace(&open.keyspace)?;
@@ -146,7 +168,16 @@ fn consistency(asked: Option<v1::Consistency>) -> Result<Consistency, Refused> {
 }
 
 fn write(conditions: Vec<Condition>, operations: Vec<Operation>, asked: Option<v1::Attempt>) -> Request {
-    Request::Write(Write { conditions, operations, attempt: asked.map(attempt) })
+    Request::Write(Write { conditions, operations, attempt: asked.map(attempt), priority: None })
+}
+
+fn priority(asked: v1::Priority) -> Result<Priority, Refused> {
+    if asked.age == 0 {
+        return Err(invalid(
+            "priority.age is missing: set the timestamp at which the transaction first began",
+        ));
+    }
+    Ok(Priority { age: Timestamp(asked.age), id: asked.id })
 }
 
 fn attempt(asked: v1::Attempt) -> Attempt {
@@ -164,7 +195,8 @@ fn test(asked: Option<ProtoTest>) -> Result<Test, Refused> {
         Some(ProtoTest::Exists(false)) => Test::Absent,
         Some(ProtoTest::Value(value)) => Test::ValueIs(value),
         Some(ProtoTest::Version(version)) => Test::VersionIs(Timestamp(version)),
-        None => return Err(invalid("a condition has no test: set exists, value or version")),
+        Some(ProtoTest::Unchanged(read)) => Test::Unchanged { since: Timestamp(read.since), end: read.end },
+        None => return Err(invalid("a condition has no test: set exists, value, version or unchanged")),
     })
 }
 
@@ -196,6 +228,13 @@ pub(super) fn response(method: Method, reply: Reply, session_expiry: Duration) -
         (Method::Settle, Reply::Settled(outcome)) => {
             ProtoResult::Settle(v1::SettleResponse { answer: outcome.map(of_any_write) })
         }
+        (Method::Begin, Reply::Begun(timestamp)) => {
+            ProtoResult::Begin(v1::BeginResponse { timestamp: timestamp.0 })
+        }
+        (Method::Claim, Reply::Claimed { timestamp, resume }) => {
+            ProtoResult::Claim(v1::ClaimResponse { timestamp: timestamp.0, resume })
+        }
+        (Method::ReleaseClaims, Reply::Done) => ProtoResult::ReleaseClaims(v1::ReleaseClaimsResponse {}),
         (method, Reply::Write(outcome)) => return of_write(method, outcome),
         _ => return None,
     })
@@ -208,7 +247,12 @@ fn of_any_write(outcome: WriteOutcome) -> v1::WriteResponse {
         }
         WriteOutcome::ConditionFailed { timestamp, index, version, value } => {
             let current = value.map(|value| v1::VersionedValue { value, version: version.0 });
-            let failure = Some(v1::ConditionFailure { index, current });
+            let failure = Some(v1::ConditionFailure { index, current, conflict: None });
+            v1::WriteResponse { failure, timestamp: timestamp.0, deleted: 0 }
+        }
+        WriteOutcome::Conflict { timestamp, index, key, version } => {
+            let conflict = Some(v1::Conflict { key, version: version.0 });
+            let failure = Some(v1::ConditionFailure { index, current: None, conflict });
             v1::WriteResponse { failure, timestamp: timestamp.0, deleted: 0 }
         }
     }
@@ -230,7 +274,10 @@ fn of_write(method: Method, outcome: WriteOutcome) -> Option<ProtoResult> {
         | Method::Hold
         | Method::ReleaseHold
         | Method::Settle
-        | Method::CloseSession => return None,
+        | Method::CloseSession
+        | Method::Begin
+        | Method::Claim
+        | Method::ReleaseClaims => return None,
     })
 }
 
@@ -275,6 +322,12 @@ mod tests {
                 keyspace: keyspace(),
                 ..Default::default()
             }),
+            ProtoRequest::Begin(v1::BeginRequest { keyspace: keyspace() }),
+            ProtoRequest::Claim(v1::ClaimRequest { keyspace: keyspace(), ..Default::default() }),
+            ProtoRequest::ReleaseClaims(v1::ReleaseClaimsRequest {
+                keyspace: keyspace(),
+                ..Default::default()
+            }),
         ];
         for asked in all {
             assert!(refused(asked).contains("leave it empty"));
@@ -290,6 +343,11 @@ mod tests {
             |condition| ProtoRequest::ConditionalPut(v1::ConditionalPutRequest { condition, ..put.clone() });
         assert!(refused(with(condition(b"k", Some(ProtoTest::Exists(true))))).contains("condition.key"));
         assert!(refused(with(condition(b"", None))).contains("has no test"));
+        let unchanged = Some(ProtoTest::Unchanged(v1::Unchanged::default()));
+        assert!(refused(with(condition(b"", unchanged))).contains("use Write"));
+        assert!(
+            refused(ProtoRequest::Claim(v1::ClaimRequest::default())).contains("priority.age is missing")
+        );
         let write = v1::WriteRequest { operations: vec![v1::Operation { kind: None }], ..Default::default() };
         assert!(refused(ProtoRequest::Write(write)).contains("has no kind"));
         let get = |level| {

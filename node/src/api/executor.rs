@@ -7,6 +7,7 @@ use access::Caller;
 use proto::v1::batch_result::Result as ProtoResult;
 use proto::v1::{BatchItem, BatchResult, ErrorDetail};
 use raft::{ClusterId, NodeId};
+use store::effects::ClusterVersion;
 use store::request::{Owner, RequestError, Requester};
 use tokio::sync::watch;
 use tonic::Extensions;
@@ -134,6 +135,10 @@ impl Executor {
     /// Returns the cluster and the node id, if this node is a member.
     pub(super) fn member(&self) -> Option<(ClusterId, NodeId)> {
         self.0.summary.borrow().identity.member
+    }
+
+    pub(super) fn cluster_version(&self) -> Option<ClusterVersion> {
+        self.0.summary.borrow().cluster_version
     }
 
     pub(super) fn is_split(&self) -> bool {

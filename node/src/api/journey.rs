@@ -13,6 +13,7 @@ use store::request::{self, Reply, RequestError, Requester};
 use super::convert;
 use super::executor::{Executor, refusal};
 use super::method::Method;
+use super::older_leader::Doubt;
 use crate::errors;
 
 /// How often a request is sent on to the leader that a store has named. Nodes may name each other for a moment.
@@ -45,16 +46,19 @@ impl<F: FnOnce(BatchResult) + Send + 'static> Journey<F> {
         };
         let (id, deadline_millis) = (self.id, self.millis_left());
         let item = |request| BatchItem { id, deadline_millis, request: Some(request) };
+        let doubt = Doubt::about(&request, &executor);
         if !executor.is_split() {
             // If another node leads by now, the client should learn that.
-            return forwarder.forward(leader, &self.caller, item(request), self.then);
+            let then = self.then;
+            return forwarder
+                .forward(leader, &self.caller, item(request), move |answer| then(doubt.explain(answer)));
         }
         let caller = self.caller.clone();
         forwarder.forward(leader, &caller, item(request.clone()), move |answer| match &answer.result {
             Some(ProtoResult::Error(ErrorDetail { kind: Some(Kind::NotLeader(named)), .. })) => {
                 self.redirect(NodeId(named.leader_node), request);
             }
-            _ => (self.then)(answer),
+            _ => (self.then)(doubt.explain(answer)),
         });
     }
 
@@ -145,6 +149,10 @@ impl<F: FnOnce(BatchResult) + Send + 'static> Journey<F> {
             && get.omit_timestamp
         {
             got.timestamp = 0;
+        }
+        // The key of a split is as secret as any other. A claim may always end sooner than was asked.
+        if let ProtoResult::Claim(claimed) = &mut response {
+            claimed.resume.take_if(|split| !self.may_read(split));
         }
         (self.then)(BatchResult { id: self.id, result: Some(response) });
     }

@@ -7,10 +7,11 @@ use proto::v1::batch_item::Request as ProtoRequest;
 use proto::v1::batch_result::Result as ProtoResult;
 use proto::v1::kv_server::Kv;
 use proto::v1::{
-    BatchItem, BatchRequest, CloseSessionRequest, CloseSessionResponse, ConditionalPutRequest,
-    ConditionalPutResponse, DeleteRangeRequest, DeleteRangeResponse, DeleteRequest, DeleteResponse,
-    GetRequest, GetResponse, HoldRequest, HoldResponse, OpenSessionRequest, OpenSessionResponse, PutRequest,
-    PutResponse, ReleaseHoldRequest, ReleaseHoldResponse, ScanRequest, ScanResponse, SettleRequest,
+    BatchItem, BatchRequest, BeginRequest, BeginResponse, ClaimRequest, ClaimResponse, CloseSessionRequest,
+    CloseSessionResponse, ConditionalPutRequest, ConditionalPutResponse, DeleteRangeRequest,
+    DeleteRangeResponse, DeleteRequest, DeleteResponse, GetRequest, GetResponse, HoldRequest, HoldResponse,
+    OpenSessionRequest, OpenSessionResponse, PutRequest, PutResponse, ReleaseClaimsRequest,
+    ReleaseClaimsResponse, ReleaseHoldRequest, ReleaseHoldResponse, ScanRequest, ScanResponse, SettleRequest,
     SettleResponse, WriteRequest, WriteResponse,
 };
 use tokio::sync::oneshot;
@@ -139,6 +140,9 @@ serve! {
     release_hold: ReleaseHoldRequest -> ReleaseHoldResponse as ReleaseHold;
     settle: SettleRequest -> SettleResponse as Settle;
     close_session: CloseSessionRequest -> CloseSessionResponse as CloseSession;
+    begin: BeginRequest -> BeginResponse as Begin;
+    claim: ClaimRequest -> ClaimResponse as Claim;
+    release_claims: ReleaseClaimsRequest -> ReleaseClaimsResponse as ReleaseClaims;
 }
 
 #[cfg(test)]

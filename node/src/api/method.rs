@@ -4,7 +4,7 @@ use proto::v1::batch_item::Request;
 
 /// The method that a request calls, which determines the type of the response.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Method {
+pub(crate) enum Method {
     Get,
     Put,
     ConditionalPut,
@@ -17,11 +17,14 @@ pub(super) enum Method {
     ReleaseHold,
     Settle,
     CloseSession,
+    Begin,
+    Claim,
+    ReleaseClaims,
 }
 
 impl Method {
     /// The names of the methods in metrics, in the order of the variants.
-    pub(super) const NAMES: [&str; 12] = [
+    pub(super) const NAMES: [&str; 15] = [
         "get",
         "put",
         "conditional_put",
@@ -34,9 +37,12 @@ impl Method {
         "release_hold",
         "settle",
         "close_session",
+        "begin",
+        "claim",
+        "release_claims",
     ];
 
-    pub(super) fn of(request: &Request) -> Self {
+    pub(crate) fn of(request: &Request) -> Self {
         match request {
             Request::Get(_) => Method::Get,
             Request::Put(_) => Method::Put,
@@ -50,11 +56,19 @@ impl Method {
             Request::ReleaseHold(_) => Method::ReleaseHold,
             Request::Settle(_) => Method::Settle,
             Request::CloseSession(_) => Method::CloseSession,
+            Request::Begin(_) => Method::Begin,
+            Request::Claim(_) => Method::Claim,
+            Request::ReleaseClaims(_) => Method::ReleaseClaims,
         }
     }
 
-    /// Returns whether only the leader can serve the method, because it may change something.
-    pub(super) fn is_write(self) -> bool {
-        !matches!(self, Method::Get | Method::Scan)
+    /// Returns whether only a leader can serve the method.
+    pub(super) fn needs_leader(self) -> bool {
+        !matches!(self, Method::Get | Method::Scan | Method::Begin)
+    }
+
+    /// Returns whether the method may change what is stored, so that a lost answer leaves its outcome unknown.
+    pub(crate) fn is_write(self) -> bool {
+        self.needs_leader() && !matches!(self, Method::Claim | Method::ReleaseClaims)
     }
 }

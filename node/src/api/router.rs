@@ -30,7 +30,7 @@ impl Destination {
             (range, leader.flatten().filter(|_| needs_leader(request)))
         } else {
             // A follower of the only range serves all reads itself.
-            (None, summary.leader.filter(|_| Method::of(request).is_write()))
+            (None, summary.leader.filter(|_| Method::of(request).needs_leader()))
         };
         Self { range, other: leader.filter(|leader| *leader != me) }
     }
@@ -46,8 +46,12 @@ fn range_and_leader(request: &Request, summary: &Summary) -> Option<(RangeId, Op
         Request::DeleteRange(delete) => routes.at(&delete.start),
         Request::Scan(scan) if scan.reverse => routes.below(&scan.end),
         Request::Scan(scan) => routes.at(&scan.start),
-        Request::Write(write) => routes.at(first_key(write)?),
+        Request::Write(write) => routes.at(anchor(write)?),
         Request::Settle(settle) => routes.at(&settle.key),
+        Request::Claim(claim) => routes.at(&claim.key),
+        Request::ReleaseClaims(release) => routes.at(&release.key),
+        // Each store asks the clock itself, with one question for all of its requests.
+        Request::Begin(_) => None,
         Request::OpenSession(_) | Request::CloseSession(_) | Request::Hold(_) | Request::ReleaseHold(_) => {
             return Some((FIRST_RANGE, summary.leader));
         }
@@ -55,16 +59,19 @@ fn range_and_leader(request: &Request, summary: &Summary) -> Option<(RangeId, Op
     route.map(|route| (route.range, route.leader))
 }
 
-fn first_key(write: &WriteRequest) -> Option<&[u8]> {
-    let Some(operation) = write.operations.first() else { return Some(&write.conditions.first()?.key) };
-    Some(match operation.kind.as_ref()? {
-        Kind::Put(put) => &put.key,
-        Kind::Delete(delete) => &delete.key,
-        Kind::DeleteRange(delete) => &delete.start,
-    })
+/// Returns the same key as [`store::request::Write::first_key`].
+fn anchor(write: &WriteRequest) -> Option<&[u8]> {
+    let changed =
+        write.operations.iter().filter_map(|operation| operation.kind.as_ref()).map(|kind| match kind {
+            Kind::Put(put) => &put.key[..],
+            Kind::Delete(delete) => &delete.key,
+            Kind::DeleteRange(delete) => &delete.start,
+        });
+    changed.min().or_else(|| write.conditions.iter().map(|condition| &condition.key[..]).min())
 }
 
-/// Returns whether no follower can serve a request on a cluster that has been split.
+/// Returns whether no follower can serve a request on a cluster that has been split. If a snapshot is too new for
+/// the replica here, its store names the leader at once, so trying it first adds no hop between nodes.
 fn needs_leader(request: &Request) -> bool {
     let consistency = match request {
         Request::Get(get) => &get.consistency,

@@ -19,6 +19,8 @@ const HEAD: usize = 64;
 const MIN_RETENTION: Duration = Duration::from_secs(60);
 /// If this were shorter than a write takes on a slow disk, every write would be refused.
 const MIN_WRITE_WAIT: Duration = Duration::from_millis(10);
+/// A forgotten unit would otherwise cause thousands of splits, which cannot be undone.
+const MIN_SPLIT_BYTES: usize = 1 << 20;
 
 impl Effective {
     /// Checks all settings.
@@ -154,6 +156,9 @@ impl Effective {
                     format!("it must fit into a message between nodes: set it to at most {most}"),
                 );
             }
+        }
+        if (1..MIN_SPLIT_BYTES).contains(&config.split_bytes.0) {
+            return self.wrong("split_bytes", "it must be at least 1MiB, or 0 to turn splits by size off");
         }
         if config.log_tail_bytes > config.log_bytes {
             return self.wrong("log_tail_bytes", "it must be at most log_bytes");

@@ -81,6 +81,8 @@ impl Config {
                 // The same share as of the bytes, by default a quarter.
                 tail_entries: tail_entries(self),
             },
+            split_bytes: self.split_bytes.0 as u64,
+            split_requests_per_second: self.split_requests_per_second,
             retention: self.retention,
             session_expiry: self.session_expiry,
             catch_up_bytes_per_second: self.copy_rate(),

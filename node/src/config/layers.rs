@@ -258,6 +258,7 @@ mod tests {
             ("heartbeat: 900ms", "heartbeat (900ms) must be at most half of election_timeout"),
             ("heartbeat: fast", "heartbeat is \"fast\""),
             ("memory_bytes: 1MiB", "at least 192MiB"),
+            ("split_bytes: 512", "at least 1MiB"),
             ("retention: 1s", "at least 1m"),
             ("message_bytes: 1MiB", "entry_bytes and 1MiB"),
             ("entry_bytes: 16MiB\nmessage_bytes: 32MiB", "entry_bytes is \"16MiB\""),

@@ -151,6 +151,12 @@ settings! {
     /// behind, in bytes per second. Default: as fast as possible without delaying writes.
     snapshot_bytes_per_second: Option<Size> = None;
 
+    /// A range is split when it takes about this much on the disk, including old versions. At least 1MiB, or 0 for never.
+    split_bytes: Size = Size(512 << 20);
+    /// A range is split when it has had this many requests per second for 20 seconds, unless it is the only one. 0 for
+    /// never.
+    split_requests_per_second: u64 = 10_000;
+
     /// How long old versions can be read after they were replaced. At least 1m.
     retention: Duration = Duration::from_secs(600);
     /// A session expires after this time without a write. At least 1m.

@@ -8,6 +8,7 @@ mod rocks;
 mod security;
 mod threads;
 mod traffic;
+mod transactions;
 
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -145,6 +146,7 @@ impl Collector for Shown {
             page.counters(name, help, [(Labels::new(), value as f64)])?;
         }
         ranges::write(&mut page, status)?;
+        transactions::write(&mut page, &status.counters.transactions)?;
         status.first.as_ref().map_or(Ok(()), |first| replica::write(&mut page, first, self.sums.as_ref()))
     }
 }

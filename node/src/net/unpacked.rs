@@ -167,6 +167,7 @@ mod tests {
             conditions: vec![Condition { key: vec![0x0a, 0].into(), test: None }; conditions],
             operations: vec![Operation { kind: Some(Kind::Put(put)) }; operations],
             attempt: Some(Attempt { session: u64::MAX, ..Attempt::default() }),
+            priority: Some(proto::v1::Priority { age: 1, id: 0x0a0a }),
             keyspace: "\n\0".into(),
         }
     }

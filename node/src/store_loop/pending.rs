@@ -2,6 +2,9 @@
 
 use store::request::Token;
 
+/// Generations start over here, which keeps tokens below those of the store itself.
+const GENERATIONS: u32 = (Token::FIRST_OWN.0 >> 32) as u32;
+
 /// Callers by token. Tokens are never reused, so a second answer to a token finds no caller.
 pub(super) struct Pending<T> {
     slots: Vec<Slot<T>>,
@@ -25,7 +28,7 @@ impl<T> Pending<T> {
             u32::try_from(self.slots.len() - 1).unwrap_or(u32::MAX)
         });
         let slot = &mut self.slots[place as usize];
-        slot.generation = slot.generation.wrapping_add(1);
+        slot.generation = (slot.generation + 1) % GENERATIONS;
         slot.waits = Some(waits);
         Token(u64::from(slot.generation) << 32 | u64::from(place))
     }
@@ -51,6 +54,17 @@ impl<T> Pending<T> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn tokens_stay_below_those_of_the_store() {
+        let slots = vec![Slot { generation: GENERATIONS - 2, waits: None }];
+        let mut pending = Pending { slots, free: vec![0] };
+        for caller in 0..3 {
+            let token = pending.insert(caller);
+            assert!(token < Token::FIRST_OWN);
+            assert_eq!(pending.remove(token), Some(caller));
+        }
+    }
 
     #[test]
     fn a_token_finds_its_caller_once() {

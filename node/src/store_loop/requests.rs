@@ -45,7 +45,9 @@ impl RequestSender {
             range,
             mailbox: self.mailbox,
             bytes: size::of_request(&request),
-            is_write: request.is_write(),
+            // Claims that wait must not use up the limit for writes, because they wait for a write.
+            is_write: request.is_write()
+                && !matches!(request, Request::Claim { .. } | Request::ReleaseClaims { .. }),
             sent_at: clock::monotonic(),
             request,
             callback: Box::new(callback),

@@ -1,5 +1,6 @@
 //! Estimates the memory that waiting inputs take.
 
+use bytes::Bytes;
 use raft::{Body, Entry};
 use store::note::Note;
 use store::request::{Operation, Query, Read, Request, Test, Write};
@@ -17,8 +18,16 @@ pub(super) fn of_request(request: &Request) -> usize {
             Request::Read(Read { query: Query::Get { key }, .. }) => key.len(),
             Request::Read(Read { query: Query::Scan(scan), .. }) => scan.start.len() + scan.end.len(),
             Request::SetPolicy { content, .. } => content.len(),
-            Request::Settle { key, .. } | Request::Split { key } => key.len(),
-            Request::CatchUp
+            Request::Settle { key, .. } | Request::Split { key } | Request::ReleaseClaims { key, .. } => {
+                key.len()
+            }
+            Request::Claim { access, .. } => {
+                access.keys.start.len() + access.keys.end.as_ref().map_or(0, Bytes::len)
+            }
+            // Steps arrive in notes, which count with their envelope.
+            Request::Step(_)
+            | Request::Begin
+            | Request::CatchUp
             | Request::OpenSession
             | Request::CloseSession { .. }
             | Request::Hold { .. }
@@ -32,6 +41,7 @@ fn of_write(write: &Write) -> usize {
             + condition.key.len()
             + match &condition.test {
                 Test::ValueIs(value) => value.len(),
+                Test::Unchanged { end, .. } => end.as_ref().map_or(0, Bytes::len),
                 Test::Exists | Test::Absent | Test::VersionIs(_) => 0,
             }
     });

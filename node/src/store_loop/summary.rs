@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use access::Roster;
 use raft::{Boot, Configuration, NodeId, RoleKind, Term, Time};
+use store::effects::ClusterVersion;
 use store::engine::Engine;
 use store::log_store::{DiskIdentity, LogReader};
 use store::replica::Now;
@@ -49,6 +50,8 @@ pub struct Summary {
     pub receiving_snapshot: bool,
     /// The timestamp of the last command that the replica has applied.
     pub applied_timestamp: Timestamp,
+    /// The cluster version that the replica has applied, if there is one.
+    pub cluster_version: Option<ClusterVersion>,
     /// The counts of the ranges with keys.
     pub ranges: RangeCounts,
     /// Their leaders. With thousands of ranges, these are some tenths of a second old.
@@ -72,6 +75,7 @@ impl Summary {
             caught_up: None,
             receiving_snapshot: false,
             applied_timestamp: Timestamp::ZERO,
+            cluster_version: None,
             ranges: RangeCounts::default(),
             routes: Arc::default(),
         }
@@ -96,6 +100,7 @@ impl Summary {
             summary.caught_up = raft.behind.map(|lacks| !lacks && behind <= caught_up_entries);
             summary.receiving_snapshot = raft.receiving_snapshot;
             summary.applied_timestamp = replica.applied.timestamp;
+            summary.cluster_version = Some(replica.cluster_version);
         }
         summary
     }

@@ -10,7 +10,6 @@ use futures_util::stream;
 use prost::Message;
 use proto::peer::v1::ForwardRequest;
 use proto::peer::v1::forward_client::ForwardClient;
-use proto::v1::batch_item::Request;
 use proto::v1::batch_result::Result as Outcome;
 use proto::v1::error_detail::Kind;
 use proto::v1::{BatchItem, BatchResult, Busy, DeadlineExceeded, NoLeader, OutcomeUnknown, TooLarge};
@@ -19,6 +18,7 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, watch};
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 
 use super::{AddressBook, Encrypt, channel, lock};
+use crate::api::Method;
 use crate::config::PEER_MESSAGE_BYTES;
 use crate::net::{Room, parts_of};
 use crate::{errors, hex};
@@ -122,7 +122,7 @@ impl Forwarder {
         item: BatchItem,
         then: impl FnOnce(BatchResult) + Send + 'static,
     ) {
-        let changes = !matches!(item.request, Some(Request::Get(_) | Request::Scan(_)));
+        let changes = item.request.as_ref().is_none_or(|request| Method::of(request).is_write());
         let patience = match item.deadline_millis {
             0 => self.default_deadline,
             millis => Duration::from_millis(millis.into()),

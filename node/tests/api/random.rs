@@ -60,11 +60,20 @@ impl Maker {
         self.one_in(4).then(|| Attempt { session, number, acknowledged_below, retry: self.one_in(2) })
     }
 
+    fn priority(&mut self) -> Option<Priority> {
+        self.one_in(2).then(|| Priority { age: self.number(), id: self.number() })
+    }
+
+    fn end(&mut self) -> Option<Bytes> {
+        self.one_in(2).then(|| self.bytes())
+    }
+
     fn condition(&mut self, key: Bytes) -> Condition {
-        let test = match self.0.random_range(0..4) {
+        let test = match self.0.random_range(0..5) {
             0 => None,
             1 => Some(Test::Exists(self.one_in(2))),
             2 => Some(Test::Value(self.bytes())),
+            3 => Some(Test::Unchanged(Unchanged { since: self.number(), end: self.end() })),
             _ => Some(Test::Version(self.number())),
         };
         Condition { key, test }
@@ -88,13 +97,19 @@ impl Maker {
         });
         let conditions = conditions.collect();
         let operations = (0..operations).map(|_| self.operation()).collect();
-        WriteRequest { conditions, operations, attempt: self.attempt(), keyspace: self.keyspace() }
+        WriteRequest {
+            conditions,
+            operations,
+            attempt: self.attempt(),
+            priority: self.priority(),
+            keyspace: self.keyspace(),
+        }
     }
 
     fn request(&mut self) -> Option<ProtoRequest> {
         let (key, value) = (self.bytes(), self.bytes());
         let (attempt, consistency, keyspace) = (self.attempt(), self.consistency(), self.keyspace());
-        Some(match self.0.random_range(0..9) {
+        Some(match self.0.random_range(0..11) {
             0 => return None,
             1 => ProtoRequest::Get(GetRequest {
                 omit_timestamp: key.len() % 2 == 1,
@@ -131,6 +146,10 @@ impl Maker {
                 })
             }
             7 => ProtoRequest::Write(self.write()),
+            8 => ProtoRequest::Begin(BeginRequest { keyspace }),
+            9 => {
+                ProtoRequest::ReleaseClaims(ReleaseClaimsRequest { priority: self.priority(), key, keyspace })
+            }
             _ => ProtoRequest::OpenSession(OpenSessionRequest { keyspace }),
         })
     }
@@ -154,5 +173,13 @@ async fn every_random_item_gets_one_answer_and_the_node_survives() {
         let (answers, _) = batches(&mut kv, messages).await;
         assert!(answers.keys().copied().eq(0..500), "seed {seed}");
     }
+    // Claims come last, because writes would wait for each of them to expire.
+    let mut maker = Maker(StdRng::seed_from_u64(0));
+    let claims = (0..500).map(|id| {
+        let (priority, key, end) = (maker.priority(), maker.bytes(), maker.end());
+        let claim = ClaimRequest { priority, key, end, shared: maker.one_in(2), keyspace: maker.keyspace() };
+        BatchItem { id, deadline_millis: 100, request: Some(ProtoRequest::Claim(claim)) }
+    });
+    assert_eq!(batches(&mut kv, vec![claims.collect()]).await.0.len(), 500);
     kv.get(get("key")).await.unwrap();
 }

@@ -1,0 +1,26 @@
+//! Metrics of what the leaders on a node have done for transactions.
+
+use std::fmt;
+
+use store::transaction::TransactionCounters;
+
+use super::page::{Labels, Page};
+
+pub(super) fn write(page: &mut Page<'_>, counters: &TransactionCounters) -> fmt::Result {
+    let commits = [("one", counters.commits_in_one_range), ("several", counters.commits_across_ranges)];
+    let commits = commits.map(|(ranges, value)| (vec![("ranges", ranges.to_owned())], value as f64));
+    page.counters("transaction_commits", "Proposed writes that depend on reads or span ranges", commits)?;
+    let events = [
+        ("conflicts", "Writes that failed because a key had changed since it was read", counters.conflicts),
+        ("repeats", "Writes of transactions that their client had to repeat", counters.repeats),
+        ("restarts", "Commits over several ranges that started over inside the cluster", counters.restarts),
+        ("waits", "Times that a request began to wait for a lock or a claim", counters.waits),
+        ("timeouts", "Requests refused as busy after waiting for three election timeouts", counters.timeouts),
+        ("locks_left", "Locks that stayed so long that their range asked about them", counters.locks_left),
+        ("locks_cleared", "Locks that were resolved after they had been left", counters.locks_cleared),
+        ("claims_expired", "Claims that nobody released in time", counters.claims_expired),
+    ];
+    events.into_iter().try_for_each(|(name, help, value)| {
+        page.counters(&format!("transaction_{name}"), help, [(Labels::new(), value as f64)])
+    })
+}
