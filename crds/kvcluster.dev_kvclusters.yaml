@@ -898,6 +898,23 @@ spec:
                 x-kubernetes-validations:
                 - message: 'snapshotBytesPerSecond must be at least 1048576 (1 MiB): a slower snapshot might never finish'
                   rule: self >= 1048576
+              splitBytes:
+                description: |-
+                  Size on the disk at which a range is split, in bytes. 0 means never. Default: 536870912 (512 MiB). Members of
+                  version 0.1.0 do not start if this is set.
+                format: int64
+                minimum: 0.0
+                type: integer
+                x-kubernetes-validations:
+                - message: splitBytes must be at least 1048576 (1 MiB), or 0 to turn splits by size off
+                  rule: self == 0 || self >= 1048576
+              splitRequestsPerSecond:
+                description: |-
+                  Sustained rate of requests at which a range is split, unless it is the only one. 0 means never. Default: 10000.
+                  Members of version 0.1.0 do not start if this is set.
+                format: int64
+                minimum: 0.0
+                type: integer
               storage:
                 description: The volume of each member.
                 properties:

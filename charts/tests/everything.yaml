@@ -1082,6 +1082,123 @@ data:
               "legendFormat": "{{pod}}"
             }
           ]
+        },
+        {
+          "id": 28,
+          "type": "timeseries",
+          "title": "Transactions",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "gridPos": {
+            "x": 0,
+            "y": 53,
+            "w": 8,
+            "h": 7
+          },
+          "fieldConfig": {
+            "defaults": {
+              "unit": "ops",
+              "min": 0
+            },
+            "overrides": []
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "sum by (ranges) (rate(kvcluster_transaction_commits_total{namespace=\"$namespace\", kvcluster=\"$cluster\"}[$__rate_interval]))",
+              "legendFormat": "commits, ranges: {{ranges}}"
+            },
+            {
+              "refId": "B",
+              "expr": "sum(rate(kvcluster_transaction_conflicts_total{namespace=\"$namespace\", kvcluster=\"$cluster\"}[$__rate_interval]))",
+              "legendFormat": "conflicts"
+            },
+            {
+              "refId": "C",
+              "expr": "sum(rate(kvcluster_transaction_repeats_total{namespace=\"$namespace\", kvcluster=\"$cluster\"}[$__rate_interval]))",
+              "legendFormat": "repeats"
+            }
+          ]
+        },
+        {
+          "id": 29,
+          "type": "timeseries",
+          "title": "Transactions that wait or start over",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "gridPos": {
+            "x": 8,
+            "y": 53,
+            "w": 8,
+            "h": 7
+          },
+          "fieldConfig": {
+            "defaults": {
+              "unit": "ops",
+              "min": 0
+            },
+            "overrides": []
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "sum(rate(kvcluster_transaction_waits_total{namespace=\"$namespace\", kvcluster=\"$cluster\"}[$__rate_interval]))",
+              "legendFormat": "waits"
+            },
+            {
+              "refId": "B",
+              "expr": "sum(rate(kvcluster_transaction_restarts_total{namespace=\"$namespace\", kvcluster=\"$cluster\"}[$__rate_interval]))",
+              "legendFormat": "restarts"
+            },
+            {
+              "refId": "C",
+              "expr": "sum(rate(kvcluster_transaction_timeouts_total{namespace=\"$namespace\", kvcluster=\"$cluster\"}[$__rate_interval]))",
+              "legendFormat": "timeouts"
+            }
+          ]
+        },
+        {
+          "id": 30,
+          "type": "timeseries",
+          "title": "Locks and claims that were left",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "gridPos": {
+            "x": 16,
+            "y": 53,
+            "w": 8,
+            "h": 7
+          },
+          "fieldConfig": {
+            "defaults": {
+              "unit": "ops",
+              "min": 0
+            },
+            "overrides": []
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "sum(rate(kvcluster_transaction_locks_left_total{namespace=\"$namespace\", kvcluster=\"$cluster\"}[$__rate_interval]))",
+              "legendFormat": "locks left"
+            },
+            {
+              "refId": "B",
+              "expr": "sum(rate(kvcluster_transaction_locks_cleared_total{namespace=\"$namespace\", kvcluster=\"$cluster\"}[$__rate_interval]))",
+              "legendFormat": "locks cleared"
+            },
+            {
+              "refId": "C",
+              "expr": "sum(rate(kvcluster_transaction_claims_expired_total{namespace=\"$namespace\", kvcluster=\"$cluster\"}[$__rate_interval]))",
+              "legendFormat": "claims expired"
+            }
+          ]
         }
       ]
     }

@@ -73,6 +73,10 @@ spec:
   # The rate at which a member sends snapshots to others: 32 MiB per second.
   snapshotBytesPerSecond: 33554432
 
+  # A range is split at this size (1 GiB), or at this load. 0 means never.
+  splitBytes: 1073741824
+  splitRequestsPerSecond: 20000
+
   # Replaces a member that has not answered for this long, and gives up its volume. Without this field, a member is only
   # replaced if its data is certainly lost.
   replaceAfter: 2h

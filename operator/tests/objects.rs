@@ -76,6 +76,21 @@ fn the_template_hash_stays_as_it_was() {
 }
 
 #[test]
+fn splits_can_be_turned_off() {
+    let plain = objects::template_hash(&cluster(json!({})).spec);
+    for (field, name) in [
+        ("splitBytes", "KV_NODE_SPLIT_BYTES"),
+        ("splitRequestsPerSecond", "KV_NODE_SPLIT_REQUESTS_PER_SECOND"),
+    ] {
+        let cluster = cluster(json!({ field: 0 }));
+        assert_ne!(objects::template_hash(&cluster.spec), plain, "{field}");
+        let pod = objects::set(&cluster, 1, 1, Platform::default()).spec.unwrap().template.spec.unwrap();
+        let variable = pod.containers[0].env.iter().flatten().find(|variable| variable.name == name);
+        assert_eq!(variable.unwrap().value.as_deref(), Some("0"));
+    }
+}
+
+#[test]
 fn the_template_hash_follows_what_pods_are_made_from_and_nothing_else() {
     let hash = |spec| objects::template_hash(&cluster(spec).spec);
     let plain = hash(json!({}));

@@ -230,6 +230,20 @@ pub struct KvClusterSpec {
     )]
     pub snapshot_bytes_per_second: Option<u64>,
 
+    /// Size on the disk at which a range is split, in bytes. 0 means never. Default: 536870912 (512 MiB). Members of
+    /// version 0.1.0 do not start if this is set.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[x_kube(
+        validation = Rule::new("self == 0 || self >= 1048576")
+            .message("splitBytes must be at least 1048576 (1 MiB), or 0 to turn splits by size off")
+    )]
+    pub split_bytes: Option<u64>,
+
+    /// Sustained rate of requests at which a range is split, unless it is the only one. 0 means never. Default: 10000.
+    /// Members of version 0.1.0 do not start if this is set.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub split_requests_per_second: Option<u64>,
+
     /// Stops the operator from changing the cluster; it still updates the status. It also renews certificates and
     /// the keys for tokens, and makes sure that volumes with the retention Retain are kept when the KvCluster is deleted.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

@@ -78,6 +78,8 @@ fn environment(cluster: &KvCluster, node: u64, platform: Platform) -> Vec<EnvVar
         ("PROMISE", time(raft.election_timeout)),
         ("READ_MODE", spec.read_mode.map(|mode| mode.setting().into())),
         ("SNAPSHOT_BYTES_PER_SECOND", spec.snapshot_bytes_per_second.map(|bytes| bytes.to_string())),
+        ("SPLIT_BYTES", spec.split_bytes.map(|bytes| bytes.to_string())),
+        ("SPLIT_REQUESTS_PER_SECOND", spec.split_requests_per_second.map(|rate| rate.to_string())),
     ];
     let variable = |(name, value): (&str, Option<String>)| EnvVar {
         name: format!("KV_NODE_{name}"),

@@ -72,6 +72,8 @@ fn inputs(spec: &KvClusterSpec) -> Value {
         ("readMode", value(&spec.read_mode)),
         ("resources", value(&spec.resources)),
         ("snapshotBytesPerSecond", value(&spec.snapshot_bytes_per_second)),
+        ("splitBytes", value(&spec.split_bytes)),
+        ("splitRequestsPerSecond", value(&spec.split_requests_per_second)),
         ("tolerations", value(&spec.tolerations)),
     ];
     let mut fields: Map<String, Value> = fields
