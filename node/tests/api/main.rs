@@ -10,4 +10,5 @@ mod rig;
 mod routing;
 mod sessions;
 mod tools;
+mod transactions;
 mod unary;

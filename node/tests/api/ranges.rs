@@ -13,7 +13,7 @@ use crate::rig::{detail, get, put};
 const KEYS: [&str; 3] = ["a", "k", "z"];
 
 /// Starts three nodes, each of which leads a range. They have no elections, even on a busy machine.
-async fn three_ranges() -> Cluster {
+pub async fn three_ranges() -> Cluster {
     let flags = vec!["--election-timeout=3s".into()];
     let cluster = Cluster::start(3, Options { flags, ..Options::default() }).await;
     for key in ["h", "p"] {
@@ -56,10 +56,10 @@ async fn every_node_serves_all_ranges_while_their_leaders_move() {
         assert_eq!(plain.value.unwrap().value, "last");
     }
     for node in &cluster.nodes {
-        let across = DeleteRangeRequest { start: "a".into(), end: "l".into(), ..Default::default() };
-        let refused = detail(&node.kv().delete_range(across).await.unwrap_err()).0;
-        assert!(matches!(refused.kind, Some(Kind::Invalid(_))), "{refused:?}");
-        assert_eq!(refused.spans_ranges.unwrap().boundary, "h");
+        write_all(&cluster, "again").await;
+        let across = DeleteRangeRequest { start: "c".into(), ..Default::default() };
+        assert_eq!(node.kv().delete_range(across).await.unwrap().into_inner().deleted, 2);
+        assert_eq!(node.kv().get(get("z")).await.unwrap().into_inner().value, None);
     }
 }
 

@@ -2,8 +2,10 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "tests")]
 
+mod bank;
 mod disk;
 mod full;
+mod growth;
 mod kill;
 mod partition;
 mod pause;

@@ -2,12 +2,41 @@
 
 use std::process::{Command, Output};
 
-use process_tests::{Load, released, verify};
+use process_tests::{Load, refusal, released, verify};
 use proto::admin::v1::SplitRangeRequest;
+use proto::v1::error_detail::Kind;
+use proto::v1::{
+    Condition, GetRequest, Operation, PutOperation, Unchanged, WriteRequest, condition, operation,
+};
 use testing::{Cluster, Options, wait_until};
 use tonic::Code;
 
 use crate::{alone, cluster_of, lead};
+
+/// Commits a transaction through each node. A node that ignored its condition would execute it.
+async fn transactions_are_refused(cluster: &Cluster) {
+    let get = GetRequest { key: "transaction".into(), ..GetRequest::default() };
+    for node in &cluster.nodes {
+        let read =
+            async || wait_until("a read", async || node.kv().get(get.clone()).await.ok()).await.into_inner();
+        let test = Some(condition::Test::Unchanged(Unchanged { since: read().await.timestamp, end: None }));
+        let kind = Some(operation::Kind::Put(PutOperation { key: get.key.clone(), value: "1".into() }));
+        let (conditions, operations) =
+            (vec![Condition { key: get.key.clone(), test }], vec![Operation { kind }]);
+        let write = WriteRequest { conditions, operations, ..WriteRequest::default() };
+        let refused = wait_until("the leader answers", async || {
+            let refused = refusal(&node.kv().write(write.clone()).await.unwrap_err());
+            refused.filter(|kind| !matches!(kind, Kind::NoLeader(_) | Kind::NotLeader(_) | Kind::Busy(_)))
+        })
+        .await;
+        let is_released = node.options.program.is_some();
+        assert!(
+            matches!((is_released, &refused), (true, Kind::Invalid(_)) | (false, Kind::NeedsUpgrade(_))),
+            "{refused:?}"
+        );
+        assert_eq!(read().await.value, None);
+    }
+}
 
 /// Upgrades the followers first and the leader last, like the operator. Only then can the cluster be split.
 #[tokio::test]
@@ -30,7 +59,9 @@ async fn a_cluster_is_upgraded_node_by_node_under_load() {
             let split = SplitRangeRequest { key: "key-12".into() };
             let refused = cluster.node(upgraded).ranges().split_range(split).await.unwrap_err();
             assert_eq!(refused.code(), Code::Unimplemented, "{refused:?}");
+            transactions_are_refused(&cluster).await;
             lead(&cluster, leader).await;
+            transactions_are_refused(&cluster).await;
         }
         let process = cluster.node_mut(node);
         assert_eq!(process.stop().await.code(), Some(0));
@@ -146,7 +177,10 @@ async fn the_released_kvctl_works_with_this_version() {
         (&["scan", "--all"], 0, "a\t1\ng\t2\nz\t3"),
         (&["scan", "--all", "--reverse"], 0, "z\t3\ng\t2\na\t1"),
         (&["export", &export], 0, ""),
-        (&["del-range", "--all"], 2, ""),
+        (&["del-range", "--all"], 0, ""),
+        (&["get", "z"], 1, ""),
+        (&["import", &export], 0, ""),
+        (&["scan", "--all"], 0, "a\t1\ng\t2\nz\t3"),
         (&["del-range", "--prefix", "g"], 0, ""),
         (&["status"], 0, ""),
         (&["admin", "status"], 0, ""),

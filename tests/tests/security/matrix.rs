@@ -64,7 +64,10 @@ fn rows(site: &Site) -> Vec<Row> {
 /// The columns: public, keys under app/, other keys, sessions and holds, status, administration, members.
 fn column(path: &str, prefix: &str) -> usize {
     match path.rsplit_once('/').unwrap() {
-        ("/kvcluster.v1.Kv", "OpenSession" | "Settle" | "CloseSession" | "Hold" | "ReleaseHold") => 3,
+        (
+            "/kvcluster.v1.Kv",
+            "Begin" | "OpenSession" | "Settle" | "CloseSession" | "Hold" | "ReleaseHold",
+        ) => 3,
         ("/kvcluster.v1.Kv", _) if prefix == "app/" => 1,
         ("/kvcluster.v1.Kv", _) => 2,
         (_, "NodeStatus") => 4,
@@ -87,6 +90,8 @@ fn message(path: &str, prefix: &str) -> Vec<u8> {
             WriteRequest { conditions: vec![Condition { key: get.key, test: None }], ..Default::default() }
                 .encode_to_vec()
         }
+        "Kv/Claim" => ClaimRequest { key: get.key, ..Default::default() }.encode_to_vec(),
+        "Kv/ReleaseClaims" => ReleaseClaimsRequest { key: get.key, ..Default::default() }.encode_to_vec(),
         "Kv/Batch" => {
             BatchRequest { items: vec![BatchItem { request: Some(Request::Get(get)), ..Default::default() }] }
                 .encode_to_vec()

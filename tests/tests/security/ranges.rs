@@ -1,10 +1,10 @@
 //! Rights on a cluster that has been split. The key of a split is as secret as any other.
 
 use certificates::Purpose;
-use proto::admin::v1::{AccessMode, TlsMode};
+use proto::admin::v1::{AccessMode, TlsMode, Verb};
 use proto::v1::cluster_client::ClusterClient;
 use proto::v1::condition::Test;
-use proto::v1::{Condition, ErrorDetail, GetRoutesRequest, Route, WriteRequest};
+use proto::v1::{ClaimRequest, Condition, GetRoutesRequest, Priority, Route, Unchanged, WriteRequest};
 use testing::wait_until;
 use tonic::Code;
 
@@ -18,6 +18,7 @@ async fn callers_only_see_the_keys_and_splits_that_they_may_read() {
     }
     let mut policy = site.policy(TlsMode::Permissive, AccessMode::Enforced);
     policy.grants[0].prefixes.push("cache/".into());
+    policy.grants[1].verbs = vec![Verb::Write.into()];
     site.apply(policy).await;
 
     let routes = async |name, known_version| {
@@ -39,15 +40,23 @@ async fn callers_only_see_the_keys_and_splits_that_they_may_read() {
 
     for node in 1..=3 {
         let mut app = site.kv(node, "app");
-        wait_until("a read succeeds", async || app.get(get("cache/a")).await.ok()).await;
+        let read = wait_until("a read succeeds", async || app.get(get("cache/a")).await.ok()).await;
+        let since = read.into_inner().timestamp;
         assert_eq!(app.get(get("bank/z")).await.unwrap_err().code(), Code::PermissionDenied);
-        for (keys, shown) in [(["app/a", "app/z"], "app/m"), (["app/z", "cache/a"], "")] {
-            let conditions =
-                keys.map(|key| Condition { key: key.into(), test: Some(Test::Exists(false)) }).into();
-            let refused = app.write(WriteRequest { conditions, ..Default::default() }).await.unwrap_err();
-            let detail: ErrorDetail = client::status_detail(&refused, "kvcluster.v1.ErrorDetail").unwrap();
-            assert_eq!(detail.spans_ranges.unwrap().boundary, shown);
-            assert!(!format!("{refused:?}").contains("secret"), "{refused:?}");
+        let test = |key: &'static str, end: &'static str| {
+            let test = Some(Test::Unchanged(Unchanged { since, end: Some(end.into()) }));
+            Condition { key: key.into(), test }
+        };
+        let write = |conditions| WriteRequest { conditions, ..Default::default() };
+        let around = write(vec![test("app/a", "app/z"), test("cache/a", "cache/z")]);
+        assert_eq!(app.write(around).await.unwrap().into_inner().failure, None);
+        let through = write(vec![test("app/a", "cache/z")]);
+        assert_eq!(app.write(through).await.unwrap_err().code(), Code::PermissionDenied);
+        for (name, shown) in [("app", Some("app/m".into())), ("bank", None)] {
+            let (key, end) = (format!("{name}/a").into(), Some(format!("{name}/z").into()));
+            let priority = Some(Priority { age: since, id: 1 });
+            let claim = ClaimRequest { priority, key, end, shared: true, ..Default::default() };
+            assert_eq!(site.kv(node, name).claim(claim).await.unwrap().into_inner().resume, shown);
         }
     }
 }
