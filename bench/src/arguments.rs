@@ -47,9 +47,9 @@ pub struct Servers {
     /// Extra argument for every kv-node, as in --node-arg=--read-mode=read-index; may be repeated.
     #[arg(long, allow_hyphen_values = true)]
     node_arg: Vec<String>,
-    /// Split the keys of KvCluster into this many ranges of equal size before a run.
-    #[arg(long, default_value_t = 1, value_parser = positive)]
-    ranges: usize,
+    /// Split the keys of KvCluster into this many ranges of equal size before a run [default: 1; for bank: 16].
+    #[arg(long, value_parser = positive)]
+    pub ranges: Option<usize>,
     /// Folder for the data of all servers, which is deleted afterwards; by default in the temporary folder.
     #[arg(long)]
     folder: Option<PathBuf>,
@@ -82,7 +82,7 @@ impl Servers {
         let beside = || std::env::current_exe().unwrap_or_default().with_file_name("kv-node");
         Ok(Setup {
             servers: SERVERS,
-            ranges: self.ranges,
+            ranges: self.ranges.unwrap_or(1),
             name: "kv-node",
             etcd: self.etcd.clone(),
             etcd_arguments: Vec::new(),

@@ -75,7 +75,11 @@ impl Bed {
         Ok(())
     }
 
-    async fn find_leaders(&mut self) -> Result<(), BenchError> {
+    /// Looks up the leaders of the ranges for [`Bed::links`].
+    ///
+    /// # Errors
+    /// Fails if they keep moving.
+    pub async fn find_leaders(&mut self) -> Result<(), BenchError> {
         if self.keys.ranges() > 1 {
             self.leaders =
                 Ranges::of(&self.cluster)?.leaders(self.keys.ranges(), self.leaders.clone()).await?;

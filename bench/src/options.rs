@@ -7,6 +7,7 @@ use std::time::Duration;
 use clap::{Args, Parser, Subcommand};
 
 use crate::arguments::{Common, Servers, Times, above_zero, positive, trimmed};
+use crate::bank::BankOptions;
 use crate::catch_up::{CatchUp, Data, Part};
 use crate::certificates::trusting;
 use crate::cluster::{Setup, System};
@@ -46,6 +47,8 @@ enum Command {
     Memory(MemoryOptions),
     /// Measure what ranges cost: throughput, latency during splits and transfers, and idle CPU time and memory.
     Ranges(RangesOptions),
+    /// Compare transactions that move money between accounts: etcd, one range, and many ranges.
+    Bank(BankOptions),
 }
 
 #[derive(Debug, Args)]
@@ -191,6 +194,7 @@ impl Options {
             Command::Overload(options) => &options.servers,
             Command::CatchUp(options) => &options.servers,
             Command::Ranges(options) => &options.servers,
+            Command::Bank(options) => &options.servers,
             Command::Memory(options) => &options.servers,
         };
         let (setup, seed, json) = (servers.setup()?, servers.common.seed(), servers.common.json.clone());
@@ -206,6 +210,7 @@ impl Options {
                 Overload { setup, systems, share, measure, json, seed }.run().await
             }
             Command::Ranges(options) => options.run(&setup, seed).await,
+            Command::Bank(options) => options.run(&setup, seed).await,
             Command::CatchUp(_) if setup.ranges > 1 => {
                 Err(BenchError::Unable("catch-up measures a single range: leave out --ranges".to_owned()))
             }

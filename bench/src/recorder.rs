@@ -84,9 +84,9 @@ impl Recorder {
                 self.latencies.saturating_record(u64::try_from(micros).unwrap_or(u64::MAX).max(1));
                 match answer {
                     Answer::Written(_) => self.wrote(now),
-                    Answer::Other(_) => self.conditions_failed += 1,
+                    Answer::Other(_) | Answer::Conflict => self.conditions_failed += 1,
                     Answer::Rows(rows) if rows < expected.0 => self.missing += 1,
-                    Answer::Rows(_) => {}
+                    Answer::Rows(_) | Answer::Balance(_) => {}
                 }
             }
             Err(kind) => *self.failures.entry(kind).or_default() += 1,
@@ -108,9 +108,9 @@ impl Expected {
     #[must_use]
     pub fn of(operation: &Operation) -> Self {
         Expected(match operation {
-            Operation::Get(_) | Operation::GetTimestamp(_) => 1,
+            Operation::Get(_) | Operation::GetTimestamp(_) | Operation::Balance(..) => 1,
             Operation::Scan(_, limit) => *limit as usize,
-            Operation::Put(..) | Operation::PutMany(_) | Operation::Cas(..) => 0,
+            Operation::Put(..) | Operation::PutMany(_) | Operation::Cas(..) | Operation::Commit(_) => 0,
         })
     }
 }

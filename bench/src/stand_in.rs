@@ -64,7 +64,7 @@ impl StandIn {
             other => panic!("{other:?}"),
         };
         if current.as_ref().map_or(0, |current| current.version) != wanted {
-            let failure = Some(v1::ConditionFailure { index: 0, current });
+            let failure = Some(v1::ConditionFailure { index: 0, current, conflict: None });
             return v1::ConditionalPutResponse { failure, timestamp: 0 };
         }
         v1::ConditionalPutResponse { failure: None, timestamp: self.set(request.key, request.value) }
@@ -149,6 +149,21 @@ impl Kv for StandIn {
 
     async fn open_session(&self, _: Request<v1::OpenSessionRequest>) -> Answer<v1::OpenSessionResponse> {
         Err(Status::unimplemented("open_session"))
+    }
+
+    async fn begin(&self, _: Request<v1::BeginRequest>) -> Answer<v1::BeginResponse> {
+        Err(Status::unimplemented("begin"))
+    }
+
+    async fn claim(&self, _: Request<v1::ClaimRequest>) -> Answer<v1::ClaimResponse> {
+        Err(Status::unimplemented("claim"))
+    }
+
+    async fn release_claims(
+        &self,
+        _: Request<v1::ReleaseClaimsRequest>,
+    ) -> Answer<v1::ReleaseClaimsResponse> {
+        Err(Status::unimplemented("release_claims"))
     }
 
     async fn hold(&self, _: Request<v1::HoldRequest>) -> Answer<v1::HoldResponse> {

@@ -8,6 +8,8 @@ use rand::rngs::SmallRng;
 use rand::{Rng, RngCore, SeedableRng};
 use serde::Serialize;
 
+use crate::bank::{Balance, Transfer};
+
 /// Rows per scan.
 pub const SCAN_ROWS: u32 = 100;
 
@@ -48,6 +50,10 @@ pub enum Operation {
     Scan(Bytes, u32),
     /// Sets a key if it has the given version.
     Cas(Bytes, Bytes, u64),
+    /// Reads an account at a snapshot, or at a new one.
+    Balance(Bytes, Option<u64>),
+    /// Sets two accounts if they have not changed since they were read.
+    Commit(Box<Transfer>),
 }
 
 /// The answer to a request.
@@ -59,6 +65,10 @@ pub enum Answer {
     Rows(usize),
     /// The condition did not hold because the key has this version.
     Other(u64),
+    /// What an account holds.
+    Balance(Balance),
+    /// An account has changed since it was read.
+    Conflict,
 }
 
 /// The key space of a system, with the last version seen of each key.

@@ -117,6 +117,10 @@ impl Cluster {
         if !program.is_file() {
             return Err(BenchError::NoProgram { path: program.clone(), hint });
         }
+        let setup = &match system {
+            System::Etcd => setup.clone(),
+            System::Ours => ours::without_splits(setup).await?,
+        };
         let folder = setup.folder.join(match system {
             System::Etcd => "etcd",
             System::Ours => setup.name,

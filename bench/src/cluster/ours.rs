@@ -7,12 +7,27 @@ use proto::admin::v1::{
     AddLearnerRequest, BootstrapRequest, FirstVoter, LogPosition, MemberRole, MemberTls, NodeState,
     NodeStatusRequest, NodeStatusResponse, ReserveMemberRequest,
 };
+use tokio::process::Command;
 use tonic::transport::Channel;
 
 use super::server::Plan;
 use super::{Setup, Status};
 use crate::error::BenchError;
 use crate::link::channel;
+
+/// Turns automatic splits off, so that a run has a fixed number of ranges. Leaves out the flags that the user has set,
+/// and those that an older kv-node would refuse.
+pub(super) async fn without_splits(setup: &Setup) -> Result<Setup, BenchError> {
+    let help = Command::new(&setup.kv_node).args(["run", "--help"]).output().await;
+    let help = help.map_err(BenchError::file(&setup.kv_node))?.stdout;
+    let (help, mut setup) = (String::from_utf8_lossy(&help), setup.clone());
+    for flag in ["--split-bytes", "--split-requests-per-second"] {
+        if help.contains(flag) && !setup.node_arguments.iter().any(|given| given.starts_with(flag)) {
+            setup.node_arguments.push(format!("{flag}=0"));
+        }
+    }
+    Ok(setup)
+}
 
 /// Returns how to start each node: with the defaults, plus `setup.node_arguments`. `first` nodes exist already.
 pub(super) fn plans(setup: &Setup, folder: &Path, ports: &[u16], first: usize) -> Vec<Plan> {

@@ -10,7 +10,9 @@ use tokio::sync::{mpsc, oneshot};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::Channel;
 
-use super::unary::{cas, get, get_timestamp, put, read, scan, swapped, write, wrote};
+use super::unary::{
+    balance, cas, commit, get, get_at, get_timestamp, put, read, scan, swapped, write, wrote,
+};
 use super::{Failure, code};
 use crate::workload::{Answer, Operation};
 
@@ -65,7 +67,7 @@ async fn stream(
 ) -> Result<(), tonic::Status> {
     let (requests, outgoing) = mpsc::channel(2);
     let mut incoming = client.batch(ReceiverStream::new(outgoing)).await?.into_inner();
-    let mut under_way: HashMap<u64, Reply> = HashMap::new();
+    let mut under_way: HashMap<u64, (Reply, bool)> = HashMap::new();
     let mut ready = Vec::new();
     let mut items = Vec::new();
     let mut last_id = 0;
@@ -75,8 +77,8 @@ async fn stream(
             message = incoming.message() => {
                 let Some(message) = message? else { return Err(tonic::Status::unavailable("the stream ended")) };
                 for result in message.results {
-                    if let Some(reply) = under_way.remove(&result.id) {
-                        let _ = reply.send(answer(result));
+                    if let Some((reply, is_balance)) = under_way.remove(&result.id) {
+                        let _ = reply.send(answer(result, is_balance));
                     }
                 }
             }
@@ -91,7 +93,7 @@ async fn stream(
                 }
                 for (operation, reply) in ready.drain(..) {
                     last_id += 1;
-                    under_way.insert(last_id, reply);
+                    under_way.insert(last_id, (reply, matches!(operation, Operation::Balance(..))));
                     items.push(BatchItem { id: last_id, deadline_millis: 0, request: Some(request(operation)) });
                 }
             }
@@ -105,14 +107,17 @@ fn request(operation: Operation) -> batch_item::Request {
         Operation::PutMany(pairs) => batch_item::Request::Write(write(pairs)),
         Operation::Get(key) => batch_item::Request::Get(get(key)),
         Operation::GetTimestamp(key) => batch_item::Request::Get(get_timestamp(key)),
+        Operation::Balance(key, snapshot) => batch_item::Request::Get(get_at(key, snapshot)),
+        Operation::Commit(transfer) => batch_item::Request::Write(commit(&transfer)),
         Operation::Scan(start, limit) => batch_item::Request::Scan(scan(start, limit)),
         Operation::Cas(key, value, version) => batch_item::Request::ConditionalPut(cas(key, value, version)),
     }
 }
 
-fn answer(result: BatchResult) -> Result<Answer, Failure> {
+fn answer(result: BatchResult, is_balance: bool) -> Result<Answer, Failure> {
     match result.result {
         Some(batch_result::Result::Put(reply)) => Ok(Answer::Written(reply.timestamp)),
+        Some(batch_result::Result::Get(reply)) if is_balance => balance(&reply),
         Some(batch_result::Result::Get(reply)) => Ok(read(&reply)),
         Some(batch_result::Result::Scan(reply)) => Ok(Answer::Rows(reply.rows.len())),
         Some(batch_result::Result::Write(reply)) => Ok(wrote(&reply)),

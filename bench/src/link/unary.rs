@@ -2,12 +2,13 @@
 
 use bytes::Bytes;
 use proto::v1::{
-    Condition, ConditionFailure, ConditionalPutRequest, ConditionalPutResponse, GetRequest, GetResponse,
-    Operation as Part, PutOperation, PutRequest, PutResponse, ScanRequest, ScanResponse, WriteRequest,
-    WriteResponse, condition, operation,
+    Condition, ConditionFailure, ConditionalPutRequest, ConditionalPutResponse, Consistency, GetRequest,
+    GetResponse, Operation as Part, Priority, PutOperation, PutRequest, PutResponse, ScanRequest,
+    ScanResponse, Unchanged, WriteRequest, WriteResponse, condition, consistency, operation,
 };
 
 use super::{Failure, Wire};
+use crate::bank::{Balance, Transfer};
 use crate::workload::{self, Answer, Operation};
 
 /// A connection to one node.
@@ -40,6 +41,12 @@ impl UnaryLink {
             }
             Operation::PutMany(pairs) => {
                 Ok(wrote(&wire.call("/kvcluster.v1.Kv/Write", &write(pairs)).await?))
+            }
+            Operation::Balance(key, snapshot) => {
+                balance(&wire.call("/kvcluster.v1.Kv/Get", &get_at(key, snapshot)).await?)
+            }
+            Operation::Commit(transfer) => {
+                Ok(wrote(&wire.call("/kvcluster.v1.Kv/Write", &commit(&transfer)).await?))
             }
             Operation::Cas(key, value, version) => {
                 let request = cas(key, value, version);
@@ -75,6 +82,28 @@ pub(super) fn cas(key: Bytes, value: Bytes, version: u64) -> ConditionalPutReque
     ConditionalPutRequest { key, value, condition: Some(condition), ..ConditionalPutRequest::default() }
 }
 
+pub(super) fn get_at(key: Bytes, snapshot: Option<u64>) -> GetRequest {
+    let at = |timestamp| Consistency { level: Some(consistency::Level::SnapshotTimestamp(timestamp)) };
+    GetRequest { key, consistency: snapshot.map(at), ..GetRequest::default() }
+}
+
+pub(super) fn commit(transfer: &Transfer) -> WriteRequest {
+    let unchanged = |(key, read): &(Bytes, Balance)| Condition {
+        key: key.clone(),
+        test: Some(condition::Test::Unchanged(Unchanged { since: read.snapshot, end: None })),
+    };
+    WriteRequest {
+        conditions: transfer.read.iter().map(unchanged).collect(),
+        priority: Some(Priority { age: transfer.age, id: transfer.id }),
+        ..write(transfer.writes().into())
+    }
+}
+
+pub(super) fn balance(reply: &GetResponse) -> Result<Answer, Failure> {
+    let found = reply.value.as_ref().ok_or("missing account")?;
+    Balance::of(&found.value, found.version, reply.timestamp).map(Answer::Balance)
+}
+
 pub(super) fn read(reply: &GetResponse) -> Answer {
     Answer::Rows(usize::from(reply.value.is_some()))
 }
@@ -88,5 +117,8 @@ pub(super) fn swapped(reply: &ConditionalPutResponse) -> Answer {
 }
 
 fn other(failure: &ConditionFailure) -> Answer {
+    if failure.conflict.is_some() {
+        return Answer::Conflict;
+    }
     Answer::Other(failure.current.as_ref().map_or(0, |current| current.version))
 }
