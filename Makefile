@@ -1,10 +1,11 @@
 # Shortcuts for developers. The scripts in dev/ do the work.
 
 SEEDS ?= 100000
+FAULTS ?= 50
 FUZZ_SECONDS = $(or $(SECONDS),60)
 
 .DEFAULT_GOAL := help
-.PHONY: help demo test test-e2e soak bench bench-measures bench-full bench-core fuzz lint fmt clean-cache
+.PHONY: help demo test test-e2e test-elle soak bench bench-measures bench-full bench-core fuzz lint fmt clean-cache
 
 help: ## show this help
 	@echo "KvCluster: a strongly consistent key-value store for Kubernetes"
@@ -19,6 +20,10 @@ demo: ## try KvCluster on Kubernetes: the cluster of KUBECONFIG, or one started 
 
 test-e2e: ## run all tests on Kubernetes, on the same cluster as the demo
 	@dev/e2e full
+
+test-elle: ## look for anomalies in transactions on real processes, with FAULTS=50 kills and partitions
+	@dev/cargo test --workspace --locked --no-run
+	@KVCLUSTER_ELLE_FAULTS=$(FAULTS) dev/cargo test --workspace --locked --test elle -- --include-ignored
 
 soak: ## run SEEDS=100000 simulations; resumes where the last run stopped
 	@dev/soak $(SEEDS)
@@ -35,6 +40,7 @@ bench-measures: ## briefly measure failover, overload, a new learner and memory 
 bench-full: ## run all benchmarks in full length: about a day (root)
 	@dev/bench compare --full --runs 5 --seconds 60 --warm-up 10 --plot docs/throughput-latency.svg
 	@dev/bench compare --sync-delay 1000
+	@dev/bench bank --runs 3
 	@dev/bench failover
 	@dev/bench overload
 	@dev/bench catch-up

@@ -1,6 +1,7 @@
 //! kv-load: runs a load in a pod and checks the answers. Ends with a report, first as text and then as one line of
 //! JSON.
 
+use std::error::Error;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -41,6 +42,12 @@ enum Command {
         #[arg(long)]
         token_file: Option<PathBuf>,
     },
+    /// Move money between accounts until SIGTERM, and check their total on every node; no keys may begin with bank/
+    Bank {
+        /// Addresses of nodes or of a Service (host:port), separated by commas
+        #[arg(long, value_delimiter = ',')]
+        endpoints: Vec<String>,
+    },
     /// Write values and leave them in the cluster
     Fill {
         /// Addresses of nodes or of a Service (host:port), separated by commas
@@ -64,7 +71,21 @@ enum Command {
 async fn main() -> ExitCode {
     match Command::parse() {
         Command::Run { endpoints, clients, rate, most, prefix, scan, tls_ca_file, token_file } => {
-            load(Options { endpoints, clients, rate, most, prefix, scan, tls_ca_file, token_file }).await
+            let options = Options { endpoints, clients, rate, most, prefix, scan, tls_ca_file, token_file };
+            until_stopped(async |stopped| {
+                let report = run(options, stopped).await?;
+                println!("{report}\n{}", serde_json::to_string(&report)?);
+                Ok(report.violation.is_none())
+            })
+            .await
+        }
+        Command::Bank { endpoints } => {
+            until_stopped(async |stopped| {
+                let report = e2e::bank::run(endpoints, stopped).await?;
+                println!("{report:#?}\n{}", serde_json::to_string(&report)?);
+                Ok(report.violation.is_none())
+            })
+            .await
         }
         Command::Fill { endpoints, values, bytes, prefix } => {
             match fill(endpoints, &prefix, values, bytes).await {
@@ -79,7 +100,10 @@ async fn main() -> ExitCode {
     }
 }
 
-async fn load(options: Options) -> ExitCode {
+/// Runs a load, which returns whether its checks have passed.
+async fn until_stopped(
+    load: impl AsyncFnOnce(watch::Receiver<bool>) -> Result<bool, Box<dyn Error>>,
+) -> ExitCode {
     let (stop, stopped) = watch::channel(false);
     let mut terminate = match signal(SignalKind::terminate()) {
         Ok(terminate) => terminate,
@@ -89,14 +113,9 @@ async fn load(options: Options) -> ExitCode {
         terminate.recv().await;
         stop.send_replace(true);
     });
-    match run(options, stopped).await {
-        Ok(report) => match serde_json::to_string(&report) {
-            Ok(line) => {
-                println!("{report}\n{line}");
-                if report.violation.is_none() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
-            }
-            Err(error) => failed(&error.to_string()),
-        },
+    match load(stopped).await {
+        Ok(true) => ExitCode::SUCCESS,
+        Ok(false) => ExitCode::FAILURE,
         Err(error) => failed(&error.to_string()),
     }
 }

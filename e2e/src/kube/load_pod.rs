@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use serde::de::DeserializeOwned;
 use tokio::time::sleep;
 
 use super::application::Credential;
@@ -61,6 +62,18 @@ impl<'a> LoadPod<'a> {
         Self::run(namespace, name, endpoint, rate, &[], &["--scan"]).await
     }
 
+    /// Starts a bank. Its transfers count as writes.
+    ///
+    /// # Errors
+    /// See [`LoadPod::start`].
+    pub async fn start_bank(
+        namespace: &'a Namespace,
+        name: &str,
+        endpoint: &str,
+    ) -> Result<Self, CommandError> {
+        Self::run_command(namespace, name, &["kv-load", "bank", "--endpoints", endpoint], &[]).await
+    }
+
     async fn run(
         namespace: &'a Namespace,
         name: &str,
@@ -71,7 +84,16 @@ impl<'a> LoadPod<'a> {
     ) -> Result<Self, CommandError> {
         let (prefix, rate) = (format!("{name}/"), rate.to_string());
         let command = ["kv-load", "run", "--endpoints", endpoint, "--prefix", &prefix, "--rate", &rate];
-        namespace.start_pod(name, &image("kv-load"), &[&command, flags].concat(), credentials).await?;
+        Self::run_command(namespace, name, &[&command, flags].concat(), credentials).await
+    }
+
+    async fn run_command(
+        namespace: &'a Namespace,
+        name: &str,
+        command: &[&str],
+        credentials: &[Credential<'_>],
+    ) -> Result<Self, CommandError> {
+        namespace.start_pod(name, &image("kv-load"), command, credentials).await?;
         let load = Self { namespace, name: name.to_owned() };
         namespace.wait(&load.resource(), "jsonpath={.status.phase}=Running", 120).await?;
         Ok(load)
@@ -120,6 +142,14 @@ impl<'a> LoadPod<'a> {
     /// # Errors
     /// Fails if the load does not end within two minutes or leaves no report.
     pub async fn stop(self) -> Result<Report, CommandError> {
+        self.stop_as().await
+    }
+
+    /// Stops a load that has another kind of report.
+    ///
+    /// # Errors
+    /// See [`LoadPod::stop`].
+    pub async fn stop_as<R: DeserializeOwned>(self) -> Result<R, CommandError> {
         self.namespace.kubectl(&["exec", &self.name, "--", "kv-load", "stop"]).await?;
         let ended = "jsonpath={.status.containerStatuses[0].state.terminated}";
         self.namespace.wait(&self.resource(), ended, 120).await?;

@@ -9,4 +9,5 @@ mod writer;
 
 pub use fill::fill;
 pub use report::Report;
+pub(crate) use writer::say_progress;
 pub use writer::{Options, SCANNED_KEYS, own_prefix, run, shared_key};

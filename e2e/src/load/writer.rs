@@ -105,7 +105,7 @@ pub async fn run(options: Options, stop: watch::Receiver<bool>) -> Result<Report
     Ok(report.checked(check_all(history, scans.into_iter().flatten(), last, &options.prefix)))
 }
 
-async fn say_progress(written: Arc<AtomicU64>) {
+pub(crate) async fn say_progress(written: Arc<AtomicU64>) {
     let mut ticks = interval(PROGRESS);
     let mut before = 0;
     loop {
