@@ -111,7 +111,7 @@ impl Core {
                 Ok(Some(answer)) => return Ok(in_form_of(&request, answer)),
                 Ok(None) => return Err(attempts.trial.definite()),
                 // Nodes of the first release do not know `Settle`. There, another attempt of the write settles it, too.
-                Err(Error::Invalid { .. }) if attempts.go_on() => {}
+                Err(Error::Invalid { .. } | Error::NeedsUpgrade { .. }) if attempts.go_on() => {}
                 Err(gone @ (Error::SessionExpired | Error::AlreadyAcknowledged)) => return Err(gone),
                 // If this client has got another name meanwhile, its session only looks as if it had ended.
                 Err(Error::Denied { message }) => {
@@ -339,6 +339,9 @@ fn set_attempt(request: &mut Request, attempt: Attempt) {
         | Request::Settle(_)
         | Request::OpenSession(_)
         | Request::CloseSession(_)
+        | Request::Begin(_)
+        | Request::Claim(_)
+        | Request::ReleaseClaims(_)
         | Request::Hold(_)
         | Request::ReleaseHold(_) => return,
     };

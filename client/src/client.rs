@@ -7,18 +7,23 @@ use bytes::Bytes;
 use proto::v1::batch_item::Request;
 use proto::v1::batch_result::Result as Answer;
 use proto::v1::{
-    Attempt, ConditionalPutRequest, ConditionalPutResponse, DeleteRangeRequest, DeleteRangeResponse,
-    DeleteRequest, DeleteResponse, GetClusterResponse, GetRequest, GetResponse, HoldRequest, HoldResponse,
-    PutRequest, PutResponse, ReleaseHoldRequest, ScanResponse, VersionedValue, WriteRequest, WriteResponse,
+    Attempt, BeginRequest, ClaimRequest, ClaimResponse, ConditionalPutRequest, DeleteRangeRequest,
+    DeleteRangeResponse, DeleteRequest, DeleteResponse, GetClusterResponse, GetRequest, GetResponse,
+    HoldRequest, HoldResponse, Priority, PutRequest, PutResponse, ReleaseClaimsRequest, ReleaseHoldRequest,
+    ScanResponse, VersionedValue, WriteRequest,
 };
 
 use crate::builder::Builder;
 use crate::call::{Core, LONGEST, mismatch};
 use crate::discover::members;
 use crate::error::{Error, status_message};
+use crate::outcome::{ConditionalPutResponse, WriteResponse};
 use crate::query::{Consistency, ReadFrom, Scan, Test, Write};
 use crate::scan::Pages;
 use crate::settle::Unsettled;
+
+/// The pause between writes that the cluster version does not allow yet.
+const UPGRADE_PAUSE: Duration = Duration::from_millis(100);
 
 /// A client of one cluster. It is cheap to clone: clones share everything except the options set by the `with_…`
 /// methods.
@@ -122,6 +127,7 @@ impl Client {
         let (key, value) = (key.into(), value.into());
         let put = ConditionalPutRequest { key, value, condition, ..ConditionalPutRequest::default() };
         answer!(self.change(Request::ConditionalPut(put)), ConditionalPut)
+            .and_then(ConditionalPutResponse::from_proto)
     }
 
     /// Deletes a key. The response says whether the key had a value.
@@ -137,9 +143,8 @@ impl Client {
     /// includes the last key.
     ///
     /// # Errors
-    /// Returns [`Error::TooLarge`] if there are more than 10,000 keys (by default), and [`Error::SpansRanges`] if the
-    /// cluster has been split between `start` and `end`. Delete the keys in several calls, each of which is atomic. See
-    /// [`Error`] for other errors.
+    /// Returns [`Error::TooLarge`] if there are more than 10,000 keys (by default). Delete them in several calls, each
+    /// of which is atomic. See [`Error`] for other errors.
     pub async fn delete_range(
         &self,
         start: impl Into<Bytes>,
@@ -154,11 +159,19 @@ impl Client {
     /// the response says which condition it was.
     ///
     /// # Errors
-    /// Returns [`Error::SpansRanges`] if the cluster has been split between the keys. See [`Error`] for other errors.
+    /// Returns [`Error::Conflict`] if the condition of [`Write::when_unchanged`] does not hold. See [`Error`] for other
+    /// errors.
     pub async fn write(&self, write: Write) -> Result<WriteResponse, Error> {
-        let Write { conditions, operations } = write;
-        let write = WriteRequest { conditions, operations, ..WriteRequest::default() };
-        answer!(self.change(Request::Write(write)), Write)
+        self.write_as(None, write).await
+    }
+
+    /// Returns a timestamp at which every acknowledged write is visible, for [`Consistency::Snapshot`] and
+    /// [`Write::when_unchanged`]. [`Client::transaction`] combines the three.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn begin(&self) -> Result<u64, Error> {
+        answer!(self.to_leader(Request::Begin(BeginRequest::default())), Begin).map(|begun| begun.timestamp)
     }
 
     /// Reads one page of a range: by default, at most 1,000 keys and 1 MiB. If there may be more, the `resume` of the
@@ -210,16 +223,16 @@ impl Client {
     ///
     /// # Errors
     /// Returns [`Error::SessionExpired`] or [`Error::AlreadyAcknowledged`] if the cluster no longer knows the outcome.
-    /// The write may have been done, but if not, it never will be. After any other error the outcome is as unknown as
-    /// before.
+    /// The write may have been done, but if not, it never will be. Returns [`Error::Conflict`] if the write had a
+    /// conflict, and so changed nothing. After any other error the outcome is as unknown as before.
     pub async fn settle(&self, write: Unsettled) -> Result<Option<WriteResponse>, Error> {
         let Unsettled { session, number, key } = write.clone();
         let attempt = Attempt { session, number, acknowledged_below: 0, retry: true };
-        let settled = self.core.settle(attempt, key, None, Instant::now() + self.deadline).await;
+        let settled = self.core.settle(attempt, key, None, self.deadline()).await;
         if matches!(&settled, Ok(_) | Err(Error::SessionExpired | Error::AlreadyAcknowledged)) {
             self.core.sessions.settled(&write);
         }
-        settled
+        settled?.map(WriteResponse::from_proto).transpose()
     }
 
     /// Closes the sessions that this client and its clones opened for their writes, except those with a write in
@@ -237,7 +250,7 @@ impl Client {
     /// # Errors
     /// Returns an error if no node answers.
     pub async fn cluster(&self) -> Result<GetClusterResponse, Error> {
-        let deadline = Instant::now() + self.deadline;
+        let deadline = self.deadline();
         let mut avoid = None;
         loop {
             let now = Instant::now();
@@ -270,6 +283,42 @@ impl Client {
         }
     }
 
+    /// Returns the deadline of a call that begins now.
+    pub(crate) fn deadline(&self) -> Instant {
+        Instant::now() + self.deadline
+    }
+
+    /// Makes a write, which commits a transaction if it has a priority.
+    pub(crate) async fn write_as(
+        &self,
+        priority: Option<Priority>,
+        write: Write,
+    ) -> Result<WriteResponse, Error> {
+        let Write { conditions, operations } = write;
+        let write =
+            Request::Write(WriteRequest { conditions, operations, priority, ..WriteRequest::default() });
+        let deadline = self.deadline();
+        loop {
+            match self.core.write(write.clone(), deadline).await {
+                // A new cluster takes a moment to learn that all its members know transactions.
+                Err(Error::NeedsUpgrade { .. }) if Instant::now() + 2 * UPGRADE_PAUSE < deadline => {}
+                Err(error) => return Err(error),
+                Ok(Answer::Write(answer)) => return WriteResponse::from_proto(answer),
+                Ok(other) => return Err(mismatch(&other)),
+            }
+            tokio::time::sleep(UPGRADE_PAUSE).await;
+        }
+    }
+
+    pub(crate) async fn claim(&self, claim: ClaimRequest, deadline: Instant) -> Result<ClaimResponse, Error> {
+        answer!(self.core.repeatable(Request::Claim(claim), ReadFrom::Leader, deadline), Claim)
+    }
+
+    pub(crate) async fn release_claims(&self, priority: Option<Priority>, key: Bytes) -> Result<(), Error> {
+        let release = ReleaseClaimsRequest { priority, key, keyspace: String::new() };
+        answer!(self.to_leader(Request::ReleaseClaims(release)), ReleaseClaims).map(drop)
+    }
+
     async fn read_key(&self, key: Bytes, omit_timestamp: bool) -> Result<GetResponse, Error> {
         let consistency = self.consistency.to_proto();
         let get = GetRequest { key, consistency, omit_timestamp, keyspace: String::new() };
@@ -277,16 +326,16 @@ impl Client {
     }
 
     async fn read(&self, request: Request) -> Result<Answer, Error> {
-        self.core.repeatable(request, self.read_from, Instant::now() + self.deadline).await
+        self.core.repeatable(request, self.read_from, self.deadline()).await
     }
 
     /// Makes a call that only the leader serves. A retry may create a second hold, which does no harm and ends by
     /// itself.
     async fn to_leader(&self, request: Request) -> Result<Answer, Error> {
-        self.core.repeatable(request, ReadFrom::Leader, Instant::now() + self.deadline).await
+        self.core.repeatable(request, ReadFrom::Leader, self.deadline()).await
     }
 
     async fn change(&self, request: Request) -> Result<Answer, Error> {
-        self.core.write(request, Instant::now() + self.deadline).await
+        self.core.write(request, self.deadline()).await
     }
 }

@@ -35,9 +35,22 @@ pub enum Error {
         /// Which right is missing, or what is wrong with the token.
         message: String,
     },
-    /// The cluster has been split into ranges, and the write has keys in more than one of them. Conditions count, too.
-    /// Retrying does not help.
-    #[error("the write has keys on both sides of {}: make one write for each side", split_at(boundary))]
+    /// A key has changed since it was read. A transaction only fails with this if it had conflicts until its deadline.
+    #[error("conflict: the key \"{}\" was changed at {version}, after it was read", key.escape_ascii())]
+    Conflict {
+        /// The first key that was found to have changed.
+        key: Bytes,
+        /// When it was set or deleted.
+        version: u64,
+    },
+    /// Some members run a version that does not know this request.
+    #[error("{message}")]
+    NeedsUpgrade {
+        /// Which cluster version is needed.
+        message: String,
+    },
+    /// The write has keys in several ranges, and some members run a version that knows no transactions.
+    #[error("the write has keys on both sides of {}: upgrade all members first", split_at(boundary))]
     SpansRanges {
         /// Some keys of the write are below this one, and others are not. Empty if the caller may not read it.
         boundary: Bytes,
@@ -167,7 +180,8 @@ impl Error {
             Some(Kind::Busy(busy)) => {
                 Error::Busy { retry_after: Duration::from_millis(busy.retry_after_millis) }
             }
-            Some(Kind::Invalid(_) | Kind::GivenUp(_) | Kind::NeedsUpgrade(_)) => Error::Invalid { message },
+            Some(Kind::Invalid(_) | Kind::GivenUp(_)) => Error::Invalid { message },
+            Some(Kind::NeedsUpgrade(_)) => Error::NeedsUpgrade { message },
             Some(Kind::TooLarge(large)) => {
                 Error::TooLarge { what: large.what, size: large.size, limit: large.limit }
             }

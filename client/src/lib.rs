@@ -19,7 +19,7 @@
 //! calls. The client finds the leader and retries failed attempts until the deadline of the call. It numbers its
 //! writes, so that a write takes effect at most once, however often it is retried. If the attempts leave the outcome of
 //! a write open, the client asks the cluster what became of it. Only if no node can tell does the call fail with an
-//! [unknown outcome](Error::outcome_unknown).
+//! [unknown outcome](Error::outcome_unknown). [`Client::transaction`] reads and writes any keys atomically.
 //!
 //! In the source, `client` has the calls, `call` retries them, `verdict` decides what the result of an attempt means,
 //! `session` numbers the writes, `settle` identifies writes with an unknown outcome, `link` is the connection to a
@@ -36,6 +36,7 @@ mod endpoints;
 mod error;
 mod lane;
 mod link;
+mod outcome;
 mod place;
 mod query;
 mod router;
@@ -44,20 +45,23 @@ mod scan;
 mod session;
 mod settle;
 mod token;
+mod transaction;
 mod verdict;
 
 pub use builder::Builder;
 pub use client::Client;
 pub use error::{Error, status_detail, status_message};
+pub use outcome::{ConditionFailure, ConditionalPutResponse, WriteResponse};
 pub use proto::v1::{
-    ClusterMember, ConditionFailure, ConditionalPutResponse, DeleteRangeResponse, DeleteResponse,
-    GetClusterResponse, GetResponse, PutResponse, Row, ScanResponse, VersionedValue, WriteResponse,
+    ClusterMember, DeleteRangeResponse, DeleteResponse, GetClusterResponse, GetResponse, PutResponse, Row,
+    ScanResponse, VersionedValue,
 };
 pub use query::{Consistency, ReadFrom, Scan, Test, Write};
 pub use scan::Pages;
 pub use settle::Unsettled;
 pub use tls::ClientSettings as Tls;
 pub use token::authorization;
+pub use transaction::{Committed, Snapshot, Transaction};
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 

@@ -48,15 +48,22 @@ fn first_key(request: &Request) -> Option<&Bytes> {
         Request::DeleteRange(delete) => &delete.start,
         Request::Scan(scan) => &scan.start,
         Request::Settle(settle) => &settle.key,
-        Request::Write(write) => match write.operations.first().and_then(|first| first.kind.as_ref()) {
-            Some(Kind::Put(put)) => &put.key,
-            Some(Kind::Delete(delete)) => &delete.key,
-            Some(Kind::DeleteRange(delete)) => &delete.start,
-            None => &write.conditions.first()?.key,
-        },
-        Request::OpenSession(_) | Request::CloseSession(_) | Request::Hold(_) | Request::ReleaseHold(_) => {
-            return None;
+        Request::Claim(claim) => &claim.key,
+        Request::ReleaseClaims(release) => &release.key,
+        Request::Write(write) => {
+            let changed =
+                write.operations.iter().flat_map(|operation| &operation.kind).map(|kind| match kind {
+                    Kind::Put(put) => &put.key,
+                    Kind::Delete(delete) => &delete.key,
+                    Kind::DeleteRange(delete) => &delete.start,
+                });
+            changed.min().or_else(|| write.conditions.iter().map(|condition| &condition.key).min())?
         }
+        Request::Begin(_)
+        | Request::OpenSession(_)
+        | Request::CloseSession(_)
+        | Request::Hold(_)
+        | Request::ReleaseHold(_) => return None,
     })
 }
 
@@ -68,13 +75,13 @@ mod tests {
     use crate::query::{Test, Write};
 
     #[test]
-    fn outcome_lies_under_the_first_operation_or_else_the_first_condition() {
+    fn outcome_lies_under_the_lowest_operation_or_else_the_lowest_condition() {
         let key = |Write { conditions, operations }| {
             outcome_key(&Request::Write(WriteRequest { conditions, operations, ..WriteRequest::default() }))
         };
         let check = Write::new().when("c", Test::Exists).when("a", Test::Absent);
-        assert_eq!(key(check.clone()), "c");
-        assert_eq!(key(check.clone().delete("z").put("b", "")), "z");
+        assert_eq!(key(check.clone()), "a");
+        assert_eq!(key(check.clone().delete("z").put("b", "")), "b");
         assert_eq!(key(check.clone().delete_range("m", "")), "m");
         assert_eq!(key(check.delete_range("", "m")), FIRST_KEY);
     }

@@ -96,6 +96,26 @@ impl Write {
         self
     }
 
+    /// Adds the condition that a key was neither set nor deleted after a timestamp, such as that of
+    /// [`Client::begin`](crate::Client::begin). Otherwise the write fails with [`Error::Conflict`](crate::Error::Conflict).
+    #[must_use]
+    pub fn when_unchanged(self, key: impl Into<Bytes>, since: u64) -> Self {
+        self.unchanged(key.into(), None, since)
+    }
+
+    /// Like [`Write::when_unchanged`], for all keys from `start` (inclusive) to `end` (exclusive), including new ones. An
+    /// empty `end` means that the range includes the last key.
+    #[must_use]
+    pub fn when_range_unchanged(self, start: impl Into<Bytes>, end: impl Into<Bytes>, since: u64) -> Self {
+        self.unchanged(start.into(), Some(end.into()), since)
+    }
+
+    pub(crate) fn unchanged(mut self, key: Bytes, end: Option<Bytes>, since: u64) -> Self {
+        let test = condition::Test::Unchanged(v1::Unchanged { since, end });
+        self.conditions.push(v1::Condition { key, test: Some(test) });
+        self
+    }
+
     /// Adds an operation that sets a key.
     #[must_use]
     pub fn put(self, key: impl Into<Bytes>, value: impl Into<Bytes>) -> Self {

@@ -19,7 +19,7 @@ pub struct Unsettled {
     pub session: u64,
     /// The number of the write in its session.
     pub number: u64,
-    /// The first key of the write. Only its range knows the outcome, so another key may give a wrong answer. It may be
+    /// The lowest key of the write. Only its range knows the outcome, so another key may give a wrong answer. It may be
     /// empty, and left out of the text form, if the cluster was never split.
     pub key: Bytes,
 }

@@ -8,6 +8,7 @@ mod holds;
 mod ranges;
 mod reads;
 mod strangers;
+mod transactions;
 mod writes;
 
 use std::time::Duration;

@@ -1,4 +1,4 @@
-use client::{Consistency, Error, ReadFrom, Scan, Test, Unsettled, Write};
+use client::{ConditionFailure, Consistency, Error, ReadFrom, Scan, Test, Unsettled, Write};
 use futures_util::TryStreamExt;
 use proto::v1::{Attempt, OpenSessionRequest, PutRequest};
 
@@ -6,17 +6,18 @@ use crate::faults::under_load;
 use crate::three;
 
 #[tokio::test]
-async fn reads_cross_splits_and_writes_do_not() {
+async fn reads_and_writes_cross_splits() {
     let (cluster, client) = three().await;
     client.write(Write::new().put("a", "1").put("m", "1").put("z", "1")).await.unwrap();
     for key in ["c", "d", "m", "zz"] {
         cluster.split(key).await;
     }
-    let spans = Error::SpansRanges { boundary: "m".into() };
-    assert_eq!(client.write(Write::new().put("e", "").put("m", "")).await.unwrap_err(), spans);
-    assert_eq!(client.write(Write::new().when("e", Test::Absent).put("m", "")).await.unwrap_err(), spans);
-    assert_eq!(client.delete_range("e", "n").await.unwrap_err(), spans);
-    assert_eq!(client.delete_range("e", "m").await.unwrap().deleted, 0);
+    let write = Write::new().when("z", Test::Exists).when("b", Test::Absent).put("e", "").put("b", "");
+    assert_eq!(client.write(write.clone()).await.unwrap().failure, None);
+    // Programs for the first release may name all fields.
+    let ConditionFailure { index, current } = client.write(write).await.unwrap().failure.unwrap();
+    assert!(index == 1 && current.is_some());
+    assert_eq!(client.delete_range("b", "m").await.unwrap().deleted, 2);
 
     for from in [ReadFrom::Leader, ReadFrom::Nearest] {
         let client = client.with_reads_from(from);

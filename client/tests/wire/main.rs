@@ -7,3 +7,4 @@ mod attempts;
 mod multiplexing;
 mod node;
 mod ranges;
+mod transactions;

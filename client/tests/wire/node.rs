@@ -259,6 +259,18 @@ impl Kv for Node {
     ) -> Result<Response<OpenSessionResponse>, Status> {
         unary()
     }
+    async fn begin(&self, _: Request<BeginRequest>) -> Result<Response<BeginResponse>, Status> {
+        unary()
+    }
+    async fn claim(&self, _: Request<ClaimRequest>) -> Result<Response<ClaimResponse>, Status> {
+        unary()
+    }
+    async fn release_claims(
+        &self,
+        _: Request<ReleaseClaimsRequest>,
+    ) -> Result<Response<ReleaseClaimsResponse>, Status> {
+        unary()
+    }
     async fn hold(&self, _: Request<HoldRequest>) -> Result<Response<HoldResponse>, Status> {
         unary()
     }

@@ -91,10 +91,10 @@ async fn only_reads_that_return_a_timestamp_ask_for_one() {
 }
 
 #[tokio::test]
-async fn lost_write_that_meets_a_split_is_settled_under_its_first_key() {
+async fn lost_write_that_meets_a_split_is_settled_under_its_lowest_key() {
     let script = |before, item: &Item| match item {
         _ if before == 0 => Act::Break,
-        Item::Settle(settle) if settle.key == "z" => Act::Answer(Answer::Settle(SettleResponse::default())),
+        Item::Settle(settle) if settle.key == "a" => Act::Answer(Answer::Settle(SettleResponse::default())),
         _ => Act::Answer(Answer::Error(ErrorDetail {
             kind: Some(Kind::Invalid(Invalid {})),
             spans_ranges: Some(Box::new(SpansRanges { boundary: "m".into() })),

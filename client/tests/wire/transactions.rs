@@ -1,0 +1,146 @@
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use client::{Error, Transaction};
+use proto::v1::batch_item::Request as Item;
+use proto::v1::batch_result::Result as Answer;
+use proto::v1::consistency::Level;
+use proto::v1::error_detail::Kind;
+use proto::v1::*;
+use testing::wait_until;
+
+use crate::node::{Act, Node, error};
+
+/// Answers with the position of the request as the timestamp, starting at 1.
+fn serve(before: usize, item: &Item) -> Act {
+    let timestamp = before as u64 + 1;
+    Act::Answer(match item {
+        Item::Begin(_) => Answer::Begin(BeginResponse { timestamp }),
+        Item::Get(_) => Answer::Get(GetResponse { value: None, timestamp }),
+        Item::Claim(_) => Answer::Claim(ClaimResponse { timestamp, resume: None }),
+        Item::ReleaseClaims(_) => Answer::ReleaseClaims(ReleaseClaimsResponse {}),
+        Item::Write(_) => Answer::Write(WriteResponse { timestamp, ..WriteResponse::default() }),
+        _ => Answer::Error(ErrorDetail::default()),
+    })
+}
+
+/// Starts a node on which the first writes fail.
+async fn failing(writes: usize, failure: fn() -> Act) -> Node {
+    let seen = AtomicUsize::new(0);
+    Node::start(move |before, item| match item {
+        Item::Write(_) if seen.fetch_add(1, Ordering::Relaxed) < writes => failure(),
+        Item::Claim(claim) if claim.key == "denied" => {
+            Act::Answer(Answer::Error(ErrorDetail { denied: Some(Box::default()), ..ErrorDetail::default() }))
+        }
+        _ => serve(before, item),
+    })
+    .await
+}
+
+fn conflict() -> Act {
+    let conflict = Some(Conflict { key: "a".into(), version: 7 });
+    let failure = Some(ConditionFailure { conflict, ..ConditionFailure::default() });
+    Act::Answer(Answer::Write(WriteResponse { failure, ..WriteResponse::default() }))
+}
+
+fn calls(node: &Node) -> String {
+    let call = |item: &Item| {
+        Some(match item {
+            Item::Begin(_) => "begin".to_owned(),
+            Item::Get(get) => match get.consistency.and_then(|consistency| consistency.level) {
+                Some(Level::SnapshotTimestamp(at)) => format!("get at {at}"),
+                _ => "get".to_owned(),
+            },
+            Item::Claim(claim) if claim.shared => format!("share {}", claim.key.escape_ascii()),
+            Item::Claim(claim) => format!("claim {}", claim.key.escape_ascii()),
+            Item::ReleaseClaims(release) => format!("release {}", release.key.escape_ascii()),
+            Item::Write(write) => format!("write aged {}", write.priority?.age),
+            _ => return None,
+        })
+    };
+    node.seen(|seen| Vec::from_iter(seen.items.iter().filter_map(call)).join(", "))
+}
+
+async fn until_last(node: &Node, call: &str) {
+    wait_until(call, async || calls(node).ends_with(call).then_some(())).await;
+}
+
+async fn update(t: &mut Transaction) -> Result<(), Error> {
+    t.get("a").await?;
+    t.put("a", "");
+    Ok(())
+}
+
+#[tokio::test]
+async fn third_try_claims_and_unused_claims_are_released() {
+    let node = failing(3, conflict).await;
+    let client = node.builder().connect().await.unwrap();
+    let tries = AtomicUsize::new(0);
+    let done = client.transaction(async |t| {
+        t.get(["b", "b", "denied", "denied"][tries.load(Ordering::Relaxed)]).await?;
+        t.put(["a", "a", "a", "z"][tries.fetch_add(1, Ordering::Relaxed)], "");
+        Ok(())
+    });
+    assert_eq!(done.await.unwrap().tries, 4);
+    until_last(&node, "release a").await;
+    let expected = "get, write aged 1, get, write aged 1, claim a, share b, get at 6, write aged 1, \
+                    release b, claim a, share denied, get at 10, write aged 1, release a";
+    assert_eq!(calls(&node), expected);
+}
+
+#[tokio::test]
+async fn claims_are_released_without_a_commit() {
+    let node = Node::start(serve).await;
+    let client = node.builder().connect().await.unwrap();
+    assert_eq!(client.transaction(async |t| t.get_for_update("a").await).await.unwrap().timestamp, 2);
+    until_last(&node, "release a").await;
+
+    let failed = client.try_transaction::<(), Box<dyn std::error::Error>>(async |t| {
+        t.get("a").await?;
+        t.get_for_update("b").await?;
+        t.put("b", "");
+        Err("no".into())
+    });
+    assert_eq!(failed.await.unwrap_err().to_string(), "no");
+    until_last(&node, "release b").await;
+
+    let stuck = client.transaction::<()>(async |t| {
+        t.get_for_update("c").await?;
+        std::future::pending().await
+    });
+    tokio::select! {
+        ended = stuck => panic!("{ended:?}"),
+        () = until_last(&node, "get at 10") => {}
+    }
+    until_last(&node, "release c").await;
+    let expected = "begin, claim a, get at 2, release a, get, claim b, get at 5, release b, begin, claim c, get at 10, release c";
+    assert_eq!(calls(&node), expected);
+}
+
+#[tokio::test]
+async fn conflicts_end_at_the_deadline() {
+    let node = failing(usize::MAX, conflict).await;
+    let client = node.builder().connect().await.unwrap().with_deadline(Duration::from_secs(1));
+    assert_eq!(client.transaction(update).await, Err(Error::Conflict { key: "a".into(), version: 7 }));
+}
+
+#[tokio::test]
+async fn closure_is_only_repeated_if_it_needs_a_new_snapshot() {
+    let tries = async |failure: fn() -> Act| {
+        let client = failing(1, failure).await.builder().connect().await.unwrap();
+        client.transaction(update).await.map(|done| done.tries)
+    };
+    assert_eq!(tries(|| error(Kind::TooOld(TooOld::default()))).await, Ok(2));
+    assert_eq!(tries(|| error(Kind::NeedsUpgrade(NeedsUpgrade::default()))).await, Ok(1));
+    assert_eq!(tries(|| Act::Break).await, Ok(1));
+    assert!(
+        tries(|| Act::Answer(Answer::Error(ErrorDetail::default()))).await.unwrap_err().outcome_unknown()
+    );
+
+    let script = |before, item: &Item| {
+        if before == 1 { error(Kind::TooOld(TooOld::default())) } else { serve(before, item) }
+    };
+    let client = Node::start(script).await.builder().connect().await.unwrap();
+    let read = client.read_transaction(async |t| Ok(t.get_many(["a", "b"]).await.is_ok())).await.unwrap();
+    assert_eq!((read.value, read.tries, read.timestamp), (true, 2, 3));
+}
