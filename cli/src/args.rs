@@ -14,6 +14,7 @@ use crate::admin::AdminArgs;
 use crate::certs::Certs;
 use crate::failure::{EXIT_CODES, Failure};
 use crate::ranges::RangesArgs;
+use crate::txn::Txn;
 
 /// The default addresses.
 const ENDPOINT: &str = "127.0.0.1:7400";
@@ -198,6 +199,8 @@ pub enum Command {
         #[arg(default_value = "-")]
         file: PathBuf,
     },
+    /// Run a script of reads, conditions and writes as one transaction
+    Txn(Txn),
     /// Find out what became of a write that ended with exit code 4
     #[command(
         after_help = "If the write was done, this prints its version. If not, it never will be: the exit code \
@@ -310,7 +313,7 @@ pub struct Cas {
 pub struct DelRange {
     #[command(flatten)]
     pub span: Span,
-    /// Delete any number of keys, page by page and across splits; only each page is atomic
+    /// Delete any number of keys, page by page; only each page is atomic
     #[arg(long)]
     pub paged: bool,
 }

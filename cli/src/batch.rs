@@ -4,8 +4,9 @@ use bytes::Bytes;
 use client::{Test, Write};
 use serde_json::{Map, Value};
 
-use crate::bytes::{parse, take};
+use crate::bytes::take;
 use crate::failure::Failure;
+use crate::script::{Step, steps};
 
 /// The syntax, as shown in the help.
 pub const SYNTAX: &str = r#"Each line has one condition or operation; `#` starts a comment:
@@ -36,58 +37,15 @@ pub fn read(text: &str, hex: bool) -> Result<Write, Failure> {
 }
 
 fn from_lines(text: &str, hex: bool) -> Result<Write, Failure> {
-    text.lines().zip(1..).try_fold(Write::new(), |write, (line, number)| {
-        from_line(write, line, hex).map_err(|wrong| Failure::Usage(format!("line {number}: {wrong}")))
-    })
-}
-
-fn from_line(write: Write, line: &str, hex: bool) -> Result<Write, Failure> {
-    let words = words(line)?;
-    let words: Vec<&str> = words.iter().map(String::as_str).collect();
-    let bytes = |word: &str| parse(word, hex);
-    Ok(match words[..] {
-        [] => write,
-        ["if", key, "exists"] => write.when(bytes(key)?, Test::Exists),
-        ["if", key, "absent"] => write.when(bytes(key)?, Test::Absent),
-        ["if", key, "value", value] => write.when(bytes(key)?, Test::ValueIs(bytes(value)?)),
-        ["if", key, "version", version] => {
-            let wrong = |_| Failure::Usage(format!("{version:?} is not a version: versions are numbers"));
-            write.when(bytes(key)?, Test::VersionIs(version.parse().map_err(wrong)?))
-        }
-        ["put", key, value] => write.put(bytes(key)?, bytes(value)?),
-        ["delete", key] => write.delete(bytes(key)?),
-        ["delete-range", start, end] => write.delete_range(bytes(start)?, bytes(end)?),
-        _ => {
-            let message =
-                format!("{line:?} is neither a condition nor an operation: see `kvctl write --help`");
-            return Err(Failure::Usage(message));
+    steps(text, hex)?.into_iter().try_fold(Write::new(), |write, (line, step)| match step {
+        Step::If(key, test) => Ok(write.when(key, test)),
+        Step::Put(key, value) => Ok(write.put(key, value)),
+        Step::Delete(key) => Ok(write.delete(key)),
+        Step::DeleteRange(start, end) => Ok(write.delete_range(start, end)),
+        Step::Get(_) | Step::Scan(_) => {
+            Err(Failure::Usage(format!("line {line}: only `kvctl txn` can read")))
         }
     })
-}
-
-/// Splits a line into words at spaces, except within JSON strings.
-fn words(line: &str) -> Result<Vec<String>, Failure> {
-    let mut words = Vec::new();
-    let mut rest = line.trim_start();
-    while !rest.is_empty() && !rest.starts_with('#') {
-        let length = if rest.starts_with('"') {
-            let mut strings = serde_json::Deserializer::from_str(rest).into_iter::<String>();
-            let word = strings.next().unwrap_or_else(|| Ok(String::new()));
-            words.push(
-                word.map_err(|error| Failure::Usage(format!("invalid or unterminated string: {error}")))?,
-            );
-            strings.byte_offset()
-        } else {
-            let length = rest.find(char::is_whitespace).unwrap_or(rest.len());
-            words.push(rest[..length].to_owned());
-            length
-        };
-        if !rest[length..].chars().next().is_none_or(char::is_whitespace) {
-            return Err(Failure::Usage(format!("missing space before {:?}", &rest[length..])));
-        }
-        rest = rest[length..].trim_start();
-    }
-    Ok(words)
 }
 
 fn from_json(text: &str, hex: bool) -> Result<Write, Failure> {
@@ -204,6 +162,7 @@ mod tests {
     fn errors_name_the_mistake() {
         for (text, named) in [
             ("put a", "line 1"),
+            ("get a", "kvctl txn"),
             ("put a 1\nset b 2", "line 2"),
             ("put \"a", "string"),
             ("put \"a\"b", "space"),

@@ -7,7 +7,7 @@ use std::process::ExitCode;
 use bytes::Bytes;
 use client::{
     Client, ConditionFailure, Consistency, DeleteRangeResponse, Error, GetResponse, ReadFrom, Row, Test,
-    Unsettled,
+    Unsettled, VersionedValue,
 };
 
 use crate::args::{Cas, Connection, DelRange, Freshness, Get, Put, Scan, Span};
@@ -74,7 +74,7 @@ pub async fn get(connection: &Connection, format: Format, get: Get) -> Result<Ex
 
 /// Finishes a write. Closes the client unless the outcome is unknown or the cluster unavailable. If the outcome is
 /// unknown, prints the name of the write for `kvctl settle`.
-async fn ended<T>(client: &Client, format: Format, result: Result<T, Error>) -> Result<T, Failure> {
+pub async fn ended<T>(client: &Client, format: Format, result: Result<T, Error>) -> Result<T, Failure> {
     let error = match result {
         Ok(answer) => {
             client.close().await;
@@ -132,6 +132,7 @@ pub async fn settle(connection: &Connection, format: Format, write: Unsettled) -
     let client = connect(connection).await?;
     let answer = match client.settle(write.clone()).await {
         Ok(answer) => answer,
+        Err(Error::Conflict { .. }) => None,
         // The outcome is as unknown as before.
         Err(error) if error.unavailable() => return Err(Failure::Unsettled(error, write)),
         Err(error) => return Err(error.into()),
@@ -162,19 +163,24 @@ fn outcome(
     };
     let object = Object::default().with("done", false).with("condition", failure.index);
     let object = object.timestamp("timestamp", timestamp);
-    let (object, holds) = match &failure.current {
-        Some(current) => (
-            object.bytes("value", &current.value, format).timestamp("version", current.version),
-            format!("value {}, version {}", line(&current.value, format.hex), current.version),
-        ),
-        None => (object, "no value".to_owned()),
-    };
+    let (object, holds) = with_current(object, failure.current.as_ref(), format);
     if format.json {
         print(format, object, String::new)?;
     } else {
         tell(format!("nothing was changed: condition {} does not hold, its key has {holds}", failure.index));
     }
     Ok(ExitCode::from(NO))
+}
+
+/// Describes what the key of a failed condition has instead: in the object, and as text.
+pub fn with_current(object: Object, current: Option<&VersionedValue>, format: Format) -> (Object, String) {
+    match current {
+        Some(current) => (
+            object.bytes("value", &current.value, format).timestamp("version", current.version),
+            format!("value {}, version {}", line(&current.value, format.hex), current.version),
+        ),
+        None => (object, "no value".to_owned()),
+    }
 }
 
 pub async fn delete(connection: &Connection, format: Format, key: &str) -> Result<ExitCode, Failure> {
@@ -236,7 +242,6 @@ async fn delete_page(
     limit: &mut u64,
 ) -> Result<(u64, Option<client::Scan>), Error> {
     let (_, end) = scan.bounds();
-    let mut last_split = None;
     loop {
         let page = client.scan(&scan.clone().limit(*limit)).await?;
         let page_end = page.resume.clone().unwrap_or_else(|| end.clone());
@@ -247,10 +252,6 @@ async fn delete_page(
         match deleted {
             // The settings of the nodes may allow more keys on a page than in one deletion.
             Err(Error::TooLarge { .. }) if page.rows.len() > 1 => *limit = page.rows.len() as u64 / 2,
-            // The range was split after the page was read. The next page ends at the split.
-            Err(Error::SpansRanges { boundary }) if last_split.as_ref() != Some(&boundary) => {
-                last_split = Some(boundary)
-            }
             deleted => {
                 let rest = page.resume.map(|resume| client::Scan::range(resume, end).keys_only());
                 return Ok((deleted?.deleted, rest));

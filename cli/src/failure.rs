@@ -60,7 +60,7 @@ impl Failure {
             Failure::Unknown(_) | Failure::Unsettled(..) => 4,
             Failure::Call(error) if error.outcome_unknown() => 4,
             Failure::Call(error) if error.unavailable() => 3,
-            Failure::Call(Error::Unexpected { .. }) | Failure::Unavailable(_) => 3,
+            Failure::Call(Error::Unexpected { .. } | Error::Conflict { .. }) | Failure::Unavailable(_) => 3,
             Failure::Call(Error::Denied { .. }) => 7,
             Failure::Call(_) => 2,
             Failure::Local(_) => 5,
@@ -90,9 +90,8 @@ impl Failure {
             Failure::Call(Error::TooLarge { .. }) => {
                 "split it up; `kvctl del-range --paged` does so for a range of keys"
             }
-            Failure::Call(Error::SpansRanges { .. }) => {
-                "nothing was changed. `kvctl ranges` shows the splits; `kvctl del-range --paged` deletes across them, \
-                 but not atomically"
+            Failure::Call(Error::Conflict { .. }) => {
+                "nothing was changed: others kept writing what the script reads. Read less, or raise --timeout"
             }
             // The session of the write has ended.
             Failure::Call(error) if error.outcome_unknown() => {

@@ -12,8 +12,10 @@ mod data;
 mod failure;
 mod output;
 mod ranges;
+mod script;
 mod settings;
 mod transfer;
+mod txn;
 
 use std::process::ExitCode;
 
@@ -64,6 +66,7 @@ async fn run(mut args: Args) -> Result<ExitCode, Failure> {
         Command::DelRange(span) => data::delete_range(&connection, format, span).await,
         Command::Scan(scan) => data::scan(&connection, format, scan).await,
         Command::Write { file } => data::write(&connection, format, file).await,
+        Command::Txn(txn) => txn::run(&connection, format, txn).await,
         Command::Settle { write } => data::settle(&connection, format, write).await,
         Command::Status => cluster::status(&connection, format).await,
         Command::Members => cluster::members(&connection, format).await,

@@ -21,9 +21,8 @@ use crate::output::{Format, Object, print, progress, tell};
 const CONCURRENCY: usize = 32;
 
 const HELP: &str = "\
-A split cannot be undone. From then on, every write with keys on both sides of it is refused, including the keys of its \
-conditions, and so is `kvctl del-range` without --paged. Split only where no program writes across. Reads and exports \
-work as before.
+A split cannot be undone. Reads and writes work across it, but a write with keys on both sides takes two rounds of \
+replication instead of one.
 
 The keys need not exist. The command is safe to repeat, and --timeout applies to each key.";
 
@@ -62,9 +61,6 @@ impl Split {
         print(format, Object::default().with("made", made).with("existing", existing), || {
             format!("splits: {made} made, {existing} existed already")
         })?;
-        if made > 0 && !format.json {
-            tell("a split cannot be undone: writes with keys on both sides of it are refused from now on");
-        }
         Ok(())
     }
 

@@ -112,8 +112,7 @@ fn size((key, value): &Row) -> usize {
     key.len() + value.len()
 }
 
-/// Writes rows. If they exceed a limit of the cluster, halves them until they fit. If they lie in several
-/// ranges, cuts them at the boundaries.
+/// Writes rows. If they exceed a limit of the cluster, halves them until they fit.
 async fn send(client: Client, rows: Vec<Row>) -> Result<(), Failure> {
     let mut parts = vec![rows];
     while let Some(mut rows) = parts.pop() {
@@ -126,11 +125,6 @@ async fn send(client: Client, rows: Vec<Row>) -> Result<(), Failure> {
             }
             Err(Error::TooLarge { .. }) if rows.len() > 1 => {
                 parts.push(rows.split_off(rows.len() / 2));
-                parts.push(rows);
-            }
-            Err(Error::SpansRanges { boundary }) if rows.len() > 1 => {
-                let below = rows.partition_point(|(key, _)| *key < boundary);
-                parts.push(rows.split_off(below.clamp(1, rows.len() - 1)));
                 parts.push(rows);
             }
             Err(error @ Error::TooLarge { .. }) => {

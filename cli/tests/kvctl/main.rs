@@ -8,6 +8,7 @@ mod data;
 mod ranges;
 mod tls;
 mod transfer;
+mod txn;
 
 use std::io::Write;
 use std::process::{Child, Command, Stdio};

@@ -21,7 +21,7 @@ async fn ranges_are_split_and_listed() {
 
     let split = kvctl(nodes, &["ranges", "split", "m", "\x1b[2J\" ", "m"]);
     assert_eq!(split.success(), "splits: 2 made, 0 existed already\n");
-    assert!(split.errors.contains("cannot be undone"), "{split:?}");
+    assert_eq!(split.errors, "");
     let again = kvctl(nodes, &["ranges", "split", "--hex", "6d", "ff", "-o", "json"]);
     assert_eq!((again.json("made"), again.json("existing")), (1.into(), 1.into()));
     let table = kvctl(nodes, &["ranges", "list"]);
@@ -38,20 +38,13 @@ async fn ranges_are_split_and_listed() {
 }
 
 #[tokio::test]
-async fn exports_imports_and_paged_deletions_cross_splits() {
+async fn exports_imports_and_deletions_cross_splits() {
     let cluster = Cluster::start(1, Options::default()).await;
     let nodes = &cluster.nodes;
     let lines: Vec<_> = (0..900).map(|row| format!("put k{row:03} v{row}")).collect();
     kvctl_with(nodes, &["write"], lines.join("\n").as_bytes()).success();
     let everything = kvctl(nodes, &["scan", "--all"]);
     kvctl(nodes, &["ranges", "split", "a", "k001", "k2", "k200", "k499", "k7", "z"]).success();
-
-    let refused = kvctl(nodes, &["del-range", "--prefix", "k"]);
-    assert_eq!(refused.code, 2, "{refused:?}");
-    assert!(
-        refused.errors.contains("split at \"k001\"") && refused.errors.contains("--paged"),
-        "{refused:?}"
-    );
 
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().to_str().unwrap();
@@ -61,6 +54,7 @@ async fn exports_imports_and_paged_deletions_cross_splits() {
     assert_eq!(kvctl(nodes, &["del-range", "--prefix", "k", "--paged"]).success(), "900 keys removed\n");
     assert_eq!(kvctl(nodes, &["import", path]).success(), "900 keys\n");
     assert_eq!(kvctl(nodes, &["scan", "--all"]).success(), everything.success());
+    assert_eq!(kvctl(nodes, &["del-range", "--prefix", "k"]).success(), "900 keys removed\n");
 }
 
 #[tokio::test]
