@@ -1,5 +1,5 @@
 // Package kvcluster is a client for KvCluster. It consists of the API types, which generate.sh generates, and helpers
-// for connections, exactly-once writes and locks. You can copy the whole folder into your program.
+// for connections, exactly-once writes, transactions and locks. You can copy the whole folder into your program.
 package kvcluster
 
 import (

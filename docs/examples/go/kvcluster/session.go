@@ -1,11 +1,11 @@
 package kvcluster
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -88,7 +88,7 @@ func (s *Sessions) Write(ctx context.Context, write *WriteRequest) (*WriteRespon
 		})
 		switch {
 		case unclear && err != nil:
-			return s.Settle(ctx, &Unknown{err, session, firstKey(write)})
+			return s.Settle(ctx, &Unknown{err, session, lowestKey(write)})
 		case verdict(err) == expired:
 			// The session was idle for too long. The next one may have expired, too.
 			continue
@@ -113,25 +113,28 @@ func (s *Sessions) Settle(ctx context.Context, unknown *Unknown) (*WriteResponse
 	return settled.Answer, nil
 }
 
-// firstKey returns the key whose range records the outcome of a write.
-func firstKey(write *WriteRequest) []byte {
-	var key []byte
-	if len(write.Operations) > 0 {
-		switch first := write.Operations[0].GetKind().(type) {
+// lowestKey returns the key whose range records the outcome of a write.
+func lowestKey(write *WriteRequest) []byte {
+	var keys []string
+	for _, operation := range write.Operations {
+		switch kind := operation.GetKind().(type) {
 		case *Operation_Put:
-			key = first.Put.GetKey()
+			keys = append(keys, string(kind.Put.GetKey()))
 		case *Operation_Delete:
-			key = first.Delete.GetKey()
+			keys = append(keys, string(kind.Delete.GetKey()))
 		case *Operation_DeleteRange:
-			key = first.DeleteRange.GetStart()
+			keys = append(keys, string(kind.DeleteRange.GetStart()))
 		}
-	} else if len(write.Conditions) > 0 {
-		key = write.Conditions[0].GetKey()
 	}
-	if len(key) == 0 {
+	if len(keys) == 0 {
+		for _, condition := range write.Conditions {
+			keys = append(keys, string(condition.GetKey()))
+		}
+	}
+	if len(keys) == 0 {
 		return []byte{0}
 	}
-	return bytes.Clone(key)
+	return []byte(max(slices.Min(keys), "\x00"))
 }
 
 // Close closes the sessions that no write is using. Sessions that are left open count towards a limit of the cluster
@@ -183,20 +186,29 @@ const (
 	expired                  // Nothing was done, because the session has expired.
 )
 
-func verdict(err error) meaning {
+// detail returns what a node says about an error, or nil.
+func detail(err error) *ErrorDetail {
 	for _, detail := range status.Convert(err).Details() {
 		if detail, ok := detail.(*ErrorDetail); ok {
-			switch detail.Kind.(type) {
-			case *ErrorDetail_NotLeader, *ErrorDetail_NoLeader, *ErrorDetail_Busy:
-				return notNow
-			// nil is a kind that this program does not know yet.
-			case *ErrorDetail_DeadlineExceeded, *ErrorDetail_OutcomeUnknown, nil:
-				return mayBeDone
-			case *ErrorDetail_SessionExpired:
-				return expired
-			}
-			return refused
+			return detail
 		}
+	}
+	return nil
+}
+
+func verdict(err error) meaning {
+	if detail := detail(err); detail != nil {
+		switch detail.Kind.(type) {
+		// A new cluster takes a moment to learn that its members need no upgrade.
+		case *ErrorDetail_NotLeader, *ErrorDetail_NoLeader, *ErrorDetail_Busy, *ErrorDetail_NeedsUpgrade:
+			return notNow
+		// nil is a kind that this program does not know yet.
+		case *ErrorDetail_DeadlineExceeded, *ErrorDetail_OutcomeUnknown, nil:
+			return mayBeDone
+		case *ErrorDetail_SessionExpired:
+			return expired
+		}
+		return refused
 	}
 	// The error does not come from a node: the connection broke, or the deadline expired.
 	switch status.Code(err) {

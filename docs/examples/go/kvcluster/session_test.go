@@ -41,11 +41,11 @@ func sessionsWith(t *testing.T, write grpc.UnaryClientInterceptor) *Sessions {
 	return sessions
 }
 
-// take creates a key, which succeeds only once.
+// take creates a key, which succeeds only once. It is the lowest key of the write, but not the first.
 func take(sessions *Sessions, key string) (*WriteResponse, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
-	conditions, operations := []*Condition{IfVersion(key, 0)}, []*Operation{Put(key, nil)}
+	conditions, operations := []*Condition{IfVersion(key, 0)}, []*Operation{Put("z"+key, nil), Put(key, nil)}
 	return sessions.Write(ctx, &WriteRequest{Conditions: conditions, Operations: operations})
 }
 

@@ -1,5 +1,5 @@
 """A client for KvCluster. It consists of the API types, which generate.sh generates, and helpers for connections,
-exactly-once writes and locks. You can copy the whole folder into your program."""
+exactly-once writes, transactions and locks. You can copy the whole folder into your program."""
 
 from pathlib import Path
 

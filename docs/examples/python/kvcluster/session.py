@@ -13,8 +13,8 @@ from kvcluster.v1.kv_pb2_grpc import KvStub
 
 # The timeout of an attempt in seconds. After that, another node is tried, if the channel has one.
 ATTEMPT_TIMEOUT = 2.0
-# Nothing was done, and a retry may succeed.
-NOT_NOW = {"not_leader", "no_leader", "busy"}
+# Nothing was done, and a retry may succeed. A new cluster takes a moment to learn that its members need no upgrade.
+NOT_NOW = {"not_leader", "no_leader", "busy", "needs_upgrade"}
 # A write may have been done or may still be.
 UNCLEAR = {"deadline_exceeded", "outcome_unknown", ""}
 
@@ -52,7 +52,11 @@ class Sessions:
         self.close()
 
     def write(
-        self, *operations: kv.Operation, conditions: Sequence[kv.Condition] = (), timeout: float = 10
+        self,
+        *operations: kv.Operation,
+        conditions: Sequence[kv.Condition] = (),
+        timeout: float = 10,
+        priority: kv.Priority | None = None,
     ) -> kv.WriteResponse:
         """Applies all operations atomically if all conditions hold. If not, the `failure` of the response names the
         first condition that does not hold. A quarter of the timeout is reserved to find out what became of the write
@@ -61,13 +65,13 @@ class Sessions:
         last = end - timeout / 4
         while True:
             attempt = self._next(last)
-            write = kv.WriteRequest(operations=operations, conditions=conditions, attempt=attempt)
+            write = kv.WriteRequest(operations=operations, conditions=conditions, attempt=attempt, priority=priority)
             try:
                 answer = _retry(self._client.Write, write, last)
             except grpc.RpcError as error:
                 # `retry` is set if an attempt may have been executed.
                 if write.attempt.retry:
-                    return self.settle(Unknown(attempt, _first_key(write), error), end - time.monotonic())
+                    return self.settle(Unknown(attempt, _lowest_key(write), error), end - time.monotonic())
                 if _kind(error) == "session_expired":
                     # The session was idle for too long. The next one may have expired, too.
                     continue
@@ -107,12 +111,10 @@ class Sessions:
         return kv.Attempt(session=last.session, number=number, acknowledged_below=number)
 
 
-def _first_key(write: kv.WriteRequest) -> bytes:
+def _lowest_key(write: kv.WriteRequest) -> bytes:
     """Returns the key whose range records the outcome of a write."""
-    if write.operations:
-        first = write.operations[0]
-        return first.put.key or first.delete.key or first.delete_range.start or b"\0"
-    return write.conditions[0].key if write.conditions else b"\0"
+    changed = [each.put.key or each.delete.key or each.delete_range.start for each in write.operations]
+    return min(changed or [condition.key for condition in write.conditions], default=b"") or b"\0"
 
 
 def _retry(call: Callable[..., Answer], request: object, end: float) -> Answer:

@@ -44,7 +44,9 @@ class SessionsTest(unittest.TestCase):
             sessions._client.Write = write
             key = f"{self.id()} {time.time()}".encode()
             put = kv.Operation(put=kv.PutOperation(key=key))
-            return sessions.write(put, conditions=[kv.Condition(key=key, exists=False)], timeout=2)
+            # The lowest key decides where the write is settled, even if it is not the first.
+            lowest = kv.Operation(put=kv.PutOperation(key=b"A" + key))
+            return sessions.write(put, lowest, conditions=[kv.Condition(key=key, exists=False)], timeout=2)
 
     def test_write_is_done_once_even_if_responses_are_lost(self) -> None:
         for lost in (2, 1_000_000):
