@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use store::note::Note;
 use store::store::NodeEnvelope;
+use store::transaction::Step;
 
 use super::coverage::Mark;
 use super::event::{Content, Event, Packet};
@@ -70,14 +71,24 @@ impl World {
         }
         for index in (0..envelope.notes.len()).rev() {
             let Note::Transaction(message) = &envelope.notes[index] else { continue };
+            let part = |key: &Bytes| (message.transaction, key.clone());
+            match message.step {
+                Step::Prepare(..) if self.rng.net.per_mille(self.plan.late_steps) => {
+                    self.echoes.insert(part(&message.to), self.note_alone(from, to, envelope, index));
+                }
+                // The worst moment for a duplicate: the lock is gone, but the commit is not forgotten yet.
+                Step::Resolved(_) => {
+                    if let Some(echo) = self.echoes.remove(&part(&message.from)) {
+                        self.queue.push(self.now, echo);
+                    }
+                }
+                _ => {}
+            }
             let is_ambushed = self.lay_ambush([&message.from, &message.to]);
-            let rng = &mut self.rng.net;
-            if !is_ambushed && !rng.per_mille(self.plan.late_steps) {
+            if !is_ambushed && !self.rng.net.per_mille(self.plan.late_steps) {
                 continue;
             }
-            let mut late = envelope.clone();
-            late.envelope.messages.clear();
-            late.notes = vec![envelope.notes[index].clone()];
+            let (late, rng) = (self.note_alone(from, to, envelope, index), &mut self.rng.net);
             if is_ambushed || rng.per_mille(300) {
                 envelope.notes.remove(index);
                 self.coverage.hit(Mark::StepLate);
@@ -85,10 +96,17 @@ impl World {
                 self.coverage.hit(Mark::StepTwice);
             }
             let most = rng.pick(&[self.plan.election / 8, self.plan.election / 2, self.plan.election * 3]);
-            let packet = Packet { from, process: self.hosts[from].process, content: Content::Envelope(late) };
-            self.queue
-                .push(self.now + rng.below(most), Event::Deliver { host: to, packet: Box::new(packet) });
+            self.queue.push(self.now + rng.below(most), late);
         }
+    }
+
+    /// Returns the arrival of one note without the rest of its envelope.
+    fn note_alone(&self, from: usize, to: usize, envelope: &NodeEnvelope, index: usize) -> Event {
+        let mut alone = envelope.clone();
+        alone.envelope.messages.clear();
+        alone.notes = vec![envelope.notes[index].clone()];
+        let packet = Packet { from, process: self.hosts[from].process, content: Content::Envelope(alone) };
+        Event::Deliver { host: to, packet: Box::new(packet) }
     }
 
     /// A fault strikes the range of a key.

@@ -88,7 +88,8 @@ impl World {
         self.check_votes(host, &envelope.envelope.messages)
     }
 
-    /// Counts a heartbeat of a host. No replica may go on resting once the node of its leader is silent.
+    /// Counts a heartbeat of a host. No replica may go on resting once the node of its leader is silent,
+    /// unless the host may not take part in elections yet.
     fn check_rest(&mut self, host: usize, peer: NodeId) -> Result<(), Violation> {
         let (silence, raft) =
             (self.hosts[host].told.silence.entry(peer).or_default(), &self.plan.settings.raft);
@@ -97,6 +98,9 @@ impl World {
             return Ok(());
         }
         *silence = 0;
+        if !self.hosts[host].told.is_accepted {
+            return Ok(());
+        }
         match self.replicas(host).iter().find(|status| status.is_resting && status.raft.leader == Some(peer))
         {
             Some(status) => {

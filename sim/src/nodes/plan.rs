@@ -120,8 +120,6 @@ impl Plan {
                 rng.pick(&[None, None, None, Some(Blow::PowerLoss), Some(Blow::Strand)]),
             );
             plan.add_split(at, RangeFault::Split { count, then }, rng);
-            plan.settings.split_bytes = rng.pick(&[0, 0, 0, 0, 0, 0, 300, 1_000]);
-            plan.settings.split_requests_per_second = u64::from(plan.settings.split_bytes == 0 && rng.coin());
         }
         let rng = &mut Rng::new(seed, 14);
         if Plan::has_transactions(seed) {
@@ -130,7 +128,26 @@ impl Plan {
             // Such a cluster refuses writes over several ranges.
             plan.settings.supported = ClusterVersion::RANGES;
         }
+        if plan.splits {
+            plan.add_growth(rng);
+        }
         plan
+    }
+
+    /// Sometimes lets ranges split by themselves. They only split at keys in use, so they stay few.
+    fn add_growth(&mut self, rng: &mut Rng) {
+        if !rng.per_mille(60) {
+            self.settings.split_bytes = rng.pick(&[0, 0, 0, 0, 0, 0, 300, 1_000]);
+            return;
+        }
+        // One leadership has to see a steady load for twenty upkeeps, so the faults begin later.
+        let calm = self.election * 6;
+        self.faults.iter_mut().for_each(|fault| fault.at += calm);
+        self.end += calm;
+        self.add_split(self.election * 2, RangeFault::Split { count: 1, then: None }, rng);
+        (self.pinned, self.late, self.think) = (0, 0, self.election / 20);
+        self.settings.upkeep = Duration::from_nanos(self.election / 5);
+        self.settings.split_requests_per_second = 1;
     }
 
     fn add_transactions(&mut self, rng: &mut Rng) {

@@ -174,7 +174,9 @@ impl World {
     pub(super) fn write_out_of_time(&mut self, client: usize) -> Write {
         let (rng, seen) = (&mut self.rng.client, self.clients[client].version);
         let since = rng.pick(&[Timestamp(1), Timestamp(1), seen, seen, Timestamp::MAX]);
-        let condition = Condition { key: key(rng, &KEYS), test: Test::Unchanged { since, end: None } };
+        // Nobody writes the second key, so it causes no conflict.
+        let key = if rng.per_mille(300) { key(rng, &KEYS) } else { Bytes::from_static(b"unused") };
+        let condition = Condition { key, test: Test::Unchanged { since, end: None } };
         self.write_after(client, vec![condition])
     }
 

@@ -58,7 +58,7 @@ impl World {
             }
         }
         if rng.per_mille(self.plan.transactions) {
-            if rng.per_mille(100) {
+            if rng.per_mille(if self.monitor.rules.threshold > Timestamp::ZERO { 500 } else { 50 }) {
                 return Some(Request::Write(self.write_out_of_time(client)));
             }
             self.begin_transaction(client);

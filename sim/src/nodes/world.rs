@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use bytes::Bytes;
 use raft::{ClusterId, LogIndex, NodeId, RangeId, RoleKind, Status, Term};
 use store::replica::ReplicaStatus;
 use store::request::Token;
@@ -54,6 +55,8 @@ pub struct World {
     /// The highest timestamp that the clock has sent to another node.
     pub(crate) granted: Timestamp,
     pub(crate) filters: Vec<Filter>,
+    /// Duplicates of requests for locks that have yet to arrive, by transaction and start of the range.
+    pub(crate) echoes: BTreeMap<(Timestamp, Bytes), Event>,
     /// Clients start no requests before this time.
     pub(crate) idle_until: u64,
     pub(crate) coverage: Coverage,
@@ -98,6 +101,7 @@ impl World {
             probes: Probes::default(),
             granted: Timestamp::ZERO,
             filters: Vec::new(),
+            echoes: BTreeMap::new(),
             idle_until: 0,
             address: BTreeMap::new(),
             waiting: BTreeMap::new(),
