@@ -21,9 +21,9 @@ pub struct Arguments {
     #[arg(long)]
     most_seeds: Option<u64>,
     /// Search for each bug from this many starting seeds.
-#[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u8).range(1..=5))]
-starts: u8,
-/// Plant only this bug.
+    #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u8).range(1..=5))]
+    starts: u8,
+    /// Plant only this bug.
     #[arg(long, value_name = "NAME")]
     canary: Option<String>,
 }
@@ -43,7 +43,8 @@ pub fn canaries<S: Simulation>(arguments: &Arguments) -> bool {
     let Some(asked) = canary_asked::<S>(arguments.canary.as_deref()) else { return false };
     let mut planted = S::canaries();
     planted.retain(|(_, canary)| asked.is_none_or(|asked| asked == *canary));
-    let starts = usize::from(arguments.starts);let found = Mutex::new(Vec::new());
+    let starts = usize::from(arguments.starts);
+    let found = Mutex::new(Vec::new());
     for_all("planted bugs", planted.len() * starts, arguments.jobs, |number| {
         let (canary, base) = (planted[number / starts], BASES[number % starts]);
         let result = hunt::<S>(canary, base, arguments.most_seeds.unwrap_or(S::MOST_SEEDS));
