@@ -1067,7 +1067,7 @@ spec:
                   rule: self >= 1048576
               splitBytes:
                 description: |-
-                  Size on the disk at which a range is split, in bytes. 0 means never. Default: 536870912 (512 MiB). Members of
+                  Size of the data at which a range is split, in bytes. 0 means never. Default: 536870912 (512 MiB). Members of
                   version 0.1.0 do not start if this is set.
                 format: int64
                 minimum: 0.0

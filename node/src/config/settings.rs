@@ -151,7 +151,7 @@ settings! {
     /// behind, in bytes per second. Default: as fast as possible without delaying writes.
     snapshot_bytes_per_second: Option<Size> = None;
 
-    /// A range is split when it takes about this much on the disk, including old versions. At least 1MiB, or 0 for never.
+    /// A range is split when its keys and values exceed this, including old versions. At least 1MiB, or 0 for never.
     split_bytes: Size = Size(512 << 20);
     /// A range is split when it has had this many requests per second for 20 seconds, unless it is the only one. 0 for
     /// never.

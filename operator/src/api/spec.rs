@@ -230,7 +230,7 @@ pub struct KvClusterSpec {
     )]
     pub snapshot_bytes_per_second: Option<u64>,
 
-    /// Size on the disk at which a range is split, in bytes. 0 means never. Default: 536870912 (512 MiB). Members of
+    /// Size of the data at which a range is split, in bytes. 0 means never. Default: 536870912 (512 MiB). Members of
     /// version 0.1.0 do not start if this is set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(

@@ -9,12 +9,9 @@ use crate::key::{decode_version, version_prefix};
 /// The maximum number of keys that are tried.
 const TRIES: usize = 24;
 
-/// Returns a key near the middle of `span`, which has about `total` bytes. `None` if a half would be almost empty.
-pub(crate) fn middle_key<E: Engine>(
-    engine: &E,
-    span: &Span,
-    total: u64,
-) -> Result<Option<Bytes>, StateError> {
+/// Returns a key near the middle of `span`. `None` if a half would be almost empty.
+pub(crate) fn middle_key<E: Engine>(engine: &E, span: &Span) -> Result<Option<Bytes>, StateError> {
+    let total = engine.estimate_bytes(std::slice::from_ref(span))?;
     let view = engine.view().in_passing();
     let mut cursor = view.cursor(span);
     cursor.seek(&span.start)?;

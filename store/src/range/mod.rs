@@ -25,6 +25,7 @@ mod split;
 mod state;
 #[cfg(test)]
 mod tests;
+mod weighing;
 
 pub use apply::{AppliedCommand, AppliedEntries, ApplyError, ApplyFault, apply};
 pub(crate) use effort::{ReadBudget, effort};
@@ -37,3 +38,4 @@ pub(crate) use middle::middle_key;
 pub use overlay::Overlay;
 pub use split::{FIRST_CHILD, runs};
 pub use state::{Applied, Birth, Descriptor, Hold, Policy, RangeKind, RangeState, Recorded, Session};
+pub(crate) use weighing::Weighing;

@@ -10,7 +10,6 @@ use super::error::StoreFault;
 use super::host::{Gathered, Host};
 use crate::canary::{Canary, planted};
 use crate::engine::{Engine, View};
-use crate::key::user_span;
 use crate::range::gc::{LEAST_RETENTION, flushed_threshold, gc_batch, wanted_threshold};
 use crate::range::{Hold, effort};
 use crate::timestamp::Timestamp;
@@ -124,7 +123,7 @@ impl Replica {
         if self.installing || self.lost_disk {
             return Ok(false);
         }
-        let span = user_span(&self.state.descriptor().start, &self.state.descriptor().end);
+        let span = self.span();
         if self.sweeping.from.is_none() {
             let threshold = flushed_threshold(host.engine, self.state.range())?;
             let is_short = host.peers.spare_bytes() == 0;

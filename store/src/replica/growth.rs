@@ -1,4 +1,4 @@
-//! Splits a range that has grown too large, or gets too many requests.
+//! Splits a range that gets too many requests, or has [grown too large](super::size).
 
 use bytes::Bytes;
 use raft::Time;
@@ -7,18 +7,14 @@ use super::host::{Gathered, Host};
 use super::{MAX_RANGES, Replica, StoreFault};
 use crate::effects::ClusterVersion;
 use crate::engine::Engine;
-use crate::key::user_span;
-use crate::range::middle_key;
 use crate::request::{Limits, Place, Request};
 
 /// How many keys are sampled between two upkeeps.
 const SAMPLES: usize = 8;
 /// The samples of this many upkeeps choose a key, and as many more have to confirm it.
 const WINDOW: usize = 10;
-/// The pause after a search for the middle of a range, in upkeeps. The search reads from the disk, and may find nothing.
-const PAUSE: u32 = 10;
 
-/// What one leadership has seen of its load and size.
+/// What one leadership has seen of its load.
 #[derive(Debug, Default)]
 pub(super) struct Growth {
     /// The requests since the last upkeep.
@@ -27,7 +23,6 @@ pub(super) struct Growth {
     /// Keys of requests since the load has been high.
     samples: Vec<Bytes>,
     wanted_samples: usize,
-    size_due: Time,
 }
 
 impl Growth {
@@ -84,16 +79,7 @@ impl Replica {
         // A single range needs no clock and has the largest batches, so load alone is no reason for the first split.
         let limit = if self.state.is_child() { settings.split_requests_per_second } else { 0 };
         out.splits.extend(growth.key_by_load(now, limit));
-        if settings.split_bytes == 0 || now < growth.size_due {
-            return Ok(());
-        }
-        let span = user_span(&self.state.descriptor().start, &self.state.descriptor().end);
-        let bytes = host.engine.estimate_bytes(std::slice::from_ref(&span))?;
-        if bytes > settings.split_bytes {
-            growth.size_due = now + PAUSE * settings.upkeep;
-            out.splits.extend(middle_key(host.engine, &span, bytes)?);
-        }
-        Ok(())
+        self.look_at_size(host, out)
     }
 }
 

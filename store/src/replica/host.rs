@@ -73,7 +73,7 @@ pub struct Gathered {
     pub(crate) returned: Vec<Call>,
     /// Ranges that need timestamps.
     pub(crate) asking: Vec<RangeId>,
-    /// Ranges that may have garbage to remove.
+    /// Ranges that may have garbage to remove, or are being weighed.
     pub(crate) sweeps: Vec<RangeId>,
     /// The children of the splits that were applied.
     pub(crate) born: Vec<RangeState>,

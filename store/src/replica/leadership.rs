@@ -66,6 +66,7 @@ impl Replica {
             self.awaited.lost(host.now.time);
             self.abandon_reads(out);
             self.transfers.lost();
+            self.size.abandon();
         }
         self.leadership = leads.map(|term| Leadership {
             term,

@@ -26,6 +26,7 @@ mod read;
 mod rest;
 mod settings;
 mod shares;
+mod size;
 mod snapshot;
 mod split;
 mod status;
@@ -61,6 +62,7 @@ use self::leadership::Leadership;
 use self::log_size::LogSize;
 use self::parking::Parking;
 use self::read::Reads;
+use self::size::Size;
 use self::surveys::Surveys;
 use self::transfers::Transfers;
 use crate::canary;
@@ -120,6 +122,7 @@ pub struct Replica {
     activity: Ages,
     held: Held,
     sweeping: Sweeping,
+    size: Size,
     upkeep_due: Time,
     /// The commit index when a read for a follower was last judged, and since when it has been the same.
     committed: (LogIndex, Time),
@@ -174,6 +177,7 @@ impl Replica {
             activity: Ages::new(settings.session_expiry),
             held: Held::default(),
             sweeping: Sweeping::default(),
+            size: Size::default(),
             upkeep_due: now.time + settings.upkeep,
             committed: (LogIndex::ZERO, now.time),
             outcome_timeout: settings.raft.election_timeout,
@@ -428,6 +432,7 @@ impl Replica {
         }
         out.applied_entries += entries.len();
         self.sweeping.applied(changes, out.applied_bytes - before);
+        self.size.applied(out.applied_bytes - before);
         let index = self.state.applied().position.index;
         self.raft.applied(host.now.time, index);
         self.overlay_applied(index);

@@ -41,7 +41,7 @@ pub struct Settings {
     pub sweep_versions: usize,
     /// The minimum pause between two steps of a sweep.
     pub sweep_pause: Duration,
-    /// A range is split when it takes more than this on the disk. 0: never.
+    /// A range is split when its keys and values, including old versions, are larger than this. 0: never.
     pub split_bytes: u64,
     /// A child is split when its leader keeps getting this many requests. 0: never.
     pub split_requests_per_second: u64,

@@ -8,6 +8,7 @@ use super::error::StoreFault;
 use super::garbage::Sweeping;
 use super::host::{Gathered, Host, SnapshotEvent};
 use super::log_size::LogSize;
+use super::size::Size;
 use crate::canary::{Canary, planted};
 use crate::engine::Engine;
 use crate::range::RangeState;
@@ -161,6 +162,7 @@ impl Replica {
         }
         let range = self.state.range();
         self.state = RangeState::load(&host.engine.view(), range, host.settings.supported)?;
+        self.size = Size::default();
         if planted(Canary::RecordsLostInSnapshot) {
             self.state.forget_records();
         }

@@ -10,6 +10,7 @@ use super::Replica;
 use super::error::{SHORT_MILLIS, StoreFault};
 use super::host::{Gathered, Host, SnapshotEvent};
 use super::log_size::LogSize;
+use super::size::Size;
 use super::write::Refused;
 use crate::canary::{Canary, planted};
 use crate::effects::ClusterVersion;
@@ -92,6 +93,7 @@ impl Replica {
     ) -> Result<(), StoreFault> {
         let (range, view) = (self.state.range(), host.engine.view());
         let created = self.state.finish_split(&mut child, &view, batch)?;
+        self.size = Size::after_split();
         out.snapshots.push(SnapshotEvent::Obsolete { range });
         // A node that joined later gets the child from a snapshot, which replaces the keys that are left here.
         if child.first_replica_on(host.peers.me().node).is_none() {
@@ -112,6 +114,7 @@ impl Replica {
         let Some(base) = state.birth().map(|birth| birth.base()) else { return };
         self.raft.begin_after(host.now.time, &base);
         self.log_size = LogSize::new(host.settings.compaction, base.last.index);
+        self.size = Size::after_split();
         (self.state, self.lags, self.role_may_differ) = (state, false, true);
         if campaigns {
             self.raft.campaign(host.now.time);

@@ -1,4 +1,4 @@
-//! Lets one range at a time remove its garbage, in steps with pauses between them.
+//! Lets one range at a time remove its garbage or find its size, in steps with pauses between them.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use crate::replica::Now;
 /// that removal slows down when the disk is slow or the node is busy.
 const PAUSE: u32 = 4;
 
-/// The ranges that may have garbage.
+/// The ranges that may have garbage, or are being weighed.
 #[derive(Debug, Default)]
 pub(super) struct Sweeps {
     pub(super) waiting: BTreeSet<RangeId>,
@@ -47,8 +47,9 @@ impl<L, E: Engine> Store<L, E> {
         let next = sweeps.waiting.range(sweeps.turn..).next().or(sweeps.waiting.first());
         let Some(&range) = next.filter(|_| sweeps.due <= now.time) else { return };
         (sweeps.turn, sweeps.stepped) = (range, Some(now.time));
-        let goes_on =
-            self.visit(now, range, |replica, host, out| replica.sweep(host, out)).unwrap_or(Ok(false));
+        let goes_on = self
+            .visit(now, range, |replica, host, out| Ok(replica.weigh(host)? || replica.sweep(host, out)?))
+            .unwrap_or(Ok(false));
         if goes_on != Ok(true) {
             self.sweeps.waiting.remove(&range);
             self.sweeps.turn = RangeId(range.0.saturating_add(1));

@@ -1,4 +1,4 @@
-//! Ranges split by themselves, by the sizes that RocksDB estimates.
+//! Ranges split by themselves as they grow.
 
 use bytes::Bytes;
 use client::{Client, Scan, Write};
@@ -50,7 +50,6 @@ async fn grow(value_bytes: usize) {
 #[tokio::test]
 async fn a_cluster_splits_by_size_under_writes() {
     let _alone = alone().await;
-    // RocksDB keeps values from 4 KiB on outside of its tables. Much larger ones would need a higher limit, because it
-    // cannot estimate less than a block of keys.
-    tokio::join!(grow(1 << 10), grow(4 << 10));
+    // RocksDB keeps values from 4 KiB on outside of its tables, and cannot estimate which keys they belong to.
+    tokio::join!(grow(1 << 10), grow(4 << 10), grow(128 << 10));
 }

@@ -1,0 +1,114 @@
+//! Finds the size and the middle of a range by reading its versions, in steps. The engine's estimates cannot tell which
+//! keys its large values belong to.
+
+use bytes::Bytes;
+
+use super::{StateError, effort};
+use crate::engine::{Cursor, Span, View};
+use crate::key::decode_version;
+
+/// About this many keys are noted as places for a split.
+const MARKS: u64 = 64;
+
+/// A pass over the versions of a range.
+#[derive(Debug)]
+pub(crate) struct Weighing {
+    /// What is left to read.
+    rest: Span,
+    /// The pass ends early once it has found more bytes than this.
+    enough: u64,
+    bytes: u64,
+    /// The user key of the last version.
+    key: Vec<u8>,
+    /// Some user keys, each with the bytes below it.
+    marks: Vec<(u64, Bytes)>,
+}
+
+impl Weighing {
+    pub(crate) fn new(span: Span, enough: u64) -> Self {
+        Self { rest: span, enough, bytes: 0, key: Vec::new(), marks: Vec::new() }
+    }
+
+    /// Reads about `budget` versions, of which large ones count as several. Returns whether the pass has ended.
+    pub(crate) fn step(&mut self, view: &impl View, budget: usize) -> Result<bool, StateError> {
+        let mut cursor = view.cursor(&self.rest);
+        cursor.seek(&self.rest.start)?;
+        let (mut spent, mut buffer) = (0, Vec::new());
+        while let Some((version, value)) = cursor.entry() {
+            if spent >= budget.max(1) {
+                self.rest.start = version.to_vec();
+                return Ok(false);
+            }
+            let (key, _) = decode_version(version, &mut buffer)?;
+            if key != self.key {
+                key.clone_into(&mut self.key);
+                let marked = self.marks.last().map_or(0, |(below, _)| *below);
+                if self.bytes > marked + self.enough / MARKS {
+                    self.marks.push((self.bytes, Bytes::copy_from_slice(key)));
+                }
+                if self.is_partial() {
+                    break;
+                }
+            }
+            spent += effort(value.len());
+            self.bytes += (version.len() + value.len()) as u64;
+            cursor.next()?;
+        }
+        Ok(true)
+    }
+
+    /// Returns the size of the keys and values that were read.
+    pub(crate) fn bytes(&self) -> u64 {
+        self.bytes
+    }
+
+    /// Returns whether the pass may have left some versions unread.
+    pub(crate) fn is_partial(&self) -> bool {
+        self.bytes > self.enough
+    }
+
+    /// Returns the key that comes closest to halving what was read. `None` if a half would be almost empty.
+    pub(crate) fn middle(&self) -> Option<Bytes> {
+        let (below, key) = self.marks.iter().min_by_key(|(below, _)| below.abs_diff(self.bytes / 2))?;
+        (self.is_partial() || *below.min(&(self.bytes - below)) >= self.bytes / 8).then(|| key.clone())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::engine::{Batch, Engine};
+    use crate::key::{user_span, version};
+    use crate::memory::MemoryEngine;
+    use crate::timestamp::Timestamp;
+
+    /// Weighs keys that have this many versions of 100 bytes each.
+    fn weigh(keys: &[(&str, u64)], enough: u64) -> (u64, Option<Bytes>) {
+        let (engine, mut batch) = (MemoryEngine::default(), Batch::default());
+        for (key, versions) in keys {
+            (1..=*versions).for_each(|at| batch.put(version(key.as_bytes(), Timestamp(at)), vec![0; 88]));
+        }
+        engine.write(batch).unwrap();
+        let mut weighing = Weighing::new(user_span(b"", b""), enough);
+        while !weighing.step(&engine.view(), 3).unwrap() {}
+        (weighing.bytes(), weighing.middle())
+    }
+
+    #[test]
+    fn the_middle_halves_the_bytes() {
+        assert_eq!(weigh(&[("a", 1), ("b", 1), ("c", 4), ("d", 5)], 2_000), (1_100, Some("d".into())));
+        assert_eq!(weigh(&[], 2_000), (0, None));
+    }
+
+    #[test]
+    fn a_pass_ends_once_it_has_seen_enough() {
+        assert_eq!(weigh(&[("a", 3), ("b", 3), ("c", 50)], 500), (600, Some("b".into())));
+    }
+
+    #[test]
+    fn a_key_with_many_versions_is_only_split_off_from_a_sizeable_rest() {
+        assert_eq!(weigh(&[("a", 1), ("b", 15)], 2_000), (1_600, None));
+        assert_eq!(weigh(&[("a", 50)], 2_000), (5_000, None));
+        assert_eq!(weigh(&[("a", 50), ("b", 50)], 2_000), (5_000, Some("b".into())));
+    }
+}
