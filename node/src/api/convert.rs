@@ -91,8 +91,9 @@ pub(super) fn request(request: ProtoRequest) -> Result<Request, Refused> {
         ProtoRequest::Write(asked) => {
             no_keyspace(&asked.keyspace)?;
             let conditions = asked.conditions.into_iter().map(condition).collect::<Result<_, _>>()?;
-            let operations = asked.operations.into_iter().map(operation).collect::<Result<_, _>>()?;
-            let priority = asked.priority.map(priority).transpose()?;
+            let operations: Vec<_> = asked.operations.into_iter().map(operation).collect::<Result<_, _>>()?;
+            // Otherwise a caller that may only read could pose as the oldest, and keep aborting the writers.
+            let priority = asked.priority.map(priority).transpose()?.filter(|_| !operations.is_empty());
             Request::Write(Write { conditions, operations, attempt: asked.attempt.map(attempt), priority })
         }
         ProtoRequest::Begin(begin) => {
@@ -394,5 +395,12 @@ mod tests {
         let current = failure.current.unwrap();
         assert_eq!((failure.index, current.version, &current.value[..]), (3, 4, &b"there"[..]));
         assert_eq!(response(Method::Get, Reply::Done, Duration::ZERO), None);
+    }
+
+    #[test]
+    fn a_write_that_changes_nothing_has_no_priority() {
+        let priority = Some(v1::Priority { age: 1, id: 2 });
+        let converted = request(ProtoRequest::Write(v1::WriteRequest { priority, ..Default::default() }));
+        assert_eq!(converted.ok(), Some(Request::Write(Write::default())));
     }
 }

@@ -133,12 +133,11 @@ impl<S: Sink> Writer<'_, S> {
     }
 
     pub(crate) fn session_uses(&mut self, uses: &[SessionUse]) {
-        self.count(uses.len());
-        for used in uses {
-            self.timestamp(used.session);
-            self.timestamp(used.last_active);
-            self.number(used.acknowledged_below);
-        }
+        self.list(uses, |writer, used| {
+            writer.timestamp(used.session);
+            writer.timestamp(used.last_active);
+            writer.number(used.acknowledged_below);
+        });
     }
 
     fn written(&mut self, written: &Written) {
@@ -160,11 +159,10 @@ impl<S: Sink> Writer<'_, S> {
             changes.is_sorted_by(|a, b| a.key < b.key),
             "the changes of a write must be on keys that rise"
         );
-        self.count(changes.len());
-        for change in changes {
-            self.sized(&change.key);
-            self.optional(change.value.as_deref());
-        }
+        self.list(changes, |writer, change| {
+            writer.sized(&change.key);
+            writer.optional(change.value.as_deref());
+        });
     }
 
     fn condition_failed(&mut self, failed: &ConditionFailed) {

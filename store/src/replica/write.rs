@@ -140,9 +140,9 @@ impl Replica {
             self.refuse(host, token, refused, out);
             return Ok(());
         }
-        let is_new = call.until.is_none();
+        let needs_age = call.priority().is_none() && call.until.is_none() && !self.state.is_child();
         let Some(call) = self.take_turn(host, call, out) else {
-            return if is_new && !self.state.is_child() { self.pass_age(host) } else { Ok(()) };
+            return if needs_age { self.pass_age(host) } else { Ok(()) };
         };
         if let Some(grant) = grant.filter(|_| self.coordinates(host, &call.request)) {
             return self.coordinate(host, call, grant.timestamp, survey.as_ref(), out);

@@ -66,8 +66,9 @@ impl Locks {
         self.by_transaction.is_empty()
     }
 
-    pub(crate) fn bytes(&self) -> usize {
-        self.bytes
+    /// Returns whether there is no room for a lock with these accesses, if all locks together may take `budget` bytes.
+    pub(crate) fn is_full_for(&self, accesses: &[Access], budget: usize) -> bool {
+        self.bytes >= budget || self.table.is_full_for(accesses)
     }
 
     pub(crate) fn insert(&mut self, lock: Arc<Lock>) {

@@ -22,7 +22,7 @@ pub use access::{Access, Bounds, Keys};
 pub use locks::{Lock, Locks};
 pub use message::{Failure, Found, Message, Step, Vote};
 pub(crate) use part::Part;
-pub(crate) use table::AccessTable;
+pub(crate) use table::{AccessTable, merged};
 
 use bytes::Bytes;
 

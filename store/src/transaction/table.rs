@@ -7,6 +7,9 @@ use bytes::Bytes;
 
 use super::{Access, Keys};
 
+/// A search visits every holder of spans, so no more are admitted.
+const MAX_SPAN_HOLDERS: usize = 1_024;
+
 /// The accesses of holders of type `H`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct AccessTable<H> {
@@ -45,6 +48,24 @@ impl Spans {
     }
 }
 
+/// Returns accesses to the same keys without repeats, so that a search for all of them visits a key only a few times.
+pub(crate) fn merged(accesses: impl Iterator<Item = Access>) -> Vec<Access> {
+    let (mut merged, mut spans) = (Vec::new(), [Spans::default(), Spans::default()]);
+    for access in accesses {
+        if access.keys.end.is_some() {
+            spans[usize::from(access.is_exclusive)].insert(access.keys);
+        } else {
+            merged.push(access);
+        }
+    }
+    merged.sort_unstable_by(|a, b| a.keys.start.cmp(&b.keys.start).then(b.is_exclusive.cmp(&a.is_exclusive)));
+    merged.dedup_by(|later, first| later.keys == first.keys);
+    for (Spans(spans), is_exclusive) in spans.into_iter().zip([false, true]) {
+        merged.extend(spans.into_values().map(|keys| Access { keys, is_exclusive }));
+    }
+    merged
+}
+
 impl<H> Default for AccessTable<H> {
     fn default() -> Self {
         Self { keys: Default::default(), spans: Default::default() }
@@ -52,6 +73,12 @@ impl<H> Default for AccessTable<H> {
 }
 
 impl<H: Copy + Ord> AccessTable<H> {
+    /// Returns whether these accesses would make searches too slow.
+    pub(crate) fn is_full_for(&self, accesses: &[Access]) -> bool {
+        self.spans.iter().map(BTreeMap::len).sum::<usize>() >= MAX_SPAN_HOLDERS
+            && accesses.iter().any(|access| access.keys.end.is_some())
+    }
+
     /// Adds an access. Returns whether it is new.
     pub(crate) fn insert(&mut self, holder: H, access: &Access) -> bool {
         if access.keys.end.is_none() {
@@ -107,6 +134,18 @@ mod tests {
     }
 
     proptest! {
+            #[test]
+            fn merging_keeps_the_keys_and_drops_the_repeats(all in prop::collection::vec(access(), 0..40)) {
+                let merged = merged(all.iter().cloned());
+                for key in 0..20 {
+                    let uses = |of: &[Access]| -> Vec<bool> {
+                        of.iter().filter(|of| of.keys.contains(&[key])).map(|of| of.is_exclusive).collect()
+                    };
+                    prop_assert_eq!(uses(&merged).into_iter().max(), uses(&all).into_iter().max());
+                    prop_assert!(uses(&merged).len() <= 3);
+                }
+            }
+
             #[test]
             fn collisions_are_those_of_a_comparison_key_by_key(
                 holders in prop::collection::vec(prop::collection::vec(access(), 0..8), 4),

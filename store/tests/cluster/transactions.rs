@@ -1,5 +1,7 @@
 //! Transactions. The simulator checks their safety under faults; these tests show who waits, and for how long.
 
+use std::sync::Arc;
+
 use store::effects::ClusterVersion;
 use store::request::{
     self, Condition, Consistency, Operation, Reply, Request, RequestError, Test, Token, Write, WriteOutcome,
@@ -252,4 +254,40 @@ fn claims_in_a_loop_do_not_starve_a_write() {
         }
         written(world.wait_for(write).unwrap());
     }
+}
+
+#[test]
+fn large_writes_that_wait_leave_room_for_reads() {
+    let mut world = World::split_with(LAYOUTS[1], |settings| {
+        Arc::make_mut(&mut settings.raft).uncommitted_bytes = settings.raft.entry_bytes;
+    });
+    world.stuck_write();
+    for _ in 0..5 {
+        world.submit(put("k", &"x".repeat(1 << 20)));
+    }
+    world.pass_millis(10);
+    assert_eq!(value(world.routed(get("k", Consistency::Linearizable))).1, None);
+}
+
+#[test]
+fn a_part_that_is_too_large_for_a_survey_is_not_tested_either() {
+    let mut world = World::split_with(["middle"], |settings| settings.limits.request_bytes = 10);
+    let own = world.begin(1);
+    written(world.routed(put("b", "1")).unwrap());
+    // The split key ends both spans. A test of them would find the conflict.
+    let reply = world.routed(commit(own, own.age, &["a..", "b.."], &["a"]));
+    assert!(matches!(reply, Err(RequestError::TooLarge { .. })), "{reply:?}");
+}
+
+#[test]
+fn only_so_many_transactions_can_claim_spans() {
+    let mut world = World::split_at(LAYOUTS[0]);
+    let age = world.begin(0).age;
+    let access = Access { keys: Keys { start: bytes("a"), end: Some(bytes("b")) }, is_exclusive: false };
+    let claims =
+        (0..1_025).map(|id| Request::Claim { priority: Priority { age, id }, access: access.clone() });
+    let tokens: Vec<_> = claims.map(|claim| world.submit(claim)).collect();
+    assert!(matches!(world.wait_for(tokens[1_024]), Err(RequestError::Busy { .. })));
+    world.wait_for(tokens[1_023]).unwrap();
+    world.routed(claim(Priority { age, id: 2_000 }, "c")).unwrap();
 }

@@ -37,7 +37,8 @@ impl<E: Engine> Evaluator<'_, E> {
     ) -> Result<Evaluated<Option<WriteOutcome>>, RangeError> {
         if self.state.is_system() {
             return Err(invalid(
-                "key is missing: this cluster has several ranges, so set it to the first key of the write",
+                "key is missing: this cluster has several ranges, so set it to the lowest key that the write \
+                 changes, or else to the lowest one that it tests",
             ));
         }
         // The start of a DeleteRange may be one byte longer than a key.

@@ -12,7 +12,7 @@ use crate::effects::{Body, Written};
 use crate::engine::Engine;
 use crate::request::{Limits, Operation, Write};
 use crate::timestamp::{Timestamp, TimestampSource};
-use crate::transaction::{Bounds, Commit, Failure, Lock, Message, Part, Priority, Vote};
+use crate::transaction::{Bounds, Commit, Failure, Lock, Message, Part, Priority, Vote, merged};
 
 /// What the other ranges have said about a write.
 #[derive(Clone, Debug)]
@@ -59,6 +59,8 @@ impl<E: Engine> Evaluator<'_, E> {
         }
         let (anchor, own) =
             (Bytes::copy_from_slice(write.first_key()), Part::of(write, &self.state.descriptor().bounds()));
+        // A part may be larger than the whole. It has had no survey then, so its conditions must not be tested.
+        let plan = self.plan(&own.write.conditions, own.write.operations.clone())?;
         self.check_snapshots(&own.write, clock)?;
         let failure =
             self.first_failure(&own.write.conditions, &mut lookup)?.map(|failure| own.in_whole(failure));
@@ -77,7 +79,7 @@ impl<E: Engine> Evaluator<'_, E> {
             }
             Vote::Refused(error) => return Err(error.into()),
         };
-        let changes = self.changes(self.plan(&[], own.write.operations)?, &lookup)?;
+        let changes = self.changes(plan, &lookup)?;
         let deleted = deletions(&changes).saturating_add(elsewhere);
         write.check_deleted(deleted, self.limits)?;
         let timestamp = clock.next(self.overlay.timestamp());
@@ -112,7 +114,7 @@ impl<E: Engine> Evaluator<'_, E> {
         }
         let accesses = part.accesses().filter(|of| of.is_exclusive || !planted(Canary::ReadsNotLocked));
         let accesses =
-            accesses.filter(|of| of.keys.end.is_none() || !planted(Canary::SpansNotLocked)).collect();
+            merged(accesses.filter(|of| of.keys.end.is_none() || !planted(Canary::SpansNotLocked)));
         let laid = clock.next(self.overlay.timestamp());
         let lock = Lock { transaction, anchor: message.from.clone(), priority, laid, accesses, changes };
         Ok((vote, Some(self.propose_at(laid, Body::Lock(Arc::new(lock)), None)?)))

@@ -38,7 +38,7 @@ impl Claims {
         if accesses.is_empty() {
             return true;
         }
-        if self.bytes >= MAX_BYTES {
+        if self.bytes >= MAX_BYTES || self.table.is_full_for(accesses) {
             return false;
         }
         let (expires, own) = self.by_owner.entry(owner).or_default();

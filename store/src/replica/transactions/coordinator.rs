@@ -215,6 +215,14 @@ impl Replica {
         };
         let extra_bytes =
             unasked.values().map(|part| part.write.size()).sum::<usize>().saturating_sub(write.size());
+        if extra_bytes > EXTRA_BYTES {
+            let what = "the size of the spans, counted once for each further range,";
+            return own.give_up(
+                &call,
+                RequestError::TooLarge { what, size: extra_bytes, limit: EXTRA_BYTES },
+                out,
+            );
+        }
         if extra_bytes > 0 && own.undecided.values().map(|of| of.extra_bytes).sum::<usize>() >= EXTRA_BYTES {
             let what = "too many writes with spans over many ranges are in progress";
             return own.give_up(&call, RequestError::Busy { what, delay_millis: SHORT_MILLIS }, out);

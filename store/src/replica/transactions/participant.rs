@@ -5,6 +5,7 @@ use std::sync::Arc;
 use super::waiting::Obstacle;
 use super::{Silence, Transactions};
 use crate::canary::{Canary, planted};
+use crate::effects::Body;
 use crate::engine::Engine;
 use crate::range::{Overlay, RangeState, Survey};
 use crate::replica::leadership::Leadership;
@@ -12,7 +13,7 @@ use crate::replica::write::Refused;
 use crate::replica::{Gathered, Host, Replica, SHORT_MILLIS, StoreFault};
 use crate::request::{Call, Consistency, Query, Read, Reply, RequestError, Scan, Token, Write};
 use crate::timestamp::Timestamp;
-use crate::transaction::{Access, Keys, Lock, Locks, Message, Priority, Step};
+use crate::transaction::{Access, Keys, Lock, Message, Priority, Step};
 
 /// What is known about a lock.
 #[derive(Debug, Default)]
@@ -89,11 +90,11 @@ impl Replica {
                 self.check_space(host)?;
             }
             // The oldest always gets its lock, because the others may be waiting for it elsewhere.
-            let is_full = |locks: &Locks| {
-                locks.bytes() >= host.settings.raft.uncommitted_bytes
-                    && locks.iter().any(|lock| lock.priority <= priority)
-            };
-            if lock.is_some() && self.overlay().map(Overlay::locks).is_some_and(is_full) {
+            if let (Some(Body::Lock(new)), Some(locks)) =
+                (lock.as_ref().map(|of| &of.effects.body), self.overlay().map(Overlay::locks))
+                && locks.is_full_for(&new.accesses, host.settings.raft.uncommitted_bytes)
+                && locks.iter().any(|lock| lock.priority <= priority)
+            {
                 return Err(
                     RequestError::Busy { what: "too much is locked", delay_millis: SHORT_MILLIS }.into()
                 );

@@ -12,7 +12,7 @@ use crate::range::Tick;
 use crate::replica::{Gathered, Host, Replica, SHORT_MILLIS, StoreFault};
 use crate::request::{Call, Request, RequestError};
 use crate::timestamp::Timestamp;
-use crate::transaction::{Priority, Step};
+use crate::transaction::{Priority, Step, merged};
 
 /// How long a request waits in all, in election timeouts. That is enough for another range to replace its leader.
 const PATIENCE: u32 = 3;
@@ -51,7 +51,7 @@ impl Call {
         *self.until.get_or_insert(host.now.time + PATIENCE * host.settings.raft.election_timeout)
     }
 
-    fn priority(&self) -> Option<Priority> {
+    pub(in crate::replica) fn priority(&self) -> Option<Priority> {
         match &self.request {
             Request::Write(write) => write.priority,
             Request::Claim { priority, .. } => Some(*priority),
@@ -111,15 +111,16 @@ impl Transactions {
         if call.deadline(host) <= host.now.time {
             return self.give_up(&call, TIMED_OUT, out);
         }
+        let bytes = call.request.size();
         if self.waiters.count * SHARE >= host.settings.waiting
-            || self.waiters.bytes * SHARE >= host.settings.raft.uncommitted_bytes
+            || bytes > 0 && self.waiters.bytes * SHARE >= host.settings.raft.uncommitted_bytes
         {
             let what = "too many requests are waiting for other transactions";
             return self.give_up(&call, RequestError::Busy { what, delay_millis: SHORT_MILLIS }, out);
         }
         out.transactions.waits += 1;
         self.waiters.count += 1;
-        self.waiters.bytes += call.request.size();
+        self.waiters.bytes += bytes;
         self.waiters.by_obstacle.entry(obstacle).or_default().push(call);
     }
 
@@ -157,8 +158,8 @@ impl Replica {
             return Some(call);
         }
         let bounds = self.state.descriptor().bounds();
-        let accesses: Vec<_> = match (&call.request, call.request.write()) {
-            (_, Some(write)) => write.accesses().filter_map(|access| access.within(&bounds)).collect(),
+        let accesses = match (&call.request, call.request.write()) {
+            (_, Some(write)) => merged(write.accesses().filter_map(|access| access.within(&bounds))),
             (Request::Claim { access, .. }, _) => access.within(&bounds).into_iter().collect(),
             _ => return Some(call),
         };
@@ -168,8 +169,8 @@ impl Replica {
 
         // A duplicate that has its lock must not wait for those who wait for that lock.
         let has_lock = transaction.is_some_and(|id| overlay.locks().get(id).is_some());
-        let wanted =
-            own.wanted.ahead_of(priority, &accesses).filter(|_| matches!(call.request, Request::Step(_)));
+        let is_step = matches!(call.request, Request::Step(_));
+        let wanted = is_step.then(|| own.wanted.ahead_of(priority, &accesses)).flatten();
         let mut obstacle =
             own.claims.ahead_of(priority, &accesses).max(wanted).filter(|_| !has_lock).map(Obstacle::Claim);
         if obstacle.is_none() && !planted(Canary::WriteIgnoresLocks) {
