@@ -27,9 +27,11 @@ var ErrNotDone = errors.New("the write was not done and never will be")
 // asks again. The session of the write is not used for other writes until then, because it would forget this one. If
 // the write is never settled, the session expires after an hour.
 type Unknown struct {
-	Cause   error
-	session *session
+	Cause error
+	// The session as it was at the time of the write.
+	session session
 	key     []byte
+	settled sync.Once
 }
 
 func (u *Unknown) Error() string {
@@ -68,6 +70,9 @@ func (s *Sessions) Write(ctx context.Context, write *WriteRequest) (*WriteRespon
 		trying, cancel = context.WithDeadline(ctx, deadline.Add(-time.Until(deadline)/4))
 	}
 	defer cancel()
+	if err := trying.Err(); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrNotDone, err)
+	}
 	select {
 	case s.room <- struct{}{}:
 		defer func() { <-s.room }()
@@ -88,7 +93,7 @@ func (s *Sessions) Write(ctx context.Context, write *WriteRequest) (*WriteRespon
 		})
 		switch {
 		case unclear && err != nil:
-			return s.Settle(ctx, &Unknown{err, session, lowestKey(write)})
+			return s.Settle(ctx, &Unknown{Cause: err, session: *session, key: lowestKey(write)})
 		case verdict(err) == expired:
 			// The session was idle for too long. The next one may have expired, too.
 			continue
@@ -106,7 +111,7 @@ func (s *Sessions) Settle(ctx context.Context, unknown *Unknown) (*WriteResponse
 	if err != nil {
 		return nil, unknown
 	}
-	s.give(unknown.session)
+	unknown.settled.Do(func() { s.give(&session{unknown.session.id, unknown.session.number}) })
 	if settled.Answer == nil {
 		return nil, fmt.Errorf("%w: %w", ErrNotDone, unknown.Cause)
 	}

@@ -76,3 +76,36 @@ func TestWriteThatNeverArrivedIsNotDone(t *testing.T) {
 		t.Errorf("%v, %v", taken, err)
 	}
 }
+
+func TestWriteAfterTheDeadlineIsNotDone(t *testing.T) {
+	sessions := sessionsWith(t, func(ctx context.Context, method string, ask, answer any, to *grpc.ClientConn, call grpc.UnaryInvoker, options ...grpc.CallOption) error {
+		return call(ctx, method, ask, answer, to, options...)
+	})
+	if _, err := take(sessions, key(t)); err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+	for range 20 {
+		if _, err := sessions.Write(ctx, &WriteRequest{Operations: []*Operation{Put("late", nil)}}); !errors.Is(err, ErrNotDone) {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestSettlingTwiceReturnsTheSessionOnce(t *testing.T) {
+	sessions := sessionsWith(t, nil)
+	session, err := sessions.take(context.Background())
+	if err != nil {
+		t.Fatal(err)
+	}
+	unknown := &Unknown{Cause: lost, session: *session, key: []byte("a")}
+	for range 2 {
+		if _, err := sessions.Settle(context.Background(), unknown); !errors.Is(err, ErrNotDone) {
+			t.Fatal(err)
+		}
+	}
+	if len(sessions.idle) != 1 {
+		t.Errorf("%d idle sessions", len(sessions.idle))
+	}
+}

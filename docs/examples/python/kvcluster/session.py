@@ -33,6 +33,7 @@ class Unknown(Exception):
         super().__init__(f"the outcome of write {name} is unknown: {describe(cause)}")
         self.attempt = attempt
         self.key = key
+        self.holds_session = True
 
 
 class Sessions:
@@ -87,7 +88,9 @@ class Sessions:
             settled = _retry(self._client.Settle, question, time.monotonic() + timeout)
         except grpc.RpcError:
             raise unknown from None
-        self._idle.append(unknown.attempt)
+        if unknown.holds_session:
+            unknown.holds_session = False
+            self._idle.append(unknown.attempt)
         if not settled.HasField("answer"):
             raise NotDone("the write was not done and never will be") from unknown
         return settled.answer

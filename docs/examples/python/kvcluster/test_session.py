@@ -9,7 +9,7 @@ import unittest
 import grpc
 
 import kvcluster
-from kvcluster.session import NotDone, Sessions
+from kvcluster.session import NotDone, Sessions, Unknown
 from kvcluster.v1 import kv_pb2 as kv
 
 
@@ -55,3 +55,10 @@ class SessionsTest(unittest.TestCase):
     def test_write_that_never_arrived_is_not_done(self) -> None:
         with self.assertRaises(NotDone):
             self.take(arrives=False, lost=1_000_000)
+
+    def test_settling_twice_returns_the_session_once(self) -> None:
+        with kvcluster.connect(os.environ["KVCLUSTER_NODE"]) as channel, Sessions(channel) as sessions:
+            unknown = Unknown(sessions._next(time.monotonic() + 5), b"a", Lost())
+            for _ in range(2):
+                self.assertRaises(NotDone, sessions.settle, unknown)
+            self.assertEqual(len(sessions._idle), 1)
