@@ -89,7 +89,8 @@ pub async fn ended<T>(client: &Client, format: Format, result: Result<T, Error>)
         return Err(error.into());
     };
     if format.json {
-        print(format, Object::default().with("unsettled", write.to_string()), String::new)?;
+        // If this fails, the exit code and the message must still say that the outcome is unknown.
+        let _ = print(format, Object::default().with("unsettled", write.to_string()), String::new);
     }
     Err(Failure::Unsettled(error, write))
 }

@@ -26,7 +26,7 @@ impl Step {
 /// Returns the steps with the numbers of their lines.
 pub fn steps(text: &str, hex: bool) -> Result<Vec<(usize, Step)>, Failure> {
     let mut steps = Vec::new();
-    for (line, number) in text.lines().zip(1..) {
+    for (line, number) in text.lines().flat_map(|line| line.split('\r')).zip(1..) {
         let step = step(line, hex).map_err(|wrong| Failure::Usage(format!("line {number}: {wrong}")))?;
         steps.extend(step.map(|step| (number, step)));
     }

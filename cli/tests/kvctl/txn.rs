@@ -36,6 +36,7 @@ async fn scripts_read_test_and_write_across_splits() {
     for (script, named) in [
         ("# nothing", "empty"),
         ("put a 1\n\nput b two words", "line 3: expected `put KEY VALUE`"),
+        ("put a 1 # why\rput b", "line 2: expected `put KEY VALUE`"),
         ("put a 1\nif a exists", "line 2: conditions"),
         ("get \"\"", "line 1: a key is empty"),
         ("scan z a", "line 1: the range ends"),
