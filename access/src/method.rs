@@ -27,7 +27,7 @@ impl Audience {
                 | "ReleaseClaims" | "Batch",
             )
             | ("kvcluster.v1.Cluster", "GetRoutes") => Self::Clients,
-            ("kvcluster.v1.Cluster", "GetCluster")
+            ("kvcluster.v1.Cluster", "GetCluster" | "GetProgress")
             | ("grpc.health.v1.Health", "Check" | "Watch")
             | ("grpc.reflection.v1.ServerReflection", "ServerReflectionInfo")
             | ("grpc.reflection.v1alpha.ServerReflection", "ServerReflectionInfo") => Self::Everybody,

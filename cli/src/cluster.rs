@@ -5,9 +5,10 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use client::{ClusterMember, GetClusterResponse, status_message};
-use proto::v1::GetClusterRequest;
 use proto::v1::cluster_client::ClusterClient;
+use proto::v1::{GetClusterRequest, GetProgressRequest, GetProgressResponse};
 use tokio::time::sleep;
+use tonic::Code;
 
 use crate::args::Connection;
 use crate::channel::Dialer;
@@ -21,7 +22,7 @@ const TIMEOUT: Duration = Duration::from_secs(1);
 const REPLICATION_DELAY: Duration = Duration::from_millis(300);
 
 /// The answer of a member, or why there is none.
-type Answer = Result<GetClusterResponse, String>;
+type Answer = Result<(GetClusterResponse, GetProgressResponse), String>;
 
 pub async fn members(connection: &Connection, format: Format) -> Result<ExitCode, Failure> {
     let cluster = connect(connection).await?.cluster().await?;
@@ -49,10 +50,13 @@ pub async fn status(connection: &Connection, format: Format) -> Result<ExitCode,
     for member in &cluster.members {
         answers.push((member, ask(&member.client_address, &dialer).await));
     }
-    let newest = answers.iter().filter_map(|(_, answer)| Some(answer.as_ref().ok()?.applied_timestamp)).max();
+    let newest =
+        answers.iter().filter_map(|(_, answer)| Some(answer.as_ref().ok()?.0.applied_timestamp)).max();
     let is_behind = |answer: &Answer| {
-        answer.as_ref().is_ok_and(|of| {
-            Some(of.applied_timestamp) < newest || of.ranges_behind > 0 || of.leaderless_ranges > 0
+        answer.as_ref().is_ok_and(|(of, progress)| {
+            Some(of.applied_timestamp) < newest
+                || progress.ranges_behind > 0
+                || progress.leaderless_ranges > 0
         })
     };
     if answers.iter().any(|(_, answer)| is_behind(answer)) {
@@ -62,8 +66,9 @@ pub async fn status(connection: &Connection, format: Format) -> Result<ExitCode,
         }
     }
     let leader =
-        answers.iter().any(|(member, answer)| answer.as_ref().is_ok_and(|a| a.leader == member.node));
-    let (ranges, leaderless) = count_ranges(answers.iter().filter_map(|(_, answer)| answer.as_ref().ok()));
+        answers.iter().any(|(member, answer)| answer.as_ref().is_ok_and(|(of, _)| of.leader == member.node));
+    let (ranges, leaderless) =
+        count_ranges(answers.iter().filter_map(|(_, answer)| Some(&answer.as_ref().ok()?.1)));
     let mut healthy = leader && leaderless == 0;
     if !format.json {
         let id = if cluster.cluster_id.is_empty() {
@@ -82,29 +87,30 @@ pub async fn status(connection: &Connection, format: Format) -> Result<ExitCode,
     }
     for (member, answer) in &answers {
         let (state, term, behind) = match answer {
-            Ok(answer) => {
-                let (state, behind) = match copied(answer.snapshot_bytes, answer.snapshot_expected_bytes) {
+            Ok((answer, progress)) => {
+                let (state, behind) = match copied(progress.snapshot_bytes, progress.snapshot_expected_bytes)
+                {
                     // The copy is about to replace what the member has applied.
                     Some(copied) if answer.leader != 0 => (copied, String::new()),
-                    _ => (state(member, answer).to_owned(), behind(newest, answer)),
+                    _ => (state(member, answer).to_owned(), behind(newest, answer, progress)),
                 };
                 (state, answer.term.to_string(), behind)
             }
             Err(_) => ("unreachable".to_owned(), String::new(), String::new()),
         };
-        healthy &= answer.as_ref().is_ok_and(|answer| answer.leader != 0);
+        healthy &= answer.as_ref().is_ok_and(|(answer, _)| answer.leader != 0);
         if format.json {
             let object = object(member).with("answers", answer.is_ok());
             let object = match answer {
-                Ok(answer) => object
+                Ok((answer, progress)) => object
                     .with("leader", answer.leader)
                     .with("term", answer.term)
-                    .with("ranges", answer.ranges.max(1))
-                    .with("leaderless_ranges", answer.leaderless_ranges)
-                    .with("ranges_behind", answer.ranges_behind)
+                    .with("ranges", progress.ranges.max(1))
+                    .with("leaderless_ranges", progress.leaderless_ranges)
+                    .with("ranges_behind", progress.ranges_behind)
                     .timestamp("applied_timestamp", answer.applied_timestamp)
-                    .with("snapshot_bytes", answer.snapshot_bytes)
-                    .with("snapshot_expected_bytes", answer.snapshot_expected_bytes),
+                    .with("snapshot_bytes", progress.snapshot_bytes)
+                    .with("snapshot_expected_bytes", progress.snapshot_expected_bytes),
                 Err(error) => object.with("error", error.as_str()),
             };
             print(format, object, String::new)?;
@@ -129,7 +135,7 @@ pub async fn status(connection: &Connection, format: Format) -> Result<ExitCode,
 
 /// Counts the ranges, and those without a leader. A member may be cut off, or not have heard of a new leader yet, so the
 /// one that knows the most is believed.
-fn count_ranges<'a>(answers: impl Iterator<Item = &'a GetClusterResponse>) -> (u32, u32) {
+fn count_ranges<'a>(answers: impl Iterator<Item = &'a GetProgressResponse>) -> (u32, u32) {
     let best = answers.max_by_key(|of| (of.ranges, Reverse(of.leaderless_ranges)));
     best.map_or((0, 0), |best| (best.ranges, best.leaderless_ranges))
 }
@@ -143,9 +149,9 @@ fn state(member: &ClusterMember, answer: &GetClusterResponse) -> &'static str {
 }
 
 /// Formats how far a member is behind. The upper 46 bits of a timestamp are milliseconds.
-fn behind(newest: Option<u64>, answer: &GetClusterResponse) -> String {
-    if answer.ranges_behind > 0 {
-        return format!("{} of {} ranges", answer.ranges_behind, answer.ranges);
+fn behind(newest: Option<u64>, answer: &GetClusterResponse, progress: &GetProgressResponse) -> String {
+    if progress.ranges_behind > 0 {
+        return format!("{} of {} ranges", progress.ranges_behind, progress.ranges);
     }
     let millis = newest.map_or(0, |newest| (newest >> 18).saturating_sub(answer.applied_timestamp >> 18));
     format!("{millis} ms")
@@ -157,8 +163,13 @@ async fn ask(address: &str, dialer: &Dialer) -> Answer {
     }
     let channel = dialer.channel(address).map_err(|error| error.to_string())?;
     let mut cluster = ClusterClient::new(channel);
-    let answer = cluster.get_cluster(GetClusterRequest {}).await;
-    answer.map(tonic::Response::into_inner).map_err(|status| status_message(&status))
+    let answer = cluster.get_cluster(GetClusterRequest {}).await.map_err(|status| status_message(&status))?;
+    let progress = match cluster.get_progress(GetProgressRequest {}).await {
+        Ok(progress) => progress.into_inner(),
+        Err(status) if status.code() == Code::Unimplemented => GetProgressResponse::default(),
+        Err(status) => return Err(status_message(&status)),
+    };
+    Ok((answer.into_inner(), progress))
 }
 
 fn role(member: &ClusterMember) -> &'static str {

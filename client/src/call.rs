@@ -86,7 +86,7 @@ impl Core {
         }
     }
 
-    /// Makes a write, which takes effect at most once.
+    /// Makes a write, which takes effect at most once. If it is left unsettled, [`Error::CommitUnknown`] names it.
     pub(crate) async fn write(&self, mut request: Request, deadline: Instant) -> Result<Answer, Error> {
         let mut attempts = Attempts::new(self, &request, Kind::Write, ReadFrom::Leader, deadline);
         self.budgets[attempts.lane].call();
@@ -115,12 +115,12 @@ impl Core {
                 Err(gone @ (Error::SessionExpired | Error::AlreadyAcknowledged)) => return Err(gone),
                 // If this client has got another name meanwhile, its session only looks as if it had ended.
                 Err(Error::Denied { message }) => {
-                    ticket.leave_unsettled(key);
-                    return Err(Error::OutcomeUnknown { message });
+                    return Err(Error::CommitUnknown { write: ticket.leave_unsettled(key), message });
                 }
                 Err(_) => {
-                    ticket.leave_unsettled(key);
-                    return Err(error);
+                    let write = ticket.leave_unsettled(key);
+                    let Error::OutcomeUnknown { message } = error else { return Err(error) };
+                    return Err(Error::CommitUnknown { write, message });
                 }
             }
         }

@@ -162,7 +162,7 @@ impl Client {
     /// Returns [`Error::Conflict`] if the condition of [`Write::when_unchanged`] does not hold. See [`Error`] for other
     /// errors.
     pub async fn write(&self, write: Write) -> Result<WriteResponse, Error> {
-        self.write_as(None, write).await
+        self.write_as(None, write).await.map_err(Error::of_plain_write)
     }
 
     /// Returns a timestamp at which every acknowledged write is visible, for [`Consistency::Snapshot`] and
@@ -336,6 +336,6 @@ impl Client {
     }
 
     async fn change(&self, request: Request) -> Result<Answer, Error> {
-        self.core.write(request, self.deadline()).await
+        self.core.write(request, self.deadline()).await.map_err(Error::of_plain_write)
     }
 }

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use proto::v1::cluster_client::ClusterClient;
-use proto::v1::{GetClusterRequest, GetClusterResponse};
+use proto::v1::{GetClusterRequest, GetClusterResponse, GetProgressRequest};
 use tonic::Code;
 
 use crate::error::status_message;
@@ -23,12 +23,17 @@ const TIMEOUT: Duration = Duration::from_millis(500);
 /// Asks all nodes again and again, until the task is aborted.
 pub(crate) async fn run(router: Arc<Router>) {
     loop {
-        let mut asked: FuturesUnordered<_> = router.links().into_iter().map(ask).collect();
+        let is_split = router.with_routes(|_| ()).is_some();
+        let mut asked: FuturesUnordered<_> =
+            router.links().into_iter().map(|link| ask(link, is_split)).collect();
         // Whether an endpoint still belongs to the known cluster, and an answer of an endpoint that does not.
         let (mut confirmed, mut other) = (false, None);
         while let Some(answer) = asked.next().await {
-            let Some((link, answer)) = answer else { continue };
+            let Some((link, answer, is_split)) = answer else { continue };
             let learned = router.learn(&answer);
+            if learned && is_split {
+                router.split();
+            }
             if router.is_endpoint(&link) {
                 confirmed |= learned && !answer.cluster_id.is_empty();
                 other = (!learned).then_some(answer).or(other);
@@ -43,7 +48,8 @@ pub(crate) async fn run(router: Arc<Router>) {
     }
 }
 
-async fn ask(link: Arc<Link>) -> Option<(Arc<Link>, GetClusterResponse)> {
+/// Returns the answer of a node, and whether it knows of a split. It is not asked for a split that `is_known`.
+async fn ask(link: Arc<Link>, is_known: bool) -> Option<(Arc<Link>, GetClusterResponse, bool)> {
     let began = Instant::now();
     let answer = members(&link, TIMEOUT).await;
     link.measured(match &answer {
@@ -53,7 +59,10 @@ async fn ask(link: Arc<Link>) -> Option<(Arc<Link>, GetClusterResponse)> {
         Err(_) => Reach::Unknown,
     });
     match answer {
-        Ok(answer) => Some((link, answer)),
+        Ok(answer) => {
+            let is_split = !is_known && is_split(&link).await;
+            Some((link, answer, is_split))
+        }
         Err(status) => {
             tracing::debug!(
                 address = link.address(),
@@ -63,6 +72,12 @@ async fn ask(link: Arc<Link>) -> Option<(Arc<Link>, GetClusterResponse)> {
             None
         }
     }
+}
+
+async fn is_split(link: &Link) -> bool {
+    let mut cluster = ClusterClient::new(link.channel());
+    let answer = tokio::time::timeout(TIMEOUT, cluster.get_progress(GetProgressRequest {})).await;
+    matches!(answer, Ok(Ok(progress)) if progress.get_ref().ranges > 1)
 }
 
 /// Asks a node for the members that it knows.

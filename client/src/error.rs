@@ -8,6 +8,8 @@ use proto::v1::ErrorDetail;
 use proto::v1::error_detail::Kind;
 use thiserror::Error;
 
+use crate::settle::Unsettled;
+
 fn listed(nodes: &[u64]) -> String {
     nodes.iter().map(u64::to_string).collect::<Vec<_>>().join(", ")
 }
@@ -124,6 +126,14 @@ pub enum Error {
         /// Why the client could not find out.
         message: String,
     },
+    /// Like [`Error::OutcomeUnknown`], for the commit of a transaction.
+    #[error("the outcome of commit {write} is unknown: {message}")]
+    CommitUnknown {
+        /// What to pass to [`Client::settle`](crate::Client::settle).
+        write: Unsettled,
+        /// Why the client could not find out.
+        message: String,
+    },
     /// The write may have been done, but if not, it never will be. Its session has ended, and its record is gone. Read
     /// the keys to find out.
     #[error("the outcome of the write is unknown: its session has ended")]
@@ -146,7 +156,7 @@ impl Error {
     /// Returns true if the failed write may have been done or may still be.
     #[must_use]
     pub fn outcome_unknown(&self) -> bool {
-        matches!(self, Error::OutcomeUnknown { .. } | Error::SessionExpired | Error::AlreadyAcknowledged)
+        matches!(self, Error::OutcomeUnknown { .. } | Error::CommitUnknown { .. } | Error::SessionExpired | Error::AlreadyAcknowledged)
     }
 
     /// Returns true if the cluster was unable to serve the call, so that the same call may succeed later.
@@ -162,6 +172,14 @@ impl Error {
                 | Error::DiskReserve { .. }
                 | Error::TooStale
         )
+    }
+
+    /// Returns the error for a write that is no transaction. Programs for the first release expect this variant.
+    pub(crate) fn of_plain_write(self) -> Self {
+        match self {
+            Error::CommitUnknown { message, .. } => Error::OutcomeUnknown { message },
+            other => other,
+        }
     }
 
     pub(crate) fn from_detail(detail: ErrorDetail, address: &str) -> Self {

@@ -59,6 +59,7 @@ pub use proto::v1::{
 pub use query::{Consistency, ReadFrom, Scan, Test, Write};
 pub use scan::Pages;
 pub use settle::Unsettled;
+#[cfg(feature = "tls")]
 pub use tls::ClientSettings as Tls;
 pub use token::authorization;
 pub use transaction::{Committed, Snapshot, Transaction};

@@ -2,7 +2,6 @@
 
 use bytes::Bytes;
 use proto::v1::batch_item::Request;
-use proto::v1::operation::Kind;
 
 /// The lowest valid key.
 const FIRST_KEY: &[u8] = &[0];
@@ -50,15 +49,7 @@ fn first_key(request: &Request) -> Option<&Bytes> {
         Request::Settle(settle) => &settle.key,
         Request::Claim(claim) => &claim.key,
         Request::ReleaseClaims(release) => &release.key,
-        Request::Write(write) => {
-            let changed =
-                write.operations.iter().flat_map(|operation| &operation.kind).map(|kind| match kind {
-                    Kind::Put(put) => &put.key,
-                    Kind::Delete(delete) => &delete.key,
-                    Kind::DeleteRange(delete) => &delete.start,
-                });
-            changed.min().or_else(|| write.conditions.iter().map(|condition| &condition.key).min())?
-        }
+        Request::Write(write) => write.anchor()?,
         Request::Begin(_)
         | Request::OpenSession(_)
         | Request::CloseSession(_)

@@ -11,7 +11,7 @@ use tokio::sync::Notify;
 
 use crate::error::Error;
 use crate::lane::Lane;
-use crate::link::{Cluster, Link, Route, Settings};
+use crate::link::{Cluster, Link, Settings};
 use crate::place::Place;
 use crate::query::ReadFrom;
 use crate::routes::Routes;
@@ -72,10 +72,7 @@ impl Router {
 
     /// Returns the file with the token that identifies the client, if there is one.
     pub(crate) fn token_file(&self) -> Option<&Path> {
-        match &self.settings.route {
-            Route::Tls { token_file, .. } => token_file.as_deref(),
-            Route::Plain | Route::Socket(_) => None,
-        }
+        self.settings.route.token_file()
     }
 
     /// Calls `change` with the routes, if the cluster has been split.
@@ -179,12 +176,14 @@ impl Router {
         let link = |address: &str| view.links.iter().find(|link| link.address() == address).cloned();
         let members = answer.members.iter().take(MAX_LINKS);
         view.members = members.map(|member| (member.node, link(&member.client_address))).collect();
-        if answer.ranges > 1 {
-            view.routes.get_or_insert_default();
-        }
         drop(view);
         self.learned.notify_waiters();
         true
+    }
+
+    /// Notes that the cluster has been split, so that its routes are worth asking for.
+    pub(crate) fn split(&self) {
+        self.write().routes.get_or_insert_default();
     }
 
     /// Starts over with an empty view, because the endpoints now lead to another cluster.

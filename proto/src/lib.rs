@@ -22,6 +22,19 @@ pub const LOCAL_ADDRESS: &str = "local:0";
 /// `kvcluster.v1`: the API for clients.
 pub mod v1 {
     tonic::include_proto!("kvcluster.v1");
+
+    impl WriteRequest {
+        /// Returns the key whose range serves the write: the lowest one that it changes, or else that it tests.
+        pub fn anchor(&self) -> Option<&prost::bytes::Bytes> {
+            let changed =
+                self.operations.iter().flat_map(|operation| &operation.kind).map(|kind| match kind {
+                    operation::Kind::Put(put) => &put.key,
+                    operation::Kind::Delete(delete) => &delete.key,
+                    operation::Kind::DeleteRange(delete) => &delete.start,
+                });
+            changed.min().or_else(|| self.conditions.iter().map(|condition| &condition.key).min())
+        }
+    }
 }
 
 /// `kvcluster.peer.v1`: the internal protocol between nodes.

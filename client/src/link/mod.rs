@@ -1,12 +1,13 @@
 //! The connection to a node. A single `Batch` stream carries all calls.
 
+mod route;
 mod shared;
 mod slab;
 mod task;
 #[cfg(test)]
 mod tests;
 
-use std::path::PathBuf;
+use std::path::Path;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
@@ -18,6 +19,7 @@ use crate::backoff::Backoff;
 use crate::error::Error;
 use crate::lock;
 use crate::verdict::End;
+pub(crate) use route::Route;
 use shared::Shared;
 use task::Closing;
 
@@ -31,17 +33,6 @@ pub(crate) struct Settings {
     /// The pause between attempts to connect.
     pub backoff: Backoff,
     pub route: Route,
-}
-
-/// How nodes are reached.
-#[derive(Clone, Debug, Default)]
-pub(crate) enum Route {
-    #[default]
-    Plain,
-    /// The only route on which a token may be sent.
-    Tls { client: Arc<tls::Client>, token_file: Option<PathBuf> },
-    /// Through the socket file of one node.
-    Socket(PathBuf),
 }
 
 /// The id of the client's cluster, once it is known. Nodes of any other cluster reject the streams of its links.
@@ -93,15 +84,11 @@ impl Link {
             .initial_connection_window_size(WINDOWS.1)
             .http2_keep_alive_interval(KEEP_ALIVE.0)
             .keep_alive_timeout(KEEP_ALIVE.1);
-        let (channel, token_file) = match &settings.route {
-            Route::Plain => (tls::channel(endpoint, None), None),
-            Route::Tls { client, token_file } => (tls::channel(endpoint, Some(client)), token_file.clone()),
-            Route::Socket(socket) => (tls::local_channel(&endpoint, socket), None),
-        };
+        let (channel, token_file) = (settings.route.channel(endpoint), settings.route.token_file());
         let shared = Arc::new(Shared::new(address.to_owned(), settings.under_way));
         let closing = Closing(shared.clone());
         let task =
-            tokio::spawn(task::run(closing, channel.clone(), cluster.clone(), token_file, settings.backoff));
+            tokio::spawn(task::run(closing, channel.clone(), cluster.clone(), token_file.map(Path::to_owned), settings.backoff));
         Ok(Self { shared, channel, task, reach: Mutex::default() })
     }
 

@@ -151,8 +151,9 @@ impl Ticket<'_> {
     }
 
     /// Drops the ticket of a write whose outcome is unknown.
-    pub(crate) fn leave_unsettled(mut self, key: Bytes) {
-        self.unsettled = Some(key);
+    pub(crate) fn leave_unsettled(mut self, key: Bytes) -> Unsettled {
+        self.unsettled = Some(key.clone());
+        Unsettled { session: self.session, number: self.number, key }
     }
 
     /// Returns the `Attempt` for the next request. `retry` says whether an earlier attempt may have been executed or

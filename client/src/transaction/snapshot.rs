@@ -1,13 +1,16 @@
 //! Reads that all see one state.
 
 use bytes::Bytes;
-use futures_util::future::try_join_all;
+use futures_util::{StreamExt, TryStreamExt, stream};
 use proto::v1::VersionedValue;
 
 use super::changes::Changes;
 use crate::client::Client;
 use crate::error::Error;
 use crate::query::{Consistency, ReadFrom, Scan};
+
+/// The maximum number of concurrent reads. The deadline of each one begins when its turn comes.
+const AT_ONCE: usize = 256;
 
 /// The state of all keys at one moment, as [`Client::read_transaction`] sees it.
 #[derive(Debug)]
@@ -80,7 +83,8 @@ impl Snapshot {
         {
             values.push(self.get(first).await?);
         }
-        let others = try_join_all(keys.map(|key| self.client.value(key))).await;
+        let others = stream::iter(keys).map(|key| self.client.value(key)).buffered(AT_ONCE);
+        let others: Result<Vec<_>, _> = others.try_collect().await;
         let others = others.inspect_err(|error| self.failed(error))?;
         values.extend(others.into_iter().map(|found| Some(found?.value)));
         Ok(values)

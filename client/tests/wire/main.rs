@@ -7,4 +7,5 @@ mod attempts;
 mod multiplexing;
 mod node;
 mod ranges;
+mod released;
 mod transactions;

@@ -100,13 +100,12 @@ impl Node {
         });
     }
 
-    /// Makes the node say that the cluster has been split, and who leads from which key on. Call it after `says`.
+    /// Makes the node say that the cluster has been split, and who leads from which key on.
     pub fn routes(&self, leaders: &[(&'static str, u64)]) {
         let mut routes = self.routes.lock().unwrap();
         routes.version += 1;
         routes.routes =
             leaders.iter().map(|&(start, leader)| Route { start: start.into(), leader }).collect();
-        self.cluster.lock().unwrap().as_mut().unwrap().ranges = leaders.len() as u32;
     }
 
     /// Makes `GetCluster` fail from now on.
@@ -296,6 +295,14 @@ impl Cluster for Node {
     async fn get_routes(&self, _: Request<GetRoutesRequest>) -> Result<Response<GetRoutesResponse>, Status> {
         self.seen.lock().unwrap().route_questions += 1;
         Ok(Response::new(self.routes.lock().unwrap().clone()))
+    }
+
+    async fn get_progress(
+        &self,
+        _: Request<GetProgressRequest>,
+    ) -> Result<Response<GetProgressResponse>, Status> {
+        let ranges = self.routes.lock().unwrap().routes.len() as u32;
+        Ok(Response::new(GetProgressResponse { ranges, ..GetProgressResponse::default() }))
     }
 
     async fn get_cluster(

@@ -144,3 +144,34 @@ async fn closure_is_only_repeated_if_it_needs_a_new_snapshot() {
     let read = client.read_transaction(async |t| Ok(t.get_many(["a", "b"]).await.is_ok())).await.unwrap();
     assert_eq!((read.value, read.tries, read.timestamp), (true, 2, 3));
 }
+
+#[tokio::test]
+async fn each_unknown_commit_is_named_by_its_own_error() {
+    let node = Node::start(|_, _| Act::Silence).await;
+    let client = node.builder().deadline(Duration::from_millis(300)).connect().await.unwrap();
+    let commit = async |value: &'static str| {
+        let done = client.transaction(async |t| {
+            t.put("a", value);
+            Ok(())
+        });
+        let Err(Error::CommitUnknown { write, .. }) = done.await else { panic!("the outcome is known") };
+        let is_own = |item: &Item| match item {
+            Item::Write(sent) if sent.attempt.is_some_and(|of| of.number == write.number) => {
+                matches!(&sent.operations[0].kind, Some(operation::Kind::Put(put)) if put.value == value)
+            }
+            _ => false,
+        };
+        assert!(node.seen(|seen| seen.items.iter().any(is_own)), "{write}");
+    };
+    tokio::join!(commit("one"), commit("two"));
+}
+
+#[tokio::test]
+async fn many_keys_are_read_a_few_hundred_at_a_time() {
+    let node = Node::start(|before, item| if before == 0 { serve(before, item) } else { Act::Silence }).await;
+    let client = node.builder().deadline(Duration::from_millis(300)).connect().await.unwrap();
+    let keys = || (0..1_000).map(|number| format!("{number:03}"));
+    client.read_transaction(async |t| t.get_many(keys()).await).await.unwrap_err();
+    let is_late = |item: &Item| matches!(item, Item::Get(get) if get.key > "256");
+    assert!(node.seen(|seen| seen.items.len() > 256 && !seen.items.iter().any(is_late)));
+}

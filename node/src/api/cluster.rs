@@ -4,7 +4,8 @@ use access::{Caller, Gate};
 use bytes::Bytes;
 use proto::v1::cluster_server::Cluster;
 use proto::v1::{
-    ClusterMember, GetClusterRequest, GetClusterResponse, GetRoutesRequest, GetRoutesResponse, Route,
+    ClusterMember, GetClusterRequest, GetClusterResponse, GetProgressRequest, GetProgressResponse,
+    GetRoutesRequest, GetRoutesResponse, Route,
 };
 use raft::MemberRole;
 use store::request::RequestError;
@@ -34,6 +35,15 @@ impl ClusterService {
     pub fn new(handle: &Handle, book: AddressBook) -> Self {
         Self { summary: handle.summary(), snapshots: handle.snapshots(), book }
     }
+
+    /// Fails on a removed node, which must not reveal the members: the caller expects another cluster, or none.
+    fn summary(&self) -> Result<Summary, Status> {
+        let summary = self.summary.borrow().clone();
+        if summary.removed {
+            return Err(errors::status(errors::detail(&RequestError::Removed, |_| None)));
+        }
+        Ok(summary)
+    }
 }
 
 #[tonic::async_trait]
@@ -42,11 +52,7 @@ impl Cluster for ClusterService {
         &self,
         _: Request<GetClusterRequest>,
     ) -> Result<Response<GetClusterResponse>, Status> {
-        let summary = self.summary.borrow().clone();
-        if summary.removed {
-            // Does not reveal the other members: the caller expects another cluster, or none.
-            return Err(errors::status(errors::detail(&RequestError::Removed, |_| None)));
-        }
+        let summary = self.summary()?;
         let Some((cluster, me)) = summary.identity.member else {
             return Ok(Response::new(GetClusterResponse::default()));
         };
@@ -57,9 +63,6 @@ impl Cluster for ClusterService {
             voter: member.role == MemberRole::Voter,
             client_address: mine(*node).or_else(|| self.book.client_now(*node)).unwrap_or_default(),
         });
-        let arrived =
-            self.snapshots.borrow().arrived(summary.receiving_snapshot, summary.ranges).unwrap_or_default();
-        let (ranges, count) = (summary.ranges, |count| u32::try_from(count).unwrap_or(u32::MAX));
         Ok(Response::new(GetClusterResponse {
             cluster_id: hex::write(cluster.0),
             node: me.0,
@@ -67,6 +70,18 @@ impl Cluster for ClusterService {
             term: summary.term.0,
             members: members.collect(),
             applied_timestamp: summary.applied_timestamp.0,
+        }))
+    }
+
+    async fn get_progress(
+        &self,
+        _: Request<GetProgressRequest>,
+    ) -> Result<Response<GetProgressResponse>, Status> {
+        let summary = self.summary()?;
+        let arrived =
+            self.snapshots.borrow().arrived(summary.receiving_snapshot, summary.ranges).unwrap_or_default();
+        let (ranges, count) = (summary.ranges, |count| u32::try_from(count).unwrap_or(u32::MAX));
+        Ok(Response::new(GetProgressResponse {
             snapshot_bytes: arrived.bytes,
             snapshot_expected_bytes: arrived.expected,
             ranges: count(ranges.total),
@@ -80,10 +95,7 @@ impl Cluster for ClusterService {
         mut request: Request<GetRoutesRequest>,
     ) -> Result<Response<GetRoutesResponse>, Status> {
         let call = Call::of(request.extensions_mut())?;
-        let Summary { removed, routes, .. } = self.summary.borrow().clone();
-        if removed {
-            return Err(errors::status(errors::detail(&RequestError::Removed, |_| None)));
-        }
+        let routes = self.summary()?.routes;
         // Other rules may show the caller other routes.
         let version = (routes.digest() ^ call.gate().rules.version()).max(1);
         let is_known = version == request.get_ref().known_version;

@@ -1,9 +1,8 @@
 //! Decides which node gets a request first.
 
+use proto::v1::Consistency;
 use proto::v1::batch_item::Request;
 use proto::v1::consistency::Level;
-use proto::v1::operation::Kind;
-use proto::v1::{Consistency, WriteRequest};
 use raft::{NodeId, RangeId};
 use store::store::FIRST_RANGE;
 
@@ -46,7 +45,7 @@ fn range_and_leader(request: &Request, summary: &Summary) -> Option<(RangeId, Op
         Request::DeleteRange(delete) => routes.at(&delete.start),
         Request::Scan(scan) if scan.reverse => routes.below(&scan.end),
         Request::Scan(scan) => routes.at(&scan.start),
-        Request::Write(write) => routes.at(anchor(write)?),
+        Request::Write(write) => routes.at(write.anchor()?),
         Request::Settle(settle) => routes.at(&settle.key),
         Request::Claim(claim) => routes.at(&claim.key),
         Request::ReleaseClaims(release) => routes.at(&release.key),
@@ -57,17 +56,6 @@ fn range_and_leader(request: &Request, summary: &Summary) -> Option<(RangeId, Op
         }
     };
     route.map(|route| (route.range, route.leader))
-}
-
-/// Returns the same key as [`store::request::Write::first_key`].
-fn anchor(write: &WriteRequest) -> Option<&[u8]> {
-    let changed =
-        write.operations.iter().filter_map(|operation| operation.kind.as_ref()).map(|kind| match kind {
-            Kind::Put(put) => &put.key[..],
-            Kind::Delete(delete) => &delete.key,
-            Kind::DeleteRange(delete) => &delete.start,
-        });
-    changed.min().or_else(|| write.conditions.iter().map(|condition| &condition.key[..]).min())
 }
 
 /// Returns whether no follower can serve a request on a cluster that has been split. If a snapshot is too new for

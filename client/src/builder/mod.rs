@@ -1,6 +1,8 @@
 //! Settings of a client.
 
-use std::path::PathBuf;
+#[cfg(feature = "tls")]
+mod security;
+
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -12,7 +14,7 @@ use crate::call::{Core, LONGEST};
 use crate::client::Client;
 use crate::error::Error;
 use crate::lane::Lanes;
-use crate::link::{Route, Settings};
+use crate::link::Settings;
 use crate::router::Router;
 use crate::session::Sessions;
 
@@ -41,9 +43,8 @@ pub struct Builder {
     backoff: Backoff,
     retry_share: f64,
     under_way: usize,
-    tls: Option<tls::ClientSettings>,
-    token_file: Option<PathBuf>,
-    socket: Option<PathBuf>,
+    #[cfg(feature = "tls")]
+    security: security::Security,
 }
 
 impl Builder {
@@ -55,9 +56,8 @@ impl Builder {
             backoff: Backoff { first: Duration::from_millis(10), max: Duration::from_secs(1) },
             retry_share: 0.1,
             under_way: 4_096,
-            tls: None,
-            token_file: None,
-            socket: None,
+            #[cfg(feature = "tls")]
+            security: security::Security::default(),
         }
     }
 
@@ -101,63 +101,16 @@ impl Builder {
         self
     }
 
-    /// Encrypts all connections. The nodes must have certificates. By default, nothing is encrypted.
-    ///
-    /// ```no_run
-    /// # async fn example() -> Result<(), client::Error> {
-    /// use client::{Client, Tls};
-    ///
-    /// let tls = Tls::new().authorities("ca.crt");
-    /// let client = Client::builder(["kv.example:7400"]).tls(tls).connect().await?;
-    /// # drop(client);
-    /// # Ok(())
-    /// # }
-    /// ```
-    #[must_use]
-    pub fn tls(mut self, tls: tls::ClientSettings) -> Self {
-        self.tls = Some(tls);
-        self
-    }
-
-    /// Identifies the client by the token of a Kubernetes ServiceAccount in this file, which is read again when it
-    /// changes. This needs [`Builder::tls`].
-    #[must_use]
-    pub fn token_file(mut self, file: impl Into<PathBuf>) -> Self {
-        self.token_file = Some(file.into());
-        self
-    }
-
-    /// Sends all calls through the socket file in the data folder of a node on this machine, with all rights. TLS and
-    /// tokens are not used then. The endpoint `local:0` stands for that node.
-    #[must_use]
-    pub fn socket(mut self, file: impl Into<PathBuf>) -> Self {
-        self.socket = Some(file.into());
-        self
-    }
-
-    fn route(&self) -> Result<Route, Error> {
-        let invalid = |message: String| Error::Invalid { message };
-        match (self.socket.clone(), self.tls.clone(), self.token_file.clone()) {
-            (Some(socket), ..) => Ok(Route::Socket(socket)),
-            (None, None, None) => Ok(Route::Plain),
-            (None, None, Some(_)) => {
-                Err(invalid("a token is only sent over TLS: configure that, too".into()))
-            }
-            (None, Some(tls), token_file) => {
-                token_file.as_deref().map(crate::authorization).transpose()?;
-                let client = tls::Client::new(tls).map_err(|error| invalid(error.to_string()))?;
-                Ok(Route::Tls { client: Arc::new(client), token_file })
-            }
-        }
-    }
-
     /// Connects to the cluster. Returns when a node has answered.
     ///
     /// # Errors
     /// Returns an error if an endpoint is not `host:port`, if a file for TLS is invalid, if the endpoints belong to
     /// different clusters, or if no node answers within the deadline.
     pub async fn connect(self) -> Result<Client, Error> {
-        let route = self.route()?;
+        #[cfg(feature = "tls")]
+        let route = self.security.route()?;
+        #[cfg(not(feature = "tls"))]
+        let route = crate::link::Route::Plain;
         let Self { endpoints, deadline, attempt_timeout, backoff, retry_share, under_way, .. } = self;
         let (deadline, attempt_timeout) = (deadline.min(LONGEST), attempt_timeout.min(LONGEST));
         let settings =
