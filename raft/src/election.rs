@@ -257,6 +257,7 @@ impl Raft {
             progress: progress.collect(),
             votes: configuration.is_voter(self.me.peer.node),
             term_start: next,
+            awaited: next,
             elected_at: self.now,
             rounds: Rounds::new(),
             heartbeat_due: self.now + self.settings.heartbeat,

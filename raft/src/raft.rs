@@ -132,6 +132,8 @@ pub(crate) struct Leader {
     pub(crate) rounds: Rounds,
     /// The index of the leader's first entry, the no-op.
     pub(crate) term_start: LogIndex,
+    /// Followers are told at once when entries up to here are committed.
+    pub(crate) awaited: LogIndex,
     /// The size of this term's uncommitted entries in bytes.
     pub(crate) uncommitted_bytes: usize,
     pub(crate) change: Option<ChangeCall>,
@@ -519,6 +521,20 @@ impl Raft {
     pub fn propose(&mut self, now: Time, command: bytes::Bytes) -> Result<LogPosition, ProposeError> {
         self.advance(now);
         self.append_command(command)
+    }
+
+    /// Like [`Raft::propose`], for a command that no follower is waiting to apply. They learn of its commit from the
+    /// next append or heartbeat, or when one of them reads, which saves a message for each.
+    ///
+    /// # Errors
+    /// The same as for [`Raft::propose`].
+    pub fn propose_quietly(&mut self, now: Time, command: bytes::Bytes) -> Result<LogPosition, ProposeError> {
+        let awaited = if let Role::Leader(leader) = &self.role { leader.awaited } else { LogIndex::ZERO };
+        let position = self.propose(now, command)?;
+        if let Role::Leader(leader) = &mut self.role {
+            leader.awaited = awaited;
+        }
+        Ok(position)
     }
 
     /// Reports that the write `seq` and all writes before it are durable.

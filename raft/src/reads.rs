@@ -195,9 +195,16 @@ impl Raft {
                 let read = ReadReady { token, index, by_lease };
                 self.confirmed_reads.push((self.now, read));
             }
-            Origin::Remote(to, id) => self.reply(&to, Gate::HardState, |to_boot| {
-                Body::ReadReply(ReadReply { to_boot, id, index: Some(index) })
-            }),
+            Origin::Remote(to, id) => {
+                if let Role::Leader(leader) = &mut self.role
+                    && leader.awaited < index
+                {
+                    (leader.awaited, leader.replicate_due) = (index, true);
+                }
+                self.reply(&to, Gate::HardState, |to_boot| {
+                    Body::ReadReply(ReadReply { to_boot, id, index: Some(index) })
+                });
+            }
         }
     }
 

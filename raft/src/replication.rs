@@ -22,6 +22,7 @@ struct Sender<'a> {
     me: &'a Identity,
     term: Term,
     commit: LogIndex,
+    awaited: LogIndex,
     log: &'a Log,
     settings: &'a Settings,
     out: &'a mut Gathered,
@@ -42,7 +43,8 @@ impl Sender<'_> {
         }
         while self.serve_once(progress) {}
         let known = self.commit.min(progress.matched);
-        if matches!(progress.sending, Sending::Replicate(_)) && progress.commit_sent < known {
+        if matches!(progress.sending, Sending::Replicate(_)) && progress.commit_sent < known.min(self.awaited)
+        {
             progress.commit_sent = known;
             self.send(progress, Body::Commit(Commit { commit: known }));
         }
@@ -154,6 +156,7 @@ impl Raft {
         if let Role::Leader(leader) = &mut self.role {
             let size = entry.size();
             leader.uncommitted_bytes += size;
+            leader.awaited = index;
             leader.replicate_due = true;
             for progress in &mut leader.progress {
                 if let Sending::Snapshot(snapshot) = &mut progress.sending {
@@ -193,6 +196,7 @@ impl Raft {
             me: &self.me,
             term: self.hard_state.term,
             commit: self.commit,
+            awaited: leader.awaited,
             log: &self.log,
             settings: &self.settings,
             out: &mut self.out,
@@ -224,6 +228,7 @@ impl Raft {
             me: &self.me,
             term: self.hard_state.term,
             commit: self.commit,
+            awaited: leader.awaited,
             log: &self.log,
             settings: &self.settings,
             out: &mut self.out,

@@ -8,13 +8,14 @@ use crate::raft::{Raft, Role};
 use crate::types::{LogPosition, NodeId, Time};
 
 impl Raft {
-    /// Returns whether this replica leads, and every follower on a live node has the whole log and has acked the
-    /// latest heartbeat.
+    /// Returns whether this replica leads, and every follower on a live node has the whole log, was told that it is
+    /// committed, and has acked the latest heartbeat.
     pub fn may_rest(&self, is_alive: impl Fn(NodeId) -> bool) -> bool {
         let Role::Leader(leader) = &self.role else { return false };
         let last = self.log.last().index;
         let is_level = |p: &Progress| {
             p.matched == last
+                && p.commit_sent == last
                 && p.round == leader.rounds.latest()
                 && matches!(p.sending, Sending::Replicate(_))
         };

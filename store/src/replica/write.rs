@@ -1,7 +1,7 @@
 //! Requests on the leader. They are evaluated, proposed once, and answered when their entry is applied. If nothing has
 //! to be proposed, the reply waits until it is safe.
 
-use raft::{LogIndex, LogPosition};
+use raft::{LogIndex, LogPosition, Raft};
 
 use super::awaited::Awaits;
 use super::error::{SHORT_MILLIS, StoreFault, not_proposed, refusal};
@@ -351,7 +351,10 @@ impl Replica {
             "a child takes its timestamps from the clock"
         );
         self.wake(host);
-        let position = self.raft.propose(host.now.time, entry).map_err(not_proposed)?;
+        // The leader of a child serves its fresh reads, but the half of a split takes no entries before it is born.
+        let is_quiet = self.state.is_child() && !matches!(effects.body, Body::Split(_));
+        let propose = if is_quiet { Raft::propose_quietly } else { Raft::propose };
+        let position = propose(&mut self.raft, host.now.time, entry).map_err(not_proposed)?;
         self.accept(position, effects);
         if let Some(awaits) = awaits {
             self.awaited.add(position, awaits);

@@ -14,9 +14,10 @@ const CHANGE_TOKEN: u64 = 1;
 pub(super) fn run(world: &mut World, command: &str, words: &mut Words<'_>) -> Result<Shown, String> {
     let id = node(words)?;
     match command {
-        "propose" => {
+        "propose" | "propose-quietly" => {
+            let is_quiet = command != "propose";
             for command in words.by_ref() {
-                propose(world, id, command)?;
+                propose(world, id, command, is_quiet)?;
             }
         }
         "read" => read(world, id, words)?,
@@ -38,14 +39,15 @@ pub(super) fn run(world: &mut World, command: &str, words: &mut Words<'_>) -> Re
 }
 
 /// Proposes one command. `x*100` stands for a hundred times `x`.
-fn propose(world: &mut World, id: NodeId, command: &str) -> Result<(), String> {
+fn propose(world: &mut World, id: NodeId, command: &str, is_quiet: bool) -> Result<(), String> {
     let command = match command.split_once('*') {
         Some((text, times)) => text.repeat(usize::try_from(number(times)?).map_err(|e| e.to_string())?),
         None => command.to_owned(),
     };
     let now = world.now;
     let process = world.process(id)?;
-    match process.raft.propose(now, Bytes::from(command.clone().into_bytes())) {
+    let propose = if is_quiet { raft::Raft::propose_quietly } else { raft::Raft::propose };
+    match propose(&mut process.raft, now, Bytes::from(command.clone().into_bytes())) {
         Ok(at) => {
             process.clients.insert(at.index, (at.term, text::shortened(&command)));
         }
