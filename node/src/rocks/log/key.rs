@@ -22,6 +22,9 @@ pub(super) const FIRST_RANGE: [u8; 1] = [RANGE];
 /// End key (exclusive).
 pub(super) const END: [u8; 1] = [RANGE + 1];
 
+/// The length of the part of a key that names a range and a kind.
+pub(super) const PREFIX: usize = 10;
+
 const RANGE: u8 = 16;
 const ENTRY: u8 = 4;
 

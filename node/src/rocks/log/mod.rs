@@ -44,7 +44,10 @@ impl LogSettings {
     }
 
     fn options(&self) -> Result<Options, Cause> {
-        let mut options = database::options(self.pieces())?;
+        // Each range appends to its entries and rewrites its hard state, so the memtable remembers both places.
+        let hints =
+            format!("memtable_insert_with_hint_prefix_extractor=rocksdb.CappedPrefix.{}", key::PREFIX);
+        let mut options = database::options(self.pieces())?.get_options_from_string(hints)?;
         // An incomplete record at the end of the newest write-ahead log was never reported as durable. Any other
         // damage is an error. The mark detects damage that only looks like an incomplete record.
         options.set_wal_recovery_mode(DBRecoveryMode::TolerateCorruptedTailRecords);
