@@ -5,7 +5,7 @@ use bytes::Bytes;
 
 use super::{StateError, effort};
 use crate::engine::{Cursor, Span, View};
-use crate::key::decode_version;
+use crate::key::{decode_version, versions_span};
 
 /// About this many keys are noted as places for a split.
 const MARKS: u64 = 64;
@@ -52,7 +52,12 @@ impl Weighing {
             }
             spent += effort(value.len());
             self.bytes += (version.len() + value.len()) as u64;
-            cursor.next()?;
+            if self.is_partial() {
+                // One key may have millions of versions.
+                cursor.seek(&versions_span(&self.key).end)?;
+            } else {
+                cursor.next()?;
+            }
         }
         Ok(true)
     }
@@ -108,7 +113,7 @@ mod tests {
     #[test]
     fn a_key_with_many_versions_is_only_split_off_from_a_sizeable_rest() {
         assert_eq!(weigh(&[("a", 1), ("b", 15)], 2_000), (1_600, None));
-        assert_eq!(weigh(&[("a", 50)], 2_000), (5_000, None));
-        assert_eq!(weigh(&[("a", 50), ("b", 50)], 2_000), (5_000, Some("b".into())));
+        assert_eq!(weigh(&[("a", 50)], 2_000), (2_100, None));
+        assert_eq!(weigh(&[("a", 50), ("b", 50)], 2_000), (2_100, Some("b".into())));
     }
 }

@@ -63,7 +63,8 @@ impl Replica {
         let (limit, Size { weighed, written, is_half, .. }) = (host.settings.split_bytes, &self.size);
         match &self.size.progress {
             Progress::Idle if limit > 0 => {
-                let room = weighed.map_or(0, |weighed| limit.saturating_sub(weighed));
+                // A range above the limit had no middle, which takes as many bytes again to change.
+                let room = weighed.map_or(0, |weighed| limit.checked_sub(weighed).unwrap_or(weighed));
                 if *is_half
                     || *written > room.max(limit / LEAST_PART)
                     || weighed.is_none() && host.engine.estimate_bytes(&[self.span()])? > limit

@@ -48,7 +48,7 @@ impl<L, E: Engine> Store<L, E> {
         let Some(&range) = next.filter(|_| sweeps.due <= now.time) else { return };
         (sweeps.turn, sweeps.stepped) = (range, Some(now.time));
         let goes_on = self
-            .visit(now, range, |replica, host, out| Ok(replica.weigh(host)? || replica.sweep(host, out)?))
+            .visit(now, range, |replica, host, out| Ok(replica.weigh(host)? | replica.sweep(host, out)?))
             .unwrap_or(Ok(false));
         if goes_on != Ok(true) {
             self.sweeps.waiting.remove(&range);
