@@ -16,7 +16,7 @@ use crate::link::channel;
 /// Concurrent splits.
 const SPLITTERS: usize = 32;
 /// Leaders count as settled when none of them has changed for this long.
-const STEADY: Duration = Duration::from_secs(3);
+const STEADY: Duration = Duration::from_secs(7);
 /// Time limit for that.
 const SPREADING: Duration = Duration::from_secs(900);
 

@@ -83,6 +83,7 @@ impl Config {
             },
             split_bytes: self.split_bytes.0 as u64,
             split_requests_per_second: self.split_requests_per_second,
+            spread_ranges: self.spread_ranges,
             retention: self.retention,
             session_expiry: self.session_expiry,
             catch_up_bytes_per_second: self.copy_rate(),

@@ -156,6 +156,9 @@ settings! {
     /// A range is split when it has had this many requests per second for 20 seconds, unless it is the only one. 0 for
     /// never.
     split_requests_per_second: u64 = 10_000;
+    /// From this many ranges on, their leaders are spread over the voters. Fewer are led by one node, unless it is short
+    /// of CPU time.
+    spread_ranges: usize = 32;
 
     /// How long old versions can be read after they were replaced. At least 1m.
     retention: Duration = Duration::from_secs(600);

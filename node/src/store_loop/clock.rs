@@ -44,6 +44,11 @@ pub(super) fn monotonic() -> Duration {
     duration(clock_gettime(ClockId::Monotonic))
 }
 
+/// Returns the processor time that the calling thread has used, and that of the whole process.
+pub(super) fn cpu_times() -> (Duration, Duration) {
+    (duration(clock_gettime(ClockId::ThreadCPUTime)), duration(clock_gettime(ClockId::ProcessCPUTime)))
+}
+
 fn nanos(reading: Timespec) -> u64 {
     u64::try_from(duration(reading).as_nanos()).unwrap_or(u64::MAX)
 }

@@ -17,6 +17,7 @@
 mod ballast;
 mod clock;
 mod counters;
+mod cpu_meter;
 mod fault;
 mod flusher;
 mod folders;

@@ -14,6 +14,7 @@ use store::store::{BatchSeq, NodeEnvelope, Output, Store};
 use tokio::sync::watch;
 
 use super::clock;
+use super::cpu_meter::CpuMeter;
 use super::inbox::{ClientRequest, Errand, Input, Taken};
 use super::load_meter::LoadMeter;
 use super::queue::Owner;
@@ -28,6 +29,8 @@ const REQUESTS_PER_TURN: usize = 512;
 /// The maximum time for client requests in a turn, because some examine a lot of data before they are refused or
 /// proposed.
 const LONGEST_TURN: Duration = Duration::from_millis(10);
+/// The maximum number of outputs in a turn. One often leads to another, but a long series must not hold up the inputs.
+const OUTPUTS_PER_TURN: usize = 3;
 /// The longest sleep. A node without a replica has no deadlines of its own.
 const LONGEST_SLEEP: Duration = Duration::from_secs(1);
 
@@ -55,6 +58,7 @@ pub(super) struct StoreLoop<L, E> {
     pub(super) waiting: Waiting,
     pub(super) pulse: Arc<Pulse>,
     pub(super) meter: LoadMeter,
+    pub(super) cpu: CpuMeter,
     pub(super) shared: Shared,
 }
 
@@ -95,6 +99,9 @@ impl<L: LogReader, E: Engine> StoreLoop<L, E> {
         if let Some(load) = self.meter.read(clock::monotonic_nanos(), &self.shared.counters) {
             self.store.adapt_pace(load);
         }
+        if let Some(percent) = self.cpu.read(clock::monotonic()) {
+            self.store.set_cpu_percent(percent);
+        }
         self.store.tick(now);
         if let Some(seq) = taken.persisted.take() {
             self.store.log_persisted(now, seq);
@@ -119,18 +126,26 @@ impl<L: LogReader, E: Engine> StoreLoop<L, E> {
                 Errand::Fetch(from, request) => self.outbound.fetch(from, request),
             }
         }
-        let output = self.store.poll_output(now);
-        // Published before the replies, which are checked against it.
-        if let Some(policy) =
-            self.store.policy().filter(|policy| policy.version > self.policy.borrow().version)
-        {
-            self.policy.send_replace(policy.clone());
-        }
-        let busy = output.is_some() || !taken.foreground.is_empty();
-        output.map_or(Ok(()), |output| self.perform(output))?;
+        let busy = self.perform_outputs(now)? || !taken.foreground.is_empty();
         taken.answered = self.waiting.take_answered();
         self.publisher.publish(now, &self.store);
         Ok(busy)
+    }
+
+    /// Carries out what the store has to do. Returns whether it may have more.
+    fn perform_outputs(&mut self, now: Now) -> Result<bool, StoreFault> {
+        for _ in 0..OUTPUTS_PER_TURN {
+            let output = self.store.poll_output(now);
+            // Published before the replies, which are checked against it.
+            if let Some(policy) =
+                self.store.policy().filter(|policy| policy.version > self.policy.borrow().version)
+            {
+                self.policy.send_replace(policy.clone());
+            }
+            let Some(output) = output else { return Ok(false) };
+            self.perform(output)?;
+        }
+        Ok(true)
     }
 
     fn input(&mut self, now: Now, input: Input) {

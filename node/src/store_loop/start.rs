@@ -14,6 +14,7 @@ use tokio::sync::watch;
 
 use super::ballast::Ballast;
 use super::counters::Counters;
+use super::cpu_meter::CpuMeter;
 use super::fault::{Fault, Faults};
 use super::flusher::Flusher;
 use super::folders::{self, Folders};
@@ -28,6 +29,7 @@ use super::upkeep::{SnapshotSummary, Upkeep, free_bytes};
 use super::waiting::Waiting;
 use super::watchdog::{Pulse, Watched, watch};
 use super::{Databases, Handle, clock};
+use crate::config::cpu_limit;
 use crate::rocks::{EngineSettings, LogSettings, RocksEngine, RocksLogStore};
 
 /// The parts that a store is made of.
@@ -133,6 +135,7 @@ where
         waiting: Waiting::new(),
         pulse: Arc::clone(&turns),
         meter: LoadMeter::new(&shared.counters),
+        cpu: CpuMeter::new(cpu_limit()),
         shared: shared.clone(),
     };
     let log_writer = LogWriter { store: log, batches, pulse: Arc::clone(&writes), shared: shared.clone() };

@@ -276,6 +276,7 @@ fn settings(rng: &mut Rng, election: u64) -> Settings {
         sweep_versions: rng.pick(&[1, 2, 5, 1_000]),
         split_bytes: 0,
         split_requests_per_second: 0,
+        spread_ranges: super::splits::MANY,
         ..Settings::default()
     }
 }

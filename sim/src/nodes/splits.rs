@@ -17,7 +17,7 @@ use crate::kit::fault::{Blow, FaultKind, MemberOp};
 /// Keys that no client chooses, so that some ranges stay empty and idle.
 const BETWEEN: [&[u8]; 6] = [b"\0\0", b"a\0", b"b\0\0", b"bb", b"e", b"\xff\0"];
 /// From this number of ranges with keys on, their leaders are spread over the nodes.
-const MANY: usize = 8;
+pub(super) const MANY: usize = 8;
 
 /// The state of the administrator.
 #[derive(Debug, Default)]

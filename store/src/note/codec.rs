@@ -38,6 +38,8 @@ impl Writer<'_, Vec<u8>> {
                 self.number(alive.leads.into());
                 self.flag(alive.may_lead);
                 self.flag(alive.is_caught_up);
+                self.number(alive.cpu_percent.into());
+                self.flag(alive.is_loaded);
                 self.flag(alive.accepts.is_some());
                 alive.accepts.into_iter().for_each(|boot| self.boot(boot));
             }
@@ -98,6 +100,8 @@ impl Reader<'_> {
                 leads: self.small_number()?,
                 may_lead: self.flag()?,
                 is_caught_up: self.flag()?,
+                cpu_percent: self.small_number()?,
+                is_loaded: self.flag()?,
                 accepts: self.flag()?.then(|| self.boot()).transpose()?,
             }),
             QUESTION => Note::Question(Question {

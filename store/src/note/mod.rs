@@ -56,6 +56,10 @@ pub struct Alive {
     pub may_lead: bool,
     /// Whether all of its replicas are caught up.
     pub is_caught_up: bool,
+    /// How much of its processor time it has used lately, in percent.
+    pub cpu_percent: u32,
+    /// From the leader of the system range: whether the load is too high for one node to lead all ranges.
+    pub is_loaded: bool,
     /// From the leader of the system range: the boot of the receiver that it has accepted.
     pub accepts: Option<Boot>,
 }

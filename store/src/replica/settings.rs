@@ -45,6 +45,8 @@ pub struct Settings {
     pub split_bytes: u64,
     /// A child is split when its leader keeps getting this many requests. 0: never.
     pub split_requests_per_second: u64,
+    /// From this many children on, their leaders are spread whatever the load.
+    pub spread_ranges: usize,
 }
 
 /// When a log is compacted, and how much of it is kept.
@@ -91,6 +93,7 @@ impl Default for Settings {
             sweep_pause: Duration::from_millis(10),
             split_bytes: 512 << 20,
             split_requests_per_second: 10_000,
+            spread_ranges: 32,
         }
     }
 }

@@ -154,7 +154,14 @@ mod tests {
             (RangeId(300), Timestamp(1 << 50), raft::Boot { counter: 2, nonce: u64::MAX });
         let id = QuestionId { boot, number: 9 };
         let notes = [
-            Note::Alive(Alive { leads: 1, may_lead: true, is_caught_up: false, accepts: Some(boot) }),
+            Note::Alive(Alive {
+                leads: 1,
+                may_lead: true,
+                is_caught_up: false,
+                cpu_percent: 80,
+                is_loaded: true,
+                accepts: Some(boot),
+            }),
             Note::Question(Question { id, timestamps: 200, ranges: 1 }),
             Note::Grant(Grant { id, timestamp, range, applied: LogIndex(4) }),
             Note::SessionsUsed(vec![SessionUse {

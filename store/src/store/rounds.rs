@@ -54,6 +54,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         if self.has_lost_disk || self.belonging.is_removed() {
             return;
         }
+        self.judge_load();
         self.tell_alive(now);
         self.yield_if_unfit(now);
         if self.rounds.upkeep_due <= now.time {
@@ -70,8 +71,16 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         let Some(system) = self.replicas.system() else { return };
         let (counts, may_lead, me) = (self.range_counts(), self.may_lead(now), self.peer().node);
         let (leads, is_caught_up) = (u32::try_from(counts.led).unwrap_or(u32::MAX), counts.is_caught_up());
+        let (cpu_percent, is_loaded) = (self.spread.cpu_percent, self.spread.is_loaded);
         for (&node, member) in system.configuration().members.iter().filter(|(node, _)| **node != me) {
-            let alive = Alive { leads, may_lead, is_caught_up, accepts: system.accepted_boot(node) };
+            let alive = Alive {
+                leads,
+                may_lead,
+                is_caught_up,
+                cpu_percent,
+                is_loaded,
+                accepts: system.accepted_boot(node),
+            };
             self.gathered.notes.push((Target { node, disk: member.disk }, Note::Alive(alive)));
         }
     }

@@ -1,4 +1,7 @@
 //! Spreads the leaders of user ranges over the voters. Each node only gives away its own.
+//!
+//! Away from the clock, every timestamp costs a round trip, and the batches are smaller. So the leaders of a small cluster
+//! stay with the clock until its node runs short of processor time.
 
 use std::time::Duration;
 
@@ -10,8 +13,10 @@ use crate::log_store::LogReader;
 use crate::note::Alive;
 use crate::replica::{Now, Replica};
 
-/// Fewer ranges than this are led by the node with the clock, where timestamps cost no round trip.
-const MANY: usize = 8;
+/// Leaders spread when the node with the clock uses this much of its processor time, in percent.
+const LOADED_PERCENT: u32 = 75;
+/// They return when all voters together use less than this. The gap allows for nodes of different sizes.
+const RELIEVED_PERCENT: u32 = 50;
 /// The maximum number of transfers that start together.
 const AT_ONCE: usize = 128;
 /// A leadership is not moved for balance during its first election timeouts.
@@ -19,10 +24,13 @@ const SETTLING: u32 = 5;
 /// A node that alone cannot reach the clock gives its ranges away after this many election timeouts.
 const WITHOUT_CLOCK: u32 = 2;
 
-/// Why this node may have to give all of its ranges away.
+/// Why this node may have to give ranges away.
 #[derive(Debug, Default)]
 pub(super) struct Spread {
     pub(super) is_stopping: bool,
+    pub(super) cpu_percent: u32,
+    /// The verdict of the node with the clock, which a successor takes over.
+    pub(super) is_loaded: bool,
     /// For how long others have reached the clock while this node has not.
     without_clock: Duration,
 }
@@ -67,10 +75,30 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         }
     }
 
+    /// Reports how much of its processor time this node has used lately, in percent: of all its cores, or of the thread
+    /// that runs the store, whichever is higher.
+    pub fn set_cpu_percent(&mut self, percent: u32) {
+        self.spread.cpu_percent = percent;
+    }
+
+    /// Decides whether one node can lead all ranges. Only the node with the clock does, so that all of them agree.
+    pub(super) fn judge_load(&mut self) {
+        let (Some(system), Some(clock)) = (self.replicas.system(), self.system_leader()) else { return };
+        let Spread { cpu_percent, is_loaded, .. } = self.spread;
+        let presence = &self.peers.presence;
+        self.spread.is_loaded = if clock == self.peers.me() {
+            let others = system.configuration().voters().filter_map(|node| presence.get(node));
+            let all = others.map(|alive| alive.cpu_percent).fold(cpu_percent, u32::saturating_add);
+            cpu_percent >= LOADED_PERCENT || is_loaded && all >= RELIEVED_PERCENT
+        } else {
+            presence.get(clock.node).map_or(is_loaded, |alive| alive.is_loaded)
+        };
+    }
+
     /// Gives away what this node leads beyond its share.
     pub(super) fn spread_leaders(&mut self, now: Now) {
         let (counts, mut takers) = (self.range_counts(), self.takers(|alive| alive.is_caught_up));
-        let (excess, limit) = if counts.total < MANY {
+        let (excess, limit) = if counts.total < self.settings.spread_ranges && !self.spread.is_loaded {
             takers.retain(|(_, node)| self.system_leader().is_some_and(|leader| leader.node == *node));
             (counts.led, usize::MAX)
         } else {

@@ -99,7 +99,7 @@ impl World {
 
 /// Returns a cluster of twelve resting ranges whose leaders are spread.
 fn spread() -> World {
-    let mut world = World::split_at(('b'..='l').map(String::from));
+    let mut world = World::split_with(('b'..='l').map(String::from), |settings| settings.spread_ranges = 12);
     world.until("even leaders", |world| world.counts().iter().all(|of| of.led == 4) && world.rests());
     world
 }
@@ -369,5 +369,18 @@ fn a_range_under_load_is_split_but_not_the_only_one() {
             world.pass_millis(1);
         }
         assert_eq!(world.ranges(0).len(), if is_split { 3 } else { 1 });
+    }
+}
+
+#[test]
+fn few_leaders_spread_only_while_one_node_cannot_do_the_work() {
+    let mut world = World::split_at(["h", "p"]);
+    let clock = world.leader().unwrap();
+    for (own, others, led) in [(70, 90, 3), (80, 30, 1), (20, 20, 1), (15, 15, 3)] {
+        for (at, node) in world.nodes.iter_mut().enumerate() {
+            node.store.as_mut().unwrap().set_cpu_percent(if at == clock { own } else { others });
+        }
+        world.pass_millis(4_000);
+        assert_eq!(world.counts()[clock].led, led, "at {own} and {others} %");
     }
 }

@@ -1,7 +1,7 @@
-//! Determines how much memory this process may use.
+//! Determines how much memory and processor time this process may use.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use super::Size;
 
@@ -33,24 +33,46 @@ fn machine() -> usize {
     usize::try_from(info.totalram).unwrap_or(usize::MAX).saturating_mul(unit)
 }
 
-/// Returns the lowest limit from the root of the hierarchy down to the group of this process.
+/// Returns how many cores this process may use. The limit of its cgroup may be a fraction.
+#[must_use]
+pub fn cpu_limit() -> f64 {
+    let cores = std::thread::available_parallelism().map_or(1.0, |cores| cores.get() as f64);
+    let cgroup = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
+    cpu_quotas(Path::new("/sys/fs/cgroup"), &cgroup).fold(cores, f64::min)
+}
+
+fn cpu_quotas(root: &Path, groups: &str) -> impl Iterator<Item = f64> {
+    folders(root, groups, "cpu").into_iter().filter_map(|folder| {
+        let files = ["cpu.max", "cpu.cfs_quota_us", "cpu.cfs_period_us"];
+        let text = files.map(|file| fs::read_to_string(folder.join(file)).unwrap_or_default()).join(" ");
+        // Without a limit, the quota is a word or negative.
+        let mut micros = text.split_whitespace().map(|word| word.parse::<u32>().ok().map(f64::from));
+        Some(micros.next()?? / micros.next()??)
+    })
+}
+
+/// Returns the lowest memory limit.
 fn cgroup_limit(root: &Path, groups: &str) -> Option<usize> {
-    let limits = groups.lines().filter_map(|line| {
+    let folders = folders(root, groups, "memory").into_iter();
+    let files =
+        folders.flat_map(|folder| ["memory.max", "memory.limit_in_bytes"].map(|file| folder.join(file)));
+    files.filter_map(|file| fs::read_to_string(file).ok()?.trim().parse().ok()).min()
+}
+
+/// Returns the folders of a controller, from the group of this process up to the root of the hierarchy.
+fn folders(root: &Path, groups: &str, controller: &str) -> Vec<PathBuf> {
+    let hierarchies = groups.lines().filter_map(|line| {
         let mut parts = line.splitn(3, ':').skip(1);
         let (controllers, group) = (parts.next()?, parts.next()?);
-        let (root, file) = match controllers {
-            "" => (root.to_owned(), "memory.max"),
-            _ if controllers.split(',').any(|controller| controller == "memory") => {
-                (root.join("memory"), "memory.limit_in_bytes")
-            }
+        let root = match controllers {
+            "" => root.to_owned(),
+            _ if controllers.split(',').any(|name| name == controller) => root.join(controller),
             _ => return None,
         };
-        let group = group.trim_start_matches('/');
         // In a container, the path is the one on the host, which is not visible: the root is then this group.
-        let folders = Path::new(group).ancestors().map(|group| root.join(group).join(file));
-        folders.filter_map(|file| fs::read_to_string(file).ok()?.trim().parse().ok()).min()
+        Some(Path::new(group.trim_start_matches('/')).ancestors().map(move |group| root.join(group)))
     });
-    limits.min()
+    hierarchies.flatten().collect()
 }
 
 #[cfg(test)]
@@ -80,6 +102,19 @@ mod tests {
         let root = tempfile::tempdir().unwrap();
         write(root.path(), "memory.max", "8192");
         assert_eq!(cgroup_limit(root.path(), "0::/kubepods/pod1/c\n"), Some(8192));
+    }
+
+    #[test]
+    fn a_cpu_quota_may_be_a_fraction() {
+        let root = tempfile::tempdir().unwrap();
+        write(root.path(), "a/cpu.max", "50000 100000\n");
+        write(root.path(), "a/b/cpu.max", "max 100000\n");
+        for (group, quota) in [("cpu", "-1\n"), ("cpu/x", "150000\n")] {
+            write(root.path(), &format!("{group}/cpu.cfs_quota_us"), quota);
+            write(root.path(), &format!("{group}/cpu.cfs_period_us"), "100000\n");
+        }
+        assert_eq!(Vec::from_iter(cpu_quotas(root.path(), "0::/a/b\n")), [0.5]);
+        assert_eq!(Vec::from_iter(cpu_quotas(root.path(), "5:cpu,cpuacct:/x\n")), [1.5]);
     }
 
     #[test]

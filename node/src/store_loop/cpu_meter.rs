@@ -1,0 +1,62 @@
+//! Measures how close the node is to the limit of its processor time, which decides whether it leads all ranges.
+
+use std::time::Duration;
+
+use super::clock;
+
+/// The interval between two readings.
+const PERIOD: Duration = Duration::from_secs(1);
+/// The weight of the last reading in the average. A node must be fully used for five periods to reach 75 %.
+const WEIGHT: f64 = 0.25;
+
+/// The clocks at the last reading.
+pub(super) struct CpuMeter {
+    cores: f64,
+    read_at: Duration,
+    thread: Duration,
+    process: Duration,
+    average: f64,
+}
+
+impl CpuMeter {
+    /// `cores` is how many the process may use, which may be a fraction.
+    pub(super) fn new(cores: f64) -> Self {
+        Self { cores, read_at: Duration::ZERO, thread: Duration::ZERO, process: Duration::ZERO, average: 0.0 }
+    }
+
+    /// Returns the use of the calling thread or of all cores in percent, whichever is higher, if a reading is due.
+    pub(super) fn read(&mut self, now: Duration) -> Option<u32> {
+        (now >= self.read_at + PERIOD).then(|| self.note(now, clock::cpu_times()))
+    }
+
+    fn note(&mut self, now: Duration, (thread, process): (Duration, Duration)) -> u32 {
+        let share = |used: Duration, before| used.saturating_sub(before).div_duration_f64(now - self.read_at);
+        let used = share(thread, self.thread).max(share(process, self.process) / self.cores).min(1.0);
+        *self = Self {
+            read_at: now,
+            thread,
+            process,
+            average: self.average + WEIGHT * (used - self.average),
+            ..*self
+        };
+        (100.0 * self.average) as u32
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_thread_or_the_cores_can_be_the_limit() {
+        let after = |seconds, cores, thread: f64, process: f64| {
+            let mut meter = CpuMeter::new(cores);
+            let times = (1..=seconds).map(|second| second * PERIOD);
+            times.map(|now| meter.note(now, (now.mul_f64(thread), now.mul_f64(process)))).fold(0, u32::max)
+        };
+        assert_eq!(after(5, 16.0, 1.0, 3.0), 76);
+        assert_eq!(after(5, 0.5, 0.2, 0.5), 76);
+        assert_eq!(after(1, 16.0, 1.0, 3.0), 25, "a burst");
+        assert_eq!(after(20, 2.0, 0.4, 1.0), 49);
+    }
+}
