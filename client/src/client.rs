@@ -295,8 +295,14 @@ impl Client {
         write: Write,
     ) -> Result<WriteResponse, Error> {
         let Write { conditions, operations } = write;
-        let write =
-            Request::Write(WriteRequest { conditions, operations, priority, ..WriteRequest::default() });
+        let claims_on_conflict = priority.is_some();
+        let write = Request::Write(WriteRequest {
+            conditions,
+            operations,
+            priority,
+            claims_on_conflict,
+            ..WriteRequest::default()
+        });
         let deadline = self.deadline();
         loop {
             match self.core.write(write.clone(), deadline).await {

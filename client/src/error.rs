@@ -156,7 +156,13 @@ impl Error {
     /// Returns true if the failed write may have been done or may still be.
     #[must_use]
     pub fn outcome_unknown(&self) -> bool {
-        matches!(self, Error::OutcomeUnknown { .. } | Error::CommitUnknown { .. } | Error::SessionExpired | Error::AlreadyAcknowledged)
+        matches!(
+            self,
+            Error::OutcomeUnknown { .. }
+                | Error::CommitUnknown { .. }
+                | Error::SessionExpired
+                | Error::AlreadyAcknowledged
+        )
     }
 
     /// Returns true if the cluster was unable to serve the call, so that the same call may succeed later.

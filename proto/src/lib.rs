@@ -23,15 +23,22 @@ pub const LOCAL_ADDRESS: &str = "local:0";
 pub mod v1 {
     tonic::include_proto!("kvcluster.v1");
 
+    impl operation::Kind {
+        /// Returns the key of the operation, or the start of its keys.
+        pub fn key(&self) -> &prost::bytes::Bytes {
+            match self {
+                Self::Put(put) => &put.key,
+                Self::Delete(delete) => &delete.key,
+                Self::DeleteRange(delete) => &delete.start,
+            }
+        }
+    }
+
     impl WriteRequest {
         /// Returns the key whose range serves the write: the lowest one that it changes, or else that it tests.
         pub fn anchor(&self) -> Option<&prost::bytes::Bytes> {
             let changed =
-                self.operations.iter().flat_map(|operation| &operation.kind).map(|kind| match kind {
-                    operation::Kind::Put(put) => &put.key,
-                    operation::Kind::Delete(delete) => &delete.key,
-                    operation::Kind::DeleteRange(delete) => &delete.start,
-                });
+                self.operations.iter().flat_map(|operation| &operation.kind).map(operation::Kind::key);
             changed.min().or_else(|| self.conditions.iter().map(|condition| &condition.key).min())
         }
     }

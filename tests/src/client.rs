@@ -205,7 +205,7 @@ impl Client {
             number,
             acknowledged_below: number,
         });
-        Write { conditions, operations, attempt, priority: None }
+        Write { conditions, operations, attempt, ..Write::default() }
     }
 
     fn condition(&mut self) -> Condition {

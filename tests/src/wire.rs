@@ -115,6 +115,7 @@ fn wire_write(write: Write) -> v1::WriteRequest {
         operations: write.operations.into_iter().map(operation).collect(),
         attempt: write.attempt.map(wire_attempt),
         priority: write.priority.map(|priority| v1::Priority { age: priority.age.0, id: priority.id }),
+        claims_on_conflict: write.claims_on_conflict,
         keyspace: String::new(),
     }
 }

@@ -95,6 +95,7 @@ pub(super) fn commit(transfer: &Transfer) -> WriteRequest {
     WriteRequest {
         conditions: transfer.read.iter().map(unchanged).collect(),
         priority: Some(Priority { age: transfer.age, id: transfer.id }),
+        claims_on_conflict: true,
         ..write(transfer.writes().into())
     }
 }

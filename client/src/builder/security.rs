@@ -49,7 +49,6 @@ impl Builder {
         self.security.socket = Some(file.into());
         self
     }
-
 }
 
 impl Security {

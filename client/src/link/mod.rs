@@ -87,8 +87,13 @@ impl Link {
         let (channel, token_file) = (settings.route.channel(endpoint), settings.route.token_file());
         let shared = Arc::new(Shared::new(address.to_owned(), settings.under_way));
         let closing = Closing(shared.clone());
-        let task =
-            tokio::spawn(task::run(closing, channel.clone(), cluster.clone(), token_file.map(Path::to_owned), settings.backoff));
+        let task = tokio::spawn(task::run(
+            closing,
+            channel.clone(),
+            cluster.clone(),
+            token_file.map(Path::to_owned),
+            settings.backoff,
+        ));
         Ok(Self { shared, channel, task, reach: Mutex::default() })
     }
 

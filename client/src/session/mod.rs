@@ -222,7 +222,7 @@ mod tests {
         assert_eq!(numbers(&sessions.take(Lane::Cluster, now).unwrap()), (7, 3, 3));
         // Beyond the limit, the oldest is forgotten and acknowledged.
         (0..=MAX_UNSETTLED)
-            .for_each(|_| sessions.take(Lane::Cluster, now).unwrap().leave_unsettled("k".into()));
+            .for_each(|_| drop(sessions.take(Lane::Cluster, now).unwrap().leave_unsettled("k".into())));
         assert_eq!(sessions.unsettled().len(), MAX_UNSETTLED);
         assert_eq!(sessions.take(Lane::Cluster, now).unwrap().attempt(false).acknowledged_below, 5);
     }

@@ -36,6 +36,12 @@ impl Claims {
         self.priority.get_or_insert_with(|| Priority { age: timestamp.max(1), id: rand::random() });
     }
 
+    /// Notes keys that a commit may claim, and returns the new ones.
+    pub(super) fn expect(&self, keys: impl Iterator<Item = Bytes>) -> BTreeSet<Bytes> {
+        let mut held = lock(&self.held);
+        keys.filter(|key| self.priority.is_some() && held.insert(key.clone())).collect()
+    }
+
     /// Claims a key or a span, range by range. Returns the timestamp to read at.
     pub(super) async fn claim(
         &self,
@@ -76,9 +82,9 @@ impl Claims {
         join_all(claims).await.into_iter().flatten().max()
     }
 
-    /// Forgets the claims that a commit has released, because it `touched` their keys.
-    pub(super) fn committed(&self, touched: impl Fn(&Bytes) -> bool) {
-        lock(&self.held).retain(|key| !touched(key));
+    /// Forgets claims that need no release.
+    pub(super) fn forget(&self, is_gone: impl Fn(&Bytes) -> bool) {
+        lock(&self.held).retain(|key| !is_gone(key));
     }
 }
 

@@ -173,12 +173,21 @@ impl Transaction {
             self.claims.began(since);
             write = self.read.parts().fold(write, |write, (key, end)| write.unchanged(key, end, since));
         }
-        let answer = self.snapshot.client.write_as(self.claims.priority, write).await.map_err(reworded)?;
+        // A conflict claims these keys, even if this call is dropped before it hears of that.
+        let noted = self
+            .claims
+            .expect(write.operations.iter().flat_map(|of| &of.kind).map(|kind| kind.key().clone()));
+        let answer = self.snapshot.client.write_as(self.claims.priority, write).await;
+        if !matches!(answer, Err(Error::Conflict { .. })) {
+            self.claims.forget(|key| noted.contains(key));
+        }
+        let answer = answer.map_err(reworded)?;
         if answer.failure.is_some() {
             let message = "a condition of the transaction failed without a conflict".to_owned();
             return Err(Error::Unexpected { address: "the leader".to_owned(), message });
         }
-        self.claims.committed(|key| self.read.contains(key) || self.changes.get(key).is_some());
+        // The commit has released the claims in its ranges.
+        self.claims.forget(|key| self.read.contains(key) || self.changes.get(key).is_some());
         Ok(answer.timestamp)
     }
 

@@ -175,3 +175,21 @@ async fn many_keys_are_read_a_few_hundred_at_a_time() {
     let is_late = |item: &Item| matches!(item, Item::Get(get) if get.key > "256");
     assert!(node.seen(|seen| seen.items.len() > 256 && !seen.items.iter().any(is_late)));
 }
+
+#[tokio::test]
+async fn only_a_conflict_leaves_claims_to_release() {
+    let node = failing(1, || error(Kind::TooLarge(TooLarge::default()))).await;
+    let client = node.builder().connect().await.unwrap();
+    client.transaction(update).await.unwrap_err();
+    client.transaction(update).await.unwrap();
+    assert_eq!(calls(&node), "get, write aged 1, get, write aged 3");
+
+    let node = failing(1, conflict).await;
+    let (client, tries) = (node.builder().connect().await.unwrap(), AtomicUsize::new(0));
+    let once = async |t: &mut Transaction| match tries.fetch_add(1, Ordering::Relaxed) {
+        0 => update(t).await,
+        _ => Err(Error::NoLeader),
+    };
+    client.transaction(once).await.unwrap_err();
+    until_last(&node, "release a").await;
+}

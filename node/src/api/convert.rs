@@ -94,7 +94,11 @@ pub(super) fn request(request: ProtoRequest) -> Result<Request, Refused> {
             let operations: Vec<_> = asked.operations.into_iter().map(operation).collect::<Result<_, _>>()?;
             // Otherwise a caller that may only read could pose as the oldest, and keep aborting the writers.
             let priority = asked.priority.map(priority).transpose()?.filter(|_| !operations.is_empty());
-            Request::Write(Write { conditions, operations, attempt: asked.attempt.map(attempt), priority })
+            let (attempt, claims_on_conflict) = (asked.attempt.map(attempt), asked.claims_on_conflict);
+            if claims_on_conflict && asked.priority.is_none() {
+                return Err(invalid("claims_on_conflict needs a priority, which identifies the transaction"));
+            }
+            Request::Write(Write { conditions, operations, attempt, priority, claims_on_conflict })
         }
         ProtoRequest::Begin(begin) => {
             no_keyspace(&begin.keyspace)?;
@@ -169,7 +173,7 @@ fn consistency(asked: Option<v1::Consistency>) -> Result<Consistency, Refused> {
 }
 
 fn write(conditions: Vec<Condition>, operations: Vec<Operation>, asked: Option<v1::Attempt>) -> Request {
-    Request::Write(Write { conditions, operations, attempt: asked.map(attempt), priority: None })
+    Request::Write(Write { conditions, operations, attempt: asked.map(attempt), ..Write::default() })
 }
 
 fn priority(asked: v1::Priority) -> Result<Priority, Refused> {

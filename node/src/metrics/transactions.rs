@@ -12,7 +12,11 @@ pub(super) fn write(page: &mut Page<'_>, counters: &TransactionCounters) -> fmt:
     page.counters("transaction_commits", "Proposed writes that depend on reads or span ranges", commits)?;
     let events = [
         ("conflicts", "Writes that failed because a key had changed since it was read", counters.conflicts),
-        ("repeats", "Writes of transactions that their client had to repeat", counters.repeats),
+        (
+            "repeats",
+            "Commits whose snapshot is newer than their age: repeats, and those after a locking read",
+            counters.repeats,
+        ),
         ("restarts", "Commits over several ranges that started over inside the cluster", counters.restarts),
         ("waits", "Times that a request began to wait for a lock or a claim", counters.waits),
         ("timeouts", "Requests refused as busy after waiting for three election timeouts", counters.timeouts),

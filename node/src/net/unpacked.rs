@@ -168,6 +168,7 @@ mod tests {
             operations: vec![Operation { kind: Some(Kind::Put(put)) }; operations],
             attempt: Some(Attempt { session: u64::MAX, ..Attempt::default() }),
             priority: Some(proto::v1::Priority { age: 1, id: 0x0a0a }),
+            claims_on_conflict: true,
             keyspace: "\n\0".into(),
         }
     }

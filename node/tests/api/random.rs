@@ -98,6 +98,7 @@ impl Maker {
         let conditions = conditions.collect();
         let operations = (0..operations).map(|_| self.operation()).collect();
         WriteRequest {
+            claims_on_conflict: self.one_in(4),
             conditions,
             operations,
             attempt: self.attempt(),

@@ -143,6 +143,7 @@ impl World {
                 let conditions = std::mem::take(&mut transaction.current.conditions);
                 Request::Write(Write {
                     priority: transaction.priority,
+                    claims_on_conflict: transaction.priority.is_some() && self.rng.client.coin(),
                     ..self.write_after(client, conditions)
                 })
             }

@@ -146,7 +146,7 @@ impl World {
             }
             Attempt { session, number: state.number, acknowledged_below: state.acknowledged }
         });
-        Write { conditions, operations, attempt, priority: None }
+        Write { conditions, operations, attempt, ..Write::default() }
     }
 
     fn read(&mut self, client: usize) -> Read {

@@ -234,9 +234,12 @@ impl Replica {
         out: &mut Gathered,
     ) -> Result<Result<(), Refused>, StoreFault> {
         let traits = Traits::from(&write);
-        self.end_claims(write.priority);
+        let next_try = self.end_claims(write.priority, &write);
         let evaluated =
             self.evaluate(host, |evaluator, clock| evaluator.surveyed_write(write, survey, clock))?;
+        if evaluated.as_ref().is_ok_and(Evaluated::is_conflict) {
+            self.claim_for(host, next_try);
+        }
         Ok(evaluated.and_then(|evaluated| self.conclude(host, token, traits, evaluated, out)))
     }
 

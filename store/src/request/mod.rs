@@ -122,6 +122,17 @@ impl Request {
             _ => None,
         }
     }
+
+    pub(crate) fn write_mut(&mut self) -> Option<&mut Write> {
+        match self {
+            Request::Write(write) => Some(write),
+            Request::Step(message) => match &mut message.step {
+                Step::Prepare(_, write) => Some(write),
+                _ => None,
+            },
+            _ => None,
+        }
+    }
 }
 
 /// A request on its way through the store. Nothing has been done for it yet.

@@ -80,6 +80,8 @@ pub struct Write {
     pub attempt: Option<Attempt>,
     /// The transaction that this write commits. Without one, its age is the moment at which it first has to wait.
     pub priority: Option<Priority>,
+    /// Whether a conflict leaves the transaction with claims on the single keys that it changes, for its next try.
+    pub claims_on_conflict: bool,
 }
 
 impl Write {

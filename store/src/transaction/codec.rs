@@ -78,6 +78,7 @@ impl<S: Sink> Writer<'_, S> {
                 self.priority(*priority);
                 self.list(&write.conditions, Self::condition);
                 self.list(&write.operations, Self::operation);
+                self.flag(write.claims_on_conflict);
             }
             Step::Inquire { aborts } => {
                 self.byte(INQUIRE);
@@ -216,7 +217,11 @@ impl Reader<'_> {
             PREPARE => {
                 let priority = self.priority()?;
                 let (conditions, operations) = (self.list(Self::condition)?, self.list(Self::operation)?);
-                Step::Prepare(priority, Write { conditions, operations, ..Write::default() })
+                let claims_on_conflict = self.flag()?;
+                Step::Prepare(
+                    priority,
+                    Write { conditions, operations, claims_on_conflict, ..Write::default() },
+                )
             }
             INQUIRE => Step::Inquire { aborts: self.flag()? },
             UNDECIDED => Step::Undecided(self.timestamp()?),
@@ -323,7 +328,7 @@ mod tests {
             failures.into_iter().chain(refusals.map(Vote::Refused)).chain([Vote::Ready { deleted: 4 }]);
         let prepare = Step::Prepare(
             Priority { age: other, id: u64::MAX },
-            Write { conditions, operations, ..Write::default() },
+            Write { conditions, operations, claims_on_conflict: true, ..Write::default() },
         );
         let others = [
             prepare,

@@ -69,7 +69,7 @@ pub struct TransactionCounters {
     pub commits_across_ranges: u64,
     /// Writes that were refused because something had changed since it was read.
     pub conflicts: u64,
-    /// Writes of transactions that their client had to repeat.
+    /// Commits whose snapshot is newer than their age: repeats, and those after a locking read.
     pub repeats: u64,
     /// Commits over several ranges that started over, because of an older transaction, a split or a new leader.
     pub restarts: u64,

@@ -54,6 +54,7 @@ impl Part {
 
     /// Adds the condition or operation with this index among the accesses, limited to some of its keys.
     fn add(&mut self, whole: &Write, index: usize, Keys { start, end }: Keys) {
+        self.write.claims_on_conflict = whole.claims_on_conflict;
         if let Some(condition) = whole.conditions.get(index) {
             let test = match condition.test {
                 Test::Unchanged { since, .. } => Test::Unchanged { since, end },

@@ -272,7 +272,7 @@ impl Client {
             number: self.number,
             acknowledged_below: self.number,
         });
-        Write { conditions, operations, attempt, priority: None }
+        Write { conditions, operations, attempt, ..Write::default() }
     }
 
     fn condition(&self, random: &mut Random) -> Condition {

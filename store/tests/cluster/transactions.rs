@@ -28,8 +28,8 @@ fn commit(priority: Priority, since: Timestamp, reads: &[&str], writes: &[&str])
     Request::Write(Write {
         conditions: reads.iter().map(read).collect(),
         operations,
-        attempt: None,
         priority: Some(priority),
+        ..Write::default()
     })
 }
 
@@ -290,4 +290,51 @@ fn only_so_many_transactions_can_claim_spans() {
     assert!(matches!(world.wait_for(tokens[1_024]), Err(RequestError::Busy { .. })));
     world.wait_for(tokens[1_023]).unwrap();
     world.routed(claim(Priority { age, id: 2_000 }, "c")).unwrap();
+}
+
+#[test]
+fn a_conflict_can_keep_the_turn_of_a_transaction() {
+    for layout in LAYOUTS {
+        for (key, claims_on_conflict) in [("a", true), ("z", true), ("z", false)] {
+            let mut world = World::split_at(layout);
+            let own = world.begin(1);
+            let changed = written(world.routed(put(key, "first")).unwrap());
+            let attempt = |since| {
+                let Request::Write(write) = commit(own, since, &[key], &["a", "z"]) else { unreachable!() };
+                Request::Write(Write { claims_on_conflict, ..write })
+            };
+            assert!(matches!(
+                world.routed(attempt(own.age)),
+                Ok(Reply::Write(WriteOutcome::Conflict { .. }))
+            ));
+            let younger = world.submit(put(key, "younger"));
+            world.pass_millis(12);
+            assert_eq!(world.reply(younger).is_none(), claims_on_conflict);
+            if claims_on_conflict {
+                let committed = written(world.routed(attempt(changed)).unwrap());
+                world.pass_millis(30);
+                assert!(written(world.reply(younger).unwrap().unwrap()) > committed);
+            }
+        }
+    }
+}
+
+#[test]
+fn a_commit_that_is_abandoned_holds_up_nobody_for_long() {
+    for (layout, is_released) in LAYOUTS.into_iter().flat_map(|layout| [(layout, false), (layout, true)]) {
+        let mut world = World::split_at(layout);
+        let (older, own) = (world.begin(1), world.begin(2));
+        world.routed(claim(older, "z")).unwrap();
+        let Request::Write(write) = commit(own, own.age, &["z"], &["a", "z"]) else { unreachable!() };
+        let abandoned = world.submit(Request::Write(Write { claims_on_conflict: true, ..write }));
+        world.pass_millis(10);
+        for key in ["a", "z"].into_iter().filter(|_| is_released) {
+            world.routed(Request::ReleaseClaims { priority: own, key: bytes(key) }).unwrap();
+        }
+        world.submit(commit(older, older.age, &[], &["z"]));
+        assert!(matches!(world.wait_for(abandoned), Ok(Reply::Write(WriteOutcome::Conflict { .. }))));
+        let younger = world.submit(put("z", "younger"));
+        world.pass_millis(if is_released { 12 } else { 70 });
+        written(world.reply(younger).unwrap().unwrap());
+    }
 }

@@ -68,6 +68,15 @@ pub enum Evaluated<T = WriteOutcome> {
     },
 }
 
+impl Evaluated {
+    pub(crate) fn is_conflict(&self) -> bool {
+        match self {
+            Evaluated::Propose(proposal) => matches!(proposal.effects.body, Body::Conflict(_)),
+            Evaluated::Reply { outcome, .. } => matches!(outcome, WriteOutcome::Conflict { .. }),
+        }
+    }
+}
+
 /// An entry to propose. If the log accepts it, the overlay must [accept](Overlay::accept) it before anything else is
 /// evaluated. If not, it has no effect.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -89,6 +89,6 @@ impl Random {
             _ => 1 + self.below(3),
         };
         let operations = (0..operations).map(|_| self.operation()).collect();
-        Write { conditions, operations, attempt: self.attempt(model), priority: None }
+        Write { conditions, operations, attempt: self.attempt(model), ..Write::default() }
     }
 }

@@ -28,7 +28,7 @@ const EXTRA_BYTES: usize = 8 << 20;
 #[derive(Debug)]
 pub(super) struct Coordination {
     /// `None` once the votes are in, while the write is on its way to the decision.
-    call: Option<Call>,
+    pub(super) call: Option<Call>,
     token: Token,
     anchor: Bytes,
     pub(super) priority: Priority,
@@ -165,7 +165,10 @@ impl Replica {
             self.ask_for_votes(host, call, granted, out);
             return Ok(());
         };
-        self.end_claims(write.priority);
+        let next_try = self.end_claims(write.priority, write);
+        if decided.as_ref().is_ok_and(Evaluated::is_conflict) {
+            self.claim_for(host, next_try);
+        }
         let commits =
             matches!(&decided, Ok(Evaluated::Propose(of)) if matches!(of.effects.body, Body::Commit(..)));
         let concluded =

@@ -13,7 +13,7 @@ use crate::replica::write::Refused;
 use crate::replica::{Gathered, Host, Replica, SHORT_MILLIS, StoreFault};
 use crate::request::{Call, Consistency, Query, Read, Reply, RequestError, Scan, Token, Write};
 use crate::timestamp::Timestamp;
-use crate::transaction::{Access, Keys, Lock, Message, Priority, Step};
+use crate::transaction::{Access, Keys, Lock, Message, Priority, Step, Vote};
 
 /// What is known about a lock.
 #[derive(Debug, Default)]
@@ -82,10 +82,13 @@ impl Replica {
         part: &Write,
         survey: Option<&Survey>,
     ) -> Result<Result<Step, Refused>, StoreFault> {
-        self.end_claims(Some(priority));
+        let next_try = self.end_claims(Some(priority), part);
         let prepared = self
             .evaluate(host, |evaluator, clock| evaluator.prepare(message, priority, part, survey, clock))?;
         Ok(prepared.and_then(|(vote, lock)| {
+            if matches!(&vote, Vote::Failed(failure) if failure.is_conflict()) {
+                self.claim_for(host, next_try);
+            }
             if lock.is_some() && part.has_puts() {
                 self.check_space(host)?;
             }

@@ -78,6 +78,10 @@ impl Waiters {
         self.by_obstacle.values().flatten().filter_map(Call::priority)
     }
 
+    pub(super) fn calls_mut(&mut self) -> impl Iterator<Item = &mut Call> {
+        self.by_obstacle.values_mut().flatten()
+    }
+
     /// Routes the requests again whose obstacle is gone, the oldest first.
     pub(super) fn wake(&mut self, is_gone: impl Fn(Obstacle) -> bool, out: &mut Gathered) {
         for (_, mut calls) in self.by_obstacle.extract_if(.., |obstacle, _| is_gone(*obstacle)) {
