@@ -43,7 +43,8 @@ pub(crate) fn step(observed: &Observed, members: &Members<'_>) -> Step {
             && alive(observed, member)
             && voters.len() < wanted
     };
-    let removals = go.iter().filter(|member| !is_needed(member)).map(|member| Change::Remove(member.node));
+    let removals =
+        go.iter().take_while(|member| !is_needed(member)).map(|member| Change::Remove(member.node));
     let changes = removals.chain(demoted.iter().map(|node| Change::Demote(*node)));
     // Further changes follow with the next plan.
     let most = if planted(Canary::ListUnbounded) { usize::MAX } else { MOST_CHANGES };

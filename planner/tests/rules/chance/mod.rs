@@ -246,3 +246,10 @@ pub fn run(case: &Case) -> Held {
         format!("still pending at rest: {:?}", idle.doing)
     })
 }
+
+#[test]
+fn surplus_learners_wait_for_a_voter_that_is_being_replaced() {
+    let events =
+        [Event::Replace(18), Event::Scale(7), Event::Wipe(2), Event::Plan { performed_twice: false }];
+    run(&Case { replicas: 20, begun: true, is_split: true, events: events.into() }).unwrap();
+}
