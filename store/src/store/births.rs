@@ -5,7 +5,7 @@
 
 use raft::{Body, Message, RangeId, ReplicaId};
 
-use super::Store;
+use super::{FIRST_RANGE, Store};
 use crate::engine::Engine;
 use crate::log_store::{LogItem, LogReader};
 use crate::note::Note;
@@ -31,7 +31,13 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         }
         // Nothing waits for this item: whatever the replica promises waits for a write that comes after it.
         self.gathered.items.push(LogItem::Create(range, replica));
-        self.start_replica(now, RangeState::empty(range, self.settings.supported), replica, None)
+        self.start_replica(now, RangeState::empty(range, self.settings.supported), replica, None)?;
+        if self.has_lost_disk {
+            // The parent still applies what it had committed before the verdict, which may be a split.
+            let overruled = self.is_overruled(now, FIRST_RANGE);
+            self.with(now, range, |child, _, _| child.lose_disk(overruled));
+        }
+        Ok(())
     }
 
     /// Starts the children of the splits that a range has just applied.

@@ -100,7 +100,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         }
         if has_lost_disk && !self.has_lost_disk && !planted(Canary::LostDiskOfOneRange) {
             self.has_lost_disk = true;
-            let overruled = self.replica_status(now, range).is_some_and(|status| status.raft.overruled);
+            let overruled = self.is_overruled(now, range);
             self.each(now, |replica, _| replica.lose_disk(overruled));
         }
         self.install_if_ready(now, range);
@@ -108,6 +108,10 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             self.is_accepted |= standing.leads;
             self.follow_system(now);
         }
+    }
+
+    pub(super) fn is_overruled(&self, now: Now, range: RangeId) -> bool {
+        self.replica_status(now, range).is_some_and(|status| status.raft.overruled)
     }
 
     pub(super) fn update_directory(&mut self, range: RangeId) {

@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use raft::{Change, RangeId};
+use raft::{Body, Change, Envelope, Header, LostDisk, Message, Peer, RangeId, RoleKind, Target};
 use store::effects::ClusterVersion;
 use store::replica::{ReplicaStatus, Settings};
 use store::request::{
     self, Attempt, Consistency, Operation, Query, Read, Reply, Request, RequestError, Scan, Token, Write,
 };
-use store::store::{AdminError, AdminReply, AdminRequest, FIRST_RANGE, RangeCounts};
+use store::store::{AdminError, AdminReply, AdminRequest, FIRST_RANGE, NodeEnvelope, RangeCounts};
 use store::timestamp::Timestamp;
 
 use crate::node::id;
@@ -383,4 +383,46 @@ fn few_leaders_spread_only_while_one_node_cannot_do_the_work() {
         world.pass_millis(4_000);
         assert_eq!(world.counts()[clock].led, led, "at {own} and {others} %");
     }
+}
+
+#[test]
+fn a_child_that_is_born_on_a_lost_disk_takes_no_part() {
+    let mut world = World::split_at(["h"]);
+    let (leader, follower) = (world.leader().unwrap(), (world.leader().unwrap() + 1) % 3);
+    world.until("rest", World::rests);
+    let parent = world.ranges(leader)[1].range;
+    // The follower hears nothing of the child, and learns of the split when that is committed.
+    world.muted.extend((parent.0..parent.0 + 5).map(|range| (RangeId(range), follower)));
+    world.routed(split("p")).unwrap();
+    world.muted.remove(&(parent, follower));
+    world.stalled.insert(follower);
+    world.until("the split", |world| {
+        let status = &world.ranges(follower)[1].raft;
+        status.commit > status.applied
+    });
+
+    let [from, to] = [leader, follower].map(|at| {
+        let status = world.nodes[at].store.as_ref().unwrap().status(world.now(at));
+        let (cluster, node) = status.identity.member.unwrap();
+        (cluster, Peer { node, disk: status.identity.disk, boot: status.boot })
+    });
+    let ((cluster, from), (_, to)) = (from, to);
+    let raft = world.status(leader).unwrap().raft;
+    let replica = |peer: Peer| raft.configuration.members[&peer.node].replica;
+    let body = Body::LostDisk(LostDisk { disk: to.disk, boot: to.boot });
+    let verdict = Message { range: FIRST_RANGE, from: replica(from), to: replica(to), term: raft.term, body };
+    let header = Header { cluster, from, to: Target { node: to.node, disk: to.disk } };
+    let now = world.now(follower);
+    let envelope = NodeEnvelope {
+        envelope: Envelope { header, messages: vec![verdict] },
+        notes: Vec::new(),
+        clock_millis: now.wall_millis,
+        spare_bytes: u64::MAX,
+        supported: ClusterVersion::NEWEST,
+    };
+    world.nodes[follower].store.as_mut().unwrap().receive(now, envelope);
+    world.pump(follower);
+    world.stalled.clear();
+    world.until("the child", |world| world.ranges(follower).len() == 3);
+    assert!(world.ranges(follower).iter().all(|of| of.raft.role == RoleKind::LostDisk));
 }

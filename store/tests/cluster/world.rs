@@ -45,6 +45,8 @@ pub struct World {
     pub no_chunks: bool,
     /// Drops the messages of a range to a node.
     pub muted: BTreeSet<(RangeId, usize)>,
+    /// The nodes whose log completes no writes.
+    pub stalled: BTreeSet<usize>,
     /// How many messages of user ranges were sent.
     pub range_messages: usize,
     network: BTreeMap<(Time, u64), (usize, Packet)>,
@@ -73,6 +75,7 @@ impl World {
             damage: false,
             no_chunks: false,
             muted: BTreeSet::new(),
+            stalled: BTreeSet::new(),
             range_messages: 0,
             network: BTreeMap::new(),
             sent: 0,
@@ -195,7 +198,7 @@ impl World {
         let now = self.now(at);
         let node = &mut self.nodes[at];
         let Some(store) = &mut node.store else { return };
-        if !node.begun.is_empty() && !self.random.one_in(3) {
+        if !node.begun.is_empty() && !self.stalled.contains(&at) && !self.random.one_in(3) {
             let writes = 1 + self.random.below(node.begun.len());
             node.log.complete(writes).unwrap();
             let done = node.begun.drain(..writes).next_back().unwrap();
