@@ -94,7 +94,11 @@ impl World {
         }
         let starves =
             |client: &Client| client.transaction.as_ref().is_some_and(|of| of.began <= healing.since);
-        if let Some(client) = self.clients.iter().position(starves) {
+        // If a node admits fewer requests than there are clients, a try may keep outlasting its claims. That overload
+        // ends halfway, when the clients stop. The transaction then still has to get through.
+        let ends_overload = self.plan.settings.waiting < self.clients.len()
+            && self.now > healing.since.midpoint(healing.deadline);
+        if let Some(client) = self.clients.iter().position(starves).filter(|_| !ends_overload) {
             return Some(format!("the transaction of client {client} has not got through"));
         }
         let stuck = self.clients.iter().zip(&healing.done_before);
