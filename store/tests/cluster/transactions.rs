@@ -1,10 +1,12 @@
 //! Transactions. The simulator checks their safety under faults; these tests show who waits, and for how long.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use store::effects::ClusterVersion;
 use store::request::{
-    self, Condition, Consistency, Operation, Reply, Request, RequestError, Test, Token, Write, WriteOutcome,
+    self, Condition, Consistency, Operation, Query, Read, Reply, Request, RequestError, Scan, Test, Token,
+    Write, WriteOutcome,
 };
 use store::timestamp::Timestamp;
 use store::transaction::{Access, Keys, Priority};
@@ -337,4 +339,17 @@ fn a_commit_that_is_abandoned_holds_up_nobody_for_long() {
         world.pass_millis(if is_released { 12 } else { 70 });
         written(world.reply(younger).unwrap().unwrap());
     }
+}
+
+#[test]
+fn a_stale_page_does_not_pass_a_lock_on_a_later_page() {
+    let mut world = World::split_at(LAYOUTS[1]);
+    written(world.routed(put("i", "1")).unwrap());
+    written(world.routed(put("j", "1")).unwrap());
+    world.stuck_write();
+    let present = world.begin(2).age;
+    let scan = Scan { start: bytes("i"), end: bytes("l"), reverse: false, limit: 1, keys_only: false };
+    let read = Read { query: Query::Scan(scan), consistency: Consistency::Stale(Duration::from_secs(1)) };
+    let reply = world.routed(Request::Read(read));
+    assert!(matches!(reply, Ok(Reply::Page { timestamp, .. }) if timestamp > present), "{reply:?}");
 }

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
+
 use super::waiting::Obstacle;
 use super::{Silence, Transactions};
 use crate::canary::{Canary, planted};
@@ -146,7 +148,12 @@ impl Replica {
         let watch = |lock: &Lock| self.leadership.as_ref()?.transactions.watches.get(&lock.transaction);
         let may_hide =
             |lock: &&Arc<Lock>| lock.laid < at && watch(lock).is_none_or(|watch| watch.undecided_at < at);
-        let access = Access { keys: shown(query, reply), is_exclusive: false };
+        // The next pages are read at the timestamp of the first, so that must be right for the whole span.
+        let resume = match (reply, consistency) {
+            (Reply::Page { page, .. }, Consistency::Snapshot(_)) => page.resume.as_ref(),
+            _ => None,
+        };
+        let access = Access { keys: shown(query, resume), is_exclusive: false };
         self.state.locks().colliding(&access).filter(may_hide).cloned().collect()
     }
 
@@ -181,9 +188,8 @@ impl Replica {
     }
 }
 
-/// Returns the keys that a reply says something about.
-fn shown(query: &Query, reply: &Reply) -> Keys {
-    let resume = if let Reply::Page { page, .. } = reply { page.resume.as_ref() } else { None };
+/// Returns the keys of a query, up to where it resumes.
+fn shown(query: &Query, resume: Option<&Bytes>) -> Keys {
     let (start, end) = match query {
         Query::Get { key } => (key, None),
         Query::Scan(Scan { start, end, reverse: true, .. }) => (resume.unwrap_or(start), Some(end)),
