@@ -10,7 +10,7 @@ use std::process::Command;
 use serde_json::{Value, json};
 
 /// The folders whose crates must stay deterministic.
-const GUARDED: [&str; 5] = ["canaries", "planner", "raft", "sim", "store"];
+const GUARDED: [&str; 6] = ["canaries", "placement", "planner", "raft", "sim", "store"];
 
 /// The crates that they must not depend on, along with all crates whose names start with one of these and a
 /// hyphen.

@@ -1,0 +1,188 @@
+//! The nodes as a plan sees them: numbered, and with what is on its way to them.
+
+use std::collections::BTreeMap;
+use std::ops::{Deref, DerefMut};
+
+use raft::NodeId;
+
+use crate::gauge::{Gauge, Measure};
+use crate::group::Group;
+use crate::{Cluster, Duty, Health, Node};
+
+/// The slots that one transfer takes. That of a small range takes one.
+pub(crate) const SLOTS_PER_TRANSFER: usize = 4;
+
+/// What a node is worth as the place of a voter, from best to worst.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Standing {
+    Sound,
+    Silent,
+    Draining,
+    Leaving,
+    Dead,
+    /// It leaves and does not answer, so there is nothing to wait for.
+    Left,
+    Gone,
+}
+
+impl Standing {
+    fn of(node: &Node) -> Self {
+        match (node.duty, node.health) {
+            (Duty::Leaves, Health::Live) => Self::Leaving,
+            (Duty::Leaves, _) => Self::Left,
+            (_, Health::Dead) => Self::Dead,
+            (Duty::Drains, _) => Self::Draining,
+            (Duty::Serves, Health::Silent) => Self::Silent,
+            (Duty::Serves, Health::Live) => Self::Sound,
+        }
+    }
+
+    /// Returns whether a voter there counts towards the goal.
+    pub fn is_fit(self) -> bool {
+        self <= Self::Silent
+    }
+}
+
+/// A node.
+pub(crate) struct Site {
+    pub id: NodeId,
+    pub zone: usize,
+    pub host: usize,
+    pub duty: Duty,
+    pub is_live: bool,
+    pub standing: Standing,
+    pub spare_bytes: u64,
+    /// Its spare bytes, less what is on its way there.
+    pub room: u64,
+    pub receive_slots: usize,
+    pub send_slots: usize,
+    pub space: Gauge,
+    pub load: Gauge,
+}
+
+impl Site {
+    pub fn gauge(&self, measure: Measure) -> &Gauge {
+        match measure {
+            Measure::Space => &self.space,
+            Measure::Load => &self.load,
+        }
+    }
+
+    /// Returns whether it can take a new replica. It must not end up full, or the learner would be removed.
+    pub fn can_take(&self, group: &Group) -> bool {
+        self.standing == Standing::Sound && self.room > group.range.bytes
+    }
+
+    pub fn charge(&mut self, group: &Group) {
+        self.space.add(group.weight);
+        self.load.add(group.range.load);
+    }
+
+    pub fn discharge(&mut self, group: &Group) {
+        self.space.subtract(group.weight);
+        self.load.subtract(group.range.load);
+    }
+}
+
+/// All nodes, in the order of their ids. The rest of the crate names a node by its index here.
+pub(crate) struct Sites(Vec<Site>);
+
+impl Sites {
+    pub fn new(cluster: &Cluster) -> Self {
+        let mut nodes: Vec<_> = cluster.nodes.iter().collect();
+        nodes.sort_by_key(|node| node.id);
+        nodes.dedup_by_key(|node| node.id);
+        let slots = cluster.transfers.saturating_mul(SLOTS_PER_TRANSFER);
+        let (mut zones, mut hosts) = (BTreeMap::new(), BTreeMap::new());
+        let sites = nodes.into_iter().enumerate().map(|(index, node)| {
+            let next_zone = zones.len();
+            let zone = *zones.entry(&node.zone).or_insert(next_zone);
+            let host =
+                if node.host.is_empty() { index } else { *hosts.entry((zone, &node.host)).or_insert(index) };
+            Site {
+                id: node.id,
+                zone,
+                host,
+                duty: node.duty,
+                is_live: node.health == Health::Live,
+                standing: Standing::of(node),
+                spare_bytes: node.spare_bytes,
+                room: node.spare_bytes,
+                receive_slots: slots,
+                send_slots: slots,
+                space: Gauge::default(),
+                load: Gauge::default(),
+            }
+        });
+        Self(sites.collect())
+    }
+
+    pub fn find(&self, id: NodeId) -> Option<usize> {
+        self.binary_search_by_key(&id, |site| site.id).ok()
+    }
+
+    /// Gives each node its share, and charges it with its replicas.
+    pub fn weigh(&mut self, groups: &[Group], least_load: u64) {
+        // A learner counts in full, however much has arrived. A node that seemed to shrink while it receives
+        // would lose the learner again.
+        let mut capacities: Vec<_> = self.iter().map(|site| site.spare_bytes).collect();
+        // The totals are those at rest, so that the shares do not change as replicas move.
+        let (mut weight, mut load) = (0_u64, 0_u64);
+        for group in groups {
+            for &home in &group.homes {
+                capacities[home] = capacities[home].saturating_add(group.range.bytes);
+            }
+            weight = weight.saturating_add(group.weight.saturating_mul(group.goal as u64));
+            load = load.saturating_add(group.range.load.saturating_mul(group.goal as u64));
+        }
+        let fit = || self.iter().zip(&capacities).filter(|(site, _)| site.standing.is_fit());
+        let all_capacity = fit().map(|(_, &capacity)| u128::from(capacity)).sum();
+        let load = Gauge::of_load(load, fit().count(), least_load);
+        for (site, capacity) in self.iter_mut().zip(capacities) {
+            site.space = Gauge::of_space(weight, capacity, all_capacity);
+            site.load = load;
+        }
+        for group in groups {
+            group.homes.iter().for_each(|&home| self[home].charge(group));
+        }
+    }
+
+    /// Takes the room and the slots that the learners of a range need.
+    pub fn book_learners(&mut self, group: &Group) {
+        for learner in group.learners() {
+            let Some(index) = self.find(learner) else { continue };
+            self[index].room = self[index].room.saturating_sub(group.range.bytes);
+            self.book_transfer(group, index);
+        }
+    }
+
+    pub fn can_send(&self, group: &Group) -> bool {
+        self.sender(group).is_none_or(|sender| self[sender].send_slots >= group.slots)
+    }
+
+    pub fn book_transfer(&mut self, group: &Group, target: usize) {
+        self[target].receive_slots = self[target].receive_slots.saturating_sub(group.slots);
+        if let Some(sender) = self.sender(group) {
+            self[sender].send_slots = self[sender].send_slots.saturating_sub(group.slots);
+        }
+    }
+
+    /// A leader that is not live has been replaced, and nobody knows by whom.
+    fn sender(&self, group: &Group) -> Option<usize> {
+        self.find(group.range.leader).filter(|&leader| self[leader].is_live)
+    }
+}
+
+impl Deref for Sites {
+    type Target = [Site];
+
+    fn deref(&self) -> &[Site] {
+        &self.0
+    }
+}
+
+impl DerefMut for Sites {
+    fn deref_mut(&mut self) -> &mut [Site] {
+        &mut self.0
+    }
+}
