@@ -224,6 +224,16 @@ spec:
       name: Short
       priority: 1
       type: integer
+    - description: Ranges that have to move
+      jsonPath: .status.ranges.moving
+      name: Moving
+      priority: 1
+      type: integer
+    - description: Ranges that have to move, but that no member can take
+      jsonPath: .status.ranges.blocked
+      name: Blocked
+      priority: 1
+      type: integer
     - description: Feature version of the cluster, which all members support
       jsonPath: .status.clusterVersion
       name: Version
@@ -970,6 +980,25 @@ spec:
                 x-kubernetes-validations:
                 - message: 'raft.electionTimeout must be at least five times raft.heartbeat, or a single lost heartbeat could cause an election (defaults: 1s and 100ms)'
                   rule: 'has(self.heartbeat) && !self.heartbeat.matches(''^[1-9][0-9]{0,5}(ms|s|m|h)$'') || has(self.electionTimeout) && !self.electionTimeout.matches(''^[1-9][0-9]{0,5}(ms|s|m|h)$'') || [has(self.heartbeat) ? duration(self.heartbeat) : duration(''100ms'')].all(beat, beat + beat + beat + beat + beat <= (has(self.electionTimeout) ? duration(self.electionTimeout) : duration(''1s'')))'
+              ranges:
+                description: |-
+                  Where the keys are split into ranges. Changing this restarts no member. It has no effect until all members are
+                  newer than version 0.1.0.
+                properties:
+                  merges:
+                    description: 'Whether small, quiet neighbours are merged. Default: true.'
+                    type: boolean
+                  splitAt:
+                    description: |-
+                      Keys or prefixes, in UTF-8, at each of which a range starts. Ranges are not merged across them while they are
+                      listed.
+                    items:
+                      maxLength: 256
+                      minLength: 1
+                      type: string
+                    maxItems: 1024
+                    type: array
+                type: object
               readMode:
                 description: |-
                   How linearizable reads are confirmed. Default: Lease.
@@ -992,17 +1021,28 @@ spec:
               replicas:
                 default: 3
                 description: |-
-                  Number of members. The largest odd number of them, at most 7, vote; the others are learners, which serve
-                  follower reads. Three members tolerate the loss of one and five the loss of two; one or two members tolerate
-                  none.
+                  Number of members, from 1 to 63. The largest odd number of them, at most 7, vote in the system range; the others
+                  are learners. Once the cluster has been split, all of them share the ranges, so each member adds room. One or two
+                  members tolerate no loss.
                 format: int64
                 minimum: 0.0
                 type: integer
                 x-kubernetes-validations:
                 - message: 'replicas must be at least 1: to stop using a cluster, delete it (by default, its volumes are retained)'
                   rule: self >= 1
-                - message: replicas must be at most 63
+                - message: 'replicas must be at most 63: a cluster can have 64 members, and needs one extra to replace a member'
                   rule: self <= 63
+              replication:
+                description: |-
+                  Number of copies of each range, once the cluster has been split: 1, 3, 5 or 7. Three tolerate the loss of one
+                  member, and five the loss of two. With fewer replicas than this, the largest odd number that fits is used.
+                  Default: 5, but a cluster that already has 7 copies keeps them.
+                format: int64
+                minimum: 0.0
+                type: integer
+                x-kubernetes-validations:
+                - message: replication must be 1, 3, 5 or 7
+                  rule: self in [1, 3, 5, 7]
               resources:
                 description: |-
                   CPU and memory of each member's container. A member sizes its caches by its memory limit, or by its memory
@@ -1412,9 +1452,17 @@ spec:
                 items:
                   description: A member of the cluster.
                   properties:
+                    bytes:
+                      description: Estimated size of these copies in bytes, rounded like the free space.
+                      format: int64
+                      minimum: 0.0
+                      type: integer
                     disk:
                       description: 'Id of the disk: 32 hexadecimal digits.'
                       type: string
+                    draining:
+                      description: Whether its ranges are moved to other members, because it is being removed or an administrator drains it.
+                      type: boolean
                     freeBytes:
                       description: Free space on the volume in bytes, rounded to avoid status updates of an idle cluster.
                       format: int64
@@ -1443,10 +1491,16 @@ spec:
                       default: false
                       description: 'Whether the member should receive requests: it is a voter, or a learner that has caught up.'
                       type: boolean
+                    replicas:
+                      description: Number of ranges of which the member has a copy, once the cluster has been split.
+                      format: int64
+                      minimum: 0.0
+                      type: integer
                     role:
                       description: |-
                         Role of the member. A Voter counts towards the quorum. A Learner receives the log and serves follower reads, but
-                        does not vote. A member without a role is being added or removed.
+                        does not vote. Once the cluster has been split, this is the role in the system range: any member can vote in the
+                        others. A member without a role is being added or removed.
                       enum:
                       - Voter
                       - Learner
@@ -1485,27 +1539,52 @@ spec:
                 - Deleting
                 type: string
               ranges:
-                description: The ranges that hold the keys. Only `total` is present while the cluster has no leader.
+                description: |-
+                  The ranges that hold the keys. Only `total` is present while the cluster has no leader, and the figures about
+                  places and moves only once it has been split.
                 properties:
-                  adapting:
-                    description: Ranges that have yet to follow a change of members.
+                  blocked:
+                    description: Ranges that have to move for a repair or a drain, but that no member can take.
                     format: int64
                     minimum: 0.0
                     type: integer
                   leaderless:
-                    description: Ranges without a leader. Their keys are not served.
+                    description: Ranges without a leader; there may be more. Their keys are not served.
+                    format: int64
+                    minimum: 0.0
+                    type: integer
+                  moving:
+                    description: Ranges that have to move, now or later.
+                    format: int64
+                    minimum: 0.0
+                    type: integer
+                  movingFor:
+                    description: 'Why ranges are moving now, the most urgent reason first: repair, drain, surplus, spread, space, load or merge.'
+                    items:
+                      type: string
+                    type: array
+                  replication:
+                    description: Number of copies that each range should have.
+                    format: int64
+                    minimum: 0.0
+                    type: integer
+                  secondsLeft:
+                    description: Estimated time until all moves are done. Absent if nothing moves, or if no move has finished yet.
                     format: int64
                     minimum: 0.0
                     type: integer
                   shortOfCopies:
-                    description: |-
-                      Ranges that have caught up on fewer voters than spec.replicas asks for. If several voters are behind, there may
-                      be more.
+                    description: Ranges with fewer live voters than they should have.
                     format: int64
                     minimum: 0.0
                     type: integer
                   total:
                     description: 'Number of ranges: 1 until the cluster is split.'
+                    format: int64
+                    minimum: 0.0
+                    type: integer
+                  unavailable:
+                    description: Ranges without a live majority.
                     format: int64
                     minimum: 0.0
                     type: integer
@@ -1625,7 +1704,8 @@ rules:
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [list, create, patch]
-  # Lets the operator detect volumes that are lost because they are bound to a node that no longer exists.
+  # Lets the operator detect volumes that are lost because they are bound to a node that no longer exists, and
+  # find the zones of nodes.
   - apiGroups: [""]
     resources: [persistentvolumes]
     verbs: [get]
@@ -1858,13 +1938,15 @@ spec:
       messageExpression: >-
         "the volume of member " + variables.node + " is needed, because other members of KvCluster " + params.metadata.name +
         " are not ready: wait until the KvCluster is Ready. To delete all data, delete the KvCluster first"
-    # Until the ranges have followed a change of members, their voters are not those in the status.
+    # Once the cluster has been split, any member may vote in a range, and any two may share one.
     - expression: >-
-        size(variables.voters) == 0 || params.status.?ranges.?adapting.orValue(0) == 0 ||
-        !params.status.members.exists(one, string(one.node) == variables.node && has(one.role) && one.ready)
+        size(variables.voters) == 0 ||
+        !params.status.members.exists(one, string(one.node) == variables.node && one.ready && one.?replicas.orValue(0) > 0) ||
+        params.status.?ranges.?shortOfCopies.orValue(1) == 0 &&
+        params.status.members.all(one, one.ready || one.?replicas.orValue(0) == 0)
       messageExpression: >-
         "the volume of member " + variables.node + " may be needed, because ranges of KvCluster " + params.metadata.name +
-        " are changing their members: wait until the KvCluster is Ready"
+        " are short of copies: wait until the KvCluster is Ready"
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

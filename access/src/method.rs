@@ -37,7 +37,10 @@ impl Audience {
                 "Bootstrap" | "ReserveMember" | "AddLearner" | "Promote" | "Demote" | "Remove"
                 | "ChangeMembers" | "TransferLeadership",
             )
-            | ("kvcluster.admin.v1.Ranges", "ListRanges" | "SplitRange" | "TransferRange")
+            | (
+                "kvcluster.admin.v1.Ranges",
+                "ListRanges" | "SplitRange" | "UnpinRange" | "TransferRange" | "SetLayout" | "DrainNode",
+            )
             | ("kvcluster.admin.v1.Security", "GetPolicy" | "SetPolicy" | "GetReport") => {
                 Self::Administrators
             }

@@ -126,14 +126,13 @@ tests:
   - name: ranges without a leader and a silent clock, but not a member that is cut off or a single election
     interval: 1m
     input_series:
-      - { series: 'kvcluster_ranges{namespace="data",kvcluster="kv",pod="kv-m1-0"}', values: 50x20 }
       - { series: 'kvcluster_ranges_leaderless{namespace="data",kvcluster="kv",pod="kv-m1-0"}', values: 2x20 }
-      - { series: 'kvcluster_ranges{namespace="data",kvcluster="kv",pod="kv-m2-0"}', values: 10x20 }
       - { series: 'kvcluster_ranges_leaderless{namespace="data",kvcluster="kv",pod="kv-m2-0"}', values: 0x20 }
-      - { series: 'kvcluster_ranges{namespace="data",kvcluster="other",pod="other-m1-0"}', values: 50x20 }
+      - { series: 'kvcluster_ranges_leaderless{namespace="data",kvcluster="kv",pod="kv-m3-0"}', values: 1x20 }
       - { series: 'kvcluster_ranges_leaderless{namespace="data",kvcluster="other",pod="other-m1-0"}', values: 0x20 }
-      - { series: 'kvcluster_ranges{namespace="data",kvcluster="other",pod="other-m2-0"}', values: 50x20 }
       - { series: 'kvcluster_ranges_leaderless{namespace="data",kvcluster="other",pod="other-m2-0"}', values: 50x20 }
+      - { series: 'kvcluster_ranges_unavailable{namespace="data",kvcluster="other",pod="other-m1-0"}', values: 0x20 }
+      - { series: 'kvcluster_ranges_unavailable{namespace="data",kvcluster="lost",pod="lost-m1-0"}', values: 1x20 }
       - { series: 'kvcluster_clock_timeouts_total{namespace="data",kvcluster="kv",pod="kv-m1-0"}', values: 0+30x20 }
       - { series: 'kvcluster_clock_timeouts_total{namespace="data",kvcluster="other",pod="other-m1-0"}', values: 0x3 2x17 }
       - { series: 'kvcluster_operator_lease_held{pod="operator-a"}', values: 1x20 }
@@ -142,4 +141,28 @@ tests:
         eval_time: 20m
         exp_samples:
           - { labels: '{alertname="KvClusterRangesWithoutLeader", kvcluster="kv"}', value: 1 }
+          - { labels: '{alertname="KvClusterRangesWithoutLeader", kvcluster="lost"}', value: 1 }
           - { labels: '{alertname="KvClusterClockSilent", kvcluster="kv"}', value: 1 }
+
+  - name: a repair that is blocked and moves that stall, but not a short repair or long balancing
+    interval: 1m
+    input_series:
+      - { series: 'kvcluster_ranges_short_of_copies{namespace="data",kvcluster="full",pod="full-m1-0"}', values: 4x60 }
+      - { series: 'kvcluster_ranges_moving{namespace="data",kvcluster="full",pod="full-m1-0"}', values: 4x60 }
+      - { series: 'kvcluster_ranges_blocked{namespace="data",kvcluster="full",pod="full-m1-0"}', values: 4x60 }
+      - { series: 'kvcluster_ranges{namespace="data",kvcluster="full",pod="full-m1-0"}', values: 9x60 }
+      - { series: 'kvcluster_ranges_moving{namespace="data",kvcluster="slow",pod="slow-m1-0"}', values: 4x60 }
+      - { series: 'kvcluster_ranges_blocked{namespace="data",kvcluster="slow",pod="slow-m1-0"}', values: 0x60 }
+      - { series: 'kvcluster_ranges{namespace="data",kvcluster="slow",pod="slow-m1-0"}', values: 9x60 }
+      - { series: 'kvcluster_ranges_short_of_copies{namespace="data",kvcluster="kv",pod="kv-m1-0"}', values: 9x20 0x40 }
+      - { series: 'kvcluster_ranges_moving{namespace="data",kvcluster="kv",pod="kv-m1-0"}', values: 90-1x60 }
+      - { series: 'kvcluster_ranges_blocked{namespace="data",kvcluster="kv",pod="kv-m1-0"}', values: 0x60 }
+      - { series: 'kvcluster_ranges{namespace="data",kvcluster="kv",pod="kv-m1-0"}', values: 200-1x60 }
+      - { series: 'kvcluster_operator_lease_held{pod="operator-a"}', values: 1x60 }
+    promql_expr_test:
+      - expr: count by (alertname, kvcluster) (max_over_time(ALERTS{alertstate="firing"}[60m]))
+        eval_time: 60m
+        exp_samples:
+          - { labels: '{alertname="KvClusterRangesShortOfCopies", kvcluster="full"}', value: 1 }
+          - { labels: '{alertname="KvClusterRangesBlocked", kvcluster="full"}', value: 1 }
+          - { labels: '{alertname="KvClusterMovesStalled", kvcluster="slow"}', value: 1 }

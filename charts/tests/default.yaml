@@ -64,7 +64,8 @@ rules:
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [list, create, patch]
-  # Lets the operator detect volumes that are lost because they are bound to a node that no longer exists.
+  # Lets the operator detect volumes that are lost because they are bound to a node that no longer exists, and
+  # find the zones of nodes.
   - apiGroups: [""]
     resources: [persistentvolumes]
     verbs: [get]
@@ -312,13 +313,15 @@ spec:
       messageExpression: >-
         "the volume of member " + variables.node + " is needed, because other members of KvCluster " + params.metadata.name +
         " are not ready: wait until the KvCluster is Ready. To delete all data, delete the KvCluster first"
-    # Until the ranges have followed a change of members, their voters are not those in the status.
+    # Once the cluster has been split, any member may vote in a range, and any two may share one.
     - expression: >-
-        size(variables.voters) == 0 || params.status.?ranges.?adapting.orValue(0) == 0 ||
-        !params.status.members.exists(one, string(one.node) == variables.node && has(one.role) && one.ready)
+        size(variables.voters) == 0 ||
+        !params.status.members.exists(one, string(one.node) == variables.node && one.ready && one.?replicas.orValue(0) > 0) ||
+        params.status.?ranges.?shortOfCopies.orValue(1) == 0 &&
+        params.status.members.all(one, one.ready || one.?replicas.orValue(0) == 0)
       messageExpression: >-
         "the volume of member " + variables.node + " may be needed, because ranges of KvCluster " + params.metadata.name +
-        " are changing their members: wait until the KvCluster is Ready"
+        " are short of copies: wait until the KvCluster is Ready"
 ---
 # Source: kvcluster/templates/admission.yaml
 apiVersion: admissionregistration.k8s.io/v1

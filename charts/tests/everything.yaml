@@ -1005,7 +1005,7 @@ data:
           "targets": [
             {
               "refId": "A",
-              "expr": "max(kvcluster_ranges{namespace=\"$namespace\", kvcluster=\"$cluster\"})",
+              "expr": "max(kvcluster_cluster_ranges{namespace=\"$namespace\", kvcluster=\"$cluster\"})",
               "legendFormat": "all"
             },
             {
@@ -1018,7 +1018,7 @@ data:
         {
           "id": 26,
           "type": "timeseries",
-          "title": "Ranges without a leader, behind or adapting",
+          "title": "Replicas without a leader or behind",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -1046,11 +1046,6 @@ data:
               "refId": "B",
               "expr": "kvcluster_ranges_behind{namespace=\"$namespace\", kvcluster=\"$cluster\"}",
               "legendFormat": "behind: {{pod}}"
-            },
-            {
-              "refId": "C",
-              "expr": "kvcluster_ranges_adapting{namespace=\"$namespace\", kvcluster=\"$cluster\"}",
-              "legendFormat": "adapting: {{pod}}"
             }
           ]
         },
@@ -1084,6 +1079,205 @@ data:
           ]
         },
         {
+          "id": 31,
+          "type": "timeseries",
+          "title": "Replicas on each member",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "gridPos": {
+            "x": 0,
+            "y": 53,
+            "w": 8,
+            "h": 7
+          },
+          "fieldConfig": {
+            "defaults": {
+              "unit": "short",
+              "min": 0
+            },
+            "overrides": []
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "kvcluster_ranges{namespace=\"$namespace\", kvcluster=\"$cluster\"}",
+              "legendFormat": "{{pod}}"
+            },
+            {
+              "refId": "B",
+              "expr": "kvcluster_ranges{namespace=\"$namespace\", kvcluster=\"$cluster\"} and kvcluster_draining{namespace=\"$namespace\", kvcluster=\"$cluster\"} == 1",
+              "legendFormat": "draining: {{pod}}"
+            }
+          ]
+        },
+        {
+          "id": 32,
+          "type": "timeseries",
+          "title": "Ranges that lack copies",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "gridPos": {
+            "x": 8,
+            "y": 53,
+            "w": 8,
+            "h": 7
+          },
+          "fieldConfig": {
+            "defaults": {
+              "unit": "short",
+              "min": 0
+            },
+            "overrides": []
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "max(kvcluster_ranges_short_of_copies{namespace=\"$namespace\", kvcluster=\"$cluster\"})",
+              "legendFormat": "short of copies"
+            },
+            {
+              "refId": "B",
+              "expr": "max(kvcluster_ranges_unavailable{namespace=\"$namespace\", kvcluster=\"$cluster\"})",
+              "legendFormat": "unavailable"
+            }
+          ]
+        },
+        {
+          "id": 33,
+          "type": "timeseries",
+          "title": "Ranges that have to move",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "gridPos": {
+            "x": 16,
+            "y": 53,
+            "w": 8,
+            "h": 7
+          },
+          "fieldConfig": {
+            "defaults": {
+              "unit": "short",
+              "min": 0
+            },
+            "overrides": []
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "max(kvcluster_ranges_moving{namespace=\"$namespace\", kvcluster=\"$cluster\"})",
+              "legendFormat": "moving"
+            },
+            {
+              "refId": "B",
+              "expr": "max(kvcluster_ranges_blocked{namespace=\"$namespace\", kvcluster=\"$cluster\"})",
+              "legendFormat": "blocked"
+            }
+          ]
+        },
+        {
+          "id": 34,
+          "type": "timeseries",
+          "title": "Data left to copy",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "gridPos": {
+            "x": 0,
+            "y": 60,
+            "w": 8,
+            "h": 7
+          },
+          "fieldConfig": {
+            "defaults": {
+              "unit": "bytes",
+              "min": 0
+            },
+            "overrides": []
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "max(kvcluster_placement_bytes_to_copy{namespace=\"$namespace\", kvcluster=\"$cluster\"})",
+              "legendFormat": "to copy"
+            }
+          ]
+        },
+        {
+          "id": 35,
+          "type": "timeseries",
+          "title": "Time until all moves are done",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "gridPos": {
+            "x": 8,
+            "y": 60,
+            "w": 8,
+            "h": 7
+          },
+          "fieldConfig": {
+            "defaults": {
+              "unit": "s",
+              "min": 0
+            },
+            "overrides": []
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "max(kvcluster_placement_seconds_left{namespace=\"$namespace\", kvcluster=\"$cluster\"})",
+              "legendFormat": "time left"
+            }
+          ]
+        },
+        {
+          "id": 36,
+          "type": "timeseries",
+          "title": "Splits, merges and removals of replicas",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "gridPos": {
+            "x": 16,
+            "y": 60,
+            "w": 8,
+            "h": 7
+          },
+          "fieldConfig": {
+            "defaults": {
+              "unit": "ops",
+              "min": 0
+            },
+            "overrides": []
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "sum(rate(kvcluster_range_splits_total{namespace=\"$namespace\", kvcluster=\"$cluster\"}[$__rate_interval]))",
+              "legendFormat": "split"
+            },
+            {
+              "refId": "B",
+              "expr": "sum(rate(kvcluster_range_merges_total{namespace=\"$namespace\", kvcluster=\"$cluster\"}[$__rate_interval]))",
+              "legendFormat": "merged"
+            },
+            {
+              "refId": "C",
+              "expr": "sum(rate(kvcluster_replicas_removed_total{namespace=\"$namespace\", kvcluster=\"$cluster\"}[$__rate_interval]))",
+              "legendFormat": "removed"
+            }
+          ]
+        },
+        {
           "id": 28,
           "type": "timeseries",
           "title": "Transactions",
@@ -1093,7 +1287,7 @@ data:
           },
           "gridPos": {
             "x": 0,
-            "y": 53,
+            "y": 67,
             "w": 8,
             "h": 7
           },
@@ -1132,7 +1326,7 @@ data:
           },
           "gridPos": {
             "x": 8,
-            "y": 53,
+            "y": 67,
             "w": 8,
             "h": 7
           },
@@ -1171,7 +1365,7 @@ data:
           },
           "gridPos": {
             "x": 16,
-            "y": 53,
+            "y": 67,
             "w": 8,
             "h": 7
           },
@@ -1255,7 +1449,8 @@ rules:
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [list, create, patch]
-  # Lets the operator detect volumes that are lost because they are bound to a node that no longer exists.
+  # Lets the operator detect volumes that are lost because they are bound to a node that no longer exists, and
+  # find the zones of nodes.
   - apiGroups: [""]
     resources: [persistentvolumes]
     verbs: [get]
@@ -1552,19 +1747,44 @@ spec:
             summary: KvCluster {{ $labels.namespace }}/{{ $labels.kvcluster }} has no leader and serves no requests
             runbook_url: https://example.org/runbooks#kvclusternoleader
         - alert: KvClusterRangesWithoutLeader
-          # A member that is cut off misses leaders that exist, and a new one lacks ranges. So this takes the lowest count
-          # among the members that have all ranges.
+          # A member that is cut off misses leaders that exist, so a second one has to miss some, too.
           expr: |
-            min by (namespace, kvcluster) (
-              kvcluster_ranges_leaderless
-              and (kvcluster_ranges == on (namespace, kvcluster) group_left () max by (namespace, kvcluster) (kvcluster_ranges))
-            ) > 0
+            max by (namespace, kvcluster) (kvcluster_ranges_unavailable) > 0
+              or max by (namespace, kvcluster) (kvcluster_ranges_leaderless)
+              and count by (namespace, kvcluster) (kvcluster_ranges_leaderless > 0) > 1
           for: 1m
           labels:
             severity: critical
           annotations:
             summary: KvCluster {{ $labels.namespace }}/{{ $labels.kvcluster }} has {{ $value }} ranges without a leader
             runbook_url: https://example.org/runbooks#kvclusterrangeswithoutleader
+        - alert: KvClusterRangesShortOfCopies
+          expr: max by (namespace, kvcluster) (kvcluster_ranges_short_of_copies) > 0
+          for: 30m
+          labels:
+            severity: warning
+          annotations:
+            summary: KvCluster {{ $labels.namespace }}/{{ $labels.kvcluster }} has {{ $value }} ranges with too few copies
+            runbook_url: https://example.org/runbooks#kvclusterrangesshortofcopies
+        - alert: KvClusterRangesBlocked
+          expr: max by (namespace, kvcluster) (kvcluster_ranges_blocked) > 0
+          for: 15m
+          labels:
+            severity: warning
+          annotations:
+            summary: KvCluster {{ $labels.namespace }}/{{ $labels.kvcluster }} has {{ $value }} ranges that no member can take
+            runbook_url: https://example.org/runbooks#kvclusterrangesblocked
+        - alert: KvClusterMovesStalled
+          # Every move changes the number of replicas on some member.
+          expr: |
+            max by (namespace, kvcluster) (kvcluster_ranges_moving - kvcluster_ranges_blocked) > 0
+              unless sum by (namespace, kvcluster) (changes(kvcluster_ranges[10m])) > 0
+          for: 30m
+          labels:
+            severity: warning
+          annotations:
+            summary: KvCluster {{ $labels.namespace }}/{{ $labels.kvcluster }} makes no progress in moving {{ $value }} ranges
+            runbook_url: https://example.org/runbooks#kvclustermovesstalled
         - alert: KvClusterClockSilent
           # An election causes a few timeouts, which leave the window before the alert fires.
           expr: rate(kvcluster_clock_timeouts_total[2m]) > 0
@@ -1749,13 +1969,15 @@ spec:
       messageExpression: >-
         "the volume of member " + variables.node + " is needed, because other members of KvCluster " + params.metadata.name +
         " are not ready: wait until the KvCluster is Ready. To delete all data, delete the KvCluster first"
-    # Until the ranges have followed a change of members, their voters are not those in the status.
+    # Once the cluster has been split, any member may vote in a range, and any two may share one.
     - expression: >-
-        size(variables.voters) == 0 || params.status.?ranges.?adapting.orValue(0) == 0 ||
-        !params.status.members.exists(one, string(one.node) == variables.node && has(one.role) && one.ready)
+        size(variables.voters) == 0 ||
+        !params.status.members.exists(one, string(one.node) == variables.node && one.ready && one.?replicas.orValue(0) > 0) ||
+        params.status.?ranges.?shortOfCopies.orValue(1) == 0 &&
+        params.status.members.all(one, one.ready || one.?replicas.orValue(0) == 0)
       messageExpression: >-
         "the volume of member " + variables.node + " may be needed, because ranges of KvCluster " + params.metadata.name +
-        " are changing their members: wait until the KvCluster is Ready"
+        " are short of copies: wait until the KvCluster is Ready"
 ---
 # Source: kvcluster/templates/admission.yaml
 apiVersion: admissionregistration.k8s.io/v1

@@ -216,7 +216,7 @@ pub enum Command {
     Members,
     /// Administer the members, through port 7401 of a node
     Admin(AdminArgs),
-    /// List and split the ranges that the keys are divided into, through port 7401 of a node
+    /// List, split and place the ranges that the keys are divided into, through port 7401 of a node
     Ranges(RangesArgs),
     /// Show, explain and change who may do what, through port 7401 of a node
     Access(AccessArgs),

@@ -1,6 +1,5 @@
 //! Shows the members and their state, as far as the client port reveals it.
 
-use std::cmp::Reverse;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -67,8 +66,8 @@ pub async fn status(connection: &Connection, format: Format) -> Result<ExitCode,
     }
     let leader =
         answers.iter().any(|(member, answer)| answer.as_ref().is_ok_and(|(of, _)| of.leader == member.node));
-    let (ranges, leaderless) =
-        count_ranges(answers.iter().filter_map(|(_, answer)| Some(&answer.as_ref().ok()?.1)));
+    let answered: Vec<_> = answers.iter().filter_map(|(_, answer)| answer.as_ref().ok()).collect();
+    let (ranges, leaderless) = count_ranges(&answered);
     let mut healthy = leader && leaderless == 0;
     if !format.json {
         let id = if cluster.cluster_id.is_empty() {
@@ -106,6 +105,7 @@ pub async fn status(connection: &Connection, format: Format) -> Result<ExitCode,
                     .with("leader", answer.leader)
                     .with("term", answer.term)
                     .with("ranges", progress.ranges.max(1))
+                    .with("replicas", if progress.split { progress.replicas } else { 1 })
                     .with("leaderless_ranges", progress.leaderless_ranges)
                     .with("ranges_behind", progress.ranges_behind)
                     .timestamp("applied_timestamp", answer.applied_timestamp)
@@ -133,11 +133,16 @@ pub async fn status(connection: &Connection, format: Format) -> Result<ExitCode,
     Err(Failure::Unavailable("some members are unhealthy, or there is no leader".to_owned()))
 }
 
-/// Counts the ranges, and those without a leader. A member may be cut off, or not have heard of a new leader yet, so the
-/// one that knows the most is believed.
-fn count_ranges<'a>(answers: impl Iterator<Item = &'a GetProgressResponse>) -> (u32, u32) {
-    let best = answers.max_by_key(|of| (of.ranges, Reverse(of.leaderless_ranges)));
-    best.map_or((0, 0), |best| (best.ranges, best.leaderless_ranges))
+/// Counts the ranges, and those without a leader. A member only judges its own replicas, and may be cut off or not have
+/// heard of a new leader yet. So the best-informed member that has all ranges is believed, or else the worst report.
+fn count_ranges(answers: &[&(GetClusterResponse, GetProgressResponse)]) -> (u32, u32) {
+    let best = answers.iter().max_by_key(|(of, progress)| (of.leader == of.node, progress.ranges));
+    let ranges = best.map_or(0, |(_, progress)| progress.ranges);
+    let leaderless = |replicas| {
+        let members = answers.iter().filter(move |(_, progress)| progress.replicas >= replicas);
+        members.map(|(_, progress)| progress.leaderless_ranges)
+    };
+    (ranges, leaderless(ranges).min().or_else(|| leaderless(0).max()).unwrap_or(0))
 }
 
 fn state(member: &ClusterMember, answer: &GetClusterResponse) -> &'static str {
@@ -151,7 +156,11 @@ fn state(member: &ClusterMember, answer: &GetClusterResponse) -> &'static str {
 /// Formats how far a member is behind. The upper 46 bits of a timestamp are milliseconds.
 fn behind(newest: Option<u64>, answer: &GetClusterResponse, progress: &GetProgressResponse) -> String {
     if progress.ranges_behind > 0 {
-        return format!("{} of {} ranges", progress.ranges_behind, progress.ranges);
+        return format!(
+            "{} of {} ranges",
+            progress.ranges_behind,
+            progress.replicas.max(progress.ranges_behind)
+        );
     }
     let millis = newest.map_or(0, |newest| (newest >> 18).saturating_sub(answer.applied_timestamp >> 18));
     format!("{millis} ms")
@@ -181,4 +190,20 @@ fn object(member: &ClusterMember) -> Object {
         .with("node", member.node)
         .with("role", role(member))
         .with("address", member.client_address.as_str())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_member_does_not_vouch_for_ranges_that_it_lacks() {
+        let member = |node, replicas, leaderless_ranges| {
+            let progress =
+                GetProgressResponse { ranges: 8, replicas, leaderless_ranges, ..Default::default() };
+            (GetClusterResponse { node, leader: 1, ..Default::default() }, progress)
+        };
+        assert_eq!(count_ranges(&[&member(1, 8, 0), &member(2, 8, 3)]), (8, 0));
+        assert_eq!(count_ranges(&[&member(1, 6, 0), &member(2, 6, 1)]), (8, 1));
+    }
 }

@@ -11,6 +11,7 @@ mod cluster;
 mod data;
 mod failure;
 mod output;
+mod placement;
 mod ranges;
 mod script;
 mod settings;

@@ -69,6 +69,14 @@ pub fn copied(bytes: u64, expected_bytes: u64) -> Option<String> {
     Some(format!("{percent} % of {} copied", HumanBytes(expected_bytes)))
 }
 
+/// Formats node ids as one word.
+pub fn ids(nodes: &[u64]) -> String {
+    match nodes {
+        [] => "-".to_owned(),
+        _ => nodes.iter().map(u64::to_string).collect::<Vec<_>>().join(","),
+    }
+}
+
 /// Prints raw bytes, followed by a newline if standard output is a terminal.
 pub fn raw(bytes: &[u8]) -> io::Result<()> {
     let mut out = io::stdout().lock();

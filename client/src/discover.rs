@@ -77,7 +77,7 @@ async fn ask(link: Arc<Link>, is_known: bool) -> Option<(Arc<Link>, GetClusterRe
 async fn is_split(link: &Link) -> bool {
     let mut cluster = ClusterClient::new(link.channel());
     let answer = tokio::time::timeout(TIMEOUT, cluster.get_progress(GetProgressRequest {})).await;
-    matches!(answer, Ok(Ok(progress)) if progress.get_ref().ranges > 1)
+    matches!(answer, Ok(Ok(progress)) if progress.get_ref().split)
 }
 
 /// Asks a node for the members that it knows.

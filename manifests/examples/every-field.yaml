@@ -5,9 +5,15 @@ metadata:
   name: orders # at most 40 characters, because Services, volumes and pods are named after it
   namespace: shop
 spec:
-  # Five members survive the loss of two. If the number is even, one member is a learner, which serves follower reads
-  # but does not vote.
-  replicas: 5
+  # Any number of members from 1 to 63. They share the ranges, so each one adds room.
+  replicas: 8
+
+  # Copies of each range. Five survive the loss of two members, and three the loss of one.
+  replication: 5
+
+  ranges:
+    splitAt: [customers/, orders/] # a range starts at each of these keys
+    merges: true # small, quiet neighbours are merged, but not across those keys
 
   # A new image is rolled out one member at a time, and to the leader last. Use a fixed version, not "latest".
   image: registry.example/kv-node:0.1.0

@@ -6,6 +6,7 @@ use std::time::Duration;
 use planner::NodeId;
 
 use crate::admin::Node;
+use crate::observe::Zones;
 use crate::security::{Dialer, Issuer};
 
 /// What the operator remembers about a cluster.
@@ -17,6 +18,8 @@ pub struct Memory {
     pub dialer: Dialer,
     /// The keys for tokens.
     pub issuer: Issuer,
+    /// The zones of the members' machines.
+    pub zones: Zones,
     /// Until when passes follow each other quickly, because certificates or the policy are on their way to the members.
     pub attentive_until: Duration,
     /// Whether this process has observed the cluster before.

@@ -49,7 +49,7 @@ impl Upkeep<'_> {
         if !plan.knows_members() {
             return kept;
         }
-        kept = kept.and(self.budget(plan.min_available, contests).await);
+        kept = kept.and(self.budget(plan, contests).await);
         for (node, sight) in &seen.members {
             if let Some(pod) = &sight.pod {
                 kept = kept.and(
@@ -121,10 +121,10 @@ impl Upkeep<'_> {
         unless_race(self.live.merge::<StatefulSet>(call, MANAGER, &set.name_any(), patch).await)
     }
 
-    async fn budget(self, min_available: Option<u32>, contests: &mut Contests) -> Result<(), Error> {
+    async fn budget(self, plan: &Plan, contests: &mut Contests) -> Result<(), Error> {
         let call = "apply PodDisruptionBudget";
-        if let Some(min_available) = min_available {
-            let wanted = objects::budget(self.live.cluster, min_available);
+        if let Some(min_available) = plan.min_available {
+            let wanted = objects::budget(self.live.cluster, min_available, plan.protects_learners);
             return self.keep(call, &self.caches.budgets, &wanted, contests).await;
         }
         let name = self.live.cluster.name_any();

@@ -288,6 +288,9 @@ fn every_condition_has_a_runbook() {
     let spec = Spec {
         generation: 1,
         replicas: 3,
+        replication: None,
+        merges: true,
+        split_keys: Vec::new(),
         paused: false,
         deleting: false,
         volume_size: 0,

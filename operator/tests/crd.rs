@@ -156,6 +156,7 @@ fn one_example_shows_every_field_of_the_spec() {
         ("spec", ""),
         ("spec.storage", "/properties/storage"),
         ("spec.raft", "/properties/raft"),
+        ("spec.ranges", "/properties/ranges"),
         ("spec.tls", "/properties/tls"),
     ] {
         let fields = schema()["properties"]["spec"].pointer(&format!("{path}/properties")).cloned().unwrap();

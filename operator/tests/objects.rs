@@ -392,7 +392,7 @@ fn scaling_touches_nothing_but_the_number_of_pods() {
 
 #[test]
 fn the_budget_counts_voters_and_never_keeps_a_sick_pod() {
-    let budget = objects::budget(&cluster(json!({})), 4).spec.unwrap();
+    let budget = objects::budget(&cluster(json!({})), 4, false).spec.unwrap();
     assert_eq!(serde_json::to_value(budget.min_available).unwrap(), json!(4));
     assert_eq!(budget.selector.unwrap().match_labels.unwrap()[labels::ROLE], "voter");
     assert_eq!(budget.unhealthy_pod_eviction_policy.as_deref(), Some("AlwaysAllow"));
@@ -607,8 +607,17 @@ fn a_service_that_somebody_changed_is_put_right_once_and_keeps_what_was_added() 
 }
 
 #[test]
+fn after_a_split_the_budget_covers_every_pod_with_a_role() {
+    let [before, after] = [false, true].map(|is_split| objects::budget(&cluster(json!({})), 2, is_split));
+    let patch = repair(&before, &after).unwrap();
+    let has_role = json!([{ "key": labels::ROLE, "operator": "Exists" }]);
+    let selector = json!({ "matchLabels": { labels::ROLE: null }, "matchExpressions": has_role });
+    assert_eq!(patch["spec"], json!({ "selector": selector }));
+}
+
+#[test]
 fn a_disruption_budget_has_no_second_limit() {
-    let wanted = objects::budget(&cluster(json!({})), 2);
+    let wanted = objects::budget(&cluster(json!({})), 2, false);
     let mut live = serde_json::to_value(&wanted).unwrap();
     live["spec"]["maxUnavailable"] = json!(1);
     live["spec"].as_object_mut().unwrap().remove("minAvailable");

@@ -1,6 +1,7 @@
 //! The actions that the operator can carry out.
 
 use crate::ids::{ClusterId, DiskId, NodeId, Position, Uid};
+use crate::layout::LayoutChange;
 
 /// One action of the operator. Repeating an action is harmless, or is refused because something else has changed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -73,6 +74,15 @@ pub enum Action {
         planned_on: Position,
         /// The changes, in order.
         changes: Vec<Change>,
+        /// Whether the disks of the removed members are certainly lost, so that they leave without a drain.
+        gone: bool,
+    },
+    /// Changes the layout.
+    SetLayout(LayoutChange),
+    /// Calls off a removal that is still moving ranges off its member.
+    CancelRemoval {
+        /// The member.
+        node: NodeId,
     },
     /// Transfers leadership to a voter.
     Transfer {
@@ -159,6 +169,11 @@ impl Action {
         )
     }
 
+    /// Whether the action changes the layout.
+    pub(crate) fn is_about_layout(&self) -> bool {
+        matches!(self, Self::SetLayout(_) | Self::CancelRemoval { .. })
+    }
+
     /// Returns the kebab-case name for metrics, events and the test switch, unique to each kind of action.
     pub fn name(&self) -> &'static str {
         match self {
@@ -174,6 +189,8 @@ impl Action {
             Self::Reserve { .. } => "reserve",
             Self::AddLearner { .. } => "add-learner",
             Self::ChangeMembers { .. } => "change-members",
+            Self::SetLayout(_) => "set-layout",
+            Self::CancelRemoval { .. } => "cancel-removal",
             Self::Transfer { .. } => "transfer",
             Self::MarkRemoved { .. } => "mark-removed",
             Self::ScaleSet { .. } => "scale-set",

@@ -181,14 +181,38 @@ canaries::canaries! {
     EnforcedWithoutGrants,
     /// A member is replaced for a silence that certificates have caused.
     CertificateTroubleIsDeath,
-    /// All ranges are assumed to have the members of the system range.
-    AdaptingIgnored,
     /// A member counts as caught up although it reports replicas that are behind.
     JudgedBySystemRange,
-    /// A removal that waits for the ranges blocks all other actions.
+    /// The removal of a member that still has ranges is repeated in every pass, so that no volume is expanded.
     RemovalStarves,
-    /// A learner that copies one range after the other counts as making no progress.
+    /// Copying one range after the other counts as making no progress.
     CopyingIsNoProgress,
+    /// A cluster with seven voters gets five copies when it is upgraded.
+    UpgradeDropsCopies,
+    /// The number of copies follows the members that are left.
+    LossLowersReplication,
+    /// Scaling down removes members before it has lowered the number of copies.
+    RemovedBeforeLayout,
+    /// A change of the layout that keeps failing blocks all other actions.
+    LayoutStarves,
+    /// A member whose removal has begun counts as one that stays.
+    DepartureForgotten,
+    /// A removal goes on although the member is needed again.
+    DepartureNeverCancelled,
+    /// A member that is being replaced is drained before its replacement has joined.
+    DrainedBeforeReplaced,
+    /// Scaling down keeps members that an administrator has drained.
+    DrainedMemberKept,
+    /// A member that is only silent is removed as if its disk were lost.
+    SilenceIsGone,
+    /// Learners are restarted at will although they vote in ranges.
+    LearnersDisposable,
+    /// The disruption budget leaves out learners that vote in ranges.
+    BudgetOmitsLearners,
+    /// Ranges that are short of copies hold up nothing.
+    ShortageIgnored,
+    /// A replica that is behind for a moment makes the cluster not ready.
+    MovesUnsettle,
 }
 
 canaries::planting!();

@@ -15,7 +15,7 @@ pub(crate) fn step(observed: &Observed, members: &Members<'_>) -> Step {
     let left = observed.objects.iter().filter(|(node, _)| is_left(**node));
     let steps = left.map(|(node, objects)| match view.reserved == Some(*node) {
         false => take_down(observed, *node, objects),
-        true if members.len() < members.wanted() => Step::Done,
+        true if members.lacks_one() => Step::Done,
         true => drop_reservation(observed, view, *node, objects),
     });
     Step::first(observed, steps)

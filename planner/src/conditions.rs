@@ -5,7 +5,7 @@ use crate::ids::NodeId;
 use crate::members::{Members, voters_of};
 use crate::observed::{MemberView, Observed, Report, ReportedState, Role, VolumeSize};
 use crate::security::{self, HANDSHAKE_REFUSED};
-use crate::{complete, retained};
+use crate::{complete, ranges, retained};
 
 /// Time without a leader after which it no longer counts as an election, in milliseconds.
 pub(crate) const LEADERLESS_MILLIS: u64 = 30_000;
@@ -49,7 +49,7 @@ pub enum Kind {
     Progressing,
     /// A member is missing or cannot serve.
     Degraded,
-    /// There are too few members to tolerate the loss of one.
+    /// There are too few members or copies to tolerate the loss of a member.
     NotHighlyAvailable,
     /// A disk lost data or is damaged, and its member is being replaced.
     LostDisk,
@@ -57,6 +57,8 @@ pub enum Kind {
     DataLost,
     /// The log repeatedly overtakes the snapshots sent to a member.
     CatchUpStalled,
+    /// Ranges have to move for a repair or a drain, but no member can take them.
+    RangesBlocked,
     /// There are volumes of removed members or of an earlier cluster of this name.
     RetainedVolumes,
     /// Writes are refused because a disk is nearly full.
@@ -89,6 +91,7 @@ impl Kind {
             Self::LostDisk => "LostDisk",
             Self::DataLost => "DataLost",
             Self::CatchUpStalled => "CatchUpStalled",
+            Self::RangesBlocked => "RangesBlocked",
             Self::RetainedVolumes => "RetainedVolumes",
             Self::DiskReserve => "DiskReserve",
             Self::VolumesTooSmall => "VolumesTooSmall",
@@ -113,13 +116,7 @@ pub(crate) fn all(
         available(observed, members),
         progressing(observed, doing),
         degraded(observed, members, doing),
-        when(
-            Kind::NotHighlyAvailable,
-            voters_of(observed.spec.replicas) < 3,
-            "FewVoters",
-            "EnoughVoters",
-            || "the loss of a single member interrupts service: set spec.replicas to 3 or more".to_owned(),
-        ),
+        not_highly_available(observed),
         damaged(observed),
         data_lost(observed, members),
         listed(Kind::CatchUpStalled, members.view.map(|view| &view.catch_up_stalled), |nodes| {
@@ -127,6 +124,7 @@ pub(crate) fn all(
                 "the log overtakes the snapshots sent to member {nodes}: write less, or raise spec.snapshotBytesPerSecond if it is set"
             )
         }),
+        ranges::blocked(observed, members),
         retained::condition(observed),
         disk_reserve(observed, members),
         volumes_too_small(observed, members),
@@ -159,14 +157,19 @@ pub(crate) fn when(
     }
 }
 
+/// Returns a condition that only a leader could determine.
+pub(crate) fn unknown(kind: Kind) -> Condition {
+    Condition {
+        kind,
+        status: Truth::Unknown,
+        reason: "NoLeader",
+        message: "there is no leader to ask".to_owned(),
+    }
+}
+
 fn listed(kind: Kind, nodes: Option<&Vec<NodeId>>, message: impl FnOnce(String) -> String) -> Condition {
     match nodes {
-        None => Condition {
-            kind,
-            status: Truth::Unknown,
-            reason: "NoLeader",
-            message: "there is no leader to ask".to_owned(),
-        },
+        None => unknown(kind),
         Some(nodes) => when(kind, !nodes.is_empty(), "Reported", "NotReported", || message(join(nodes))),
     }
 }
@@ -224,6 +227,16 @@ fn available(observed: &Observed, members: &Members<'_>) -> Condition {
     Condition { kind: Kind::Available, status: Truth::True, reason: "Serving", message }
 }
 
+fn not_highly_available(observed: &Observed) -> Condition {
+    let has_few_voters = voters_of(observed.spec.replicas) < 3;
+    let (reason, field) =
+        if has_few_voters { ("FewVoters", "replicas") } else { ("SingleCopy", "replication") };
+    let holds = has_few_voters || observed.spec.replication == Some(1);
+    when(Kind::NotHighlyAvailable, holds, reason, "EnoughVoters", || {
+        format!("the loss of a single member interrupts service: set spec.{field} to 3 or more")
+    })
+}
+
 fn degraded(observed: &Observed, members: &Members<'_>, doing: &[String]) -> Condition {
     // A member that never existed cannot be missing: the first start is reported by Available and Progressing.
     if !observed.recorded.became_available {
@@ -242,7 +255,11 @@ fn degraded(observed: &Observed, members: &Members<'_>, doing: &[String]) -> Con
     };
     let missing =
         are_missed && members.view.is_some() && members.len() < observed.spec.replicas.max(1) as usize;
+    let is_short = are_missed && observed.placement().is_some_and(|placement| placement.short_of_copies > 0);
     match (down.as_slice(), missing) {
+        ([], false) if is_short => when(Kind::Degraded, true, "RangesShortOfCopies", "", || {
+            "some ranges have too few copies: status.ranges shows the progress of the repair".to_owned()
+        }),
         ([], false) => when(Kind::Degraded, false, "", "AllMembersServe", String::new),
         ([], true) => when(Kind::Degraded, true, "MembersMissing", "", || {
             "there are fewer members than spec.replicas".to_owned()

@@ -7,7 +7,7 @@ use crate::action::{Action, Change};
 use crate::canary::{Canary, planted};
 use crate::ids::{NodeId, Uid};
 use crate::observed::{LeaderView, Observed, Role};
-use crate::ranges::Ranges;
+use crate::ranges::Placement;
 
 /// A precondition of an action that has to be looked up again. If it no longer holds, the pass ends.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -72,8 +72,8 @@ impl Observed {
         let Some(then) = &self.leader else { return true };
         let is_same = |now: &LeaderView| {
             let is_in_office = now.term == then.term && now.configuration_at == then.configuration_at;
-            let is_steady = |view: &LeaderView| view.ranges.is_none_or(Ranges::are_steady);
             is_in_office
+                && now.ranges.is_some() == then.ranges.is_some()
                 && (is_steady(now) || !is_steady(then))
                 && able(then, node).is_subset(&able(now, node))
         };
@@ -81,9 +81,16 @@ impl Observed {
     }
 }
 
-/// Returns the voters other than `node` that answer and have caught up.
+/// Whether every range has its copies, and a leader as far as this node knows.
+fn is_steady(view: &LeaderView) -> bool {
+    let is_whole = |placement: &Placement| placement.short_of_copies == 0 && placement.unavailable == 0;
+    view.ranges.is_none_or(|own| own.leaderless == 0 && view.placement.as_ref().is_some_and(is_whole))
+}
+
+/// Returns the voters other than `node` that answer and have caught up. After a split, every member may be a voter.
 fn able(view: &LeaderView, node: NodeId) -> BTreeSet<NodeId> {
-    let others = view.members.iter().filter(|member| member.node != node && member.role == Role::Voter);
+    let voters = view.members.iter().filter(|member| member.role == Role::Voter || view.ranges.is_some());
+    let others = voters.filter(|member| member.node != node);
     others.filter(|member| member.answers && member.caught_up).map(|member| member.node).collect()
 }
 

@@ -6,7 +6,7 @@ use crate::ids::NodeId;
 use crate::members::{Members, voters_of};
 use crate::observed::{LeaderView, MemberView, Observed, ReportedState, Role};
 use crate::plan::Step;
-use crate::{pods, ranges, repair};
+use crate::{pods, repair};
 
 /// Maximum number of members that catch up at the same time.
 const MOST_CATCHING_UP: usize = 2;
@@ -32,12 +32,13 @@ pub(crate) fn finish(observed: &Observed, members: &Members<'_>) -> Step {
 pub(crate) fn step(_: &Observed, members: &Members<'_>) -> Step {
     let Some(view) = members.changeable() else { return Step::Done };
     let catching_up =
-        members.iter().filter(|member| member.role == Role::Learner && !member.caught_up).count();
+        members.staying().filter(|member| member.role == Role::Learner && !member.caught_up).count();
     let too_many = catching_up >= MOST_CATCHING_UP && !planted(Canary::CatchUpUnbounded);
-    if members.len() >= members.wanted() || view.reserved.is_some() || too_many {
+    if !members.lacks_one() || view.reserved.is_some() || too_many {
         return Step::Done;
     }
-    let why = format!("there should be {} members, and there are {}", members.wanted(), members.len());
+    let why =
+        format!("there should be {} members, and there are {}", members.wanted(), members.staying().count());
     Step::Act(Action::Reserve { planned_on: view.configuration_at, abandon: None }, why)
 }
 
@@ -51,25 +52,24 @@ fn promote(observed: &Observed, members: &Members<'_>, view: &LeaderView) -> Ste
     let stays = |member: &&MemberView| {
         !observed.is_leaving(member.node) && !repair::is_being_removed(observed, member)
     };
-    let learners = || members.iter().filter(|member| member.role == Role::Learner).filter(stays);
+    let learners = || members.staying().filter(|member| member.role == Role::Learner).filter(stays);
     let is_able =
         |member: &&MemberView| (member.caught_up || planted(Canary::PromotedEarly)) && member.answers;
     let able: Vec<NodeId> = learners().filter(is_able).map(|member| member.node).collect();
     let step = if voters.is_multiple_of(2) || planted(Canary::EvenVoters) { 1 } else { 2 };
     if missing >= step && able.len() >= step {
-        // A single promotion repairs a loss, and does not wait.
-        if let Some(what) = ranges::before_growth(observed, members).filter(|_| step > 1) {
-            return Step::Wait(format!("learners are promoted once {what}"));
-        }
         let changes: Vec<Change> = able[..step].iter().map(|node| Change::Promote(*node)).collect();
         let why = format!("there should be {wanted} voters, and there are {voters}");
-        return Step::Act(Action::ChangeMembers { planned_on: view.configuration_at, changes }, why);
+        return Step::Act(
+            Action::ChangeMembers { planned_on: view.configuration_at, changes, gone: false },
+            why,
+        );
     }
-    match learners().find(|member| !member.caught_up) {
+    // Splits and moves leave replicas behind for a moment, which only matters before a promotion.
+    let is_awaited = |member: &&MemberView| !member.caught_up && (missing > 0 || !observed.is_split());
+    match learners().find(is_awaited) {
         Some(MemberView { node, .. }) => Step::Wait(format!("waiting for member {node} to catch up")),
-        None if missing > 0 && members.len() >= members.wanted() => {
-            Step::Wait("waiting for learners".to_owned())
-        }
+        None if missing > 0 && !members.lacks_one() => Step::Wait("waiting for learners".to_owned()),
         None => Step::Done,
     }
 }
@@ -77,7 +77,7 @@ fn promote(observed: &Observed, members: &Members<'_>, view: &LeaderView) -> Ste
 /// Creates a volume and a pod for the reserved id, then adds the pod's disk. A pod that cannot run never affects the
 /// membership.
 fn add(observed: &Observed, members: &Members<'_>, view: &LeaderView) -> Step {
-    let Some(node) = view.reserved.filter(|_| members.len() < members.wanted()) else { return Step::Done };
+    let Some(node) = view.reserved.filter(|_| members.lacks_one()) else { return Step::Done };
     let planned_on = view.configuration_at;
     let other_id = |why: &str| {
         let action = Action::Reserve { planned_on, abandon: Some(node) };

@@ -7,7 +7,8 @@
 //! itself.
 //!
 //! ```text
-//!   plan        the next action, by rules in order of priority: start, admit, repair, cleanup, grow, shrink, roll
+//!   plan        the next action, by rules in order of priority: start, admit, layout, repair, cleanup, grow, shrink,
+//!               roll, departure
 //!   conditions  the conditions of the status
 //!   ranges      what waits for the ranges of a cluster that has been split
 //!   pass        one pass, step by step
@@ -28,9 +29,11 @@ mod complete;
 mod conditions;
 mod confirm;
 mod contests;
+mod departure;
 mod failure;
 mod grow;
 mod ids;
+mod layout;
 mod lease;
 mod look;
 mod members;
@@ -56,6 +59,7 @@ pub use confirm::Doubt;
 pub use contests::Contests;
 pub use failure::Failure;
 pub use ids::{ClusterId, DiskId, Fingerprint, NodeId, Position, Template, Uid};
+pub use layout::{Layout, LayoutChange, Site};
 pub use lease::{Candidate, Claiming, Lease, Timing};
 pub use look::{Answer, Look, is_from};
 pub use members::{MOST_VOTERS, voters_of};
@@ -67,5 +71,5 @@ pub use observed::{
 pub use pace::News;
 pub use pass::{Contested, Pass, Step, Version};
 pub use plan::{Plan, plan};
-pub use ranges::{RangeSummary, Ranges};
+pub use ranges::{Placement, RangeSummary, Ranges};
 pub use volumes::{Owners, Resize, Volume, Volumes};

@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::canary::{Canary, planted};
 use crate::ids::{ClusterId, NodeId};
 use crate::memory::{Memory, millis};
-use crate::observed::{LeaderView, MemberObjects, Observed, Recorded, Remembered, Report, Role, Spec};
+use crate::observed::{LeaderView, MemberObjects, Observed, Recorded, Remembered, Report, Spec};
 use crate::ranges::{self, Ranges};
 use crate::security::Findings;
 use crate::volumes;
@@ -61,7 +61,7 @@ impl Look {
             let by_leader = Duration::from_millis(member.silent_millis);
             member.silent_millis = millis(memory.silence(member.node, member.answers, by_leader, now));
         }
-        let unled = view.as_mut().map_or(0, |view| add_ranges(view, &answers, cluster_id, memory));
+        let unled = view.as_mut().map_or(0, |view| add_ranges(view, &answers, cluster_id, memory, now));
         memory.ranges_leaderless(unled > 0, now);
         #[cfg(feature = "canary")]
         crate::canary::age(&mut view, memory);
@@ -111,6 +111,7 @@ fn add_ranges(
     answers: &BTreeMap<NodeId, Option<Answer>>,
     cluster_id: Option<&ClusterId>,
     memory: &mut Memory,
+    now: Duration,
 ) -> u64 {
     if view.ranges.is_none() {
         return 0;
@@ -121,12 +122,12 @@ fn add_ranges(
     };
     for member in &mut view.members {
         let Some(Report { ranges, .. }) = report(member.node) else { continue };
-        member.caught_up &= ranges.is_some_and(Ranges::is_caught_up) || planted(Canary::JudgedBySystemRange);
-        if member.role == Role::Learner && !member.caught_up {
-            memory.copied(member.node, ranges.map_or(0, Ranges::copied));
-        }
+        let is_caught_up = ranges.is_some_and(Ranges::is_caught_up);
+        member.caught_up &= is_caught_up || planted(Canary::JudgedBySystemRange);
+        memory.behind(member.node, !is_caught_up, now);
     }
-    ranges::leaderless(view.ranges, view.members.iter(), |node| report(node)?.ranges)
+    memory.backlog(ranges::backlog(view, |node| report(node)?.ranges));
+    ranges::leaderless(view, |node| report(node)?.ranges)
 }
 
 /// Returns the member at whose address the leader of this cluster answers. If several claim to, the one with the latest

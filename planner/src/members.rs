@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use crate::action::{Action, Change};
 use crate::canary::{Canary, planted};
 use crate::ids::{ClusterId, NodeId, Template};
+use crate::layout::Layout;
 use crate::observed::{
     Claim, LeaderView, MemberObjects, MemberView, Observed, Pod, Recorded, Report, ReportedState, Role,
     VolumeSize,
@@ -12,6 +13,9 @@ use crate::observed::{
 
 /// Additional voters would slow down writes and add no safety.
 pub const MOST_VOTERS: u32 = 7;
+
+/// Maximum number of changes that a leader accepts in one call.
+pub(crate) const MOST_CHANGES: usize = 16;
 
 /// Returns the number of voters for this number of members: the largest odd number that fits, but at least one.
 pub fn voters_of(replicas: u32) -> usize {
@@ -71,7 +75,7 @@ impl<'a> Members<'a> {
     pub fn down(&self) -> impl Iterator<Item = &'a MemberView> + use<'a> {
         let observed = self.observed;
         self.iter().filter(move |member| {
-            !member.answers || !observed.is_ready(member.node) || observed.lacks_ranges(member.node)
+            !member.answers || !observed.is_ready(member.node) || observed.keeps_lacking_ranges(member.node)
         })
     }
 
@@ -99,20 +103,48 @@ impl<'a> Members<'a> {
         })
     }
 
-    /// Returns the members that are being replaced. Each keeps its place until another member has taken it.
-    pub fn leaving(&self) -> impl Iterator<Item = &'a MemberView> + use<'a> {
-        let observed = self.observed;
-        self.iter().filter(move |member| observed.is_leaving(member.node))
+    pub fn layout(&self) -> Option<&'a Layout> {
+        self.view?.layout.as_ref()
     }
 
-    /// Returns how many members there should be now: one extra while a member is being replaced.
+    /// Whether an administrator drains the member.
+    pub fn is_draining(&self, node: NodeId) -> bool {
+        self.layout().is_some_and(|layout| layout.draining.contains(&node))
+    }
+
+    /// Whether the removal of the member has begun.
+    pub fn is_departing(&self, node: NodeId) -> bool {
+        self.layout().is_some_and(|layout| layout.departing.contains(&node))
+    }
+
+    /// Returns the members whose removal has begun.
+    pub fn departing(&self) -> impl Iterator<Item = &'a MemberView> {
+        self.iter().filter(|member| self.is_departing(member.node))
+    }
+
+    /// Returns all other members.
+    pub fn staying(&self) -> impl Iterator<Item = &'a MemberView> {
+        self.iter().filter(|member| !self.is_departing(member.node) || planted(Canary::DepartureForgotten))
+    }
+
+    /// Returns the members that are being replaced. Each keeps its place until another member has taken it.
+    pub fn leaving(&self) -> impl Iterator<Item = &'a MemberView> {
+        self.staying().filter(|member| self.observed.is_leaving(member.node))
+    }
+
+    /// Returns how many members should stay for now: one extra while a member is being replaced.
     pub fn wanted(&self) -> usize {
         self.observed.spec.replicas.max(1) as usize + usize::from(self.leaving().next().is_some())
     }
 
+    /// Whether another member is to be added. That never makes more than one extra, including those that depart.
+    pub fn lacks_one(&self) -> bool {
+        self.staying().count() < self.wanted() && self.len() <= self.observed.spec.replicas.max(1) as usize
+    }
+
     /// Returns the best next leader among the voters for which `stays` holds and that are not being replaced.
     pub fn successor(&self, stays: impl Fn(NodeId) -> bool) -> Option<NodeId> {
-        self.iter()
+        self.staying()
             .filter(|member| {
                 member.role == Role::Voter && member.caught_up && member.answers && stays(member.node)
             })
@@ -214,13 +246,13 @@ impl Observed {
     /// to the status.
     pub(crate) fn why_down(&self, node: NodeId) -> String {
         // A snapshot holds a single range.
-        let (copied, what) = match self.ranges() {
-            Some(_) => (self.copied_ranges_percent(node), "ranges"),
-            None => (self.objects.get(&node).and_then(|objects| objects.copied_percent), "data"),
+        let (copied, what) = match self.is_split() {
+            true => (self.copied_ranges_percent(node), "its ranges"),
+            false => (self.objects.get(&node).and_then(|objects| objects.copied_percent), "the data"),
         };
         match (self.why_stuck(node), copied) {
             (why, Some(percent)) if why.is_empty() => {
-                format!(": it has copied {} % of the {what}", percent / 10 * 10)
+                format!(": it has copied {} % of {what}", percent / 10 * 10)
             }
             (why, _) => why,
         }

@@ -12,6 +12,7 @@ use crate::failure::Failure;
 use crate::ids::{NodeId, Uid};
 use crate::observed::{Refusal, Remembered};
 use crate::pace;
+use crate::ranges::PASSING_MILLIS;
 use crate::volumes::Volumes;
 
 /// How long a cached answer about the machine of a volume is valid.
@@ -36,15 +37,19 @@ pub struct Memory {
     /// The version of the KvCluster that the last pass read or wrote.
     pub(crate) written: Option<String>,
     /// The action that the current pass is carrying out.
-    pub(crate) attempted: Option<Action>,
+    attempted: Option<Action>,
+    /// Whether the last pass attempted a change of the layout.
+    layout_was_last: bool,
     /// When a leader was last seen, or when the operator first looked for one.
     leader_seen: Option<Duration>,
     /// The time of the last look, if it found a leader.
     last_led: Option<Duration>,
     /// Since when every look has found ranges without a leader.
     ranges_leaderless_since: Option<Duration>,
-    /// The highest number of ranges that each learner has had.
-    copied: BTreeMap<NodeId, u64>,
+    /// The copying that the operator was waiting for at the last look at a leader.
+    backlog: u64,
+    /// Since when every look has found a member behind in some range.
+    behind_since: BTreeMap<NodeId, Duration>,
     /// How long each member has not answered the leader, across changes of leadership.
     silent: BTreeMap<NodeId, Duration>,
     /// When certificates may last have cut each member off.
@@ -80,11 +85,19 @@ impl Memory {
         self.ranges_leaderless_since = are_any.then(|| self.ranges_leaderless_since.unwrap_or(now));
     }
 
-    /// Records how many ranges a learner has copied. More than ever before is progress, which restarts the waiting time.
-    pub(crate) fn copied(&mut self, node: NodeId, ranges: u64) {
-        let most = self.copied.entry(node).or_insert(ranges);
-        if ranges > *most && !planted(Canary::CopyingIsNoProgress) {
-            (*most, self.waits_since) = (ranges, None);
+    /// Records how much copying the operator is waiting for. Less than before is progress, which restarts the waiting time.
+    pub(crate) fn backlog(&mut self, backlog: u64) {
+        if std::mem::replace(&mut self.backlog, backlog) > backlog && !planted(Canary::CopyingIsNoProgress) {
+            self.waits_since = None;
+        }
+    }
+
+    /// Records whether the current look finds a member behind in some range.
+    pub(crate) fn behind(&mut self, node: NodeId, is_behind: bool, now: Duration) {
+        if is_behind {
+            self.behind_since.entry(node).or_insert(now);
+        } else {
+            self.behind_since.remove(&node);
         }
     }
 
@@ -145,6 +158,12 @@ impl Memory {
         now.saturating_sub(since)
     }
 
+    /// Records the action of the current pass, if it has one.
+    pub(crate) fn attempts(&mut self, action: Option<&Action>) {
+        self.layout_was_last = action.is_some_and(Action::is_about_layout);
+        self.attempted = action.cloned();
+    }
+
     /// Records that an action was carried out, which restarts the waiting time.
     pub(crate) fn acted(&mut self) {
         (self.waits_since, self.attempted) = (None, None);
@@ -183,9 +202,12 @@ impl Memory {
     pub(crate) fn remembered(&self, now: Duration) -> Remembered {
         let refusals = self.refusals.iter().filter(|(_, at)| counts(*at, now));
         let since = |start: Option<Duration>| start.map_or(0, |start| millis(now.saturating_sub(start)));
+        let lagging = self.behind_since.iter().filter(|(_, start)| since(Some(**start)) >= PASSING_MILLIS);
         Remembered {
             doing_millis: since(self.waits_since),
             leaderless_ranges_millis: since(self.ranges_leaderless_since),
+            lagging: lagging.map(|(node, _)| *node).collect(),
+            layout_was_last: self.layout_was_last,
             undeletable: self.undeletable.clone(),
             refused: refusals.map(|(refusal, _)| refusal.clone()).collect(),
             refused_sizes: self.volumes.refusals(),
@@ -200,7 +222,7 @@ impl Memory {
     /// Forgets members that no longer exist.
     pub(crate) fn keep(&mut self, is_known: impl Fn(NodeId) -> bool) {
         self.silent.retain(|node, _| is_known(*node));
-        self.copied.retain(|node, _| is_known(*node));
+        self.behind_since.retain(|node, _| is_known(*node));
         self.cut_off.retain(|node, _| is_known(*node));
         self.lost.retain(|node, _| is_known(*node));
         self.without_pod.retain(|node, _| is_known(*node));

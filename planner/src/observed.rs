@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::action::Action;
 use crate::ids::{ClusterId, DiskId, NodeId, Position, Template, Uid};
-use crate::ranges::Ranges;
+use crate::layout::{Layout, Site};
+use crate::ranges::{Placement, Ranges};
 use crate::security::Findings;
 use crate::volumes::{Resize, Volume};
 
@@ -38,6 +39,12 @@ pub struct Spec {
     pub generation: i64,
     /// Number of members; at least 1.
     pub replicas: u32,
+    /// The most copies that a range should have. `None`: the default.
+    pub replication: Option<u32>,
+    /// Whether small, quiet ranges are merged.
+    pub merges: bool,
+    /// The keys at which ranges should start, in any order.
+    pub split_keys: Vec<Vec<u8>>,
     /// Whether the operator only observes.
     pub paused: bool,
     /// Whether the KvCluster is being deleted.
@@ -111,6 +118,10 @@ pub struct Remembered {
     pub doing_millis: u64,
     /// How long every look has found ranges without a leader, in milliseconds.
     pub leaderless_ranges_millis: u64,
+    /// Members that every look has found behind in some range, for longer than a split or a move explains.
+    pub lagging: BTreeSet<NodeId>,
+    /// Whether the last action, successful or not, was a change of the layout.
+    pub layout_was_last: bool,
     /// Objects that the operator turned out to lack the permission to delete.
     pub undeletable: BTreeSet<Uid>,
     /// Actions that were refused recently.
@@ -154,14 +165,18 @@ pub struct LeaderView {
     pub skewed_clocks: Vec<NodeId>,
     /// The leader's own replicas. `None` if the cluster has not been split.
     pub ranges: Option<Ranges>,
+    /// The layout. `None` until all members run a version that knows ranges.
+    pub layout: Option<Layout>,
+    /// The places of the ranges. `None` if the cluster has not been split, or if the leader has made no plan yet.
+    pub placement: Option<Placement>,
 }
 
 /// The role of a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
-    /// Counts towards the quorum.
+    /// Counts towards the quorum of the system range.
     Voter,
-    /// Receives the log and serves follower reads.
+    /// Receives its log and serves follower reads. It may vote in other ranges.
     Learner,
 }
 
@@ -180,7 +195,7 @@ pub struct MemberView {
     pub silent_millis: u64,
     /// Whether the leader has heard from it within an election timeout.
     pub answers: bool,
-    /// Whether it is up to date enough to be promoted or to lead, in all ranges.
+    /// Whether it is up to date enough to be promoted or to lead, in all its ranges.
     pub caught_up: bool,
 }
 
@@ -193,6 +208,8 @@ pub struct MemberObjects {
     pub set: Option<Set>,
     /// Its pod.
     pub pod: Option<Pod>,
+    /// Where its pod runs. `None` if that is not known at the moment.
+    pub site: Option<Site>,
     /// The report of the node in the pod.
     pub report: Option<Report>,
     /// The share of the data that the node has copied, in per cent. `None` if it is not copying any, or if their size

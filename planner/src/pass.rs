@@ -149,7 +149,7 @@ impl Pass {
             }
             Stage::Recorded => {
                 self.stage = Stage::Prepared;
-                memory.attempted.clone_from(&action);
+                memory.attempts(action.as_ref());
                 let action = action.filter(|action| !action.is_recorded());
                 self.confirm(action.as_ref()).unwrap_or_else(|| self.next(memory, now))
             }

@@ -9,7 +9,7 @@ use crate::ids::NodeId;
 use crate::members::Members;
 use crate::observed::{Observed, Role, VolumeSize};
 use crate::ranges::{self, RangeSummary};
-use crate::{admit, cleanup, grow, repair, roll, shrink, start};
+use crate::{admit, cleanup, departure, grow, layout, repair, roll, shrink, start};
 
 /// What to do next, and what to report.
 #[derive(Clone, Debug)]
@@ -28,8 +28,10 @@ pub struct Plan {
     pub serving: bool,
     /// The role of each member, for labels.
     pub roles: BTreeMap<NodeId, Role>,
-    /// Minimum number of available voters for the disruption budget. `None`: no budget.
+    /// Minimum number of available members among those that the disruption budget covers. `None`: no budget.
     pub min_available: Option<u32>,
+    /// Whether the budget covers learners as well as voters, because they vote in ranges.
+    pub protects_learners: bool,
     /// The ranges. `None` without a leader.
     pub ranges: Option<RangeSummary>,
 }
@@ -80,15 +82,18 @@ impl Step {
 type Rule = fn(&Observed, &Members<'_>) -> Step;
 
 /// In order of priority. If a rule only waits, the next ones still apply.
-const RULES: [Rule; 8] = [
+const RULES: [Rule; 11] = [
     start::restore,
     admit::step,
+    layout::step,
+    departure::cancel,
     repair::step,
     cleanup::step,
     grow::finish,
     shrink::step,
     roll::step,
     grow::step,
+    departure::finish,
 ];
 
 /// Returns what to do next about a cluster.
@@ -101,28 +106,32 @@ pub fn plan(observed: &Observed) -> Plan {
         && !is_left_alone
         && observed.recorded.became_available
         && members.view.is_some();
+    let protects_learners = observed.is_split() && !planted(Canary::BudgetOmitsLearners);
     Plan {
         conditions: conditions::all(observed, &members, &doing, settled),
         settled,
         // Clients are admitted before the status reports it.
         serving: observed.recorded.became_available || action == Some(Action::RecordAvailable),
         roles: members.iter().map(|member| (member.node, member.role)).collect(),
-        // Without a leader, use the voters of the last look, so that the budget still protects them from a drain.
-        min_available: min_available(match members.view {
-            None if !planted(Canary::BudgetForgotten) => observed.recorded.voters.len(),
-            _ => members.voters(),
-        }),
+        min_available: min_available(observed, &members, protects_learners),
+        protects_learners,
         ranges: ranges::summary(observed, &members),
         action,
         doing,
     }
 }
 
-/// Returns all voters but one, and at least a majority. If two voters are left while a third is being replaced, neither
-/// may be evicted.
-fn min_available(voters: usize) -> Option<u32> {
-    let voters = u32::try_from(voters).ok().filter(|voters| *voters > 1)?;
-    Some((voters - 1).max(voters / 2 + 1))
+/// Allows one eviction at a time, and none that would cost a range its majority: if two voters are left while a third is
+/// being replaced, or while copies are missing.
+fn min_available(observed: &Observed, members: &Members<'_>, protects_learners: bool) -> Option<u32> {
+    // Without a leader, use the voters of the last look, so that the budget still protects them from a drain.
+    let voters = match members.view {
+        None if !planted(Canary::BudgetForgotten) => observed.recorded.voters.len(),
+        _ => members.voters(),
+    };
+    let covered = if protects_learners { members.len().max(voters) } else { voters };
+    let may_evict = voters > 2 && ranges::before_disruption(observed, members).is_none();
+    u32::try_from(covered - usize::from(may_evict)).ok().filter(|_| voters > 1)
 }
 
 fn next(observed: &Observed, members: &Members<'_>) -> (Option<Action>, Vec<String>) {
@@ -149,9 +158,9 @@ fn next(observed: &Observed, members: &Members<'_>) -> (Option<Action>, Vec<Stri
             Step::Act(Action::ChangeMembers { changes, .. }, why) if !members.survives(&changes) => {
                 doing.push(format!("{why}: waiting until the change leaves a responsive majority"));
             }
-            // The ranges may need another action before they can follow.
-            Step::Act(action, why) if ranges::delay(observed, members, &action) => {
-                doing.push(format!("{why}: waiting until no range needs the member's vote"));
+            // Changes of the layout take turns with other actions, so that neither can starve the other by failing.
+            Step::Act(action, why) if has_had_its_turn(observed, &action) => {
+                doing.push(why);
                 put_off.get_or_insert(action);
             }
             Step::Act(action, why) => {
@@ -166,7 +175,9 @@ fn next(observed: &Observed, members: &Members<'_>) -> (Option<Action>, Vec<Stri
             }
         }
     }
-    let awaited = ranges::awaited(observed).filter(|what| !doing.iter().any(|said| said.ends_with(what)));
+    doing.extend(departure::awaited(observed, members));
+    let awaited =
+        ranges::awaited(observed, members).filter(|what| !doing.iter().any(|said| said.ends_with(what)));
     doing.extend(awaited.map(|what| format!("waiting until {what}")));
     doing.extend(members.down().map(|member| {
         format!("waiting for member {} to become ready{}", member.node, observed.why_down(member.node))
@@ -177,6 +188,13 @@ fn next(observed: &Observed, members: &Members<'_>) -> (Option<Action>, Vec<Stri
     doing.extend(observed.security.waiting.iter().cloned());
     // There is nothing else to do, so retry the refused action: it may be accepted by now.
     (put_off, doing)
+}
+
+fn has_had_its_turn(observed: &Observed, action: &Action) -> bool {
+    action.is_about_layout()
+        && observed.remembered.layout_was_last
+        && observed.refusal(action).is_none()
+        && !planted(Canary::LayoutStarves)
 }
 
 fn refused(why: &str, reason: &str) -> String {

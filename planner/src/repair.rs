@@ -10,31 +10,39 @@ use crate::plan::Step;
 /// How long a member must be silent towards its leader before the loss of its volume counts.
 const SILENT_MILLIS: u64 = 10_000;
 
+/// Why a member has to go.
+pub(crate) struct Loss {
+    why: &'static str,
+    /// Whether its data is gone. Otherwise the member may come back, and have the last copy of a range.
+    is_certain: bool,
+}
+
 pub(crate) fn step(observed: &Observed, members: &Members<'_>) -> Step {
     let Some(view) = members.changeable() else { return Step::Done };
     let may_be_gone = |member: &&MemberView| member.node != view.leader && !planted(Canary::LossUnrepaired);
-    let mut order: Vec<&MemberView> = members.iter().filter(may_be_gone).collect();
-    // Voters first: the removal of a learner may have to wait for the ranges.
-    order.sort_by_key(|member| member.role == Role::Learner);
-    for member in order {
-        if let Some(reason) = gone_for_certain(observed, member) {
-            let changes = vec![Change::Remove(member.node)];
-            let action = Action::ChangeMembers { planned_on: view.configuration_at, changes };
-            return Step::Act(action, format!("member {} is removed: {reason}", member.node));
-        }
-    }
-    replace(observed, members, view)
+    let lost =
+        members.iter().filter(may_be_gone).filter_map(|member| Some((member, loss(observed, member)?)));
+    let due = lost.filter(|(member, loss)| loss.is_certain || !members.is_departing(member.node));
+    let Some((member, loss)) = due.min_by_key(|(member, _)| member.role == Role::Learner) else {
+        return replace(observed, members, view);
+    };
+    let action = Action::ChangeMembers {
+        planned_on: view.configuration_at,
+        changes: vec![Change::Remove(member.node)],
+        gone: loss.is_certain || planted(Canary::SilenceIsGone),
+    };
+    Step::Act(action, format!("member {} is removed: {}", member.node, loss.why))
 }
 
-/// Whether the member is lost, and only listed because its removal has to wait for the ranges. The leader and Kubernetes
-/// may not have noticed the loss yet.
+/// Whether the member is a learner that is lost. The leader and Kubernetes may not have noticed the loss yet.
 pub(crate) fn is_being_removed(observed: &Observed, member: &MemberView) -> bool {
-    member.role == Role::Learner && gone_for_certain(observed, member).is_some()
+    member.role == Role::Learner && loss(observed, member).is_some()
 }
 
-/// Returns why a member is certainly lost, if it is. Removing such a member never reduces the number of failures that
-/// the cluster tolerates, and does not need the member's pod.
-fn gone_for_certain(observed: &Observed, member: &MemberView) -> Option<String> {
+/// Returns why a member is lost, if it is. Removing such a member never reduces the number of failures that the cluster
+/// tolerates, and does not need the member's pod.
+pub(crate) fn loss(observed: &Observed, member: &MemberView) -> Option<Loss> {
+    let certain = |why| Some(Loss { why, is_certain: true });
     let objects = observed.objects.get(&member.node);
     let report = observed.report(member.node);
     let names_it = |report: &&Report| match &report.disk {
@@ -42,8 +50,8 @@ fn gone_for_certain(observed: &Observed, member: &MemberView) -> Option<String> 
         None => report.node == Some(member.node),
     };
     match report.filter(names_it).map(|report| report.state) {
-        Some(ReportedState::LostDisk) => return Some("its disk has lost data".to_owned()),
-        Some(ReportedState::Corruption) => return Some("its data is damaged".to_owned()),
+        Some(ReportedState::LostDisk) => return certain("its disk has lost data"),
+        Some(ReportedState::Corruption) => return certain("its data is damaged"),
         _ => {}
     }
     if member.answers || member.silent_millis < SILENT_MILLIS {
@@ -51,13 +59,13 @@ fn gone_for_certain(observed: &Observed, member: &MemberView) -> Option<String> 
     }
     let claim = objects.and_then(|objects| objects.claim.as_ref());
     if claim.is_none() || planted(Canary::SilenceIsLoss) {
-        return Some("it does not answer and its volume is gone".to_owned());
+        return certain("it does not answer and its volume is gone");
     }
     if claim.is_some_and(|claim| claim.lost) {
-        return Some("it does not answer, and its volume or the machine with its volume is gone".to_owned());
+        return certain("it does not answer, and its volume or the machine with its volume is gone");
     }
     if report.and_then(|report| report.disk.as_ref()).is_some_and(|disk| *disk != member.disk) {
-        return Some("its disk is not the one that it joined with".to_owned());
+        return certain("its disk is not the one that it joined with");
     }
     let limit = observed.spec.replace_after_millis?;
     // Trouble with certificates ends without a new volume, and would hit a replacement as well.
@@ -66,7 +74,8 @@ fn gone_for_certain(observed: &Observed, member: &MemberView) -> Option<String> 
         && (cut_off.is_none_or(|since| *since >= limit) || planted(Canary::CertificateTroubleIsDeath))
         && had_template_for(observed, member.node, limit)
         && !has_unproven_template(observed, member.node);
-    is_given_up.then(|| "it has not answered for longer than spec.replaceAfter".to_owned())
+    is_given_up
+        .then_some(Loss { why: "it has not answered for longer than spec.replaceAfter", is_certain: false })
 }
 
 /// Whether the member has had the current template for this long. Otherwise it may have been silent because an earlier
@@ -94,13 +103,19 @@ fn replace(observed: &Observed, members: &Members<'_>, view: &LeaderView) -> Ste
         return Step::Done;
     };
     let stays = |node: NodeId| members.leaving().all(|member| member.node != node);
-    let staying = || members.iter().filter(|member| stays(member.node) && member.caught_up && member.answers);
+    let staying =
+        || members.staying().filter(|member| stays(member.node) && member.caught_up && member.answers);
     let new = staying().find(|member| member.role == Role::Learner).map(|member| member.node);
     let change = |changes: Vec<Change>| {
         let why = format!("replacing member {} with another member", old.node);
-        Step::Act(Action::ChangeMembers { planned_on: view.configuration_at, changes }, why)
+        Step::Act(Action::ChangeMembers { planned_on: view.configuration_at, changes, gone: false }, why)
     };
-    let remove = Change::Remove(old.node);
+    let has_extra = members.staying().count() > observed.spec.replicas as usize;
+    // Its ranges stay until the member that takes them has joined.
+    let remove = match has_extra || !observed.is_split() || planted(Canary::DrainedBeforeReplaced) {
+        true => Change::Remove(old.node),
+        false => Change::Demote(old.node),
+    };
     if old.node == view.leader {
         return match (members.successor(stays), new) {
             (Some(to), _) => {
@@ -116,7 +131,7 @@ fn replace(observed: &Observed, members: &Members<'_>, view: &LeaderView) -> Ste
             voters >= voters_of(observed.spec.replicas)
         }
         // With one member more than wanted, this one must be removed, or no other could be added.
-        Role::Learner => members.len() > observed.spec.replicas as usize,
+        Role::Learner => has_extra,
     };
     match (complete || planted(Canary::RemovedBeforeReplaced), old.role, new) {
         (true, _, _) => change(vec![remove]),

@@ -55,13 +55,17 @@ fn runs_current(observed: &Observed, objects: &MemberObjects) -> bool {
 }
 
 /// Whether the member may be a voter. Only a committed list can rule that out: one that was seen earlier may have
-/// changed. A learner may still vote in ranges that have not followed its demotion.
+/// changed.
 fn may_vote(observed: &Observed, members: &Members<'_>, node: NodeId) -> bool {
     if members.view.is_none() && planted(Canary::RestartedUnseen) {
         return observed.recorded.voters.contains(&node);
     }
-    let votes = |member: &MemberView| member.role == Role::Voter || observed.are_ranges_adapting();
-    members.changeable().is_none() || members.get(node).is_some_and(votes)
+    members.changeable().is_none() || members.get(node).is_some_and(|member| votes(observed, member))
+}
+
+/// Whether the member votes in the system range, or may vote in another one.
+fn votes(observed: &Observed, member: &MemberView) -> bool {
+    member.role == Role::Voter || (observed.is_split() && !planted(Canary::LearnersDisposable))
 }
 
 /// Whether restarting the member costs nothing. A member that answers a leader is not down, even if Kubernetes says so
@@ -77,14 +81,14 @@ fn is_down(members: &Members<'_>, node: NodeId, objects: &MemberObjects) -> bool
     }
 }
 
-/// Restarts voters one at a time: unhealthy ones first, because the new template may be what they need, and the leader
-/// last.
+/// Restarts the members that [vote](votes) one at a time: unhealthy ones first, because the new template may be what
+/// they need, then the learners of the system range, and the leader last.
 fn voters(observed: &Observed, members: &Members<'_>) -> Step {
     let Some(view) = members.changeable() else { return Step::Done };
-    let mut order: Vec<&MemberView> = members.iter().filter(|member| member.role == Role::Voter).collect();
+    let mut order: Vec<&MemberView> = members.iter().filter(|member| votes(observed, member)).collect();
     order.sort_by_key(|member| {
         let is_last = members.is_well(member) || planted(Canary::SickWait);
-        (is_last, member.node == view.leader, Reverse(member.node))
+        (is_last, member.node == view.leader, member.role == Role::Voter, Reverse(member.node))
     });
     let outdated = |member: &MemberView| {
         observed.objects.get(&member.node).filter(|objects| is_outdated(observed, objects))
@@ -95,14 +99,17 @@ fn voters(observed: &Observed, members: &Members<'_>) -> Step {
         return Step::Wait(format!("member {node} gets the current template once {doubt}"));
     }
 
-    let others = || order.iter().filter(|other| other.node != node);
-    // An unhealthy voter that has the template or does not answer is about to come back. Any other is cured by its own
-    // restart.
+    let matters = |other: &&MemberView| other.role == Role::Voter || observed.holds_ranges(other.node);
+    let others: Vec<&MemberView> =
+        order.iter().copied().filter(|other| other.node != node).filter(matters).collect();
+    // An unhealthy member that has the template or does not answer is about to come back. Any other is cured by its own
+    // restart. A learner that makes no progress may need the others to have the template, too.
+    let is_overdue = observed.remembered.doing_millis >= DEADLINE_MILLIS;
     let is_coming = |other: &MemberView| {
-        !other.answers
-            || (!members.is_well(other) && (outdated(other).is_none() || planted(Canary::SickWait)))
+        let is_awaited = !members.is_well(other) && (other.role == Role::Voter || !is_overdue);
+        !other.answers || (is_awaited && (outdated(other).is_none() || planted(Canary::SickWait)))
     };
-    let waits_for = others().find(|other| is_coming(other));
+    let waits_for = others.iter().find(|other| is_coming(other));
     if let Some(other) = waits_for.filter(|_| !planted(Canary::SecondVoterRestarted)) {
         return Step::Wait(format!(
             "waiting for member {} to catch up before restarting member {node}",
@@ -110,16 +117,19 @@ fn voters(observed: &Observed, members: &Members<'_>) -> Step {
         ));
     }
     // After a loss, two voters may be left until a third is promoted, and one of them alone is no majority.
-    let able = others().filter(|other| other.answers && other.caught_up).count();
-    if order.len() > 1 && able * 2 <= order.len() && !planted(Canary::SecondVoterRestarted) {
+    let voters = members.voters();
+    let able =
+        others.iter().filter(|other| other.role == Role::Voter && other.answers && other.caught_up).count();
+    let is_voter = members.get(node).is_some_and(|member| member.role == Role::Voter);
+    if is_voter && voters > 1 && able * 2 <= voters && !planted(Canary::SecondVoterRestarted) {
         return Step::Wait(format!(
             "member {node} is restarted once the other voters form a majority without it"
         ));
     }
-    if let Some(what) = ranges::before_restart(observed, members, node) {
+    if let Some(what) = ranges::before_restart(observed, members, &others) {
         return Step::Wait(format!("member {node} is restarted once {what}"));
     }
-    if node == view.leader && order.len() > 1 && !planted(Canary::LeaderRestarted) {
+    if node == view.leader && voters > 1 && !planted(Canary::LeaderRestarted) {
         return match members.successor(|other| other != node) {
             Some(to) => Step::Act(
                 Action::Transfer { to },

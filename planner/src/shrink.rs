@@ -5,26 +5,27 @@ use std::cmp::Reverse;
 use crate::action::{Action, Change};
 use crate::canary::{Canary, planted};
 use crate::ids::NodeId;
-use crate::members::{Members, voters_of};
+use crate::members::{MOST_CHANGES, Members, voters_of};
 use crate::observed::{MemberView, Observed, Role};
 use crate::plan::Step;
-use crate::{ranges, repair};
+use crate::{layout, repair};
 
-/// Maximum number of changes that a leader accepts in one call.
-const MOST_CHANGES: usize = 16;
-
-/// Removes dead members first, then those being replaced, then learners, then voters that lack ranges, then the
-/// highest ids. A removal that was left half done has made its member a learner, so no other voter is chosen in its
-/// place. The leader would come last, so it stays: there is always at least one member and one voter.
+/// Removes dead members first, then those being replaced, then those that an administrator drains, then learners, then
+/// voters that lack ranges, then the highest ids. The leader would come last, so it stays: there is always at least one
+/// member and one voter.
 pub(crate) fn step(observed: &Observed, members: &Members<'_>) -> Step {
     let Some(view) = members.changeable() else { return Step::Done };
-    let surplus = members.len().saturating_sub(members.wanted());
-    let mut order: Vec<&MemberView> = members.iter().collect();
+    let is_drained = |node| members.is_draining(node) && !planted(Canary::DrainedMemberKept);
+    let merits = |member: &MemberView| {
+        let is_kept = !observed.is_leaving(member.node) || planted(Canary::ShrinkKeepsLeaving);
+        [alive(observed, member), is_kept, !is_drained(member.node)]
+    };
+    let mut order: Vec<&MemberView> = members.staying().collect();
+    let surplus = order.len().saturating_sub(members.wanted());
     order.sort_by_key(|member| {
         (
             member.node == view.leader,
-            alive(observed, member),
-            !observed.is_leaving(member.node) || planted(Canary::ShrinkKeepsLeaving),
+            merits(member),
             member.role == Role::Voter,
             member.role == Role::Voter && !observed.lacks_ranges(member.node),
             Reverse(member.node),
@@ -34,12 +35,23 @@ pub(crate) fn step(observed: &Observed, members: &Members<'_>) -> Step {
     let voters: Vec<NodeId> =
         stay.iter().filter(|member| member.role == Role::Voter).map(|member| member.node).collect();
     let wanted = voters_of(observed.spec.replicas);
-    let (demoted, kept) = voters.split_at(voters.len().saturating_sub(wanted));
+    let demoted = &voters[..voters.len().saturating_sub(wanted)];
+    let why = format!("there should be {} members and {wanted} voters", members.wanted());
+    if surplus + demoted.len() > 0 && layout::asks_for_too_many(observed, members) {
+        return Step::Wait(format!("{why}: waiting until the number of copies has been lowered"));
+    }
+    let loses_a_better_one = go.last().is_some_and(|member| merits(member) == [true; 3]);
+    if is_drained(view.leader)
+        && loses_a_better_one
+        && let Some(to) = members.successor(|node| !is_drained(node))
+    {
+        return Step::Act(Action::Transfer { to }, format!("{why}: the leader is drained, and is to go"));
+    }
 
-    // A voter that is being replaced is removed before those that stay, but not before another one has taken its place.
+    // A voter that is replaced or drained goes before those that stay, but not before another one has taken its place.
     let is_needed = |member: &MemberView| {
         member.role == Role::Voter
-            && observed.is_leaving(member.node)
+            && (observed.is_leaving(member.node) || is_drained(member.node))
             && alive(observed, member)
             && voters.len() < wanted
     };
@@ -48,30 +60,19 @@ pub(crate) fn step(observed: &Observed, members: &Members<'_>) -> Step {
     let changes = removals.chain(demoted.iter().map(|node| Change::Demote(*node)));
     // Further changes follow with the next plan.
     let most = if planted(Canary::ListUnbounded) { usize::MAX } else { MOST_CHANGES };
-    let changes: Vec<Change> = changes.take(most).collect();
-    let Some(first) = changes.first() else { return Step::Done };
-    let why = format!("there should be {} members and {wanted} voters", members.wanted());
-    let awaited = |change: &Change| {
-        let (Change::Remove(node) | Change::Demote(node)) = change else { return None };
-        before_losing(observed, members.get(*node)?, kept)
-    };
-    if let Some(what) = awaited(first) {
-        return Step::Wait(format!("{why}: waiting until {what}"));
+    let mut changes: Vec<Change> = changes.take(most).collect();
+    if changes.is_empty() {
+        // A voter that is being replaced gets its successor from the rule for repairs.
+        let Some(old) = go.first().filter(|old| !observed.is_leaving(old.node)) else { return Step::Done };
+        let Some(new) = stay.iter().rfind(|new| new.role == Role::Learner && members.is_well(new)) else {
+            return Step::Wait(format!(
+                "{why}: waiting for a learner to take the vote of member {}",
+                old.node
+            ));
+        };
+        changes = vec![Change::Promote(new.node), Change::Remove(old.node)];
     }
-    let changes = changes.into_iter().take_while(|change| awaited(change).is_none()).collect();
-    Step::Act(Action::ChangeMembers { planned_on: view.configuration_at, changes }, why)
-}
-
-/// Returns what must happen before the ranges can do without the vote of this member. `kept`: the voters that stay.
-fn before_losing(observed: &Observed, member: &MemberView, kept: &[NodeId]) -> Option<String> {
-    if member.role == Role::Learner || !alive(observed, member) {
-        return None;
-    }
-    if let Some(node) = kept.iter().find(|node| observed.lacks_ranges(**node)) {
-        return Some(format!("member {node} has caught up in every range"));
-    }
-    // A voter that is behind may be the very reason why the ranges cannot follow.
-    ranges::awaited(observed).filter(|_| !observed.lacks_ranges(member.node)).map(str::to_owned)
+    Step::Act(Action::ChangeMembers { planned_on: view.configuration_at, changes, gone: false }, why)
 }
 
 fn alive(observed: &Observed, member: &MemberView) -> bool {

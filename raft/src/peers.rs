@@ -104,12 +104,13 @@ pub(crate) fn is_for(me: &Identity, header: &Header, message: &Message) -> bool 
         && message.to == me.replica
 }
 
-/// Returns whether the sender is who the configuration says it is, or is not listed there.
+/// Returns whether the sender is who the configuration says it is, or is not listed there. A member may also have left
+/// and returned since, as a replica with a newer id.
 pub(crate) fn is_known_or_new(configuration: &Configuration, header: &Header, message: &Message) -> bool {
-    configuration
-        .members
-        .get(&header.from.node)
-        .is_none_or(|member| member.disk == header.from.disk && member.replica == message.from)
+    let has_returned = message.from >= configuration.next_replica && message.body.to_boot().is_none();
+    configuration.members.get(&header.from.node).is_none_or(|member| {
+        member.disk == header.from.disk && (member.replica == message.from || has_returned)
+    })
 }
 
 #[cfg(test)]

@@ -38,6 +38,12 @@ impl Raft {
         }
     }
 
+    /// Returns whether a snapshot is replacing the state machine, or the log that goes with it is not durable yet.
+    #[must_use]
+    pub fn is_installing(&self) -> bool {
+        self.inbound.is_installing()
+    }
+
     /// Returns whether a membership change has been accepted and is not committed yet.
     #[must_use]
     pub fn is_changing(&self) -> bool {

@@ -200,6 +200,58 @@ canaries::canaries! {
     ChildForgetsCommits,
     /// A range does not ask about locks that nobody resolves.
     LeftLocksStay,
+    /// A description from before a replica was added counts as proof of its removal.
+    RemovedByOldDescription,
+    /// A description that arrives late replaces a newer one.
+    OldDescriptionWins,
+    /// A range that was merged gets back into the directory.
+    MergedRangeReturns,
+    /// A replica that was removed is created again under its old id.
+    RemovedReplicaReturns,
+    /// A replica is created before its addition is committed.
+    CreatedBeforeCommit,
+    /// A new replica begins with a snapshot from before its addition.
+    SnapshotBeforeAddition,
+    /// The log of a replica is removed before the data engine is flushed.
+    MarkedBeforeFlush,
+    /// The keys of a replica are cleared while a crash could still bring it back.
+    KeysFreedBeforeMark,
+    /// Keys are cleared although a replica has them.
+    HeldKeysCleared,
+    /// A range takes a step that was planned on other bounds or members.
+    OrderUnfenced,
+    /// A range changes its members before a majority of its child is born.
+    MovesBeforeChildIsBorn,
+    /// A range is split again before the directory shows its last split or merge.
+    SplitsBeforeDescribed,
+    /// A node leaves the cluster while the directory has holes.
+    LeavesWithHoles,
+    /// A node that drains keeps its replicas.
+    DrainIgnored,
+    /// A half of a merge changes its members.
+    MovesDuringMerge,
+    /// The left half of a merge is split.
+    SplitsDuringMerge,
+    /// A range that a command has cut is merged again.
+    PinIgnored,
+    /// A range with locks or commits is frozen.
+    FreezesWithLocks,
+    /// A frozen range serves requests.
+    FrozenServes,
+    /// A frozen range thaws before the left half has given up.
+    ThawsUnasked,
+    /// A merge is committed before the right half is frozen on all nodes.
+    MergesBeforeAllFrozen,
+    /// A node reports the right half as frozen before that is flushed.
+    MergesBeforeFlush,
+    /// The right half is removed while the left one on its node has yet to apply the merge.
+    RightHalfRemovedEarly,
+    /// A merge drops the outcomes of the right half.
+    MergeForgetsOutcomes,
+    /// A merge keeps the GC threshold of the left half.
+    MergeForgetsThreshold,
+    /// After a merge, the lock for one part of a transaction counts for another part, too.
+    PartsShareLock,
 }
 
 canaries::planting!();

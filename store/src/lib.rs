@@ -13,6 +13,7 @@
 //!   engine       storage for the data; log_store: storage for the logs
 //!   replica      one range on one node: the Raft core, the range, and the waiting clients
 //!   store        all ranges of a node: takes envelopes and requests, returns envelopes, one log batch and replies
+//!   directory    where each range is; layout: where administrators want them
 //!   note         what the nodes of a split cluster tell each other outside of Raft
 //!   transaction  locks, commits, and the messages of a write over several ranges
 //!   memory       in-memory models of both kinds of storage, which lose unsynced data in a crash
@@ -24,9 +25,11 @@ mod allowance;
 pub mod canary;
 pub mod carrier;
 pub mod conformance;
+pub mod directory;
 pub mod effects;
 pub mod engine;
 pub mod key;
+pub mod layout;
 pub mod log_store;
 pub mod memory;
 pub mod note;

@@ -36,6 +36,8 @@ pub enum LogItem {
     /// Announces that a snapshot is about to replace the range's data. Every later start finishes the install until
     /// the intent is cleared. Replaces an earlier intent.
     Intent(RangeId, Bytes),
+    /// Removes a replica with its whole log, and leaves a mark with its id, which replaces an earlier mark.
+    Remove(RangeId, ReplicaId),
 }
 
 /// The voters that a cluster was bootstrapped with, and the disk of each.
@@ -139,6 +141,12 @@ pub trait LogReader: Clone {
     /// Any error is fatal: the process must stop.
     fn replicas(&self) -> Result<Vec<(RangeId, StoredReplica)>, LogStoreError>;
 
+    /// Returns the last replica that was removed of each range. Neither it nor an older one may ever be created again.
+    ///
+    /// # Errors
+    /// Any error is fatal: the process must stop.
+    fn removed(&self) -> Result<Vec<(RangeId, ReplicaId)>, LogStoreError>;
+
     /// Returns the entries from `first` to `last`, up to about `max_bytes` (by [`Entry::size`]) but at least one.
     /// Returns none if `first` is not in the log. A missing entry within the log is reported as [`Corruption`].
     ///
@@ -198,6 +206,9 @@ impl LogShape {
         let refuse = |detail: String| Err(LogStoreError::Refused { detail });
         let (mut identity, mut boot, mut first_voters) = (self.identity, self.boot, None);
         let mut changed = BTreeMap::new();
+        let log_of = |changed: &BTreeMap<_, _>, range: &RangeId| {
+            changed.get(range).copied().unwrap_or_else(|| self.log(*range))
+        };
         for item in &batch.items {
             match item {
                 LogItem::Identity(new) => {
@@ -227,30 +238,35 @@ impl LogShape {
                     first_voters = Some(new.clone());
                 }
                 LogItem::Create(range, _) => {
-                    if self.logs.contains_key(range) || changed.contains_key(range) {
+                    if log_of(&changed, range).is_some() {
                         return refuse(format!("range {range} already exists"));
                     }
-                    changed.insert(*range, (LogIndex::ZERO, LogIndex::ZERO));
+                    changed.insert(*range, Some((LogIndex::ZERO, LogIndex::ZERO)));
                 }
-                LogItem::Write(range, write) => {
-                    let Some(log) = changed.get(range).or_else(|| self.logs.get(range)) else {
+                LogItem::Write(range, _) | LogItem::Intent(range, _) | LogItem::Remove(range, _) => {
+                    let Some(log) = log_of(&changed, range) else {
                         return refuse(format!("range {range} does not exist"));
                     };
-                    match outline_after(*log, write) {
+                    let after = match item {
+                        LogItem::Write(_, write) => outline_after(log, write).map(Some),
+                        LogItem::Remove(..) => Ok(None),
+                        _ => Ok(Some(log)),
+                    };
+                    match after {
                         Ok(log) => changed.insert(*range, log),
                         Err(what) => return refuse(format!("range {range}: {what}")),
                     };
-                }
-                LogItem::Intent(range, _) => {
-                    if !self.logs.contains_key(range) && !changed.contains_key(range) {
-                        return refuse(format!("range {range} does not exist"));
-                    }
                 }
             }
         }
         (self.identity, self.boot) = (identity, boot);
         self.first_voters = first_voters.or(self.first_voters.take());
-        self.logs.extend(changed);
+        for (range, log) in changed {
+            match log {
+                Some(log) => self.logs.insert(range, log),
+                None => self.logs.remove(&range),
+            };
+        }
         Ok(())
     }
 }

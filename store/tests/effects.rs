@@ -4,11 +4,13 @@ use std::fmt::Write;
 
 use bytes::Bytes;
 use proptest::prelude::*;
-use raft::{Configuration, DiskId, LogIndex, NodeId, RangeId};
+use raft::{Configuration, DiskId, LogIndex, NodeId, RangeId, ReplicaId, Term};
+use store::directory::{Description, Seat};
 use store::effects::{
     Body, Ceiling, Change, ClusterVersion, ConditionFailed, Conflict, Damaged, DecodeError, Effects, FORMAT,
-    Fingerprint, Malformed, Record, SessionUse, Split, Written, decode, encode, verify,
+    Fingerprint, Malformed, MergeStep, Record, SessionUse, Split, Written, decode, encode, verify,
 };
+use store::layout::{Drain, Layout, Site};
 use store::request::Owner;
 use store::request::WriteOutcome;
 use store::timestamp::Timestamp;
@@ -71,7 +73,38 @@ fn session_use() -> impl Strategy<Value = SessionUse> {
 
 fn split(key: Bytes, child: u64) -> Body {
     let configuration = Configuration::bootstrap([(NodeId(1), DiskId(2))]).into();
-    Body::Split(Split { key, child: RangeId(child), configuration })
+    Body::Split(Split { key, child: RangeId(child), configuration, is_pinned: child.is_multiple_of(2) })
+}
+
+fn described(start: Bytes, number: u64) -> Body {
+    Body::Described(vec![Description {
+        range: RangeId(number),
+        epoch: 2,
+        bounds: Bounds { start, end: Bytes::new() },
+        term: Term(3),
+        leader: NodeId(4),
+        members_at: LogIndex(5),
+        seats: vec![Seat { node: NodeId(4), replica: ReplicaId(6), is_voter: true }],
+        next_replica: ReplicaId(7),
+        is_pinned: true,
+        may_merge: false,
+        bytes: number,
+        load: 9,
+    }])
+}
+
+fn layout(key: Bytes, node: u64) -> Body {
+    let sites = [(NodeId(node), Site { zone: "z".into(), host: "h".into() })].into();
+    let drains = [(NodeId(node), Drain::Leaving)].into();
+    Body::SetLayout(
+        Layout { replication: Some(3), merges: true, split_keys: vec![key], sites, drains }.into(),
+    )
+}
+
+fn merge_steps(range: u64) -> [MergeStep; 5] {
+    let (other, epoch) = (RangeId(range), 7);
+    use MergeStep::{Abort, Begin, Commit, Freeze, Thaw};
+    [Begin { right: other }, Freeze { left: other, epoch }, Commit { right: other }, Abort, Thaw]
 }
 
 /// Returns one entry of each kind that transactions have added.
@@ -122,7 +155,10 @@ fn body() -> impl Strategy<Value = Body> {
             .prop_map(|(timestamp, next_range)| Body::Ceiling(Ceiling { timestamp, next_range })),
         prop::collection::vec(session_use(), 0..4).prop_map(Body::SessionsUsed),
         prop::collection::vec(timestamp(), 0..4).prop_map(Body::ForgetSessions),
-        number().prop_map(|index| Body::Followed { index: LogIndex(index) }),
+        number().prop_map(|number| described("m".into(), number)),
+        number().prop_map(|number| layout("m".into(), number)),
+        any::<bool>().prop_map(Body::Pin),
+        (number(), 0..5_usize).prop_map(|(range, step)| Body::Merge(merge_steps(range)[step])),
         written().prop_map(Body::Written),
         written().prop_map(Body::Written),
         condition_failed().prop_map(Body::ConditionFailed),
@@ -357,8 +393,8 @@ fn effects_unknown_to_the_first_release_need_a_newer_cluster_version() {
             ..=9 => ClusterVersion::FIRST,
             10..=13 => ClusterVersion::SETTLES,
             14..=16 => ClusterVersion::ACCESS,
-            17..=21 => ClusterVersion::RANGES,
-            22.. => ClusterVersion::TRANSACTIONS,
+            17..=21 | 27.. => ClusterVersion::RANGES,
+            22..=26 => ClusterVersion::TRANSACTIONS,
         };
         assert_eq!(effects.needed_version(), version, "{name}");
     }
@@ -428,7 +464,22 @@ fn samples() -> Vec<(&'static str, Effects)> {
         ("forget-sessions", Body::ForgetSessions(vec![session])),
         ("followed", Body::Followed { index: LogIndex(5) }),
     ];
-    bodies.into_iter().chain(added).map(|(name, body)| (name, effects_of(body))).collect()
+    let placed = [
+        ("described", described("m".into(), 300)),
+        ("set-layout", layout("m".into(), 2)),
+        ("pin", Body::Pin(true)),
+    ];
+    let steps = ["begin-merge", "freeze", "commit-merge", "abort-merge", "thaw"]
+        .into_iter()
+        .zip(merge_steps(3).map(Body::Merge));
+    bodies
+        .into_iter()
+        .chain(added)
+        .chain(placed)
+        .chain(steps)
+        .chain([("pinned-split", split("m".into(), 4))])
+        .map(|(name, body)| (name, effects_of(body)))
+        .collect()
 }
 
 #[test]
@@ -463,5 +514,5 @@ fn the_samples_cover_every_kind() {
         assert_eq!(decoded(&bytes), Ok(effects), "{name}");
     }
     kinds.dedup();
-    assert_eq!(kinds, Vec::from_iter(1..=26));
+    assert_eq!(kinds, Vec::from_iter(1..=31));
 }

@@ -37,6 +37,11 @@ fn some_local() -> impl Strategy<Value = Local> {
         Just(Local::Ceiling),
         Just(Local::Birth),
         Just(Local::Followed),
+        Just(Local::Layout),
+        Just(Local::Pinned),
+        Just(Local::Merging),
+        timestamp().prop_map(|of| Local::Description(RangeId(of.0))),
+        timestamp().prop_map(|of| Local::Merged(RangeId(of.0))),
         timestamp().prop_map(Local::Session),
         (timestamp(), timestamp()).prop_map(|(session, number)| Local::SessionWrite(session, number.0)),
         timestamp().prop_map(|id| Local::Hold(id.0)),
@@ -264,6 +269,9 @@ fn the_bytes_never_change() {
     assert_eq!(of(Local::Ceiling), [0x07]);
     assert_eq!(of(Local::Birth), [0x08]);
     assert_eq!(of(Local::Followed), [0x09]);
+    assert_eq!([Local::Layout, Local::Pinned, Local::Merging].map(of), [[0x0a], [0x0b], [0x0c]]);
+    assert_eq!(of(Local::Description(RangeId(3))), b"\x40\0\0\0\0\0\0\0\x03");
+    assert_eq!(of(Local::Merged(RangeId(3))), b"\x41\0\0\0\0\0\0\0\x03");
     assert_eq!(of(Local::Session(Timestamp(3))), b"\x10\0\0\0\0\0\0\0\x03");
     assert_eq!(of(Local::SessionWrite(Timestamp(3), 4)), b"\x11\0\0\0\0\0\0\0\x03\0\0\0\0\0\0\0\x04");
     assert_eq!(of(Local::Hold(5)), b"\x20\0\0\0\0\0\0\0\x05");

@@ -5,6 +5,8 @@
 
 mod cluster;
 mod http;
+mod members;
+mod placement;
 mod ports;
 mod process;
 mod ranges;
@@ -12,5 +14,6 @@ mod tokens;
 
 pub use cluster::Cluster;
 pub use http::get;
+pub use placement::Shares;
 pub use process::{NodeProcess, Options, kv_node, wait_until, wait_within};
 pub use tokens::Issuer;

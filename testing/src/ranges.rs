@@ -1,6 +1,11 @@
-//! Lists, splits and moves the ranges of a cluster.
+//! Lists, splits and unpins the ranges of a cluster, and moves their leaders.
 
-use proto::admin::v1::{ListRangesRequest, Range, SplitRangeRequest, TransferRangeRequest};
+use proto::admin::v1::ranges_client::RangesClient;
+use proto::admin::v1::{
+    ListRangesRequest, Range, SplitRangeRequest, TransferRangeRequest, UnpinRangeRequest,
+};
+use tonic::Status;
+use tonic::transport::Channel;
 
 use crate::{Cluster, NodeProcess, wait_until};
 
@@ -21,9 +26,24 @@ impl Cluster {
     /// Makes a range start at `key`.
     pub async fn split(&self, key: &str) {
         let request = SplitRangeRequest { key: key.to_owned().into() };
-        wait_until("the range is split", async || {
+        self.ask_all("the range is split", async |mut node| node.split_range(request.clone()).await).await;
+    }
+
+    /// Allows the range that starts at `key` to be merged into the one before it.
+    pub async fn unpin(&self, key: &str) {
+        let request = UnpinRangeRequest { key: key.to_owned().into() };
+        self.ask_all("the range is unpinned", async |mut node| node.unpin_range(request.clone()).await).await;
+    }
+
+    /// Asks one node after another until one of them accepts the call.
+    pub(crate) async fn ask_all<T>(
+        &self,
+        what: &str,
+        call: impl AsyncFn(RangesClient<Channel>) -> Result<T, Status>,
+    ) {
+        wait_until(what, async || {
             for node in &self.nodes {
-                if node.ranges().split_range(request.clone()).await.is_ok() {
+                if call(node.ranges()).await.is_ok() {
                     return Some(());
                 }
             }

@@ -12,19 +12,44 @@ groups:
           summary: KvCluster {{ $labels.namespace }}/{{ $labels.kvcluster }} has no leader and serves no requests
           runbook_url: RUNBOOK_URL#kvclusternoleader
       - alert: KvClusterRangesWithoutLeader
-        # A member that is cut off misses leaders that exist, and a new one lacks ranges. So this takes the lowest count
-        # among the members that have all ranges.
+        # A member that is cut off misses leaders that exist, so a second one has to miss some, too.
         expr: |
-          min by (namespace, kvcluster) (
-            kvcluster_ranges_leaderless
-            and (kvcluster_ranges == on (namespace, kvcluster) group_left () max by (namespace, kvcluster) (kvcluster_ranges))
-          ) > 0
+          max by (namespace, kvcluster) (kvcluster_ranges_unavailable) > 0
+            or max by (namespace, kvcluster) (kvcluster_ranges_leaderless)
+            and count by (namespace, kvcluster) (kvcluster_ranges_leaderless > 0) > 1
         for: 1m
         labels:
           severity: critical
         annotations:
           summary: KvCluster {{ $labels.namespace }}/{{ $labels.kvcluster }} has {{ $value }} ranges without a leader
           runbook_url: RUNBOOK_URL#kvclusterrangeswithoutleader
+      - alert: KvClusterRangesShortOfCopies
+        expr: max by (namespace, kvcluster) (kvcluster_ranges_short_of_copies) > 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: KvCluster {{ $labels.namespace }}/{{ $labels.kvcluster }} has {{ $value }} ranges with too few copies
+          runbook_url: RUNBOOK_URL#kvclusterrangesshortofcopies
+      - alert: KvClusterRangesBlocked
+        expr: max by (namespace, kvcluster) (kvcluster_ranges_blocked) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: KvCluster {{ $labels.namespace }}/{{ $labels.kvcluster }} has {{ $value }} ranges that no member can take
+          runbook_url: RUNBOOK_URL#kvclusterrangesblocked
+      - alert: KvClusterMovesStalled
+        # Every move changes the number of replicas on some member.
+        expr: |
+          max by (namespace, kvcluster) (kvcluster_ranges_moving - kvcluster_ranges_blocked) > 0
+            unless sum by (namespace, kvcluster) (changes(kvcluster_ranges[10m])) > 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: KvCluster {{ $labels.namespace }}/{{ $labels.kvcluster }} makes no progress in moving {{ $value }} ranges
+          runbook_url: RUNBOOK_URL#kvclustermovesstalled
       - alert: KvClusterClockSilent
         # An election causes a few timeouts, which leave the window before the alert fires.
         expr: rate(kvcluster_clock_timeouts_total[2m]) > 0

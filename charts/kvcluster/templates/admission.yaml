@@ -49,13 +49,15 @@ spec:
       messageExpression: >-
         "the volume of member " + variables.node + " is needed, because other members of KvCluster " + params.metadata.name +
         " are not ready: wait until the KvCluster is Ready. To delete all data, delete the KvCluster first"
-    # Until the ranges have followed a change of members, their voters are not those in the status.
+    # Once the cluster has been split, any member may vote in a range, and any two may share one.
     - expression: >-
-        size(variables.voters) == 0 || params.status.?ranges.?adapting.orValue(0) == 0 ||
-        !params.status.members.exists(one, string(one.node) == variables.node && has(one.role) && one.ready)
+        size(variables.voters) == 0 ||
+        !params.status.members.exists(one, string(one.node) == variables.node && one.ready && one.?replicas.orValue(0) > 0) ||
+        params.status.?ranges.?shortOfCopies.orValue(1) == 0 &&
+        params.status.members.all(one, one.ready || one.?replicas.orValue(0) == 0)
       messageExpression: >-
         "the volume of member " + variables.node + " may be needed, because ranges of KvCluster " + params.metadata.name +
-        " are changing their members: wait until the KvCluster is Ready"
+        " are short of copies: wait until the KvCluster is Ready"
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -64,7 +64,8 @@ metadata:
     {{- include "kvcluster.labels" . | nindent 4 }}
 rules:
   {{- include "kvcluster.rules" . | nindent 2 }}
-  # Lets the operator detect volumes that are lost because they are bound to a node that no longer exists.
+  # Lets the operator detect volumes that are lost because they are bound to a node that no longer exists, and
+  # find the zones of nodes.
   - apiGroups: [""]
     resources: [persistentvolumes]
     verbs: [get]

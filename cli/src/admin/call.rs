@@ -7,14 +7,17 @@ use proto::admin::v1::admin_client::AdminClient;
 use proto::admin::v1::admin_error_detail::Kind;
 use proto::admin::v1::security_client::SecurityClient;
 use proto::admin::v1::{AdminErrorDetail, NodeState, NodeStatusRequest, NodeStatusResponse};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 use tonic::{Code, Status};
 
 use crate::channel::{Channel, Dialer};
 use crate::failure::Failure;
+use crate::output::ids;
 
 /// The pause before a node that did not answer is asked again.
 pub const PAUSE: Duration = Duration::from_millis(100);
+/// How long a command waits for the leader if it can do without.
+const GLANCE: Duration = Duration::from_secs(2);
 
 pub struct Node {
     endpoint: String,
@@ -48,6 +51,20 @@ pub async fn reach(endpoint: &str, dialer: &Dialer) -> Result<(Node, NodeStatusR
 /// Finds the leader through any of the endpoints. Waits if there is none yet.
 pub async fn leader(endpoints: &[String], dialer: &Dialer) -> Result<(Node, NodeStatusResponse), Failure> {
     patiently(dialer.timeout, async || leader_now(endpoints, dialer).await).await
+}
+
+/// Returns the status of the leader, if it answers right away.
+pub async fn glance_at_leader(endpoints: &[String], dialer: &Dialer) -> Option<NodeStatusResponse> {
+    timeout(GLANCE, leader_now(endpoints, dialer)).await.ok()?.ok().map(|(_, status)| status)
+}
+
+/// Fails unless the leader lists `node` as a member.
+pub fn require_member(leader: &NodeStatusResponse, node: u64) -> Result<(), Failure> {
+    let members: Vec<_> = leader.members.iter().map(|member| member.node).collect();
+    if members.contains(&node) {
+        return Ok(());
+    }
+    Err(Failure::Refused(format!("node {node} is not a member: the members are {}", ids(&members))))
 }
 
 /// Repeats a call that changes nothing until it succeeds or the timeout expires.

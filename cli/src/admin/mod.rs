@@ -2,6 +2,9 @@
 
 mod bootstrap;
 pub mod call;
+mod display;
+mod drain;
+mod emptying;
 mod remove;
 mod status;
 mod wait;
@@ -17,7 +20,8 @@ use proto::admin::v1::{
 use crate::channel::Dialer;
 use crate::failure::Failure;
 use crate::output::{Format, Object, print};
-use call::{Node, change_failure, leader, reach};
+use crate::placement::is_split;
+use call::{Node, change_failure, glance_at_leader, leader, reach};
 
 const EXAMPLES: &str = "\
 A node with an empty disk waits to join a cluster. To create a cluster from three such nodes:
@@ -88,11 +92,10 @@ enum AdminCommand {
         /// The node id of the voter
         node: u64,
     },
+    /// Move all ranges off a member, which stays a member
+    Drain(drain::Drain),
     /// Remove a member for good; neither its id nor its disk can be used again
-    Remove {
-        /// The node id of the member
-        node: u64,
-    },
+    Remove(remove::Remove),
     /// Hand leadership to another voter
     Transfer {
         /// The node id of the voter; if omitted, the one that has caught up the furthest
@@ -126,9 +129,10 @@ pub async fn run(args: AdminArgs, dialer: &Dialer, format: Format) -> Result<Exi
             let answer = leader.client.demote(request).await.map_err(change_failure)?.into_inner();
             changed(format, &answer, node, "is a learner")?;
         }
-        AdminCommand::Remove { node } => {
-            let answer = remove::remove(&endpoints, dialer, node).await?;
-            changed(format, &answer, node, "is removed")?;
+        AdminCommand::Drain(drain) => drain.run(&endpoints, dialer, format).await?,
+        AdminCommand::Remove(remove) => {
+            let answer = remove.run(&endpoints, dialer, format).await?;
+            changed(format, &answer, remove.node, "is removed")?;
         }
         AdminCommand::Transfer { node } => {
             let (mut leader, _) = leader(&endpoints, dialer).await?;
@@ -139,7 +143,11 @@ pub async fn run(args: AdminArgs, dialer: &Dialer, format: Format) -> Result<Exi
         }
         AdminCommand::Status => {
             for endpoint in &endpoints {
-                let (_, status) = reach(endpoint, dialer).await?;
+                let (_, mut status) = reach(endpoint, dialer).await?;
+                if is_split(&status) && status.leader != status.node {
+                    let leader = glance_at_leader(std::slice::from_ref(endpoint), dialer).await;
+                    status.placement = leader.and_then(|leader| leader.placement);
+                }
                 status::show(format, endpoint, &status)?;
             }
         }

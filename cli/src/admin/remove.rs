@@ -1,54 +1,132 @@
 //! Removes a member.
 //!
-//! A cluster that has been split first makes the member a learner, and refuses to remove it until all ranges have
-//! followed. So it may take several calls, and another leader if the member was the leader.
+//! A cluster that has been split first makes the member a learner, and refuses to remove it until its ranges have moved
+//! away. So it may take many calls, and another leader if the member was the leader.
 
+use std::fmt::Display;
 use std::time::Instant;
 
+use clap::Args as ClapArgs;
 use proto::admin::v1::admin_error_detail::Kind;
-use proto::admin::v1::{ChangeResponse, MemberRequest, MemberRole, NodeStatusResponse};
+use proto::admin::v1::{
+    Change, ChangeMembersRequest, ChangeResponse, MemberRequest, MemberRole, NodeStatusResponse, change,
+};
 use tokio::time::sleep;
 use tonic::{Response, Status};
 
-use super::call::{PAUSE, change_failure, detail, leader};
+use super::call::{Node, PAUSE, change_failure, detail, leader, leader_now, patiently};
+use super::emptying::{Emptying, shortage};
 use super::wait::PATIENCE;
 use crate::channel::Dialer;
 use crate::failure::Failure;
+use crate::output::{Format, tell};
+use crate::placement::{drain_of, is_live, is_split};
 
-pub async fn remove(endpoints: &[String], dialer: &Dialer, node: u64) -> Result<ChangeResponse, Failure> {
-    let (mut asked, mut status) = leader(endpoints, dialer).await?;
-    let was = role(&status, node);
-    let takes_steps = was.is_some() && status.ranges.is_some_and(|ranges| ranges.split);
-    // The only endpoint may be the member that leaves.
-    let others =
-        status.members.iter().filter(|member| member.node != node && !member.peer_address.is_empty());
-    let endpoints: Vec<_> =
-        endpoints.iter().chain(others.map(|member| &member.peer_address)).cloned().collect();
-    let (mut progress_at, mut fewest, mut unanswered) = (Instant::now(), u32::MAX, false);
-    loop {
-        let answer = asked.client.remove(MemberRequest { planned_on: status.configuration_at, node }).await;
-        let (is_final, failure) = match answer.map(Response::into_inner) {
-            Ok(answer) if answer.error.is_empty() => return Ok(answer),
-            Ok(answer) => (false, Failure::Refused(answer.error)),
-            Err(status) => judge(status),
+const HELP: &str = "\
+If the cluster has been split, the ranges of the member move to other nodes first, which takes as long as copying them. \
+Keep it running until then. Ctrl-C only ends the wait: repeat the command to finish the removal, or call it off with \
+`kvctl admin drain NODE --cancel`.";
+
+#[derive(ClapArgs, Debug)]
+#[command(after_help = HELP)]
+pub struct Remove {
+    /// The node id of the member
+    pub node: u64,
+    /// Its disk is lost for good: remove it at once, and restore its ranges from their other copies. A range that needs
+    /// it for a majority stays unavailable
+    #[arg(long)]
+    gone: bool,
+}
+
+impl Remove {
+    pub async fn run(
+        &self,
+        endpoints: &[String],
+        dialer: &Dialer,
+        format: Format,
+    ) -> Result<ChangeResponse, Failure> {
+        let node = self.node;
+        let (mut asked, mut status) = self.prepare(endpoints, dialer).await?;
+        let was = role(&status, node);
+        let takes_steps = was.is_some() && is_split(&status);
+        // The only endpoint may be the member that leaves.
+        let others =
+            status.members.iter().filter(|member| member.node != node && !member.peer_address.is_empty());
+        let endpoints: Vec<_> =
+            endpoints.iter().chain(others.map(|member| &member.peer_address)).cloned().collect();
+        let (mut emptying, patience) = (Emptying::new(node, format), dialer.timeout.max(PATIENCE));
+        let (mut has_begun, mut is_announced) = (false, format.json);
+        loop {
+            let (is_final, failure) = match self.call(&mut asked, &status).await {
+                Ok(answer) if answer.error.is_empty() => return Ok(answer),
+                Ok(answer) => (false, Failure::Refused(answer.error)),
+                Err(status) => judge(status),
+            };
+            if !takes_steps {
+                return Err(failure);
+            }
+            sleep(PAUSE).await;
+            let found = patiently(patience, async || leader_now(&endpoints, dialer).await).await;
+            (asked, status) = found.map_err(|failure| unfinished(node, failure))?;
+            let (is, is_leaving) = (role(&status, node), drain_of(&status, node).is_some());
+            if is.is_none() && status.configuration_committed {
+                return Ok(ChangeResponse { committed: 1, ..ChangeResponse::default() });
+            }
+            has_begun |= matches!(failure, Failure::Unknown(_)) || is != was || is_leaving && !is_final;
+            if is_final {
+                return Err(if has_begun { unfinished(node, failure) } else { failure });
+            }
+            if is_leaving && !std::mem::replace(&mut is_announced, true) {
+                announce(&status, node);
+            }
+            emptying.look(&status, Instant::now());
+            if let Some(why) = emptying.stall(patience, Instant::now()) {
+                return Err(if has_begun { unfinished(node, format!("{why} ({failure})")) } else { failure });
+            }
+        }
+    }
+
+    /// Finds the leader. A member that still answers it is not gone, and was most likely named by mistake.
+    async fn prepare(
+        &self,
+        endpoints: &[String],
+        dialer: &Dialer,
+    ) -> Result<(Node, NodeStatusResponse), Failure> {
+        let (node, begun) = (self.node, Instant::now());
+        loop {
+            let (asked, status) = leader(endpoints, dialer).await?;
+            if !(self.gone && is_split(&status) && is_live(&status, node)) {
+                return Ok((asked, status));
+            }
+            // It takes the leader a moment to notice a failure.
+            if begun.elapsed() >= dialer.timeout {
+                return Err(Failure::Refused(format!(
+                    "node {node} still answers, so it is not gone: check the id, or remove it without --gone"
+                )));
+            }
+            sleep(PAUSE).await;
+        }
+    }
+
+    async fn call(&self, leader: &mut Node, status: &NodeStatusResponse) -> Result<ChangeResponse, Status> {
+        let (&Self { node, gone }, planned_on) = (self, status.configuration_at);
+        let answer = if gone {
+            let changes = vec![Change { kind: Some(change::Kind::Remove(node)) }];
+            leader.client.change_members(ChangeMembersRequest { planned_on, changes, gone }).await
+        } else {
+            leader.client.remove(MemberRequest { planned_on, node }).await
         };
-        if !takes_steps {
-            return Err(failure);
-        }
-        unanswered |= matches!(failure, Failure::Unknown(_));
-        sleep(PAUSE).await;
-        (asked, status) = leader(&endpoints, dialer).await.map_err(|failure| unfinished(node, &failure))?;
-        let is = role(&status, node);
-        if is.is_none() && status.configuration_committed {
-            return Ok(ChangeResponse { committed: 1, ..ChangeResponse::default() });
-        }
-        let adapting = status.ranges.unwrap_or_default().adapting;
-        if (1..fewest).contains(&adapting) {
-            (progress_at, fewest) = (Instant::now(), adapting);
-        }
-        if is_final || progress_at.elapsed() >= dialer.timeout.max(PATIENCE) {
-            return Err(if unanswered || is != was { unfinished(node, &failure) } else { failure });
-        }
+        answer.map(Response::into_inner)
+    }
+}
+
+fn announce(leader: &NodeStatusResponse, node: u64) {
+    tell(format!(
+        "the ranges of node {node} move away first. Ctrl-C only ends the wait; `kvctl admin drain {node} --cancel` then \
+         calls the removal off"
+    ));
+    if let Some(shortage) = shortage(leader, node) {
+        tell(format!("{shortage}, so ranges will have fewer copies until a node is added"));
     }
 }
 
@@ -65,9 +143,9 @@ fn role(status: &NodeStatusResponse, node: u64) -> Option<MemberRole> {
     status.members.iter().find(|member| member.node == node).map(|member| member.role())
 }
 
-fn unfinished(node: u64, failure: &Failure) -> Failure {
+fn unfinished(node: u64, why: impl Display) -> Failure {
     Failure::Unknown(format!(
-        "the removal of node {node} has not finished, and it may be a learner by now: keep it running, and repeat the \
-         command ({failure})"
+        "the removal of node {node} has not finished, and it may be a learner by now: {why}. Keep it running and repeat \
+         the command, or call the removal off with `kvctl admin drain {node} --cancel`"
     ))
 }

@@ -6,6 +6,7 @@ use time::OffsetDateTime;
 
 use crate::failure::Failure;
 use crate::output::{Format, Object, copied, print, table};
+use crate::placement;
 
 pub fn show(format: Format, endpoint: &str, status: &NodeStatusResponse) -> Result<(), Failure> {
     print(format, object(endpoint, status), || text(endpoint, status))?;
@@ -66,6 +67,9 @@ fn object(endpoint: &str, status: &NodeStatusResponse) -> Object {
         .with("catch_up_stalled", status.catch_up_stalled.clone())
         .with("members", members)
         .with("ranges", status.ranges.map(ranges))
+        .with("placement", status.placement.as_ref().map(placement::object))
+        .with("draining", status.layout.as_ref().map_or_else(Vec::new, |layout| layout.draining.clone()))
+        .with("leaving", status.layout.as_ref().map_or_else(Vec::new, |layout| layout.leaving.clone()))
         .with(
             "certificates",
             Value::from_iter(certificates(status).map(|(kind, certificate)| {
@@ -81,12 +85,11 @@ fn object(endpoint: &str, status: &NodeStatusResponse) -> Object {
 fn ranges(counts: RangeCounts) -> Object {
     Object::default()
         .with("total", counts.total)
+        .with("replicas", counts.replicas)
         .with("led", counts.led)
         .with("resting", counts.resting)
         .with("leaderless", counts.leaderless)
         .with("behind", counts.behind)
-        .with("adapting", counts.adapting)
-        .with("has_all_keys", counts.has_all_keys)
 }
 
 /// Returns the certificates that the node uses, each with its kind.
@@ -151,20 +154,17 @@ fn text(endpoint: &str, status: &NodeStatusResponse) -> String {
             .push(["tls".to_owned(), format!("changed files are not used: {}", certificate_problem(status))]);
     }
     let mut note = |name: &str, text: String| lines.push([name.to_owned(), text]);
-    if let Some(RangeCounts {
-        split: true,
-        total,
-        led,
-        resting,
-        leaderless,
-        behind,
-        adapting,
-        has_all_keys,
-    }) = status.ranges
+    if let Some(RangeCounts { split: true, total, replicas, led, resting, leaderless, behind }) =
+        status.ranges
     {
-        let missing = if has_all_keys { "" } else { "; others are still missing" };
-        let unwell = format!("{leaderless} without a leader, {behind} behind, {adapting} changing members");
-        note("ranges", format!("{total}: {led} led here, {resting} resting, {unwell}{missing}"));
+        let unwell = format!("{leaderless} without a leader, {behind} behind");
+        note(
+            "ranges",
+            format!("{total}, of which {replicas} are here: {led} led, {resting} resting, {unwell}"),
+        );
+    }
+    for [name, text] in status.placement.iter().flat_map(placement::rows) {
+        note(&name, text);
     }
     if status.reserved != 0 {
         note("reserved", format!("node {}", status.reserved));
@@ -176,7 +176,10 @@ fn text(endpoint: &str, status: &NodeStatusResponse) -> String {
     if !status.snapshot_failure.is_empty() {
         note("snapshot error", status.snapshot_failure.clone());
     }
+    let layout = status.layout.clone().unwrap_or_default();
     for (name, nodes, what) in [
+        ("draining", &layout.draining, "takes no ranges"),
+        ("leaving", &layout.leaving, "its removal has not finished"),
         ("clocks", &status.skewed_clocks, "more than a second off"),
         ("disk space", &status.short_of_space, "low, so writes are refused"),
         ("catch-up", &status.catch_up_stalled, "stalled, because the log outgrows the snapshots"),

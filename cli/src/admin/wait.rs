@@ -1,44 +1,20 @@
 //! Waits until a new member has caught up, and shows its progress.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use indicatif::{HumanDuration, ProgressBar, ProgressFinish};
-use proto::admin::v1::NodeStatusResponse;
+use proto::admin::v1::{NodeStatusResponse, RangeCounts};
 use tokio::time::sleep;
 
 use super::call::{Node, leader_now, patiently};
+use super::display::{Display, Progress, Task};
 use crate::channel::Dialer;
 use crate::failure::Failure;
-use crate::output::{Format, copied, progress, tell};
+use crate::output::{Format, copied};
 
 /// The interval between looks at the member, which updates its figures every second.
-const PERIOD: Duration = Duration::from_secs(1);
-/// The interval between lines if there is no progress bar.
-const LINE_PERIOD: Duration = Duration::from_secs(10);
+pub const PERIOD: Duration = Duration::from_secs(1);
 /// How long the member or the leader may be silent: longer than a restart or an election takes.
 pub const PATIENCE: Duration = Duration::from_secs(15);
-
-/// What a member does until it has caught up.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Task {
-    /// Waits for a snapshot, whose size is not known yet.
-    Wait,
-    /// Copies the snapshot. This is measured in bytes.
-    Copy,
-    /// Receives the log, or what was written since the snapshot. This is measured in entries.
-    Follow,
-    /// Gets the ranges of a cluster that has been split. This is measured in ranges.
-    Ranges,
-}
-
-/// How far a member is with its task.
-#[derive(PartialEq, Eq, Debug)]
-struct Progress {
-    task: Task,
-    done: u64,
-    total: u64,
-    text: String,
-}
 
 /// Waits until the member with this node id has caught up. It has been added already, so every error says so.
 pub async fn until_caught_up(
@@ -81,8 +57,8 @@ fn remaining(
         return Err(Failure::Unavailable(what));
     }
     let (done, total) = (member.snapshot_bytes, member.snapshot_expected_bytes);
-    if let Some(ranges) = leader.ranges.filter(|ranges| ranges.split) {
-        return Ok((!seen.caught_up).then(|| of_ranges(ranges.total, member)));
+    if let Some(own) = member.ranges.filter(|own| own.behind > 0) {
+        return Ok(Some(of_ranges(own, member)));
     }
     // With a short log, a leader of version 0.1.0 counts a member as caught up before it has copied the snapshot.
     Ok(if let Some(text) = copied(done, total) {
@@ -103,56 +79,15 @@ fn remaining(
     })
 }
 
-/// Returns how many of the `total` ranges a member has.
-fn of_ranges(total: u32, member: &NodeStatusResponse) -> Progress {
-    let own = member.ranges.filter(|own| own.split).unwrap_or_default();
-    let done = own.total.saturating_sub(own.behind).min(total);
+/// Returns with how many of its ranges a member has caught up.
+fn of_ranges(own: RangeCounts, member: &NodeStatusResponse) -> Progress {
+    let total = own.replicas.max(own.behind);
+    let done = total - own.behind;
     let mut text = format!("{done} of {total} ranges copied");
     if !member.snapshot_failure.is_empty() {
         text += &format!(", the last attempt failed: {}", member.snapshot_failure);
     }
     Progress { task: Task::Ranges, done: done.into(), total: total.into(), text }
-}
-
-/// What the user sees: a progress bar on a terminal, and otherwise a line now and then. Programs see neither.
-struct Display {
-    node: u64,
-    bar: ProgressBar,
-    has_lines: bool,
-    /// The last task, and when a line about it was last due.
-    last: Option<(Task, Instant)>,
-}
-
-impl Display {
-    fn new(node: u64, format: Format) -> Self {
-        let bar = if format.json { ProgressBar::hidden() } else { progress("{prefix} {bar:30} {msg}") };
-        let bar = bar.with_prefix(format!("node {node}")).with_finish(ProgressFinish::AndClear);
-        Self { node, has_lines: !format.json && bar.is_hidden(), bar, last: None }
-    }
-
-    fn show(&mut self, progress: &Progress) {
-        let Progress { task, done, total, text } = progress;
-        self.bar.set_length(*total);
-        self.bar.set_position(*done);
-        let last_line = self.last.filter(|(last, _)| last == task).map(|(_, at)| at);
-        if last_line.is_none() {
-            // What was done before says nothing about the speed.
-            self.bar.reset_eta();
-        }
-        // From the speed of about the last 15 s. It is 0 while that is unknown.
-        let left = self.bar.eta();
-        let text = match left.as_secs() {
-            0 => text.clone(),
-            _ => format!("{text}, {:#} left", HumanDuration(left)),
-        };
-        if last_line.is_none_or(|at| at.elapsed() >= LINE_PERIOD) {
-            self.last = Some((*task, Instant::now()));
-            if self.has_lines {
-                tell(format!("node {}: {text}", self.node));
-            }
-        }
-        self.bar.set_message(text);
-    }
 }
 
 #[cfg(test)]
@@ -208,18 +143,5 @@ mod tests {
         // It may just have been added, or be restarting.
         let silent = remaining(4, &leader(MemberProgress::default()), &copying(1, 2));
         assert!(matches!(silent, Err(Failure::Unavailable(why)) if why.contains("n4:7401")));
-    }
-
-    #[test]
-    fn the_time_left_ignores_what_was_there_from_the_start() {
-        let mut display = Display::new(4, Format { json: true, hex: false });
-        let mut show = |done| {
-            display.show(&Progress { task: Task::Copy, done, total: 1_000, text: "copied".to_owned() });
-            display.bar.message()
-        };
-        assert_eq!(show(500), "copied");
-        std::thread::sleep(Duration::from_millis(100));
-        let text = show(501);
-        assert!(text.starts_with("copied, ") && text.ends_with(" left"), "{text}");
     }
 }

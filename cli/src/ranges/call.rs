@@ -4,12 +4,13 @@ use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
+use proto::admin::v1::NodeStatusResponse;
 use proto::admin::v1::admin_error_detail::Kind;
 use proto::admin::v1::ranges_client::RangesClient;
 use tokio::time::sleep;
 use tonic::{Code, Response, Status};
 
-use crate::admin::call::{PAUSE, detail, refusal};
+use crate::admin::call::{PAUSE, detail, glance_at_leader, leader, refusal};
 use crate::channel::{Channel, Dialer};
 use crate::failure::Failure;
 
@@ -30,6 +31,16 @@ pub struct Nodes<'a> {
 impl<'a> Nodes<'a> {
     pub fn new(endpoints: Vec<String>, dialer: &'a Dialer) -> Self {
         Self { endpoints, dialer, clients: RefCell::default(), turn: Cell::new(0) }
+    }
+
+    /// Returns the status of the cluster's leader. Waits if there is none yet.
+    pub async fn leader(&self) -> Result<NodeStatusResponse, Failure> {
+        Ok(leader(&self.endpoints, self.dialer).await?.1)
+    }
+
+    /// Returns the same, if the leader answers right away.
+    pub async fn glance_at_leader(&self) -> Option<NodeStatusResponse> {
+        glance_at_leader(&self.endpoints, self.dialer).await
     }
 
     /// Makes a call that changes nothing.

@@ -1,8 +1,11 @@
-//! Commands that list and split ranges, and move their leaders.
+//! Commands that list and split ranges, move their leaders, and set their layout.
 
-mod call;
+pub mod call;
+mod layout;
 mod list;
 mod split;
+mod summary;
+mod unpin;
 
 use std::process::ExitCode;
 
@@ -16,11 +19,13 @@ use crate::output::{Format, Object, print};
 use call::Nodes;
 
 const EXAMPLES: &str = "\
-A cluster begins with one range, which has all keys. Each range has a leader of its own, and a copy on every member.
+A cluster begins with one range, which has all keys. Each range has a leader of its own, and copies on some of the members.
 
-  kvctl ranges                       list the ranges
-  kvctl ranges split order/ user/    start a new range at each of these keys; this cannot be undone
-  kvctl ranges transfer 3 2          make node 2 the leader of range 3";
+  kvctl ranges                          list the ranges, where they are, and what moves
+  kvctl ranges split order/ user/       start a new range at each of these keys, and pin it there
+  kvctl ranges unpin user/              allow that range to be merged into the one before it
+  kvctl ranges layout --replication 5   keep five copies of each range
+  kvctl ranges transfer 3 2             make node 2 the leader of range 3";
 
 #[derive(ClapArgs, Debug)]
 #[command(after_help = EXAMPLES)]
@@ -35,8 +40,12 @@ pub struct RangesArgs {
 enum RangesCommand {
     /// List the ranges in the order of their keys; this is the default
     List,
-    /// Start a new range at each key. This cannot be undone, and writes across a split are refused
+    /// Start a new range at each key, and pin it there
     Split(split::Split),
+    /// Allow the ranges that start at these keys to be merged into those before them, once they are small and quiet
+    Unpin(unpin::Unpin),
+    /// Show or change the number of copies, merges, split keys, and the zones and hosts of the members
+    Layout(layout::Layout),
     /// Hand leadership of one range to another voter; the cluster may move it again to keep its balance
     Transfer {
         /// The id of the range
@@ -49,8 +58,10 @@ enum RangesCommand {
 pub async fn run(args: RangesArgs, dialer: &Dialer, format: Format) -> Result<ExitCode, Failure> {
     let nodes = Nodes::new(args.endpoints.list, dialer);
     match args.command.unwrap_or(RangesCommand::List) {
-        RangesCommand::List => list::show(&list::fetch(&nodes).await?, format)?,
+        RangesCommand::List => list::run(&nodes, format).await?,
         RangesCommand::Split(split) => split.run(&nodes, format).await?,
+        RangesCommand::Unpin(unpin) => unpin.run(&nodes, format).await?,
+        RangesCommand::Layout(layout) => layout.run(&nodes, format).await?,
         RangesCommand::Transfer { range, node } => {
             // If no node can be reached, this fails with the certainty that nothing was changed.
             let probe = ListRangesRequest { limit: 1, ..ListRangesRequest::default() };

@@ -21,8 +21,8 @@ use crate::output::{Format, Object, print, progress, tell};
 const CONCURRENCY: usize = 32;
 
 const HELP: &str = "\
-A split cannot be undone. Reads and writes work across it, but a write with keys on both sides takes two rounds of \
-replication instead of one.
+Reads and writes work across a split, but a write with keys on both sides takes two rounds of replication instead of \
+one. The split stays until `kvctl ranges unpin` allows a merge.
 
 The keys need not exist. The command is safe to repeat, and --timeout applies to each key.";
 
@@ -40,7 +40,9 @@ pub struct Split {
 impl Split {
     pub async fn run(self, nodes: &Nodes<'_>, format: Format) -> Result<(), Failure> {
         let mut keys = self.keys(format)?;
-        let existing = fetch(nodes).await?.iter().filter(|range| keys.remove(&range.start)).count();
+        // A range that the cluster has cut at one of the keys still has to be pinned.
+        let pinned = fetch(nodes).await?.into_iter().filter(|range| range.pinned);
+        let existing = pinned.filter(|range| keys.remove(&range.start)).count();
         let keys = Vec::from_iter(keys);
         let progress = progress("{bar:30} {human_pos} of {human_len} splits, {eta} left");
         let progress = progress.with_finish(ProgressFinish::AndClear);
@@ -65,16 +67,22 @@ impl Split {
     }
 
     fn keys(self, format: Format) -> Result<BTreeSet<Bytes>, Failure> {
-        let key = |text: &str| match parse(text, format.hex)? {
-            key if matches!(*key, [] | [0]) => {
-                Err(Failure::Usage(format!("cannot split at {}: no key is below it", quoted(&key, false))))
-            }
-            key => Ok(key),
-        };
+        let key = |text: &str| split_key(text, format);
         match &self.file {
             Some(file) => text(file)?.lines().filter(|line| !line.is_empty()).map(key).collect(),
             None => self.keys.iter().map(String::as_str).map(key).collect(),
         }
+    }
+}
+
+/// Parses a key at which one range can end and another begin.
+pub fn split_key(text: &str, format: Format) -> Result<Bytes, Failure> {
+    match parse(text, format.hex)? {
+        key if matches!(*key, [] | [0]) => Err(Failure::Usage(format!(
+            "there can be no split at {}: no key is below it",
+            quoted(&key, false)
+        ))),
+        key => Ok(key),
     }
 }
 

@@ -3,9 +3,17 @@ use testing::{Cluster, NodeProcess, Options, wait_until};
 
 use crate::{kvctl, kvctl_with};
 
-fn ranges(nodes: &[NodeProcess]) -> Vec<Value> {
+/// Returns the listed ranges, without the summary.
+pub fn ranges(nodes: &[NodeProcess]) -> Vec<Value> {
     let listed = kvctl(nodes, &["ranges", "-o", "json"]);
-    listed.success().lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+    let objects = listed.success().lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
+    objects.filter(|object| object.get("range").is_some()).collect()
+}
+
+/// Waits until this many ranges are listed, and returns them.
+pub async fn listed(nodes: &[NodeProcess], count: usize) -> Vec<Value> {
+    wait_until("the ranges are listed", async || Some(ranges(nodes)).filter(|ranges| ranges.len() == count))
+        .await
 }
 
 #[tokio::test]
@@ -22,16 +30,18 @@ async fn ranges_are_split_and_listed() {
     let split = kvctl(nodes, &["ranges", "split", "m", "\x1b[2J\" ", "m"]);
     assert_eq!(split.success(), "splits: 2 made, 0 existed already\n");
     assert_eq!(split.errors, "");
+    listed(nodes, 3).await;
     let again = kvctl(nodes, &["ranges", "split", "--hex", "6d", "ff", "-o", "json"]);
     assert_eq!((again.json("made"), again.json("existing")), (1.into(), 1.into()));
-    let table = kvctl(nodes, &["ranges", "list"]);
-    assert!(table.success().contains(r#""\x1b[2J\" "  "m""#) && table.errors.is_empty(), "{}", table.text());
-    assert_eq!(ranges(nodes)[3]["start_hex"], "ff");
+    let complete = async || Some(kvctl(nodes, &["ranges", "list"])).filter(|table| table.errors.is_empty());
+    let table = wait_until("the leader has a plan", complete).await;
+    assert!(table.success().contains(r#""\x1b[2J\" "  "m""#), "{}", table.text());
+    assert_eq!(listed(nodes, 4).await[3]["start_hex"], "ff");
 
     // This is more than one page of the list.
     let keys: Vec<_> = (0..300).map(|number| format!("n{number:03}")).collect();
     kvctl_with(nodes, &["ranges", "split", "--file", "-"], keys.join("\r\n").as_bytes()).success();
-    assert!(ranges(nodes)[3..303].iter().map(|range| range["start"].as_str().unwrap()).eq(&keys));
+    assert!(listed(nodes, 304).await[3..303].iter().map(|range| range["start"].as_str().unwrap()).eq(&keys));
     let counted = async || kvctl(nodes, &["status"]).text().contains("ranges   304\n").then_some(());
     wait_until("the status counts the ranges", counted).await;
     assert_eq!(kvctl(nodes, &["admin", "status", "-o", "json"]).json("ranges")["total"], 304);
@@ -77,7 +87,7 @@ async fn leaders_and_members_of_ranges_are_changed() {
     assert_eq!(kvctl(follower, &["ranges", "transfer", "999", "--timeout", "1s"]).code, 6);
 
     kvctl(follower, &["admin", "add", &new, "--wait"]).success();
-    assert_eq!(ranges(only(4)).len(), 3);
+    listed(only(4), 3).await;
     let promoted = async || (kvctl(follower, &["admin", "promote", "4"]).code == 0).then_some(());
     wait_until("node 4 is a voter", promoted).await;
     // One command is enough, even to remove the leader through itself.

@@ -302,7 +302,7 @@ impl Cluster for Node {
         _: Request<GetProgressRequest>,
     ) -> Result<Response<GetProgressResponse>, Status> {
         let ranges = self.routes.lock().unwrap().routes.len() as u32;
-        Ok(Response::new(GetProgressResponse { ranges, ..GetProgressResponse::default() }))
+        Ok(Response::new(GetProgressResponse { ranges, split: ranges > 1, ..GetProgressResponse::default() }))
     }
 
     async fn get_cluster(

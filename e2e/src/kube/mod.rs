@@ -9,6 +9,7 @@ mod kv_cluster;
 mod load_pod;
 mod local;
 mod namespace;
+mod placement;
 mod scene;
 mod usage;
 
@@ -20,5 +21,6 @@ pub use kv_cluster::KvCluster;
 pub use load_pod::LoadPod;
 pub use local::{LocalKube, Stopped};
 pub use namespace::Namespace;
+pub use placement::{Placement, Range, Share, Summary};
 pub use scene::{Ended, scene};
 pub use usage::Usage;

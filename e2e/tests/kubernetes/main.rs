@@ -12,6 +12,7 @@ mod maintenance;
 mod measure;
 mod operator;
 mod outages;
+mod placement;
 mod ranges;
 mod security;
 mod short;

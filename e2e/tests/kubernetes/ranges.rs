@@ -29,9 +29,12 @@ async fn a_released_cluster_is_upgraded_split_scaled_and_repaired_under_load() {
         let reached = async |step: &str, voters: u32, ranges: u32| -> Ended {
             cluster.wait("condition=Ready", 300).await?;
             println!("{step} after {} s", begun.elapsed().as_secs());
-            let counts = [("total", ranges), ("leaderless", 0), ("shortOfCopies", 0), ("adapting", 0)];
+            let mut counts = vec![("total", ranges), ("leaderless", 0)];
+            if ranges > 1 {
+                counts.extend([("replication", voters), ("shortOfCopies", 0), ("moving", 0)]);
+            }
             for (field, count) in counts {
-                cluster.wait(&format!("jsonpath={{.status.ranges.{field}}}={count}"), 60).await?;
+                cluster.wait(&format!("jsonpath={{.status.ranges.{field}}}={count}"), 300).await?;
             }
             assert_eq!(cluster.get().await?["status"]["voters"], voters, "{step}");
             Ok(load.more(300).await?)

@@ -93,7 +93,7 @@ pub fn refused(
         AdminError::NoReplica { .. } => not_leader(message, None, address),
         AdminError::BecomingMember | AdminError::RangesBehind { .. } => not_now(message),
         AdminError::Member { .. }
-        | AdminError::Follows { .. }
+        | AdminError::Placed { .. }
         | AdminError::Begun { .. }
         | AdminError::OtherDisk { .. }
         | AdminError::Removed { .. } => impossible(message),

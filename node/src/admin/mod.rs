@@ -4,7 +4,9 @@ mod ask;
 mod beginning;
 mod damaged;
 mod errors;
+mod layout;
 mod newcomer;
+mod placement;
 mod ranges;
 mod removal;
 mod security;
@@ -72,10 +74,14 @@ impl AdminService {
         &self,
         planned_on: Option<pb::LogPosition>,
         changes: Vec<Change>,
+        gone: bool,
     ) -> Result<(raft::ChangeResult, pb::ChangeResponse), Status> {
-        tracing::info!(?changes, ?planned_on, "membership change requested");
+        tracing::info!(?changes, ?planned_on, gone, "membership change requested");
         let planned_on = status::read_position(planned_on);
-        let request = AdminRequest::Change { range: FIRST_RANGE, planned_on, changes };
+        let request = match gone {
+            true => AdminRequest::ChangeWithGone { planned_on, changes },
+            false => AdminRequest::Change { range: FIRST_RANGE, planned_on, changes },
+        };
         let AdminReply::Changed(result) = self.call(request).await? else {
             return Err(Status::internal("the store returned the wrong kind of answer"));
         };
@@ -94,7 +100,7 @@ impl AdminService {
         planned_on: Option<pb::LogPosition>,
         change: Change,
     ) -> Result<(raft::ChangeResult, pb::ChangeResponse), Status> {
-        let (result, response) = self.change(planned_on, vec![change]).await?;
+        let (result, response) = self.change(planned_on, vec![change], false).await?;
         match result.error {
             Some(error) => {
                 let silent = self.replica().await?.as_ref().map(status::silent);
@@ -140,16 +146,21 @@ fn change_of(change: pb::Change) -> Result<Change, Status> {
 impl Admin for AdminService {
     async fn node_status(
         &self,
-        request: Request<pb::NodeStatusRequest>,
+        mut request: Request<pb::NodeStatusRequest>,
     ) -> Result<Response<pb::NodeStatusResponse>, Status> {
-        Call::message(request)?;
+        let call = Call::of(request.extensions_mut())?;
         // Read before the status: if a cluster was started in between, the status already shows its id.
         let begins = self.beginning.cluster_id();
         let status = self.handle.status().await.ok_or_else(stopping)?;
         let readiness = self.readiness.borrow().clone();
         let snapshots = self.handle.snapshots();
         let snapshots = snapshots.borrow();
-        Ok(Response::new(status::response(&status, &readiness, &self.addresses, begins, &snapshots)))
+        let mut response = status::response(&status, &readiness, &self.addresses, begins, &snapshots);
+        // A member may still ask after its removal, and split keys are as secret as any other key.
+        if let Some(layout) = response.layout.as_mut().filter(|_| call.is_by_member()) {
+            layout.split_keys.clear();
+        }
+        Ok(Response::new(response))
     }
 
     async fn bootstrap(
@@ -224,9 +235,9 @@ impl Admin for AdminService {
         &self,
         request: Request<pb::ChangeMembersRequest>,
     ) -> Result<Response<pb::ChangeResponse>, Status> {
-        let pb::ChangeMembersRequest { planned_on, changes } = Call::message(request)?;
+        let pb::ChangeMembersRequest { planned_on, changes, gone } = Call::message(request)?;
         let changes = changes.into_iter().map(change_of).collect::<Result<Vec<_>, _>>()?;
-        let (_, response) = self.change(planned_on, changes).await?;
+        let (_, response) = self.change(planned_on, changes, gone).await?;
         Ok(Response::new(response))
     }
 

@@ -4,12 +4,13 @@ use proto::admin::v1 as pb;
 use proto::admin::v1::ranges_server::Ranges;
 use raft::{NodeId, RangeId};
 use store::key::user_span;
-use store::replica::ReplicaStatus;
+use store::layout::{Drain, LayoutChange};
 use store::request::{self, RequestError};
+use store::store::{FIRST_RANGE, Listed};
 use tokio::task::spawn_blocking;
 use tonic::{Request, Response, Status};
 
-use super::{errors, stopping, transfer};
+use super::{errors, layout, member, stopping, transfer};
 use crate::guard::Call;
 use crate::store_loop::{Handle, RequestSender, shown_start};
 use crate::transport::AddressBook;
@@ -26,15 +27,17 @@ pub struct RangesService {
 }
 
 impl RangesService {
-    async fn disk_bytes(&self, page: &[ReplicaStatus]) -> Option<Vec<u64>> {
-        let engine = self.handle.engine()?.clone();
-        let spans: Vec<_> =
-            page.iter().map(|of| user_span(&of.descriptor.start, &of.descriptor.end)).collect();
+    async fn disk_bytes(&self, range: &Listed) -> Option<u64> {
+        let (engine, span) = (self.handle.engine()?.clone(), user_span(&range.start, &range.end));
         // The thread of this task carries heartbeats, and must not wait for a disk.
-        spawn_blocking(move || engine.disk_bytes(&spans)).await.ok()
+        spawn_blocking(move || engine.disk_bytes(&[span])).await.ok()?.pop()
     }
 
-    fn not_split(&self, error: &RequestError) -> Status {
+    async fn call(&self, request: request::Request) -> Result<(), Status> {
+        self.requests.call(request).await.map(drop).map_err(|error| self.refused(&error))
+    }
+
+    fn refused(&self, error: &RequestError) -> Status {
         let message = error.to_string();
         match error {
             RequestError::NotLeader { leader } => {
@@ -43,7 +46,7 @@ impl RangesService {
             RequestError::NeedsUpgrade { .. } => errors::needs_upgrade(message),
             RequestError::Invalid { .. } | RequestError::TooLarge { .. } => errors::invalid(message),
             RequestError::Removed => errors::impossible(message),
-            RequestError::OutcomeUnknown => errors::unknown("the range may have been split: repeat the call"),
+            RequestError::OutcomeUnknown => errors::unknown("the change may have been made: repeat the call"),
             _ => errors::not_now(message),
         }
     }
@@ -59,9 +62,14 @@ impl Ranges for RangesService {
         if self.handle.summary().borrow().removed {
             return Err(errors::impossible(RequestError::Removed.to_string()));
         }
-        let (page, resume) = self.handle.ranges(start, limit as usize).await.ok_or_else(stopping)?;
-        let sizes = self.disk_bytes(&page).await.ok_or_else(stopping)?;
-        let ranges = page.iter().zip(sizes).map(|(replica, bytes)| describe(replica, bytes)).collect();
+        let (mut page, resume) = self.handle.ranges(start, limit as usize).await.ok_or_else(stopping)?;
+        // Until the first split, there is no directory that would have the size.
+        if let [only] = &mut page[..]
+            && only.range == FIRST_RANGE
+        {
+            only.bytes = self.disk_bytes(only).await.ok_or_else(stopping)?;
+        }
+        let ranges = page.iter().map(describe).collect();
         Ok(Response::new(pb::ListRangesResponse { ranges, resume }))
     }
 
@@ -73,9 +81,22 @@ impl Ranges for RangesService {
         if key.is_empty() {
             return Err(errors::invalid("key is empty: set the first key of the new range"));
         }
-        self.requests.call(request::Request::Split { key }).await.map_err(|error| self.not_split(&error))?;
+        self.call(request::Request::Split { key }).await?;
         tracing::info!("a range was split");
         Ok(Response::new(pb::SplitRangeResponse {}))
+    }
+
+    async fn unpin_range(
+        &self,
+        request: Request<pb::UnpinRangeRequest>,
+    ) -> Result<Response<pb::UnpinRangeResponse>, Status> {
+        let pb::UnpinRangeRequest { key } = Call::message(request)?;
+        if key.is_empty() {
+            return Err(errors::invalid("key is empty: set the first key of the range"));
+        }
+        self.call(request::Request::Unpin { key }).await?;
+        tracing::info!("a range was unpinned");
+        Ok(Response::new(pb::UnpinRangeResponse {}))
     }
 
     async fn transfer_range(
@@ -86,22 +107,45 @@ impl Ranges for RangesService {
         let to = transfer::start(&self.handle, &self.book, RangeId(range), to).await?;
         Ok(Response::new(pb::TransferRangeResponse { to: to.0 }))
     }
+
+    async fn set_layout(
+        &self,
+        request: Request<pb::SetLayoutRequest>,
+    ) -> Result<Response<pb::SetLayoutResponse>, Status> {
+        let request = Call::message(request)?;
+        let (replication, merges) = (request.replication, request.merges);
+        self.call(request::Request::ChangeLayout(layout::change(request)?)).await?;
+        tracing::info!(replication, merges, "the layout was set");
+        Ok(Response::new(pb::SetLayoutResponse {}))
+    }
+
+    async fn drain_node(
+        &self,
+        request: Request<pb::DrainNodeRequest>,
+    ) -> Result<Response<pb::DrainNodeResponse>, Status> {
+        let pb::DrainNodeRequest { node, cancel } = Call::message(request)?;
+        let change = LayoutChange::Drain(member(node)?, (!cancel).then_some(Drain::Draining));
+        self.call(request::Request::ChangeLayout(change)).await?;
+        tracing::info!(node, "a drain was {}", if cancel { "called off" } else { "ordered" });
+        Ok(Response::new(pb::DrainNodeResponse {}))
+    }
 }
 
-fn describe(replica: &ReplicaStatus, approximate_bytes: u64) -> pb::Range {
-    let ReplicaStatus { raft, descriptor, .. } = replica;
-    let members = raft.configuration.members.keys().map(|node| node.0);
-    let (voters, learners) = members.partition(|node| raft.configuration.is_voter(NodeId(*node)));
+fn describe(listed: &Listed) -> pb::Range {
+    let ids = |nodes: &[NodeId]| nodes.iter().map(|node| node.0).collect();
+    let replica = listed.replica.as_ref();
     pb::Range {
-        id: replica.range.0,
-        start: descriptor.start.slice_ref(shown_start(&descriptor.start)),
-        end: descriptor.end.clone(),
-        leader: raft.leader.map_or(0, |leader| leader.0),
-        voters,
-        learners,
-        resting: replica.is_resting,
-        approximate_bytes,
-        term: raft.term.0,
-        applied_index: replica.applied.position.index.0,
+        id: listed.range.0,
+        start: listed.start.slice_ref(shown_start(&listed.start)),
+        end: listed.end.clone(),
+        leader: listed.leader.map_or(0, |leader| leader.0),
+        voters: ids(&listed.voters),
+        learners: ids(&listed.learners),
+        resting: replica.is_some_and(|replica| replica.is_resting),
+        approximate_bytes: listed.bytes,
+        term: listed.term.0,
+        applied_index: replica.map_or(0, |replica| replica.applied.position.index.0),
+        pinned: listed.is_pinned,
+        requests_per_second: listed.load,
     }
 }

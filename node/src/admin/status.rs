@@ -1,13 +1,14 @@
 //! Converts the status of a node to its protobuf type.
 
 use proto::admin::v1::{
-    FirstVoter, LogPosition, Member, MemberProgress, MemberRole, NodeState, NodeStatusResponse, RangeCounts,
+    FirstVoter, LogPosition, Member, MemberProgress, MemberRole, NodeState, NodeStatusResponse,
 };
 use raft::{Configuration, DiskId, FollowerState, FollowerStatus, LogIndex, NodeId, RoleKind};
 use store::replica::ReplicaStatus;
 use store::store::NodeStatus;
 
 use super::errors::position;
+use super::{layout, placement};
 use crate::health::{OVERRULED, Readiness};
 use crate::hex;
 use crate::process::Termination;
@@ -43,7 +44,9 @@ pub fn response(
         first_voters: status.first_voters.iter().flatten().map(first_voter).collect(),
         removed: status.removed,
         begins,
-        ranges: Some(counts(status.ranges)),
+        ranges: Some(placement::counts(status.ranges)),
+        layout: status.layout.as_ref().map(layout::describe),
+        placement: status.placement.as_deref().map(placement::describe),
         security: Some(addresses.guard().status(&addresses.guard().gate())),
         ..NodeStatusResponse::default()
     };
@@ -57,20 +60,6 @@ pub fn response(
     let arrived = arrived.unwrap_or_default();
     (response.snapshot_bytes, response.snapshot_expected_bytes) = (arrived.bytes, arrived.expected);
     response
-}
-
-fn counts(ranges: store::store::RangeCounts) -> RangeCounts {
-    let count = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
-    RangeCounts {
-        split: ranges.is_split,
-        total: count(ranges.total),
-        led: count(ranges.led),
-        resting: count(ranges.resting),
-        leaderless: count(ranges.leaderless),
-        behind: count(ranges.behind),
-        adapting: count(ranges.adapting),
-        has_all_keys: ranges.has_all_keys,
-    }
 }
 
 fn first_voter((node, disk): (&NodeId, &DiskId)) -> FirstVoter {

@@ -1,5 +1,7 @@
 //! Hands over the leadership of a range on command.
 
+use std::sync::Arc;
+
 use raft::{NodeId, RangeId, RoleKind};
 use store::store::{AdminRequest, FIRST_RANGE};
 use tonic::Status;
@@ -16,11 +18,7 @@ pub(super) async fn start(
     to: u64,
 ) -> Result<NodeId, Status> {
     let to = match handle.replica(range).await {
-        None if range != FIRST_RANGE => {
-            return Err(errors::impossible(format!(
-                "this node has no range {range}: list the ranges to see their ids"
-            )));
-        }
+        None if range != FIRST_RANGE => return Err(elsewhere(handle, book, range)),
         Some(replica) if to == 0 && replica.raft.role == RoleKind::Leader => most_caught_up(&replica)
             .ok_or_else(|| errors::not_now("there is no other voter that could take over leadership"))?,
         // If this node does not lead, the store returns an error that names the leader.
@@ -32,4 +30,18 @@ pub(super) async fn start(
     })?;
     tracing::info!(range = range.0, to = to.0, "handing over leadership");
     Ok(to)
+}
+
+/// Returns the error for a range that has no replica on this node.
+fn elsewhere(handle: &Handle, book: &AddressBook, range: RangeId) -> Status {
+    let routes = Arc::clone(&handle.summary().borrow().routes);
+    match routes.all().iter().find(|route| route.range == range) {
+        Some(route) => {
+            let message = format!("this node has no replica of range {range}: ask its leader");
+            errors::not_leader(message, route.leader, |node| book.peer(node))
+        }
+        None => {
+            errors::impossible(format!("the cluster has no range {range}: list the ranges to see their ids"))
+        }
+    }
 }

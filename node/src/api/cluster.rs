@@ -86,7 +86,9 @@ impl Cluster for ClusterService {
             snapshot_expected_bytes: arrived.expected,
             ranges: count(ranges.total),
             leaderless_ranges: count(ranges.leaderless),
-            ranges_behind: count(ranges.behind).max((ranges.is_split && !ranges.has_all_keys).into()),
+            ranges_behind: count(ranges.behind),
+            replicas: count(ranges.replicas),
+            split: ranges.is_split,
         }))
     }
 

@@ -19,7 +19,7 @@ const HEAD: usize = 64;
 const MIN_RETENTION: Duration = Duration::from_secs(60);
 /// If this were shorter than a write takes on a slow disk, every write would be refused.
 const MIN_WRITE_WAIT: Duration = Duration::from_millis(10);
-/// A forgotten unit would otherwise cause thousands of splits, which cannot be undone.
+/// A forgotten unit would otherwise cause thousands of splits.
 const MIN_SPLIT_BYTES: usize = 1 << 20;
 
 impl Effective {
@@ -118,6 +118,7 @@ impl Effective {
             ("session_writes", config.session_writes),
             ("streams_per_connection", usize::try_from(config.streams_per_connection).unwrap_or(usize::MAX)),
             ("log_bytes", config.log_bytes.0),
+            ("transfers", config.transfers),
             ("snapshot_bytes_per_second", config.snapshot_bytes_per_second.map_or(1, |limit| limit.0)),
         ];
         if let Some((name, _)) = counts.into_iter().find(|(_, value)| *value == 0) {
@@ -159,6 +160,13 @@ impl Effective {
         }
         if (1..MIN_SPLIT_BYTES).contains(&config.split_bytes.0) {
             return self.wrong("split_bytes", "it must be at least 1MiB, or 0 to turn splits by size off");
+        }
+        if config.replace_after.is_zero() {
+            return self.wrong("replace_after", "it must be above zero, and should outlast a restart");
+        }
+        if config.merge_after.is_zero() {
+            let right = "it must be above zero; `kvctl ranges layout --merges off` turns merges off";
+            return self.wrong("merge_after", right);
         }
         if config.log_tail_bytes > config.log_bytes {
             return self.wrong("log_tail_bytes", "it must be at most log_bytes");

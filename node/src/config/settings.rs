@@ -159,6 +159,12 @@ settings! {
     /// From this many ranges on, their leaders are spread over the voters. Fewer are led by one node, unless it is short
     /// of CPU time.
     spread_ranges: usize = 32;
+    /// Small, quiet neighbours are merged once they have been so for this long, unless the layout turns merges off.
+    merge_after: Duration = Duration::from_secs(600);
+    /// The replicas of a member that has been silent for this long are replaced on other nodes. It stays a member.
+    replace_after: Duration = Duration::from_secs(300);
+    /// Maximum number of ranges that move to one node at the same time.
+    transfers: usize = 4;
 
     /// How long old versions can be read after they were replaced. At least 1m.
     retention: Duration = Duration::from_secs(600);

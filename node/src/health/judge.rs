@@ -54,7 +54,7 @@ pub struct Judge {
     was_ready: bool,
     /// When the leader was lost, if none is known.
     leaderless: Option<Instant>,
-    /// Since when some range with keys has had no known leader.
+    /// Since when some range in which this node votes has had no known leader.
     ranges_leaderless: Option<Instant>,
     caught_up: bool,
     /// Since when the node's distance to the leader contradicts `caught_up`.
@@ -127,8 +127,9 @@ impl Judge {
         Readiness { ready: true, reason: "ready", message: String::new() }
     }
 
-    /// Returns whether the node is near its leaders in all ranges, or far behind in the first range or in most others.
-    /// `None` in between: it forwards the requests for a few ranges that lag, as new ones do on all followers at once.
+    /// Returns whether the node is near its leaders in all ranges, or far behind in the first range or in most of its
+    /// others. `None` in between: it forwards the requests for a few ranges that lag, as new ones do on all followers at
+    /// once. Only ranges in which it votes can be behind, so those that move here do not count.
     fn is_near(&mut self, summary: &Summary, now: Instant) -> Option<bool> {
         let ranges = summary.ranges;
         if !ranges.is_split || summary.caught_up == Some(false) {
@@ -139,8 +140,8 @@ impl Judge {
         self.ranges_leaderless = self.ranges_leaderless.or(Some(now)).filter(|_| ranges.leaderless > 0);
         let awaits_leaders = self.ranges_leaderless.is_some_and(|since| now < since + PATIENCE);
         match ranges.behind.saturating_sub(ranges.leaderless) {
-            0 if ranges.has_all_keys && !awaits_leaders => summary.caught_up,
-            behind => (behind > ranges.total / 2).then_some(false),
+            0 if !awaits_leaders => summary.caught_up,
+            behind => (behind > ranges.replicas / 2).then_some(false),
         }
     }
 
@@ -225,8 +226,8 @@ mod tests {
     fn of_ten_ranges(behind: usize, leaderless: usize) -> Summary {
         let ranges = RangeCounts {
             is_split: true,
-            has_all_keys: true,
-            total: 10,
+            total: 100,
+            replicas: 10,
             behind,
             leaderless,
             ..RangeCounts::default()
@@ -235,10 +236,14 @@ mod tests {
     }
 
     #[test]
-    fn a_node_becomes_ready_with_all_ranges_and_stays_so_with_most() {
-        let mut with_hole = of_ten_ranges(0, 0);
-        with_hole.ranges.has_all_keys = false;
-        assert_eq!(reason(&with_hole), "catching_up");
+    fn a_node_without_replicas_is_ready() {
+        let mut empty = of_ten_ranges(0, 0);
+        empty.ranges.replicas = 0;
+        assert_eq!(reason(&empty), "ready");
+    }
+
+    #[test]
+    fn a_node_becomes_ready_with_all_its_ranges_and_stays_so_with_most() {
         let (mut judge, begin) = (Judge::new(WINDOW), Instant::now());
         let steps = [(1, false), (0, true), (5, true), (5, true), (6, true), (6, false), (1, false)];
         for (turn, (behind, ready)) in (0..).zip(steps) {

@@ -27,7 +27,7 @@ use crate::net::Rooms;
 use crate::store_loop::Handle;
 use crate::transport::TransportCounters;
 use page::{Labels, Page};
-use replica::Sums;
+use replica::{Sums, Totals};
 
 const PREFIX: &str = "kvcluster";
 /// Sums over ranges that take longer are left out, so that an overloaded node still shows its other metrics.
@@ -38,6 +38,8 @@ const SUMS_TIMEOUT: Duration = Duration::from_secs(2);
 pub struct Scrape {
     /// Set once the node is running.
     sources: Mutex<Option<Sources>>,
+    /// Locked while the ranges are read, so that counters are seen in order.
+    totals: tokio::sync::Mutex<Totals>,
 }
 
 /// The parts of a running node that have metrics.
@@ -77,7 +79,8 @@ impl Scrape {
         };
         let sums = match (&sources, &status) {
             (Some(sources), Some(status)) if status.ranges.is_split => {
-                timeout(SUMS_TIMEOUT, Sums::gather(&sources.handle)).await.ok().flatten()
+                let gather = async { self.totals.lock().await.gather(&sources.handle).await };
+                timeout(SUMS_TIMEOUT, gather).await.ok().flatten()
             }
             _ => None,
         };

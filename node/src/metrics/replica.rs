@@ -1,9 +1,10 @@
 //! Metrics of the replicas on a node: those of the first range, and sums over the others.
 
+use std::collections::HashMap;
 use std::fmt;
 
 use bytes::Bytes;
-use raft::{Counters, FollowerState, RoleKind};
+use raft::{Counters, FollowerState, RangeId, RoleKind};
 use store::replica::ReplicaStatus;
 
 use super::page::{Labels, Page};
@@ -91,28 +92,51 @@ const AMOUNTS: [Level; 8] = [
     ("transaction_records", "Records of commits whose locks may not be resolved yet", |of| of.commits as f64),
 ];
 
-/// The sums over all ranges with keys.
-#[derive(Default)]
+/// The values of the counters, in the order of `EVENTS`.
+type Events = [u64; EVENTS.len()];
+
+/// The sums over this node's replicas of ranges with keys.
 pub(super) struct Sums {
-    events: [u64; EVENTS.len()],
+    events: Events,
     amounts: [f64; AMOUNTS.len()],
 }
 
-impl Sums {
+/// Adds up counters so that the sums do not fall when a replica leaves. Prometheus would take that for a restart, and
+/// count all earlier events again.
+#[derive(Default)]
+pub(super) struct Totals {
+    sums: Events,
+    /// What each replica had counted when it was last seen.
+    seen: HashMap<RangeId, Events>,
+}
+
+impl Totals {
     /// Asks the store for one page of ranges at a time, so that it can serve requests in between.
-    pub(super) async fn gather(handle: &Handle) -> Option<Self> {
-        let (mut sums, mut next) = (Self::default(), Some(Bytes::new()));
+    pub(super) async fn gather(&mut self, handle: &Handle) -> Option<Sums> {
+        let (mut seen, mut amounts, mut next) = (HashMap::new(), [0.0; AMOUNTS.len()], Some(Bytes::new()));
         while let Some(from) = next {
-            let (replicas, resume) = handle.ranges(from, 0).await?;
-            for (sum, (.., value)) in sums.events.iter_mut().zip(EVENTS) {
-                *sum += replicas.iter().map(|replica| value(&replica.counters)).sum::<u64>();
-            }
-            for (sum, (.., value)) in sums.amounts.iter_mut().zip(AMOUNTS) {
-                *sum += replicas.iter().map(value).sum::<f64>();
+            let (page, resume) = handle.ranges(from, 0).await?;
+            for replica in page.iter().filter_map(|listed| listed.replica.as_ref()) {
+                // After a merge, a page may begin with the range that ended the one before.
+                if seen.insert(replica.range, EVENTS.map(|(.., value)| value(&replica.counters))).is_none() {
+                    amounts.iter_mut().zip(AMOUNTS).for_each(|(sum, (.., value))| *sum += value(replica));
+                }
             }
             next = resume;
         }
-        Some(sums)
+        Some(Sums { events: self.advance(seen), amounts })
+    }
+
+    fn advance(&mut self, seen: HashMap<RangeId, Events>) -> Events {
+        for (range, events) in &seen {
+            let before = self.seen.get(range).copied().unwrap_or_default();
+            for ((sum, now), before) in self.sums.iter_mut().zip(events).zip(before) {
+                // A range that has left and come back counts from 0 again.
+                *sum += now.checked_sub(before).unwrap_or(*now);
+            }
+        }
+        self.seen = seen;
+        self.sums
     }
 }
 
@@ -173,4 +197,21 @@ fn write_peers(page: &mut Page<'_>, first: &ReplicaStatus) -> fmt::Result {
         "1 if a follower is being sent a snapshot, on the leader",
         snapshots,
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn sums_keep_the_events_of_replicas_that_have_left() {
+        let mut totals = Totals::default();
+        let mut sum = |counted: &[(u64, u64)]| {
+            let seen = counted.iter().map(|(range, count)| (RangeId(*range), [*count; EVENTS.len()]));
+            totals.advance(seen.collect())[0]
+        };
+        assert_eq!(sum(&[(2, 5), (3, 7)]), 12);
+        assert_eq!(sum(&[(2, 6)]), 13);
+        assert_eq!(sum(&[(2, 1), (3, 2)]), 16, "both are new replicas");
+    }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::join;
 use raft::{NodeId, RoleKind};
-use store::store::{AdminRequest, FIRST_RANGE};
+use store::store::{AdminRequest, FIRST_RANGE, NodeStatus};
 use tokio::time::timeout;
 
 use super::Node;
@@ -53,18 +53,26 @@ impl Node {
     }
 }
 
-/// Hands over all ranges but the first. Returns when this node leads none of them, or if there is no other voter.
+/// Hands over all ranges but the first. Returns when this node leads none of them, or if they have no other voter.
 async fn resign(handle: &Handle) {
     let mut summary = handle.summary();
     if handle.admin(AdminRequest::Resign).await.is_err() {
         return;
     }
     while let Some(status) = handle.status().await
-        && let Some(first) = status.first
         && status.ranges.led > 0
-        && first.raft.configuration.voters().any(|voter| voter != first.raft.node)
+        && has_other_copies(&status)
     {
         let _ = timeout(AGAIN, summary.changed()).await;
+    }
+}
+
+fn has_other_copies(status: &NodeStatus) -> bool {
+    let Some(first) = &status.first else { return false };
+    let members = &first.raft.configuration;
+    match status.layout.as_ref().and_then(|layout| layout.replication) {
+        Some(copies) => copies > 1 && members.members.len() > 1,
+        None => members.voters().any(|voter| voter != first.raft.node),
     }
 }
 

@@ -7,7 +7,7 @@ use raft::{Header, NodeId, RangeId};
 use store::range::Policy;
 use store::replica::ReplicaStatus;
 use store::snapshot::{ChunkContent, ChunkReply, ChunkRequest};
-use store::store::{AdminError, AdminReply, AdminRequest, NodeEnvelope, NodeStatus, Roster};
+use store::store::{AdminError, AdminReply, AdminRequest, Listed, NodeEnvelope, NodeStatus, Roster};
 use thiserror::Error;
 use tokio::sync::{oneshot, watch};
 
@@ -93,14 +93,14 @@ impl Handle {
         answer.await.ok()?
     }
 
-    /// Returns a page of the ranges with keys, from the one that has `from`, and where the next page begins. A `limit`
+    /// Returns a page of the cluster's ranges, from the one that has `from`, and where the next page begins. A `limit`
     /// of 0 asks for a full page. Returns `None` if the process is stopping.
-    pub async fn ranges(&self, from: Bytes, limit: usize) -> Option<(Vec<ReplicaStatus>, Option<Bytes>)> {
+    pub async fn ranges(&self, from: Bytes, limit: usize) -> Option<(Vec<Listed>, Option<Bytes>)> {
         let limit = if limit == 0 { PAGE_RANGES } else { limit.min(PAGE_RANGES) };
         let (answered, answer) = oneshot::channel();
         self.inbox.send(Input::Ranges { from, limit: limit + 1, answered }).await;
         let mut page = answer.await.ok()?;
-        let resume = page.get(limit).map(|next| next.descriptor.start.clone());
+        let resume = page.get(limit).map(|next| next.start.clone());
         page.truncate(limit);
         Some((page, resume))
     }

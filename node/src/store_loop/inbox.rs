@@ -10,7 +10,7 @@ use raft::{Header, NodeId, RangeId};
 use store::replica::ReplicaStatus;
 use store::request::{Request, RequestError, Requester};
 use store::snapshot::ChunkRequest;
-use store::store::{AdminReply, AdminRequest, BatchSeq, NodeEnvelope, NodeStatus, Roster, StoreCall};
+use store::store::{AdminReply, AdminRequest, BatchSeq, Listed, NodeEnvelope, NodeStatus, Roster, StoreCall};
 use tokio::sync::{Notify, oneshot};
 
 use super::counters::Counters;
@@ -52,7 +52,7 @@ pub(crate) enum Input {
     Ranges {
         from: Bytes,
         limit: usize,
-        answered: oneshot::Sender<Vec<ReplicaStatus>>,
+        answered: oneshot::Sender<Vec<Listed>>,
     },
     Members(Roster),
     /// A runtime is going to send requests. Mailboxes are numbered in the order in which they arrive.

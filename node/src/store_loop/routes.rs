@@ -16,9 +16,11 @@ pub struct Routes {
 impl Routes {
     pub(crate) fn new(routes: Vec<Route>) -> Self {
         let mut hasher = DefaultHasher::new();
-        // An id stands for the start of its range, which never changes. A hash of the keys would help to guess them.
-        for route in &routes {
-            (route.range.0, route.leader.map(|leader| leader.0)).hash(&mut hasher);
+        // A hash of the keys would help to guess them. An id stands for the start of its range, which never changes. The
+        // end moves with splits and merges, but it is the next start unless a hole follows.
+        for (at, route) in routes.iter().enumerate() {
+            let has_hole = routes.get(at + 1).map_or(!route.end.is_empty(), |next| next.start != route.end);
+            (route.range.0, route.leader.map(|leader| leader.0), has_hole).hash(&mut hasher);
         }
         Self { digest: hasher.finish(), routes }
     }
@@ -57,14 +59,20 @@ mod tests {
 
     use super::*;
 
+    fn route((start, end, range): (&'static str, &'static str, u64)) -> Route {
+        Route { start: start.into(), end: end.into(), range: RangeId(range), leader: None }
+    }
+
+    #[test]
+    fn a_merge_changes_the_digest_even_if_the_upper_half_was_unknown() {
+        let digest = |routes: &[_]| Routes::new(routes.iter().copied().map(route).collect()).digest();
+        let merged = digest(&[("\0", "m", 2), ("m", "", 4)]);
+        assert_ne!(merged, digest(&[("\0", "c", 2), ("c", "m", 3), ("m", "", 4)]));
+        assert_ne!(merged, digest(&[("\0", "c", 2), ("m", "", 4)]));
+    }
+
     #[test]
     fn keys_find_their_range_or_a_hole() {
-        let route = |(start, end, range): (&'static str, &'static str, u64)| Route {
-            start: start.into(),
-            end: end.into(),
-            range: RangeId(range),
-            leader: None,
-        };
         let routes = Routes::new([("\0", "c", 2), ("c", "f", 3), ("m", "", 4)].map(route).into());
         let id = |route: Option<&Route>| route.map_or(0, |route| route.range.0);
         let keys = ["", "b", "c", "f", "m", "z"].map(str::as_bytes);

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use raft::{Body, Entry};
+use store::layout::LayoutChange;
 use store::note::Note;
 use store::request::{Operation, Query, Read, Request, Test, Write};
 use store::store::NodeEnvelope;
@@ -18,9 +19,11 @@ pub(super) fn of_request(request: &Request) -> usize {
             Request::Read(Read { query: Query::Get { key }, .. }) => key.len(),
             Request::Read(Read { query: Query::Scan(scan), .. }) => scan.start.len() + scan.end.len(),
             Request::SetPolicy { content, .. } => content.len(),
-            Request::Settle { key, .. } | Request::Split { key } | Request::ReleaseClaims { key, .. } => {
-                key.len()
-            }
+            Request::Settle { key, .. }
+            | Request::Split { key }
+            | Request::Unpin { key }
+            | Request::ReleaseClaims { key, .. } => key.len(),
+            Request::ChangeLayout(change) => of_layout(change),
             Request::Claim { access, .. } => {
                 access.keys.start.len() + access.keys.end.as_ref().map_or(0, Bytes::len)
             }
@@ -33,6 +36,13 @@ pub(super) fn of_request(request: &Request) -> usize {
             | Request::Hold { .. }
             | Request::ReleaseHold { .. } => 0,
         }
+}
+
+fn of_layout(change: &LayoutChange) -> usize {
+    let LayoutChange::Set { split_keys, sites, .. } = change else { return 0 };
+    let keys = split_keys.iter().flatten().map(Bytes::len);
+    let sites = sites.iter().flatten().map(|(_, site)| site.zone.len() + site.host.len());
+    keys.chain(sites).map(|bytes| OVERHEAD + bytes).sum()
 }
 
 fn of_write(write: &Write) -> usize {

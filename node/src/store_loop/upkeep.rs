@@ -57,7 +57,8 @@ pub struct SnapshotSummary {
 
 impl SnapshotSummary {
     /// Returns how much is here of the snapshots that are being fetched or installed, if there are any. This summary
-    /// can be up to a second old, so the arguments say whether the first range and the others still need them.
+    /// can be up to a second old, so the arguments say whether the first range and the others still need them. A
+    /// range that only moves here does not count, because the node serves just as well without it.
     #[must_use]
     pub fn arrived(&self, first_receives: bool, others: RangeCounts) -> Option<Arrived> {
         let receives = |status: &&RangeStatus| match status.range {

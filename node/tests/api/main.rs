@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "tests")]
 
 mod batch;
+mod placement;
 mod random;
 mod ranges;
 mod refusals;

@@ -109,6 +109,10 @@ async fn ranges_are_listed_in_pages_and_counted() {
     for key in ["p", "h", "p"] {
         cluster.split(key).await;
     }
+    let listed = async || node.list_ranges().await.filter(|ranges| ranges.len() == 3);
+    let pinned: Vec<_> =
+        wait_until("all are listed", listed).await.iter().map(|range| range.pinned).collect();
+    assert_eq!(pinned[1..], [true, true]);
     for key in [Vec::new(), vec![b'x'; 5_000]] {
         let refused = ranges.split_range(SplitRangeRequest { key: key.into() }).await.unwrap_err();
         assert_eq!(refused.code(), Code::InvalidArgument, "{refused:?}");
@@ -122,8 +126,9 @@ async fn ranges_are_listed_in_pages_and_counted() {
         assert_eq!(page.resume, resume.map(Into::into));
     }
     write_all(&cluster, "1").await;
-    let counts = node.status().await.unwrap().ranges.unwrap();
-    assert_eq!((counts.split, counts.total, counts.led, counts.has_all_keys), (true, 3, 3, true));
+    let counted = async || node.status().await?.ranges.filter(|counts| counts.total == 3);
+    let counts = wait_until("all are counted", counted).await;
+    assert_eq!((counts.split, counts.total, counts.replicas, counts.led), (true, 3, 3, 3));
     assert_eq!(node.metric("kvcluster_ranges"), Some(3));
     let (_, page) = testing::get(node.http_address(), "/metrics").unwrap();
     let won: Vec<_> =

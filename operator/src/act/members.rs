@@ -1,7 +1,8 @@
-//! Membership changes, which the leader carries out.
+//! Changes of the members and of the layout, which the leader carries out.
 
-use planner::{Change, ClusterId, DiskId, NodeId, Position};
+use planner::{Change, ClusterId, DiskId, LayoutChange, NodeId, Position, Site};
 use proto::admin::v1 as pb;
+use proto::admin::v1::set_layout_request::{Keys, Sites};
 
 use super::Act;
 use crate::admin::{AdminError, Node};
@@ -66,9 +67,14 @@ impl Act<'_> {
         self.under_claim(self.leader()?.add_learner(request)).await
     }
 
-    pub(super) async fn change_members(self, planned_on: Position, changes: &[Change]) -> Result<(), Error> {
+    pub(super) async fn change_members(
+        self,
+        planned_on: Position,
+        changes: &[Change],
+        gone: bool,
+    ) -> Result<(), Error> {
         let changes = changes.iter().map(|change| pb::Change { kind: Some(kind(*change)) }).collect();
-        let request = pb::ChangeMembersRequest { planned_on: Some(position(planned_on)), changes };
+        let request = pb::ChangeMembersRequest { planned_on: Some(position(planned_on)), changes, gone };
         let wanted = request.changes.len();
         let changed = self.under_claim(self.leader()?.change(request)).await?;
         let pb::ChangeResponse { committed, error, .. } = changed;
@@ -77,6 +83,22 @@ impl Act<'_> {
             return Err(AdminError::NotNow { call: "ChangeMembers", message: error }.into());
         }
         Ok(())
+    }
+
+    pub(super) async fn set_layout(self, change: LayoutChange) -> Result<(), Error> {
+        let LayoutChange { replication, merges, split_keys, sites } = change;
+        let site = |(node, Site { zone, host }): (NodeId, Site)| pb::Site { node: node.0, zone, host };
+        let request = pb::SetLayoutRequest {
+            replication,
+            merges,
+            split_keys: split_keys.map(|keys| Keys { keys: keys.into_iter().map(Into::into).collect() }),
+            sites: sites.map(|sites| Sites { sites: sites.into_iter().map(site).collect() }),
+        };
+        self.under_claim(self.leader()?.set_layout(request)).await
+    }
+
+    pub(super) async fn cancel_removal(self, node: NodeId) -> Result<(), Error> {
+        self.under_claim(self.leader()?.cancel_drain(node.0)).await
     }
 
     pub(super) async fn transfer(self, to: NodeId) -> Result<(), Error> {

@@ -37,7 +37,11 @@ impl Act<'_> {
             Action::AddLearner { planned_on, node, disk, boot } => {
                 self.add_learner(*planned_on, *node, disk, *boot).await
             }
-            Action::ChangeMembers { planned_on, changes } => self.change_members(*planned_on, changes).await,
+            Action::ChangeMembers { planned_on, changes, gone } => {
+                self.change_members(*planned_on, changes, *gone).await
+            }
+            Action::SetLayout(change) => self.set_layout(change.clone()).await,
+            Action::CancelRemoval { node } => self.cancel_removal(*node).await,
             Action::Transfer { to } => self.transfer(*to).await,
             Action::CreateClaim { node } => self.create_claim(*node).await,
             Action::MarkUsed { node, uid } => self.mark_used(*node, uid).await,

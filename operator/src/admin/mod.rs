@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use proto::admin::v1 as pb;
 use proto::admin::v1::admin_client::AdminClient;
+use proto::admin::v1::ranges_client::RangesClient;
 use proto::admin::v1::security_client::SecurityClient;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -24,12 +25,15 @@ pub const STATUS_PATIENCE: Duration = Duration::from_secs(2);
 const CHANGE_PATIENCE: Duration = Duration::from_secs(20);
 /// Timeout of a change of the policy. It is short, because repairs come later in the same pass.
 const POLICY_PATIENCE: Duration = Duration::from_secs(5);
+/// Timeout of a change of the layout. It is short, because a repair may be waiting for the next pass.
+const LAYOUT_PATIENCE: Duration = Duration::from_secs(5);
 
 /// A client of a node. Clones share one connection, which is established on demand and re-established when it breaks.
 #[derive(Clone, Debug)]
 pub struct Node {
     address: SocketAddr,
     client: AdminClient<Channel>,
+    ranges: RangesClient<Channel>,
     security: SecurityClient<Channel>,
     tls: Option<Arc<tls::Client>>,
 }
@@ -47,6 +51,7 @@ impl Node {
         Some(Self {
             address,
             client: AdminClient::new(channel.clone()),
+            ranges: RangesClient::new(channel.clone()),
             security: SecurityClient::new(channel),
             tls,
         })
@@ -129,6 +134,24 @@ impl Node {
     ) -> Result<pb::ChangeResponse, AdminError> {
         let answer = self.client.change_members(request);
         within("ChangeMembers", self.address, CHANGE_PATIENCE, answer).await
+    }
+
+    /// Changes the layout.
+    ///
+    /// # Errors
+    /// Fails if the node refuses or cannot be reached.
+    pub async fn set_layout(mut self, request: pb::SetLayoutRequest) -> Result<(), AdminError> {
+        let answer = self.ranges.set_layout(request);
+        within("SetLayout", self.address, LAYOUT_PATIENCE, answer).await.map(drop)
+    }
+
+    /// Lets a member take ranges again.
+    ///
+    /// # Errors
+    /// Fails if the node refuses or cannot be reached.
+    pub async fn cancel_drain(mut self, node: u64) -> Result<(), AdminError> {
+        let answer = self.ranges.drain_node(pb::DrainNodeRequest { node, cancel: true });
+        within("DrainNode", self.address, LAYOUT_PATIENCE, answer).await.map(drop)
     }
 
     /// Starts a transfer of leadership.

@@ -4,6 +4,7 @@
 mod access;
 mod pods;
 mod raft;
+mod ranges;
 mod security;
 mod spec;
 mod status;
@@ -12,9 +13,8 @@ mod storage;
 pub use access::{KvAccess, Verb};
 pub use pods::PullPolicy;
 pub use raft::{RaftTimings, ReadMode};
+pub use ranges::RangesStatus;
 pub use security::{AUTHORITY_HOURS, Access, CERTIFICATE_HOURS, SecurityStatus, TlsMode};
 pub use spec::{KvCluster, KvClusterSpec};
-pub use status::{
-    Configuration, FirstMember, KvClusterStatus, MemberRole, MemberStatus, Phase, RangesStatus,
-};
+pub use status::{Configuration, FirstMember, KvClusterStatus, MemberRole, MemberStatus, Phase};
 pub use storage::{AccessMode, RetainedVolumes, Retention, Storage};

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::pods::{self, PullPolicy};
 use super::raft::{self, RaftTimings, ReadMode};
+use super::ranges::RangesSpec;
 use super::security::{Access, Tls, TlsMode};
 use super::status::KvClusterStatus;
 use super::storage::{RetainedVolumes, Storage};
@@ -97,6 +98,20 @@ use super::storage::{RetainedVolumes, Storage};
         priority = 1
     ),
     printcolumn(
+        name = "Moving",
+        type_ = "integer",
+        json_path = ".status.ranges.moving",
+        description = "Ranges that have to move",
+        priority = 1
+    ),
+    printcolumn(
+        name = "Blocked",
+        type_ = "integer",
+        json_path = ".status.ranges.blocked",
+        description = "Ranges that have to move, but that no member can take",
+        priority = 1
+    ),
+    printcolumn(
         name = "Version",
         type_ = "string",
         json_path = ".status.clusterVersion",
@@ -128,17 +143,30 @@ use super::storage::{RetainedVolumes, Storage};
 )]
 #[serde(rename_all = "camelCase")]
 pub struct KvClusterSpec {
-    /// Number of members. The largest odd number of them, at most 7, vote; the others are learners, which serve
-    /// follower reads. Three members tolerate the loss of one and five the loss of two; one or two members tolerate
-    /// none.
+    /// Number of members, from 1 to 63. The largest odd number of them, at most 7, vote in the system range; the others
+    /// are learners. Once the cluster has been split, all of them share the ranges, so each member adds room. One or two
+    /// members tolerate no loss.
     #[serde(default = "default_replicas")]
     #[x_kube(
         validation = Rule::new("self >= 1")
             .message("replicas must be at least 1: to stop using a cluster, delete it (by default, its volumes are retained)"),
-        // Raft supports 64 members, and the cluster has one extra while a member is being replaced.
-        validation = Rule::new("self <= 63").message("replicas must be at most 63")
+        validation = Rule::new("self <= 63").message(
+            "replicas must be at most 63: a cluster can have 64 members, and needs one extra to replace a member"
+        )
     )]
     pub replicas: u32,
+
+    /// Number of copies of each range, once the cluster has been split: 1, 3, 5 or 7. Three tolerate the loss of one
+    /// member, and five the loss of two. With fewer replicas than this, the largest odd number that fits is used.
+    /// Default: 5, but a cluster that already has 7 copies keeps them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[x_kube(validation = Rule::new("self in [1, 3, 5, 7]").message("replication must be 1, 3, 5 or 7"))]
+    pub replication: Option<u32>,
+
+    /// Where the keys are split into ranges. Changing this restarts no member. It has no effect until all members are
+    /// newer than version 0.1.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ranges: Option<RangesSpec>,
 
     /// The image of kv-node. A new image is rolled out one member at a time, the leader last.
     #[schemars(length(max = 512))]

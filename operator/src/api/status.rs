@@ -5,6 +5,7 @@ use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::ranges::RangesStatus;
 use super::security::SecurityStatus;
 
 /// The observed state of the cluster.
@@ -31,7 +32,8 @@ pub struct KvClusterStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leader: Option<u64>,
 
-    /// The ranges that hold the keys. Only `total` is present while the cluster has no leader.
+    /// The ranges that hold the keys. Only `total` is present while the cluster has no leader, and the figures about
+    /// places and moves only once it has been split.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ranges: Option<RangesStatus>,
 
@@ -106,24 +108,6 @@ pub enum Phase {
     Deleting,
 }
 
-/// Numbers of ranges.
-#[derive(Serialize, Deserialize, JsonSchema, Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[serde(rename_all = "camelCase")]
-pub struct RangesStatus {
-    /// Number of ranges: 1 until the cluster is split.
-    pub total: u64,
-    /// Ranges without a leader. Their keys are not served.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub leaderless: Option<u64>,
-    /// Ranges that have caught up on fewer voters than spec.replicas asks for. If several voters are behind, there may
-    /// be more.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub short_of_copies: Option<u64>,
-    /// Ranges that have yet to follow a change of members.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub adapting: Option<u64>,
-}
-
 /// The member that bootstraps a cluster.
 #[derive(Serialize, Deserialize, JsonSchema, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
@@ -171,6 +155,15 @@ pub struct MemberStatus {
     /// Free space on the volume in bytes, rounded to avoid status updates of an idle cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub free_bytes: Option<u64>,
+    /// Number of ranges of which the member has a copy, once the cluster has been split.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replicas: Option<u64>,
+    /// Estimated size of these copies in bytes, rounded like the free space.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub bytes: Option<u64>,
+    /// Whether its ranges are moved to other members, because it is being removed or an administrator drains it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub draining: bool,
     /// Version of kv-node that the member runs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
@@ -180,7 +173,8 @@ pub struct MemberStatus {
 }
 
 /// Role of the member. A Voter counts towards the quorum. A Learner receives the log and serves follower reads, but
-/// does not vote. A member without a role is being added or removed.
+/// does not vote. Once the cluster has been split, this is the role in the system range: any member can vote in the
+/// others. A member without a role is being added or removed.
 #[derive(Serialize, Deserialize, JsonSchema, Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MemberRole {
     /// Counts towards the quorum.

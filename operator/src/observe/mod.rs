@@ -5,6 +5,7 @@ mod cut_off;
 mod machines;
 mod objects;
 mod reports;
+mod sites;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,11 +14,12 @@ use std::time::Duration;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use kube::ResourceExt;
-use planner::{Look, MemberObjects, NodeId, Observed};
+use planner::{Look, MemberObjects, NodeId, Observed, Site};
 use proto::admin::v1::{NodeStatusResponse, SecurityStatus};
 
 pub use objects::is_ready;
 pub use reports::answer;
+pub use sites::Zones;
 
 use crate::admin::Node;
 use crate::api::{self, KvCluster};
@@ -38,6 +40,8 @@ pub struct Sight {
     pub set: Option<Arc<StatefulSet>>,
     /// Its pod.
     pub pod: Option<Arc<Pod>>,
+    /// Where its pod runs, if that is known.
+    pub site: Option<Site>,
     /// The client for the node in its pod.
     pub node: Option<Node>,
     /// The report of its node.
@@ -109,6 +113,7 @@ impl Seen {
         }
         cut_off::note(&members, stored.as_ref().ok(), memory);
         machines::check(kube, &mut members, &mut memory.passes).await;
+        memory.zones.locate(kube, &mut members).await;
         let namespace = cluster.metadata.namespace.as_deref().unwrap_or_default();
         creation::check(kube, namespace, &mut members, &mut memory.passes).await;
         let answers = members.iter().map(|(node, sight)| (*node, sight.status.as_ref().map(answer)));
@@ -159,6 +164,7 @@ impl Seen {
                 claim: objects::claim(sight, cluster),
                 set,
                 pod,
+                site: sight.site.clone(),
                 report: None,
                 copied_percent: sight.status.as_ref().and_then(reports::copied_percent),
                 silence: sight.silence.clone().filter(|_| has_started),
@@ -184,9 +190,13 @@ fn millis(duration: Duration) -> u64 {
 #[must_use]
 pub fn spec(cluster: &KvCluster) -> planner::Spec {
     let spec = &cluster.spec;
+    let ranges = spec.ranges.clone().unwrap_or_default();
     planner::Spec {
         generation: cluster.metadata.generation.unwrap_or_default(),
         replicas: spec.replicas,
+        replication: spec.replication,
+        merges: ranges.merges.unwrap_or(true),
+        split_keys: ranges.split_at.into_iter().map(String::into_bytes).collect(),
         paused: spec.paused,
         deleting: cluster.metadata.deletion_timestamp.is_some(),
         volume_size: quantity::bytes(&spec.storage.size).unwrap_or_default(),

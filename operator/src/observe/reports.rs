@@ -5,9 +5,10 @@ use std::time::Instant;
 
 use futures_util::future::join_all;
 use planner::{
-    Answer, ClusterId, DiskId, LeaderView, MemberView, NodeId, Position, Ranges, Report, ReportedState, Role,
+    Answer, ClusterId, DiskId, Layout, LeaderView, MemberView, NodeId, Placement, Position, Ranges, Report,
+    ReportedState, Role, Site,
 };
-use proto::admin::v1::{MemberRole, NodeState, NodeStatusResponse, RangeCounts};
+use proto::admin::v1::{self as pb, MemberRole, NodeState, NodeStatusResponse, RangeCounts};
 
 use super::Sight;
 use super::objects::pod_ip;
@@ -101,9 +102,33 @@ fn report(status: &NodeStatusResponse) -> Report {
 }
 
 fn ranges(status: &NodeStatusResponse) -> Option<Ranges> {
-    let RangeCounts { split, total, leaderless, behind, adapting, has_all_keys, .. } = status.ranges?;
-    let [total, leaderless, behind, adapting] = [total, leaderless, behind, adapting].map(u64::from);
-    split.then_some(Ranges { total, leaderless, behind, adapting, has_all_keys })
+    let RangeCounts { split, total, replicas, leaderless, behind, .. } = status.ranges?;
+    let [total, replicas, leaderless, behind] = [total, replicas, leaderless, behind].map(u64::from);
+    split.then_some(Ranges { total, replicas, leaderless, behind })
+}
+
+fn layout(layout: &pb::Layout) -> Layout {
+    let site =
+        |site: &pb::Site| (NodeId(site.node), Site { zone: site.zone.clone(), host: site.host.clone() });
+    Layout {
+        replication: (layout.replication > 0).then_some(layout.replication),
+        merges: layout.merges,
+        split_keys: layout.split_keys.iter().map(|key| key.to_vec()).collect(),
+        sites: layout.sites.iter().map(site).collect(),
+        draining: ids(&layout.draining),
+        departing: ids(&layout.leaving),
+    }
+}
+
+fn placement(placement: &pb::Placement) -> Placement {
+    Placement {
+        replication: placement.replication,
+        short_of_copies: placement.short_of_copies.into(),
+        unavailable: placement.unavailable.into(),
+        blocked: placement.blocked.into(),
+        is_moving: !placement.moves.is_empty(),
+        replicas: placement.nodes.iter().map(|share| (NodeId(share.node), share.replicas.into())).collect(),
+    }
 }
 
 fn view(status: &NodeStatusResponse) -> LeaderView {
@@ -131,6 +156,8 @@ fn view(status: &NodeStatusResponse) -> LeaderView {
         short_of_space: ids(&status.short_of_space),
         skewed_clocks: ids(&status.skewed_clocks),
         ranges: ranges(status),
+        layout: status.layout.as_ref().map(layout),
+        placement: status.placement.as_ref().map(placement),
     }
 }
 

@@ -5,8 +5,8 @@ use kube::Resource;
 use planner::{Kind, Plan, Recorded, Truth};
 
 use super::recorded::record;
-use super::{conditions, members};
-use crate::api::{KvCluster, KvClusterStatus, Phase, RangesStatus, SecurityStatus};
+use super::{conditions, members, ranges};
+use crate::api::{KvCluster, KvClusterStatus, Phase, SecurityStatus};
 use crate::objects::labels;
 use crate::observe::Seen;
 
@@ -43,24 +43,12 @@ pub fn build(source: Source<'_>, now: Timestamp) -> KvClusterStatus {
         status.replicas = Some(count(leader.members.len()));
         status.voters = Some(count(members::voters(leader)));
     }
-    status.ranges = ranges(plan, status.ranges);
+    let placement = seen.leader_status().and_then(|leader| leader.placement.as_ref());
+    status.ranges = ranges::figures(plan.ranges, placement, status.ranges.as_ref());
     status.members = members::table(cluster, seen, &status.members);
     status.security = security.cloned().or(status.security);
     record(&mut status, recorded);
     status
-}
-
-/// Without a leader, the number of ranges stays as it was, and their health is unknown.
-fn ranges(plan: &Plan, before: Option<RangesStatus>) -> Option<RangesStatus> {
-    let Some(now) = plan.ranges else {
-        return Some(RangesStatus { total: before?.total, ..RangesStatus::default() });
-    };
-    Some(RangesStatus {
-        total: now.total,
-        leaderless: Some(now.leaderless),
-        short_of_copies: Some(now.short_of_copies),
-        adapting: Some(now.adapting),
-    })
 }
 
 fn count(items: usize) -> u32 {

@@ -25,7 +25,9 @@ pub(super) fn table(cluster: &KvCluster, seen: &Seen, before: &[MemberStatus]) -
         let sight = seen.members.get(&NodeId(node)).unwrap_or(&none);
         let member = listed.iter().find(|member| member.node == node);
         let old = before.iter().find(|old| old.node == node);
-        row(cluster, node, member, sight, old, (leader.is_some(), seen.leader() == Some(NodeId(node))))
+        let row =
+            row(cluster, node, member, sight, old, (leader.is_some(), seen.leader() == Some(NodeId(node))));
+        with_share(row, leader)
     };
     nodes.into_iter().map(row).collect()
 }
@@ -57,7 +59,23 @@ fn row(
         free_bytes: free.map(|free| steady(free, old.and_then(|old| old.free_bytes))),
         version: status.map(|status| status.version.clone()).or_else(|| old?.version.clone()),
         pod: sight.pod.as_ref().map(|_| names::pod(cluster, node)),
+        replicas: old.and_then(|old| old.replicas),
+        bytes: old.and_then(|old| old.bytes),
+        draining: old.is_some_and(|old| old.draining),
     }
+}
+
+/// Adds what the leader knows about the ranges on a member. The rest stays as it was.
+fn with_share(mut row: MemberStatus, leader: Option<&NodeStatusResponse>) -> MemberStatus {
+    if let Some(layout) = leader.and_then(|leader| leader.layout.as_ref()) {
+        row.draining = layout.draining.contains(&row.node) || layout.leaving.contains(&row.node);
+    }
+    if let Some(placement) = leader.and_then(|leader| leader.placement.as_ref()) {
+        let share = placement.nodes.iter().find(|share| share.node == row.node);
+        row.replicas = share.map(|share| share.replicas.into());
+        row.bytes = share.map(|share| steady(share.bytes, row.bytes));
+    }
+    row
 }
 
 /// Whether the pod or the volume of a member is being deleted. The pod may still be ready, but the guard of volume claims
@@ -71,19 +89,19 @@ fn is_being_deleted(sight: &Sight) -> bool {
 /// Whether the node reports ranges that have not caught up. The readiness of its pod follows only later.
 fn lacks_ranges(sight: &Sight) -> bool {
     let ranges = sight.status.as_ref().and_then(|status| status.ranges);
-    ranges.is_some_and(|ranges| ranges.split && (!ranges.has_all_keys || ranges.behind > 0))
+    ranges.is_some_and(|ranges| ranges.split && ranges.behind > 0)
 }
 
 fn role(member: &Member) -> api::MemberRole {
     if member.role() == MemberRole::Voter { api::MemberRole::Voter } else { api::MemberRole::Learner }
 }
 
-/// Returns the free space to report. It changes constantly, so a new value is only reported if it differs by more than
-/// a sixteenth.
-fn steady(free: u64, told: Option<u64>) -> u64 {
+/// Returns the size to report. Sizes change constantly, so a new one is only reported if it differs by more than a
+/// sixteenth.
+fn steady(bytes: u64, told: Option<u64>) -> u64 {
     const UNIT: u64 = 1 << 20;
-    let rounded = free / UNIT * UNIT;
-    told.filter(|told| told.abs_diff(free) <= told / 16).unwrap_or(rounded)
+    let rounded = bytes / UNIT * UNIT;
+    told.filter(|told| told.abs_diff(bytes) <= told / 16).unwrap_or(rounded)
 }
 
 #[cfg(test)]

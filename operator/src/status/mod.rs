@@ -4,6 +4,7 @@ mod build;
 mod conditions;
 mod members;
 mod news;
+mod ranges;
 mod recorded;
 mod write;
 

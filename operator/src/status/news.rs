@@ -12,14 +12,24 @@ pub fn news(told: &KvClusterStatus, wanted: &KvClusterStatus) -> News {
     }
     let figures = |member: &MemberStatus| {
         let old = told.members.iter().find(|old| old.node == member.node);
-        let (lag, free_bytes) = old.map_or((member.lag, member.free_bytes), |old| (old.lag, old.free_bytes));
-        MemberStatus { lag, free_bytes, ..member.clone() }
+        let MemberStatus { lag, free_bytes, replicas, bytes, .. } = *old.unwrap_or(member);
+        // The guard of volume claims has to know at once whether a member has any ranges.
+        let is_alike = (replicas > Some(0)) == (member.replicas > Some(0));
+        let replicas = if is_alike { replicas } else { member.replicas };
+        MemberStatus { lag, free_bytes, replicas, bytes, ..member.clone() }
     };
     let members = wanted.members.iter().map(figures).collect();
-    // The conditions report when the health of the ranges changes.
-    let ranges = wanted.ranges.map(|now| RangesStatus { total: now.total, ..told.ranges.unwrap_or(now) });
+    let ranges = wanted.ranges.as_ref().map(|now| {
+        let old = told.ranges.as_ref().filter(|old| is_short(old) == is_short(now));
+        RangesStatus { total: now.total, ..old.unwrap_or(now).clone() }
+    });
     let with_old_figures = KvClusterStatus { members, ranges, ..wanted.clone() };
     if with_old_figures == *told { News::Figures } else { News::Something }
+}
+
+/// The guard of volume claims relies on this. The conditions report other changes in the health of the ranges.
+fn is_short(ranges: &RangesStatus) -> bool {
+    ranges.short_of_copies != Some(0)
 }
 
 #[cfg(test)]
@@ -44,5 +54,18 @@ mod tests {
         let mut grown = told.clone();
         grown.members[1].node = 3;
         assert_eq!(news(&told, &grown), News::Something);
+    }
+
+    #[test]
+    fn moves_are_figures_until_a_copy_is_missing_or_a_member_is_empty() {
+        let status = |short: u64, moving: u64, replicas: u64| -> KvClusterStatus {
+            let ranges = json!({ "total": 9, "shortOfCopies": short, "moving": moving });
+            let members = json!([{ "node": 1, "replicas": replicas }]);
+            serde_json::from_value(json!({ "ranges": ranges, "members": members })).unwrap()
+        };
+        let told = status(0, 3, 5);
+        assert_eq!(news(&told, &status(0, 2, 4)), News::Figures);
+        assert_eq!(news(&told, &status(1, 3, 5)), News::Something);
+        assert_eq!(news(&told, &status(0, 3, 0)), News::Something);
     }
 }

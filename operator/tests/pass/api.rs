@@ -159,7 +159,8 @@ async fn answer(State(api): State<FakeApi>, method: Method, uri: Uri, body: Byte
     }
     let body = || serde_json::from_slice::<Value>(&body).unwrap();
     // The path is `/api/v1/namespaces/shop/pods/kv-m1-0` or `/apis/GROUP/VERSION/namespaces/...`.
-    let is_collection = path.split_once("/namespaces/").is_some_and(|(_, rest)| rest.split('/').count() == 2);
+    let is_collection = path == "/api/v1/nodes"
+        || path.split_once("/namespaces/").is_some_and(|(_, rest)| rest.split('/').count() == 2);
     match method {
         Method::GET if held.unreadable.is_some_and(|part| path.contains(part)) => {
             refused(503, "ServiceUnavailable", "try again")

@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex};
 use operator::admin::PORT;
 use proto::admin::v1 as pb;
 use proto::admin::v1::admin_server::{Admin, AdminServer};
+use proto::admin::v1::ranges_server::{Ranges, RangesServer};
 use proto::admin::v1::security_server::{Security, SecurityServer};
 use tokio::net::TcpListener;
 use tonic::transport::Server;
@@ -20,6 +21,12 @@ pub struct FakeNode {
     pub ip: IpAddr,
     status: Arc<Mutex<pb::NodeStatusResponse>>,
     pub policy: Arc<Mutex<pb::Policy>>,
+    /// The last request to change the layout.
+    pub layout: Arc<Mutex<Option<pb::SetLayoutRequest>>>,
+    /// The last request to drain a member.
+    pub drain: Arc<Mutex<Option<pb::DrainNodeRequest>>>,
+    /// The last request to change members, which was refused.
+    pub changes: Arc<Mutex<Option<pb::ChangeMembersRequest>>>,
 }
 
 impl FakeNode {
@@ -29,9 +36,17 @@ impl FakeNode {
         let [.., high, low] = std::process::id().to_be_bytes();
         let ip = IpAddr::V4(Ipv4Addr::new(127, high | 128, low, NEXT.fetch_add(1, Ordering::Relaxed)));
         let listener = TcpListener::bind(SocketAddr::new(ip, PORT)).await.unwrap();
-        let node = Self { ip, status: Arc::new(Mutex::new(status)), policy: Arc::default() };
+        let node = Self {
+            ip,
+            status: Arc::new(Mutex::new(status)),
+            policy: Arc::default(),
+            layout: Arc::default(),
+            drain: Arc::default(),
+            changes: Arc::default(),
+        };
         let served = Server::builder()
             .add_service(AdminServer::new(node.clone()))
+            .add_service(RangesServer::new(node.clone()))
             .add_service(SecurityServer::new(node.clone()));
         tokio::spawn(served.serve_with_incoming(TcpIncoming::from(listener)));
         node
@@ -122,8 +137,9 @@ impl Admin for FakeNode {
 
     async fn change_members(
         &self,
-        _: Request<pb::ChangeMembersRequest>,
+        request: Request<pb::ChangeMembersRequest>,
     ) -> Result<Response<pb::ChangeResponse>, Status> {
+        *self.changes.lock().unwrap() = Some(request.into_inner());
         refuse()
     }
 
@@ -132,6 +148,53 @@ impl Admin for FakeNode {
         _: Request<pb::TransferLeadershipRequest>,
     ) -> Result<Response<pb::TransferLeadershipResponse>, Status> {
         refuse()
+    }
+}
+
+#[tonic::async_trait]
+impl Ranges for FakeNode {
+    async fn list_ranges(
+        &self,
+        _: Request<pb::ListRangesRequest>,
+    ) -> Result<Response<pb::ListRangesResponse>, Status> {
+        refuse()
+    }
+
+    async fn split_range(
+        &self,
+        _: Request<pb::SplitRangeRequest>,
+    ) -> Result<Response<pb::SplitRangeResponse>, Status> {
+        refuse()
+    }
+
+    async fn unpin_range(
+        &self,
+        _: Request<pb::UnpinRangeRequest>,
+    ) -> Result<Response<pb::UnpinRangeResponse>, Status> {
+        refuse()
+    }
+
+    async fn transfer_range(
+        &self,
+        _: Request<pb::TransferRangeRequest>,
+    ) -> Result<Response<pb::TransferRangeResponse>, Status> {
+        refuse()
+    }
+
+    async fn set_layout(
+        &self,
+        request: Request<pb::SetLayoutRequest>,
+    ) -> Result<Response<pb::SetLayoutResponse>, Status> {
+        *self.layout.lock().unwrap() = Some(request.into_inner());
+        Ok(Response::new(pb::SetLayoutResponse {}))
+    }
+
+    async fn drain_node(
+        &self,
+        request: Request<pb::DrainNodeRequest>,
+    ) -> Result<Response<pb::DrainNodeResponse>, Status> {
+        *self.drain.lock().unwrap() = Some(request.into_inner());
+        Ok(Response::new(pb::DrainNodeResponse {}))
     }
 }
 

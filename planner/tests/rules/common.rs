@@ -1,6 +1,6 @@
 //! Common initial states.
 
-use planner::{Kind, NodeId, Observed, Plan, Pod, Truth, plan};
+use planner::{Kind, NodeId, Observed, Placement, Plan, Pod, Truth, plan};
 use proptest::test_runner::{RngAlgorithm, TestRng};
 
 use crate::world::World;
@@ -11,6 +11,18 @@ pub fn at_rest(replicas: u32) -> World {
     let mut world = World::new(replicas);
     assert!(comes_to_rest(&mut world), "a new cluster must come to rest");
     world
+}
+
+/// Returns a cluster that has been split, at rest. Member 1 leads.
+pub fn split(replicas: u32) -> World {
+    let mut world = World::new(replicas);
+    world.is_split = true;
+    assert!(comes_to_rest(&mut world), "a new cluster must come to rest");
+    world
+}
+
+pub fn placement(observed: &mut Observed) -> &mut Placement {
+    observed.leader.as_mut().unwrap().placement.as_mut().unwrap()
 }
 
 pub fn comes_to_rest(world: &mut World) -> bool {

@@ -6,6 +6,8 @@
 mod chance;
 mod common;
 mod conditions;
+mod departures;
+mod layout;
 mod modes;
 mod objects;
 mod passes;

@@ -284,7 +284,7 @@ pub fn claims_are_confirmed_before_a_cluster_begins_and_a_member_goes() {
     assert_eq!(observed.doubts(&Action::RecordClusterId), [Doubt::Claims]);
     let changes = vec![Change::Promote(NodeId(1)), Change::Remove(NodeId(3))];
     let planned_on = observed.recorded.configuration_at;
-    let removal = Action::ChangeMembers { planned_on, changes };
+    let removal = Action::ChangeMembers { planned_on, changes, gone: false };
     assert_eq!(observed.doubts(&removal), [Doubt::Claim(NodeId(3))]);
 
     let listed = observed.objects[&NodeId(3)].claim.as_ref().unwrap().uid.clone();

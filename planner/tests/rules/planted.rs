@@ -6,13 +6,13 @@ use planner::canary::{Canary, Planted};
 use proptest::strategy::{Strategy, ValueTree};
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 
-use crate::{chance, modes, objects, passes, ranges, replace, trust, volumes};
+use crate::{chance, departures, layout, modes, objects, passes, ranges, replace, trust, volumes};
 
 /// Maximum number of random cases to find a planted bug.
 const CASES: usize = 20_000;
 
 /// Bugs in the code around a plan, each with the rule that finds it.
-const BY_RULES: [(Canary, fn()); 54] = [
+const BY_RULES: [(Canary, fn()); 66] = [
     (Canary::AnyAnswerCounts, passes::an_answer_counts_for_the_member_that_gave_it),
     (Canary::MisaddressedLeaderIgnored, passes::a_leader_is_believed_at_whatever_address_it_answers),
     (Canary::DeposedLeaderBelieved, passes::the_leader_of_the_latest_term_of_this_cluster_is_believed),
@@ -63,10 +63,22 @@ const BY_RULES: [(Canary, fn()); 54] = [
     (Canary::FirstPolicyOpens, modes::nobody_is_locked_out_or_let_in_while_modes_change),
     (Canary::EnforcedWithoutGrants, modes::nobody_is_locked_out_or_let_in_while_modes_change),
     (Canary::CertificateTroubleIsDeath, replace::certificate_trouble_is_not_death),
-    (Canary::AdaptingIgnored, ranges::planned_changes_wait_until_the_ranges_have_followed),
     (Canary::JudgedBySystemRange, ranges::a_member_that_lacks_ranges_is_not_counted_on),
-    (Canary::RemovalStarves, ranges::a_removal_that_waits_for_the_ranges_blocks_no_repair),
-    (Canary::CopyingIsNoProgress, ranges::a_learner_that_copies_ranges_is_neither_down_nor_overdue),
+    (Canary::CopyingIsNoProgress, ranges::a_repair_that_makes_progress_is_not_overdue),
+    (Canary::LearnersDisposable, ranges::learners_are_restarted_one_at_a_time),
+    (Canary::BudgetOmitsLearners, ranges::the_budget_covers_all_members),
+    (Canary::ShortageIgnored, ranges::missing_copies_hold_up_restarts_but_not_for_ever),
+    (Canary::MovesUnsettle, ranges::ordinary_moves_leave_the_cluster_ready),
+    (Canary::UpgradeDropsCopies, layout::an_upgrade_keeps_all_copies),
+    (Canary::LossLowersReplication, layout::a_loss_never_lowers_the_number_of_copies),
+    (Canary::RemovedBeforeLayout, layout::copies_are_lowered_before_members_are_removed),
+    (Canary::LayoutStarves, layout::a_failing_layout_and_a_failing_repair_take_turns),
+    (Canary::RemovalStarves, departures::a_drain_leaves_room_for_other_work),
+    (Canary::DepartureForgotten, departures::no_other_member_is_chosen_during_a_drain),
+    (Canary::DepartureNeverCancelled, departures::a_member_that_is_needed_again_is_taken_back),
+    (Canary::DrainedBeforeReplaced, departures::a_member_is_drained_once_its_replacement_has_joined),
+    (Canary::DrainedMemberKept, departures::scaling_down_prefers_what_an_administrator_has_drained),
+    (Canary::SilenceIsGone, departures::only_a_lost_disk_is_gone),
 ];
 
 /// Bugs that only show up in a whole cluster. The simulator finds them (`sim plan canaries`).

@@ -17,7 +17,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 1_000, ..ProptestConfig::default() })]
 
     #[test]
-    fn the_same_holds_if_ranges_follow_each_change_later(case in chance::split_case()) {
+    fn the_same_holds_if_members_have_to_be_drained(case in chance::split_case()) {
         chance::run(&case).map_err(TestCaseError::fail)?;
     }
 }

@@ -1,19 +1,10 @@
 //! Clusters that have been split into ranges.
 
-use planner::{
-    Action, Change, Kind, Memory, NodeId, Observed, RangeSummary, Ranges, ReportedState, Role, Template,
-    Truth, plan,
-};
+use planner::{Action, Kind, Memory, NodeId, Observed, RangeSummary, Ranges, Template, Truth, plan};
 
-use crate::common::{at_rest, comes_to_rest_by, condition, silence};
+use crate::common::{at_rest, condition, placement, silence, split};
 use crate::passes::{before, ends, pass_at, seen};
-use crate::world::{RANGES, World};
-
-fn split(replicas: u32) -> World {
-    let mut world = at_rest(replicas);
-    world.is_split = true;
-    world
-}
+use crate::world::RANGES;
 
 /// Changes what these members report about their replicas.
 fn report(observed: &mut Observed, nodes: &[u64], ranges: Ranges) {
@@ -32,16 +23,8 @@ fn with(observed: &Observed, nodes: &[u64], ranges: Ranges) -> Observed {
     seen(&observed, &mut Memory::default(), 0)
 }
 
-const ADAPTING: Ranges = Ranges { adapting: 1, ..RANGES };
 const BEHIND: Ranges = Ranges { behind: 20, ..RANGES };
 const LEADERLESS: Ranges = Ranges { leaderless: 2, ..RANGES };
-
-fn changes(observed: &Observed) -> Vec<Change> {
-    match plan(observed).action {
-        Some(Action::ChangeMembers { changes, .. }) => changes,
-        _ => Vec::new(),
-    }
-}
 
 fn before_promotion() -> Observed {
     let mut world = split(3);
@@ -56,108 +39,106 @@ fn before_restart(replicas: u32) -> Observed {
     before(world, "delete-pod").0
 }
 
+fn restarts(observed: &Observed) -> bool {
+    matches!(plan(observed).action, Some(Action::DeletePod { .. }))
+}
+
 #[test]
 pub fn a_member_that_lacks_ranges_is_not_counted_on() {
-    for lacking in [BEHIND, Ranges { has_all_keys: false, ..RANGES }] {
-        assert_eq!(plan(&with(&before_promotion(), &[4], lacking)).action, None);
-        let action = plan(&with(&before_restart(3), &[2], lacking)).action;
-        assert!(
-            matches!(action, Some(Action::UpdateSet { node: NodeId(2), .. })),
-            "it goes first: {action:?}"
-        );
-        assert_eq!(plan(&with(&before_restart(3), &[1, 2], lacking)).action, None);
-        let observed = with(&split(3).observe(), &[1], lacking);
-        assert_eq!(condition(&observed, Kind::Ready), Some((Truth::False, "Changing")));
-        assert_eq!(condition(&observed, Kind::Degraded), Some((Truth::True, "MembersDown")));
-    }
+    assert_eq!(plan(&with(&before_promotion(), &[4], BEHIND)).action, None);
+    let action = plan(&with(&before_restart(3), &[2], BEHIND)).action;
+    assert!(matches!(action, Some(Action::UpdateSet { node: NodeId(2), .. })), "it goes first: {action:?}");
+    assert_eq!(plan(&with(&before_restart(3), &[1, 2], BEHIND)).action, None);
+    assert_eq!(plan(&with(&before_restart(6), &[2, 6], BEHIND)).action, None, "they may share a range");
 }
 
 #[test]
-pub fn planned_changes_wait_until_the_ranges_have_followed() {
-    let mut shrinks = split(5);
-    shrinks.spec.replicas = 3;
-    for observed in
-        [before_promotion(), before_restart(3), before_restart(4), shrinks.observe(), split(3).observe()]
-    {
-        let planned = plan(&with(&observed, &[1], ADAPTING));
-        assert_eq!((planned.action, planned.settled), (None, false));
-        assert_eq!(planned.doing.concat().matches("has followed").count(), 1, "{:?}", planned.doing);
-    }
+pub fn ordinary_moves_leave_the_cluster_ready() {
+    let (mut observed, mut memory) = (split(4).observe(), Memory::default());
+    observed.recorded.available_at = Some(observed.spec.generation);
+    placement(&mut observed).is_moving = true;
+    report(&mut observed, &[1, 4], Ranges { behind: 1, leaderless: 1, ..RANGES });
+    assert!(plan(&seen(&observed, &mut memory, 0)).settled);
+    report(&mut observed, &[1], RANGES);
+    let later = seen(&observed, &mut memory, 15);
+    assert_eq!(condition(&later, Kind::Ready), Some((Truth::False, "Changing")));
+    assert_eq!(condition(&later, Kind::Degraded), Some((Truth::True, "MembersDown")));
+    assert!(plan(&later).doing.concat().contains("copied 90 % of its ranges"), "{:?}", plan(&later).doing);
 }
 
 #[test]
-fn a_restart_is_called_off_if_a_range_has_lost_its_leader_since() {
-    let observed = before_restart(3);
-    assert!(observed.still_leads(NodeId(3), observed.leader.as_ref()));
-    assert!(!observed.still_leads(NodeId(3), with(&observed, &[1], LEADERLESS).leader.as_ref()));
+pub fn learners_are_restarted_one_at_a_time() {
+    let mut observed = before_restart(6);
+    assert!(matches!(plan(&observed).action, Some(Action::DeletePod { node: NodeId(6), .. })));
+    observed.leader.as_mut().unwrap().members[1].answers = false;
+    assert!(!restarts(&observed), "it may share ranges with member 2");
 }
 
 #[test]
-fn ranges_that_never_follow_do_not_block_their_cure() {
-    let mut observed = with(&before_restart(3), &[1], ADAPTING);
-    assert!(matches!(plan(&with(&observed, &[3], BEHIND)).action, Some(Action::DeletePod { .. })));
+fn a_learner_that_is_down_holds_up_restarts_until_its_ranges_have_moved() {
+    let mut observed = before_restart(4);
+    silence(&mut observed, NodeId(4));
+    let pod = observed.objects.get_mut(&NodeId(4)).unwrap().pod.as_mut().unwrap();
+    (pod.template, pod.unschedulable) = (observed.spec.template.clone(), true);
     observed.remembered.doing_millis = 600_000;
-    assert!(matches!(plan(&observed).action, Some(Action::DeletePod { .. })));
-
-    let mut observed = with(&split(5).observe(), &[1], ADAPTING);
-    observed.spec.replicas = 3;
-    assert_eq!(changes(&with(&observed, &[2], BEHIND)), [Change::Remove(NodeId(2))]);
-    silence(&mut observed, NodeId(3));
-    assert_eq!(changes(&observed), [Change::Remove(NodeId(3))]);
-}
-
-#[test]
-fn voters_stay_while_those_that_would_be_left_lack_ranges() {
-    let mut observed = with(&split(3).observe(), &[1], BEHIND);
-    observed.spec.replicas = 1;
     assert_eq!(plan(&observed).action, None);
+    placement(&mut observed).replicas.remove(&NodeId(4));
+    assert!(matches!(plan(&observed).action, Some(Action::UpdateSet { node: NodeId(3), .. })));
 }
 
 #[test]
-fn a_removal_that_was_left_half_done_is_completed_for_the_same_member() {
-    let mut world = split(5);
-    world.spec.replicas = 3;
-    world.perform(&plan(&world.observe()).action.unwrap()).unwrap();
-    assert!(world.members().contains(&(NodeId(5), Role::Learner)));
-    assert!(comes_to_rest_by(&mut world, |planned| {
-        let Some(Action::ChangeMembers { changes, .. }) = &planned.action else { return };
-        assert!(changes.iter().all(|change| matches!(change, Change::Remove(NodeId(4 | 5)))), "{changes:?}");
-    }));
-    assert_eq!(world.voters(), [1, 2, 3].map(NodeId));
+pub fn missing_copies_hold_up_restarts_but_not_for_ever() {
+    let mut observed = before_restart(3);
+    placement(&mut observed).short_of_copies = 1;
+    assert!(!restarts(&observed));
+    observed.remembered.doing_millis = 600_000;
+    assert!(restarts(&observed), "the template may be the cure");
+
+    let mut observed = split(3).observe();
+    placement(&mut observed).short_of_copies = 1;
+    assert_eq!(plan(&observed).doing, ["waiting until every range has all its copies"]);
+    observed.leader.as_mut().unwrap().placement = None;
+    assert!(!plan(&observed).settled, "a new leader does not know yet");
 }
 
 #[test]
-pub fn a_removal_that_waits_for_the_ranges_blocks_no_repair() {
-    let lose = |observed: &mut Observed, node| {
-        observed.objects.get_mut(&NodeId(node)).unwrap().report.as_mut().unwrap().state =
-            ReportedState::LostDisk;
-    };
-    // The leader has demoted member 2, and has not noticed yet that it is silent.
-    let half_removed = |replicas| {
-        let mut observed = with(&split(replicas).observe(), &[1], ADAPTING);
-        lose(&mut observed, 2);
-        observed.leader.as_mut().unwrap().members[1].role = Role::Learner;
-        observed
-    };
-    assert_eq!(changes(&half_removed(3)), [Change::Remove(NodeId(2))]);
-    assert_eq!(changes(&half_removed(4)), [Change::Promote(NodeId(4))]);
-    let mut observed = half_removed(5);
-    lose(&mut observed, 4);
-    assert_eq!(changes(&observed), [Change::Remove(NodeId(4))]);
+fn a_restart_is_called_off_if_the_ranges_have_become_unsteady_since() {
+    let observed = before_restart(4);
+    let holds = |now: &Observed| observed.still_leads(NodeId(3), now.leader.as_ref());
+    let mut short = observed.clone();
+    placement(&mut short).short_of_copies = 1;
+    assert!(holds(&observed) && !holds(&short));
+    assert!(!holds(&with(&observed, &[1], LEADERLESS)) && !holds(&with(&observed, &[4], BEHIND)));
 }
 
 #[test]
-pub fn a_learner_that_copies_ranges_is_neither_down_nor_overdue() {
-    let (mut observed, mut memory) = (before_promotion(), Memory::default());
+pub fn the_budget_covers_all_members() {
+    let mut observed = split(8).observe();
+    let budget = |observed: &Observed| (plan(observed).min_available, plan(observed).protects_learners);
+    assert_eq!(budget(&observed), (Some(7), true));
+    placement(&mut observed).short_of_copies = 1;
+    assert_eq!(budget(&observed), (Some(8), true));
+    assert_eq!(budget(&at_rest(8).observe()), (Some(6), false));
+}
+
+#[test]
+fn a_single_copy_is_not_highly_available() {
+    let mut observed = split(3).observe();
+    observed.spec.replication = Some(1);
+    assert_eq!(condition(&observed, Kind::NotHighlyAvailable), Some((Truth::True, "SingleCopy")));
+}
+
+#[test]
+pub fn a_repair_that_makes_progress_is_not_overdue() {
+    let (mut observed, mut memory) = (split(3).observe(), Memory::default());
+    observed.recorded.available_at = Some(observed.spec.generation);
     let looks =
-        [(0, 40, "Working"), (500, 30, "Working"), (1_000, 35, "Working"), (1_100, 30, "DeadlineExceeded")];
-    for (at, behind, reason) in looks {
-        report(&mut observed, &[4], Ranges { behind, ..RANGES });
+        [(0, 40, "Working"), (500, 30, "Working"), (1_000, 30, "Working"), (1_100, 30, "DeadlineExceeded")];
+    for (at, short, reason) in looks {
+        placement(&mut observed).short_of_copies = short;
         let now = seen(&observed, &mut memory, at);
         assert_eq!(condition(&now, Kind::Progressing), Some((Truth::True, reason)), "at {at} s");
-        assert_eq!(condition(&now, Kind::Degraded), Some((Truth::False, "AllMembersServe")));
-        let share = format!("copied {} % of the ranges", 100 - 2 * behind);
-        assert!(plan(&now).doing.concat().contains(&share), "{:?}", plan(&now).doing);
+        assert_eq!(condition(&now, Kind::Degraded), Some((Truth::True, "RangesShortOfCopies")));
         pass_at(&now, &mut memory, at, ends);
     }
 }
@@ -165,8 +146,8 @@ pub fn a_learner_that_copies_ranges_is_neither_down_nor_overdue() {
 #[test]
 fn ranges_without_a_leader_are_an_outage_unless_they_are_electing_one() {
     let (mut observed, mut memory) = (split(3).observe(), Memory::default());
-    report(&mut observed, &[1, 2], LEADERLESS);
-    assert!(plan(&seen(&observed, &mut memory, 0)).settled, "member 3 knows their leaders");
+    report(&mut observed, &[2], LEADERLESS);
+    assert!([0, 15].iter().all(|at| plan(&seen(&observed, &mut memory, *at)).settled), "member 2 is cut off");
     report(&mut observed, &[3], LEADERLESS);
     observed.spec.template = Template("next".to_owned());
     let mut at = |seconds| seen(&observed, &mut memory, seconds);
@@ -178,16 +159,18 @@ fn ranges_without_a_leader_are_an_outage_unless_they_are_electing_one() {
 
 #[test]
 fn ranges_are_counted() {
-    let whole = RangeSummary { total: 50, leaderless: 0, short_of_copies: 0, adapting: 0 };
+    let whole = RangeSummary { total: 80, leaderless: 0, short_of_copies: Some(0) };
     let counted = |observed: &Observed| plan(observed).ranges.unwrap();
-    assert_eq!(counted(&at_rest(3).observe()), RangeSummary { total: 1, ..whole });
+    let mut single = at_rest(3).observe();
+    assert_eq!(counted(&single), RangeSummary { total: 1, ..whole });
+    silence(&mut single, NodeId(3));
+    assert_eq!(counted(&single).short_of_copies, Some(1));
+
     let mut observed = split(4).observe();
-    assert_eq!(counted(&with(&observed, &[4], BEHIND)), whole, "learners do not count");
-    assert_eq!(counted(&with(&observed, &[2], BEHIND)), RangeSummary { short_of_copies: 20, ..whole });
-    assert_eq!(counted(&with(&observed, &[1], ADAPTING)), RangeSummary { adapting: 1, ..whole });
-    assert_eq!(counted(&with(&observed, &[1, 2, 3, 4], LEADERLESS)), RangeSummary { leaderless: 2, ..whole });
-    silence(&mut observed, NodeId(3));
-    assert_eq!(counted(&observed), RangeSummary { short_of_copies: 50, ..whole });
+    assert_eq!(counted(&with(&observed, &[2, 4], LEADERLESS)), RangeSummary { leaderless: 2, ..whole });
+    let planned = placement(&mut observed);
+    (planned.short_of_copies, planned.unavailable) = (7, 3);
+    assert_eq!(counted(&observed), RangeSummary { leaderless: 3, short_of_copies: Some(7), ..whole });
     observed.leader = None;
     assert_eq!(plan(&observed).ranges, None);
 }

@@ -7,6 +7,7 @@ use store::log_store::{LogBatch, LogItem, LogReader, LogStore};
 use store::range::RangeState;
 
 use super::disks::{flushed, stored};
+use super::removals::removed;
 use super::world::World;
 use crate::kit::Violation;
 
@@ -37,7 +38,10 @@ impl World {
     pub(super) fn check_children_started(&self, host: usize) -> Result<(), Violation> {
         let state = &self.hosts[host];
         for (child, _) in self.monitor.children().filter(|_| !state.rolled_back) {
-            if flushed(&state.disk, child) > self.applied(host, child) {
+            let replica =
+                stored(&state.disk, child).map(|stored| stored.replica).or(removed(&state.disk, child));
+            let is_needed = replica.is_none_or(|replica| self.is_needed(host, child, replica));
+            if is_needed && flushed(&state.disk, child) > self.applied(host, child) {
                 let detail = format!("h{host} has data of range {child}, but no replica");
                 return Err(Violation::new("a start finishes every split", detail));
             }
@@ -53,7 +57,10 @@ impl World {
             child.birth().filter(|birth| birth.parent == parent).is_some_and(|birth| {
                 let found = disk.log.reader().entries(parent, birth.at.index, birth.at.index, usize::MAX);
                 found.is_ok_and(|found| found.first().map(Entry::position) == Some(birth.at))
-                    && disk.node().is_some_and(|node| birth.base().configuration.members.contains_key(&node))
+                    && disk
+                        .node()
+                        .and_then(|node| birth.configuration.members.get(&node))
+                        .is_some_and(|first| self.is_needed(host, child.range(), first.replica))
             })
         };
         for (child, reference) in self.monitor.children() {

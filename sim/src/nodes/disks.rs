@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use raft::{Configuration, DiskId, LogIndex, LogPosition, NodeId, Payload, RangeId, RoleKind, Term};
+use store::layout::Drain;
 use store::log_store::{LogReader, LogStore, StoredReplica};
 use store::memory::MemoryEngine;
 use store::range::flushed_applied;
@@ -44,6 +45,20 @@ pub fn stored(disk: &Disk, range: RangeId) -> Option<StoredReplica> {
     replicas.into_iter().find(|(of, _)| *of == range).map(|(_, stored)| stored)
 }
 
+/// Returns the last configuration of a range that is durable in its log.
+pub fn stored_configuration(disk: &Disk, range: RangeId) -> Option<(LogPosition, Arc<Configuration>)> {
+    let stored = stored(disk, range)?;
+    let entries = disk.log.reader().entries(range, stored.base.last.index.next(), stored.last, usize::MAX);
+    let in_log = entries.unwrap_or_default().into_iter().rev().find_map(|entry| {
+        let at = entry.position();
+        match entry.payload {
+            Payload::Configuration(configuration) => Some((at, configuration)),
+            Payload::Noop | Payload::Command(_) => None,
+        }
+    });
+    Some(in_log.unwrap_or((stored.base.configuration_at, stored.base.configuration)))
+}
+
 /// Returns the index up to which the data of a range are durable.
 pub fn flushed(disk: &Disk, range: RangeId) -> LogIndex {
     flushed_applied(&disk.engine, range).unwrap_or_default().position.index
@@ -74,28 +89,46 @@ impl World {
         let doomed = |other: NodeId| self.address.get(&other).is_some_and(is_doomed);
         !self.operator.is_busy()
             && !self.outside.as_ref().is_some_and(|outside| outside.is_busy)
-            && !self.ranges_adapt()
-            && self.monitor.ranges.keys().flat_map(|range| self.configurations_in_force(*range)).all(
-                |(_, configuration)| {
-                    let voters = configuration.voters().count();
-                    let bad = configuration.voters().filter(|other| {
-                        let member = &configuration.members[other];
-                        *other == node || self.is_gone(*other, member.disk) || doomed(*other)
-                    });
-                    !configuration.is_voter(node) || bad.count() * 2 < voters
-                },
-            )
+            && !self.ranges_may_shrink()
+            && self.configurations_that_count().into_iter().all(|(_, configuration)| {
+                let voters = configuration.voters().count();
+                let bad = configuration.voters().filter(|other| {
+                    let member = &configuration.members[other];
+                    *other == node || self.is_gone(*other, member.disk) || doomed(*other)
+                });
+                !configuration.is_voter(node) || bad.count() * 2 < voters
+            })
     }
 
-    /// Returns whether some range is about to change its voters, to follow those of the first range.
-    fn ranges_adapt(&self) -> bool {
-        let differs = |members: &Configuration| !members.voters().eq(self.monitor.first().members.voters());
+    /// Returns the configurations in force. For a child, those from before the last applied one are left out: it may have
+    /// moved on long ago, and no replica that still believes in them can be elected.
+    fn configurations_that_count(&self) -> Vec<(LogPosition, Arc<Configuration>)> {
+        let of_children = self.monitor.children().flat_map(|(range, reference)| {
+            let newer = self
+                .configurations_in_force(range)
+                .into_iter()
+                .filter(|(at, _)| at.index > reference.members_at);
+            newer.chain([(reference.birth, Arc::clone(&reference.members))])
+        });
+        of_children.chain(self.configurations_in_force(FIRST_RANGE)).collect()
+    }
+
+    /// Returns whether a child may come to depend on a disk that is destroyed now: because its leader has already asked who
+    /// responds, or because it may lose voters or gain a doomed one before the loss is noticed.
+    fn ranges_may_shrink(&self) -> bool {
+        let first = self.monitor.first();
+        let (layout, members) = (first.state.layout(), &first.members);
+        let replication = layout.replication_with(members);
+        let leaves = |node| layout.drains.get(node) == Some(&Drain::Leaving);
         self.monitor.is_split()
-            && self.monitor.ranges.iter().any(|(range, reference)| {
-                let mut in_force = self.configurations_in_force(*range).into_iter();
-                differs(&reference.members)
-                    || in_force.any(|(at, members)| at.index > reference.members_at && differs(&members))
-            })
+            && (replication < 3
+                || members.members.keys().any(leaves)
+                || self.hosts.iter().any(|host| host.condition == Condition::Fine && host.damaged.is_some())
+                || self.monitor.children().any(|(range, reference)| {
+                    reference.members.voters().count() > replication + 1
+                        || (0..self.hosts.len())
+                            .any(|host| self.replica(host, range).is_some_and(|of| of.is_changing))
+                }))
     }
 
     /// Counts the splits that only one of the two databases of a starting host has.
@@ -116,18 +149,7 @@ impl World {
             if let Some(status) = self.replica(host, range) {
                 found.push((status.raft.configuration_at, status.raft.configuration));
             }
-            let disk = &self.hosts[host].disk;
-            let Some(stored) = stored(disk, range) else { continue };
-            let first = stored.base.last.index.next();
-            let entries = disk.log.reader().entries(range, first, stored.last, usize::MAX);
-            let in_log = entries.unwrap_or_default().into_iter().rev().find_map(|entry| {
-                let at = entry.position();
-                match entry.payload {
-                    Payload::Configuration(configuration) => Some((at, configuration)),
-                    Payload::Noop | Payload::Command(_) => None,
-                }
-            });
-            found.push(in_log.unwrap_or((stored.base.configuration_at, stored.base.configuration)));
+            found.extend(stored_configuration(&self.hosts[host].disk, range));
         }
         found
     }
@@ -194,8 +216,13 @@ impl World {
         {
             return Ok(());
         }
+        // Data from before a merge stop the process only when it gets to that merge, which may be never.
+        if self.monitor.ranges.values().any(|of| of.is_merged || of.state.merging().is_some()) {
+            return Ok(());
+        }
         self.stop(host)?;
         let disk = &mut self.hosts[host].disk;
+        let has_removed = disk.log.reader().removed().is_ok_and(|marks| !marks.is_empty());
         let logs = disk.log.reader().replicas().unwrap_or_default();
         if logs.is_empty() || logs.iter().any(|(_, stored)| stored.intent.is_some()) {
             return self.boot(host);
@@ -208,7 +235,7 @@ impl World {
         let lost = nothing || gaps.iter().any(|(range, base)| *base > self.monitor.birth(*range));
         self.coverage.hit_if(lost, Mark::DataLost);
         self.injected += 1;
-        self.hosts[host].rolled_back = lost || !gaps.is_empty();
+        self.hosts[host].rolled_back = lost || has_removed || !gaps.is_empty();
         self.trace.note(self.now, [18, host as u64, 1, gaps.len() as u64], || {
             format!("h{host} starts with older data, which end before the logs {gaps:?}")
         });
@@ -259,7 +286,9 @@ impl World {
             return None;
         }
         let follower = status.followers.iter().find(|follower| follower.node == node)?;
-        let old = stored(copy, range).filter(|old| old.last >= self.monitor.birth(range))?;
+        let old = stored(copy, range).filter(|old| {
+            old.last >= self.monitor.birth(range) && self.is_needed(host, range, old.replica)
+        })?;
         let lacks = old.hard_state.term < status.term || old.last < follower.matched;
         let acked_in_this_term = follower.matched > LogIndex::ZERO && old.intent.is_none();
         let (deadline, end) = (self.now + self.plan.election * 8, self.now + self.plan.election * 30);
@@ -341,7 +370,11 @@ impl World {
             let Some(status) = self.replica(host, watch.range).map(|status| status.raft) else { continue };
             let is_the_leader = status.node == watch.leader && status.term == watch.term;
             match status.role {
-                RoleKind::Leader if is_the_leader => in_office = self.hosts[host].is_live(),
+                RoleKind::Leader if is_the_leader => {
+                    let node = self.hosts[watch.host].disk.node();
+                    in_office =
+                        self.hosts[host].is_live() && status.followers.iter().any(|of| Some(of.node) == node);
+                }
                 RoleKind::Leader | RoleKind::Candidate => return true,
                 RoleKind::PreCandidate if host == watch.host => return true,
                 RoleKind::Follower | RoleKind::PreCandidate | RoleKind::LostDisk => {}

@@ -58,6 +58,10 @@ pub enum Event {
     Fault(usize),
     /// The administrator asks for a split, or asks again.
     Split { key: Bytes },
+    /// The administrator takes a split back.
+    Unpin { key: Bytes },
+    /// The administrator looks at the layout.
+    Arrange,
     /// A fault follows the split that a host has applied.
     Blow { host: usize, blow: Blow },
     /// A fault strikes the range of a key.
@@ -107,6 +111,8 @@ impl Event {
             | Event::GiveUp { .. }
             | Event::Fault(_)
             | Event::Split { .. }
+            | Event::Unpin { .. }
+            | Event::Arrange
             | Event::Blow { .. }
             | Event::Ambush { .. }
             | Event::Quit { .. }

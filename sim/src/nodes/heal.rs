@@ -1,6 +1,6 @@
 //! The end of a run: all faults end, and the nodes must recover on their own.
 
-use raft::{Configuration, RangeId, Status};
+use raft::{RangeId, Status};
 use store::store::FIRST_RANGE;
 
 use super::client::Client;
@@ -131,36 +131,53 @@ impl World {
         self.monitor.children().find(|(_, reference)| reference.written_at < since).map(|(range, _)| range)
     }
 
-    /// Returns what is missing until a range has the members of the first one, and rests on all of them.
+    /// Returns what is missing until a range has its copies, is in the directory, and rests on all of its nodes.
     fn unsettled_child(&self, range: RangeId, first: &Status) -> Option<String> {
         let Some((_, leader)) = self.leader_of(range) else {
             return Some(format!("range {range} has no leader"));
         };
-        let roles = |of: &Configuration| -> Vec<_> {
-            of.members.iter().map(|(node, member)| (*node, member.role)).collect()
-        };
-        let (found, wanted) = (roles(&leader.configuration), roles(&first.configuration));
-        if found != wanted {
-            return Some(format!("range {range} has the members {found:?}, not {wanted:?}"));
+        let (system, members) = (&self.monitor.first().state, &leader.configuration.members);
+        let serving = self.serving_nodes(&first.configuration);
+        let most = system.layout().replication_with(&first.configuration);
+        let least = most.min(serving.len().saturating_sub(1) | 1);
+        if !(least..=most).contains(&members.len())
+            || !members.keys().all(|node| serving.contains(node) && leader.configuration.is_voter(*node))
+        {
+            return Some(format!(
+                "range {range} has the members {members:?}, not {most} voters among {serving:?}"
+            ));
+        }
+        let (own, described) = (self.monitor.ranges[&range].descriptor(), system.directory().get(range));
+        if described.is_none_or(|of| {
+            (&of.bounds.start, &of.bounds.end, of.leader) != (&own.start, &own.end, leader.node)
+                || !of.seats.iter().map(|seat| &seat.node).eq(members.keys())
+        }) {
+            return Some(format!("the directory has {described:?} for range {range}"));
         }
         let is_awake = |host: &usize| self.replica(*host, range).is_some_and(|status| !status.is_resting);
-        let awake = self.member_hosts(first).find(is_awake);
+        let awake = self.member_hosts(&leader).find(is_awake);
         self.behind(range, &leader).or(awake.map(|host| format!("range {range} does not rest on h{host}")))
     }
 
-    /// Returns a member whose status or routes do not show that all ranges have settled.
+    /// Returns a member whose status, routes or data do not show that all ranges have settled.
     fn miscounted(&self, first: &Status) -> Option<String> {
         let total = self.monitor.children().count();
         self.member_hosts(first).filter(|_| total > 0).find_map(|host| {
             let store = self.hosts[host].store.as_ref()?;
-            let (counts, routes) = (store.status(self.hosts[host].now(self.now)).ranges, store.routes());
+            let (status, routes) = (store.status(self.hosts[host].now(self.now)), store.routes());
+            let (counts, plan) = (status.ranges, status.placement.as_ref().map(|placement| &placement.plan));
             let is_right = counts.is_caught_up()
-                && (counts.total, counts.resting, counts.leaderless, counts.adapting) == (total, total, 0, 0)
+                && (counts.total, counts.resting, counts.leaderless) == (total, counts.replicas, 0)
+                && plan.is_none_or(|plan| {
+                    plan.moves.is_empty() && plan.moving + plan.blocked + plan.unavailable == 0
+                })
                 && routes.len() == total
                 && routes
                     .iter()
                     .all(|route| route.leader == self.leader_of(route.range).map(|(_, leader)| leader.node));
-            (!is_right).then(|| format!("h{host} reports {counts:?} and {routes:?}"))
+            (!is_right)
+                .then(|| format!("h{host} reports {counts:?}, {plan:?} and {routes:?}"))
+                .or_else(|| self.left_over(host))
         })
     }
 
@@ -169,7 +186,7 @@ impl World {
     }
 
     /// Returns how the cluster differs from its target size, as far as there are enough hosts.
-    fn wrong_size(&self, leader: &Status) -> Option<String> {
+    pub(super) fn wrong_size(&self, leader: &Status) -> Option<String> {
         let (voters, members) = (leader.configuration.voters().count(), leader.configuration.members.len());
         let (want_voters, want_learners) = self.operator.wanted();
         let learner_waits = voters < want_voters && members > voters;

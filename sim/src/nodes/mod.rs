@@ -11,6 +11,8 @@
 //!              outside: an external driver that replaces the operator
 //!   inject     faults; disks: faults that destroy disks; heal: the end of the faults
 //!   splits     splits, and faults right around them; filters: faults in the traffic of one range
+//!   arranger   drains, layouts and merges, and faults right around them; moves: their rules;
+//!              removals: rules for the coming and going of replicas
 //!   observe    checks the replicas of a host after each of its steps; births: rules that protect children
 //!   notes      checks the notes between nodes; probes: requests at the worst moments
 //!   monitor    compares every replica with a reference state machine that no fault affects
@@ -21,6 +23,7 @@
 //! ```
 
 mod ambush;
+mod arranger;
 mod atomicity;
 mod belonging;
 mod births;
@@ -36,6 +39,7 @@ pub(crate) mod host;
 mod inject;
 pub mod model;
 mod monitor;
+mod moves;
 mod notes;
 mod observe;
 mod operator;
@@ -43,6 +47,7 @@ pub(crate) mod outside;
 pub(crate) mod plan;
 mod probes;
 mod process;
+mod removals;
 pub mod rules;
 mod shell;
 mod snapshot;
@@ -77,7 +82,10 @@ impl Simulation for Nodes {
     }
 
     fn is_hunted_in(canary: Canary, seed: u64) -> bool {
-        // The bugs that need several ranges come last, and those of transactions last among them.
+        // The bugs are in this order: those of one range, of several, of transactions, and of moves.
+        if canary as usize >= Canary::RemovedByOldDescription as usize {
+            return Plan::moves(seed);
+        }
         Plan::splits(seed) == (canary as usize >= Canary::ClockUnconfirmed as usize)
             && Plan::has_transactions(seed) == (canary as usize >= Canary::ChangeMissedInFlight as usize)
     }

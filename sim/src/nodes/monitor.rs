@@ -1,7 +1,7 @@
 //! Watches the logs of all ranges as they are applied, and compares every replica with a reference state machine that
 //! applies the same entries and is never subject to faults.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use raft::{Configuration, Entry, LogIndex, LogPosition, NodeId, Payload, RangeId, Term};
@@ -15,6 +15,7 @@ use store::request::Place;
 use store::store::FIRST_RANGE;
 use store::transaction::Lock;
 
+use super::arranger::Turn;
 use super::atomicity::Promises;
 use super::model::{Model, within};
 use super::rules::Rules;
@@ -31,6 +32,10 @@ pub struct Monitor {
     pub ranges: BTreeMap<RangeId, Reference>,
     /// The locks that were laid or committed since faults were last aimed at them.
     pub fresh_locks: Vec<Arc<Lock>>,
+    /// The moves and merges since faults were last aimed at them.
+    pub turns: Vec<(RangeId, Turn)>,
+    /// The nodes that were removed as gone for certain.
+    pub gone: BTreeSet<NodeId>,
     pub(super) promises: Promises,
     pub(super) engine: MemoryEngine,
 }
@@ -46,6 +51,8 @@ pub struct Reference {
     pub members_at: LogIndex,
     /// The time at which the last write was applied.
     pub written_at: u64,
+    /// Whether another range has taken over its keys.
+    pub is_merged: bool,
     entries: Vec<Entry>,
     /// The state after the last entry.
     pub state: RangeState,
@@ -71,6 +78,7 @@ impl Reference {
             members,
             members_at: birth.index,
             written_at: 0,
+            is_merged: false,
             entries,
             state,
             views: vec![view],
@@ -140,6 +148,8 @@ impl Monitor {
             rules: Rules::new(settings.session_expiry, &settings.limits, settings.retention),
             model: Model::default(),
             fresh_locks: Vec::new(),
+            turns: Vec::new(),
+            gone: BTreeSet::new(),
             promises: Promises::default(),
             ranges: BTreeMap::from([(FIRST_RANGE, Reference::new(state, Arc::default(), engine.view()))]),
             engine,
@@ -151,9 +161,13 @@ impl Monitor {
         &self.ranges[&FIRST_RANGE]
     }
 
-    /// Returns the ranges that splits have created.
+    /// Returns the ranges that splits have created, and that merges have not ended.
     pub fn children(&self) -> impl Iterator<Item = (RangeId, &Reference)> {
-        self.ranges.iter().skip(1).map(|(range, reference)| (*range, reference))
+        self.ranges
+            .iter()
+            .skip(1)
+            .filter(|(_, reference)| !reference.is_merged)
+            .map(|(range, reference)| (*range, reference))
     }
 
     /// Returns whether any host has applied a split.
@@ -212,6 +226,7 @@ impl Monitor {
                     return Err(broken("a timestamp has one command", format!("{other:?} and {effects:?}")));
                 }
                 self.check_atomic(range, &effects)?;
+                self.check_reshaping(range, &effects)?;
                 match &effects.body {
                     Body::Lock(lock) => self.fresh_locks.push(Arc::clone(lock)),
                     Body::Commit(_, commit) => self.fresh_locks.extend(self.model.locks_of(commit).cloned()),
@@ -220,6 +235,10 @@ impl Monitor {
                 self.model.add(effects);
             }
             Payload::Configuration(members) => {
+                if range != FIRST_RANGE {
+                    self.check_move(range)?;
+                }
+                let reference = self.ranges.get_mut(&range).ok_or_else(|| unknown(host, range))?;
                 (reference.members, reference.members_at) = (Arc::clone(members), entry.index);
                 self.check_voters()?;
             }
@@ -237,10 +256,18 @@ impl Monitor {
             let created = reference.state.finish_split(child, &self.engine.view(), &mut applied.batch);
             applied.batch.changes.extend(created.map_err(|error| broken("the model works", error))?.changes);
         }
+        if let Some(right) = applied.merged {
+            let absorbed = reference.state.absorb(right, &self.engine.view(), &mut applied.batch);
+            absorbed.map_err(|error| broken("only a frozen range is merged", error))?;
+        }
         self.engine.write(applied.batch).map_err(|error| broken("the model works", error))?;
         reference.entries.push(entry.clone());
         reference.views.push(self.engine.view());
-        let Some(child) = applied.child else { return Ok(()) };
+        if let Some(right) = applied.merged {
+            self.ranges.entry(right).and_modify(|right| right.is_merged = true);
+            return self.check_tiling();
+        }
+        let Some(child) = applied.child.map(|child| *child) else { return Ok(()) };
         let inherited = |of: &RangeState| (of.gc_threshold(), of.cluster_version(), of.applied().timestamp);
         if inherited(&child) != inherited(&reference.state) {
             return Err(broken("a child begins with the state of its parent", format!("{child:?}")));
@@ -251,7 +278,8 @@ impl Monitor {
     }
 
     fn check_tiling(&self) -> Result<(), Violation> {
-        let mut all: Vec<_> = self.ranges.values().map(Reference::descriptor).collect();
+        let mut all: Vec<_> =
+            self.ranges.values().filter(|of| !of.is_merged).map(Reference::descriptor).collect();
         all.sort_by_key(|descriptor| &descriptor.start);
         let meet = |pair: &[&Descriptor]| pair[0].start < pair[0].end && pair[0].end == pair[1].start;
         let is_open = all[0].start.is_empty() && all[all.len() - 1].end.is_empty();
@@ -263,7 +291,8 @@ impl Monitor {
 
     /// The disk of a node is deleted once it has left the first range, so no quorum may depend on it.
     fn check_voters(&self) -> Result<(), Violation> {
-        let has_left = |node: &NodeId| !self.first().members.members.contains_key(node);
+        let has_left =
+            |node: &NodeId| !self.first().members.members.contains_key(node) && !self.gone.contains(node);
         for (range, reference) in self.children() {
             if let Some(node) = reference.members.voters().find(has_left) {
                 let detail = format!("node {node} is a voter of range {range}");

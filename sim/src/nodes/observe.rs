@@ -1,50 +1,77 @@
 //! Checks the replicas of a host after it has done something, and reports what they applied to the monitor.
 
-use raft::{LogIndex, LogPosition, RoleKind};
+use raft::{LogIndex, LogPosition, RangeId, RoleKind};
 use store::engine::Engine;
 use store::log_store::{LogReader, LogStore};
-use store::range::state_hash;
+use store::range::{Applied, state_hash};
 use store::replica::ReplicaStatus;
-use store::store::FIRST_RANGE;
 
 use super::coverage::Mark;
+use super::host::NodeStore;
 use super::world::World;
 use crate::kit::{Condition, Violation};
 
 /// The state of a replica is compared after one in this many rounds.
 const COMPARED: u64 = 48;
+/// The status of all replicas is read after one in this many events.
+const INSPECTED: u64 = 16;
 
 impl World {
     /// Checks a host after it has done something.
     pub(super) fn observe(&mut self, host: usize) -> Result<(), Violation> {
-        let replicas = self.replicas(host);
-        self.note_lost(host, &replicas)?;
-        if let Some(first) = replicas.first().filter(|first| first.range == FIRST_RANGE) {
+        let first = self.status(host);
+        // The status of all replicas takes long. A disk that is called lost shows in the first one, unless there is a bug.
+        if self.hosts[host].rolled_back
+            || first.as_ref().is_some_and(|first| first.raft.role == RoleKind::LostDisk)
+            || self.events.is_multiple_of(INSPECTED)
+        {
+            self.inspect(host)?;
+        }
+        if let Some(first) = first {
             self.note_role(host, first.raft.role);
         }
-        let mut has_changed = false;
-        for status in &replicas {
-            let is_new = !self.hosts[host].applied.contains_key(&status.range);
-            let more = self.note_applied(host, status)?;
-            if more && (is_new || self.rng.shell.below(COMPARED) == 0) {
-                self.compare_replica(host, status)?;
+        let advanced = self.advanced(host);
+        for &(range, applied) in &advanced {
+            let is_new = !self.hosts[host].applied.contains_key(&range);
+            self.note_applied(host, range, applied)?;
+            if (is_new || self.rng.shell.below(COMPARED) == 0)
+                && let Some(status) = self.replica(host, range)
+            {
+                self.compare_replica(host, &status)?;
             }
-            has_changed |= more;
-            self.coverage.hit_if(!status.is_born && status.raft.vote.is_some(), Mark::UnbornVoted);
-            self.coverage.hit_if(status.is_resting && self.healing.is_none(), Mark::Resting);
         }
         self.monitor.check_promises()?;
         self.aim_at_locks();
-        if has_changed { self.check_overlap(host, &replicas) } else { Ok(()) }
+        self.aim_at_turns(host);
+        if advanced.is_empty() { Ok(()) } else { self.check_overlap(host) }
     }
 
-    /// Reports newly applied entries of a replica to the monitor. Returns whether its state has changed.
-    pub(super) fn note_applied(&mut self, host: usize, status: &ReplicaStatus) -> Result<bool, Violation> {
-        let (range, LogPosition { index, term }) = (status.range, status.applied.position);
-        let known = self.hosts[host].applied.get(&range).copied().unwrap_or_default();
-        if index <= known {
-            return Ok(false);
+    fn inspect(&mut self, host: usize) -> Result<(), Violation> {
+        let replicas = self.replicas(host);
+        for status in &replicas {
+            self.coverage.hit_if(!status.is_born && status.raft.vote.is_some(), Mark::UnbornVoted);
+            self.coverage.hit_if(status.is_resting && self.healing.is_none(), Mark::Resting);
         }
+        self.note_lost(host, &replicas)
+    }
+
+    /// Returns the replicas of a host that have applied something new, parents before their children.
+    pub(super) fn advanced(&self, host: usize) -> Vec<(RangeId, Applied)> {
+        let state = &self.hosts[host];
+        let all = state.store.iter().flat_map(NodeStore::states).map(|of| (of.range(), of.applied()));
+        all.filter(|(range, now)| now.position.index > state.applied.get(range).copied().unwrap_or_default())
+            .collect()
+    }
+
+    /// Reports newly applied entries of a replica to the monitor.
+    pub(super) fn note_applied(
+        &mut self,
+        host: usize,
+        range: RangeId,
+        applied: Applied,
+    ) -> Result<(), Violation> {
+        let LogPosition { index, term } = applied.position;
+        let known = self.hosts[host].applied.get(&range).copied().unwrap_or_default();
         let reader = self.hosts[host].disk.log.reader();
         let entries = reader.entries(range, known.max(self.monitor.birth(range)).next(), index, usize::MAX);
         let entries = entries.map_err(|error| Violation::new("the log can be read", error.to_string()))?;
@@ -62,15 +89,18 @@ impl World {
         }
         self.hosts[host].applied.insert(range, index);
         self.trace.note(self.now, [8, host as u64, index.0, term.0], || {
-            format!("h{host} has applied {index:?}{term:?} of {range:?} at {:?}", status.applied.timestamp)
+            format!("h{host} has applied {index:?}{term:?} of {range:?} at {:?}", applied.timestamp)
         });
-        Ok(true)
+        Ok(())
     }
 
     /// Data are stored by key alone, so two replicas with the same key would destroy each other's data.
-    fn check_overlap(&self, host: usize, replicas: &[ReplicaStatus]) -> Result<(), Violation> {
-        let born = replicas.iter().filter(|status| status.is_born && status.raft.role != RoleKind::LostDisk);
-        let mut spans: Vec<_> = born.map(|of| (&of.descriptor.start, &of.descriptor.end, of.range)).collect();
+    fn check_overlap(&self, host: usize) -> Result<(), Violation> {
+        let state = &self.hosts[host];
+        let store = state.store.iter().filter(|_| state.condition != Condition::Lost);
+        let born = store.flat_map(NodeStore::states).filter(|of| of.is_born());
+        let mut spans: Vec<_> =
+            born.map(|of| (&of.descriptor().start, &of.descriptor().end, of.range())).collect();
         spans.sort();
         match spans.windows(2).find(|pair| pair[0].1.is_empty() || pair[0].1 > pair[1].0) {
             Some(pair) => {
@@ -83,7 +113,7 @@ impl World {
     /// Compares all data of a host with the reference states.
     pub(super) fn compare(&mut self, host: usize) -> Result<(), Violation> {
         let replicas = self.replicas(host);
-        self.check_overlap(host, &replicas)?;
+        self.check_overlap(host)?;
         replicas.iter().try_for_each(|status| self.compare_replica(host, status))
     }
 
@@ -91,6 +121,8 @@ impl World {
         let state = &self.hosts[host];
         if state.condition != Condition::Fine
             || status.installing
+            // The left half may have written to its keys by now.
+            || status.merging.is_some() && self.monitor.ranges.get(&status.range).is_some_and(|of| of.is_merged)
             || status.raft.role == RoleKind::LostDisk
             || status.applied.position.index == LogIndex::ZERO
         {

@@ -96,7 +96,15 @@ impl World {
         let process = (host, self.hosts[host].process);
         // The answer may arrive immediately.
         self.operator.call = Some(Call { token: self.tokens + 1, process });
-        let request = AdminRequest::Change { range: FIRST_RANGE, planned_on, changes };
+        let is_gone =
+            |node| status.configuration.members.get(&node).is_some_and(|of| self.is_gone(node, of.disk));
+        let request = if matches!(changes[..], [Change::Remove { node }] if is_gone(node))
+            && self.tokens.is_multiple_of(2)
+        {
+            AdminRequest::ChangeWithGone { planned_on, changes }
+        } else {
+            AdminRequest::Change { range: FIRST_RANGE, planned_on, changes }
+        };
         self.admin(host, request)?;
         Ok(())
     }
@@ -162,7 +170,7 @@ impl World {
         let voter = *voters.get(pick as usize % voters.len().max(1))?;
         match op {
             MemberOp::Scale { voters, learners } => {
-                (self.operator.voters, self.operator.learners) = (voters.min(5), learners.min(1));
+                (self.operator.voters, self.operator.learners) = (voters.min(5), learners.min(3));
                 None
             }
             MemberOp::RemoveLeader => Some(vec![Change::Remove { node: status.node }]),

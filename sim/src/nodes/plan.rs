@@ -79,6 +79,8 @@ pub struct Plan {
     pub end: u64,
     /// Whether the cluster is split into ranges during the run.
     pub splits: bool,
+    /// Whether there are more nodes than copies, and an administrator who drains them and allows merges.
+    pub moves: bool,
     /// The faults.
     pub faults: Vec<Fault>,
 }
@@ -94,6 +96,12 @@ impl Plan {
     #[must_use]
     pub fn has_transactions(seed: u64) -> bool {
         seed % 4 >= 2
+    }
+
+    /// Returns whether the ranges of a seed are moved and merged.
+    #[must_use]
+    pub fn moves(seed: u64) -> bool {
+        Plan::splits(seed) && seed % 8 >= 4
     }
 
     /// Draws the plan of `seed`.
@@ -131,7 +139,32 @@ impl Plan {
         if plan.splits {
             plan.add_growth(rng);
         }
+        if Plan::moves(seed) {
+            plan.add_moves(&mut Rng::new(seed, 15));
+        }
         plan
+    }
+
+    fn add_moves(&mut self, rng: &mut Rng) {
+        self.moves = true;
+        (self.voters, self.learners) =
+            rng.pick(&[(3, 0), (3, 1), (3, 1), (3, 2), (3, 2), (3, 3), (1, 2), (5, 1)]);
+        self.hosts = self.voters + self.learners + 1;
+        // A move takes some election timeouts, and needs the clock.
+        let (kept, mut number) = (rng.pick(&[300, 600, 1_000]), 0);
+        self.faults.retain(|fault| {
+            number += 1;
+            number <= LEAST_FAULTS || rng.per_mille(kept) || fault.is_split()
+        });
+        let start = self.election * 2;
+        self.faults.iter_mut().for_each(|fault| fault.at += fault.at.saturating_sub(start) / 2);
+        self.end += self.end / 2;
+        self.think = self.think.max(rng.pick(&[10 * MILLI, 40 * MILLI]));
+        self.add_split(start, RangeFault::Split { count: rng.pick(&[2, 3, 5]), then: None }, rng);
+        let elections = |count| Duration::from_nanos(self.election * count);
+        self.settings.replace_after = elections(rng.pick(&[1, 3, 1_000]));
+        self.settings.merge_after = elections(rng.pick(&[0, 1, 1, 1_000]));
+        self.settings.transfers = rng.pick(&[1, 4]);
     }
 
     /// Sometimes lets ranges split by themselves. They only split at keys in use, so they stay few.
@@ -164,9 +197,7 @@ impl Plan {
             rng.shuffle(&mut self.faults);
             self.faults.retain(|fault| {
                 number += 1;
-                number <= LEAST_FAULTS
-                    || rng.per_mille(kept)
-                    || matches!(fault.kind, FaultKind::Ranges { fault: RangeFault::Split { .. }, .. })
+                number <= LEAST_FAULTS || rng.per_mille(kept) || fault.is_split()
             });
             self.faults.sort_by_key(|fault| fault.at);
         }
@@ -232,8 +263,15 @@ impl Plan {
             most_events: 500_000,
             end,
             splits: false,
+            moves: false,
             faults,
         }
+    }
+}
+
+impl Fault {
+    fn is_split(&self) -> bool {
+        matches!(self.kind, FaultKind::Ranges { fault: RangeFault::Split { .. }, .. })
     }
 }
 

@@ -7,7 +7,8 @@ use bytes::Bytes;
 use raft::{LogIndex, RangeId, Term};
 use store::note::{Note, Question, QuestionId};
 use store::request::{
-    Condition, Consistency, Operation, Query, Read, Reply, Request, RequestError, Test, Write, WriteOutcome,
+    Condition, Consistency, Operation, Place, Query, Read, Reply, Request, RequestError, Test, Write,
+    WriteOutcome,
 };
 use store::store::FIRST_RANGE;
 use store::timestamp::Timestamp;
@@ -35,8 +36,9 @@ enum Expected {
     Applied(LogIndex),
     /// The answer to an earlier attempt.
     Same(Reply),
-    /// The range has committed an entry at or above this timestamp, so no successor of its leader was in office before.
-    Proven(RangeId, Timestamp),
+    /// The range of a key has committed an entry at or above this timestamp, so no successor of its leader was in office
+    /// before.
+    Proven(Bytes, Timestamp),
     /// Nothing is written, because the snapshot is below the GC threshold.
     Unwritten,
 }
@@ -93,9 +95,9 @@ impl World {
             };
             let to = self.monitor.ranges[&range].descriptor().start.clone();
             // The timestamp of an entry is the id of no transaction.
-            let message = Message { transaction: lock.laid, from: lock.anchor.clone(), to, step };
+            let message = Message { transaction: lock.laid, from: lock.anchor.clone(), to: to.clone(), step };
             let token = self.probe(host, Request::Step(Box::new(message)));
-            self.probes.expected.insert(token, Expected::Proven(range, issued));
+            self.probes.expected.insert(token, Expected::Proven(to, issued));
         }
     }
 
@@ -190,8 +192,10 @@ impl World {
                 self.coverage.hit(Mark::RetriedAcrossSplit);
                 (first == reply, same)
             }
-            (Expected::Proven(range, issued), Ok(_)) => {
-                let applied = self.replica(host, *range).map(|status| status.applied.timestamp);
+            (Expected::Proven(key, issued), Ok(_)) => {
+                let replicas = self.replicas(host).into_iter();
+                let holder = replicas.filter(|of| of.is_born && of.descriptor.contains(Place::at(key)));
+                let applied = holder.map(|status| status.applied.timestamp).max();
                 (applied >= Some(*issued), "only a log proves that a transaction is unknown")
             }
             (Expected::Unwritten, Ok(reply)) => (

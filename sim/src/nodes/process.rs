@@ -95,8 +95,8 @@ impl World {
             return Ok(());
         }
         self.count_core(host);
-        for status in self.replicas(host) {
-            self.note_applied(host, &status)?;
+        for (range, applied) in self.advanced(host) {
+            self.note_applied(host, range, applied)?;
         }
         let state = &mut self.hosts[host];
         state.up = false;

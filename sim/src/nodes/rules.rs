@@ -164,7 +164,8 @@ impl Rules {
             | Body::Conflict(_)
             | Body::GivenUp(_)
             | Body::ForgetSessions(_)
-            | Body::Followed { .. }
+            | Body::Pin(_)
+            | Body::Merge(_)
             | Body::Lock(_)
             | Body::Commit(..)
             | Body::Resolve { .. }
@@ -258,6 +259,8 @@ impl Rules {
             }
             Body::ForgetSessions(_)
             | Body::Followed { .. }
+            | Body::Pin(_)
+            | Body::Merge(_)
             | Body::Lock(_)
             | Body::Commit(..)
             | Body::Resolve { .. }
@@ -270,6 +273,8 @@ impl Rules {
             | Body::Conflict(_)
             | Body::GivenUp(_)
             | Body::SetPolicy { .. }
+            | Body::SetLayout(_)
+            | Body::Described(_)
             | Body::SetClusterVersion { .. } => {}
         }
         self.last = timestamp;

@@ -57,6 +57,7 @@ impl World {
         }
         if let Some((seq, batch)) = output.log {
             self.check_proposed_splits(host, &batch)?;
+            self.check_replicas(host, &batch)?;
             if self.strikes(host, CrashPoint::BeforeSubmit)? {
                 return Ok(());
             }
@@ -216,6 +217,7 @@ impl World {
             }
         }
         self.check_sent(host, target, &envelope)?;
+        self.keep_echo(host, target, &envelope);
         self.filter(host, target, &mut envelope);
         self.disturb_steps(host, target, &mut envelope);
         let bulk = envelope.envelope.messages.iter().any(|message| matches!(message.body, Body::Append(_)));

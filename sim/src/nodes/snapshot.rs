@@ -73,6 +73,11 @@ impl World {
             }
             SnapshotEvent::Unwanted { range, to } => self.follows_by_log(host, *range, *to),
             SnapshotEvent::IntentDurable { range } => self.check_children_kept(host, *range)?,
+            SnapshotEvent::Install { range, meta } => self.check_named(host, *range, meta)?,
+            SnapshotEvent::Clear { ranges, keys } => {
+                self.hosts[host].damaged.take_if(|damaged| ranges.contains(damaged));
+                self.check_cleared(host, keys)?;
+            }
             SnapshotEvent::Unneeded { .. } => self.coverage.hit(Mark::Unneeded),
             _ => {}
         }

@@ -73,6 +73,7 @@ impl World {
             Ok(Reply::Done) if self.monitor.model.boundaries.contains(&key) => {
                 self.splits.wanted.remove(&key);
                 self.probe_retry(&key);
+                self.regret_split(key);
                 Ok(())
             }
             Err(
@@ -100,6 +101,9 @@ impl World {
             } else {
                 Mark::SplitByLoad
             });
+        }
+        if key == LOWEST_KEY {
+            self.leave_during_first_split();
         }
         // Ranges whose leaders share a node send no notes to each other.
         if self.plan.transactions > 0 && self.rng.fault.per_mille(700) {

@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use raft::{ClusterId, LogIndex, NodeId, RangeId, RoleKind, Status, Term};
+use raft::{Change, ClusterId, LogIndex, NodeId, RangeId, RoleKind, Status, Term};
 use store::replica::ReplicaStatus;
 use store::request::Token;
 use store::store::{AdminRequest, FIRST_RANGE};
 use store::timestamp::Timestamp;
 
+use super::arranger::Echoes;
 use super::check::Check;
 use super::client::Client;
 use super::coverage::{Coverage, Mark};
@@ -57,6 +58,7 @@ pub struct World {
     pub(crate) filters: Vec<Filter>,
     /// Duplicates of requests for locks that have yet to arrive, by transaction and start of the range.
     pub(crate) echoes: BTreeMap<(Timestamp, Bytes), Event>,
+    pub(crate) old_envelopes: Echoes,
     /// Clients start no requests before this time.
     pub(crate) idle_until: u64,
     pub(crate) coverage: Coverage,
@@ -102,6 +104,7 @@ impl World {
             granted: Timestamp::ZERO,
             filters: Vec::new(),
             echoes: BTreeMap::new(),
+            old_envelopes: Echoes::new(),
             idle_until: 0,
             address: BTreeMap::new(),
             waiting: BTreeMap::new(),
@@ -141,6 +144,9 @@ impl World {
             self.admin(host, request)?;
         }
         self.queue.push(self.plan.election * 2, Event::Operate);
+        if self.plan.splits {
+            self.queue.push(self.plan.election * 4, Event::Arrange);
+        }
         self.schedule();
         Ok(())
     }
@@ -237,6 +243,8 @@ impl World {
             Event::GiveUp { client, token } => self.give_up(client, token),
             Event::Fault(number) => self.inject(number),
             Event::Split { key } => self.split(key),
+            Event::Unpin { key } => self.unpin(key),
+            Event::Arrange => self.arrange(),
             Event::Blow { host, blow } => self.blow(host, blow),
             Event::Ambush { key, ambush } => self.ambush(&key, ambush),
             Event::Quit { host, process } => self.quit(host, process),
@@ -275,11 +283,11 @@ impl World {
         let Some(store) = &self.hosts[host].store else { return Vec::new() };
         let now = self.hosts[host].now(self.now);
         let mut replicas = Vec::with_capacity(self.monitor.ranges.len());
-        replicas.extend(store.range_ids().filter_map(|range| store.replica_status(now, range)));
+        replicas.extend(store.states().filter_map(|state| store.replica_status(now, state.range())));
         replicas
     }
 
-    /// Returns whether a host reports that it has all keys, and that none of its replicas lags.
+    /// Returns whether a host reports that no range in which it votes lacks data there.
     pub(crate) fn has_caught_up(&self, host: usize) -> bool {
         let state = &self.hosts[host];
         state.store.as_ref().is_some_and(|store| store.status(state.now(self.now)).ranges.is_caught_up())
@@ -324,6 +332,13 @@ impl World {
         self.trace.note(self.now, [13, host as u64, token, 0], || {
             format!("h{host} receives administrative request {token}: {request:?}")
         });
+        if let AdminRequest::ChangeWithGone { changes, .. } = &request {
+            let removed = changes.iter().filter_map(|change| match change {
+                Change::Remove { node } => Some(*node),
+                _ => None,
+            });
+            self.monitor.gone.extend(removed);
+        }
         if let Some(store) = &mut self.hosts[host].store {
             store.admin(now, Token(token), request);
         }

@@ -5,11 +5,12 @@ use std::time::Duration;
 
 use planner::{
     Answer, ClusterId, DiskId, LeaderView, Look, MemberObjects, MemberView, NodeId, Observed, Position,
-    Report, ReportedState, Role,
+    Report, ReportedState, Role, Site,
 };
 use raft::{MemberRole, RoleKind};
+use store::layout::{Drain, Layout};
 use store::replica::ReplicaStatus;
-use store::store::NodeStatus;
+use store::store::{NodeStatus, PlacementStatus};
 
 use super::objects::{Cluster, is_bad};
 use super::operator::{Run, uid};
@@ -91,7 +92,14 @@ impl World {
             short_of_space: ids(&replica.short_of_space),
             skewed_clocks: ids(&replica.skewed),
             ranges: ranges(status),
+            layout: status.layout.as_ref().map(layout),
+            placement: status.placement.as_deref().map(placement),
         }
+    }
+
+    /// Returns where the pod of a member runs: on a machine of its own, in one of the zones.
+    fn site(&self, node: NodeId) -> Site {
+        Site { zone: format!("zone-{}", node.0 % self.draw.zones), host: format!("machine-{node}") }
     }
 
     /// Returns the input of a plan for this version of the KvCluster.
@@ -124,6 +132,7 @@ impl World {
         }
         for (node, pod) in run.pods.iter() {
             let stuck = pod.object.stuck(run.claims.get(node).map(|claim| &claim.object));
+            objects.entry(*node).or_default().site = pod.object.started.then(|| self.site(*node));
             objects.entry(*node).or_default().pod = Some(planner::Pod {
                 uid: uid(pod.uid),
                 ready: pod.object.ready,
@@ -143,9 +152,37 @@ fn ranges(status: &NodeStatus) -> Option<planner::Ranges> {
         total: counts.total as u64,
         leaderless: counts.leaderless as u64,
         behind: counts.behind as u64,
-        adapting: counts.adapting as u64,
-        has_all_keys: counts.has_all_keys,
+        replicas: counts.replicas as u64,
     })
+}
+
+fn layout(layout: &Layout) -> planner::Layout {
+    let marked =
+        |mark| layout.drains.iter().filter(|(_, drain)| **drain == mark).map(|(id, _)| node(*id)).collect();
+    let sites = layout
+        .sites
+        .iter()
+        .map(|(id, site)| (node(*id), Site { zone: site.zone.clone(), host: site.host.clone() }));
+    planner::Layout {
+        replication: layout.replication,
+        merges: layout.merges,
+        split_keys: layout.split_keys.iter().map(|key| key.to_vec()).collect(),
+        sites: sites.collect(),
+        draining: marked(Drain::Draining),
+        departing: marked(Drain::Leaving),
+    }
+}
+
+fn placement(placement: &PlacementStatus) -> planner::Placement {
+    let PlacementStatus { replication, plan, nodes, .. } = placement;
+    planner::Placement {
+        replication: *replication as u32,
+        short_of_copies: plan.short_of_copies as u64,
+        unavailable: plan.unavailable as u64,
+        blocked: plan.blocked as u64,
+        is_moving: !plan.moves.is_empty(),
+        replicas: nodes.iter().map(|(id, share)| (node(*id), share.replicas as u64)).collect(),
+    }
 }
 
 fn report(status: &NodeStatus) -> Report {

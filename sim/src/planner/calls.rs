@@ -2,10 +2,12 @@
 
 use planner::{Action, Change, Failure, NodeId, Position, Uid, Volume};
 use raft::{ChangeError, LogIndex, LogPosition, Term, TransferError};
+use store::layout::{LayoutChange, Site};
+use store::request::{Request, Token};
 use store::store::{AdminError, AdminReply, AdminRequest, FIRST_RANGE};
 
 use super::coverage::Mark;
-use super::event::{Call, Event, Process, Seen, Write};
+use super::event::{Call, Event, NodeRequest, Process, Seen, Write};
 use super::objects::{Claim, Kind, Set};
 use super::operator::uid;
 use super::world::{CLUSTER, Pending, World};
@@ -46,7 +48,10 @@ impl World {
             return self.done(at, 0);
         }
         if let Some((callee, request)) = request_of(action) {
-            return self.call_node(at, &callee, request);
+            return self.call_node(at, &callee, NodeRequest::Admin(request));
+        }
+        if let Some(change) = layout_change_of(action) {
+            return self.call_node(at, &Callee::Leader, NodeRequest::Layout(change));
         }
         if self.unavailable_until > self.now() {
             return self.fail(at, Failure::Other, "the API server is unavailable");
@@ -102,7 +107,7 @@ impl World {
     }
 
     /// Sends a request to the node in a listed pod.
-    fn call_node(&mut self, at: usize, callee: &Callee, request: AdminRequest) {
+    fn call_node(&mut self, at: usize, callee: &Callee, request: NodeRequest) {
         let Some(run) = self.operators[at].run() else { return };
         let node = match callee {
             Callee::Member(node) => Some(*node),
@@ -265,17 +270,40 @@ impl World {
             return Ok(());
         };
         self.check_pause(&call)?;
-        self.check_use(&call)?;
+        let request = match call.request {
+            NodeRequest::Admin(request) => request,
+            NodeRequest::Layout(change) => {
+                self.change_layout(host, change);
+                self.reply(process, number, Ok(0));
+                return Ok(());
+            }
+        };
+        self.check_use(call.node, &request)?;
+        self.check_gone(&request)?;
         let pending = Pending { process, number, host: (host, self.nodes.hosts[host].process) };
         // The node may answer immediately, so register the call first.
         self.calls.insert(self.nodes.tokens + 1, pending);
-        self.nodes.admin(host, call.request).map(drop)
+        self.nodes.admin(host, request).map(drop)
+    }
+
+    /// Hands a change of the layout to a node, which processes it with its next event. The operator is told that it has
+    /// succeeded, and has to find out by its next look.
+    fn change_layout(&mut self, host: usize, change: LayoutChange) {
+        let (token, now) = (Token(self.nodes.token()), self.nodes.hosts[host].now(self.now()));
+        if let Some(store) = &mut self.nodes.hosts[host].store {
+            store.request(now, token, Request::ChangeLayout(change));
+        }
     }
 
     /// Whether a request would change or remove members while peers may not have noticed the loss of a disk. That would
     /// be a second failure at the same time.
-    fn is_in_doubt(&self, request: &AdminRequest) -> bool {
-        let AdminRequest::Change { changes, .. } = request else { return false };
+    fn is_in_doubt(&self, request: &NodeRequest) -> bool {
+        let NodeRequest::Admin(
+            AdminRequest::Change { changes, .. } | AdminRequest::ChangeWithGone { changes, .. },
+        ) = request
+        else {
+            return false;
+        };
         let is_risky = |change: &raft::Change| {
             !matches!(change, raft::Change::Reserve { .. } | raft::Change::AddLearner { .. })
         };
@@ -355,14 +383,36 @@ fn request_of(action: &Action) -> Option<(Callee, AdminRequest)> {
             *planned_on,
             vec![raft::Change::AddLearner { node: id(*node), disk: disk(of), boot: *boot }],
         ),
-        Action::ChangeMembers { planned_on, changes } => {
-            change(*planned_on, changes.iter().map(|change| raft_change(*change)).collect())
+        Action::ChangeMembers { planned_on, changes, gone } => {
+            let changes = changes.iter().map(|change| raft_change(*change)).collect();
+            match gone {
+                true => (
+                    Callee::Leader,
+                    AdminRequest::ChangeWithGone { planned_on: position(*planned_on), changes },
+                ),
+                false => change(*planned_on, changes),
+            }
         }
         Action::Transfer { to } => {
             (Callee::Leader, AdminRequest::Transfer { range: FIRST_RANGE, to: id(*to) })
         }
         _ => return None,
     })
+}
+
+/// Returns the change of the layout that an action asks for, if any.
+fn layout_change_of(action: &Action) -> Option<LayoutChange> {
+    let site = |(node, planner::Site { zone, host })| (id(node), Site { zone, host });
+    match action.clone() {
+        Action::SetLayout(change) => Some(LayoutChange::Set {
+            replication: change.replication.map(Some),
+            merges: change.merges,
+            split_keys: change.split_keys.map(|keys| keys.into_iter().map(Into::into).collect()),
+            sites: change.sites.map(|sites| sites.into_iter().map(site).collect()),
+        }),
+        Action::CancelRemoval { node } => Some(LayoutChange::Drain(id(node), None)),
+        _ => None,
+    }
 }
 
 fn raft_change(change: Change) -> raft::Change {
@@ -386,7 +436,9 @@ fn mark(action: &Action) -> Mark {
         Action::RecordAvailable => Mark::RecordAvailable,
         Action::Reserve { .. } => Mark::Reserve,
         Action::AddLearner { .. } => Mark::AddLearner,
-        Action::ChangeMembers { .. } => Mark::ChangeMembers,
+        Action::ChangeMembers { gone: false, .. } => Mark::ChangeMembers,
+        Action::ChangeMembers { gone: true, .. } => Mark::Gone,
+        Action::SetLayout(_) | Action::CancelRemoval { .. } => Mark::SetLayout,
         Action::Transfer { .. } => Mark::Transfer,
         Action::MarkRemoved { .. } => Mark::ClaimRemoved,
         Action::ScaleSet { .. } => Mark::ScaleSet,

@@ -51,6 +51,8 @@ marks! {
     Reserve => "action: reserve",
     AddLearner => "action: add-learner",
     ChangeMembers => "action: change-members",
+    Gone => "action: change-members, of one that is gone",
+    SetLayout => "action: set-layout or cancel-removal",
     Transfer => "action: transfer",
     ClaimRemoved => "action: mark-removed",
     ScaleSet => "action: scale-set",

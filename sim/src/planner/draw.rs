@@ -20,6 +20,8 @@ pub struct Draw {
     pub nodes: Plan,
     /// The initial spec of the KvCluster.
     pub spec: Spec,
+    /// Number of zones that the machines are in.
+    pub zones: u64,
     /// Maximum number of changes by which a list lags behind.
     pub lag: u64,
     /// Maximum delay of a request or an answer, in nanoseconds.
@@ -60,10 +62,14 @@ impl Draw {
             }
         }
         let retention = if rng.coin() { Retention::Retain } else { Retention::Delete };
+        let of_layout = &mut Rng::new(seed, 14);
         Draw {
             spec: Spec {
                 generation: 1,
                 replicas: rng.pick(&[1, 3, 3, 4, 5]),
+                replication: of_layout.pick(&[None, Some(3)]),
+                merges: of_layout.coin(),
+                split_keys: Vec::new(),
                 paused: false,
                 deleting: false,
                 volume_size: 2 << 30,
@@ -72,6 +78,7 @@ impl Draw {
                 replace_after_millis: None,
                 template: template(0, false),
             },
+            zones: of_layout.range(1, 3),
             lag: rng.pick(&[0, 1, 3, 8]),
             delay: rng.pick(&[MILLI, election / 20, election / 8]),
             refused: rng.pick(&[0, 20, 100]),

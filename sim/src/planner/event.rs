@@ -1,6 +1,7 @@
 //! The events of the simulation around the nodes.
 
 use planner::{Failure, NodeId, Template};
+use store::layout::LayoutChange;
 use store::store::AdminRequest;
 
 use super::objects::{Claim, Status};
@@ -90,5 +91,14 @@ pub struct Call {
     /// The uid of that pod.
     pub pod: u64,
     /// The request.
-    pub request: AdminRequest,
+    pub request: NodeRequest,
+}
+
+/// What an operator asks of a node.
+#[derive(Clone, Debug)]
+pub enum NodeRequest {
+    /// To bootstrap the cluster, or to change its members or its leader.
+    Admin(AdminRequest),
+    /// To change the layout.
+    Layout(LayoutChange),
 }

@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 use std::sync::Arc;
 
-use planner::{Kind, NodeId, Truth, voters_of};
-use raft::{Configuration, DiskId, Payload};
-use store::store::AdminRequest;
+use planner::{Kind, NodeId, Spec, Truth, voters_of};
+use raft::{Configuration, DiskId, Payload, RoleKind};
+use store::store::{AdminRequest, NodeStatus};
 
 use super::coverage::Mark;
-use super::event::{Call, Write};
+use super::event::Write;
 use super::objects::{Claim, Status};
 use super::world::{CLUSTER, World};
 use crate::kit::Violation;
@@ -38,6 +38,8 @@ pub struct Rules {
     restarted: BTreeMap<NodeId, u64>,
     /// Since when the pod of each member has not been ready.
     down_since: BTreeMap<NodeId, u64>,
+    /// Since when each member has had replicas of ranges with keys, according to the leader.
+    holds_since: BTreeMap<NodeId, u64>,
     /// When there last was a leader.
     led_at: u64,
     at_rest_since: Option<u64>,
@@ -109,16 +111,24 @@ impl World {
         }
     }
 
-    /// Checks that a healthy voter may be restarted when an operator deletes its pod.
+    fn leader_status(&self) -> Option<NodeStatus> {
+        let host = &self.nodes.hosts[self.nodes.leader()?.0];
+        Some(host.store.as_ref()?.status(host.now(self.now())))
+    }
+
+    /// Checks that a healthy voter of any range may be restarted when an operator deletes its pod.
     pub(super) fn check_restart(&mut self, node: NodeId) -> Result<(), Violation> {
         let Some(committed) = self.committed() else { return Ok(()) };
-        let voters: Vec<NodeId> = committed.voters().map(|voter| NodeId(voter.0)).collect();
+        let known = self.now().saturating_sub(self.election() * KNOWN_DOWN);
+        let holders =
+            self.rules.holds_since.iter().filter(|(_, since)| **since < known).map(|(node, _)| *node);
+        let voters: BTreeSet<NodeId> =
+            committed.voters().map(|voter| NodeId(voter.0)).chain(holders).collect();
         let healthy = |node: &NodeId| self.pods.get(*node).is_some_and(|pod| pod.object.ready);
         if !voters.contains(&node) || !healthy(&node) {
             return Ok(());
         }
         let others: Vec<NodeId> = voters.into_iter().filter(|other| *other != node).collect();
-        let known = self.now().saturating_sub(self.election() * KNOWN_DOWN);
         let down =
             others.iter().find(|other| self.rules.down_since.get(other).is_some_and(|since| *since < known));
         if let Some(down) = down {
@@ -177,9 +187,9 @@ impl World {
     }
 
     /// Checks that the volume of a node is not marked as unused when a call tells the node to use it.
-    pub(super) fn check_use(&self, call: &Call) -> Result<(), Violation> {
-        let node = match &call.request {
-            AdminRequest::Bootstrap { .. } => Some(call.node),
+    pub(super) fn check_use(&self, callee: NodeId, request: &AdminRequest) -> Result<(), Violation> {
+        let node = match request {
+            AdminRequest::Bootstrap { .. } => Some(callee),
             AdminRequest::Change { changes, .. } => changes.iter().find_map(|change| match change {
                 raft::Change::AddLearner { node, .. } => Some(NodeId(node.0)),
                 _ => None,
@@ -189,6 +199,30 @@ impl World {
         let is_unused = |node| self.claims.get(node).is_some_and(|claim| claim.object.unused);
         match node.filter(|node| is_unused(*node)) {
             Some(node) => broken("volumes are marked as used before nodes use them", node.to_string()),
+            None => Ok(()),
+        }
+    }
+
+    /// Checks that a member has lost its data when an operator says that it is gone.
+    pub(super) fn check_gone(&self, request: &AdminRequest) -> Result<(), Violation> {
+        let AdminRequest::ChangeWithGone { changes, .. } = request else { return Ok(()) };
+        let is_removed = |node: raft::NodeId| changes.contains(&raft::Change::Remove { node });
+        let has_data = |node: raft::NodeId, disk: DiskId| {
+            let Some(host) = self.nodes.address.get(&node).copied() else { return false };
+            let knows_loss =
+                self.nodes.status(host).is_some_and(|status| status.raft.role == RoleKind::LostDisk);
+            let host = &self.nodes.hosts[host];
+            !self.nodes.is_gone(node, disk) && !knows_loss && !host.rolled_back && host.damaged.is_none()
+        };
+        let members = self.committed().unwrap_or_default();
+        match members
+            .members
+            .iter()
+            .find(|(node, member)| is_removed(**node) && has_data(**node, member.disk))
+        {
+            Some((node, _)) => {
+                broken("only members without their data are said to be gone", node.to_string())
+            }
             None => Ok(()),
         }
     }
@@ -261,13 +295,18 @@ impl World {
         Ok(())
     }
 
-    /// Notes whether there is a leader and, after the faults, whether the cluster has reached the state that the user
-    /// wants. The run ends once it has stayed there for some time.
+    /// Notes whether there is a leader, who has replicas and, after the faults, whether the cluster has reached the
+    /// state that the user wants. The run ends once it has stayed there for some time.
     pub(super) fn check_recovery(&mut self) {
         let now = self.now();
         if self.nodes.leader().is_some() {
             self.rules.led_at = now;
         }
+        let placement = self.leader_status().and_then(|status| status.placement);
+        let holders =
+            placement.iter().flat_map(|placement| &placement.nodes).filter(|(_, share)| share.replicas > 0);
+        let since = |node: NodeId| (node, self.rules.holds_since.get(&node).copied().unwrap_or(now));
+        self.rules.holds_since = holders.map(|(node, _)| since(NodeId(node.0))).collect();
         if !self.is_healing() {
             return;
         }
@@ -292,6 +331,15 @@ impl World {
         }
         // A smaller request has to exceed the capacity.
         requested <= capacity + (1 << 20)
+    }
+
+    /// Returns how the layout differs from the spec. No cluster here has enough members for seven copies.
+    fn wrong_layout(&self, spec: &Spec) -> Option<String> {
+        let layout = self.leader_status()?.layout?;
+        let copies = voters_of(spec.replicas.min(spec.replication.unwrap_or(5))) as u32;
+        let is_right =
+            layout.replication == Some(copies) && layout.merges == spec.merges && layout.drains.is_empty();
+        (!is_right).then(|| format!("the layout is {layout:?}, but the spec is {spec:?}"))
     }
 
     /// Returns how the cluster differs from the state that the user wants.
@@ -340,6 +388,6 @@ impl World {
         if !is_complete || !status.conditions.iter().any(is_available) {
             return Some(format!("generation {} is not complete in the status: {status:?}", spec.generation));
         }
-        None
+        self.wrong_layout(spec)
     }
 }

@@ -1,11 +1,12 @@
 //! Events from the store.
 
-use raft::{LogIndex, NodeId, SnapshotMeta};
+use raft::{LogIndex, NodeId, RangeId, SnapshotMeta};
 
 use super::Carrier;
 use super::range::{Carried, Follower, Surroundings};
 use crate::canary::{Canary, planted};
-use crate::engine::{Engine, EngineError};
+use crate::engine::{Cursor, Engine, EngineError, Span, View};
+use crate::key::local_span;
 use crate::replica::{SnapshotEvent, StoreFault};
 use crate::snapshot::{Format, Stage};
 use crate::store::StoreCall;
@@ -16,7 +17,6 @@ impl<E: Engine> Carrier<E> {
     /// # Errors
     /// Any error is fatal: the process must stop.
     pub fn event(&mut self, event: SnapshotEvent) -> Result<(), StoreFault> {
-        self.add(event.range());
         match event {
             SnapshotEvent::Wanted { range, to, base, supported, is_late } => {
                 let follower = Follower { format: Format::for_node(supported), waits: true, is_late };
@@ -56,7 +56,30 @@ impl<E: Engine> Carrier<E> {
                 carried.log_cut(base, last)?;
                 carried.offer_or_make(around)
             }),
+            SnapshotEvent::Clear { ranges, keys } => self.clear(ranges, keys),
         }
+    }
+
+    fn clear(&mut self, ranges: Vec<RangeId>, mut spans: Vec<Span>) -> Result<(), StoreFault> {
+        for &range in &ranges {
+            // A new one has nothing in progress, and finds what the old one has left.
+            self.exporting -= self.ranges.remove(&range).map_or(0, |old| old.is_exporting().into());
+            self.with(range, |carried, _| Ok(carried.snapshots.clear_leftovers()?))?;
+            self.ranges.remove(&range);
+            spans.push(local_span(range));
+        }
+        let (view, mut used) = (self.engine.view(), Vec::new());
+        for span in spans {
+            let mut cursor = view.cursor(&span);
+            cursor.seek(&span.start)?;
+            used.extend(cursor.entry().map(|_| span.clone()));
+        }
+        drop(view);
+        if !used.is_empty() {
+            self.engine.remove(&used)?;
+        }
+        self.output.calls.extend(ranges.into_iter().map(|range| StoreCall::Cleared { range }));
+        Ok(())
     }
 }
 

@@ -11,6 +11,7 @@
 //! sender    Wanted ─► Cover ─► Covers ─► Offer ─► serves requests … ─► Unwanted
 //! receiver  Fetch ─► requests … ─► Received ─► Install ─► Intend ─► IntentDurable ─► remove, adopt
 //!           ─► Ingested ─► Installed: the staging area is deleted    Failed, Unneeded: nothing is installed
+//! removal   Clear ─► Cleared
 //! ```
 //!
 //! The caller passes in events, messages and ticks, calls [`Carrier::work`] while there is work to do, and delivers
@@ -162,16 +163,14 @@ impl<E: Engine> Carrier<E> {
         };
         // What is left of transfers is cleared by their ranges.
         for range in snapshot::staged_ranges(&carrier.engine)? {
-            carrier.add(range);
+            carrier.ranges.insert(range, Self::empty(&carrier.engine, &settings, boot, range));
         }
         Ok(carrier)
     }
 
-    /// Adds a range that has a replica here.
-    fn add(&mut self, range: RangeId) {
-        let Self { engine, settings, boot, .. } = self;
-        let snapshots = || Snapshots::new(range, engine.clone(), settings.snapshots, *boot);
-        self.ranges.entry(range).or_insert_with(|| Carried::new(range, snapshots()));
+    /// Returns the state for a range that has had no snapshots here yet.
+    fn empty(engine: &E, settings: &Settings, boot: u64, range: RangeId) -> Carried<E> {
+        Carried::new(range, Snapshots::new(range, engine.clone(), settings.snapshots, boot))
     }
 
     /// Calls a range with everything it needs.
@@ -183,9 +182,7 @@ impl<E: Engine> Carrier<E> {
         let arriving = self.busy.iter().filter_map(|range| self.ranges.get(range)?.snapshots.fetching());
         let promised = arriving.map(|of| of.expected.saturating_sub(of.bytes)).fold(0, u64::saturating_add);
         let Self { engine, settings, ranges, exporting, allowance, free_bytes, counters, output, .. } = self;
-        let Some(carried) = ranges.get_mut(&range) else {
-            return Err(EngineError::Refused { detail: format!("range {range} has no replica here") }.into());
-        };
+        let carried = ranges.entry(range).or_insert_with(|| Self::empty(engine, settings, self.boot, range));
         let before = usize::from(carried.is_exporting());
         let mut surroundings = Surroundings {
             engine,

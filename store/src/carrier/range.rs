@@ -119,7 +119,11 @@ impl<E: Engine> Carried<E> {
         let Some(head) = head.filter(|head| head.is_after_split()) else { return Ok(None) };
         let staging = around.engine.staging(&head.staging())?;
         let state = RangeState::load(&staging.view(), self.range, around.settings.supported)?;
-        Ok(Some(History { terms: state.terms().collect(), last: head.meta.last.index }))
+        Ok(Some(History {
+            terms: state.terms().collect(),
+            last: head.meta.last.index,
+            bounds: state.descriptor().bounds(),
+        }))
     }
 
     pub(super) fn status(&self) -> RangeStatus {

@@ -1,6 +1,6 @@
 //! Log stores that violate one rule each. The suite must detect every one of them.
 
-use raft::{Entry, LogIndex, RangeId};
+use raft::{Entry, LogIndex, RangeId, ReplicaId};
 
 use super::{Failure, LogHarness, log_damage, log_store};
 use crate::log_store::{
@@ -180,6 +180,10 @@ impl LogReader for BrokenReader {
 
     fn first_voters(&self) -> Result<Option<FirstVoters>, LogStoreError> {
         self.inner.first_voters()
+    }
+
+    fn removed(&self) -> Result<Vec<(RangeId, ReplicaId)>, LogStoreError> {
+        self.inner.removed()
     }
 
     fn replicas(&self) -> Result<Vec<(RangeId, StoredReplica)>, LogStoreError> {

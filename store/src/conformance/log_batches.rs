@@ -48,6 +48,7 @@ fn allowed_item(rng: &mut Rng, model: &LogModel) -> LogItem {
         1 => LogItem::Identity(DiskIdentity { disk: identity.disk, member: Some(MEMBER) }),
         2 => LogItem::Intent(range, Bytes::from(rng.bytes(30))),
         3 if identity.member.is_some() => LogItem::FirstVoters(FIRST.into()),
+        4 if rng.below(3) == 0 => LogItem::Remove(range, ReplicaId(model.boot)),
         _ => LogItem::Write(range, random_write(rng, log.stored.base.last.index, log.stored.last)),
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use raft::{Entry, HardState, LogIndex, LogWrite, RangeId, SnapshotMeta};
+use raft::{Entry, HardState, LogIndex, LogWrite, RangeId, ReplicaId, SnapshotMeta};
 
 use super::{expect, unexpected};
 use crate::log_store::{DiskIdentity, FirstVoters, LogBatch, LogItem, LogReader, StoredReplica};
@@ -14,6 +14,7 @@ pub(super) struct LogModel {
     pub(super) boot: u64,
     pub(super) first_voters: Option<FirstVoters>,
     pub(super) logs: BTreeMap<RangeId, LogState>,
+    removed: BTreeMap<RangeId, ReplicaId>,
 }
 
 /// The contents of a log store for one range.
@@ -45,6 +46,10 @@ impl LogModel {
                         log.apply(write);
                     }
                 }
+                LogItem::Remove(range, replica) => {
+                    self.logs.remove(range);
+                    self.removed.insert(*range, *replica);
+                }
                 LogItem::Intent(range, intent) => {
                     if let Some(log) = self.logs.get_mut(range) {
                         log.stored.intent = Some(intent.clone());
@@ -56,6 +61,8 @@ impl LogModel {
 
     /// Compares everything except the entries.
     pub(super) fn compare(&self, reader: &impl LogReader) -> Result<(), String> {
+        let removed = unexpected("reading the marks", reader.removed())?;
+        expect("removed replicas", &removed, &self.removed.clone().into_iter().collect())?;
         let identity = unexpected("reading the identity", reader.identity())?;
         expect("identity and boot", &identity, &self.identity.map(|identity| (identity, self.boot)))?;
         let first_voters = unexpected("reading the first voters", reader.first_voters())?;

@@ -9,8 +9,8 @@ use raft::{Configuration, LogIndex, LogPosition, RangeId, Term};
 use super::error::{Damaged, DecodeError, Malformed};
 use super::reader::Reader;
 use super::{
-    Body, Ceiling, Change, ClusterVersion, ConditionFailed, Conflict, Effects, FORMAT, Fingerprint, Record,
-    SessionUse, Split, Written, kind,
+    Body, Ceiling, Change, ClusterVersion, ConditionFailed, Conflict, Effects, FORMAT, Fingerprint,
+    MergeStep, Record, SessionUse, Split, Written, kind, step,
 };
 use crate::canary::{Canary, planted};
 use crate::timestamp::Timestamp;
@@ -29,7 +29,13 @@ pub fn verify(bytes: &[u8]) -> Result<(), Damaged> {
 /// Returns whether an entry claims to be a split, without decoding it.
 #[must_use]
 pub fn is_split(bytes: &[u8]) -> bool {
-    bytes.starts_with(&[FORMAT, kind::SPLIT])
+    matches!(bytes, [FORMAT, kind::SPLIT | kind::PINNED_SPLIT, ..])
+}
+
+/// Returns whether an entry claims to be a split or a step of a merge, which are applied one at a time.
+#[must_use]
+pub fn stands_alone(bytes: &[u8]) -> bool {
+    is_split(bytes) || bytes.starts_with(&[FORMAT, kind::MERGE])
 }
 
 /// Returns the bytes that the checksum covers, if it matches.
@@ -96,14 +102,23 @@ pub fn decode(bytes: &Bytes) -> Result<Effects, DecodeError> {
         kind::SET_CLUSTER_VERSION => {
             Body::SetClusterVersion { version: ClusterVersion(reader.small_number()?) }
         }
-        kind::SPLIT => {
+        kind::SPLIT | kind::PINNED_SPLIT => {
             let (key, child) = (reader.sized()?, RangeId(reader.number()?));
-            Body::Split(Split { key, child, configuration: reader.configuration()? })
+            Body::Split(Split {
+                key,
+                child,
+                configuration: reader.configuration()?,
+                is_pinned: kind == kind::PINNED_SPLIT,
+            })
         }
         kind::CEILING => Body::Ceiling(reader.ceiling()?),
         kind::SESSIONS_USED => Body::SessionsUsed(reader.session_uses()?),
         kind::FORGET_SESSIONS => Body::ForgetSessions(reader.list(Reader::timestamp)?),
         kind::FOLLOWED => Body::Followed { index: LogIndex(reader.number()?) },
+        kind::DESCRIBED => Body::Described(reader.list(Reader::description)?),
+        kind::SET_LAYOUT => Body::SetLayout(Arc::new(reader.layout()?)),
+        kind::PIN => Body::Pin(reader.flag()?),
+        kind::MERGE => Body::Merge(reader.merge_step()?),
         kind::CONFLICT => Body::Conflict(Conflict {
             record: reader.record_of_request()?,
             index: reader.small_number()?,
@@ -148,6 +163,17 @@ impl Reader<'_> {
             Ok(SessionUse { session, last_active, acknowledged_below: self.number()? })
         };
         (0..count).map(used).collect()
+    }
+
+    fn merge_step(&mut self) -> Result<MergeStep, Malformed> {
+        Ok(match self.byte()? {
+            step::BEGIN => MergeStep::Begin { right: RangeId(self.number()?) },
+            step::FREEZE => MergeStep::Freeze { left: RangeId(self.number()?), epoch: self.number()? },
+            step::COMMIT => MergeStep::Commit { right: RangeId(self.number()?) },
+            step::ABORT => MergeStep::Abort,
+            step::THAW => MergeStep::Thaw,
+            found => return Err(Malformed::UnknownFlag { found }),
+        })
     }
 
     fn written(&mut self, deleted: u64, record: Option<Record>) -> Result<Written, Malformed> {

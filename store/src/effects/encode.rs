@@ -6,7 +6,8 @@ use raft::{Configuration, LogPosition};
 
 use super::writer::{Sink, Writer};
 use super::{
-    Body, Ceiling, Change, ConditionFailed, Effects, FORMAT, Fingerprint, Record, SessionUse, Written, kind,
+    Body, Ceiling, Change, ConditionFailed, Effects, FORMAT, Fingerprint, MergeStep, Record, SessionUse,
+    Written, kind, step,
 };
 
 /// Encodes an entry in a single allocation.
@@ -62,6 +63,10 @@ fn write(effects: &Effects, out: &mut impl Sink) {
             writer.optional_timestamp(*committed);
         }
         Body::Followed { index } => writer.number(index.0),
+        Body::Described(descriptions) => writer.list(descriptions, Writer::description),
+        Body::SetLayout(layout) => writer.layout(layout),
+        Body::Pin(is_pinned) => writer.flag(*is_pinned),
+        Body::Merge(step) => writer.merge_step(*step),
         Body::OpenSession { owner } => writer.owner(*owner),
         Body::SetPolicy { content } => writer.sized(content),
         Body::Written(written) => writer.written(written),
@@ -102,11 +107,16 @@ fn kind_of(body: &Body) -> u8 {
         Body::SetPolicy { .. } => kind::SET_POLICY,
         Body::ReleaseHold { .. } => kind::RELEASE_HOLD,
         Body::SetClusterVersion { .. } => kind::SET_CLUSTER_VERSION,
+        Body::Split(split) if split.is_pinned => kind::PINNED_SPLIT,
         Body::Split(_) => kind::SPLIT,
         Body::Ceiling(_) => kind::CEILING,
         Body::SessionsUsed(_) => kind::SESSIONS_USED,
         Body::ForgetSessions(_) => kind::FORGET_SESSIONS,
         Body::Followed { .. } => kind::FOLLOWED,
+        Body::Described(_) => kind::DESCRIBED,
+        Body::SetLayout(_) => kind::SET_LAYOUT,
+        Body::Pin(_) => kind::PIN,
+        Body::Merge(_) => kind::MERGE,
         Body::Conflict(_) => kind::CONFLICT,
         Body::Lock(_) => kind::LOCK,
         Body::Commit(..) => kind::COMMIT,
@@ -138,6 +148,18 @@ impl<S: Sink> Writer<'_, S> {
             writer.timestamp(used.last_active);
             writer.number(used.acknowledged_below);
         });
+    }
+
+    fn merge_step(&mut self, of: MergeStep) {
+        let (step, numbers) = match of {
+            MergeStep::Begin { right } => (step::BEGIN, [Some(right.0), None]),
+            MergeStep::Freeze { left, epoch } => (step::FREEZE, [Some(left.0), Some(epoch)]),
+            MergeStep::Commit { right } => (step::COMMIT, [Some(right.0), None]),
+            MergeStep::Abort => (step::ABORT, [None; 2]),
+            MergeStep::Thaw => (step::THAW, [None; 2]),
+        };
+        self.byte(step);
+        numbers.into_iter().flatten().for_each(|number| self.number(number));
     }
 
     fn written(&mut self, written: &Written) {

@@ -31,12 +31,12 @@ pub(crate) mod reader;
 mod types;
 pub(crate) mod writer;
 
-pub use decode::{decode, is_split, verify};
+pub use decode::{decode, is_split, stands_alone, verify};
 pub use encode::encode;
 pub use error::{Damaged, DecodeError, Malformed};
 pub use types::{
-    Body, Ceiling, Change, ClusterVersion, ConditionFailed, Conflict, Effects, Fingerprint, Record,
-    SessionUse, Split, Written,
+    Body, Ceiling, Change, ClusterVersion, ConditionFailed, Conflict, Effects, Fingerprint, MergeStep,
+    Record, SessionUse, Split, Written,
 };
 
 /// The first byte of every encoding.
@@ -74,6 +74,21 @@ mod kind {
     pub const COMMIT: u8 = 24;
     pub const RESOLVE: u8 = 25;
     pub const FORGET_COMMITS: u8 = 26;
+    pub const DESCRIBED: u8 = 27;
+    pub const SET_LAYOUT: u8 = 28;
+    pub const PIN: u8 = 29;
+    pub const MERGE: u8 = 30;
+    /// [`SPLIT`] with a pinned child.
+    pub const PINNED_SPLIT: u8 = 31;
     /// Added to a kind if an anchor follows the body.
     pub const ANCHORED: u8 = 0x80;
+}
+
+/// The steps of a merge, which follow its kind.
+mod step {
+    pub const BEGIN: u8 = 1;
+    pub const FREEZE: u8 = 2;
+    pub const COMMIT: u8 = 3;
+    pub const ABORT: u8 = 4;
+    pub const THAW: u8 = 5;
 }

@@ -5,6 +5,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use raft::{Configuration, LogIndex, RangeId};
 
+use crate::directory::Description;
+use crate::layout::Layout;
 use crate::request::{Owner, WriteOutcome};
 use crate::timestamp::Timestamp;
 use crate::transaction::{Commit, Lock};
@@ -88,11 +90,19 @@ pub enum Body {
     SessionsUsed(Vec<SessionUse>),
     /// Drops the records of sessions about which the system range knows all that matters. Only in user ranges.
     ForgetSessions(Vec<Timestamp>),
-    /// Records that only voters of the system range vote here. Only in user ranges.
+    /// No change. It is no longer proposed, but older logs have it.
     Followed {
-        /// The index of the configuration in the log of the system range.
+        /// An index in the log of the system range.
         index: LogIndex,
     },
+    /// Updates the directory. Only in the system range.
+    Described(Vec<Description>),
+    /// Replaces the layout. Only in the first range.
+    SetLayout(Arc<Layout>),
+    /// Forbids or allows merging a child into the range before it.
+    Pin(bool),
+    /// Takes a step of a merge. Only in user ranges.
+    Merge(MergeStep),
     /// A session's write that depends on keys which have changed since they were read.
     Conflict(Conflict),
     /// Locks the part of a transaction that lies in this range.
@@ -132,6 +142,34 @@ pub struct Split {
     pub child: RangeId,
     /// Its members, which are those of the parent.
     pub configuration: Arc<Configuration>,
+    /// Whether a command has asked for it, so that it is not merged again.
+    pub is_pinned: bool,
+}
+
+/// A step of merging two neighbours. The epoch of the left one identifies the attempt.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum MergeStep {
+    /// In the left range: it keeps its bounds and members until `Commit` or `Abort`.
+    Begin {
+        /// The range after it.
+        right: RangeId,
+    },
+    /// In the right range: it serves nothing from here on, unless it thaws.
+    Freeze {
+        /// The range before it.
+        left: RangeId,
+        /// The epoch of that range.
+        epoch: u64,
+    },
+    /// In the left range: it takes over the keys.
+    Commit {
+        /// The range that ends.
+        right: RangeId,
+    },
+    /// In the left range: the attempt is over.
+    Abort,
+    /// In the right range: it serves again.
+    Thaw,
 }
 
 /// What the leaders of the system range may have handed out so far.
@@ -224,6 +262,14 @@ impl ClusterVersion {
     pub const NEWEST: ClusterVersion = Self::TRANSACTIONS;
 }
 
+impl Body {
+    /// Returns whether this is a split or a step of a merge. Nothing is proposed after one until it is applied.
+    #[must_use]
+    pub fn is_reshaping(&self) -> bool {
+        matches!(self, Body::Split(_) | Body::Merge(_))
+    }
+}
+
 impl Effects {
     /// Returns the lowest cluster version at which these effects may be proposed.
     #[must_use]
@@ -239,7 +285,11 @@ impl Effects {
             | Body::Ceiling(_)
             | Body::SessionsUsed(_)
             | Body::ForgetSessions(_)
-            | Body::Followed { .. } => ClusterVersion::RANGES,
+            | Body::Followed { .. }
+            | Body::Described(_)
+            | Body::SetLayout(_)
+            | Body::Pin(_)
+            | Body::Merge(_) => ClusterVersion::RANGES,
             Body::SetPolicy { .. }
             | Body::OpenSession { owner: Some(_) }
             | Body::Hold { owner: Some(_), .. } => ClusterVersion::ACCESS,

@@ -17,12 +17,17 @@ const POLICY: u8 = 0x06;
 const CEILING: u8 = 0x07;
 const BIRTH: u8 = 0x08;
 const FOLLOWED: u8 = 0x09;
+const LAYOUT: u8 = 0x0a;
+const PINNED: u8 = 0x0b;
+const MERGING: u8 = 0x0c;
 const SESSION: u8 = 0x10;
 const SESSION_WRITE: u8 = 0x11;
 const HOLD: u8 = 0x20;
 const TERM: u8 = 0x21;
 const LOCK: u8 = 0x30;
 const COMMIT: u8 = 0x31;
+const DESCRIPTION: u8 = 0x40;
+const MERGED: u8 = 0x41;
 
 /// A piece of range-local state.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -43,8 +48,14 @@ pub enum Local {
     Ceiling,
     /// The split that created the range.
     Birth,
-    /// The last configuration of the system range that the voters have followed.
+    /// No longer written or read, but older data have it.
     Followed,
+    /// The layout of the cluster.
+    Layout,
+    /// Present if the range must not be merged into the one before it.
+    Pinned,
+    /// The merge that the range takes part in.
+    Merging,
     /// A session.
     Session(
         /// Its id: the timestamp at which it was opened.
@@ -77,6 +88,16 @@ pub enum Local {
         /// The id of the transaction.
         Timestamp,
     ),
+    /// An entry of the directory.
+    Description(
+        /// The range that it describes.
+        RangeId,
+    ),
+    /// The record that a range was merged into another one.
+    Merged(
+        /// The range that has ended.
+        RangeId,
+    ),
 }
 
 impl fmt::Display for Local {
@@ -90,7 +111,12 @@ impl fmt::Display for Local {
             Local::Policy => f.write_str("the policy"),
             Local::Ceiling => f.write_str("the ceiling of the clock"),
             Local::Birth => f.write_str("the split that created the range"),
-            Local::Followed => f.write_str("the configuration that the range has followed"),
+            Local::Followed => f.write_str("an unused record"),
+            Local::Layout => f.write_str("the layout"),
+            Local::Pinned => f.write_str("the pin of the range"),
+            Local::Merging => f.write_str("the merge in progress"),
+            Local::Description(range) => write!(f, "the description of range {range}"),
+            Local::Merged(range) => write!(f, "the end of range {range}"),
             Local::Session(session) => write!(f, "session {session}"),
             Local::SessionWrite(session, number) => write!(f, "write {number} of session {session}"),
             Local::Lock(id) => write!(f, "the lock of transaction {id}"),
@@ -130,6 +156,11 @@ pub fn local(range: RangeId, what: Local) -> Vec<u8> {
         Local::Ceiling => (CEILING, [None; 2]),
         Local::Birth => (BIRTH, [None; 2]),
         Local::Followed => (FOLLOWED, [None; 2]),
+        Local::Layout => (LAYOUT, [None; 2]),
+        Local::Pinned => (PINNED, [None; 2]),
+        Local::Merging => (MERGING, [None; 2]),
+        Local::Description(of) => (DESCRIPTION, [Some(of.0), None]),
+        Local::Merged(of) => (MERGED, [Some(of.0), None]),
         Local::Session(session) => (SESSION, [Some(session.0), None]),
         Local::SessionWrite(session, number) => (SESSION_WRITE, [Some(session.0), Some(number)]),
         Local::Hold(id) => (HOLD, [Some(id), None]),
@@ -190,6 +221,11 @@ pub fn decode_local(engine_key: &[u8]) -> Result<(RangeId, Local), DecodeError> 
         CEILING => Local::Ceiling,
         BIRTH => Local::Birth,
         FOLLOWED => Local::Followed,
+        LAYOUT => Local::Layout,
+        PINNED => Local::Pinned,
+        MERGING => Local::Merging,
+        DESCRIPTION => Local::Description(RangeId(number(&mut rest)?)),
+        MERGED => Local::Merged(RangeId(number(&mut rest)?)),
         SESSION => Local::Session(Timestamp(number(&mut rest)?)),
         SESSION_WRITE => Local::SessionWrite(Timestamp(number(&mut rest)?), number(&mut rest)?),
         HOLD => Local::Hold(number(&mut rest)?),

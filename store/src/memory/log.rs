@@ -41,6 +41,7 @@ struct Disk {
     boot: u64,
     first_voters: Option<FirstVoters>,
     logs: BTreeMap<RangeId, Log>,
+    removed: BTreeMap<RangeId, ReplicaId>,
 }
 
 #[derive(Clone, Debug)]
@@ -172,6 +173,10 @@ impl Disk {
                     log.apply(write);
                 }
             }
+            LogItem::Remove(range, replica) => {
+                self.logs.remove(&range);
+                self.removed.insert(range, replica);
+            }
             LogItem::Intent(range, intent) => {
                 if let Some(log) = self.logs.get_mut(&range) {
                     log.intent = Some(intent);
@@ -271,6 +276,10 @@ impl LogReader for MemoryLogReader {
             }
         }
         Ok(shared.disk.logs.iter().map(|(range, log)| (*range, log.stored())).collect())
+    }
+
+    fn removed(&self) -> Result<Vec<(RangeId, ReplicaId)>, LogStoreError> {
+        Ok(lock(&self.shared).disk.removed.clone().into_iter().collect())
     }
 
     fn entries(

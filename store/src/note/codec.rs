@@ -1,21 +1,31 @@
 //! Encoding of notes: their number, then the kind and the fields of each, as in [`effects`](crate::effects).
 
+use placement::Step;
 use raft::codec::MAX_MESSAGES;
-use raft::{Boot, LogIndex, RangeId};
+use raft::{Boot, LogIndex, NodeId, RangeId};
 
-use super::{Alive, Grant, Note, Question, QuestionId};
+use super::{Alive, Fence, Grant, Note, Order, Question, QuestionId};
 use crate::effects::Malformed;
 use crate::effects::reader::Reader;
 use crate::effects::writer::Writer;
+use crate::transaction::Bounds;
 
 const ALIVE: u8 = 1;
 const QUESTION: u8 = 2;
 const GRANT: u8 = 3;
 const SESSIONS_USED: u8 = 4;
 const REST: u8 = 5;
-const ASK_ORIGIN: u8 = 6;
-const ORIGIN: u8 = 7;
+const ASK_BOUNDS: u8 = 6;
+const BOUNDS: u8 = 7;
 const TRANSACTION: u8 = 8;
+const DESCRIBED: u8 = 9;
+const ORDER: u8 = 10;
+const FROZEN: u8 = 11;
+
+const ADD: u8 = 1;
+const PROMOTE: u8 = 2;
+const REMOVE: u8 = 3;
+const MERGE: u8 = 4;
 
 pub(crate) fn encode(notes: &[Note], out: &mut Vec<u8>) {
     let mut writer = Writer::new(out);
@@ -65,21 +75,45 @@ impl Writer<'_, Vec<u8>> {
                 self.number(range.0);
                 self.position(*last);
             }
-            Note::AskOrigin { range } => {
-                self.byte(ASK_ORIGIN);
+            Note::AskBounds { range } => {
+                self.byte(ASK_BOUNDS);
                 self.number(range.0);
             }
-            Note::Origin { range, parent, start } => {
-                self.byte(ORIGIN);
+            Note::Bounds(range, bounds) => {
+                self.byte(BOUNDS);
                 self.number(range.0);
-                self.number(parent.0);
-                self.sized(start);
+                self.sized(&bounds.start);
+                self.sized(&bounds.end);
+            }
+            Note::Described(all) => {
+                self.byte(DESCRIBED);
+                self.list(all, Writer::description);
+            }
+            Note::Order(order) => {
+                self.byte(ORDER);
+                self.order(order);
+            }
+            Note::Frozen { left, epoch } => {
+                self.byte(FROZEN);
+                self.number(left.0);
+                self.number(*epoch);
             }
             Note::Transaction(message) => {
                 self.byte(TRANSACTION);
                 self.message(message);
             }
         }
+    }
+
+    fn order(&mut self, Order { range, fence, step }: &Order) {
+        let (kind, id) = match step {
+            Step::Add(node) => (ADD, node.0),
+            Step::Promote(node) => (PROMOTE, node.0),
+            Step::Remove(node) => (REMOVE, node.0),
+            Step::Merge(right) => (MERGE, right.0),
+        };
+        [range.0, fence.epoch, fence.members_at.0, id].into_iter().for_each(|number| self.number(number));
+        self.byte(kind);
     }
 
     fn question_id(&mut self, id: QuestionId) {
@@ -117,11 +151,28 @@ impl Reader<'_> {
             }),
             SESSIONS_USED => Note::SessionsUsed(self.session_uses()?),
             REST => Note::Rest { range: self.range()?, last: self.position()? },
-            ASK_ORIGIN => Note::AskOrigin { range: self.range()? },
-            ORIGIN => Note::Origin { range: self.range()?, parent: self.range()?, start: self.sized()? },
+            ASK_BOUNDS => Note::AskBounds { range: self.range()? },
+            BOUNDS => Note::Bounds(self.range()?, Bounds { start: self.sized()?, end: self.sized()? }),
+            DESCRIBED => Note::Described(self.list(Reader::description)?),
+            ORDER => Note::Order(self.order()?),
+            FROZEN => Note::Frozen { left: self.range()?, epoch: self.number()? },
             TRANSACTION => Note::Transaction(Box::new(self.message()?)),
             found => return Err(Malformed::UnknownFlag { found }),
         })
+    }
+
+    fn order(&mut self) -> Result<Order, Malformed> {
+        let range = self.range()?;
+        let (fence, id) =
+            (Fence { epoch: self.number()?, members_at: LogIndex(self.number()?) }, self.number()?);
+        let step = match self.byte()? {
+            ADD => Step::Add(NodeId(id)),
+            PROMOTE => Step::Promote(NodeId(id)),
+            REMOVE => Step::Remove(NodeId(id)),
+            MERGE => Step::Merge(RangeId(id)),
+            found => return Err(Malformed::UnknownFlag { found }),
+        };
+        Ok(Order { range, fence, step })
     }
 
     fn range(&mut self) -> Result<RangeId, Malformed> {

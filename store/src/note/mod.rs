@@ -4,12 +4,13 @@ mod codec;
 
 pub(crate) use codec::{decode, encode};
 
-use bytes::Bytes;
+use placement::Step;
 use raft::{Boot, LogIndex, LogPosition, RangeId};
 
+use crate::directory::Description;
 use crate::effects::SessionUse;
 use crate::timestamp::Timestamp;
-use crate::transaction::Message;
+use crate::transaction::{Bounds, Message};
 
 /// A message from one store to another.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -29,22 +30,46 @@ pub enum Note {
         /// The end of its log.
         last: LogPosition,
     },
-    /// Asks where a range comes from whose replica on the sender is not born yet.
-    AskOrigin {
+    /// Asks for the keys of a range whose replica on the sender is not born yet.
+    AskBounds {
         /// The range.
         range: RangeId,
     },
     /// The answer to that.
-    Origin {
-        /// The range.
-        range: RangeId,
-        /// The range that it was split from.
-        parent: RangeId,
-        /// The key of that split.
-        start: Bytes,
+    Bounds(RangeId, Bounds),
+    /// Asks the leader of the system range to update the directory.
+    Described(Vec<Description>),
+    /// Tells the leader of a range to take a step.
+    Order(Order),
+    /// Tells the leader of a range that the sender has durably frozen the one after it.
+    Frozen {
+        /// The range that began the merge.
+        left: RangeId,
+        /// Its epoch.
+        epoch: u64,
     },
     /// A message for the leader of a range.
     Transaction(Box<Message>),
+}
+
+/// The next step of a range towards its place.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Order {
+    /// The range.
+    pub range: RangeId,
+    /// What the step was planned on.
+    pub fence: Fence,
+    /// The step.
+    pub step: Step,
+}
+
+/// Identifies the bounds and the members of a range.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Fence {
+    /// The epoch of its descriptor.
+    pub epoch: u64,
+    /// The index of its committed configuration.
+    pub members_at: LogIndex,
 }
 
 /// The state of the sender.
@@ -52,9 +77,9 @@ pub enum Note {
 pub struct Alive {
     /// How many user ranges it leads.
     pub leads: u32,
-    /// Whether it is fit to lead more: it is not stopping, has disk space, and reaches the clock.
+    /// Whether it is fit to lead more: it is not stopping or draining, has disk space, and reaches the clock.
     pub may_lead: bool,
-    /// Whether all of its replicas are caught up.
+    /// Whether all of its voting replicas are caught up.
     pub is_caught_up: bool,
     /// How much of its processor time it has used lately, in percent.
     pub cpu_percent: u32,
@@ -104,7 +129,8 @@ impl Note {
         size_of::<Self>()
             + match self {
                 Note::SessionsUsed(uses) => size_of_val(&uses[..]),
-                Note::Origin { start, .. } => start.len(),
+                Note::Bounds(_, bounds) => bounds.start.len() + bounds.end.len(),
+                Note::Described(all) => all.iter().map(Description::size).sum(),
                 Note::Transaction(message) => {
                     size_of::<Message>() + message.from.len() + message.to.len() + message.step.size()
                 }

@@ -5,6 +5,7 @@ use thiserror::Error;
 
 use super::state::{Hold, Policy, RangeState, Recorded, Session, codec};
 use crate::canary::{Canary, planted};
+use crate::directory::Description;
 use crate::effects::{Body, Change, ClusterVersion, DecodeError, Effects, Record, SessionUse, decode};
 use crate::engine::Batch;
 use crate::key::{Local, encode_value, local, version};
@@ -12,14 +13,18 @@ use crate::request::{Owner, WriteOutcome};
 use crate::timestamp::Timestamp;
 
 /// The changes of entries to the engine, and the results of their commands.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct AppliedEntries {
     /// The changes, to be written before any other change of this range.
     pub batch: Batch,
     /// The results of all entries that hold a command.
     pub commands: Vec<AppliedCommand>,
     /// The new range, if the entry is a split. The caller must [finish](RangeState::finish_split) it.
-    pub child: Option<RangeState>,
+    pub child: Option<Box<RangeState>>,
+    /// The range that ends, if the entry commits a merge. The caller must [absorb](RangeState::absorb) it.
+    pub merged: Option<RangeId>,
+    /// The ranges about which the directory has news.
+    pub described: Vec<RangeId>,
 }
 
 /// The result of one command, for the client that proposed it.
@@ -94,13 +99,12 @@ pub enum ApplyFault {
 /// # Panics
 /// The entries do not follow the applied position, or are not one of their [runs](super::runs).
 pub fn apply(state: &mut RangeState, entries: &[Entry]) -> Result<AppliedEntries, ApplyError> {
-    let mut batch = Batch::default();
-    let mut child = None;
-    let mut commands = Vec::with_capacity(entries.len());
+    let mut applied =
+        AppliedEntries { commands: Vec::with_capacity(entries.len()), ..AppliedEntries::default() };
     if state.applied.position.index == LogIndex::ZERO && !entries.is_empty() {
-        batch.put(local(state.range, Local::Descriptor), codec::encode_descriptor(&state.descriptor));
+        applied.batch.put(local(state.range, Local::Descriptor), codec::encode_descriptor(&state.descriptor));
         let version = codec::encode_cluster_version(state.cluster_version);
-        batch.put(local(state.range, Local::ClusterVersion), version);
+        applied.batch.put(local(state.range, Local::ClusterVersion), version);
     }
     for entry in entries {
         let at = entry.position();
@@ -110,18 +114,20 @@ pub fn apply(state: &mut RangeState, entries: &[Entry]) -> Result<AppliedEntries
         if let Payload::Command(bytes) = &entry.payload {
             let effects = decode(bytes).map_err(|error| ApplyError { at, fault: error.into() })?;
             let (timestamp, outcome) = (effects.timestamp, effects.outcome());
-            let applied = state.command(at, effects, &mut batch);
-            child = applied.map_err(|fault| ApplyError { at, fault })?;
-            assert!(child.is_none() || entries.len() == 1, "a split is applied alone");
-            commands.push(AppliedCommand { position: at, timestamp, outcome });
+            assert!(
+                entries.len() == 1 || !effects.body.is_reshaping(),
+                "a split or a merge is applied alone"
+            );
+            state.command(at, effects, &mut applied).map_err(|fault| ApplyError { at, fault })?;
+            applied.commands.push(AppliedCommand { position: at, timestamp, outcome });
         }
         state.applied.position = at;
-        state.remember_term(at, &mut batch);
+        state.remember_term(at, &mut applied.batch);
     }
     if !entries.is_empty() {
-        batch.put(local(state.range, Local::Applied), codec::encode_applied(&state.applied));
+        applied.batch.put(local(state.range, Local::Applied), codec::encode_applied(&state.applied));
     }
-    Ok(AppliedEntries { batch, commands, child: child.map(|child| *child) })
+    Ok(applied)
 }
 
 impl RangeState {
@@ -140,13 +146,13 @@ impl RangeState {
         }
     }
 
-    /// Applies a command. Returns the child if it is a split.
     fn command(
         &mut self,
         at: LogPosition,
         effects: Effects,
-        batch: &mut Batch,
-    ) -> Result<Option<Box<Self>>, ApplyFault> {
+        applied: &mut AppliedEntries,
+    ) -> Result<(), ApplyFault> {
+        let batch = &mut applied.batch;
         let timestamp = effects.timestamp;
         if effects.epoch != self.descriptor.epoch {
             return Err(ApplyFault::WrongEpoch { found: effects.epoch, epoch: self.descriptor.epoch });
@@ -160,7 +166,11 @@ impl RangeState {
         }
         self.applied.timestamp = timestamp;
         match effects.body {
-            Body::Tick | Body::ConditionFailed(_) | Body::Conflict(_) | Body::GivenUp(_) => {}
+            Body::Tick
+            | Body::Followed { .. }
+            | Body::ConditionFailed(_)
+            | Body::Conflict(_)
+            | Body::GivenUp(_) => {}
             Body::Written(written) => self.change(&written.changes, timestamp, batch),
             Body::Lock(lock) => {
                 batch.put(local(self.range, Local::Lock(lock.transaction)), codec::encode_lock(&lock));
@@ -205,7 +215,8 @@ impl RangeState {
                 self.policy = Policy { version: timestamp, content };
                 batch.put(local(self.range, Local::Policy), codec::encode_policy(&self.policy));
             }
-            Body::Split(split) => return Ok(Some(Box::new(self.split(split, at, timestamp, batch)))),
+            Body::Split(split) => applied.child = Some(Box::new(self.split(split, at, timestamp, batch))),
+            Body::Merge(step) => applied.merged = self.merge(step, at.index, batch),
             Body::Ceiling(ceiling) => {
                 self.ceiling = ceiling;
                 // User ranges may write up to here, so the GC threshold has to follow.
@@ -214,12 +225,36 @@ impl RangeState {
             }
             Body::SessionsUsed(uses) => uses.iter().for_each(|used| self.use_session(used, batch)),
             Body::ForgetSessions(ids) => ids.into_iter().for_each(|id| self.close_session(id, batch)),
-            Body::Followed { index } => {
-                self.followed = index;
-                batch.put(local(self.range, Local::Followed), codec::encode_followed(index));
+            Body::Described(all) => {
+                all.into_iter().for_each(|new| self.describe(new, batch, &mut applied.described));
+            }
+            Body::SetLayout(layout) => {
+                batch.put(local(self.range, Local::Layout), codec::encode_layout(&layout));
+                self.layout = Some(layout);
+            }
+            Body::Pin(true) => {
+                self.is_pinned = true;
+                batch.put(local(self.range, Local::Pinned), codec::encode_mark());
+            }
+            Body::Pin(false) => {
+                self.is_pinned = false;
+                batch.delete(local(self.range, Local::Pinned));
             }
         }
-        Ok(None)
+        Ok(())
+    }
+
+    fn describe(&mut self, new: Description, batch: &mut Batch, described: &mut Vec<RangeId>) {
+        if !self.directory.is_news(&new) {
+            return;
+        }
+        described.push(new.range);
+        batch.put(local(self.range, Local::Description(new.range)), codec::encode_description(&new));
+        for merged in self.directory.insert(new) {
+            described.push(merged);
+            batch.delete(local(self.range, Local::Description(merged)));
+            batch.put(local(self.range, Local::Merged(merged)), codec::encode_mark());
+        }
     }
 
     /// Writes versions with this timestamp. For a lock, it is below that of the entry.

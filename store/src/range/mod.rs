@@ -18,6 +18,7 @@ mod evaluate;
 mod flushed;
 pub mod gc;
 mod hash;
+mod merge;
 mod middle;
 mod overlay;
 pub mod read;
@@ -37,5 +38,7 @@ pub use hash::state_hash;
 pub(crate) use middle::middle_key;
 pub use overlay::Overlay;
 pub use split::{FIRST_CHILD, runs};
-pub use state::{Applied, Birth, Descriptor, Hold, Policy, RangeKind, RangeState, Recorded, Session};
+pub use state::{
+    Applied, Birth, Descriptor, Hold, Merging, Policy, RangeKind, RangeState, Recorded, Session,
+};
 pub(crate) use weighing::Weighing;

@@ -11,6 +11,7 @@ use raft::{LogIndex, LogPosition, Term};
 use super::state::{Hold, RangeState, Recorded, Session};
 use crate::canary::{Canary, planted};
 use crate::effects::{Body, Ceiling, Change, Effects};
+use crate::layout::Layout;
 use crate::request::{Owner, Query};
 use crate::timestamp::Timestamp;
 use crate::transaction::{Bounds, Lock, Locks};
@@ -207,10 +208,33 @@ impl Overlay {
         }
     }
 
-    /// Returns whether a split is in flight. Nothing may be proposed after it until it is applied.
-    pub(crate) fn is_splitting(&self) -> bool {
-        self.in_flight.back().is_some_and(|(_, effects)| matches!(effects.body, Body::Split(_)))
+    /// Returns whether a split or a step of a merge is in flight.
+    pub(crate) fn is_reshaping(&self) -> bool {
+        self.in_flight.back().is_some_and(|(_, effects)| effects.body.is_reshaping())
             && !planted(Canary::ProposesAfterSplit)
+    }
+
+    /// Returns whether a change of the directory is in flight.
+    pub(crate) fn is_describing(&self) -> bool {
+        self.in_flight.iter().any(|(_, effects)| matches!(effects.body, Body::Described(_)))
+    }
+
+    /// Returns the layout after the effects in flight.
+    pub(super) fn layout<'a>(&'a self, state: &'a RangeState) -> &'a Layout {
+        let pending = self.in_flight.iter().rev().find_map(|(_, effects)| match &effects.body {
+            Body::SetLayout(layout) => Some(layout),
+            _ => None,
+        });
+        pending.unwrap_or(state.layout())
+    }
+
+    /// Returns whether the range is pinned after the effects in flight.
+    pub(super) fn is_pinned(&self, state: &RangeState) -> bool {
+        let pending = self.in_flight.iter().rev().find_map(|(_, effects)| match effects.body {
+            Body::Pin(is_pinned) => Some(is_pinned),
+            _ => None,
+        });
+        pending.unwrap_or(state.is_pinned())
     }
 
     /// Returns the last entry in flight that may change the result of a query.

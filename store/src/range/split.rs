@@ -5,7 +5,7 @@ use raft::{Entry, LogPosition, NodeId, Payload, RangeId, ReplicaId};
 use super::state::codec;
 use super::{Applied, Birth, Descriptor, RangeKind, RangeState, StateError};
 use crate::canary::{Canary, planted};
-use crate::effects::{Split, is_split};
+use crate::effects::{Split, stands_alone};
 use crate::engine::{Batch, View};
 use crate::key::{Local, local};
 use crate::request::Place;
@@ -14,10 +14,12 @@ use crate::timestamp::Timestamp;
 /// The range that takes over all keys when the first range becomes the system range.
 pub const FIRST_CHILD: RangeId = RangeId(2);
 
-/// Cuts entries into the runs that can be [applied](super::apply) together. A split is a run of its own.
+/// Cuts entries into the runs that can be [applied](super::apply) together. A split or a step of a merge is a run of
+/// its own.
 pub fn runs(entries: &[Entry]) -> impl Iterator<Item = &[Entry]> {
-    let splits = |entry: &Entry| matches!(&entry.payload, Payload::Command(command) if is_split(command));
-    entries.chunk_by(move |one, next| !splits(one) && !splits(next))
+    let is_alone =
+        |entry: &Entry| matches!(&entry.payload, Payload::Command(command) if stands_alone(command));
+    entries.chunk_by(move |one, next| !is_alone(one) && !is_alone(next))
 }
 
 impl RangeState {
@@ -38,7 +40,7 @@ impl RangeState {
             birth: Some(Birth { parent: self.range, at, configuration: split.configuration }),
             cluster_version: self.cluster_version,
             gc_threshold: self.gc_threshold,
-            followed: self.followed,
+            is_pinned: split.is_pinned,
             sessions: self.sessions.clone(),
             terms: [(at.index, at.term)].into(),
             ..Self::empty(split.child, self.supported)
@@ -128,7 +130,9 @@ impl RangeState {
         put(Local::Descriptor, codec::encode_descriptor(&self.descriptor));
         put(Local::ClusterVersion, codec::encode_cluster_version(self.cluster_version));
         put(Local::GcThreshold, codec::encode_timestamp(self.gc_threshold));
-        put(Local::Followed, codec::encode_followed(self.followed));
+        if self.is_pinned {
+            put(Local::Pinned, codec::encode_mark());
+        }
         if let Some(birth) = &self.birth {
             put(Local::Birth, codec::encode_birth(birth));
             put(Local::Term(birth.at.index), codec::encode_term(birth.at.term));

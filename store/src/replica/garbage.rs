@@ -120,7 +120,7 @@ impl Replica {
         out: &mut Gathered,
     ) -> Result<bool, StoreFault> {
         let now = host.now.time;
-        if self.installing || self.lost_disk {
+        if self.installing || self.lost_disk || self.state.is_frozen() {
             return Ok(false);
         }
         let span = self.span();

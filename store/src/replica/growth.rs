@@ -1,4 +1,6 @@
-//! Splits a range that gets too many requests, or has [grown too large](super::size).
+//! Splits a range where the layout says, or because it gets too many requests or has [grown too large](super::size).
+
+use std::sync::Arc;
 
 use bytes::Bytes;
 use raft::Time;
@@ -69,12 +71,16 @@ impl Replica {
         out: &mut Gathered,
     ) -> Result<(), StoreFault> {
         // Writes must stay atomic across the split. A snapshot that is on its way would have to start over.
-        let version = host.system.unwrap_or(self).state.cluster_version();
+        let first = &host.system.unwrap_or(self).state;
+        let (version, layout) = (first.cluster_version(), Arc::clone(first.layout()));
         let may_split = version >= ClusterVersion::TRANSACTIONS
             && !self.state.is_system()
             && !self.is_sending_snapshot()
-            && host.children < MAX_RANGES;
+            && host.ranges() < MAX_RANGES;
         let Some(leadership) = self.leadership.as_mut().filter(|_| may_split) else { return Ok(()) };
+        let wanted = layout.split_keys_within(&self.state.descriptor().bounds());
+        // Halving the list keeps the chains of parents short.
+        out.splits.extend(wanted.get(wanted.len() / 2).cloned());
         let (growth, now, settings) = (&mut leadership.growth, host.now.time, host.settings);
         // A single range needs no clock and has the largest batches, so load alone is no reason for the first split.
         let limit = if self.state.is_child() { settings.split_requests_per_second } else { 0 };

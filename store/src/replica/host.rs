@@ -8,12 +8,14 @@ use raft::{
 use super::Replica;
 use super::peers::{Now, Peers};
 use super::settings::Settings;
+use crate::directory::Description;
 use crate::effects::{ClusterVersion, SessionUse};
+use crate::engine::Span;
 use crate::log_store::LogItem;
 use crate::note::Note;
 use crate::range::RangeState;
 use crate::request::{self, Call, Reply, RequestError, Token};
-use crate::store::Directory;
+use crate::store::Holdings;
 use crate::timestamp::Timestamp;
 use crate::transaction::{Message, TransactionCounters};
 
@@ -38,8 +40,15 @@ pub struct Host<'a, L, E> {
     pub children: usize,
     /// How many of them have had writes lately.
     pub busy: usize,
-    /// The bounds of the other ranges, as far as this node knows them.
-    pub(crate) directory: &'a Directory,
+    /// The keys and the ids of the replicas on this node.
+    pub(crate) holdings: &'a Holdings,
+}
+
+impl<L, E> Host<'_, L, E> {
+    /// Returns about how many user ranges the cluster has.
+    pub(super) fn ranges(&self) -> usize {
+        self.system.map_or(0, |system| system.state().directory().iter().len()).max(self.children)
+    }
 }
 
 /// Everything that replicas want to be done since the last output was taken.
@@ -77,6 +86,12 @@ pub struct Gathered {
     pub(crate) sweeps: Vec<RangeId>,
     /// The children of the splits that were applied.
     pub(crate) born: Vec<RangeState>,
+    /// The right halves of the merges that were applied.
+    pub(crate) absorbed: Vec<RangeId>,
+    /// What the directory should say about the ranges that this node leads.
+    pub(crate) descriptions: Vec<Description>,
+    /// The ranges about which the copy of the directory has news.
+    pub(crate) described: Vec<RangeId>,
     /// What the system range should learn about sessions.
     pub(crate) session_uses: Vec<SessionUse>,
     /// Messages for the leaders of other ranges.
@@ -176,23 +191,11 @@ pub enum SnapshotEvent {
         /// The index of its last entry.
         last: LogIndex,
     },
-}
-
-impl SnapshotEvent {
-    /// Returns the range that the event is about.
-    #[must_use]
-    pub fn range(&self) -> RangeId {
-        match self {
-            SnapshotEvent::Wanted { range, .. }
-            | SnapshotEvent::Unwanted { range, .. }
-            | SnapshotEvent::Covers { range, .. }
-            | SnapshotEvent::Fetch { range, .. }
-            | SnapshotEvent::Install { range, .. }
-            | SnapshotEvent::Unneeded { range }
-            | SnapshotEvent::Obsolete { range }
-            | SnapshotEvent::IntentDurable { range }
-            | SnapshotEvent::Installed { range }
-            | SnapshotEvent::LogCut { range, .. } => *range,
-        }
-    }
+    /// Remove data that no replica has any more. Answered by [`StoreCall::Cleared`](crate::store::StoreCall::Cleared).
+    Clear {
+        /// The ranges whose replicas were removed. Their state and their snapshots go.
+        ranges: Vec<RangeId>,
+        /// The user keys that go.
+        keys: Vec<Span>,
+    },
 }

@@ -11,8 +11,9 @@ use super::Replica;
 use super::error::{SHORT_MILLIS, StoreFault};
 use super::host::{Gathered, Host};
 use crate::canary::{Canary, planted};
+use crate::effects::MergeStep;
 use crate::engine::Engine;
-use crate::note::{Grant, Question};
+use crate::note::{Fence, Grant, Question};
 use crate::request::{Call, Consistency, Operation, Place, Query, Request, RequestError, Token};
 
 /// Something that needs a timestamp.
@@ -21,8 +22,8 @@ pub(super) enum Job {
     Call(Call),
     /// The next entry that no client has asked for.
     Upkeep,
-    /// The next step towards the members of the system range.
-    Members,
+    /// A step of a merge, with what it was decided on.
+    Merge(Fence, MergeStep),
     /// Dropping the commits that have no locks left.
     ForgetCommits,
 }
@@ -197,7 +198,7 @@ impl Replica {
                 self.propose_unasked(host, |_, _| Ok(entry))?;
             }
             Job::ForgetCommits => self.forget_commits(host)?,
-            Job::Members => self.follow_members(host)?,
+            Job::Merge(fence, step) => self.take_merge_step(host, fence, step)?,
         }
         if let Some(leadership) = &mut self.leadership {
             leadership.granted = None;

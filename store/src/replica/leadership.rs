@@ -1,13 +1,17 @@
 //! State that a replica has only while it leads.
 
-use raft::{Configuration, FollowerState, LogIndex, NodeId, RoleKind, Target, Term, Time};
+use raft::{Configuration, FollowerState, LogIndex, NodeId, RoleKind, Status, Target, Term, Time};
 
 use super::Replica;
 use super::clock::Issuer;
+use super::describing::Describing;
 use super::error::SHORT_MILLIS;
 use super::growth::Growth;
 use super::host::{Gathered, Host};
 use super::jobs::Jobs;
+use super::merge::Attempt;
+use super::peers::Now;
+use super::settings::Settings;
 use super::transactions::Transactions;
 use crate::canary::{Canary, planted};
 use crate::range::Overlay;
@@ -35,6 +39,8 @@ pub(super) struct Leadership {
     pub(super) granted: Option<Timestamp>,
     pub(super) transactions: Transactions,
     pub(super) growth: Growth,
+    pub(super) describing: Describing,
+    pub(super) merge: Option<Attempt>,
 }
 
 impl Replica {
@@ -58,16 +64,7 @@ impl Replica {
         if leads.is_none() && planted(Canary::OverlaySurvives) {
             return;
         }
-        let mut before = self.leadership.take();
-        if let Some(before) = &mut before {
-            before.jobs.abandon(out);
-            before.transactions.start_over(out);
-            self.end_transfers(self.transfers.followers(), out);
-            self.awaited.lost(host.now.time);
-            self.abandon_reads(out);
-            self.transfers.lost();
-            self.size.abandon();
-        }
+        let before = self.end_leadership(host, out);
         self.leadership = leads.map(|term| Leadership {
             term,
             overlay: match before.and_then(|before| before.overlay) {
@@ -83,8 +80,26 @@ impl Replica {
             granted: None,
             transactions: Transactions::default(),
             growth: Growth::default(),
+            describing: Describing::default(),
+            merge: None,
         });
         self.abandon_surveys(out);
+    }
+
+    pub(super) fn end_leadership<L, E>(
+        &mut self,
+        host: &Host<'_, L, E>,
+        out: &mut Gathered,
+    ) -> Option<Leadership> {
+        let mut ended = self.leadership.take()?;
+        ended.jobs.abandon(out);
+        ended.transactions.start_over(out);
+        self.end_transfers(self.transfers.followers(), out);
+        self.awaited.lost(host.now.time);
+        self.abandon_reads(out);
+        self.transfers.lost();
+        self.size.abandon();
+        Some(ended)
     }
 
     /// Removes applied entries from the overlay, or starts the overlay once the first entry of the term is applied.
@@ -102,6 +117,14 @@ impl Replica {
     /// Returns the effects in flight, if this replica leads and is ready to evaluate requests.
     pub(super) fn overlay(&self) -> Option<&Overlay> {
         self.leadership.as_ref()?.overlay.as_ref()
+    }
+
+    pub(crate) fn is_ready_to_lead(&self) -> bool {
+        self.overlay().is_some()
+    }
+
+    pub(crate) fn term(&self, now: Now) -> Term {
+        self.raft.status(now.time).term
     }
 
     /// Notes that a node has fallen silent or returned.
@@ -127,14 +150,9 @@ impl Replica {
 
     /// Starts to transfer the leadership if that will be quick. Returns whether it did.
     pub(crate) fn hand_over<L, E>(&mut self, host: &Host<'_, L, E>, to: NodeId) -> bool {
-        let status = self.raft.status(host.now.time);
-        let least = status.commit.0.saturating_sub(host.settings.raft.caught_up_entries);
-        let is_near = status.followers.iter().any(|of| {
-            of.node == to && of.state == FollowerState::Replicate && of.matched.0 >= least && !of.held_back
-        });
-        is_near
-            && self.configuration.is_voter(to)
+        self.configuration.is_voter(to)
             && !self.is_unsettled()
+            && is_near(&self.raft.status(host.now.time), to, host.settings)
             && self.transfer_leadership(host, to).is_ok()
     }
 
@@ -150,6 +168,13 @@ impl Replica {
             RequestError::NotLeader { leader }
         }
     }
+}
+
+/// Returns whether a follower lacks only a few entries, and is being sent them.
+pub(super) fn is_near(leader: &Status, node: NodeId, settings: &Settings) -> bool {
+    let least = leader.commit.0.saturating_sub(settings.raft.caught_up_entries);
+    let follower = leader.followers.iter().find(|of| of.node == node);
+    follower.is_some_and(|of| of.state == FollowerState::Replicate && of.matched.0 >= least && !of.held_back)
 }
 
 /// Returns what a leader needs for evaluation, with an up-to-date clock. `None` if this replica does not lead, or is

@@ -1,19 +1,15 @@
-//! The members of a child follow those of the system range, one change at a time.
+//! The members of a replica. Those of a child change one at a time, by order of the leader of the system range.
 
-use raft::{Change, Configuration, LogIndex, LogPosition, NodeId};
+use placement::Step;
+use raft::{Body, Change, Configuration, LogPosition, NodeId, Outgoing};
 
-use super::error::StoreFault;
 use super::host::{Gathered, Host};
 use super::jobs::Job;
+use super::leadership::is_near;
 use super::{Replica, UNASKED};
-use crate::effects::Body;
-use crate::engine::Engine;
-
-enum Step {
-    Change(Change),
-    /// Record that the configuration at this index of the system range has no other voters here.
-    Followed(LogIndex),
-}
+use crate::canary::{Canary, planted};
+use crate::effects::MergeStep;
+use crate::note::{Fence, Order};
 
 impl Replica {
     /// Returns the committed configuration and its position.
@@ -26,71 +22,73 @@ impl Replica {
         &self.configuration
     }
 
-    /// Returns whether this is a child that has yet to follow the last change of the system range.
-    pub(super) fn is_adapting<L, E>(&self, host: &Host<'_, L, E>) -> bool {
-        let Some((at, wanted)) = host.system.map(Replica::members) else { return false };
-        let [own, wanted] =
-            [&self.members.1, wanted].map(|of| of.members.iter().map(|(node, member)| (node, member.role)));
-        self.state.followed() < at.index || own.ne(wanted)
+    pub(super) fn fence(&self) -> Fence {
+        Fence { epoch: self.state.descriptor().epoch, members_at: self.members.0.index }
     }
 
-    /// Queues the next step, if there is one. It needs a grant, which makes sure that this node's copy of the system
-    /// range is not older than the one that an earlier leader followed.
-    pub(super) fn look_at_members<L, E>(&mut self, host: &Host<'_, L, E>, out: &mut Gathered) {
-        if self.next_step(host).is_some() {
-            self.queue(Job::Members, out);
+    /// Returns whether this replica leads, and its bounds and members are as `fence` says, with no change in flight.
+    pub(super) fn is_at(&self, fence: Fence) -> bool {
+        self.is_ready_to_lead()
+            && !self.is_unsettled()
+            && !self.raft.is_changing()
+            && (fence == self.fence() || planted(Canary::OrderUnfenced))
+    }
+
+    /// Takes a step, if it can be taken now. The order is repeated until the directory shows the result.
+    pub(crate) fn obey<L, E>(
+        &mut self,
+        host: &Host<'_, L, E>,
+        Order { fence, step, .. }: Order,
+        out: &mut Gathered,
+    ) {
+        self.follow_role(host, out);
+        let Some(system) = host.system.filter(|_| self.is_at(fence)) else { return };
+        if self.state.merging().is_some() && !planted(Canary::MovesDuringMerge) {
+            return;
         }
-    }
-
-    /// Takes the next step. If it is refused now, it is tried again later.
-    pub(super) fn follow_members<L, E: Engine>(&mut self, host: &Host<'_, L, E>) -> Result<(), StoreFault> {
-        match self.next_step(host) {
-            None => Ok(()),
-            Some(Step::Followed(index)) => self.propose_unasked(host, |evaluator, clock| {
-                evaluator.propose(Body::Followed { index }, clock).map(Some)
-            }),
-            Some(Step::Change(change)) => {
-                self.wake(host);
-                self.role_may_differ = true;
-                let _ = self.raft.propose_change(host.now.time, self.members.0, vec![change], UNASKED);
-                Ok(())
+        self.wake(host);
+        let change = match step {
+            Step::Merge(right) => return self.queue(Job::Merge(fence, MergeStep::Begin { right }), out),
+            Step::Add(node) => {
+                let Some(member) = system.members().1.members.get(&node) else { return };
+                Change::AddReplica { node, disk: member.disk, boot: member.boot }
             }
-        }
-    }
-
-    fn next_step<L, E>(&self, host: &Host<'_, L, E>) -> Option<Step> {
-        let (at, wanted) = host.system?.members();
-        if self.leadership.is_none()
-            || !self.is_adapting(host)
-            || self.is_unsettled()
-            || self.raft.is_changing()
-        {
-            return None;
-        }
-        let status = self.raft.status(host.now.time);
-        let own = &status.configuration;
-        if let Some(&node) = own.members.keys().find(|node| !wanted.members.contains_key(node)) {
-            return Some(Step::Change(Change::Remove { node }));
-        }
-        if let Some((&node, member)) = wanted.members.iter().find(|(node, _)| !own.members.contains_key(node))
-        {
-            return Some(Step::Change(Change::AddReplica { node, disk: member.disk, boot: member.boot }));
-        }
-        let follower = |node: &NodeId| status.followers.iter().find(|of| of.node == *node);
-        let coming: Vec<_> = wanted.voters().filter(|node| !own.is_voter(*node)).collect();
-        if let Some(&node) = coming.iter().find(|node| follower(node).is_some_and(|of| of.caught_up)) {
-            return Some(Step::Change(Change::Promote { node }));
-        }
-        // Silent voters go first, and the leader last. One that responds stays until its successors vote.
-        let is_silent = |node: &NodeId| {
-            follower(node).is_some_and(|of| of.silent_for >= host.settings.raft.election_timeout)
+            Step::Promote(node) => Change::Promote { node },
+            Step::Remove(node) if !self.can_do_without(host, node) => return,
+            Step::Remove(node) if node == host.peers.me().node => {
+                // The successor gets the order again.
+                let voters: Vec<_> = self.configuration.voters().collect();
+                voters
+                    .into_iter()
+                    .find(|voter| host.peers.presence.is_alive(*voter) && self.hand_over(host, *voter));
+                return;
+            }
+            Step::Remove(node) => Change::Remove { node },
         };
-        let going = own.voters().filter(|node| !wanted.is_voter(*node));
-        match going.min_by_key(|node| (!is_silent(node), *node == status.node)) {
-            Some(node) => {
-                (coming.is_empty() || is_silent(&node)).then_some(Step::Change(Change::Demote { node }))
-            }
-            None => (self.state.followed() < at.index).then_some(Step::Followed(at.index)),
-        }
+        self.role_may_differ = true;
+        let _ = self.raft.propose_change(host.now.time, self.members.0, vec![change], UNASKED);
+    }
+
+    /// Returns whether the other voters could commit at once. The core only checks that they respond.
+    fn can_do_without<L, E>(&self, host: &Host<'_, L, E>, node: NodeId) -> bool {
+        let status = self.raft.status(host.now.time);
+        let others = || self.configuration.voters().filter(|voter| *voter != node);
+        let has_room = |voter| host.peers.last_spare_bytes(host.now, &self.configuration, voter) > 0;
+        // A full voter is held back as long as a majority has room, which a new leader may not have done yet.
+        let stands_in = host.peers.presence.is_alive(node) && has_room(node);
+        let is_ready = |&voter: &NodeId| {
+            voter == status.node || is_near(&status, voter, host.settings) && (has_room(voter) || !stands_in)
+        };
+        !self.configuration.is_voter(node) || 2 * others().filter(is_ready).count() > others().count()
+    }
+
+    /// Returns whether a message would create a replica whose addition may still be lost. Nothing could then prove to
+    /// that replica that it is not needed.
+    pub(super) fn is_premature(&self, Outgoing { to, message }: &Outgoing) -> bool {
+        message.to >= self.members.1.next_replica
+            && matches!(message.body, Body::Append(_) | Body::Heartbeat(_))
+            && self.state.is_child()
+            && !self.configuration.is_voter(to.node)
+            && !planted(Canary::CreatedBeforeCommit)
     }
 }

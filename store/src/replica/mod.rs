@@ -10,6 +10,7 @@
 
 mod awaited;
 mod clock;
+mod describing;
 mod error;
 mod garbage;
 mod growth;
@@ -19,6 +20,7 @@ mod leader_read;
 mod leadership;
 mod log_size;
 mod members;
+mod merge;
 mod parking;
 mod peers;
 mod presence;
@@ -207,8 +209,9 @@ impl Replica {
             Body::HeartbeatAck(_) if self.is_resting => return,
             Body::HeartbeatAck(_) => {}
             Body::Append(_) | Body::SnapshotOffer(_) if !self.may_be_fed() => {
-                return self.ask_origin(header, out);
+                return self.ask_bounds(header, out);
             }
+            Body::SnapshotOffer(ref offer) if self.is_before_me(host, &offer.meta, &message) => return,
             _ => self.wake(host),
         }
         self.role_may_differ = true;
@@ -219,6 +222,16 @@ impl Replica {
     pub(crate) fn lose_disk(&mut self, overruled: bool) {
         self.role_may_differ = true;
         self.raft.lose_disk(overruled);
+    }
+
+    /// Answers everybody who waits for this replica, which is about to be dropped.
+    pub(crate) fn retire<L, E>(&mut self, host: &Host<'_, L, E>, out: &mut Gathered) {
+        self.leader = None;
+        self.end_leadership(host, out);
+        self.abandon_surveys(out);
+        self.awaited.overtaken(out);
+        self.return_reads(out);
+        self.parking.return_all(out);
     }
 
     pub(crate) fn has_lost_disk(&self) -> bool {
@@ -301,6 +314,7 @@ impl Replica {
             self.follow_role(host, out);
             self.tell_installed(out);
             self.issue(host, out)?;
+            self.describe(host, out)?;
             let Some(output) = self.raft.poll_output(host.now.time) else {
                 self.unpark(host, out);
                 self.wake_waiters(out);
@@ -319,7 +333,7 @@ impl Replica {
         out: &mut Gathered,
     ) -> Result<(), StoreFault> {
         let (now, range) = (host.now.time, self.state.range());
-        out.messages.extend(output.messages);
+        out.messages.extend(output.messages.into_iter().filter(|message| !self.is_premature(message)));
         if let Some(write) = output.write {
             out.writes.push((range, write.seq));
             out.items.push(LogItem::Write(range, write));
@@ -348,7 +362,7 @@ impl Replica {
         if !output.snapshots_wanted.is_empty() {
             let wanted = self.answering(now, output.snapshots_wanted);
             self.transfers.wanted(&wanted, self.raft.counters().snapshots_overtaken);
-            let base = self.log_size.begins_after();
+            let base = self.oldest_snapshot();
             for to in wanted {
                 let supported = host.peers.supported_by(to);
                 let is_late = self.transfers.is_late(to);
@@ -408,11 +422,16 @@ impl Replica {
     ) -> Result<(), StoreFault> {
         let policy = self.state.policy().version;
         let last_write = self.state.applied().last_write;
+        let shape = (self.state.descriptor().epoch, self.state.is_frozen());
         let mut applied = range::apply(&mut self.state, entries)?;
-        let was_split = applied.child.is_some();
         if let Some(child) = applied.child.take() {
-            self.give_birth(host, child, &mut applied.batch, out)?;
+            self.give_birth(host, *child, &mut applied.batch, out)?;
         }
+        if let Some(right) = applied.merged {
+            self.absorb(host, right, &mut applied.batch, out)?;
+        }
+        let was_reshaped = shape != (self.state.descriptor().epoch, self.state.is_frozen());
+        out.described.append(&mut applied.described);
         if self.state.applied().last_write > last_write
             || applied.commands.iter().any(|command| command.outcome.is_some())
         {
@@ -436,7 +455,7 @@ impl Replica {
         let index = self.state.applied().position.index;
         self.raft.applied(host.now.time, index);
         self.overlay_applied(index);
-        self.transactions_applied(was_split, out);
+        self.transactions_applied(was_reshaped, out);
         self.awaited.settle(index, &applied.commands, self.leader, out);
         self.reads_applied(host, out)
     }

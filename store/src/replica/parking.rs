@@ -1,11 +1,12 @@
-//! Requests that arrive during a split, or while the leader of a child changes. Both take a few round trips, so the
+//! Requests that arrive during a split or a merge, or while the leader of a child changes. These take a few round trips, so the
 //! requests wait here for a moment instead of making their clients back off.
 
 use raft::Time;
 
 use super::Replica;
 use super::host::{Gathered, Host};
-use super::split::SPLITTING;
+use super::split::RESHAPING;
+use crate::canary::{Canary, planted};
 use crate::request::{Call, Request};
 
 /// How long requests wait, in heartbeats. After that they are refused at once until the range has settled.
@@ -24,12 +25,16 @@ impl Parking {
     pub(super) fn deadline(&self) -> Option<Time> {
         self.until.filter(|_| !self.calls.is_empty())
     }
+
+    pub(super) fn return_all(&mut self, out: &mut Gathered) {
+        out.returned.append(&mut self.calls);
+    }
 }
 
 impl Replica {
     /// Returns whether it is about to change who serves the keys of this range.
     pub(super) fn is_unsettled(&self) -> bool {
-        self.is_splitting()
+        self.is_reshaping()
             || self.state.is_child()
                 && match &self.leadership {
                     Some(leadership) => leadership.overlay.is_none() || self.raft.is_transferring(),
@@ -52,12 +57,12 @@ impl Replica {
             self.wake(host);
         }
         // Clients that split a range at several keys take turns, so that no range ids are wasted.
-        let is_next_split = matches!(call.request, Request::Split { .. }) && self.has_split_job();
-        let is_splitting = self.is_splitting() || is_next_split;
+        let is_next_split = is_split(&call) && (self.has_split_job() || self.split_waits(host));
+        let is_reshaping = self.is_reshaping() || self.is_frozen() || is_next_split;
         let waits = match &call.request {
             Request::CatchUp => false,
-            Request::Read(read) if !self.is_for_leader(host, &read.query, read.consistency) => is_splitting,
-            _ => is_splitting || self.is_unsettled(),
+            Request::Read(read) if !self.is_for_leader(host, &read.query, read.consistency) => is_reshaping,
+            _ => is_reshaping || self.is_unsettled(),
         };
         if !waits {
             return Some(call);
@@ -66,12 +71,16 @@ impl Replica {
             *self.parking.until.get_or_insert(host.now.time + PATIENCE * host.settings.raft.heartbeat);
         if host.now.time < until && self.parking.calls.len() < host.settings.waiting {
             self.parking.calls.push(call);
-        } else if is_splitting {
-            out.refuse(call.token, SPLITTING);
+        } else if is_reshaping {
+            out.refuse(call.token, RESHAPING);
         } else {
             return Some(call);
         }
         None
+    }
+
+    pub(super) fn is_frozen(&self) -> bool {
+        self.state.is_frozen() && !planted(Canary::FrozenServes)
     }
 
     fn has_split_job(&self) -> bool {
@@ -81,11 +90,16 @@ impl Replica {
     /// Routes the waiting requests again once the range has settled or the patience is over.
     pub(super) fn unpark<L, E>(&mut self, host: &Host<'_, L, E>, out: &mut Gathered) {
         let Some(until) = self.parking.until else { return };
-        if !self.is_unsettled() && !self.has_split_job() {
+        let (all_wait, splits_wait) =
+            (self.is_unsettled() || self.is_frozen(), self.has_split_job() || self.split_waits(host));
+        if !all_wait && !splits_wait {
             self.parking.until = None;
-        } else if host.now.time < until {
-            return;
         }
-        out.returned.extend(std::mem::take(&mut self.parking.calls));
+        let stays = |call: &Call| host.now.time < until && (all_wait || splits_wait && is_split(call));
+        out.returned.extend(self.parking.calls.extract_if(.., |call| !stays(call)));
     }
+}
+
+fn is_split(call: &Call) -> bool {
+    matches!(call.request, Request::Split { .. })
 }

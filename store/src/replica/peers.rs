@@ -122,6 +122,11 @@ impl Peers {
         (now.time.since(report.at) < window).then_some(report.spare_bytes)
     }
 
+    /// Returns the spare space that a member has last reported.
+    pub(crate) fn last_spare_bytes(&self, now: Now, configuration: &Configuration, node: NodeId) -> u64 {
+        self.report(now, configuration, node).map_or(0, |report| report.spare_bytes)
+    }
+
     /// Returns whether a majority of the voters reported spare space within `window`.
     fn majority_has_space(&self, now: Now, configuration: &Configuration, window: Duration) -> bool {
         let has_space = |node: &NodeId| {

@@ -371,6 +371,18 @@ impl Replica {
         }
     }
 
+    /// Routes the reads again that still wait when this replica is dropped. It no longer leads by then.
+    pub(super) fn return_reads(&mut self, out: &mut Gathered) {
+        let Reads { asked, late, .. } = std::mem::take(&mut self.reads);
+        let asked = asked.into_values().filter_map(|(_, waiting)| match waiting {
+            Waiting::Read { token, query, consistency } => Some((token, query, consistency)),
+            _ => None,
+        });
+        out.returned.extend(
+            asked.chain(late).map(|(token, query, consistency)| Call::read(token, query, consistency)),
+        );
+    }
+
     /// Serves a read, or keeps it for the next output if this one is full.
     pub(super) fn serve_read<L, E: Engine>(
         &mut self,
@@ -413,8 +425,9 @@ impl Replica {
         consistency: Consistency,
         out: &mut Gathered,
     ) -> Result<(), StoreFault> {
-        // The range may have been split while the read waited.
+        // The range may have been split or frozen while the read waited.
         let has_left = !self.state.descriptor().contains(query.place())
+            || self.is_frozen()
             || matches!(consistency, Consistency::Stale(_)) && self.is_for_leader(host, query, consistency);
         if has_left && !planted(Canary::BoundsOnlyOnArrival) {
             out.returned.push(Call::read(token, query.clone(), consistency));

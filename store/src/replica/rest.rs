@@ -50,7 +50,8 @@ impl Replica {
             && leadership.jobs.is_empty()
             && !self.has_clients()
             && self.transfers.is_empty()
-            && !self.is_adapting(host)
+            && self.is_described(host)
+            && self.state.merging().is_none()
             && self.raft.may_rest(|node| host.peers.presence.is_alive(node))
             && self.state.unreported(system.state()).next().is_none();
         if self.is_resting {

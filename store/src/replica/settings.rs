@@ -47,6 +47,12 @@ pub struct Settings {
     pub split_requests_per_second: u64,
     /// From this many children on, their leaders are spread whatever the load.
     pub spread_ranges: usize,
+    /// The replicas on a node that has been silent for this long are replaced.
+    pub replace_after: Duration,
+    /// A range that has been small and quiet for this long may be merged.
+    pub merge_after: Duration,
+    /// How many replicas a node may receive at the same time.
+    pub transfers: usize,
 }
 
 /// When a log is compacted, and how much of it is kept.
@@ -94,6 +100,9 @@ impl Default for Settings {
             split_bytes: 512 << 20,
             split_requests_per_second: 10_000,
             spread_ranges: 32,
+            replace_after: Duration::from_secs(300),
+            merge_after: Duration::from_secs(600),
+            transfers: 4,
         }
     }
 }

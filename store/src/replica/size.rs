@@ -21,6 +21,8 @@ pub(super) struct Size {
     /// Whether the range is a half of a split, and has not been weighed as such.
     is_half: bool,
     progress: Progress,
+    /// The result of a probe that nobody has asked for yet.
+    probed: Option<u64>,
 }
 
 #[derive(Debug, Default)]
@@ -29,6 +31,8 @@ enum Progress {
     Idle,
     /// With the value of `written` at its beginning.
     Weighing(Box<Weighing>, u64),
+    /// A weighing that only has to show whether the range is small.
+    Probing(Box<Weighing>),
     /// The split is requested until it is applied.
     Splitting(Bytes),
 }
@@ -44,7 +48,7 @@ impl Size {
 
     /// Forgets the work of a leadership that has ended.
     pub(super) fn abandon(&mut self) {
-        self.progress = Progress::Idle;
+        (self.progress, self.probed) = (Progress::Idle, None);
     }
 }
 
@@ -75,18 +79,34 @@ impl Replica {
                 }
             }
             Progress::Splitting(key) => out.splits.push(key.clone()),
-            Progress::Idle | Progress::Weighing(..) => {}
+            Progress::Idle | Progress::Weighing(..) | Progress::Probing(_) => {}
         }
         Ok(())
+    }
+
+    /// Returns whether the range has at most `limit` bytes, or begins to find that out.
+    pub(super) fn is_within(&mut self, limit: u64, out: &mut Gathered) -> Option<bool> {
+        if self.size.probed.is_none() && matches!(self.size.progress, Progress::Idle) {
+            self.size.progress = Progress::Probing(Box::new(Weighing::new(self.span(), limit)));
+            out.sweeps.push(self.state.range());
+        }
+        self.size.probed.take().map(|bytes| bytes <= limit)
     }
 
     /// Takes the next step of a weighing. Returns whether there was one to take.
     pub(crate) fn weigh<L, E: Engine>(&mut self, host: &Host<'_, L, E>) -> Result<bool, StoreFault> {
         let (span, size) = (self.span(), &mut self.size);
-        let Progress::Weighing(weighing, written) = &mut size.progress else { return Ok(false) };
+        let (Progress::Weighing(weighing, _) | Progress::Probing(weighing)) = &mut size.progress else {
+            return Ok(false);
+        };
         if !weighing.step(&host.engine.view().in_passing(), host.settings.sweep_versions)? {
             return Ok(true);
         }
+        let bytes = weighing.bytes();
+        let Progress::Weighing(weighing, written) = &size.progress else {
+            (size.progress, size.probed) = (Progress::Idle, Some(bytes));
+            return Ok(true);
+        };
         let mut middle = weighing.middle().filter(|_| weighing.bytes() > host.settings.split_bytes);
         if middle.is_some() && weighing.is_partial() {
             // Cutting one piece after the other off a huge range would make a long chain of parents.

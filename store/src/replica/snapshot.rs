@@ -1,7 +1,7 @@
 //! The interface to the [carrier](crate::carrier), which creates, transfers and installs snapshots at the request of a
 //! replica, and reports the results.
 
-use raft::{LogIndex, LogPosition, NodeId, SnapshotId, SnapshotMeta, Time};
+use raft::{LogIndex, LogPosition, Message, NodeId, SnapshotId, SnapshotMeta, Time};
 
 use super::Replica;
 use super::error::StoreFault;
@@ -12,14 +12,17 @@ use super::size::Size;
 use crate::canary::{Canary, planted};
 use crate::engine::Engine;
 use crate::range::RangeState;
+use crate::transaction::Bounds;
 
-/// The entries that a snapshot covers.
+/// The entries and the keys that a snapshot covers.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct History {
     /// The first entry of each term, as far back as they are remembered.
     pub terms: Vec<LogPosition>,
     /// The last entry.
     pub last: LogIndex,
+    /// The bounds of the range after it.
+    pub bounds: Bounds,
 }
 
 impl Replica {
@@ -33,6 +36,24 @@ impl Replica {
         let meta = self.raft.snapshot_meta(index).ok()?;
         self.transfers.making(index, self.log_size.total_bytes());
         Some(meta)
+    }
+
+    /// Returns the index below which a snapshot is of no use. That of a child has to name its receiver.
+    pub(super) fn oldest_snapshot(&self) -> LogIndex {
+        let names_all = self.state.is_child() && !planted(Canary::SnapshotBeforeAddition);
+        self.log_size.begins_after().max(if names_all { self.members.0.index } else { LogIndex::ZERO })
+    }
+
+    /// Returns whether a snapshot is from before this replica was added. It may name an earlier replica on this node as a
+    /// voter, whose votes and log are gone.
+    pub(super) fn is_before_me<L, E>(
+        &self,
+        host: &Host<'_, L, E>,
+        meta: &SnapshotMeta,
+        offer: &Message,
+    ) -> bool {
+        let named = meta.configuration.members.get(&host.peers.me().node).map(|member| member.replica);
+        self.state.is_child() && named != Some(offer.to) && !planted(Canary::SnapshotBeforeAddition)
     }
 
     /// Offers a snapshot to a follower, in response to [`SnapshotEvent::Wanted`].
@@ -140,6 +161,11 @@ impl Replica {
     #[must_use]
     pub fn is_installing(&self) -> bool {
         self.installing
+    }
+
+    /// Returns whether a start would finish an install, because the log that goes with it is not durable yet.
+    pub(crate) fn has_open_install(&self) -> bool {
+        self.raft.is_installing()
     }
 
     /// Notes that a snapshot could not be fetched.

@@ -22,19 +22,19 @@ use crate::request::{Call, Request, RequestError, Token};
 /// The maximum number of user ranges.
 pub const MAX_RANGES: usize = 16_384;
 
-pub(super) const SPLITTING: RequestError =
-    RequestError::Busy { what: "the range is being split", delay_millis: SHORT_MILLIS };
+pub(super) const RESHAPING: RequestError =
+    RequestError::Busy { what: "the range is being split or merged", delay_millis: SHORT_MILLIS };
 
 impl Replica {
-    /// Returns whether this leader has proposed a split that is not applied yet.
-    pub(super) fn is_splitting(&self) -> bool {
-        self.overlay().is_some_and(Overlay::is_splitting)
+    /// Returns whether this leader has proposed a split or a step of a merge that is not applied yet.
+    pub(super) fn is_reshaping(&self) -> bool {
+        self.overlay().is_some_and(Overlay::is_reshaping)
     }
 
     /// The same, but a split of an earlier leader may also be among the committed entries that are not applied yet.
     pub(super) fn may_be_splitting(&self) -> bool {
         let is_applying = self.leadership.is_some() && self.overlay().is_none() && !self.has_applied_all();
-        self.is_splitting() || is_applying && self.state.cluster_version() >= ClusterVersion::RANGES
+        self.is_reshaping() || is_applying && self.state.cluster_version() >= ClusterVersion::RANGES
     }
 
     pub(crate) fn has_applied_all(&self) -> bool {
@@ -51,10 +51,11 @@ impl Replica {
         out: &mut Gathered,
     ) -> Result<Result<(), Refused>, StoreFault> {
         let members = self.raft.status(host.now.time).configuration;
-        let proposal =
-            self.evaluate(host, |evaluator, clock| evaluator.split(&key, child, &members, clock))?;
+        let proposal = self.evaluate(host, |evaluator, clock| {
+            evaluator.split(&key, child, &members, token < Token::FIRST_OWN, clock)
+        })?;
         Ok(proposal.and_then(|proposal| {
-            if proposal.is_some() {
+            if proposal.as_ref().is_some_and(|proposal| proposal.effects.body.is_reshaping()) {
                 self.check_split(host)?;
             }
             if proposal.is_none() || self.state.is_child() {
@@ -67,10 +68,10 @@ impl Replica {
     }
 
     fn check_split<L, E>(&self, host: &Host<'_, L, E>) -> Result<(), RequestError> {
-        if host.children >= MAX_RANGES {
+        if host.ranges() >= MAX_RANGES {
             return Err(RequestError::TooLarge {
                 what: "the number of ranges",
-                size: host.children + 1,
+                size: host.ranges() + 1,
                 limit: MAX_RANGES,
             });
         }
@@ -80,7 +81,18 @@ impl Replica {
                 delay_millis: SHORT_MILLIS,
             });
         }
+        if self.split_waits(host) {
+            return Err(RESHAPING);
+        }
         self.check_space(host)
+    }
+
+    /// Returns whether this is the leader of a child whose last split or merge is not over.
+    pub(super) fn split_waits<L, E>(&self, host: &Host<'_, L, E>) -> bool {
+        self.state.is_child()
+            && self.leadership.is_some()
+            && (self.state.merging().is_some() && !planted(Canary::SplitsDuringMerge)
+                || !self.is_in_directory(host) && !planted(Canary::SplitsBeforeDescribed))
     }
 
     /// Adds the child to the batch of its split.
@@ -95,8 +107,9 @@ impl Replica {
         let created = self.state.finish_split(&mut child, &view, batch)?;
         self.size = Size::after_split();
         out.snapshots.push(SnapshotEvent::Obsolete { range });
-        // A node that joined later gets the child from a snapshot, which replaces the keys that are left here.
-        if child.first_replica_on(host.peers.me().node).is_none() {
+        // The node may have joined later, or the child may have left it already. The store clears the keys then.
+        let first = child.first_replica_on(host.peers.me().node);
+        if !first.is_some_and(|replica| host.holdings.admits(child.range(), replica)) {
             return Ok(());
         }
         if applied_in(&view, child.range())? != Applied::default() {
@@ -125,13 +138,13 @@ impl Replica {
         self.state.is_born() || self.is_orphan || planted(Canary::FedBeforeParent)
     }
 
-    pub(super) fn ask_origin(&self, leader: &Header, out: &mut Gathered) {
+    pub(super) fn ask_bounds(&self, leader: &Header, out: &mut Gathered) {
         let to = Target { node: leader.from.node, disk: leader.from.disk };
-        out.notes.push((to, Note::AskOrigin { range: self.state.range() }));
+        out.notes.push((to, Note::AskBounds { range: self.state.range() }));
     }
 
-    /// Notes that the parent on this node is past the split, so that this replica can only be born from a snapshot.
-    pub(crate) fn become_orphan(&mut self) {
-        self.is_orphan = true;
+    /// Notes whether no other replica on this node has keys of this one, so that it can only be born from a snapshot.
+    pub(crate) fn set_orphan(&mut self, is_orphan: bool) {
+        self.is_orphan = is_orphan;
     }
 }

@@ -8,7 +8,7 @@ use super::Replica;
 use super::host::Host;
 use super::peers::MAX_SKEW;
 use crate::effects::ClusterVersion;
-use crate::range::{Applied, Descriptor};
+use crate::range::{Applied, Descriptor, Merging};
 use crate::timestamp::Timestamp;
 
 /// The visible state of a replica.
@@ -22,6 +22,10 @@ pub struct ReplicaStatus {
     pub is_born: bool,
     /// Whether the range is idle, and sends no heartbeats.
     pub is_resting: bool,
+    /// The merge that it takes part in.
+    pub merging: Option<Merging>,
+    /// Whether this leader is changing the members.
+    pub is_changing: bool,
     /// The status of the Raft core.
     pub raft: raft::Status,
     /// The event counters of the Raft core.
@@ -68,22 +72,30 @@ pub(crate) struct Standing {
     pub(crate) is_resting: bool,
     pub(crate) is_busy: bool,
     pub(crate) is_behind: bool,
-    pub(crate) is_adapting: bool,
+    pub(crate) is_leaderless: bool,
+    pub(crate) is_merging: bool,
+    pub(crate) has_open_install: bool,
 }
 
 impl Replica {
     pub(crate) fn standing<L, E>(&self, host: &Host<'_, L, E>) -> Standing {
         let unapplied = self.raft.commit_index().0.saturating_sub(self.state.applied().position.index.0);
+        let me = host.peers.me().node;
+        // A replica that is behind may not know of its promotion.
+        let seat = || host.system?.state().directory().get(self.state.range())?.seat(me);
+        let votes = !self.state.is_child()
+            || self.configuration.is_voter(me)
+            || seat().is_some_and(|seat| seat.is_voter);
+        let lags = self.lags || self.installing || unapplied > host.settings.raft.caught_up_entries;
         Standing {
             leader: self.leader,
             leads: self.leadership.is_some(),
             is_resting: self.is_resting,
             is_busy: self.is_busy(host),
-            is_behind: self.lags
-                || self.installing
-                || !self.state.is_born()
-                || unapplied > host.settings.raft.caught_up_entries,
-            is_adapting: self.is_adapting(host),
+            is_behind: votes && lags && self.state.is_born(),
+            is_merging: self.state.merging().is_some(),
+            has_open_install: self.raft.is_installing(),
+            is_leaderless: votes && self.leader.is_none(),
         }
     }
 
@@ -109,6 +121,8 @@ impl Replica {
             descriptor: self.state.descriptor().clone(),
             is_born: self.state.is_born(),
             is_resting: self.is_resting,
+            merging: self.state.merging(),
+            is_changing: self.raft.is_changing(),
             counters: *self.raft.counters(),
             applied: self.state.applied(),
             gc_threshold: self.state.gc_threshold(),

@@ -51,7 +51,8 @@ impl Replica {
         let due = self.raft.next_deadline();
         if due <= now && !self.is_resting && self.state.is_child() {
             self.follow_role(host, out);
-            self.look_at_members(host, out);
+            self.look_at_description(host);
+            self.look_at_merge(host, out);
             // Other ranges may be waiting for their turn to send a snapshot.
             self.look_at_transfers(host, out);
             self.rest_if_idle(host, out);
@@ -88,6 +89,7 @@ impl Replica {
             self.split_if_due(host, out)?;
             match host.system {
                 Some(system) => {
+                    self.measure(host, out)?;
                     out.session_uses.extend(self.state.unreported(system.state()));
                     if self.next_upkeep(host)?.is_some() {
                         self.queue(Job::Upkeep, out);
@@ -200,6 +202,10 @@ impl Replica {
     /// Returns the cluster version of this program once all members support it, and the current one until then. A member
     /// that does not understand the new effects would have to stop.
     fn wanted_version<L, E>(&self, host: &Host<'_, L, E>) -> ClusterVersion {
+        if let Some(system) = host.system {
+            // A child may move to any node.
+            return system.state().cluster_version();
+        }
         let (present, newest) = (self.state.cluster_version(), host.settings.supported);
         let rises =
             newest > present && host.peers.without_version(host.now, &self.configuration, newest).is_empty();

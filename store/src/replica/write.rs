@@ -1,6 +1,8 @@
 //! Requests on the leader. They are evaluated, proposed once, and answered when their entry is applied. If nothing has
 //! to be proposed, the reply waits until it is safe.
 
+use std::sync::Arc;
+
 use raft::{LogIndex, LogPosition, Raft};
 
 use super::awaited::Awaits;
@@ -9,7 +11,7 @@ use super::host::{Gathered, Host};
 use super::jobs::Job;
 use super::leadership::ready;
 use super::read::{HeldReply, Waiting};
-use super::split::SPLITTING;
+use super::split::RESHAPING;
 use super::surveys::Surveyed;
 use super::{Replica, RequestError};
 use crate::canary::{Canary, planted};
@@ -72,16 +74,12 @@ impl Replica {
         self.follow_role(host, out);
         let Some(call) = self.let_through(host, call, out) else { return Ok(()) };
         if let Some(leadership) = self.leadership.as_mut().filter(|_| call.until.is_none()) {
+            leadership.describing.requests += 1;
             leadership.growth.count(&call.request, &host.settings.limits);
         }
         let token = call.token;
         let refused = match call.request {
             Request::Read(read) => return self.read(host, token, read, out),
-            Request::Split { ref key } if self.state.is_child() && *key == self.state.descriptor().start => {
-                out.reply(token, Reply::Done);
-                Ok(())
-            }
-
             Request::Claim { ref access, .. } => {
                 match self.evaluate(host, |evaluator, _| evaluator.check_keys(&access.keys))? {
                     Ok(()) => return self.schedule(host, call, out),
@@ -170,6 +168,14 @@ impl Replica {
             Request::Settle { attempt, key } => self.settle(host, token, &attempt, &key)?,
             Request::Split { key } => {
                 self.split(host, token, key, grant.map_or(FIRST_CHILD, |grant| grant.range), out)?
+            }
+            Request::Unpin { key } => self
+                .evaluate(host, |evaluator, clock| evaluator.pin(&key, false, clock))?
+                .and_then(|proposal| self.propose_or_answer(host, token, proposal)),
+            Request::ChangeLayout(change) => {
+                let members = Arc::clone(&self.configuration);
+                self.evaluate(host, |evaluator, clock| evaluator.change_layout(change, &members, clock))?
+                    .and_then(|proposal| self.propose_or_answer(host, token, proposal))
             }
             Request::OpenSession => {
                 // The log holds both entries in this order, or the second one is lost as well.
@@ -319,8 +325,19 @@ impl Replica {
         host: &Host<'_, L, E>,
         call: impl FnOnce(&Evaluator<'_, E>, &mut Earliest) -> Result<T, RangeError>,
     ) -> Result<Result<T, Refused>, StoreFault> {
-        if self.is_splitting() {
-            return Ok(Err(SPLITTING.into()));
+        if self.is_frozen() {
+            return Ok(Err(RESHAPING.into()));
+        }
+        self.evaluate_even_frozen(host, call)
+    }
+
+    pub(super) fn evaluate_even_frozen<L, E: Engine, T>(
+        &mut self,
+        host: &Host<'_, L, E>,
+        call: impl FnOnce(&Evaluator<'_, E>, &mut Earliest) -> Result<T, RangeError>,
+    ) -> Result<Result<T, Refused>, StoreFault> {
+        if self.is_reshaping() {
+            return Ok(Err(RESHAPING.into()));
         }
         let Self { state, leadership, .. } = self;
         let (overlay, mut clock) = match ready(leadership.as_mut(), host, &self.configuration) {
@@ -354,8 +371,8 @@ impl Replica {
             "a child takes its timestamps from the clock"
         );
         self.wake(host);
-        // The leader of a child serves its fresh reads, but the half of a split takes no entries before it is born.
-        let is_quiet = self.state.is_child() && !matches!(effects.body, Body::Split(_));
+        // The leader of a child serves its fresh reads, but every replica has its part in a split or a merge.
+        let is_quiet = self.state.is_child() && !effects.body.is_reshaping();
         let propose = if is_quiet { Raft::propose_quietly } else { Raft::propose };
         let position = propose(&mut self.raft, host.now.time, entry).map_err(not_proposed)?;
         self.accept(position, effects);

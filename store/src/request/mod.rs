@@ -19,6 +19,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use raft::{LogIndex, Time};
 
+use crate::layout::LayoutChange;
 use crate::timestamp::Timestamp;
 use crate::transaction::{Access, Message, Priority, Step};
 
@@ -64,11 +65,18 @@ pub enum Request {
         /// Its [first key](Write::first_key). May be empty until the cluster is split.
         key: Bytes,
     },
-    /// Make a key the first one of a range.
+    /// Make a key the first one of a range, and pin it there.
     Split {
         /// The key.
         key: Bytes,
     },
+    /// Allow the range that starts at a key to be merged into the one before it.
+    Unpin {
+        /// The key.
+        key: Bytes,
+    },
+    /// Change the layout of the cluster.
+    ChangeLayout(LayoutChange),
     /// Wait until this node has applied everything that the first range has committed.
     CatchUp,
     /// Open a session.

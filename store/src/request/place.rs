@@ -1,5 +1,7 @@
 //! The place of a request in the key space, which decides the range that serves it.
 
+use std::ops::Bound;
+
 use super::{Operation, Query, Request, Write};
 
 /// The lowest valid key. The system range ends here, so it has no keys.
@@ -30,6 +32,15 @@ impl<'a> Place<'a> {
             Place::At(key) => start <= key && (end.is_empty() || key < end),
             Place::Below(key) => start < key && (end.is_empty() || key <= end),
             Place::End => end.is_empty(),
+        }
+    }
+
+    /// Returns the upper bound for the start of a range that has this place.
+    pub(crate) fn last_start(self) -> Bound<&'a [u8]> {
+        match self {
+            Place::At(key) => Bound::Included(key),
+            Place::Below(key) => Bound::Excluded(key),
+            Place::End => Bound::Unbounded,
         }
     }
 
@@ -84,11 +95,14 @@ impl Request {
             Request::Write(write) => Some(Place::At(write.first_key())),
             Request::Read(read) => Some(read.query.place()),
             Request::Settle { key, .. } => (!key.is_empty()).then(|| Place::at(key)),
-            Request::Split { key } | Request::ReleaseClaims { key, .. } => Some(Place::at(key)),
+            Request::Split { key } | Request::Unpin { key } | Request::ReleaseClaims { key, .. } => {
+                Some(Place::at(key))
+            }
             Request::Claim { access, .. } => Some(Place::at(&access.keys.start)),
             Request::Step(message) => Some(Place::at(&message.to)),
             Request::Begin
             | Request::CatchUp
+            | Request::ChangeLayout(_)
             | Request::OpenSession
             | Request::CloseSession { .. }
             | Request::Hold { .. }

@@ -28,6 +28,13 @@ pub enum AdminRequest {
         /// The changes.
         changes: Vec<Change>,
     },
+    /// Like `Change` for the first range, but the members that it removes are gone for certain, and leave at once.
+    ChangeWithGone {
+        /// The log position of the committed configuration that the changes are based on.
+        planned_on: LogPosition,
+        /// The changes.
+        changes: Vec<Change>,
+    },
     /// Transfers the leadership of a range.
     Transfer {
         /// The range.
@@ -66,14 +73,14 @@ pub enum AdminError {
         range: RangeId,
     },
     /// Only the members of the first range can be changed.
-    #[error("range {range} follows the members of the cluster: change those instead")]
-    Follows {
+    #[error("the cluster places range {range} by itself: drain a node or change the replication instead")]
+    Placed {
         /// The requested range.
         range: RangeId,
     },
-    /// The nodes to be removed are learners now, but some user ranges may still need their votes.
+    /// The nodes to be removed are learners now, but may still have replicas of user ranges.
     #[error(
-        "the node no longer votes in the cluster, but {ranges} of its ranges have yet to follow: repeat the removal, and check `kvctl ranges` if this goes on"
+        "the node no longer votes in the cluster, but {ranges} ranges have yet to leave it: repeat the removal, and check `kvctl ranges` if this goes on"
     )]
     RangesBehind {
         /// How many ranges.

@@ -1,17 +1,17 @@
 //! Creates the replicas of children.
 //!
-//! Replicas of one node never overlap, because data are stored by key alone. So a child takes a snapshot only after
-//! its parent on this node is born and past the split.
+//! Replicas of one node never overlap, because data are stored by key alone. So a child takes a snapshot only once its
+//! parent on this node, if there is one, is past the split.
 
 use raft::{Body, Message, RangeId, ReplicaId};
 
 use super::{FIRST_RANGE, Store};
+use crate::canary::{Canary, planted};
 use crate::engine::Engine;
 use crate::log_store::{LogItem, LogReader};
-use crate::note::Note;
 use crate::range::RangeState;
-use crate::replica::{MAX_RANGES, Now, Replica, StoreFault};
-use crate::request::Place;
+use crate::replica::{MAX_RANGES, Now, StoreFault};
+use crate::transaction::Bounds;
 
 impl<L: LogReader, E: Engine> Store<L, E> {
     /// Creates a replica that is not born yet, if a leader or a candidate addresses one that does not exist.
@@ -19,8 +19,15 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         let creates =
             matches!(message.body, Body::PreVote(_) | Body::Vote(_) | Body::Heartbeat(_) | Body::Append(_));
         // Splits on several nodes at once may exceed the limit.
-        if creates && self.replicas.sharing().0 < 2 * MAX_RANGES {
-            self.create_child(now, message.range, message.to)?;
+        let (range, replica) = (message.range, message.to);
+        if creates
+            && self.replicas.get(range).is_none()
+            && self.replicas.sharing().0 < 2 * MAX_RANGES
+            && self.holdings.admits(range, replica)
+            && !self.removals.has(range)
+            && (!self.has_ended(range, replica) || planted(Canary::RemovedReplicaReturns))
+        {
+            self.create_child(now, range, replica)?;
         }
         Ok(())
     }
@@ -47,23 +54,15 @@ impl<L: LogReader, E: Engine> Store<L, E> {
                 continue;
             };
             self.create_child(now, range, replica)?;
-            self.directory.update(&state);
             self.with(now, range, |child, host, _| child.be_born(host, state, parent_leads));
+            self.update_holdings(range);
             self.counters.splits += 1;
         }
         Ok(())
     }
 
-    /// Returns the answer to [`Note::AskOrigin`].
-    pub(super) fn origin(&self, range: RangeId) -> Option<Note> {
-        let state = self.replicas.get(range)?.state();
-        Some(Note::Origin { range, parent: state.birth()?.parent, start: state.descriptor().start.clone() })
-    }
-
-    pub(super) fn told_origin(&mut self, now: Now, range: RangeId, parent: RangeId, start: &[u8]) {
-        let parent = self.replicas.get(parent).map(Replica::state);
-        if parent.is_some_and(|parent| parent.is_born() && !parent.descriptor().contains(Place::At(start))) {
-            self.with(now, range, |child, _, _| child.become_orphan());
-        }
+    pub(super) fn told_bounds(&mut self, now: Now, range: RangeId, bounds: &Bounds) {
+        let is_orphan = self.holdings.overlapping(bounds).next().is_none();
+        self.with(now, range, |child, _, _| child.set_orphan(is_orphan));
     }
 }

@@ -1,15 +1,16 @@
-//! Changes of the cluster's members. In a split cluster, a node leaves only after it has stopped voting in every user
-//! range: it is demoted in the system range, the user ranges follow, and then it is removed.
+//! Changes of the cluster's members. In a split cluster, a node leaves only after it has left every user range: it is demoted
+//! in the system range, marked as leaving, emptied, and then removed. Only one that is gone for certain leaves at once.
 
-use raft::{Change, ChangeError, ChangeResult, LogPosition, Time};
+use raft::{Change, ChangeError, ChangeResult, LogPosition, NodeId, Time};
 
 use super::admin::{AdminError, AdminReply};
 use super::{FIRST_RANGE, Store};
 use crate::canary::{Canary, planted};
 use crate::engine::Engine;
+use crate::layout::{Drain, LayoutChange};
 use crate::log_store::LogReader;
 use crate::replica::Now;
-use crate::request::Token;
+use crate::request::{Request, Token};
 
 /// How long a call waits for the user ranges, in election timeouts.
 const PATIENCE: u32 = 3;
@@ -20,12 +21,14 @@ pub(super) struct Departure {
     token: Token,
     changes: Vec<Change>,
     stage: Stage,
+    /// Whether the layout has shown the nodes as leaving. If that is called off afterwards, it stays so.
+    is_marked: bool,
 }
 
 #[derive(Debug)]
 enum Stage {
     Demoting,
-    /// The user ranges are following the configuration at `at`.
+    /// The user ranges are leaving the nodes. The demotions have led to the configuration at `at`.
     Waiting {
         at: LogPosition,
         until: Time,
@@ -58,6 +61,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         token: Token,
         planned_on: LogPosition,
         changes: Vec<Change>,
+        are_gone: bool,
     ) -> Result<(), AdminError> {
         // What is decided below must rest on the current role, members and splits.
         self.serve_if_dirty(now, FIRST_RANGE);
@@ -67,6 +71,11 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             // The cluster is not split, or the core will change nothing.
             return self.propose_change(now, token, planned_on, changes);
         };
+        // A removal that waits for its ranges must not delay that of a lost node.
+        let waits = |departure: &Departure| matches!(departure.stage, Stage::Waiting { .. });
+        if let Some(waiting) = self.departure.take_if(|departure| are_gone && waits(departure)) {
+            self.admin_replies.push((waiting.token, Err(ChangeError::InProgress.into())));
+        }
         if self.departure.is_some() {
             return Err(ChangeError::InProgress.into());
         }
@@ -85,7 +94,9 @@ impl<L: LogReader, E: Engine> Store<L, E> {
                     .into());
                 }
                 Change::Remove { node }
-                    if members.members.contains_key(&node) && !planted(Canary::RemovedWhileVoting) =>
+                    if members.members.contains_key(&node)
+                        && !are_gone
+                        && !planted(Canary::RemovedWhileVoting) =>
                 {
                     Change::Demote { node }
                 }
@@ -94,7 +105,8 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         }
         let departs = demotions != changes;
         self.propose_change(now, token, planned_on, demotions)?;
-        self.departure = departs.then_some(Departure { token, changes, stage: Stage::Demoting });
+        self.departure =
+            departs.then_some(Departure { token, changes, stage: Stage::Demoting, is_marked: false });
         Ok(())
     }
 
@@ -125,25 +137,36 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         self.admin_replies.push((token, Ok(AdminReply::Changed(result))));
     }
 
-    /// Removes the nodes of a waiting call once all user ranges have followed, or gives the call up.
+    /// Removes the nodes of a waiting call once all user ranges have left them, or gives the call up.
     pub(super) fn look_at_departure(&mut self, now: Now) {
         let (Some(departure), Some(system)) = (&mut self.departure, self.replicas.system()) else { return };
         let (token, Stage::Waiting { at, until }) = (departure.token, &departure.stage) else { return };
         let (at, until) = (*at, *until);
-        // A replica that lags is proof enough: its range, and those split from it, follow no older configuration.
-        let behind = self.replicas.children().filter(|child| child.state().followed() < at.index).count();
-        let ranges = behind.max(usize::from(!self.directory.has_all_keys()));
         let removals: Vec<_> = departure.changes.iter().copied().filter(is_removal).collect();
+        let leaves = |node: NodeId| removals.contains(&Change::Remove { node });
+        // A learner is only promoted after the directory has shown it. So a node that a complete directory does not show
+        // votes nowhere, and is not about to.
+        let directory = system.state().directory();
+        let left = directory.iter().filter(|of| of.seats.iter().any(|seat| leaves(seat.node))).count();
+        let ranges = left.max(usize::from(!directory.is_complete() && !planted(Canary::LeavesWithHoles)));
+        let is_unmarked = |node: &NodeId| {
+            leaves(*node) && system.state().layout().drains.get(node) != Some(&Drain::Leaving)
+        };
+        let unmarked: Vec<_> = system.members().1.members.keys().copied().filter(is_unmarked).collect();
+        departure.is_marked |= unmarked.is_empty();
         let votes =
             |change: &Change| matches!(change, Change::Remove { node } if system.members().1.is_voter(*node));
         let started = if system.leads_since().is_none() {
             Err(ChangeError::LeadershipLost.into())
         } else if removals.iter().any(votes) {
             Err(AdminError::Voters { what: "the changes promote a node that they also remove" })
-        } else if ranges == 0 {
+        } else if ranges == 0 && system.is_ready_to_lead() {
             departure.stage = Stage::Removing;
             self.propose_change(now, token, at, removals)
         } else if now.time < until {
+            for node in if departure.is_marked { Vec::new() } else { unmarked } {
+                self.send_errand(Request::ChangeLayout(LayoutChange::Drain(node, Some(Drain::Leaving))));
+            }
             return;
         } else {
             Err(AdminError::RangesBehind { ranges })

@@ -122,8 +122,10 @@ fn size_of(message: &Message) -> usize {
 mod tests {
     use super::*;
     use crate::effects::SessionUse;
-    use crate::note::{Alive, Grant, Question, QuestionId};
+    use crate::note::{Alive, Fence, Grant, Order, Question, QuestionId};
     use crate::timestamp::Timestamp;
+    use crate::transaction::Bounds;
+    use placement::Step;
     use raft::{Append, LogIndex, LogPosition, NodeId, Payload, RangeId, ReplicaId, Term};
 
     const REPORTED: (u64, u64, ClusterVersion) = (5, 6, ClusterVersion(7));
@@ -170,8 +172,14 @@ mod tests {
                 acknowledged_below: 6,
             }]),
             Note::Rest { range, last: LogPosition::new(LogIndex(7), Term(8)) },
-            Note::AskOrigin { range },
-            Note::Origin { range, parent: RangeId(2), start: "m".into() },
+            Note::AskBounds { range },
+            Note::Bounds(range, Bounds { start: "m".into(), end: "x".into() }),
+            Note::Order(Order {
+                range,
+                fence: Fence { epoch: 3, members_at: LogIndex(4) },
+                step: Step::Add(NodeId(5)),
+            }),
+            Note::Frozen { left: range, epoch: 3 },
         ];
         let addressed = notes.clone().map(|note| (Target::default(), note)).to_vec();
         let mut bytes = Vec::new();

@@ -1,4 +1,4 @@
-//! Requests that no client has made: the steps of transactions, and splits. The reply to a step goes back to its sender.
+//! Requests that no client has made: the steps of transactions, splits, and changes of the layout. The reply to a step goes back to its sender.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -57,7 +57,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             self.take_replies(now, seen);
             seen = self.gathered.replies.len();
             for key in std::mem::take(&mut self.gathered.splits) {
-                self.gathered.returned.push(Call::new(self.errands.token(), Request::Split { key }));
+                self.send_errand(Request::Split { key });
             }
             if self.gathered.returned.is_empty() && self.gathered.steps.is_empty() {
                 return;
@@ -69,10 +69,18 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         }
     }
 
+    /// Makes a request whose reply nobody waits for.
+    pub(super) fn send_errand(&mut self, request: Request) {
+        self.gathered.returned.push(Call::new(self.errands.token(), request));
+    }
+
     /// Returns the leader for a key, or else this node, where a step waits a moment for a leader.
     fn leader_at(&self, key: &[u8]) -> Target {
-        let replica = self.directory.find(Place::at(key)).and_then(|range| self.replicas.get(range));
-        replica.and_then(|replica| replica.leader_target()).unwrap_or(self.peers.me())
+        let leader = match self.holdings.find(Place::at(key)).and_then(|range| self.replicas.get(range)) {
+            Some(replica) => replica.leader_target(),
+            None => self.holder_of(Place::at(key)).and_then(|node| self.target(node)),
+        };
+        leader.unwrap_or(self.peers.me())
     }
 
     fn send_step(&mut self, now: Now, to: Target, message: Message) {
@@ -85,7 +93,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
 
     /// Takes a message for a range. If it cannot be served, it is dropped, and its sender repeats it.
     pub(super) fn take_step(&mut self, now: Now, sender: Target, message: Box<Message>) {
-        let Some(range) = self.replicas.system().and_then(|_| self.directory.find(Place::at(&message.to)))
+        let Some(range) = self.replicas.system().and_then(|_| self.holdings.find(Place::at(&message.to)))
         else {
             return;
         };

@@ -116,9 +116,12 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         let answer = match request {
             AdminRequest::Bootstrap { cluster, voters } => self.bootstrap(token, cluster, voters),
             AdminRequest::Change { range: FIRST_RANGE, planned_on, changes } => {
-                self.change_members(now, token, planned_on, changes).err().map(Err)
+                self.change_members(now, token, planned_on, changes, false).err().map(Err)
             }
-            AdminRequest::Change { range, .. } => Some(Err(AdminError::Follows { range })),
+            AdminRequest::ChangeWithGone { planned_on, changes } => {
+                self.change_members(now, token, planned_on, changes, true).err().map(Err)
+            }
+            AdminRequest::Change { range, .. } => Some(Err(AdminError::Placed { range })),
             AdminRequest::Resign => {
                 self.spread.is_stopping = true;
                 self.yield_if_unfit(now);
@@ -171,6 +174,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             self.with(now, range, |replica, _, _| replica.log_persisted(now, write));
         }
         self.intents_persisted(seq);
+        self.marks_persisted(seq);
         let admitted = self.join_persisted(now, seq);
         self.fail(admitted);
     }
@@ -178,6 +182,8 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     /// Reports that the flush requested by an output is complete.
     pub fn flushed(&mut self) {
         self.flushing.done();
+        self.mark_flushed();
+        self.merges.is_due = true;
     }
 
     /// Updates the free space on the disk.

@@ -155,9 +155,11 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             .and_then(|restored| self.start_core(now, range, replica, restored))
             .map_err(|cause| StoreFault::DamagedLog { range, cause })?;
 
-        let replica = Replica::new(raft, state, &self.settings, now, (LogIndex::ZERO, Vec::new()));
-        self.add(range, replica);
-
+        self.add(
+            range,
+            replica,
+            Replica::new(raft, state, &self.settings, now, (LogIndex::ZERO, Vec::new())),
+        );
         Ok(())
     }
 

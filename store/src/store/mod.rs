@@ -23,17 +23,21 @@ mod births;
 mod catching_up;
 mod deadlines;
 mod departure;
-mod directory;
 mod envelope;
 mod errands;
 mod flushing;
+mod holdings;
 mod inputs;
 mod join;
+mod listing;
 mod log_writes;
+mod merges;
 mod mirror;
 mod notes;
 mod open;
 mod output;
+mod placing;
+mod removals;
 mod replay;
 mod replicas;
 mod rounds;
@@ -41,23 +45,28 @@ mod router;
 mod snapshots;
 mod spread;
 mod status;
+mod strays;
 mod sweeps;
 mod waking;
 
 pub use admin::{AdminError, AdminReply, AdminRequest, FIRST_RANGE};
 pub use belonging::Roster;
 pub use deadlines::SLOT;
-pub(crate) use directory::Directory;
 pub use envelope::NodeEnvelope;
+pub(crate) use holdings::Holdings;
+pub use listing::{Listed, Route};
 pub use log_writes::BatchSeq;
 pub use output::Output;
+pub use placement::{Move, Plan, Reason, Step};
+pub use placing::{NodeShare, PlacementStatus};
 pub use replicas::RangeCounts;
 pub use snapshots::StoreCall;
-pub use status::{NodeCounters, NodeStatus, Route};
+pub use status::{NodeCounters, NodeStatus};
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::LazyLock;
 
-use raft::{Boot, DiskId, LogPosition, Peer, RangeId, SnapshotId};
+use raft::{Boot, DiskId, LogPosition, NodeId, Peer, RangeId, ReplicaId, SnapshotId, Target};
 
 use self::admission::Admission;
 use self::asking::Asking;
@@ -69,14 +78,19 @@ use self::errands::Errands;
 use self::flushing::Flushing;
 use self::join::Joining;
 use self::log_writes::LogWrites;
+use self::merges::Merges;
+use self::placing::Placing;
+use self::removals::Removals;
 use self::replicas::Replicas;
 use self::rounds::Rounds;
 use self::spread::Spread;
 use self::sweeps::Sweeps;
 use self::waking::Waking;
+use crate::directory::Directory;
 use crate::log_store::DiskIdentity;
 use crate::replica::{Gathered, History, Host, Now, Peers, Replica, Settings, StoreFault};
 use crate::request::Token;
+use crate::transaction::Bounds;
 
 /// The environment of a start.
 #[derive(Clone, Copy, Debug)]
@@ -105,7 +119,14 @@ pub struct Store<L, E> {
     boot: Boot,
     joining: Joining,
     replicas: Replicas,
-    directory: Directory,
+    holdings: Holdings,
+    removals: Removals,
+    /// Where keys may be left that no replica has.
+    strays: BTreeSet<Bounds>,
+    merges: Merges,
+    placing: Placing,
+    /// Rises when the bounds, the members or the leader of a range may have changed.
+    routes_version: u64,
     admission: Admission,
     asking: Asking,
     errands: Errands,
@@ -165,7 +186,12 @@ impl<L, E> Store<L, E> {
             boot,
             joining: Joining::default(),
             replicas: Replicas::default(),
-            directory: Directory::default(),
+            holdings: Holdings::default(),
+            removals: Removals::default(),
+            strays: BTreeSet::new(),
+            merges: Merges::default(),
+            placing: Placing::default(),
+            routes_version: 0,
             admission: Admission::default(),
             asking: Asking::default(),
             errands: Errands::default(),
@@ -200,9 +226,27 @@ impl<L, E> Store<L, E> {
         Peer { node, disk: self.identity.disk, boot: self.boot }
     }
 
-    fn add(&mut self, range: RangeId, replica: Replica) {
+    /// Returns this node's copy of the directory.
+    fn directory(&self) -> &Directory {
+        static EMPTY: LazyLock<Directory> = LazyLock::new(Directory::default);
+        self.replicas.first().map_or(&EMPTY, |first| first.state().directory())
+    }
+
+    /// Returns where messages for a member of the cluster go.
+    fn target(&self, node: NodeId) -> Option<Target> {
+        Some(Target { node, disk: self.replicas.first()?.configuration().members.get(&node)?.disk })
+    }
+
+    fn is_alive(&self, node: NodeId) -> bool {
+        node == self.peer().node || self.peers.presence.is_alive(node)
+    }
+
+    fn add(&mut self, range: RangeId, id: ReplicaId, replica: Replica) {
         self.deadlines.schedule(range, replica.next_deadline());
-        self.directory.update(replica.state());
+        self.holdings.update(replica.state());
+        self.holdings.raise(range, id);
+        self.merges.note(range, replica.state().merging().is_some());
+        self.routes_version += 1;
         let standing = replica.standing(&self.host(self.last, range));
         self.replicas.insert(range, replica, standing);
         self.dirty.insert(range);
@@ -227,22 +271,22 @@ impl<L, E> Store<L, E> {
         range: RangeId,
         call: impl FnOnce(&mut Replica, &Host<'_, L, E>, &mut Gathered) -> T,
     ) -> Option<T> {
-        let Self { log, engine, settings, peers, gathered, replicas, directory, .. } = self;
+        let Self { log, engine, settings, peers, gathered, replicas, holdings, .. } = self;
         let (issued, (children, busy)) = (self.asking.issued(), replicas.sharing());
         let (replica, system) = replicas.with_system(range)?;
         Some(call(
             replica,
-            &Host { now, log, engine, settings, peers, system, issued, children, busy, directory },
+            &Host { now, log, engine, settings, peers, system, issued, children, busy, holdings },
             gathered,
         ))
     }
 
     /// Returns the environment of a replica.
     fn host(&self, now: Now, range: RangeId) -> Host<'_, L, E> {
-        let Self { log, engine, settings, peers, replicas, directory, .. } = self;
+        let Self { log, engine, settings, peers, replicas, holdings, .. } = self;
         let (issued, (children, busy)) = (self.asking.issued(), replicas.sharing());
         let system = replicas.first().filter(|_| range != FIRST_RANGE);
-        Host { now, log, engine, settings, peers, system, issued, children, busy, directory }
+        Host { now, log, engine, settings, peers, system, issued, children, busy, holdings }
     }
 
     /// Calls every replica.

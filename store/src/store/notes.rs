@@ -6,7 +6,7 @@ use super::{FIRST_RANGE, Store};
 use crate::engine::Engine;
 use crate::log_store::LogReader;
 use crate::note::Note;
-use crate::replica::Now;
+use crate::replica::{Now, Replica};
 
 impl<L: LogReader, E: Engine> Store<L, E> {
     /// Returns whether a node is a member with this disk, or may have joined without this node knowing yet.
@@ -23,7 +23,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
                 self.is_accepted |= alive.accepts == Some(self.boot);
                 if self.peers.presence.heard(now.time, from, alive) {
                     // It may have missed entries, or forgotten who leads.
-                    self.wake_ranges(now, true);
+                    self.wake_ranges(now, Some(from.node));
                 }
             }
             Note::Question(question) => {
@@ -39,11 +39,22 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             Note::Rest { range, last } => {
                 self.with(now, range, |replica, host, _| replica.rest_with(host, from.node, last));
             }
-            Note::AskOrigin { range } => {
-                let origin = self.origin(range);
-                self.gathered.notes.extend(origin.map(|origin| (sender, origin)));
+            Note::AskBounds { range } => {
+                let state = self.replicas.get(range).map(Replica::state).filter(|state| state.is_born());
+                self.gathered
+                    .notes
+                    .extend(state.map(|state| (sender, Note::Bounds(range, state.descriptor().bounds()))));
             }
-            Note::Origin { range, parent, start } => self.told_origin(now, range, parent, &start),
+            Note::Bounds(range, bounds) => self.told_bounds(now, range, &bounds),
+            Note::Described(all) => {
+                self.with(now, FIRST_RANGE, |system, _, _| system.take_descriptions(all));
+            }
+            Note::Order(order) => {
+                self.with(now, order.range, |replica, host, out| replica.obey(host, order, out));
+            }
+            Note::Frozen { left, epoch } => {
+                self.with(now, left, |replica, host, out| replica.told_frozen(host, from.node, epoch, out));
+            }
         }
     }
 
@@ -53,10 +64,17 @@ impl<L: LogReader, E: Engine> Store<L, E> {
 
     /// Sends a note to the leader of the system range, which may be this node. It is lost if there is none.
     pub(super) fn tell_system_leader(&mut self, now: Now, note: Note) {
-        match self.system_leader() {
-            Some(leader) if leader == self.peers.me() => self.take_note(now, self.peer(), note),
-            Some(leader) => self.gathered.notes.push((leader, note)),
-            None => {}
+        if let Some(leader) = self.system_leader() {
+            self.tell(now, leader, note);
+        }
+    }
+
+    /// Sends a note to a node, which may be this one.
+    pub(super) fn tell(&mut self, now: Now, to: Target, note: Note) {
+        if to == self.peers.me() {
+            self.take_note(now, self.peer(), note);
+        } else {
+            self.gathered.notes.push((to, note));
         }
     }
 

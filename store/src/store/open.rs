@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use raft::{HardState, LogIndex, RangeId, RestoreError, Restored};
+use bytes::Bytes;
+use raft::{HardState, LogIndex, RangeId, ReplicaId, RestoreError, Restored};
 
 use super::belonging::{self, Belonging};
 use super::mirror::{self, Mirror};
@@ -12,7 +13,10 @@ use crate::log_store::{
     self, DiskIdentity, LogBatch, LogItem, LogReader, LogStore, LogStoreError, StoredReplica, next_boot,
 };
 use crate::range::{RangeState, applied_in};
-use crate::replica::{Peers, Replica, Settings, StoreFault};
+use crate::replica::{Now, Peers, Replica, Settings, StoreFault};
+use crate::request::LOWEST_KEY;
+use crate::snapshot;
+use crate::transaction::Bounds;
 
 /// The number of log bytes read at a time.
 pub(super) const PAGE_BYTES: usize = 4 << 20;
@@ -83,9 +87,28 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             lost |= stored.hard_state.lost_disk || !(stored.base.last.index..=stored.last).contains(&applied);
         }
         self.has_lost_disk = lost;
+        for (range, removed) in self.log.removed()? {
+            self.holdings.raise(range, ReplicaId(removed.0.saturating_add(1)));
+        }
         for (range, stored) in replicas {
             self.restore_replica(start, range, stored, lost)?;
         }
+        if self.replicas.system().is_some() && !lost {
+            self.resume_removals(start.now)?;
+        }
+        Ok(())
+    }
+
+    /// Goes on with the removals that a crash has interrupted.
+    fn resume_removals(&mut self, now: Now) -> Result<(), StoreFault> {
+        let mut left_over = replay::children_in(&self.engine.view())?;
+        left_over.extend(snapshot::staged_ranges(&self.engine)?);
+        left_over.retain(|range| self.replicas.get(*range).is_none());
+        self.strays.insert(Bounds { start: LOWEST_KEY.into(), end: Bytes::new() });
+        self.remove_absorbed(now);
+        self.removals.resume(left_over);
+        self.clear_marked();
+        self.review_all();
         Ok(())
     }
 
@@ -113,7 +136,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         sizes.retain(|(index, _)| *index <= applied);
         let log = (stored.base.last.index, sizes);
         let replica = Replica::new(raft, state, &self.settings, start.now, log);
-        self.add(range, replica);
+        self.add(range, stored.replica, replica);
         Ok(())
     }
 }

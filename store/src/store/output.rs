@@ -9,9 +9,14 @@ use super::{FIRST_RANGE, Store};
 use crate::canary::{Canary, planted};
 use crate::engine::Engine;
 use crate::log_store::{LogBatch, LogReader};
+use crate::note::Note;
 use crate::range::FIRST_CHILD;
 use crate::replica::{Gathered, Now, SnapshotEvent, StoreFault};
-use crate::request::{self, Reply, Token};
+use crate::request::{self, LOWEST_KEY, Reply, Token};
+use crate::transaction::Bounds;
+
+/// The most descriptions in one note.
+const DESCRIPTIONS: usize = 256;
 
 /// Work for the caller. All parts may run in parallel; a caller that runs them one by one should keep this order.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -44,14 +49,17 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             self.do_round(now);
             self.consult_clock(now);
         }
+        self.review(now);
         self.serve_children(now);
+        self.tend_merges(now);
+        self.report_descriptions(now);
         self.run_errands(now);
         self.read_for_followers(now);
         if let Some(fault) = &self.fault {
             let fault = (!std::mem::replace(&mut self.fault_reported, true)).then(|| fault.clone());
             return fault.map(|fault| Output { fault: Some(fault), ..Output::default() });
         }
-        let has_more = self.is_clock_due() || !self.dirty.is_empty();
+        let has_more = self.is_clock_due() || !self.dirty.is_empty() || self.is_review_due();
         let output = self.take(now);
         (has_more || output != Output::default()).then_some(output)
     }
@@ -80,10 +88,10 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         let served = self.visit(now, range, |replica, host, out| {
             let epoch = replica.state().descriptor().epoch;
             let is_done = replica.serve(host, out);
-            let was_split = replica.state().descriptor().epoch != epoch;
-            (is_done, was_split, replica.has_lost_disk(), replica.standing(host), replica.next_deadline())
+            let was_reshaped = replica.state().descriptor().epoch != epoch;
+            (is_done, was_reshaped, replica.has_lost_disk(), replica.standing(host), replica.next_deadline())
         });
-        let Some((is_done, was_split, has_lost_disk, standing, deadline)) = served else { return };
+        let Some((is_done, was_reshaped, has_lost_disk, standing, deadline)) = served else { return };
         self.deadlines.schedule(range, deadline);
         match is_done {
             Ok(true) => {}
@@ -92,9 +100,17 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             }
             Err(fault) => return self.fail(Err(fault)),
         }
-        self.directory.version += u64::from(self.replicas.recount(range, standing));
-        if was_split {
-            self.update_directory(range);
+        self.routes_version += u64::from(self.replicas.recount(range, standing));
+        self.merges.note(range, standing.is_merging);
+        if !standing.has_open_install {
+            self.holdings.release(range);
+        }
+        if was_reshaped {
+            for right in std::mem::take(&mut self.gathered.absorbed) {
+                self.counters.merges += 1;
+                self.remove_replica(now, right);
+            }
+            self.update_holdings(range);
             let delivered = self.deliver_children(now, standing.leads);
             self.fail(delivered);
         }
@@ -114,9 +130,18 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         self.replica_status(now, range).is_some_and(|status| status.raft.overruled)
     }
 
-    pub(super) fn update_directory(&mut self, range: RangeId) {
-        if let Some(replica) = self.replicas.get(range) {
-            self.directory.update(replica.state());
+    /// Notes the new bounds of a replica.
+    pub(super) fn update_holdings(&mut self, range: RangeId) {
+        let before = self.replicas.get(range).and_then(|replica| self.holdings.update(replica.state()));
+        let before = before.map(|before| Bounds { start: before.start.max(LOWEST_KEY.into()), ..before });
+        self.strays.extend(before.filter(|before| before.contains(&before.start)));
+        self.removals.unreviewed.insert(range);
+        self.routes_version += 1;
+    }
+
+    fn report_descriptions(&mut self, now: Now) {
+        for some in std::mem::take(&mut self.gathered.descriptions).chunks(DESCRIPTIONS) {
+            self.tell_system_leader(now, Note::Described(some.to_vec()));
         }
     }
 
@@ -125,13 +150,13 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         let Some((at, _)) = self.replicas.system().map(|system| system.members()) else { return };
         self.take_own_notes(now);
         if std::mem::replace(&mut self.members_at, at) != at {
-            self.wake_ranges(now, true);
+            self.wake_ranges(now, None);
         }
     }
 
     fn take(&mut self, now: Now) -> Output {
         let gathered = std::mem::take(&mut self.gathered);
-        self.gathered.transactions = gathered.transactions;
+        (self.gathered.transactions, self.gathered.described) = (gathered.transactions, gathered.described);
         let Gathered {
             messages,
             mut items,
@@ -160,13 +185,17 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         self.sweeps.waiting.extend(sweeps);
         self.belonging.note(&mut items);
         let log = (!items.is_empty()).then(|| (self.writes.submit(writes, &items), LogBatch { items }));
+        let flush = self.flushing.is_due(now.time, &self.settings, reported.1 == 0);
+        if flush {
+            self.removals.flush_begun();
+        }
         Output {
             envelopes: envelope::close(messages, notes, (cluster, self.peer()), reported),
             log,
             replies,
             admin: std::mem::take(&mut self.admin_replies),
             snapshots,
-            flush: self.flushing.is_due(now.time, &self.settings, reported.1 == 0),
+            flush,
             fault: None,
         }
     }

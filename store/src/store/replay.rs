@@ -4,11 +4,12 @@
 use std::collections::BTreeMap;
 
 use raft::{
-    BaseWrite, Entry, HardState, LogIndex, LogPosition, LogWrite, NodeId, Payload, RangeId, WriteSeq,
+    BaseWrite, Entry, HardState, LogIndex, LogPosition, LogWrite, NodeId, Payload, RangeId, ReplicaId,
+    WriteSeq,
 };
 
-use super::FIRST_RANGE;
 use super::open::PAGE_BYTES;
+use super::{FIRST_RANGE, mirror};
 use crate::canary::{Canary, planted};
 use crate::effects::{self, Body, ClusterVersion};
 use crate::engine::{Cursor, Engine, Span, View};
@@ -17,7 +18,7 @@ use crate::log_store::{LogBatch, LogItem, LogReader, LogStore, StoredReplica, ch
 use crate::range::{self, FIRST_CHILD, RangeState, StateError};
 use crate::replica::StoreFault;
 
-/// Gives every child both its state and its log. Returns false if the data engine has a range whose log is lost.
+/// Gives every child both its state and its log. Returns false if the data engine and the logs do not belong together.
 pub(super) fn finish_splits<S: LogStore, E: Engine>(
     log: &mut S,
     engine: &E,
@@ -27,8 +28,11 @@ pub(super) fn finish_splits<S: LogStore, E: Engine>(
     // A program that is too old finds out here, before it looks at anything else.
     RangeState::load(&engine.view(), FIRST_RANGE, supported)?;
     let reader = log.reader();
-    let replay =
-        Replay { log: &reader, engine, me, supported, logs: reader.replicas()?.into_iter().collect() };
+    let (logs, removed) = (reader.replicas()?.into_iter().collect(), reader.removed()?.into_iter().collect());
+    if !mirror::has_removed(engine, &removed)? {
+        return Ok(false);
+    }
+    let replay = Replay { log: &reader, engine, me, supported, logs, removed };
     if !planted(Canary::SplitNotReplayed) {
         replay.restore_states()?;
     }
@@ -45,12 +49,20 @@ struct Replay<'a, L, E> {
     me: NodeId,
     supported: ClusterVersion,
     logs: BTreeMap<RangeId, StoredReplica>,
+    removed: BTreeMap<RangeId, ReplicaId>,
 }
 
 impl<L: LogReader, E: Engine> Replay<'_, L, E> {
     /// Returns what the log of a child begins after, if the child was born.
     fn base(&self, child: RangeId) -> Option<LogPosition> {
         self.logs.get(&child).map(|stored| stored.base.last).filter(|base| base.index > LogIndex::ZERO)
+    }
+
+    /// Returns the replica that its split gave a child on this node, unless that one was removed since.
+    fn first_replica(&self, child: &RangeState) -> Option<ReplicaId> {
+        let (range, first) = (child.range(), child.first_replica_on(self.me)?);
+        let is_replaced = self.logs.get(&range).is_some_and(|stored| stored.replica != first);
+        (!is_replaced && !self.removed.contains_key(&range)).then_some(first)
     }
 
     /// Applies the splits again whose children have a log but no state.
@@ -87,10 +99,13 @@ impl<L: LogReader, E: Engine> Replay<'_, L, E> {
                 let mut applied = range::apply(&mut state, run)?;
                 if let Some(mut child) = applied.child {
                     let created = state.finish_split(&mut child, &self.engine.view(), &mut applied.batch)?;
-                    if child.first_replica_on(self.me).is_some() {
+                    if self.first_replica(&child).is_some() {
                         applied.batch.changes.extend(created.changes);
                         children.push(child.range());
                     }
+                }
+                if let Some(right) = applied.merged {
+                    state.absorb(right, &self.engine.view(), &mut applied.batch)?;
                 }
                 self.engine.write(applied.batch)?;
             }
@@ -126,10 +141,15 @@ impl<L: LogReader, E: Engine> Replay<'_, L, E> {
     /// of its own.
     fn missing_logs(&self) -> Result<Option<Vec<LogItem>>, StoreFault> {
         let (view, mut items) = (self.engine.view(), Vec::new());
-        for child in children_in(&view)?.into_iter().filter(|child| self.base(*child).is_none()) {
+        let is_left_over =
+            |child: &RangeId| self.removed.contains_key(child) && !self.logs.contains_key(child);
+        for child in children_in(&view)?
+            .into_iter()
+            .filter(|child| self.base(*child).is_none() && !is_left_over(child))
+        {
             let state = RangeState::load(&view, child, self.supported)?;
             let birth = state.birth().filter(|birth| birth.at == state.applied().position);
-            let (Some(birth), Some(replica)) = (birth, state.first_replica_on(self.me)) else {
+            let (Some(birth), Some(replica)) = (birth, self.first_replica(&state)) else {
                 return Ok(None);
             };
             // The replica may have voted before it was born.
@@ -150,7 +170,7 @@ impl<L: LogReader, E: Engine> Replay<'_, L, E> {
 }
 
 /// Returns the children that have a state, in order.
-fn children_in<V: View>(view: &V) -> Result<Vec<RangeId>, StateError> {
+pub(super) fn children_in<V: View>(view: &V) -> Result<Vec<RangeId>, StateError> {
     let span = Span { start: local_span(FIRST_CHILD).start, end: local_span(RangeId(u64::MAX)).end };
     let (mut cursor, mut children) = (view.cursor(&span), Vec::new());
     cursor.seek(&span.start)?;

@@ -7,46 +7,43 @@ use raft::RangeId;
 use super::FIRST_RANGE;
 use crate::replica::{Replica, Standing};
 
-/// The user ranges as one node sees them. Until the cluster is split there is one, which only `total` counts.
+/// The user ranges as one node sees them. Until the cluster is split there is one, which only `total` and `replicas` count.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct RangeCounts {
     /// Whether the first range has become the system range.
     pub is_split: bool,
-    /// Whether every key belongs to a replica on this node.
-    pub has_all_keys: bool,
-    /// The ranges that have a replica here.
+    /// The ranges of the cluster.
     pub total: usize,
+    /// Those that have a replica here.
+    pub replicas: usize,
     /// Those that this node leads.
     pub led: usize,
-    /// Those that are idle, and send no heartbeats.
+    /// The replicas that are idle, and send no heartbeats.
     pub resting: usize,
     /// Those that have had writes lately.
     pub busy: usize,
-    /// Those whose leader is unknown.
+    /// The voting replicas that know no leader.
     pub leaderless: usize,
-    /// Those whose replica here lacks data, or has heard from no leader since the start.
+    /// The ranges in which this node has a vote, but lacks data or has heard from no leader since the start.
     pub behind: usize,
-    /// Those whose members have yet to follow the system range.
-    pub adapting: usize,
 }
 
 impl RangeCounts {
-    /// Returns whether this node has a current copy of all keys.
+    /// Returns whether this node has a current copy of every range that counts on it.
     #[must_use]
     pub fn is_caught_up(&self) -> bool {
-        self.has_all_keys && self.behind == 0
+        self.behind == 0
     }
 
     /// Returns the counts that include a range.
     fn including(&mut self, standing: Standing) -> impl Iterator<Item = &mut usize> {
         let counts = [
-            (&mut self.total, true),
+            (&mut self.replicas, true),
             (&mut self.led, standing.leads),
             (&mut self.busy, standing.is_busy),
             (&mut self.resting, standing.is_resting),
-            (&mut self.leaderless, standing.leader.is_none()),
+            (&mut self.leaderless, standing.is_leaderless),
             (&mut self.behind, standing.is_behind),
-            (&mut self.adapting, standing.is_adapting),
         ];
         counts.into_iter().filter_map(|(count, includes)| includes.then_some(count))
     }
@@ -68,6 +65,12 @@ impl Replicas {
             self.children.insert(range, (Box::new(replica), standing));
             self.counts.including(standing).for_each(|count| *count += 1);
         }
+    }
+
+    pub(super) fn remove(&mut self, child: RangeId) -> Option<Box<Replica>> {
+        let (replica, standing) = self.children.remove(&child)?;
+        self.counts.including(standing).for_each(|count| *count -= 1);
+        Some(replica)
     }
 
     pub(super) fn first(&self) -> Option<&Replica> {
@@ -101,14 +104,16 @@ impl Replicas {
 
     /// Returns the number of children, and of those that are busy.
     pub(super) fn sharing(&self) -> (usize, usize) {
-        (self.counts.total, self.counts.busy)
+        (self.counts.replicas, self.counts.busy)
     }
 
-    pub(super) fn counts(&self, has_all_keys: bool) -> RangeCounts {
-        match self.system() {
-            Some(_) => RangeCounts { is_split: true, has_all_keys, ..self.counts },
-            None => RangeCounts { total: 1, has_all_keys, ..RangeCounts::default() },
-        }
+    /// Returns the counts. `missing` ranges should have a voter here, but have no data.
+    pub(super) fn counts(&self, missing: usize) -> RangeCounts {
+        let Some(system) = self.system() else {
+            return RangeCounts { total: 1, replicas: 1, ..RangeCounts::default() };
+        };
+        let total = system.state().directory().iter().len().max(self.counts.replicas).max(1);
+        RangeCounts { is_split: true, total, behind: self.counts.behind + missing, ..self.counts }
     }
 
     /// Counts a child anew. Returns whether its leader has changed.

@@ -46,7 +46,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         let (heartbeat, timeout) = (self.settings.raft.heartbeat, self.settings.raft.election_timeout);
         self.rounds.due = now.time + heartbeat;
         if self.peers.presence.expire(heartbeat, timeout) && !planted(Canary::RestsWithoutLeader) {
-            self.wake_ranges(now, false);
+            self.wake_ranges(now, None);
         }
         self.wake_some(now);
         self.look_at_question(now);
@@ -54,12 +54,16 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         if self.has_lost_disk || self.belonging.is_removed() {
             return;
         }
+        self.removals.try_again();
+        self.merges.is_due = true;
+        self.place(now);
         self.judge_load();
         self.tell_alive(now);
         self.yield_if_unfit(now);
         if self.rounds.upkeep_due <= now.time {
             self.rounds.upkeep_due = now.time + self.settings.upkeep;
             self.spread_leaders(now);
+            self.clear_strays();
             let uses: Vec<_> = std::mem::take(&mut self.rounds.session_uses).into_values().collect();
             if !uses.is_empty() {
                 self.tell_system_leader(now, Note::SessionsUsed(uses));

@@ -1,10 +1,12 @@
 //! Takes each request to the replica that has its keys.
 
+use raft::NodeId;
+
 use super::{FIRST_RANGE, Store};
 use crate::engine::Engine;
 use crate::log_store::LogReader;
 use crate::replica::{Now, Replica, SHORT_MILLIS};
-use crate::request::{Call, Request, RequestError, Requester, Token};
+use crate::request::{Call, Place, Request, RequestError, Requester, Token};
 
 impl<L: LogReader, E: Engine> Store<L, E> {
     /// Takes a client request. The reply carries the same `token`.
@@ -36,8 +38,8 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             return self.begin(token);
         }
         let place = self.replicas.system().and_then(|_| call.request.place());
-        let Some(range) = place.map_or(Some(FIRST_RANGE), |place| self.directory.find(place)) else {
-            let error = self.not_here();
+        let Some(range) = place.map_or(Some(FIRST_RANGE), |place| self.holdings.find(place)) else {
+            let error = self.not_here(place);
             return self.gathered.refuse(token, error);
         };
         if range != FIRST_RANGE
@@ -53,14 +55,22 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         }
     }
 
-    /// Returns the error for keys that have no replica here yet. It names a node that knows more.
-    fn not_here(&self) -> RequestError {
-        let system = self.replicas.first();
-        let leader = system.and_then(Replica::leader).filter(|leader| *leader != self.peer().node);
-        let mut voters = system.into_iter().flat_map(|system| system.configuration().voters());
-        match voters.find(|node| self.peers.presence.is_caught_up(*node)).or(leader) {
+    /// Returns the error for keys that have no replica here. It names a node that knows more.
+    fn not_here(&self, place: Option<Place<'_>>) -> RequestError {
+        let clock =
+            self.replicas.first().and_then(Replica::leader).filter(|leader| *leader != self.peer().node);
+        match place
+            .and_then(|place| self.holder_of(place))
+            .or(clock.filter(|_| self.directory().iter().len() == 0))
+        {
             Some(node) => RequestError::NotLeader { leader: Some(node) },
             None => RequestError::NoLeader,
         }
+    }
+
+    /// Returns another node that has a place according to the directory: the leader if it is alive, or else a voter.
+    pub(super) fn holder_of(&self, place: Place<'_>) -> Option<NodeId> {
+        let of = self.directory().nearest(place)?;
+        [of.leader].into_iter().chain(of.nodes(true)).find(|node| self.peers.presence.is_alive(*node))
     }
 }

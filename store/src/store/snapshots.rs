@@ -4,12 +4,12 @@
 use bytes::Bytes;
 use raft::{LogIndex, NodeId, RangeId, SnapshotId, SnapshotMeta};
 
-use super::Store;
 use super::log_writes::BatchSeq;
+use super::{FIRST_RANGE, Store};
 use crate::canary::{Canary, planted};
 use crate::engine::Engine;
 use crate::log_store::{LogItem, LogReader};
-use crate::replica::{History, Now, SnapshotEvent};
+use crate::replica::{History, Now, Replica, SnapshotEvent};
 
 /// A message from the snapshot carrier to the store.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -67,6 +67,11 @@ pub enum StoreCall {
         /// The range.
         range: RangeId,
     },
+    /// Nothing is left of a removed replica.
+    Cleared {
+        /// The range.
+        range: RangeId,
+    },
 }
 
 impl<L: LogReader, E: Engine> Store<L, E> {
@@ -88,8 +93,9 @@ impl<L: LogReader, E: Engine> Store<L, E> {
                 self.with(now, range, |replica, host, _| replica.no_snapshot(host));
             }
             StoreCall::Received { range, id, history: Some(history) } => {
-                self.with(now, range, |replica, _, _| replica.apply_history(&history));
-                self.received.insert(range, (id, history));
+                if self.with(now, range, |replica, _, _| replica.apply_history(&history)).is_some() {
+                    self.received.insert(range, (id, history));
+                }
             }
             StoreCall::Received { range, id, history: None } => {
                 self.with(now, range, |replica, host, out| replica.snapshot_received(host, id, out));
@@ -102,19 +108,52 @@ impl<L: LogReader, E: Engine> Store<L, E> {
                 let ingested =
                     self.with(now, range, |replica, host, out| replica.snapshot_ingested(host, out));
                 self.fail(ingested.unwrap_or(Ok(())));
-                self.update_directory(range);
+                self.remove_absorbed(now);
+                self.update_holdings(range);
+                if range == FIRST_RANGE {
+                    self.review_all();
+                }
             }
+            StoreCall::Cleared { range } => self.cleared(range),
         }
     }
 
     /// Begins to install a received snapshot once the replica has applied what its own log has of it.
     pub(super) fn install_if_ready(&mut self, now: Now, range: RangeId) {
         let Some((id, history)) = self.received.remove(&range) else { return };
-        if self.visit(now, range, |replica, _, _| replica.apply_history(&history)) == Some(true) {
-            self.with(now, range, |replica, host, out| replica.snapshot_received(host, id, out));
-        } else {
+        if self.visit(now, range, |replica, _, _| replica.apply_history(&history)) != Some(true) {
             self.received.insert(range, (id, history));
+        } else if self.has_room_for(range, &history) {
+            let installs = self.with(now, range, |replica, host, out| {
+                replica.snapshot_received(host, id, out);
+                replica.has_open_install()
+            });
+            if installs == Some(true) {
+                self.holdings.reserve(range, history.bounds);
+            }
+        } else {
+            // Keeping it would keep out a newer one that fits.
+            self.with(now, range, |replica, host, _| {
+                replica.set_orphan(false);
+                replica.snapshot_failed(host, id);
+            });
+            self.gathered.snapshots.push(SnapshotEvent::Unneeded { range });
         }
+    }
+
+    /// Returns whether a snapshot would replace no data that another replica needs. One from after a merge may replace
+    /// the right half that its replica waits for.
+    fn has_room_for(&self, range: RangeId, history: &History) -> bool {
+        let Some(state) = self.replicas.get(range).map(Replica::state) else { return false };
+        let is_merged = |other| {
+            !self.holdings.is_reserved(other)
+                && self.replicas.get(other).is_some_and(|of| of.state().is_frozen_for(state))
+        };
+        let is_free =
+            self.holdings.overlapping(&history.bounds).all(|(_, other)| other == range || is_merged(other));
+        // The core refuses one that is older than the data.
+        history.last <= state.applied().position.index
+            || (is_free || planted(Canary::FedBeforeParent)) && !self.is_awaited(range)
     }
 
     /// Adds the intent to the next log batch.

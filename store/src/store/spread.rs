@@ -1,4 +1,4 @@
-//! Spreads the leaders of user ranges over the voters. Each node only gives away its own.
+//! Spreads the leaders of user ranges over the nodes. Each node only gives away its own.
 //!
 //! Away from the clock, every timestamp costs a round trip, and the batches are smaller. So the leaders of a small cluster
 //! stay with the clock until its node runs short of processor time.
@@ -15,7 +15,7 @@ use crate::replica::{Now, Replica};
 
 /// Leaders spread when the node with the clock uses this much of its processor time, in percent.
 const LOADED_PERCENT: u32 = 75;
-/// They return when all voters together use less than this. The gap allows for nodes of different sizes.
+/// They return when all nodes together use less than this. The gap allows for nodes of different sizes.
 const RELIEVED_PERCENT: u32 = 50;
 /// The maximum number of transfers that start together.
 const AT_ONCE: usize = 128;
@@ -45,32 +45,32 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     }
 
     pub(super) fn may_lead(&self, now: Now) -> bool {
-        self.is_accepted
-            && !self.spread.is_stopping
-            && self.peers.spare_bytes() > 0
-            && self.reaches_clock(now)
+        self.is_accepted && !self.is_unfit() && self.reaches_clock(now)
     }
 
-    /// Returns the other voters that may lead and pass `test`, each with the number of ranges that it leads.
+    fn is_unfit(&self) -> bool {
+        let drains = |system: &Replica| system.state().layout().drains.contains_key(&self.peer().node);
+        self.spread.is_stopping || self.peers.spare_bytes() == 0 || self.replicas.system().is_some_and(drains)
+    }
+
+    /// Returns the other nodes that may lead and pass `test`, each with the number of ranges that it leads.
     fn takers(&self, test: impl Fn(&Alive) -> bool) -> Vec<(usize, NodeId)> {
-        let voters = self.replicas.system().into_iter().flat_map(|system| system.configuration().voters());
-        let alive = voters.filter_map(|node| Some((self.peers.presence.get(node)?, node)));
+        let members =
+            self.replicas.system().into_iter().flat_map(|system| system.configuration().members.keys());
+        let alive = members.filter_map(|&node| Some((self.peers.presence.get(node)?, node)));
         alive
             .filter(|(alive, _)| alive.may_lead && test(alive))
             .map(|(alive, node)| (alive.leads as usize, node))
             .collect()
     }
 
-    /// Gives ranges away if this node is stopping, short of space, or cut off from the clock.
+    /// Gives ranges away if this node is stopping, draining, short of space, or cut off from the clock.
     pub(super) fn yield_if_unfit(&mut self, now: Now) {
         let (takers, timeout) = (self.takers(|_| true), self.settings.raft.election_timeout);
         let is_cut_off = !takers.is_empty() && !self.reaches_clock(now);
         let longer = self.spread.without_clock + self.settings.raft.heartbeat;
         self.spread.without_clock = if is_cut_off { longer } else { Duration::ZERO };
-        if self.spread.is_stopping
-            || self.peers.spare_bytes() == 0
-            || self.spread.without_clock > WITHOUT_CLOCK * timeout
-        {
+        if self.is_unfit() || self.spread.without_clock > WITHOUT_CLOCK * timeout {
             self.give_away(now, self.range_counts().led, takers, usize::MAX, |_| true);
         }
     }
@@ -87,7 +87,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         let Spread { cpu_percent, is_loaded, .. } = self.spread;
         let presence = &self.peers.presence;
         self.spread.is_loaded = if clock == self.peers.me() {
-            let others = system.configuration().voters().filter_map(|node| presence.get(node));
+            let others = system.configuration().members.keys().filter_map(|node| presence.get(*node));
             let all = others.map(|alive| alive.cpu_percent).fold(cpu_percent, u32::saturating_add);
             cpu_percent >= LOADED_PERCENT || is_loaded && all >= RELIEVED_PERCENT
         } else {

@@ -1,12 +1,15 @@
 //! The status of a node.
 
-use bytes::Bytes;
-use raft::{Boot, NodeId, RangeId};
+use std::sync::Arc;
 
-use super::{FIRST_RANGE, RangeCounts, Store};
+use raft::{Boot, RangeId};
+
+use super::{FIRST_RANGE, PlacementStatus, RangeCounts, Store};
+use crate::effects::ClusterVersion;
 use crate::engine::Engine;
+use crate::layout::Layout;
 use crate::log_store::{DiskIdentity, FirstVoters};
-use crate::range::Policy;
+use crate::range::{Policy, RangeState};
 use crate::replica::{Now, Replica, ReplicaStatus};
 use crate::transaction::TransactionCounters;
 
@@ -31,19 +34,10 @@ pub struct NodeStatus {
     pub first: Option<ReplicaStatus>,
     /// The user ranges.
     pub ranges: RangeCounts,
-}
-
-/// Where the requests for some keys should go.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Route {
-    /// Start key (inclusive).
-    pub start: Bytes,
-    /// End key (exclusive); empty for no upper bound.
-    pub end: Bytes,
-    /// The range with these keys.
-    pub range: RangeId,
-    /// Its leader, if known.
-    pub leader: Option<NodeId>,
+    /// The layout that this node has applied, once the cluster can have one.
+    pub layout: Option<Layout>,
+    /// The last plan, if this node leads a split cluster.
+    pub placement: Option<Arc<PlacementStatus>>,
 }
 
 /// Event counters for metrics. They never reset while the process runs.
@@ -57,6 +51,10 @@ pub struct NodeCounters {
     pub clock_jumps: u64,
     /// Replicas that were created by a split.
     pub splits: u64,
+    /// Merges that were applied.
+    pub merges: u64,
+    /// Replicas that were removed, because their range has moved or was merged.
+    pub removed_replicas: u64,
     /// Questions to the clock of a split cluster.
     pub clock_questions: u64,
     /// Those that got no answer in time.
@@ -69,6 +67,8 @@ impl<L, E: Engine> Store<L, E> {
     /// Returns the observable state of this node.
     #[must_use]
     pub fn status(&self, now: Now) -> NodeStatus {
+        let first = self.replicas.first();
+        let knows_ranges = first.filter(|of| of.state().cluster_version() >= ClusterVersion::RANGES);
         NodeStatus {
             identity: self.identity,
             first_voters: self.belonging.first_voters().cloned(),
@@ -79,6 +79,8 @@ impl<L, E: Engine> Store<L, E> {
             counters: NodeCounters { transactions: self.gathered.transactions, ..self.counters },
             first: self.replica_status(now, FIRST_RANGE),
             ranges: self.range_counts(),
+            layout: knows_ranges.map(|of| Layout::clone(of.state().layout()).only_of(of.members().1)),
+            placement: self.placing.status.clone().filter(|_| first.is_some_and(Replica::is_ready_to_lead)),
         }
     }
 
@@ -95,38 +97,11 @@ impl<L, E: Engine> Store<L, E> {
     }
 
     pub(super) fn range_counts(&self) -> RangeCounts {
-        self.replicas.counts(self.directory.has_all_keys())
+        self.replicas.counts(self.removals.missing.len())
     }
 
-    /// Returns the ranges that have a replica here, born or not.
-    pub fn range_ids(&self) -> impl Iterator<Item = RangeId> {
-        self.replicas.ids()
-    }
-
-    /// Returns the status of up to `limit` replicas that have the key `from` or higher ones, in the order of their keys.
-    #[must_use]
-    pub fn ranges(&self, now: Now, from: &[u8], limit: usize) -> Vec<ReplicaStatus> {
-        self.directory.from(from).take(limit).filter_map(|range| self.replica_status(now, range)).collect()
-    }
-
-    /// Returns the routes that this node knows, in the order of their keys.
-    #[must_use]
-    pub fn routes(&self) -> Vec<Route> {
-        let route = |replica: &Replica| {
-            let (range, descriptor) = (replica.state().range(), replica.state().descriptor());
-            Route {
-                start: descriptor.start.clone(),
-                end: descriptor.end.clone(),
-                range,
-                leader: replica.leader(),
-            }
-        };
-        self.directory.from(&[]).filter_map(|range| self.replicas.get(range)).map(route).collect()
-    }
-
-    /// Returns a number that changes with the routes of a split cluster.
-    #[must_use]
-    pub fn routes_version(&self) -> u64 {
-        self.directory.version
+    /// Returns the states of the replicas here, born or not, by range.
+    pub fn states(&self) -> impl Iterator<Item = &RangeState> {
+        self.replicas.first().into_iter().chain(self.replicas.children()).map(Replica::state)
     }
 }

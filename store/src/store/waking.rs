@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use raft::{RangeId, Time};
+use raft::{NodeId, RangeId, Time};
 
 use super::Store;
 use crate::engine::Engine;
@@ -31,18 +31,24 @@ struct Queue {
 }
 
 impl<L: LogReader, E: Engine> Store<L, E> {
-    /// Wakes the ranges that have no live leader and, with `also_led`, those that this node leads.
-    pub(super) fn wake_ranges(&mut self, now: Now, also_led: bool) {
+    /// Wakes the ranges that have no live leader and those that this node leads and a `returned` node is a member of.
+    pub(super) fn wake_ranges(&mut self, now: Now, returned: Option<NodeId>) {
+        self.routes_version += 1;
         for range in self.replicas.children().map(|child| child.state().range()).collect::<Vec<_>>() {
-            let leader = self.with(now, range, |child, host, out| {
+            let found = self.with(now, range, |child, host, out| {
                 child.look_at_leader(host, out);
-                child.leader()
+                (
+                    child.leader(),
+                    returned.is_some_and(|node| child.configuration().members.contains_key(&node)),
+                )
             });
-            if leader == Some(None) {
-                self.waking.leaderless.waiting.insert(range);
-            } else if also_led && leader.flatten() == Some(self.peer().node) {
-                self.waking.led.waiting.insert(range);
-            }
+            match found {
+                Some((None, _)) => self.waking.leaderless.waiting.insert(range),
+                Some((Some(leader), true)) if leader == self.peer().node => {
+                    self.waking.led.waiting.insert(range)
+                }
+                _ => false,
+            };
         }
         self.wake_some(now);
     }

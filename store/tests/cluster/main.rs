@@ -12,6 +12,7 @@ mod garbage;
 mod histories;
 mod members;
 mod node;
+mod placement;
 mod random;
 mod ranges;
 mod requests;

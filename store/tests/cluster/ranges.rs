@@ -74,17 +74,18 @@ impl World {
     }
 
     /// Returns the counts of the nodes that run.
-    fn counts(&self) -> Vec<RangeCounts> {
+    pub fn counts(&self) -> Vec<RangeCounts> {
         let of = |at: usize| Some(self.nodes[at].store.as_ref()?.status(self.now(at)).ranges);
         (0..self.nodes.len()).filter_map(of).collect()
     }
 
     pub fn ranges(&self, at: usize) -> Vec<ReplicaStatus> {
-        self.nodes[at].store.as_ref().unwrap().ranges(self.now(at), b"", usize::MAX)
+        let listed = self.nodes[at].store.as_ref().unwrap().ranges(self.now(at), b"", usize::MAX);
+        listed.into_iter().filter_map(|range| range.replica).filter(|replica| replica.is_born).collect()
     }
 
     pub fn rests(&self) -> bool {
-        self.counts().iter().all(|of| of.resting == of.total)
+        self.counts().iter().all(|of| of.resting == of.replicas)
     }
 
     pub fn open_session(&mut self) -> Timestamp {
@@ -127,8 +128,9 @@ fn repeated_and_pointless_splits_change_nothing() {
 
     let world = World::split_at(["m", "m", "\0", "f"]);
     let ranges = world.ranges(world.leader().unwrap());
-    let starts: Vec<_> = ranges.iter().map(|of| (of.range.0, &of.descriptor.start[..])).collect();
-    assert_eq!(starts, [(2, &b"\0"[..]), (4, b"f"), (3, b"m")]);
+    let starts: Vec<_> = ranges.iter().map(|of| &of.descriptor.start[..]).collect();
+    assert_eq!(starts, [b"\0", b"f", b"m"]);
+    assert_eq!([ranges[0].range, ranges[2].range], [RangeId(2), RangeId(3)]);
 }
 
 #[test]
@@ -282,7 +284,7 @@ fn a_range_without_quorum_holds_up_only_its_own_keys_and_removals() {
     };
     assert_eq!(remove(&mut world), Err(AdminError::RangesBehind { ranges: 1 }));
     world.muted.clear();
-    world.until("the demotions", |world| world.counts()[leader].adapting == 0);
+    world.until("the moves", |world| world.ranges(node.0 as usize - 1).is_empty());
     assert!(matches!(remove(&mut world), Ok(AdminReply::Changed(result)) if result.error.is_none()));
     world.until("the removals", |world| {
         world.ranges(leader).iter().all(|of| of.raft.configuration.members.len() == 2)

@@ -9,6 +9,7 @@ mod growth;
 mod kill;
 mod partition;
 mod pause;
+mod placement;
 mod ranges;
 mod snapshot;
 mod sync;

@@ -1,10 +1,7 @@
 //! Clusters that are split into ranges under load.
 
-use std::time::Duration;
-
 use process_tests::{Load, verify};
-use proto::admin::v1::{AddLearnerRequest, MemberRequest, NodeStatusResponse, ReserveMemberRequest};
-use testing::{Cluster, wait_until, wait_within};
+use testing::{Cluster, wait_until};
 
 use crate::{alone, three};
 
@@ -43,7 +40,7 @@ async fn nodes_are_killed_right_after_splits() {
 }
 
 #[tokio::test]
-async fn all_ranges_follow_when_a_member_replaces_the_leader() {
+async fn all_ranges_move_when_a_member_replaces_the_leader() {
     let _alone = alone().await;
     let mut cluster = three().await;
     let mut load = Load::start(&cluster, 0);
@@ -51,39 +48,16 @@ async fn all_ranges_follow_when_a_member_replaces_the_leader() {
     for key in ["bulk-2", "bulk-4", "bulk-6", "bulk-8", "c", "key-08", "key-16", "z"] {
         cluster.split(key).await;
     }
-    let NodeStatusResponse { disk_id, boot_counter, peer_address, .. } = cluster.add_process().await;
-    let old = cluster.leader().await;
-    let mut admin = cluster.node(old.node).admin();
-    let reserve = ReserveMemberRequest { planned_on: old.configuration_at, abandon: 0 };
-    let planned_on = admin.reserve_member(reserve).await.unwrap().into_inner().configuration_at;
-    admin
-        .add_learner(AddLearnerRequest { planned_on, node: 4, disk_id, boot_counter, peer_address })
-        .await
-        .unwrap();
-    // Each range needs a snapshot, and on a busy machine those only get what the load leaves.
-    wait_within(Duration::from_secs(120), "the new member is promoted", async || {
-        let leader = cluster.leader().await;
-        let request = MemberRequest { planned_on: leader.configuration_at, node: 4 };
-        cluster.node(leader.node).admin().promote(request).await.ok()
-    })
-    .await;
+    let old = cluster.leader().await.node;
+    cluster.add_voter().await;
+    cluster.remove(old).await;
+    cluster.node_mut(old).kill();
+    let members: Vec<u64> = (1..=4).filter(|node| *node != old).collect();
+    let ranges = cluster.node(cluster.leader().await.node).list_ranges().await.unwrap();
+    assert!(ranges.iter().all(|range| !range.voters.contains(&old)), "removed too early: {ranges:?}");
+    cluster.wait_placed("all ranges have the new members", 9, |shares| shares.len() == 3).await;
     let counts = cluster.node(4).status().await.unwrap().ranges.unwrap();
-    assert!(counts.has_all_keys && counts.total == 9, "promoted too early: {counts:?}");
-    load.more(BETWEEN).await;
-
-    wait_until("the old leader is removed", async || {
-        let leader = cluster.leader().await;
-        let request = MemberRequest { planned_on: leader.configuration_at, node: old.node };
-        cluster.node(leader.node).admin().remove(request).await.ok()
-    })
-    .await;
-    cluster.node_mut(old.node).kill();
-    let members: Vec<u64> = (1..=4).filter(|node| *node != old.node).collect();
-    wait_until("all ranges have the new members", async || {
-        let ranges = cluster.node(4).list_ranges().await?;
-        ranges.iter().all(|range| range.voters == members && range.learners.is_empty()).then_some(())
-    })
-    .await;
+    assert_eq!((counts.total, counts.replicas), (9, 9), "{counts:?}");
     // The new member serves what it has copied.
     cluster.lead_range("key-08", 4).await;
     load.more(BETWEEN).await;

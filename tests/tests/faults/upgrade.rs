@@ -184,6 +184,8 @@ async fn the_released_kvctl_works_with_this_version() {
         (&["del-range", "--prefix", "g"], 0, ""),
         (&["status"], 0, ""),
         (&["admin", "status"], 0, ""),
-        (&["admin", "remove", &follower], 0, ""),
     ]);
+    // It does not repeat the call while the ranges leave the member.
+    let remove = async || run(&["admin", "remove", &follower]).status.success().then_some(());
+    wait_until("the released kvctl removes a member", remove).await;
 }

@@ -1,14 +1,16 @@
 //! Rights on a cluster that has been split. The key of a split is as secret as any other.
 
 use certificates::Purpose;
-use proto::admin::v1::{AccessMode, TlsMode, Verb};
+use proto::admin::v1::admin_client::AdminClient;
+use proto::admin::v1::set_layout_request::Keys;
+use proto::admin::v1::{AccessMode, NodeStatusRequest, SetLayoutRequest, TlsMode, Verb};
 use proto::v1::cluster_client::ClusterClient;
 use proto::v1::condition::Test;
 use proto::v1::{ClaimRequest, Condition, GetRoutesRequest, Priority, Route, Unchanged, WriteRequest};
 use testing::wait_until;
 use tonic::Code;
 
-use crate::site::{HOUR, Site, channel, get};
+use crate::site::{HOUR, Site, channel, get, member};
 
 #[tokio::test]
 async fn callers_only_see_the_keys_and_splits_that_they_may_read() {
@@ -58,5 +60,21 @@ async fn callers_only_see_the_keys_and_splits_that_they_may_read() {
             let claim = ClaimRequest { priority, key, end, shared: true, ..Default::default() };
             assert_eq!(site.kv(node, name).claim(claim).await.unwrap().into_inner().resume, shown);
         }
+    }
+}
+
+#[tokio::test]
+async fn the_status_shows_split_keys_to_administrators_but_not_to_former_members() {
+    let mut site = Site::enforced(3, &[]).await;
+    site.add_and_remove().await;
+    let leader = site.cluster.node(site.cluster.leader().await.node);
+    let split_keys = Some(Keys { keys: vec!["bank/secret".into()] });
+    let request = SetLayoutRequest { split_keys, ..SetLayoutRequest::default() };
+    wait_until("the layout is set", async || leader.ranges().set_layout(request.clone()).await.ok()).await;
+    for (name, purpose, shown) in [("operator", Purpose::Operator, 1), ("", member(4), 0)] {
+        let tls = site.certify("own", name, &purpose, HOUR);
+        let mut admin = AdminClient::new(channel(leader.peer_address(), Some(&tls)));
+        let status = admin.node_status(NodeStatusRequest {}).await.unwrap().into_inner();
+        assert_eq!(status.layout.unwrap().split_keys.len(), shown, "{name}");
     }
 }

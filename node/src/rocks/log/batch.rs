@@ -21,7 +21,7 @@ pub(super) type Logs = BTreeMap<RangeId, (LogIndex, LogIndex)>;
 /// Returns the state of the logs that a batch changes, before the change.
 pub(super) fn logs(batch: &LogBatch, shape: &LogShape) -> Logs {
     let changed = batch.items.iter().filter_map(|item| match item {
-        LogItem::Write(range, _) => Some(*range),
+        LogItem::Write(range, _) | LogItem::Remove(range, _) => Some(*range),
         _ => None,
     });
     changed.filter_map(|range| Some((range, shape.log(range)?))).collect()
@@ -53,6 +53,16 @@ pub(super) fn changes(batch: &LogBatch, mut logs: Logs) -> WriteBatch {
             LogItem::Write(range, write) => {
                 let log = logs.entry(*range).or_default();
                 put_write(&mut changes, *range, log, write);
+            }
+            LogItem::Remove(range, replica) => {
+                let (base, last) = logs.remove(range).unwrap_or_default();
+                delete_start(&mut changes, *range, base, last);
+                for kind in [Kind::Replica, Kind::HardState, Kind::Base, Kind::Intent] {
+                    changes.delete(key::of(*range, kind));
+                }
+                put(&mut changes, &key::removed(*range), |out| {
+                    out.extend_from_slice(&replica.0.to_le_bytes())
+                });
             }
             LogItem::Intent(range, intent) => {
                 put(&mut changes, &key::of(*range, Kind::Intent), |out| out.extend_from_slice(intent));

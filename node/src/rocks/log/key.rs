@@ -5,6 +5,7 @@
 //! 1                                   identity of the disk
 //! 2                                   boot
 //! 3                                   first voters of the cluster
+//! 4 range                             the last replica that was removed
 //! 16 range kind                       of a replica: its id, hard state, base, intent
 //! 16 range ENTRY index                an entry
 //! ```
@@ -17,6 +18,9 @@ pub(super) const FORMAT: [u8; 1] = [0];
 pub(super) const IDENTITY: [u8; 1] = [1];
 pub(super) const BOOT: [u8; 1] = [2];
 pub(super) const FIRST_VOTERS: [u8; 1] = [3];
+/// The prefix of the marks of removed replicas, and their end (exclusive).
+pub(super) const REMOVED: [u8; 1] = [4];
+pub(super) const REMOVED_END: [u8; 1] = [5];
 /// The first key of any range. The keys before it belong to the disk.
 pub(super) const FIRST_RANGE: [u8; 1] = [RANGE];
 /// End key (exclusive).
@@ -54,6 +58,16 @@ pub(super) fn of(range: RangeId, kind: Kind) -> Vec<u8> {
         }
     }
     key
+}
+
+/// Returns the key of the mark that a removed replica leaves.
+pub(super) fn removed(range: RangeId) -> Vec<u8> {
+    [&REMOVED[..], &range.0.to_be_bytes()].concat()
+}
+
+/// Parses such a key.
+pub(super) fn parse_removed(key: &[u8]) -> Option<RangeId> {
+    Some(RangeId(u64::from_be_bytes(key.strip_prefix(&REMOVED)?.try_into().ok()?)))
 }
 
 /// Returns the end (exclusive) of a range's entries.

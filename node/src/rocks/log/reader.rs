@@ -127,6 +127,17 @@ impl LogReader for RocksLogReader {
         Ok(replicas)
     }
 
+    fn removed(&self) -> Result<Vec<(RangeId, ReplicaId)>, LogStoreError> {
+        let (mut records, mut removed) = (self.records(&key::REMOVED, &key::REMOVED_END), Vec::new());
+        let mut record = records.seek(&key::REMOVED)?;
+        while let Some((key, value)) = record {
+            let range = key::parse_removed(key).ok_or_else(|| record::damaged(key, "has no known key"))?;
+            removed.push((range, ReplicaId(u64::from_le_bytes(record::number(key, value)?))));
+            record = records.next()?;
+        }
+        Ok(removed)
+    }
+
     fn entries(
         &self,
         range: RangeId,

@@ -205,7 +205,12 @@ impl Run {
 /// Checks that the cluster matches its spec.
 pub fn fulfilled(world: &World) -> Held {
     let replicas = world.spec.replicas;
-    hold(world.adapting == 0, || "the ranges have other members".to_owned())?;
+    let is_departing = |(node, _): &(_, _)| world.departing.contains_key(node);
+    hold(!world.members().iter().any(is_departing), || "a member is being drained".to_owned())?;
+    hold(world.repairing == 0, || "ranges are short of copies".to_owned())?;
+    let copies = world.layout.replication.unwrap_or_default() as usize;
+    let is_right = (voters_of(replicas.min(5))..=voters_of(replicas)).contains(&copies);
+    hold(is_right || !world.is_split, || format!("{copies} copies on {replicas} members"))?;
     hold(world.members().len() == replicas as usize, || "wrong number of members".to_owned())?;
     hold(world.voters().len() == voters_of(replicas), || "wrong number of voters".to_owned())?;
     for (node, _) in world.members() {

@@ -92,7 +92,8 @@ pub fn of_action(world: &World, looked_at: &Observed, action: &Action) -> Held {
         }
         Action::Reserve { abandon: None, .. } => {
             let learners = view(looked_at)?.members.iter().filter(|member| member.role == Role::Learner);
-            let catching_up = learners.filter(|member| !member.caught_up).count();
+            let catching_up =
+                learners.filter(|member| !member.caught_up && !is_departing(looked_at, member.node)).count();
             hold(catching_up < MOST_CATCHING_UP, || "too many members catch up at the same time".to_owned())
         }
         Action::ChangeMembers { changes, .. } => change(world, looked_at, changes),
@@ -113,6 +114,11 @@ fn is_leaving(looked_at: &Observed, node: NodeId) -> bool {
     })
 }
 
+fn is_departing(looked_at: &Observed, node: NodeId) -> bool {
+    let layout = looked_at.leader.as_ref().and_then(|view| view.layout.as_ref());
+    layout.is_some_and(|layout| layout.departing.contains(&node))
+}
+
 /// Checks that only one living voter is restarted at a time, and the leader only after a transfer.
 fn restart(world: &World, looked_at: &Observed, node: NodeId) -> Held {
     if !world.lives(node) || !world.members().iter().any(|(member, _)| *member == node) {
@@ -122,9 +128,10 @@ fn restart(world: &World, looked_at: &Observed, node: NodeId) -> Held {
     hold(!claim.is_some_and(|claim| claim.deleting), || {
         format!("a restart deletes the volume of member {node}")
     })?;
-    hold(world.adapting == 0 || !world.is_caught_up(node), || {
-        format!("member {node} is restarted while the ranges have other voters")
-    })?;
+    let is_missed =
+        |other: NodeId| other != node && world.replicas_on(other) > 0 && !world.is_caught_up(other);
+    let is_whole = world.repairing == 0 && !world.members().into_iter().any(|(other, _)| is_missed(other));
+    hold(is_whole || !world.is_split, || format!("member {node} is restarted while ranges lack copies"))?;
     let voters = world.voters();
     if !voters.contains(&node) || voters.len() == 1 {
         return Ok(());
@@ -220,8 +227,9 @@ fn removal(world: &World, looked_at: &Observed, node: NodeId, before: &Roles, af
     let enough = voters(before).len().min(voters_of(looked_at.spec.replicas));
     let is_missed = before.get(&node) == Some(&Role::Voter) && voters(after).len() < enough;
     hold(!is_missed, || format!("voter {node} is removed before another one has taken its place"))?;
-    let mut others = after.keys().filter(|other| **other != view.leader && is_leaving(looked_at, **other));
-    hold(leaves || others.next().is_none(), || {
+    let stays = |other: &&NodeId| **other != view.leader && !is_departing(looked_at, **other);
+    let mut others = after.keys().filter(stays).filter(|other| is_leaving(looked_at, **other));
+    hold(leaves || is_departing(looked_at, node) || others.next().is_none(), || {
         format!("member {node} is removed although another one is being replaced")
     })
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use planner::{Change, ClusterId, DiskId, LeaderView, NodeId, Observed, Position, Role, Uid};
 
-use super::{Held, MOST_CHANGES, STEPS_TO_CATCH_UP, STEPS_TO_FOLLOW, World, hold};
+use super::{Held, MOST_CHANGES, STEPS_TO_CATCH_UP, STEPS_TO_MOVE, World, hold};
 
 type Members = BTreeMap<NodeId, (DiskId, Role)>;
 
@@ -123,7 +123,7 @@ impl World {
     }
 
     /// Applies the changes one by one, each after the previous one has been committed.
-    pub(super) fn change(&mut self, planned_on: Position, changes: &[Change]) -> Held {
+    pub(super) fn change(&mut self, planned_on: Position, changes: &[Change], gone: bool) -> Held {
         if !self.group.accepts(planned_on) || changes.len() > MOST_CHANGES {
             return Ok(());
         }
@@ -143,9 +143,12 @@ impl World {
                 }
                 Change::Remove(node) => {
                     hold(leader != Some(*node), || "the leader is removed without a transfer".to_owned())?;
+                    hold(!gone || !self.has_disk(*node), || {
+                        format!("{node} has its disk, but is said to be gone")
+                    })?;
+                    let must_drain = self.is_split && !gone && self.replicas_on(*node) > 0;
                     match next.get_mut(node) {
-                        Some((_, role @ Role::Voter)) if self.is_split => *role = Role::Learner,
-                        _ if self.adapting > 0 => return Ok(()),
+                        Some((_, role)) if must_drain => *role = Role::Learner,
                         _ => _ = next.remove(node),
                     }
                 }
@@ -153,14 +156,16 @@ impl World {
             if self.group.uncommitted.is_some() || !self.majority(&next) {
                 return Ok(());
             }
-            self.group.append(next, self.group.reserved);
-            self.commit();
-            if self.is_split {
-                self.adapting = STEPS_TO_FOLLOW;
+            match change {
+                Change::Remove(node) if next.contains_key(node) => {
+                    self.departing.entry(*node).or_insert(STEPS_TO_MOVE);
+                }
+                Change::Remove(_) if self.is_split && gone => self.repairing = STEPS_TO_MOVE,
+                _ => {}
             }
-            // The ranges take longer to follow the demotion than the leader waits.
-            if matches!(change, Change::Remove(node) if self.group.members.contains_key(node)) {
-                break;
+            if next != self.group.members {
+                self.group.append(next, self.group.reserved);
+                self.commit();
             }
         }
         Ok(())

@@ -123,7 +123,7 @@ impl World {
 
     fn ranges(&self, node: NodeId) -> Option<Ranges> {
         let behind = self.behind.get(&node).copied().unwrap_or_default().into();
-        self.is_split.then_some(Ranges { behind, adapting: self.adapting.into(), ..RANGES })
+        self.is_split.then_some(Ranges { behind, ..RANGES })
     }
 
     /// Returns the view of the leader.
@@ -141,6 +141,8 @@ impl World {
             short_of_space: Vec::new(),
             skewed_clocks: Vec::new(),
             ranges: self.ranges(leader),
+            layout: self.is_split.then(|| self.reported_layout()),
+            placement: self.is_split.then(|| self.placement()),
         })
     }
 

@@ -5,12 +5,13 @@ mod group;
 mod look;
 mod objects;
 mod outside;
+mod ranges;
 
 use std::collections::BTreeMap;
 
 use planner::{
-    Action, ClusterId, DiskId, MemberObjects, NodeId, Observed, Ranges, Recorded, Remembered, Retention,
-    Role, Spec, Template, Uid,
+    Action, ClusterId, DiskId, Layout, MemberObjects, NodeId, Observed, Ranges, Recorded, Remembered,
+    Retention, Role, Spec, Template, Uid,
 };
 
 pub use group::Group;
@@ -29,10 +30,10 @@ const MOST_CHANGES: usize = 16;
 const STEP_MILLIS: u64 = 5_000;
 /// Number of steps that a new learner needs to catch up.
 const STEPS_TO_CATCH_UP: u8 = 3;
-/// Number of steps that the ranges need to follow a change of members.
-const STEPS_TO_FOLLOW: u8 = 3;
+/// Number of steps that the ranges need to leave a member, or to replace their copies on a lost one.
+const STEPS_TO_MOVE: u64 = 3;
 /// The replicas of a healthy member of a cluster that has been split.
-pub const RANGES: Ranges = Ranges { total: 50, leaderless: 0, behind: 0, adapting: 0, has_all_keys: true };
+pub const RANGES: Ranges = Ranges { total: 80, replicas: 50, leaderless: 0, behind: 0 };
 
 /// The result of checking a rule; the error describes the violation.
 pub type Held = Result<(), String>;
@@ -56,10 +57,14 @@ pub struct World {
     pub recorded: Recorded,
     pub remembered: Remembered,
     pub group: Group,
-    /// Whether the keys are in ranges of their own, which follow the members of the group.
+    /// Whether the keys are in ranges of their own. Otherwise the members are of a version without a layout.
     pub is_split: bool,
-    /// The remaining number of steps until the ranges have followed.
-    pub adapting: u8,
+    /// The layout, without the members that depart.
+    pub layout: Layout,
+    /// The members whose removal has begun, with the remaining number of steps until they are empty.
+    pub departing: BTreeMap<NodeId, u64>,
+    /// The remaining number of steps until the copies on lost members have been replaced.
+    pub repairing: u64,
     /// Whether the operator may delete volumes.
     pub may_delete_claims: bool,
     /// Whether the quota allows more volumes.
@@ -84,6 +89,9 @@ impl World {
             spec: Spec {
                 generation: 1,
                 replicas,
+                replication: None,
+                merges: true,
+                split_keys: Vec::new(),
                 paused: false,
                 deleting: false,
                 volume_size: 1 << 30,
@@ -96,7 +104,9 @@ impl World {
             remembered: Remembered::default(),
             group: Group::default(),
             is_split: false,
-            adapting: 0,
+            layout: Layout::default(),
+            departing: BTreeMap::new(),
+            repairing: 0,
             may_delete_claims: true,
             may_create_claims: true,
             objects: BTreeMap::new(),
@@ -166,7 +176,7 @@ impl World {
     /// Advances Kubernetes and the group: pods are created, learners catch up, and a leader is elected.
     pub fn goes_on(&mut self) {
         self.objects_go_on();
-        self.adapting = self.adapting.saturating_sub(1);
+        self.ranges_go_on();
         self.behind.retain(|_, steps| {
             *steps -= 1;
             *steps > 0
@@ -212,7 +222,11 @@ impl World {
             Action::Bootstrap { cluster_id, node, disk } => self.bootstrap(cluster_id, *node, disk)?,
             Action::Reserve { planned_on, abandon } => self.reserve(*planned_on, *abandon),
             Action::AddLearner { planned_on, node, disk, .. } => self.add(*planned_on, *node, disk)?,
-            Action::ChangeMembers { planned_on, changes } => self.change(*planned_on, changes)?,
+            Action::ChangeMembers { planned_on, changes, gone } => {
+                self.change(*planned_on, changes, *gone)?
+            }
+            Action::SetLayout(change) => self.set_layout(change.clone()),
+            Action::CancelRemoval { node } => _ = self.departing.remove(node),
             Action::Transfer { to } => self.transfer(*to),
             object => self.perform_on_objects(object)?,
         }

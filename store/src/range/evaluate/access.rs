@@ -54,6 +54,8 @@ impl<E: Engine> Evaluator<'_, E> {
             | Request::ReleaseClaims { .. }
             | Request::Step(_)
             | Request::Split { .. }
+            | Request::Unpin { .. }
+            | Request::ChangeLayout(_)
             | Request::CatchUp
             | Request::OpenSession
             | Request::Hold { .. }

@@ -7,6 +7,7 @@ mod access;
 mod conditions;
 mod delete_range;
 mod fingerprint;
+mod layout;
 mod lookup;
 mod operations;
 mod session;

@@ -1,4 +1,4 @@
-//! Evaluation of a split.
+//! Evaluation of splits and pins.
 
 use std::sync::Arc;
 
@@ -19,14 +19,29 @@ impl<E: Engine> Evaluator<'_, E> {
         key: &Bytes,
         child: RangeId,
         members: &Configuration,
+        is_pinned: bool,
         clock: &mut impl TimestampSource,
     ) -> Result<Option<Proposal>, RangeError> {
         self.check_key(key)?;
         if key == LOWEST_KEY || *key == self.state.descriptor().start {
-            return Ok(None);
+            return if is_pinned { self.pin(key, true, clock) } else { Ok(None) };
         }
+        let is_pinned = is_pinned && self.state.is_child();
         let key = if self.state.is_child() { key.clone() } else { Bytes::from_static(LOWEST_KEY) };
         let configuration = Arc::new(Configuration { reserved: None, ..members.clone() });
-        self.propose(Body::Split(Split { key, child, configuration }), clock).map(Some)
+        self.propose(Body::Split(Split { key, child, configuration, is_pinned }), clock).map(Some)
+    }
+
+    /// Pins or unpins the range if it starts at `key`. Returns `None` if there is nothing to do.
+    pub(crate) fn pin(
+        &self,
+        key: &Bytes,
+        is_pinned: bool,
+        clock: &mut impl TimestampSource,
+    ) -> Result<Option<Proposal>, RangeError> {
+        self.check_key(key)?;
+        let is_start = key != LOWEST_KEY && *key == self.state.descriptor().start;
+        let changes = is_start && self.overlay.is_pinned(self.state) != is_pinned;
+        changes.then(|| self.propose(Body::Pin(is_pinned), clock)).transpose()
     }
 }

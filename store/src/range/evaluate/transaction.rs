@@ -10,7 +10,7 @@ use super::{Evaluated, Evaluator, Lookup, Proposal, RangeError, Survey, deletion
 use crate::canary::{Canary, planted};
 use crate::effects::{Body, Written};
 use crate::engine::Engine;
-use crate::request::{Limits, Operation, Write};
+use crate::request::{Limits, Operation, RequestError, Write};
 use crate::timestamp::{Timestamp, TimestampSource};
 use crate::transaction::{Bounds, Commit, Failure, Lock, Message, Part, Priority, Vote, merged};
 
@@ -99,6 +99,10 @@ impl<E: Engine> Evaluator<'_, E> {
         survey: Option<&Survey>,
         clock: &mut impl TimestampSource,
     ) -> Result<(Vote, Option<Proposal>), RangeError> {
+        // After a merge, two parts may arrive in one range, which has room for only one lock of a transaction.
+        if message.to != self.state.descriptor().start && !planted(Canary::PartsShareLock) {
+            return Err(RequestError::SpansRanges { boundary: message.to.clone() }.into());
+        }
         self.check_bounds(part)?;
         self.check_snapshots(part, clock)?;
         let plan = self.plan(&part.conditions, part.operations.clone())?;

@@ -15,7 +15,8 @@
 //! term       = number
 //! ceiling    = timestamp next-range
 //! birth      = parent index term configuration
-//! followed   = index
+//! merging    = LEFT right index | RIGHT left epoch index
+//! mark       =                                    of a pin, or of a merged range
 //! ```
 //!
 //! Numbers, timestamps and byte strings are encoded as in [`effects`](crate::effects).
@@ -23,11 +24,13 @@
 use bytes::Bytes;
 use raft::{LogIndex, RangeId, Term};
 
-use super::{Applied, Birth, Descriptor, Hold, Policy, RangeKind, Recorded, Session};
+use super::{Applied, Birth, Descriptor, Hold, Merging, Policy, RangeKind, Recorded, Session};
+use crate::directory::Description;
 use crate::effects::reader::Reader;
 use crate::effects::writer::Writer;
 use crate::effects::{Ceiling, ClusterVersion, Fingerprint, Malformed};
 use crate::key::Local;
+use crate::layout::Layout;
 use crate::range::StateError;
 use crate::request::{Owner, WriteOutcome};
 use crate::timestamp::Timestamp;
@@ -42,6 +45,9 @@ const VERSION_FORMAT: u8 = 2;
 
 const USER: u8 = 1;
 const SYSTEM: u8 = 2;
+
+const LEFT: u8 = 1;
+const RIGHT: u8 = 2;
 
 const WRITTEN: u8 = 1;
 const FAILED: u8 = 2;
@@ -284,12 +290,53 @@ pub(crate) fn decode_birth(value: &Bytes) -> Result<Birth, StateError> {
     })
 }
 
-pub(crate) fn encode_followed(index: LogIndex) -> Bytes {
-    encoded(10, |out| out.number(index.0))
+pub(crate) fn encode_mark() -> Bytes {
+    encoded(0, |_| {})
 }
 
-pub(crate) fn decode_followed(value: &Bytes) -> Result<LogIndex, StateError> {
-    decoded(Local::Followed, value, |from| from.number().map(LogIndex))
+pub(crate) fn decode_mark(what: Local, value: &Bytes) -> Result<(), StateError> {
+    decoded(what, value, |_| Ok(()))
+}
+
+pub(crate) fn encode_merging(merging: &Merging) -> Bytes {
+    encoded(32, |out| match *merging {
+        Merging::Left { right, at } => {
+            out.byte(LEFT);
+            [right.0, at.0].into_iter().for_each(|number| out.number(number));
+        }
+        Merging::Right { left, epoch, at } => {
+            out.byte(RIGHT);
+            [left.0, epoch, at.0].into_iter().for_each(|number| out.number(number));
+        }
+    })
+}
+
+pub(crate) fn decode_merging(value: &Bytes) -> Result<Merging, StateError> {
+    decoded(Local::Merging, value, |from| match from.byte()? {
+        LEFT => Ok(Merging::Left { right: RangeId(from.number()?), at: LogIndex(from.number()?) }),
+        RIGHT => Ok(Merging::Right {
+            left: RangeId(from.number()?),
+            epoch: from.number()?,
+            at: LogIndex(from.number()?),
+        }),
+        found => Err(Malformed::UnknownFlag { found }),
+    })
+}
+
+pub(crate) fn encode_layout(layout: &Layout) -> Bytes {
+    encoded(128, |out| out.layout(layout))
+}
+
+pub(crate) fn decode_layout(value: &Bytes) -> Result<Layout, StateError> {
+    decoded(Local::Layout, value, |from| from.layout())
+}
+
+pub(crate) fn encode_description(description: &Description) -> Bytes {
+    encoded(description.size(), |out| out.description(description))
+}
+
+pub(crate) fn decode_description(what: Local, value: &Bytes) -> Result<Description, StateError> {
+    decoded(what, value, |from| from.description())
 }
 
 pub(crate) fn encode_lock(lock: &Lock) -> Bytes {

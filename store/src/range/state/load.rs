@@ -51,7 +51,16 @@ impl RangeState {
             Local::Policy => self.policy = codec::decode_policy(value)?,
             Local::Ceiling => self.ceiling = codec::decode_ceiling(value)?,
             Local::Birth => self.birth = Some(codec::decode_birth(value)?),
-            Local::Followed => self.followed = codec::decode_followed(value)?,
+            Local::Layout => self.layout = Some(codec::decode_layout(value)?.into()),
+            Local::Pinned => self.is_pinned = codec::decode_mark(what, value).map(|()| true)?,
+            Local::Merging => self.merging = Some(codec::decode_merging(value)?),
+            Local::Description(_) => {
+                self.directory.insert(codec::decode_description(what, value)?);
+            }
+            Local::Merged(range) => {
+                codec::decode_mark(what, value)?;
+                self.directory.insert_merged(range);
+            }
             Local::Session(id) => {
                 self.sessions.insert(id, codec::decode_session(what, value)?);
             }
@@ -65,7 +74,7 @@ impl RangeState {
             Local::Commit(id) => {
                 self.commits.insert(id, codec::decode_commit(what, value)?);
             }
-            Local::SessionWrite(..) => {}
+            Local::SessionWrite(..) | Local::Followed => {}
         }
         Ok(())
     }

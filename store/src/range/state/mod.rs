@@ -5,14 +5,16 @@ pub(super) mod codec;
 mod load;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use bytes::Bytes;
 use raft::{Configuration, LogIndex, LogPosition, RangeId, SnapshotMeta, Term};
 
 use super::FIRST_CHILD;
+use crate::directory::Directory;
 use crate::effects::{Ceiling, ClusterVersion, Effects, Fingerprint};
+use crate::layout::Layout;
 use crate::request::{Owner, WriteOutcome};
 use crate::store::FIRST_RANGE;
 use crate::timestamp::Timestamp;
@@ -81,6 +83,27 @@ impl Birth {
             configuration_at: self.at,
         }
     }
+}
+
+/// The part of a range in a merge.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Merging {
+    /// It is about to take over the range after it.
+    Left {
+        /// That range.
+        right: RangeId,
+        /// The index of the entry that began the merge.
+        at: LogIndex,
+    },
+    /// It is frozen.
+    Right {
+        /// The range before it.
+        left: RangeId,
+        /// The epoch of that range.
+        epoch: u64,
+        /// The index of the entry that froze this one.
+        at: LogIndex,
+    },
 }
 
 /// An open session, or what a child knows about one.
@@ -166,7 +189,11 @@ pub struct RangeState {
     pub(super) policy: Policy,
     pub(super) ceiling: Ceiling,
     pub(super) birth: Option<Birth>,
-    pub(super) followed: LogIndex,
+    pub(super) is_pinned: bool,
+    pub(super) merging: Option<Merging>,
+    /// `None` until it is first changed.
+    pub(super) layout: Option<Arc<Layout>>,
+    pub(super) directory: Directory,
     pub(super) sessions: BTreeMap<Timestamp, Session>,
     pub(super) holds: BTreeMap<u64, Hold>,
     pub(super) terms: BTreeMap<LogIndex, Term>,
@@ -188,7 +215,10 @@ impl RangeState {
             policy: Policy::default(),
             ceiling: Ceiling { timestamp: Timestamp::ZERO, next_range: RangeId(FIRST_CHILD.0 + 1) },
             birth: None,
-            followed: LogIndex::ZERO,
+            is_pinned: false,
+            merging: None,
+            layout: None,
+            directory: Directory::default(),
             sessions: BTreeMap::new(),
             holds: BTreeMap::new(),
             terms: BTreeMap::new(),
@@ -238,10 +268,35 @@ impl RangeState {
         self.ceiling
     }
 
-    /// Returns the index of the last configuration of the system range that the voters have followed.
+    /// Returns whether a command has cut the range at its start.
     #[must_use]
-    pub fn followed(&self) -> LogIndex {
-        self.followed
+    pub fn is_pinned(&self) -> bool {
+        self.is_pinned
+    }
+
+    /// Returns the merge that the range takes part in.
+    #[must_use]
+    pub fn merging(&self) -> Option<Merging> {
+        self.merging
+    }
+
+    /// Returns whether the range serves nothing, because the one before it may have taken over its keys.
+    #[must_use]
+    pub fn is_frozen(&self) -> bool {
+        matches!(self.merging, Some(Merging::Right { .. }))
+    }
+
+    /// Returns the layout of the cluster, if this is the first range.
+    #[must_use]
+    pub fn layout(&self) -> &Arc<Layout> {
+        static DEFAULT: LazyLock<Arc<Layout>> = LazyLock::new(Arc::default);
+        self.layout.as_ref().unwrap_or(&DEFAULT)
+    }
+
+    /// Returns the directory, if this is the system range.
+    #[must_use]
+    pub fn directory(&self) -> &Directory {
+        &self.directory
     }
 
     /// Returns the applied position.

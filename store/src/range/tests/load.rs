@@ -94,7 +94,7 @@ fn the_format_of_both_halves_of_a_split_never_changes() {
     leader.commit();
     let members = raft::Configuration::bootstrap([(raft::NodeId(1), raft::DiskId(2))]);
     let split =
-        leader.evaluate(|evaluator, clock| evaluator.split(&bytes("m"), FIRST_CHILD, &members, clock));
+        leader.evaluate(|evaluator, clock| evaluator.split(&bytes("m"), FIRST_CHILD, &members, true, clock));
     let last = leader.state.applied().position;
     let entry = raft::Entry {
         index: last.index.next(),
@@ -102,10 +102,14 @@ fn the_format_of_both_halves_of_a_split_never_changes() {
         payload: raft::Payload::Command(split.unwrap().unwrap().entry),
     };
     let mut applied = apply(&mut leader.state, &[entry]).unwrap();
-    let mut child = applied.child.unwrap();
+    let mut child = *applied.child.unwrap();
     let created = leader.state.finish_split(&mut child, &leader.engine.view(), &mut applied.batch).unwrap();
     applied.batch.changes.extend(created.changes);
     leader.engine.write(applied.batch).unwrap();
+    // Older children have this record, which is skipped.
+    let mut older = Batch::default();
+    older.put(local(FIRST_CHILD, Local::Followed), vec![1, 0]);
+    leader.engine.write(older).unwrap();
     assert_eq!(load(&leader.engine), Ok(leader.state));
     assert_eq!(RangeState::load(&leader.engine.view(), FIRST_CHILD, ClusterVersion::NEWEST), Ok(child));
     assert_eq!(stored(&leader.engine), STORED_4);

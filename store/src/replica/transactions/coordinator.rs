@@ -208,12 +208,14 @@ impl Replica {
             if here.contains(key) {
                 Some(here.clone())
             } else {
-                host.directory.bounds_at(key).filter(|of| of.start != here.start)
+                host.system?.state().directory().bounds_at(key).filter(|of| of.start != here.start)
             }
         };
         let mut unasked = match Part::all(write, bounds_at) {
             Ok(_) if deadline <= host.now.time => return own.give_up(&call, TIMED_OUT, out),
             Ok(parts) => parts,
+            // The directory has yet to show a split.
+            Err(RequestError::NoLeader) => return own.wait(host, Obstacle::Round, call, out),
             Err(error) => return own.give_up(&call, error, out),
         };
         let extra_bytes =

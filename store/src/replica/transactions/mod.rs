@@ -72,7 +72,7 @@ impl Silence {
 }
 
 impl Transactions {
-    /// Aborts the undecided transactions and routes all requests again, after a split or at the end of the leadership.
+    /// Aborts the undecided transactions and routes all requests again, after a split, a merge or at the end of the leadership.
     pub(super) fn start_over(&mut self, out: &mut Gathered) {
         while let Some(&transaction) = self.undecided.keys().next() {
             self.restart(transaction, out);
@@ -122,10 +122,10 @@ impl Replica {
     }
 
     /// Acts on the entries that were applied.
-    pub(super) fn transactions_applied(&mut self, was_split: bool, out: &mut Gathered) {
+    pub(super) fn transactions_applied(&mut self, was_reshaped: bool, out: &mut Gathered) {
         let Some(leadership) = &mut self.leadership else { return };
         leadership.transactions.announce_commits(&self.state, out);
-        if was_split && !planted(Canary::DecidesAfterSplit) {
+        if was_reshaped && !planted(Canary::DecidesAfterSplit) {
             leadership.transactions.start_over(out);
         }
     }

@@ -1,0 +1,59 @@
+//! Allows ranges to be merged.
+
+use std::collections::BTreeSet;
+
+use clap::Args as ClapArgs;
+use proto::admin::v1::UnpinRangeRequest;
+
+use super::call::Nodes;
+use super::list::fetch;
+use super::split::split_key;
+use crate::bytes::quoted;
+use crate::failure::Failure;
+use crate::output::{Format, Object, print, tell};
+
+#[derive(ClapArgs, Debug)]
+pub struct Unpin {
+    /// The first key of each range
+    #[arg(value_name = "KEY", required = true, allow_negative_numbers = true)]
+    keys: Vec<String>,
+}
+
+impl Unpin {
+    pub async fn run(self, nodes: &Nodes<'_>, format: Format) -> Result<(), Failure> {
+        let keys = self.keys.iter().map(|key| split_key(key, format)).collect::<Result<BTreeSet<_>, _>>()?;
+        let starts: BTreeSet<_> = fetch(nodes).await?.into_iter().map(|range| range.start).collect();
+        let layout = nodes.glance_at_leader().await.and_then(|leader| leader.layout);
+        for (done, key) in keys.iter().enumerate() {
+            // The list may lack the latest split, so the leader is asked in any case.
+            let request = UnpinRangeRequest { key: key.clone() };
+            let answer =
+                nodes.change(&mut None, async |mut node| node.unpin_range(request.clone()).await).await;
+            answer.map_err(|failure| match done {
+                0 => failure,
+                _ => Failure::Unknown(format!(
+                    "{failure}; {done} of {} keys are done: repeat the command",
+                    keys.len()
+                )),
+            })?;
+            let (found, shown) = (starts.contains(key), quoted(key, format.hex));
+            print(
+                format,
+                Object::default().bytes("key", key, format).with("found", found),
+                || match found {
+                    true => format!("the range at {shown} is unpinned"),
+                    false => format!("no range starts at {shown}"),
+                },
+            )?;
+            if layout.as_ref().is_some_and(|layout| layout.split_keys.contains(key)) {
+                tell(format!(
+                    "{shown} is a split key of the layout, so it stays: see `kvctl ranges layout --help`"
+                ));
+            }
+        }
+        if layout.is_some_and(|layout| !layout.merges) {
+            tell("merges are off: `kvctl ranges layout --merges on` turns them on");
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,60 @@
+//! Converts the layout to its protobuf type, and changes of it from theirs.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use proto::admin::v1 as pb;
+use raft::NodeId;
+use store::layout::{Drain, Layout, LayoutChange, Site};
+use tonic::Status;
+
+use super::{errors, member};
+
+/// The maximum size of all split keys. They are part of every status, which has to fit into a message.
+const MAX_SPLIT_KEY_BYTES: usize = 1 << 20;
+
+pub(super) fn describe(layout: &Layout) -> pb::Layout {
+    let sites = layout.sites.iter().map(|(node, Site { zone, host })| pb::Site {
+        node: node.0,
+        zone: zone.clone(),
+        host: host.clone(),
+    });
+    let marked = |mark: Drain| {
+        layout.drains.iter().filter(|(_, drain)| **drain == mark).map(|(node, _)| node.0).collect()
+    };
+    pb::Layout {
+        replication: layout.replication.unwrap_or(0),
+        merges: layout.merges,
+        split_keys: layout.split_keys.clone(),
+        sites: sites.collect(),
+        draining: marked(Drain::Draining),
+        leaving: marked(Drain::Leaving),
+    }
+}
+
+/// Parses a request. The store checks each value.
+pub(super) fn change(request: pb::SetLayoutRequest) -> Result<LayoutChange, Status> {
+    let pb::SetLayoutRequest { replication, merges, split_keys, sites: listed } = request;
+    let size: usize = split_keys.iter().flat_map(|list| &list.keys).map(Bytes::len).sum();
+    if size > MAX_SPLIT_KEY_BYTES {
+        return Err(errors::invalid(format!(
+            "the split keys have {size} bytes together, and the limit is {MAX_SPLIT_KEY_BYTES}: use shorter keys"
+        )));
+    }
+    Ok(LayoutChange::Set {
+        replication: replication.map(|copies| (copies > 0).then_some(copies)),
+        merges,
+        split_keys: split_keys.map(|list| list.keys),
+        sites: listed.map(|list| sites(list.sites)).transpose()?,
+    })
+}
+
+fn sites(listed: Vec<pb::Site>) -> Result<BTreeMap<NodeId, Site>, Status> {
+    let mut sites = BTreeMap::new();
+    for pb::Site { node, zone, host } in listed {
+        if sites.insert(member(node)?, Site { zone, host }).is_some() {
+            return Err(errors::invalid(format!("node {node} has several sites: list it once")));
+        }
+    }
+    Ok(sites)
+}

@@ -1,0 +1,65 @@
+//! Rules of moves and merges that the logs must show.
+
+use raft::RangeId;
+use store::effects::{Body, Effects, MergeStep};
+use store::store::FIRST_RANGE;
+
+use super::arranger::Turn;
+use super::check::ensure;
+use super::monitor::Monitor;
+use crate::kit::Violation;
+
+impl Monitor {
+    /// Checks that a child may change its members, before its reference does.
+    pub(super) fn check_move(&mut self, range: RangeId) -> Result<(), Violation> {
+        let reference = &self.ranges[&range];
+        let detail = || format!("range {range} changes {:?}", reference.members);
+        // The removal of a node relies on this.
+        let described = self.first().state.directory().get(range).map(|of| (of.epoch, of.members_at));
+        let is_known = described == Some((reference.descriptor().epoch, reference.members_at));
+        ensure(is_known, "a range moves only after the directory shows its last change", detail)?;
+        self.check_free(range)?;
+        self.turns.push((range, Turn::Moved));
+        Ok(())
+    }
+
+    /// Checks that no other range depends on the bounds and the members of this one.
+    fn check_free(&self, range: RangeId) -> Result<(), Violation> {
+        let merging = self.ranges[&range].state.merging();
+        ensure(merging.is_none(), "the halves of a merge stay as they are", || {
+            format!("range {range}: {merging:?}")
+        })?;
+        let mut children =
+            self.children().filter(|(_, of)| of.state.birth().is_some_and(|birth| birth.parent == range));
+        let unborn = children.find(|(_, child)| child.last() == child.birth.index).map(|(child, _)| child);
+        ensure(unborn.is_none(), "a parent waits until a majority of its child is born", || {
+            format!("range {range} goes on without range {unborn:?}")
+        })
+    }
+
+    /// Checks a command of a child before its reference applies it.
+    pub(super) fn check_reshaping(&mut self, range: RangeId, effects: &Effects) -> Result<(), Violation> {
+        let reference = &self.ranges[&range];
+        let detail = || format!("{effects:?} in range {range}");
+        let thaws = effects.body == Body::Merge(MergeStep::Thaw) && !reference.is_merged;
+        ensure(thaws || !reference.state.is_frozen(), "a frozen range ends or thaws", detail)?;
+        match effects.body {
+            Body::Split(_) if range != FIRST_RANGE => return self.check_free(range),
+            Body::Merge(MergeStep::Freeze { .. }) => {
+                ensure(!reference.state.is_pinned(), "what a command has cut stays cut", detail)?;
+            }
+            Body::Merge(MergeStep::Commit { right }) => {
+                let right = &self.ranges[&right];
+                let has_same_members = right.members.members.keys().eq(reference.members.members.keys());
+                ensure(has_same_members, "the halves of a merge have the same members", detail)?;
+                let loses = right.state.locks().iter().len() + right.state.commits().len() > 0;
+                ensure(!loses, "a merge loses no transaction", detail)?;
+            }
+            _ => {}
+        }
+        if let Body::Merge(step) = effects.body {
+            self.turns.push((range, Turn::Merged(step)));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,234 @@
+//! The leader of the system range plans where replicas live, and orders the leaders of the ranges to take the next step.
+//! It plans from the directory alone, so a successor simply goes on.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use placement::{Cluster, Duty, Health, Move, Node, Plan, Range, Step};
+use raft::{NodeId, RangeId, Time};
+
+use super::Store;
+use crate::canary::{Canary, planted};
+use crate::directory::Description;
+use crate::engine::Engine;
+use crate::layout::Drain;
+use crate::log_store::LogReader;
+use crate::note::{Fence, Note, Order};
+use crate::replica::{Now, Replica};
+
+/// What an empty range counts for, in bytes.
+const LEAST_BYTES: u64 = 1 << 20;
+/// Differences in load below this many requests per second are not worth a move.
+const LEAST_LOAD: u64 = 500;
+/// The least time between two plans, for each range. A plan takes about a hundredth of that.
+const PAUSE_PER_RANGE: Duration = Duration::from_micros(50);
+/// The most orders in a round. Each one wakes a range.
+const AT_ONCE: usize = 256;
+
+/// The last plan.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct PlacementStatus {
+    /// How many voters each range should have.
+    pub replication: usize,
+    /// What moves, and what is left.
+    pub plan: Plan,
+    /// How long that takes at the rate so far.
+    pub time_left: Option<Duration>,
+    /// What each member has.
+    pub nodes: BTreeMap<NodeId, NodeShare>,
+}
+
+/// The ranges on one node.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct NodeShare {
+    /// Its replicas, including those that it is still copying.
+    pub replicas: usize,
+    /// Those that lead.
+    pub led: usize,
+    /// Their size on the disk.
+    pub bytes: u64,
+}
+
+/// What this node remembers while it leads the system range.
+#[derive(Debug, Default)]
+pub(super) struct Placing {
+    pub(super) status: Option<Arc<PlacementStatus>>,
+    /// When the last plan was made, and the version of the routes then.
+    planned: (Time, u64),
+    orders: Vec<Order>,
+    /// The index of the next order to send.
+    turn: usize,
+    silent_since: BTreeMap<NodeId, Time>,
+    /// Since when each learner has had less room than its range takes. A part of that may be on its disk already.
+    cramped_since: BTreeMap<(RangeId, NodeId), Time>,
+    /// When the most bytes were left to copy since the cluster was at rest, and how many.
+    peak: (Time, u64),
+}
+
+impl Placing {
+    fn time_left(&mut self, now: Time, left: u64) -> Option<Duration> {
+        if left == 0 || left > self.peak.1 {
+            self.peak = (now, left);
+        }
+        let millis = (now.since(self.peak.0).as_millis() * u128::from(left))
+            .checked_div((self.peak.1 - left).into())?;
+        u64::try_from(millis).ok().map(Duration::from_millis)
+    }
+}
+
+impl<L: LogReader, E: Engine> Store<L, E> {
+    /// Plans again if that is due, and repeats the orders that are not carried out yet.
+    pub(super) fn place(&mut self, now: Now) {
+        if !self.replicas.system().is_some_and(Replica::is_ready_to_lead) {
+            self.placing = Placing::default();
+            return;
+        }
+        let (at, version) = self.placing.planned;
+        let pause = PAUSE_PER_RANGE * u32::try_from(self.directory().iter().len()).unwrap_or(u32::MAX);
+        let pause = if version == self.routes_version { pause.max(self.settings.upkeep) } else { pause };
+        if self.placing.status.is_none() || now.time.since(at) >= pause {
+            self.plan(now);
+        }
+        for _ in 0..self.placing.orders.len().min(AT_ONCE) {
+            let order = self.placing.orders[self.placing.turn % self.placing.orders.len()];
+            self.placing.turn = self.placing.turn.wrapping_add(1);
+            let leader = self.directory().get(order.range).and_then(|of| self.target(of.leader));
+            leader.into_iter().for_each(|leader| self.tell(now, leader, Note::Order(order)));
+        }
+    }
+
+    fn plan(&mut self, now: Now) {
+        self.note_silence(now);
+        let Some(cluster) = self.cluster(now) else { return };
+        let mut plan = placement::plan(&cluster);
+        self.give_up_cramped(now, &cluster, &mut plan);
+        let orders = plan.moves.iter().filter_map(|next| {
+            let of = self.directory().get(next.range)?;
+            Some(Order {
+                range: of.range,
+                fence: Fence { epoch: of.epoch, members_at: of.members_at },
+                step: next.step,
+            })
+        });
+        self.placing.orders = orders.collect();
+        self.placing.planned = (now.time, self.routes_version);
+        let (nodes, time_left) =
+            (self.shares(&cluster), self.placing.time_left(now.time, plan.bytes_to_copy));
+        self.placing.status =
+            Some(Arc::new(PlacementStatus { replication: cluster.replication, plan, time_left, nodes }));
+    }
+
+    /// Takes back the learners that have been without room for too long, so that other nodes get their ranges.
+    fn give_up_cramped(&mut self, now: Now, cluster: &Cluster, plan: &mut Plan) {
+        let before = std::mem::take(&mut self.placing.cramped_since);
+        for Move { range, step, .. } in &mut plan.moves {
+            let Step::Promote(node) = *step else { continue };
+            let spare = cluster.nodes.iter().find(|of| of.id == node).map_or(0, |of| of.spare_bytes);
+            if self.directory().get(*range).is_some_and(|of| of.bytes > spare) {
+                let since = before.get(&(*range, node)).copied().unwrap_or(now.time);
+                self.placing.cramped_since.insert((*range, node), since);
+                if now.time.since(since) >= self.settings.replace_after {
+                    *step = Step::Remove(node);
+                }
+            }
+        }
+    }
+
+    fn note_silence(&mut self, now: Now) {
+        let members =
+            self.replicas.system().into_iter().flat_map(|system| system.configuration().members.keys());
+        let before = std::mem::take(&mut self.placing.silent_since);
+        let silent = members.filter(|node| !self.is_alive(**node));
+        self.placing.silent_since =
+            silent.map(|node| (*node, before.get(node).copied().unwrap_or(now.time))).collect();
+    }
+
+    fn cluster(&self, now: Now) -> Option<Cluster> {
+        let system = self.replicas.system()?;
+        // The configuration in force: a node whose removal may still be committed gets no vote.
+        let (members, layout) = (system.configuration(), system.state().layout());
+        let replication = layout.replication_with(members);
+        let node = |&id: &NodeId| {
+            let site = layout.sites.get(&id).cloned().unwrap_or_default();
+            let health = match self.placing.silent_since.get(&id) {
+                None => Health::Live,
+                Some(since) if now.time.since(*since) < self.settings.replace_after => Health::Silent,
+                Some(_) => Health::Dead,
+            };
+            let duty = match layout.drains.get(&id).filter(|_| !planted(Canary::DrainIgnored)) {
+                Some(Drain::Leaving) => Duty::Leaves,
+                Some(Drain::Draining) => Duty::Drains,
+                // With single copies, every further node would be one more that must not fail.
+                None if replication == 1 && !members.is_voter(id) => Duty::Drains,
+                None => Duty::Serves,
+            };
+            let spare_bytes = self.peers.last_spare_bytes(now, members, id);
+            Node { id, zone: site.zone, host: site.host, health, duty, spare_bytes }
+        };
+        Some(Cluster {
+            nodes: members.members.keys().map(node).collect(),
+            ranges: self.planned_ranges(system),
+            replication,
+            transfers: self.settings.transfers,
+            least_bytes: LEAST_BYTES,
+            least_load: LEAST_LOAD,
+        })
+    }
+
+    fn planned_ranges(&self, system: &Replica) -> Vec<Range> {
+        let (directory, layout) = (system.state().directory(), system.state().layout());
+        // The range that the next one could be merged into.
+        let mut left: Option<&Description> = None;
+        let range = |of| {
+            let of: &Description = of;
+            let may_merge = layout.merges && of.may_merge;
+            let joins_previous = may_merge
+                && !of.is_pinned
+                && !layout.splits_at(&of.bounds.start)
+                && left.is_some_and(|left| left.bounds.end == of.bounds.start);
+            left = (may_merge && !joins_previous).then_some(of);
+            Range {
+                id: of.range,
+                voters: of.nodes(true).collect(),
+                learners: of.nodes(false).collect(),
+                leader: of.leader,
+                bytes: of.bytes,
+                load: of.load,
+                // Until a majority of its child is born, the log of a range may hold the only other copy of the child.
+                is_held: !directory.has_next(of) && !planted(Canary::MovesBeforeChildIsBorn),
+                joins_previous,
+            }
+        };
+        directory.iter().map(range).collect()
+    }
+
+    fn shares(&self, cluster: &Cluster) -> BTreeMap<NodeId, NodeShare> {
+        let mut shares: BTreeMap<_, _> =
+            cluster.nodes.iter().map(|node| (node.id, NodeShare::default())).collect();
+        for range in &cluster.ranges {
+            for node in range.voters.iter().chain(&range.learners) {
+                if let Some(share) = shares.get_mut(node) {
+                    share.replicas += 1;
+                    share.led += usize::from(*node == range.leader);
+                    share.bytes = share.bytes.saturating_add(range.bytes);
+                }
+            }
+        }
+        shares
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_time_left_follows_from_the_rate_so_far() {
+        let mut placing = Placing::default();
+        let mut left = |second, bytes| placing.time_left(Time::ZERO + Duration::from_secs(second), bytes);
+        assert_eq!([left(10, 900), left(11, 900)], [None; 2], "nothing is copied yet");
+        assert_eq!(left(20, 600), Some(Duration::from_secs(20)));
+        assert_eq!([left(40, 0), left(90, 100)], [None; 2]);
+    }
+}

@@ -1,0 +1,237 @@
+//! Clusters with more nodes than copies. The simulator checks their safety under faults; these tests show where ranges go.
+
+use std::time::Duration;
+
+use raft::Change;
+use store::effects::ClusterVersion;
+use store::engine::{Cursor, Engine, View};
+use store::key::user_span;
+use store::layout::{Drain, LayoutChange, Site};
+use store::replica::Settings;
+use store::request::{Consistency, Reply, Request, RequestError};
+use store::store::{AdminError, AdminReply, AdminRequest, FIRST_RANGE, Listed, PlacementStatus};
+
+use crate::node::{disk, id};
+use crate::ranges::{bytes, numbered, split};
+use crate::world::World;
+use crate::{get, put, value};
+
+const KEYS: [&str; 12] = ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j", "k", "l"];
+
+/// Returns three voters and some learners, with one of the keys in each range.
+fn cluster(nodes: usize, change: impl Fn(&mut Settings)) -> World {
+    let mut world = World::of(7, nodes, ClusterVersion::NEWEST);
+    for at in 0..nodes {
+        world.crash(at);
+        change(&mut world.nodes[at].settings);
+        world.start(at);
+    }
+    world.bootstrap(3);
+    world.until("the upgrade", |world| {
+        world.status(0).is_some_and(|of| of.cluster_version == ClusterVersion::NEWEST)
+    });
+    KEYS.iter().for_each(|key| drop(world.done(put(key, key))));
+    KEYS[1..].iter().for_each(|key| drop(world.routed(split(key)).unwrap()));
+    for at in 3..nodes {
+        let add = Change::AddLearner { node: id(at), disk: disk(at), boot: 0 };
+        world.change(vec![Change::Reserve { abandon: None }, add], false).unwrap();
+    }
+    world.come_to_rest();
+    world
+}
+
+impl World {
+    fn change(&mut self, changes: Vec<Change>, gone: bool) -> Result<(), AdminError> {
+        let leader = self.leader().unwrap();
+        let planned_on = self.status(leader).unwrap().raft.configuration_at;
+        let request = match gone {
+            true => AdminRequest::ChangeWithGone { planned_on, changes },
+            false => AdminRequest::Change { range: FIRST_RANGE, planned_on, changes },
+        };
+        let reply = self.administer(leader, request)?;
+        assert!(matches!(&reply, AdminReply::Changed(result) if result.error.is_none()), "{reply:?}");
+        Ok(())
+    }
+
+    fn lay_out(&mut self, change: LayoutChange) {
+        assert_eq!(self.routed(Request::ChangeLayout(change)), Ok(Reply::Done));
+    }
+
+    fn placement(&self) -> Option<PlacementStatus> {
+        let leader = self.leader()?;
+        self.nodes[leader].store.as_ref()?.status(self.now(leader)).placement.as_deref().cloned()
+    }
+
+    fn come_to_rest(&mut self) {
+        self.pass_millis(500);
+        self.until("the end of the moves", |world| {
+            world.rests() && world.placement().is_some_and(|of| of.plan.moving == 0)
+        });
+    }
+
+    fn listed(&self) -> Vec<Listed> {
+        let leader = self.leader().unwrap();
+        self.nodes[leader].store.as_ref().unwrap().ranges(self.now(leader), b"", usize::MAX)
+    }
+
+    fn replicas(&self) -> Vec<usize> {
+        self.counts().iter().map(|of| of.replicas).collect()
+    }
+
+    fn has_user_keys(&self, at: usize) -> bool {
+        let (view, span) = (self.nodes[at].engine.view(), user_span(b"", b""));
+        let mut cursor = view.cursor(&span);
+        cursor.seek(&span.start).unwrap();
+        cursor.entry().is_some()
+    }
+
+    fn assert_all_keys(&mut self) {
+        for key in KEYS {
+            assert_eq!(value(self.routed(get(key, Consistency::Linearizable))).1, Some(bytes(key)));
+        }
+    }
+}
+
+#[test]
+fn new_nodes_take_their_share_and_every_node_knows_all_ranges() {
+    let mut world = cluster(6, |_| {});
+    assert_eq!(world.replicas(), [6; 6]);
+    assert!(world.counts().iter().all(|of| of.total == 12 && of.is_caught_up()));
+    world.assert_all_keys();
+    let session = world.open_session();
+    assert!(
+        matches!(world.routed(numbered(&KEYS, session, 1)), Ok(Reply::Write(_))),
+        "a write spans all nodes"
+    );
+}
+
+#[test]
+fn copies_are_spread_over_zones() {
+    let mut world = cluster(6, |_| {});
+    let sites = (0..6).map(|at| (id(at), Site { zone: (at / 2).to_string(), host: String::new() })).collect();
+    world.lay_out(LayoutChange::Set {
+        replication: None,
+        merges: None,
+        split_keys: None,
+        sites: Some(sites),
+    });
+    world.come_to_rest();
+    for range in world.listed() {
+        assert_eq!(range.voters.iter().map(|node| (node.0 - 1) / 2).collect::<Vec<_>>(), [0, 1, 2]);
+    }
+}
+
+#[test]
+fn a_drain_empties_the_disk_and_can_be_called_off() {
+    let mut world = cluster(4, |_| {});
+    world.lay_out(LayoutChange::Drain(id(1), Some(Drain::Draining)));
+    world.come_to_rest();
+    assert_eq!(world.replicas(), [12, 0, 12, 12]);
+    world.until("the removal of the keys", |world| !world.has_user_keys(1));
+    world.crash(1);
+    world.start(1);
+    world.pass_millis(1_000);
+    assert_eq!(world.replicas()[1], 0, "a restart does not end the drain");
+    world.lay_out(LayoutChange::Drain(id(1), None));
+    world.come_to_rest();
+    assert!(world.replicas().iter().all(|count| (8..=10).contains(count)), "{:?}", world.replicas());
+    world.assert_all_keys();
+}
+
+#[test]
+fn a_drain_without_room_keeps_all_copies() {
+    let mut world = cluster(3, |_| {});
+    world.lay_out(LayoutChange::Drain(id(1), Some(Drain::Draining)));
+    world.until("the verdict", |world| world.placement().is_some_and(|of| of.plan.blocked == 12));
+    assert_eq!(world.replicas(), [12; 3]);
+    let stranger = Request::ChangeLayout(LayoutChange::Drain(id(8), Some(Drain::Draining)));
+    assert!(matches!(world.routed(stranger), Err(RequestError::Invalid { .. })));
+}
+
+#[test]
+fn a_node_is_removed_only_once_it_is_empty() {
+    let mut world = cluster(4, |_| {});
+    world.no_chunks = true;
+    let (remove, ranges) = (vec![Change::Remove { node: id(3) }], world.replicas()[3]);
+    assert_eq!(world.change(remove.clone(), false), Err(AdminError::RangesBehind { ranges }));
+    world.no_chunks = false;
+    world.come_to_rest();
+    assert_eq!(world.change(remove, false), Ok(()));
+    let leader = world.leader().unwrap();
+    let status = world.nodes[leader].store.as_ref().unwrap().status(world.now(leader));
+    assert_eq!(status.layout.unwrap().drains, [].into(), "a former member is not shown as leaving");
+    assert_eq!(world.replicas()[..3], [12; 3]);
+}
+
+#[test]
+fn a_range_without_quorum_does_not_keep_a_lost_node_in_the_cluster() {
+    let mut world = cluster(5, |_| {});
+    let stuck = world.listed().into_iter().find(|range| range.voters.contains(&id(4))).unwrap().range;
+    world.muted.extend((0..5).map(|at| (stuck, at)));
+    world.crash(4);
+    assert_eq!(world.change(vec![Change::Remove { node: id(4) }], true), Ok(()));
+    let is_repaired = |range: &Listed| range.voters.len() == 3 && !range.voters.contains(&id(4));
+    world.until("the other ranges", |world| {
+        world.listed().iter().all(|of| is_repaired(of) || of.range == stuck)
+    });
+    world.muted.clear();
+    world.until("the last range", |world| world.listed().iter().all(is_repaired));
+    world.assert_all_keys();
+}
+
+#[test]
+fn a_silent_node_keeps_its_replicas_for_a_while() {
+    let mut world = cluster(4, |settings| settings.replace_after = Duration::from_secs(3));
+    let before = world.replicas();
+    world.crash(3);
+    world.pass_millis(2_500);
+    assert_eq!(
+        (world.replicas(), world.placement().unwrap().plan.short_of_copies),
+        (before[..3].to_vec(), before[3])
+    );
+    world.until("the copies", |world| world.placement().unwrap().plan.short_of_copies == 0);
+    assert_eq!(world.replicas(), [12; 3]);
+}
+
+#[test]
+fn only_ranges_that_nobody_has_pinned_are_merged() {
+    let mut world = cluster(5, |settings| {
+        (settings.merge_after, settings.session_expiry) =
+            (Duration::from_millis(300), Duration::from_secs(60))
+    });
+    let session = world.open_session();
+    let first = world.routed(numbered(&["dd"], session, 1)).unwrap();
+    let set = |merges, keys: &[&str]| {
+        let split_keys = Some(keys.iter().map(|key| bytes(key)).collect());
+        LayoutChange::Set { replication: None, merges: Some(merges), split_keys, sites: None }
+    };
+    world.lay_out(set(false, &[]));
+    for key in ["c", "d", "e", "no range starts here"] {
+        assert_eq!(world.routed(Request::Unpin { key: bytes(key) }), Ok(Reply::Done));
+    }
+    world.pass_millis(2_000);
+    assert_eq!(world.listed().len(), 12, "merges are off");
+
+    world.lay_out(set(true, &["e", "x"]));
+    let starts = |world: &World| world.listed().into_iter().flat_map(|range| range.start).collect::<Vec<_>>();
+    world.until("the merges", |world| starts(world) == b"\0befghijklx");
+    assert_eq!(world.routed(numbered(&["dd"], session, 1)), Ok(first), "the outcome has moved with its key");
+    world.assert_all_keys();
+}
+
+#[test]
+fn a_voter_stays_while_the_others_could_not_commit_without_it() {
+    let mut world = cluster(3, |_| {});
+    let leader = world.leader().unwrap();
+    let (leaving, full) = ((leader + 1) % 3, (leader + 2) % 3);
+    world.nodes[full].store.as_mut().unwrap().set_free_bytes(0);
+    world.pass_millis(300);
+    world.routed(put("a", "a")).unwrap();
+    world.lay_out(LayoutChange::Drain(id(leaving), Some(Drain::Leaving)));
+    // A new leader knows least about its followers.
+    let range = world.listed()[0].range;
+    world.administer(leader, AdminRequest::Transfer { range, to: id(leaving) }).unwrap();
+    world.pass_millis(2_000);
+    assert!(world.listed()[0].voters.contains(&id(leaving)));
+    assert!(matches!(world.routed(put("a", "a")), Ok(Reply::Write(_))));
+}

@@ -1,0 +1,60 @@
+//! Adds and removes the members of a cluster.
+
+use std::time::Instant;
+
+use proto::admin::v1::change::Kind;
+use proto::admin::v1::{
+    AddLearnerRequest, Change, ChangeMembersRequest, NodeStatusResponse, ReserveMemberRequest,
+};
+
+use crate::Cluster;
+use crate::placement::{MOVES, POLL};
+
+impl Cluster {
+    /// Starts another node, and makes it a voter. Returns its id.
+    ///
+    /// # Panics
+    /// Panics if the leader refuses the node.
+    pub async fn add_voter(&mut self) -> u64 {
+        let NodeStatusResponse { disk_id, boot_counter, peer_address, .. } = self.add_process().await;
+        let leader = self.leader().await;
+        let mut admin = self.node(leader.node).admin();
+        let reserve = ReserveMemberRequest { planned_on: leader.configuration_at, abandon: 0 };
+        let reserved = admin.reserve_member(reserve).await.unwrap().into_inner();
+        let (planned_on, node) = (reserved.configuration_at, reserved.node);
+        let add = AddLearnerRequest { planned_on, node, disk_id, boot_counter, peer_address };
+        admin.add_learner(add).await.unwrap();
+        self.change(Kind::Promote(node), false).await;
+        node
+    }
+
+    /// Removes a member, which first gives up its ranges.
+    pub async fn remove(&self, node: u64) {
+        self.change(Kind::Remove(node), false).await;
+    }
+
+    /// Removes a member whose disk is lost.
+    pub async fn remove_gone(&self, node: u64) {
+        self.change(Kind::Remove(node), true).await;
+    }
+
+    /// Repeats a change until it is committed.
+    async fn change(&self, kind: Kind, gone: bool) {
+        let begun = Instant::now();
+        loop {
+            let leader = self.leader().await;
+            // The answer is lost if the leader removes itself.
+            if matches!(kind, Kind::Remove(node) if leader.members.iter().all(|member| member.node != node)) {
+                return;
+            }
+            let changes = vec![Change { kind: Some(kind) }];
+            let request = ChangeMembersRequest { planned_on: leader.configuration_at, changes, gone };
+            let answer = self.node(leader.node).admin().change_members(request).await;
+            if answer.as_ref().is_ok_and(|answer| answer.get_ref().committed == 1) {
+                return;
+            }
+            assert!(begun.elapsed() < MOVES, "{kind:?}: {answer:?}\n{:#?}", leader.placement);
+            tokio::time::sleep(POLL).await;
+        }
+    }
+}

@@ -1,0 +1,59 @@
+//! Changes the layout of a cluster, and waits until its replicas have moved.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use proto::admin::v1::{DrainNodeRequest, Placement, SetLayoutRequest};
+
+use crate::Cluster;
+
+/// Time limit for moves. Each needs a snapshot, and on a busy machine those only get what the load leaves.
+pub(crate) const MOVES: Duration = Duration::from_secs(120);
+/// A cluster does not announce the end of its moves, so it has to be polled.
+pub(crate) const POLL: Duration = Duration::from_millis(100);
+
+/// The number of replicas on each member.
+pub type Shares = BTreeMap<u64, u32>;
+
+impl Cluster {
+    /// Sets how many copies each range should have.
+    pub async fn set_replication(&self, copies: u32) {
+        let request = SetLayoutRequest { replication: Some(copies), ..SetLayoutRequest::default() };
+        self.ask_all("the layout is set", async |mut node| node.set_layout(request.clone()).await).await;
+    }
+
+    /// Starts to move all ranges off a member.
+    pub async fn drain(&self, node: u64) {
+        let request = DrainNodeRequest { node, cancel: false };
+        self.ask_all("the drain begins", async |mut node| node.drain_node(request).await).await;
+    }
+
+    /// Waits until there are `ranges` ranges with all their copies, none of them moves, and the shares are `wanted`.
+    ///
+    /// # Panics
+    /// Panics with the last plan and all ranges if this takes too long.
+    pub async fn wait_placed(&self, what: &str, ranges: u32, wanted: impl Fn(&Shares) -> bool) -> Shares {
+        let begun = Instant::now();
+        loop {
+            let leader = self.leader().await;
+            let shares = leader.placement.as_ref().and_then(|placement| at_rest(placement, ranges));
+            if let Some(shares) = shares.filter(&wanted) {
+                return shares;
+            }
+            if begun.elapsed() > MOVES {
+                let listed = self.node(leader.node).list_ranges().await.unwrap_or_default();
+                let listed: String = listed.iter().map(|range| format!("\n{range:?}")).collect();
+                let (seconds, layout, placement) = (MOVES.as_secs(), leader.layout, leader.placement);
+                panic!("{what}: not within {seconds} s\n{layout:?}\n{placement:?}{listed}");
+            }
+            tokio::time::sleep(POLL).await;
+        }
+    }
+}
+
+fn at_rest(placement: &Placement, ranges: u32) -> Option<Shares> {
+    let Placement { replication, short_of_copies, moving, blocked, moves, nodes, .. } = placement;
+    let shares: Shares = nodes.iter().map(|share| (share.node, share.replicas)).collect();
+    let has_all_copies = *short_of_copies == 0 && shares.values().sum::<u32>() == ranges * replication;
+    (has_all_copies && moving + blocked == 0 && moves.is_empty()).then_some(shares)
+}
