@@ -56,18 +56,23 @@ impl Bed {
         let mut bed =
             Bed { cluster: Cluster::start(system, setup).await?, keys: Arc::new(keys), leaders: Vec::new() };
         if bed.keys.ranges() > 1 {
-            let split = bed.split().await;
+            let split = bed.split(setup.replication).await;
             // The end of a server explains more than the calls that failed because of it.
             bed.cluster.alive().and(split)?;
         }
         Ok(bed)
     }
 
-    async fn split(&mut self) -> Result<(), BenchError> {
+    async fn split(&mut self, replication: Option<u32>) -> Result<(), BenchError> {
         let (count, start) = (self.keys.ranges(), Instant::now());
         let starts: Vec<_> = (1..count).map(|range| key(self.keys.start_of(range))).collect();
-        Ranges::of(&self.cluster)?.split(&starts).await?;
+        let ranges = Ranges::of(&self.cluster)?;
+        ranges.split(&starts).await?;
         let seconds = start.elapsed().as_secs_f64();
+        if let Some(copies) = replication {
+            ranges.set_replication(copies).await?;
+            self.cluster.placed(self.cluster.servers.len()).await?;
+        }
         self.find_leaders().await?;
         let led = |server| self.leaders.iter().filter(|leader| **leader == server).count();
         let led: Vec<_> = (0..self.cluster.servers.len()).map(led).collect();

@@ -20,6 +20,7 @@ use crate::load::{Load, run};
 use crate::measure::Measured;
 use crate::memory::Memory;
 use crate::overload::Overload;
+use crate::placement::PlacementOptions;
 use crate::ranges::RangesOptions;
 use crate::workload::{Keys, Workload};
 
@@ -47,6 +48,8 @@ enum Command {
     Memory(MemoryOptions),
     /// Measure what ranges cost: throughput, latency during splits and transfers, and idle CPU time and memory.
     Ranges(RangesOptions),
+    /// Measure more nodes than copies: the repair after a loss, the work per request, and latency while ranges move.
+    Placement(PlacementOptions),
     /// Compare transactions that move money between accounts: etcd, one range, and many ranges.
     Bank(BankOptions),
 }
@@ -194,6 +197,7 @@ impl Options {
             Command::Overload(options) => &options.servers,
             Command::CatchUp(options) => &options.servers,
             Command::Ranges(options) => &options.servers,
+            Command::Placement(options) => &options.servers,
             Command::Bank(options) => &options.servers,
             Command::Memory(options) => &options.servers,
         };
@@ -210,6 +214,7 @@ impl Options {
                 Overload { setup, systems, share, measure, json, seed }.run().await
             }
             Command::Ranges(options) => options.run(&setup, seed).await,
+            Command::Placement(options) => options.run(&setup, seed).await,
             Command::Bank(options) => options.run(&setup, seed).await,
             Command::CatchUp(_) if setup.ranges > 1 => {
                 Err(BenchError::Unable("catch-up measures a single range: leave out --ranges".to_owned()))

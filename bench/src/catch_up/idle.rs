@@ -4,9 +4,10 @@ use serde::Serialize;
 
 use super::applied::{applied, until_applied};
 use super::table::Column;
-use super::{Columns, Data, disk};
+use super::{Columns, Data};
 use crate::bed::Bed;
 use crate::cluster::{Setup, System};
+use crate::disk;
 use crate::error::BenchError;
 use crate::process::{Usage, until_calm};
 
@@ -51,7 +52,7 @@ impl Memory {
 /// # Errors
 /// Fails if a server does not start, or if the learner does not catch up or receives the log instead of a snapshot.
 pub async fn measure(system: System, setup: &Setup, data: Data) -> Result<Idle, BenchError> {
-    let disk_bytes_per_second = disk::speed(&setup.folder).await?;
+    let disk_bytes_per_second = disk::speed(&setup.folder, 1 << 30).await?;
     let setup = Setup { servers: 1, etcd_arguments: vec![ETCD.to_owned()], ..setup.clone() };
     let mut bed = Bed::start(system, &setup, data.keys).await?;
     bed.fill(data.value_bytes, data.seed).await?;

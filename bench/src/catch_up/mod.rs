@@ -1,7 +1,6 @@
 //! Measures how long a member needs to get its data, and what this costs.
 
 mod applied;
-mod disk;
 mod idle;
 mod load;
 mod returning;

@@ -3,6 +3,7 @@
 pub mod cgroup;
 mod etcd;
 mod ours;
+mod placement;
 mod ranges;
 pub mod server;
 
@@ -60,6 +61,8 @@ pub struct Setup {
     pub servers: usize,
     /// The number of ranges that the keys of a KvCluster are split into.
     pub ranges: usize,
+    /// How many copies each of these ranges has. `None`: the default of KvCluster.
+    pub replication: Option<u32>,
     /// The name of a KvCluster's data within `folder`. Clusters that run at the same time need different names.
     pub name: &'static str,
     /// Path of the etcd server.

@@ -3,9 +3,10 @@
 use std::path::Path;
 
 use proto::admin::v1::admin_client::AdminClient;
+use proto::admin::v1::change::Kind;
 use proto::admin::v1::{
-    AddLearnerRequest, BootstrapRequest, FirstVoter, LogPosition, MemberRole, MemberTls, NodeState,
-    NodeStatusRequest, NodeStatusResponse, ReserveMemberRequest,
+    AddLearnerRequest, BootstrapRequest, Change, ChangeMembersRequest, FirstVoter, LogPosition, MemberRole,
+    MemberTls, NodeState, NodeStatusRequest, NodeStatusResponse, ReserveMemberRequest,
 };
 use tokio::process::Command;
 use tonic::transport::Channel;
@@ -133,6 +134,19 @@ pub(super) async fn add_learner(leader: &str, peer: &str) -> Result<u64, BenchEr
         return Err(BenchError::Call { what: "AddLearner".to_owned(), reason: reply.error });
     }
     Ok(reserved.node)
+}
+
+/// Tells the node at the peer address `leader` that the member `node` is gone for good.
+pub(super) async fn remove_gone(leader: &str, node: u64) -> Result<(), BenchError> {
+    let mut leader = admin(leader)?;
+    let status = leader.node_status(NodeStatusRequest {}).await.map_err(failed("NodeStatus"))?.into_inner();
+    let changes = vec![Change { kind: Some(Kind::Remove(node)) }];
+    let request = ChangeMembersRequest { planned_on: status.configuration_at, changes, gone: true };
+    let reply = leader.change_members(request).await.map_err(failed("ChangeMembers"))?.into_inner();
+    if reply.committed == 0 {
+        return Err(BenchError::Call { what: "ChangeMembers".to_owned(), reason: reply.error });
+    }
+    Ok(())
 }
 
 /// Returns whether the node at the peer address `leader` leads and reports the learner `node` as caught up.

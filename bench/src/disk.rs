@@ -12,8 +12,6 @@ use rand::{RngCore, SeedableRng};
 
 use crate::error::BenchError;
 
-/// How much is written to measure the speed of a disk.
-const BYTES: usize = 1 << 30;
 const PIECE: usize = 1 << 20;
 /// Unit of the number of blocks that Linux reports for a file.
 const BLOCK: u64 = 512;
@@ -37,15 +35,15 @@ pub fn used(folder: &Path) -> u64 {
     bytes
 }
 
-/// Returns how many bytes per second the disk of `folder` accepts: writes a file of 1 GiB in order, and syncs it once.
+/// Returns how many bytes per second the disk of `folder` accepts: writes `bytes` bytes in order, and syncs once.
 ///
 /// # Errors
 /// Fails if the file cannot be written.
-pub async fn speed(folder: &Path) -> Result<f64, BenchError> {
+pub async fn speed(folder: &Path, bytes: usize) -> Result<f64, BenchError> {
     let path = folder.join("disk-speed");
     let written = tokio::task::spawn_blocking({
         let path = path.clone();
-        move || write(path, BYTES)
+        move || write(path, bytes)
     });
     let written = written.await.unwrap_or_else(|error| Err(io::Error::other(error)));
     written.map_err(BenchError::file(path))
@@ -59,8 +57,8 @@ fn write(path: PathBuf, bytes: usize) -> io::Result<f64> {
     let mut piece = vec![0; PIECE];
     SmallRng::seed_from_u64(0).fill_bytes(&mut piece);
     let start = Instant::now();
-    for _ in 0..bytes / PIECE {
-        file.write_all(&piece)?;
+    for written in (0..bytes).step_by(PIECE) {
+        file.write_all(&piece[..PIECE.min(bytes - written)])?;
     }
     file.sync_all()?;
     Ok(bytes as f64 / start.elapsed().as_secs_f64())
