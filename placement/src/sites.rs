@@ -20,7 +20,7 @@ pub(crate) enum Standing {
     Draining,
     Leaving,
     Dead,
-    /// It leaves and does not answer, so there is nothing to wait for.
+    /// It leaves and has long been silent, so there is nothing to wait for.
     Left,
     Gone,
 }
@@ -28,8 +28,8 @@ pub(crate) enum Standing {
 impl Standing {
     fn of(node: &Node) -> Self {
         match (node.duty, node.health) {
-            (Duty::Leaves, Health::Live) => Self::Leaving,
-            (Duty::Leaves, _) => Self::Left,
+            (Duty::Leaves, Health::Dead) => Self::Left,
+            (Duty::Leaves, _) => Self::Leaving,
             (_, Health::Dead) => Self::Dead,
             (Duty::Drains, _) => Self::Draining,
             (Duty::Serves, Health::Silent) => Self::Silent,

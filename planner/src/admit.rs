@@ -5,6 +5,7 @@ use crate::canary::{Canary, planted};
 use crate::members::{Members, voters_of};
 use crate::observed::{Observed, Role};
 use crate::plan::Step;
+use crate::ranges;
 
 /// Admits clients once all voters are there and ready to serve. Learners are not waited for.
 pub(crate) fn step(observed: &Observed, members: &Members<'_>) -> Step {
@@ -15,6 +16,12 @@ pub(crate) fn step(observed: &Observed, members: &Members<'_>) -> Step {
     let are_complete =
         members.voters() == voters_of(observed.spec.replicas) && voters.all(|member| members.is_well(member));
     if !are_complete && !planted(Canary::AvailableEarly) {
+        return Step::Done;
+    }
+    // Ranges that were split off while there was a single voter are still being copied. Those that are stuck must not
+    // keep clients from the others.
+    let is_stuck = observed.placement().is_some_and(|places| places.unavailable > 0 || places.blocked > 0);
+    if ranges::awaited(observed, members).is_some() && !is_stuck && !planted(Canary::AvailableBeforeCopies) {
         return Step::Done;
     }
     Step::Act(Action::RecordAvailable, "all voters are ready".to_owned())

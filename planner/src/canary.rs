@@ -213,6 +213,10 @@ canaries::canaries! {
     ShortageIgnored,
     /// A replica that is behind for a moment makes the cluster not ready.
     MovesUnsettle,
+    /// Clients are admitted while the ranges of a new cluster have a single copy.
+    AvailableBeforeCopies,
+    /// The volume of a removed member is deleted although it may have the last copy of a range.
+    LastCopyDeleted,
 }
 
 canaries::planting!();

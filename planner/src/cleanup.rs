@@ -52,7 +52,13 @@ fn take_down(observed: &Observed, node: NodeId, objects: &MemberObjects) -> Step
             _ => Step::Act(Action::ScaleSet { node, uid, replicas: 0 }, why),
         };
     }
+    let may_be_needed = observed.is_split()
+        && observed.placement().is_none_or(|placement| placement.unavailable > 0)
+        && !planted(Canary::LastCopyDeleted);
     match own {
+        Some(_) if may_be_needed => {
+            Step::Wait(format!("the volume of member {node} is deleted once every range has a majority"))
+        }
         Some(claim) => Step::Act(
             delete_or_mark(observed, node, claim),
             format!("the volume of member {node} is no longer needed"),

@@ -201,19 +201,20 @@ pub(crate) fn blocked(observed: &Observed, members: &Members<'_>) -> Condition {
         nodes.into_iter().flatten().copied().filter(|node| observed.holds_ranges(*node)).collect()
     };
     let departing = holding(members.layout().map(|layout| &layout.departing));
-    let draining = holding(members.layout().map(|layout| &layout.draining));
-    let (reason, what, otherwise) = match (departing.as_slice(), draining.as_slice()) {
-        ([], []) => ("RepairBlocked", "the missing copies of some ranges".to_owned(), ""),
-        ([], nodes) => (
-            "DrainBlocked",
-            format!("some ranges of member {}", join(nodes)),
-            ", or cancel the drain with kvctl",
-        ),
-        (nodes, _) => ("RemovalBlocked", format!("some ranges of member {}", join(nodes)), ""),
+    let drained = members.layout().map(|layout| &layout.draining);
+    let (reason, what) = match (departing.as_slice(), holding(drained).as_slice()) {
+        ([], []) => ("RepairBlocked", "the missing copies of some ranges".to_owned()),
+        ([], nodes) => ("DrainBlocked", format!("some ranges of member {}", join(nodes))),
+        (nodes, _) => ("RemovalBlocked", format!("some ranges of member {}", join(nodes))),
+    };
+    let otherwise = match drained.is_some_and(|nodes| !nodes.is_empty()) {
+        true => ", or cancel the drain with kvctl",
+        false => "",
     };
     when(Kind::RangesBlocked, holds, reason, "NotBlocked", || {
         format!(
-            "no member can take {what}: bring back members that are down, raise spec.storage.size or spec.replicas{otherwise}"
+            "no member can take {what}: bring back members that are down, raise spec.storage.size, or raise \
+             spec.replicas with a fixed spec.replication{otherwise}"
         )
     })
 }

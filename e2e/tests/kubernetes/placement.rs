@@ -112,6 +112,14 @@ async fn a_released_cluster_grows_loses_a_disk_drains_and_shrinks_under_load() {
         assert!(report.scans >= 50 && report.most_pages >= SCANNED_RANGES.into(), "{report:?}");
         let keys = cluster.kvctl(&["scan", "--prefix", "fill/", "--keys-only"]).await?;
         assert!(keys.lines().eq(filled_keys()), "{} of {VALUES} keys are left", keys.lines().count());
+
+        let claim = format!("pvc/{}", cluster.member(cluster.leader().await?));
+        let delete = async || namespace.kubectl(&["delete", &claim, "--dry-run=server"]).await;
+        delete().await?;
+        cluster.patch(r#"{"spec": {"replication": 1}}"#).await?;
+        cluster.wait("jsonpath={.status.ranges.replication}=1", 60).await?;
+        let refusal = delete().await.expect_err("the deletion of the only copies").to_string();
+        assert!(refusal.contains("may be needed"), "{refusal}");
         Ok(())
     })
     .await;

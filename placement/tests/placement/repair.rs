@@ -67,6 +67,7 @@ fn replicas_are_replaced_add_first() {
         (Health::Live, Duty::Drains, Drain),
         (Health::Silent, Duty::Drains, Drain),
         (Health::Live, Duty::Leaves, Drain),
+        (Health::Silent, Duty::Leaves, Drain),
     ] {
         let mut model = Model::new(4).with(1, &[1, 2, 3]);
         (model.node(3).health, model.node(3).duty) = (health, duty);
@@ -95,12 +96,12 @@ fn a_node_that_leaves_stays_while_the_majority_needs_it() {
 }
 
 #[test]
-fn a_node_that_leaves_waits_for_a_silent_successor_only_while_it_is_live() {
+fn a_node_that_leaves_waits_for_a_successor_until_it_is_dead() {
     let mut model = Model::new(4).with(1, &[1, 2, 3]);
     model.node(3).duty = Duty::Leaves;
     model.node(4).health = Health::Silent;
     assert_eq!((model.steps(), model.plan().blocked), (vec![], 1));
-    model.node(3).health = Health::Silent;
+    model.node(3).health = Health::Dead;
     assert_eq!(model.settle_steps(), [(remove(3), Drain)]);
 }
 

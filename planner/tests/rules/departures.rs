@@ -1,6 +1,6 @@
 //! Removals in a cluster that has been split, which drain the member first.
 
-use planner::{Action, Kind, NodeId, Observed, Role, Truth, plan};
+use planner::{Action, Kind, NodeId, Observed, Retention, Role, Truth, plan};
 
 use crate::common::{STEPS, comes_to_rest, comes_to_rest_by, condition, placement, silence, split};
 use crate::world::World;
@@ -93,6 +93,23 @@ pub fn only_a_lost_disk_is_gone() {
     assert!(matches!(plan(&observed).action, Some(Action::Reserve { .. })), "the replacement does not wait");
     observed.objects.get_mut(&NodeId(3)).unwrap().claim = None;
     assert!(is_said_to_be_gone(&observed));
+}
+
+#[test]
+pub fn a_volume_is_not_deleted_while_a_range_lacks_its_majority() {
+    let mut world = draining();
+    world.spec.retention = Retention::Delete;
+    let deletes = |observed: &Observed| matches!(plan(observed).action, Some(Action::DeleteClaim { .. }));
+    let due = (0..STEPS).find_map(|_| {
+        plan(&world.observe()).action.into_iter().for_each(|action| world.perform(&action).unwrap());
+        world.goes_on();
+        Some(world.observe()).filter(deletes)
+    });
+    let mut observed = due.expect("the volume of member 6 is deleted");
+    placement(&mut observed).unavailable = 1;
+    assert!(!deletes(&observed));
+    observed.leader.as_mut().unwrap().placement = None;
+    assert!(!deletes(&observed), "a new leader has no plan yet");
 }
 
 #[test]

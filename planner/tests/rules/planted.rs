@@ -12,7 +12,7 @@ use crate::{chance, departures, layout, modes, objects, passes, ranges, replace,
 const CASES: usize = 20_000;
 
 /// Bugs in the code around a plan, each with the rule that finds it.
-const BY_RULES: [(Canary, fn()); 66] = [
+const BY_RULES: [(Canary, fn()); 68] = [
     (Canary::AnyAnswerCounts, passes::an_answer_counts_for_the_member_that_gave_it),
     (Canary::MisaddressedLeaderIgnored, passes::a_leader_is_believed_at_whatever_address_it_answers),
     (Canary::DeposedLeaderBelieved, passes::the_leader_of_the_latest_term_of_this_cluster_is_believed),
@@ -79,6 +79,8 @@ const BY_RULES: [(Canary, fn()); 66] = [
     (Canary::DrainedBeforeReplaced, departures::a_member_is_drained_once_its_replacement_has_joined),
     (Canary::DrainedMemberKept, departures::scaling_down_prefers_what_an_administrator_has_drained),
     (Canary::SilenceIsGone, departures::only_a_lost_disk_is_gone),
+    (Canary::AvailableBeforeCopies, ranges::clients_are_admitted_once_the_ranges_have_their_copies),
+    (Canary::LastCopyDeleted, departures::a_volume_is_not_deleted_while_a_range_lacks_its_majority),
 ];
 
 /// Bugs that only show up in a whole cluster. The simulator finds them (`sim plan canaries`).

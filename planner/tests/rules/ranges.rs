@@ -174,3 +174,14 @@ fn ranges_are_counted() {
     observed.leader = None;
     assert_eq!(plan(&observed).ranges, None);
 }
+
+#[test]
+pub fn clients_are_admitted_once_the_ranges_have_their_copies() {
+    let mut observed = split(3).observe();
+    observed.recorded.became_available = false;
+    assert!(plan(&observed).serving);
+    placement(&mut observed).short_of_copies = 1;
+    assert!(!plan(&observed).serving);
+    placement(&mut observed).unavailable = 1;
+    assert!(plan(&observed).serving, "a lost range does not keep clients from the others");
+}
