@@ -11,6 +11,7 @@ use proto::peer::v1::snapshot_client::SnapshotClient;
 use proto::peer::v1::{Block, FetchRequest, Parts};
 use raft::NodeId;
 use store::snapshot::{ChunkContent, ChunkReply, ChunkRequest, Piece};
+use tokio::sync::Semaphore;
 use tokio::sync::mpsc::Receiver;
 use tokio::time::timeout;
 use tonic::transport::Channel;
@@ -23,6 +24,10 @@ use crate::store_loop::Handle;
 
 /// The maximum number of requests in progress.
 const UNDER_WAY: usize = 32;
+/// Those that one peer can have, so that a stalled one does not hold up the copies from the others.
+const UNDER_WAY_TO_ONE: usize = UNDER_WAY / 2;
+/// The maximum number of requests, including those that wait for their turn.
+const TAKEN: usize = 512;
 /// The timeout of a request, after which the piece can be requested again. The disk of the peer or the network may be
 /// slow, and with the lowest rate limit, all pieces in flight take about 20 s.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -34,6 +39,14 @@ pub(super) struct Fetch {
     pub(super) request: ChunkRequest,
 }
 
+/// The connection to a peer that sends snapshots.
+#[derive(Clone)]
+struct Source {
+    address: String,
+    channel: Channel,
+    turns: Arc<Semaphore>,
+}
+
 /// Sends all requests from `fetches`, until that is closed.
 pub(super) async fn run(
     mut fetches: Receiver<Fetch>,
@@ -41,22 +54,23 @@ pub(super) async fn run(
     book: AddressBook,
     counters: Arc<TransportCounters>,
 ) {
-    let mut channels: HashMap<String, Channel> = HashMap::new();
-    let mut under_way = FuturesUnordered::new();
+    let mut sources: HashMap<NodeId, Source> = HashMap::new();
+    let turns = &Semaphore::new(UNDER_WAY);
+    let mut taken = FuturesUnordered::new();
     let mut asked: BTreeSet<(NodeId, ChunkRequest)> = BTreeSet::new();
     loop {
         tokio::select! {
             biased;
-            Some((piece, reply)) = under_way.next() => {
+            Some((piece, reply)) = taken.next() => {
                 asked.remove(&piece);
                 match reply {
                     Some(reply) => handle.chunk_reply(piece.0, reply),
                     None => counters.failed_fetches.add(1),
                 }
             }
-            fetch = fetches.recv(), if under_way.len() < UNDER_WAY => {
+            fetch = fetches.recv(), if taken.len() < TAKEN => {
                 let Some(Fetch { from, request }) = fetch else { return };
-                let Some(channel) = channel_to(&mut channels, &book, from) else {
+                let Some(source) = source(&mut sources, &book, from) else {
                     counters.failed_fetches.add(1);
                     continue;
                 };
@@ -65,25 +79,22 @@ pub(super) async fn run(
                     continue;
                 }
                 let question = ask(&handle, from, &request);
-                under_way.push(async move {
-                    let reply = timeout(PATIENCE, call(channel, question, request.clone())).await;
-                    ((from, request), reply.ok().flatten())
-                });
+                taken.push(async move { ((from, request.clone()), call_in_turn(source, turns, question, request).await) });
             }
         }
     }
 }
 
-fn channel_to(channels: &mut HashMap<String, Channel>, book: &AddressBook, node: NodeId) -> Option<Channel> {
+fn source(sources: &mut HashMap<NodeId, Source>, book: &AddressBook, node: NodeId) -> Option<Source> {
     let address = book.peer(node)?;
-    if let Some(channel) = channels.get(&address) {
-        return Some(channel.clone());
+    if let Some(source) = sources.get(&node).filter(|source| source.address == address) {
+        return Some(source.clone());
     }
     let channel = channel::connect_later(&address, node, book).ok()?;
-    // There is only one sender of snapshots at a time, so older channels are not needed.
-    channels.clear();
-    channels.insert(address, channel.clone());
-    Some(channel)
+    let source = Source { address, channel, turns: Arc::new(Semaphore::new(UNDER_WAY_TO_ONE)) };
+    sources.retain(|other, _| book.peer(*other).is_some());
+    sources.insert(node, source.clone());
+    Some(source)
 }
 
 fn ask(handle: &Handle, from: NodeId, request: &ChunkRequest) -> FetchRequest {
@@ -102,6 +113,17 @@ fn ask(handle: &Handle, from: NodeId, request: &ChunkRequest) -> FetchRequest {
         snapshot: request.id.0,
         piece: Some(piece),
     }
+}
+
+async fn call_in_turn(
+    source: Source,
+    all: &Semaphore,
+    question: FetchRequest,
+    request: ChunkRequest,
+) -> Option<ChunkReply> {
+    let turn = async { (source.turns.acquire().await, all.acquire().await) };
+    let _turn = timeout(PATIENCE, turn).await.ok()?;
+    timeout(PATIENCE, call(source.channel, question, request)).await.ok()?
 }
 
 async fn call(channel: Channel, question: FetchRequest, request: ChunkRequest) -> Option<ChunkReply> {

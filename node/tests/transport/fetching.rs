@@ -45,25 +45,60 @@ async fn asked(requests: &mut UnboundedReceiver<FetchRequest>) -> u32 {
     }
 }
 
+/// A slow peer.
+struct Peer {
+    server: Server,
+    requests: UnboundedReceiver<FetchRequest>,
+    may_answer: Arc<Semaphore>,
+}
+
+impl Peer {
+    fn start() -> Self {
+        let (tell, requests) = unbounded_channel();
+        let may_answer = Arc::new(Semaphore::new(0));
+        let slow = Slow { tell, may_answer: Arc::clone(&may_answer) };
+        Self { server: Server::start(Routes::new(SnapshotServer::new(slow))), requests, may_answer }
+    }
+}
+
+/// Returns a function that requests a block from a node. The peers are the nodes from 2 on.
+fn fetcher(member: &Member, peers: &[&Peer]) -> impl FnMut(u64, u32) + use<> {
+    let mine = Mine { peer: "me:1".into(), client: "me:2".into() };
+    let book = AddressBook::new(mine, PeerAddresses::default());
+    for (node, peer) in (2..).zip(peers) {
+        book.learn(NodeId(node), Some(peer.server.address.to_string()), None);
+    }
+    let mut senders = Senders::new(Runtime::current(), book, Arc::<TransportCounters>::default());
+    senders.fetching()(member.node.handle.clone());
+    move |node, block| {
+        let piece = Piece::Block { table: 0, block };
+        senders.fetch(NodeId(node), ChunkRequest { range: RangeId(1), id: SnapshotId(3), piece });
+    }
+}
+
+#[test]
+fn a_stalled_peer_does_not_hold_up_the_pieces_of_another() {
+    block_on(async {
+        let data = TempDir::new().unwrap();
+        let member = Member::start(data.path());
+        let (stalled, mut other) = (Peer::start(), Peer::start());
+        let mut fetch = fetcher(&member, &[&stalled, &other]);
+        (0..40).for_each(|block| fetch(2, block));
+        fetch(3, 7);
+        assert_eq!(timeout(Duration::from_secs(20), asked(&mut other.requests)).await, Ok(7));
+        member.stop();
+    });
+}
+
 #[test]
 fn a_piece_in_transit_is_not_requested_again() {
     block_on(async {
         let data = TempDir::new().unwrap();
         let member = Member::start(data.path());
-        let (tell, mut requests) = unbounded_channel();
-        let may_answer = Arc::new(Semaphore::new(0));
-        let slow = Slow { tell, may_answer: Arc::clone(&may_answer) };
-        let server = Server::start(Routes::new(SnapshotServer::new(slow)));
-        let mine = Mine { peer: "me:1".into(), client: "me:2".into() };
-        let book = AddressBook::new(mine, PeerAddresses::default());
-        book.learn(NodeId(2), Some(server.address.to_string()), None);
-        let mut senders = Senders::new(Runtime::current(), book, Arc::<TransportCounters>::default());
-        senders.fetching()(member.node.handle.clone());
-
-        let mut fetch = |block| {
-            let piece = Piece::Block { table: 0, block };
-            senders.fetch(NodeId(2), ChunkRequest { range: RangeId(1), id: SnapshotId(3), piece });
-        };
+        let peer = Peer::start();
+        let mut fetch_from = fetcher(&member, &[&peer]);
+        let mut fetch = |block| fetch_from(2, block);
+        let Peer { server: _server, mut requests, may_answer } = peer;
         [1, 1, 1, 2].into_iter().for_each(&mut fetch);
         let blocks = BTreeSet::from([asked(&mut requests).await, asked(&mut requests).await]);
         assert_eq!(blocks, BTreeSet::from([1, 2]));
