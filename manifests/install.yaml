@@ -1938,15 +1938,19 @@ spec:
       messageExpression: >-
         "the volume of member " + variables.node + " is needed, because other members of KvCluster " + params.metadata.name +
         " are not ready: wait until the KvCluster is Ready. To delete all data, delete the KvCluster first"
-    # Once the cluster has been split, any member may vote in a range, and any two may share one.
+    # Once the cluster has been split, any member may vote in a range, and any two may share one. The volume of a member
+    # that is down is not needed as long as every range has a majority without it.
     - expression: >-
-        size(variables.voters) == 0 ||
-        !params.status.members.exists(one, string(one.node) == variables.node && one.ready && one.?replicas.orValue(0) > 0) ||
-        params.status.?ranges.?shortOfCopies.orValue(1) == 0 &&
-        params.status.members.all(one, one.ready || one.?replicas.orValue(0) == 0)
+        size(variables.others) == 0 ||
+        params.status.members.all(one,
+          string(one.node) != variables.node || one.?replicas.orValue(0) == 0 ||
+          params.status.?ranges.?unavailable.orValue(1) == 0 && params.status.?ranges.?replication.orValue(1) > 1 &&
+          (!one.ready ||
+            params.status.?ranges.?shortOfCopies.orValue(1) == 0 &&
+            params.status.members.all(other, other.ready || other.?replicas.orValue(0) == 0)))
       messageExpression: >-
         "the volume of member " + variables.node + " may be needed, because ranges of KvCluster " + params.metadata.name +
-        " are short of copies: wait until the KvCluster is Ready"
+        " have too few other copies: wait until the KvCluster is Ready, or drain the member first"
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -77,7 +77,7 @@ pub async fn status(connection: &Connection, format: Format) -> Result<ExitCode,
         };
         print(format, Object::default(), || format!("cluster  {id}"))?;
         match (ranges, leaderless) {
-            (0 | 1, _) => {}
+            (0 | 1, 0) => {}
             (_, 0) => print(format, Object::default(), || format!("ranges   {ranges}"))?,
             _ => print(format, Object::default(), || {
                 format!("ranges   {ranges}, {leaderless} without a leader")
@@ -142,7 +142,9 @@ fn count_ranges(answers: &[&(GetClusterResponse, GetProgressResponse)]) -> (u32,
         let members = answers.iter().filter(move |(_, progress)| progress.replicas >= replicas);
         members.map(|(_, progress)| progress.leaderless_ranges)
     };
-    (ranges, leaderless(ranges).min().or_else(|| leaderless(0).max()).unwrap_or(0))
+    let reported = leaderless(ranges).min().or_else(|| leaderless(0).max()).unwrap_or(0);
+    // Only the leader knows of ranges whose members are all gone.
+    (ranges, best.map_or(0, |(_, progress)| progress.unavailable_ranges).max(reported))
 }
 
 fn state(member: &ClusterMember, answer: &GetClusterResponse) -> &'static str {

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use indicatif::{HumanBytes, HumanDuration};
-use proto::admin::v1::{NodeStatusResponse, Placement};
+use proto::admin::v1::{MemberRole, NodeStatusResponse, Placement};
 
-use crate::output::Object;
+use crate::output::{Object, tell};
 
 /// Returns whether the cluster has been split, according to a member.
 pub fn is_split(status: &NodeStatusResponse) -> bool {
@@ -25,6 +25,25 @@ pub fn drain_of(status: &NodeStatusResponse, node: u64) -> Option<&'static str> 
     let layout = status.layout.as_ref()?;
     let marks = [(&layout.leaving, "leaving"), (&layout.draining, "draining")];
     marks.into_iter().find(|(nodes, _)| nodes.contains(&node)).map(|(_, mark)| mark)
+}
+
+/// Returns whether the removal of a member has begun.
+pub fn is_leaving(status: &NodeStatusResponse, node: u64) -> bool {
+    status.layout.as_ref().is_some_and(|layout| layout.leaving.contains(&node))
+}
+
+/// Says so if ranges will have fewer copies once `node` no longer votes, because their number follows that of the voters.
+pub fn warn_of_fewer_copies(leader: &NodeStatusResponse, node: u64) {
+    let follows_voters = leader.layout.as_ref().is_some_and(|layout| layout.replication == 0);
+    let voters = leader.members.iter().filter(|member| member.role() == MemberRole::Voter);
+    let after = voters.filter(|voter| voter.node != node).count() | 1;
+    let now = leader.placement.as_ref().map(|placement| placement.replication as usize);
+    if let Some(now) = now.filter(|now| follows_voters && after < *now) {
+        tell(format!(
+            "with fewer voters, the copies of each range fall from {now} to {after}: to keep them, run `kvctl ranges \
+             layout --replication {now}`"
+        ));
+    }
 }
 
 /// Returns the rows of a table that says how far the ranges are from where they belong.

@@ -13,7 +13,7 @@ use super::wait::{PATIENCE, PERIOD};
 use crate::channel::Dialer;
 use crate::failure::Failure;
 use crate::output::{Format, Object, print, tell};
-use crate::placement::{drain_of, is_split};
+use crate::placement::{drain_of, is_leaving, is_split};
 use crate::ranges::call::Nodes;
 
 const HELP: &str = "\
@@ -77,10 +77,6 @@ impl Drain {
 
 async fn order(nodes: &Nodes<'_>, request: DrainNodeRequest) -> Result<(), Failure> {
     nodes.change(&mut None, async |mut leader| leader.drain_node(request).await).await.map(drop)
-}
-
-fn is_leaving(leader: &NodeStatusResponse, node: u64) -> bool {
-    leader.layout.as_ref().is_some_and(|layout| layout.leaving.contains(&node))
 }
 
 /// Calls a removal off until it stays so. The leader goes on with a call for some seconds after its caller has left.

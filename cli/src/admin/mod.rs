@@ -20,7 +20,7 @@ use proto::admin::v1::{
 use crate::channel::Dialer;
 use crate::failure::Failure;
 use crate::output::{Format, Object, print};
-use crate::placement::is_split;
+use crate::placement::{is_leaving, is_split, warn_of_fewer_copies};
 use call::{Node, change_failure, glance_at_leader, leader, reach};
 
 const EXAMPLES: &str = "\
@@ -120,12 +120,20 @@ pub async fn run(args: AdminArgs, dialer: &Dialer, format: Format) -> Result<Exi
             add(&endpoints, dialer, format, &new_node, node, wait).await?;
         }
         AdminCommand::Promote { node } => {
-            let (mut leader, request) = member(&endpoints, dialer, node).await?;
+            let (mut leader, status) = leader(&endpoints, dialer).await?;
+            if is_leaving(&status, node) {
+                return Err(Failure::Refused(format!(
+                    "node {node} is being removed: first call that off with `kvctl admin drain {node} --cancel`"
+                )));
+            }
+            let request = MemberRequest { planned_on: status.configuration_at, node };
             let answer = leader.client.promote(request).await.map_err(change_failure)?.into_inner();
             changed(format, &answer, node, "is a voter")?;
         }
         AdminCommand::Demote { node } => {
-            let (mut leader, request) = member(&endpoints, dialer, node).await?;
+            let (mut leader, status) = leader(&endpoints, dialer).await?;
+            warn_of_fewer_copies(&status, node);
+            let request = MemberRequest { planned_on: status.configuration_at, node };
             let answer = leader.client.demote(request).await.map_err(change_failure)?.into_inner();
             changed(format, &answer, node, "is a learner")?;
         }
@@ -213,11 +221,6 @@ fn belongs(endpoint: &str, new: &NodeStatusResponse, to: &str) -> Failure {
 }
 
 /// Finds the leader, and prepares a request to change a member, based on the leader's current configuration.
-async fn member(endpoints: &[String], dialer: &Dialer, node: u64) -> Result<(Node, MemberRequest), Failure> {
-    let (leader, status) = leader(endpoints, dialer).await?;
-    Ok((leader, MemberRequest { planned_on: status.configuration_at, node }))
-}
-
 fn changed(format: Format, answer: &ChangeResponse, node: u64, what: &str) -> Result<(), Failure> {
     if !answer.error.is_empty() {
         return Err(Failure::Refused(answer.error.clone()));

@@ -20,7 +20,7 @@ use super::wait::PATIENCE;
 use crate::channel::Dialer;
 use crate::failure::Failure;
 use crate::output::{Format, tell};
-use crate::placement::{drain_of, is_live, is_split};
+use crate::placement::{drain_of, is_live, is_split, warn_of_fewer_copies};
 
 const HELP: &str = "\
 If the cluster has been split, the ranges of the member move to other nodes first, which takes as long as copying them. \
@@ -128,6 +128,7 @@ fn announce(leader: &NodeStatusResponse, node: u64) {
     if let Some(shortage) = shortage(leader, node) {
         tell(format!("{shortage}, so ranges will have fewer copies until a node is added"));
     }
+    warn_of_fewer_copies(leader, node);
 }
 
 /// Returns whether another call would fail as well, and the failure.

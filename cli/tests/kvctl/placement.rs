@@ -145,6 +145,7 @@ async fn an_interrupted_removal_is_called_off_or_repeated() {
     assert!(said.contains(&format!("kvctl admin drain {id} --cancel")), "{said}");
     removal.kill().unwrap();
     removal.wait().unwrap();
+    fails(nodes, &format!("admin promote {id}"), 6, "is being removed");
     let called_off = run(nodes, &format!("admin drain {id} --cancel"));
     assert!(called_off.success().contains(&format!("kvctl admin promote {id}")), "{called_off:?}");
 
@@ -152,4 +153,34 @@ async fn an_interrupted_removal_is_called_off_or_repeated() {
     cluster.node_mut(leaves).start();
     assert_eq!(end(removal).success(), format!("node {id} is removed\n"));
     assert_eq!(run(std::slice::from_ref(cluster.node(other)), "get z").success(), "kept");
+}
+
+#[tokio::test]
+async fn a_range_without_members_makes_the_cluster_unhealthy() {
+    let mut cluster = Cluster::start(3, Options::default()).await;
+    run(&cluster.nodes, "ranges split m").success();
+    cluster.set_replication(1).await;
+    let leader = cluster.leader().await.node;
+    let (lost, other) = (leader % 3 + 1, (leader + 1) % 3 + 1);
+    for node in [leader, other] {
+        cluster.drain(node).await;
+    }
+    cluster.wait_placed("one node has all ranges", 2, |shares| shares[&lost] == 2).await;
+    cluster.node_mut(lost).kill();
+    let nodes = std::slice::from_ref(cluster.node(leader));
+    summary(nodes, |summary| summary["unavailable"] == 2).await;
+    run(nodes, &format!("admin remove {lost} --gone")).success();
+    let status = run(nodes, "status");
+    assert!(status.code == 3 && status.text().contains("2 without a leader"), "{status:?}");
+}
+
+#[tokio::test]
+async fn a_demotion_that_costs_copies_says_so() {
+    let cluster = Cluster::start(3, Options::default()).await;
+    run(&cluster.nodes, "ranges split m").success();
+    summary(&cluster.nodes, |summary| summary["replication"] == 3).await;
+    let leader = cluster.leader().await.node;
+    let demote = |node: u64| run(&cluster.nodes, &format!("admin demote {node}")).errors;
+    assert_eq!(demote(leader % 3 + 1), "");
+    assert!(demote((leader + 1) % 3 + 1).contains("fall from 3 to 1"));
 }

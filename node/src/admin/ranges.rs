@@ -110,9 +110,15 @@ impl Ranges for RangesService {
 
     async fn set_layout(
         &self,
-        request: Request<pb::SetLayoutRequest>,
+        mut request: Request<pb::SetLayoutRequest>,
     ) -> Result<Response<pb::SetLayoutResponse>, Status> {
-        let request = Call::message(request)?;
+        let (call, request) = (Call::of(request.extensions_mut())?, request.into_inner());
+        // A member is not shown the split keys, so it would drop those that there are.
+        if call.is_by_member() && request.split_keys.is_some() {
+            return Err(Status::permission_denied(
+                "the certificate of a member cannot change the split keys: use that of an administrator",
+            ));
+        }
         let (replication, merges) = (request.replication, request.merges);
         self.call(request::Request::ChangeLayout(layout::change(request)?)).await?;
         tracing::info!(replication, merges, "the layout was set");

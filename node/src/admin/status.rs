@@ -45,7 +45,7 @@ pub fn response(
         removed: status.removed,
         begins,
         ranges: Some(placement::counts(status.ranges)),
-        layout: status.layout.as_ref().map(layout::describe),
+        layout: status.shown_layout().as_ref().map(layout::describe),
         placement: status.placement.as_deref().map(placement::describe),
         security: Some(addresses.guard().status(&addresses.guard().gate())),
         ..NodeStatusResponse::default()

@@ -89,6 +89,7 @@ impl Cluster for ClusterService {
             ranges_behind: count(ranges.behind),
             replicas: count(ranges.replicas),
             split: ranges.is_split,
+            unavailable_ranges: count(summary.unavailable_ranges),
         }))
     }
 

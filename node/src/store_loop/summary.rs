@@ -54,6 +54,8 @@ pub struct Summary {
     pub cluster_version: Option<ClusterVersion>,
     /// The counts of the ranges with keys.
     pub ranges: RangeCounts,
+    /// Those without a live majority, if this node plans their places.
+    pub unavailable_ranges: usize,
     /// Their leaders. With thousands of ranges, these are some tenths of a second old.
     pub routes: Arc<Routes>,
 }
@@ -77,6 +79,7 @@ impl Summary {
             applied_timestamp: Timestamp::ZERO,
             cluster_version: None,
             ranges: RangeCounts::default(),
+            unavailable_ranges: 0,
             routes: Arc::default(),
         }
     }
@@ -85,6 +88,7 @@ impl Summary {
         let mut summary = Self::without_replica(status.identity, status.boot);
         summary.removed = status.removed;
         summary.ranges = status.ranges;
+        summary.unavailable_ranges = status.placement.map_or(0, |placement| placement.plan.unavailable);
         if let Some(replica) = status.first {
             let raft = replica.raft;
             let behind = raft.commit.0.saturating_sub(raft.applied.0);

@@ -92,7 +92,7 @@ impl World {
             short_of_space: ids(&replica.short_of_space),
             skewed_clocks: ids(&replica.skewed),
             ranges: ranges(status),
-            layout: status.layout.as_ref().map(layout),
+            layout: status.shown_layout().as_ref().map(layout),
             placement: status.placement.as_deref().map(placement),
         }
     }

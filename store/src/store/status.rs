@@ -34,10 +34,19 @@ pub struct NodeStatus {
     pub first: Option<ReplicaStatus>,
     /// The user ranges.
     pub ranges: RangeCounts,
-    /// The layout that this node has applied, once the cluster can have one.
-    pub layout: Option<Layout>,
+    /// The layout that this node has applied, once the cluster can have one. It may still name former members.
+    pub layout: Option<Arc<Layout>>,
     /// The last plan, if this node leads a split cluster.
     pub placement: Option<Arc<PlacementStatus>>,
+}
+
+impl NodeStatus {
+    /// Returns the layout as it is shown: without former members.
+    #[must_use]
+    pub fn shown_layout(&self) -> Option<Layout> {
+        let (_, members) = &self.first.as_ref()?.raft.committed_configuration;
+        Some(Layout::clone(self.layout.as_ref()?).only_of(members))
+    }
 }
 
 /// Event counters for metrics. They never reset while the process runs.
@@ -68,7 +77,8 @@ impl<L, E: Engine> Store<L, E> {
     #[must_use]
     pub fn status(&self, now: Now) -> NodeStatus {
         let first = self.replicas.first();
-        let knows_ranges = first.filter(|of| of.state().cluster_version() >= ClusterVersion::RANGES);
+        let knows_ranges =
+            first.map(Replica::state).filter(|of| of.cluster_version() >= ClusterVersion::RANGES);
         NodeStatus {
             identity: self.identity,
             first_voters: self.belonging.first_voters().cloned(),
@@ -79,7 +89,7 @@ impl<L, E: Engine> Store<L, E> {
             counters: NodeCounters { transactions: self.gathered.transactions, ..self.counters },
             first: self.replica_status(now, FIRST_RANGE),
             ranges: self.range_counts(),
-            layout: knows_ranges.map(|of| Layout::clone(of.state().layout()).only_of(of.members().1)),
+            layout: knows_ranges.map(|state| Arc::clone(state.layout())),
             placement: self.placing.status.clone().filter(|_| first.is_some_and(Replica::is_ready_to_lead)),
         }
     }

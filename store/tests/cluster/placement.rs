@@ -159,7 +159,7 @@ fn a_node_is_removed_only_once_it_is_empty() {
     assert_eq!(world.change(remove, false), Ok(()));
     let leader = world.leader().unwrap();
     let status = world.nodes[leader].store.as_ref().unwrap().status(world.now(leader));
-    assert_eq!(status.layout.unwrap().drains, [].into(), "a former member is not shown as leaving");
+    assert_eq!(status.shown_layout().unwrap().drains, [].into(), "a former member is not shown as leaving");
     assert_eq!(world.replicas()[..3], [12; 3]);
 }
 

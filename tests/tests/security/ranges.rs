@@ -2,6 +2,7 @@
 
 use certificates::Purpose;
 use proto::admin::v1::admin_client::AdminClient;
+use proto::admin::v1::ranges_client::RangesClient;
 use proto::admin::v1::set_layout_request::Keys;
 use proto::admin::v1::{AccessMode, NodeStatusRequest, SetLayoutRequest, TlsMode, Verb};
 use proto::v1::cluster_client::ClusterClient;
@@ -77,4 +78,13 @@ async fn the_status_shows_split_keys_to_administrators_but_not_to_former_members
         let status = admin.node_status(NodeStatusRequest {}).await.unwrap().into_inner();
         assert_eq!(status.layout.unwrap().split_keys.len(), shown, "{name}");
     }
+}
+
+#[tokio::test]
+async fn a_member_cannot_replace_the_split_keys_that_it_does_not_see() {
+    let site = Site::start(1, &[]).await;
+    let tls = site.certify("own", "", &member(1), HOUR);
+    let mut ranges = RangesClient::new(channel(site.cluster.node(1).peer_address(), Some(&tls)));
+    let request = SetLayoutRequest { split_keys: Some(Keys::default()), ..SetLayoutRequest::default() };
+    assert_eq!(ranges.set_layout(request).await.unwrap_err().code(), Code::PermissionDenied);
 }
