@@ -335,7 +335,7 @@ impl World {
 
     /// Returns how the layout differs from the spec. No cluster here has enough members for seven copies.
     fn wrong_layout(&self, spec: &Spec) -> Option<String> {
-        let layout = self.leader_status()?.layout?;
+        let layout = self.leader_status()?.shown_layout()?;
         let copies = voters_of(spec.replicas.min(spec.replication.unwrap_or(5))) as u32;
         let is_right =
             layout.replication == Some(copies) && layout.merges == spec.merges && layout.drains.is_empty();

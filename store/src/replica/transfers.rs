@@ -116,8 +116,9 @@ impl Transfers {
         self.followers.keys().copied().collect()
     }
 
+    /// Gives up the snapshot for a follower. If it has installed one, it still gets the entries after it.
     pub(super) fn forget(&mut self, node: NodeId) {
-        self.followers.remove(&node);
+        self.followers.retain(|of, transfer| *of != node || matches!(transfer.stage, Stage::Tail(_)));
     }
 
     /// Returns the followers that wait for a snapshot or fetch one.
@@ -274,6 +275,14 @@ mod tests {
         assert_eq!(transfers.pinned(&log(100), 1_000), LogIndex(83), "one entry before the tail");
         transfers.look(&[follower(FollowerState::Replicate, 84)], &log(100));
         assert!(transfers.is_empty());
+    }
+
+    #[test]
+    fn giving_up_a_needless_snapshot_keeps_the_entries_after_the_installed_one() {
+        let mut transfers = installed();
+        transfers.look(&[follower(FollowerState::Replicate, 20)], &log(100));
+        transfers.forget(NODE);
+        assert_eq!(transfers.pinned(&log(100), 1_000), LogIndex(20));
     }
 
     #[test]
