@@ -428,3 +428,42 @@ fn a_child_that_is_born_on_a_lost_disk_takes_no_part() {
     world.until("the child", |world| world.ranges(follower).len() == 3);
     assert!(world.ranges(follower).iter().all(|of| of.raft.role == RoleKind::LostDisk));
 }
+
+#[test]
+fn a_leader_that_is_stuck_before_a_split_makes_way() {
+    let mut world = World::of(7, 5, ClusterVersion::NEWEST);
+    world.bootstrap(5);
+    world.until("the upgrade", |world| {
+        (0..5).all(|at| world.status(at).is_some_and(|of| of.cluster_version == ClusterVersion::NEWEST))
+    });
+    world.routed(split("f")).unwrap();
+    world.until("rest", World::rests);
+    let [ahead, stuck, lost, late @ ..] = [0, 1, 2, 3, 4].map(|next| (world.leader().unwrap() + next) % 5);
+    let (oldest, parent, child) = (RangeId(3), RangeId(4), RangeId(5));
+    let replica = |world: &World, at: usize, range| world.ranges(at).into_iter().find(|of| of.range == range);
+
+    // Two nodes miss the birth of the parent.
+    world.muted.extend(late.iter().flat_map(|at| [(oldest, *at), (parent, *at)]));
+    world.routed(split("m")).unwrap();
+    (0..60).for_each(|_| drop(world.routed(put("g", "1")).unwrap()));
+
+    // One node has the split of the parent in its log, but does not learn that it is committed.
+    let before = replica(&world, stuck, parent).unwrap().raft.last;
+    world.stalled.insert(lost);
+    world.request(ahead, split("t"));
+    world.until("the entry", |world| replica(world, stuck, parent).unwrap().raft.last > before);
+    world.muted.insert((parent, stuck));
+    world.stalled.clear();
+
+    // The two get the child from a snapshot.
+    world.muted.retain(|(range, _)| *range != oldest);
+    world.until("the child", |world| late.iter().all(|at| replica(world, *at, child).is_some()));
+
+    world.crash(ahead);
+    world.crash(lost);
+    world.muted.clear();
+    world.until("the election", |world| replica(world, stuck, parent).unwrap().raft.role == RoleKind::Leader);
+    world.start(ahead);
+    world.until("the split", |world| replica(world, stuck, child).is_some());
+    world.until("the parent", |world| late.iter().all(|at| replica(world, *at, parent).is_some()));
+}
