@@ -17,7 +17,7 @@ use super::tail;
 
 /// Values from this size on, including their overhead, are stored in separate files, so that compactions do not
 /// rewrite them. Reading such a value takes an access to one more file.
-const LARGE_VALUE: u64 = 4 << 10;
+pub(super) const LARGE_VALUE: u64 = 4 << 10;
 /// How often to check whether there is room in memory again, because RocksDB does not report when a flush finishes.
 const LOOK_AGAIN: Duration = Duration::from_millis(1);
 

@@ -158,6 +158,32 @@ fn sizes_are_estimated() {
     assert_estimate(&engine, 1..PIECES);
 }
 
+/// A range that has moved here has its large values in its tables, unlike those that were written here.
+#[test]
+fn large_values_are_not_attributed_to_an_ingested_range() {
+    const VALUES: u32 = 2_000;
+    const LENGTH: usize = 4 << 10;
+    let folder = TempDir::new().expect("a temporary folder");
+    let engine = RocksEngine::open(folder.path(), &EngineSettings::default()).expect("it should open");
+    let entries = |piece: u8| {
+        let mut rng = Rng(piece.into());
+        (0..VALUES).map(move |number| {
+            let value: Bytes = (0..LENGTH).map(|_| rng.below(256) as u8).collect();
+            ([&[piece][..], &number.to_be_bytes()].concat(), value)
+        })
+    };
+    let mut batch = Batch::default();
+    (0..3).flat_map(entries).for_each(|(key, value)| batch.put(key, value));
+    engine.write(batch).expect("the write should succeed");
+    let mut moved = entries(3).map(|(key, value)| Ok((key.into(), value)));
+    engine.ingest(&span(3..4), &mut moved).expect("the ingestion should succeed");
+    for piece in 0..4 {
+        let estimate = engine.estimate_bytes(&span(piece..piece + 1)).expect("the estimate should succeed");
+        let ratio = estimate as f64 / (VALUES as usize * LENGTH) as f64;
+        assert!((0.5..1.5).contains(&ratio), "piece {piece}: {ratio}");
+    }
+}
+
 /// The files of an ingestion are compressed.
 #[test]
 fn the_size_of_compressed_data_is_estimated() {

@@ -3,6 +3,7 @@
 mod estimate;
 mod garbage;
 mod ingest;
+mod references;
 mod settings;
 mod staging;
 mod view;
@@ -16,6 +17,7 @@ use rocksdb::{CompactOptions, FlushOptions, Options, ReadOptions, ReadTier, Writ
 use store::engine::{Batch, Change, Cursor, Engine, EngineError, IngestEntry, Span, View};
 
 use self::garbage::Collection;
+use self::references::Catalog;
 use super::database::Database;
 use super::failure::{Cause, Failed};
 use super::levels::Gauge;
@@ -44,6 +46,7 @@ struct Shared {
     /// The folder for staging areas, on the same file system.
     staged: PathBuf,
     collection: Collection,
+    catalog: Catalog,
     failed: Failed<EngineError>,
 }
 
@@ -81,6 +84,7 @@ impl RocksEngine {
             files: AtomicU64::new(0),
             staged,
             collection: Collection::new(settings.pieces(), settings.reserve_bytes),
+            catalog: Catalog::default(),
             failed: Failed::default(),
         };
         Ok(Self { shared: Arc::new(shared) })
@@ -217,11 +221,10 @@ impl Engine for RocksEngine {
     }
 
     fn estimate_bytes(&self, spans: &[Span]) -> Result<u64, EngineError> {
-        estimate::bytes_in(&self.shared.database, spans).map_err(|cause| cause.of_engine("estimate sizes"))
+        estimate::bytes_in(&self.shared, spans).map_err(|cause| cause.of_engine("estimate sizes"))
     }
 
     fn estimate_content_bytes(&self, spans: &[Span]) -> Result<u64, EngineError> {
-        estimate::content_bytes_in(&self.shared.database, spans)
-            .map_err(|cause| cause.of_engine("estimate sizes"))
+        estimate::content_bytes_in(&self.shared, spans).map_err(|cause| cause.of_engine("estimate sizes"))
     }
 }
