@@ -50,7 +50,12 @@ impl Collection {
             return Ok(());
         }
         let part = if wanted == 0 { 0.0 } else { (wanted as f64 + 0.5) / large.files as f64 }.min(1.0);
-        database.db.set_options(&[("blob_garbage_collection_age_cutoff", &part.to_string())])?;
+        // The oldest files may have no garbage, and be in the way. But once all are covered, one pass is enough.
+        let least = if wanted == large.files { SHORT.1 } else { 0.0 };
+        database.db.set_options(&[
+            ("blob_garbage_collection_age_cutoff", &part.to_string()),
+            ("blob_garbage_collection_force_threshold", &least.to_string()),
+        ])?;
         self.told.store(part.to_bits(), Ordering::Relaxed);
         Ok(())
     }
