@@ -61,3 +61,10 @@ pub enum Reason {
     /// It is small, and joins its neighbour.
     Merge,
 }
+
+impl Reason {
+    /// Returns whether somebody waits for such a move.
+    pub(crate) fn is_urgent(self) -> bool {
+        self <= Self::Drain
+    }
+}

@@ -45,7 +45,7 @@ impl Planner<'_> {
     fn target_of_copy(&self, group: &Group, reason: Reason) -> Option<usize> {
         let (crowding, best) = self.targets.best(&self.sites, group, None, |_| true, |_| true)?;
         let is_free = |site: &Site| site.receive_slots >= group.slots;
-        if reason != Reason::Repair || is_free(&self.sites[best]) || !self.sites.can_send(group) {
+        if reason != Reason::Repair || is_free(&self.sites[best]) || !self.sites.can_send(group, reason) {
             return Some(best);
         }
         // A drain can wait for the emptiest node. A repair is in a hurry, so all nodes with space help.

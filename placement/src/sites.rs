@@ -7,10 +7,12 @@ use raft::NodeId;
 
 use crate::gauge::{Gauge, Measure};
 use crate::group::Group;
-use crate::{Cluster, Duty, Health, Node};
+use crate::{Cluster, Duty, Health, Node, Reason};
 
 /// The slots that one transfer takes. That of a small range takes one.
 pub(crate) const SLOTS_PER_TRANSFER: usize = 4;
+/// Copies that can wait get one part in so many of the slots of their sender, whose clients notice them.
+const GENTLE_PART: usize = 4;
 
 /// What a node is worth as the place of a voter, from best to worst.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -55,7 +57,8 @@ pub(crate) struct Site {
     /// Its spare bytes, less what is on its way there.
     pub room: u64,
     pub receive_slots: usize,
-    pub send_slots: usize,
+    /// The slots that its copies to other nodes take.
+    sending: usize,
     pub space: Gauge,
     pub load: Gauge,
 }
@@ -85,7 +88,11 @@ impl Site {
 }
 
 /// All nodes, in the order of their ids. The rest of the crate names a node by its index here.
-pub(crate) struct Sites(Vec<Site>);
+pub(crate) struct Sites {
+    sites: Vec<Site>,
+    /// How many slots a node has for sending, and for receiving.
+    slots: usize,
+}
 
 impl Sites {
     pub fn new(cluster: &Cluster) -> Self {
@@ -109,12 +116,12 @@ impl Sites {
                 spare_bytes: node.spare_bytes,
                 room: node.spare_bytes,
                 receive_slots: slots,
-                send_slots: slots,
+                sending: 0,
                 space: Gauge::default(),
                 load: Gauge::default(),
             }
         });
-        Self(sites.collect())
+        Self { sites: sites.collect(), slots }
     }
 
     pub fn find(&self, id: NodeId) -> Option<usize> {
@@ -156,14 +163,17 @@ impl Sites {
         }
     }
 
-    pub fn can_send(&self, group: &Group) -> bool {
-        self.sender(group).is_none_or(|sender| self[sender].send_slots >= group.slots)
+    /// Returns whether the leader of a range can send another copy.
+    pub fn can_send(&self, group: &Group, reason: Reason) -> bool {
+        let gentle = (self.slots / GENTLE_PART).max(SLOTS_PER_TRANSFER).min(self.slots);
+        let slots = if reason.is_urgent() { self.slots } else { gentle };
+        self.sender(group).is_none_or(|sender| self[sender].sending + group.slots <= slots)
     }
 
     pub fn book_transfer(&mut self, group: &Group, target: usize) {
         self[target].receive_slots = self[target].receive_slots.saturating_sub(group.slots);
         if let Some(sender) = self.sender(group) {
-            self[sender].send_slots = self[sender].send_slots.saturating_sub(group.slots);
+            self[sender].sending += group.slots;
         }
     }
 
@@ -177,12 +187,12 @@ impl Deref for Sites {
     type Target = [Site];
 
     fn deref(&self) -> &[Site] {
-        &self.0
+        &self.sites
     }
 }
 
 impl DerefMut for Sites {
     fn deref_mut(&mut self) -> &mut [Site] {
-        &mut self.0
+        &mut self.sites
     }
 }

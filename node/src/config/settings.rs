@@ -163,7 +163,8 @@ settings! {
     merge_after: Duration = Duration::from_secs(600);
     /// The replicas of a member that has been silent for this long are replaced on other nodes. It stays a member.
     replace_after: Duration = Duration::from_secs(300);
-    /// Maximum number of ranges that move to one node at the same time.
+    /// Maximum number of ranges that move to or from one node at the same time. For balancing, a node sends a quarter
+    /// of this, but at least one.
     transfers: usize = 4;
 
     /// How long old versions can be read after they were replaced. At least 1m.

@@ -114,3 +114,13 @@ fn load_does_not_push_space_out_of_its_band() {
 fn little_load_is_not_worth_a_move() {
     assert_eq!(hot_half(200, 12).plan(), Plan::default());
 }
+
+#[test]
+fn a_node_sends_one_range_at_a_time_unless_it_is_urgent() {
+    let mut model = Model::new(6).with(24, &[1, 2, 3]);
+    model.cluster.transfers = 4;
+    model.cluster.ranges.iter_mut().for_each(|range| range.leader = NodeId(1));
+    assert_eq!(model.plan().moves.len(), 1);
+    model.node(3).duty = Duty::Drains;
+    assert_eq!(model.plan().moves.len(), 4);
+}
