@@ -3,11 +3,13 @@
 
 use std::time::Duration;
 
-/// The rate at which transfers begin if there are clients, in bytes per second. How much they notice is only known
-/// afterwards.
+/// The highest rate at which transfers begin if there are clients, in bytes per second. How much they notice is only
+/// known afterwards.
 const FIRST: u64 = 32 << 20;
 /// The lowest rate, so that every transfer makes progress.
 const LOWEST: u64 = 8 << 20;
+/// The same for copies that nobody waits for.
+const LOWEST_IF_OPTIONAL: u64 = 2 << 20;
 /// The highest rate, which is no limit in practice.
 const HIGHEST: u64 = 4 << 30;
 /// The log is slow if its writes take this many times as long as usual.
@@ -31,6 +33,17 @@ pub enum Load {
     Writes(Duration),
 }
 
+/// How much a copy may cost the clients.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum Urgency {
+    /// The range has all its copies, and only moves to a better place.
+    Optional,
+    /// The range lacks this copy, or a node is being emptied.
+    Needed,
+    /// The log has outgrown the last transfer, so this one must be faster.
+    Overdue,
+}
+
 /// The rate of transfers, adapted to the writes of the log.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Pace {
@@ -50,13 +63,13 @@ impl Pace {
     }
 
     /// Returns the rate in bytes per second.
-    pub(crate) fn rate(&self) -> u64 {
-        self.rate.min(self.limit)
-    }
-
-    /// Returns the highest rate that is allowed, whatever clients notice.
-    pub(crate) fn highest(&self) -> u64 {
-        HIGHEST.min(self.limit)
+    pub(crate) fn rate(&self, urgency: Urgency) -> u64 {
+        let rate = match urgency {
+            Urgency::Optional => self.rate,
+            Urgency::Needed => self.rate.max(LOWEST),
+            Urgency::Overdue => HIGHEST,
+        };
+        rate.min(self.limit)
     }
 
     /// Adapts the rate to what clients did in the last period. `is_used` says whether there were transfers.
@@ -75,16 +88,15 @@ impl Pace {
                 took > usual * SLOW + NOISE
             }
         };
-        self.rate = match (is_used, is_slow) {
-            (false, _) => FIRST,
-            (true, true) => (self.rate / 4 * 3).max(LOWEST),
-            (true, false) => (self.rate + self.rate / 10).min(HIGHEST),
-        };
+        let rate = if is_slow { self.rate / 4 * 3 } else { self.rate + self.rate / 10 };
+        // A low rate outlasts a pause, or each of many small ranges would be copied at the first rate.
+        self.rate = rate.clamp(LOWEST_IF_OPTIONAL, if is_used { HIGHEST } else { FIRST });
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use super::Urgency::{Needed, Optional};
     use super::*;
 
     fn millis(millis: u64) -> Load {
@@ -95,9 +107,9 @@ mod tests {
     fn without_clients_there_is_soon_no_limit() {
         let mut pace = Pace::new(None);
         (0..10).for_each(|_| pace.adapt(Load::Idle, false));
-        assert_eq!(pace.rate(), HIGHEST);
+        assert_eq!(pace.rate(Needed), HIGHEST);
         let limited = Pace { limit: 7, ..pace };
-        assert_eq!(limited.rate(), 7);
+        assert_eq!(limited.rate(Needed), 7);
     }
 
     #[test]
@@ -109,7 +121,7 @@ mod tests {
             pace.adapt(Load::Idle, true);
             pace.adapt(millis(300), true);
         }
-        assert_eq!(pace.rate(), LOWEST);
+        assert_eq!(pace.rate(Needed), LOWEST);
     }
 
     #[test]
@@ -118,21 +130,32 @@ mod tests {
         for _ in 0..10 {
             pace.adapt(millis(2), true);
         }
-        assert!(pace.rate() > 2 * FIRST);
+        assert!(pace.rate(Needed) > 2 * FIRST);
         pace.adapt(millis(4), true);
-        let fast = pace.rate();
+        let fast = pace.rate(Needed);
         for _ in 0..4 {
             pace.adapt(millis(5), true);
         }
-        assert!(pace.rate() < fast / 2, "{} after {fast}", pace.rate());
+        assert!(pace.rate(Needed) < fast / 2, "{} after {fast}", pace.rate(Needed));
         for _ in 0..100 {
             pace.adapt(millis(50), true);
         }
-        assert_eq!(pace.rate(), LOWEST);
-        for _ in 0..10 {
+        assert_eq!((pace.rate(Needed), pace.rate(Optional)), (LOWEST, LOWEST_IF_OPTIONAL));
+        for _ in 0..25 {
             pace.adapt(millis(2), true);
         }
-        assert!(pace.rate() > 2 * LOWEST);
+        assert!(pace.rate(Needed) > 2 * LOWEST);
+    }
+
+    #[test]
+    fn a_pause_between_two_ranges_does_not_reset_the_rate() {
+        let mut pace = Pace::new(None);
+        pace.adapt(millis(2), false);
+        (0..20).for_each(|_| pace.adapt(millis(50), true));
+        pace.adapt(millis(2), false);
+        assert_eq!(pace.rate(Needed), LOWEST);
+        (0..40).for_each(|_| pace.adapt(millis(2), false));
+        assert_eq!(pace.rate(Optional), FIRST);
     }
 
     #[test]
@@ -142,7 +165,7 @@ mod tests {
         for _ in 0..2_000 {
             pace.adapt(millis(8), true);
         }
-        assert!(pace.rate() > FIRST, "{}", pace.rate());
+        assert!(pace.rate(Needed) > FIRST, "{}", pace.rate(Needed));
     }
 
     #[test]
@@ -150,6 +173,6 @@ mod tests {
         let mut pace = Pace::new(None);
         (0..10).for_each(|_| pace.adapt(Load::Idle, false));
         pace.adapt(millis(2), false);
-        assert_eq!(pace.rate(), FIRST);
+        assert_eq!(pace.rate(Needed), FIRST);
     }
 }

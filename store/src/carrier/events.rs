@@ -7,6 +7,7 @@ use super::range::{Carried, Follower, Surroundings};
 use crate::canary::{Canary, planted};
 use crate::engine::{Cursor, Engine, EngineError, Span, View};
 use crate::key::local_span;
+use crate::pace::Urgency;
 use crate::replica::{SnapshotEvent, StoreFault};
 use crate::snapshot::{Format, Stage};
 use crate::store::StoreCall;
@@ -18,10 +19,14 @@ impl<E: Engine> Carrier<E> {
     /// Any error is fatal: the process must stop.
     pub fn event(&mut self, event: SnapshotEvent) -> Result<(), StoreFault> {
         match event {
-            SnapshotEvent::Wanted { range, to, base, supported, is_late } => {
-                let follower = Follower { format: Format::for_node(supported), waits: true, is_late };
+            SnapshotEvent::Wanted { range, to, base, supported, urgency } => {
+                let follower = Follower { format: Format::for_node(supported), waits: true, urgency };
                 self.with(range, |carried, around| carried.wanted(to, base, follower, around))
             }
+            SnapshotEvent::Needed { range, to } => self.with(range, |carried, _| {
+                carried.followers.entry(to).and_modify(|follower| follower.urgency = Urgency::Needed);
+                Ok(())
+            }),
             SnapshotEvent::Unwanted { range, to } => self.with(range, |carried, _| {
                 carried.followers.remove(&to);
                 carried.snapshots.withdraw(to);

@@ -38,7 +38,7 @@ use self::range::{Carried, Surroundings};
 use crate::allowance::Allowance;
 use crate::effects::ClusterVersion;
 use crate::engine::{Engine, EngineError};
-use crate::pace::{Load, Pace};
+use crate::pace::{Load, Pace, Urgency};
 use crate::replica::StoreFault;
 use crate::snapshot::{self, ChunkReply, ChunkRequest, Snapshots};
 use crate::store::{FIRST_RANGE, StoreCall};
@@ -152,7 +152,7 @@ impl<E: Engine> Carrier<E> {
             queued: BTreeSet::new(),
             next_export: RangeId(0),
             exporting: 0,
-            allowance: Allowance::new(pace.rate()),
+            allowance: Allowance::new(pace.rate(Urgency::Needed)),
             has_moved: false,
             pace,
             since_tick: Duration::ZERO,
@@ -292,14 +292,16 @@ impl<E: Engine> Carrier<E> {
         Ok(())
     }
 
-    /// Adapts the rate of transfers to what clients did since the last call, unless a follower would be left behind. Call
+    /// Adapts the rate of transfers to what clients did since the last call, as far as the most urgent one allows. Call
     /// this about ten times a second.
     pub fn adapt_pace(&mut self, load: Load) {
         // In some periods, a transfer only waits for its allowance.
         let is_used = std::mem::take(&mut self.has_moved) || self.allowance.left() == 0;
         self.pace.adapt(load, is_used);
-        let is_hurried = self.busy.iter().filter_map(|range| self.ranges.get(range)).any(Carried::is_hurried);
-        self.allowance.set_rate(if is_hurried { self.pace.highest() } else { self.pace.rate() });
+        // A range that waits for its turn gets it sooner if the others are faster.
+        let ranges = self.busy.iter().chain(&self.queued).filter_map(|range| self.ranges.get(range));
+        let urgency = ranges.map(Carried::urgency).max();
+        self.allowance.set_rate(self.pace.rate(urgency.unwrap_or(Urgency::Optional)));
     }
 
     /// Updates the free space on the disk.

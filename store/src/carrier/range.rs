@@ -6,6 +6,7 @@ use raft::{LogIndex, NodeId, RangeId, SnapshotId};
 
 use super::{ChunkMessage, Counters, Output, RangeStatus, Settings};
 use crate::engine::{Engine, View};
+use crate::pace::Urgency;
 use crate::range::{RangeState, applied_in};
 use crate::replica::{History, StoreFault};
 use crate::snapshot::{
@@ -59,8 +60,7 @@ pub(super) struct Follower {
     pub(super) format: Format,
     /// Whether it is waiting for an offer.
     pub(super) waits: bool,
-    /// Whether the log has outgrown the last transfer to it.
-    pub(super) is_late: bool,
+    pub(super) urgency: Urgency,
 }
 
 impl<E: Engine> Carried<E> {
@@ -86,9 +86,14 @@ impl<E: Engine> Carried<E> {
         self.view.is_some() || self.snapshots.is_exporting()
     }
 
-    /// Returns whether this range has a snapshot for a follower that would be left behind if it got that slowly.
-    pub(super) fn is_hurried(&self) -> bool {
-        self.is_exporting() && self.followers.values().any(|follower| follower.is_late)
+    /// Returns how urgent the work of this range is. Only the sender of a snapshot knows that, so a receiver is never
+    /// the slower one.
+    pub(super) fn urgency(&self) -> Urgency {
+        match self.followers.values().map(|follower| follower.urgency).max() {
+            Some(urgency) if self.is_exporting() => urgency,
+            Some(Urgency::Optional) if self.wants_to_export() => Urgency::Optional,
+            _ => Urgency::Needed,
+        }
     }
 
     /// Returns whether a follower waits for a snapshot that has not been begun.

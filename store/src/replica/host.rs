@@ -13,6 +13,7 @@ use crate::effects::{ClusterVersion, SessionUse};
 use crate::engine::Span;
 use crate::log_store::LogItem;
 use crate::note::Note;
+use crate::pace::Urgency;
 use crate::range::RangeState;
 use crate::request::{self, Call, Reply, RequestError, Token};
 use crate::store::Holdings;
@@ -126,8 +127,15 @@ pub enum SnapshotEvent {
         base: LogIndex,
         /// The newest cluster version that the follower supports.
         supported: ClusterVersion,
-        /// Whether the log has outgrown the last transfer to this follower, so that the next one must be faster.
-        is_late: bool,
+        /// How fast it has to be.
+        urgency: Urgency,
+    },
+    /// A snapshot that was wanted is no longer optional.
+    Needed {
+        /// The range.
+        range: RangeId,
+        /// The follower.
+        to: NodeId,
     },
     /// A follower no longer needs a snapshot, because it has caught up or is no longer a member.
     Unwanted {

@@ -365,8 +365,8 @@ impl Replica {
             let base = self.oldest_snapshot();
             for to in wanted {
                 let supported = host.peers.supported_by(to);
-                let is_late = self.transfers.is_late(to);
-                out.snapshots.push(SnapshotEvent::Wanted { range, to, base, supported, is_late });
+                let urgency = self.note_urgency(host, to);
+                out.snapshots.push(SnapshotEvent::Wanted { range, to, base, supported, urgency });
             }
         }
         out.snapshots.extend(output.fetch.map(|fetch| SnapshotEvent::Fetch { range, fetch }));

@@ -11,6 +11,7 @@ use super::log_size::LogSize;
 use super::size::Size;
 use crate::canary::{Canary, planted};
 use crate::engine::Engine;
+use crate::pace::Urgency;
 use crate::range::RangeState;
 use crate::transaction::Bounds;
 
@@ -87,7 +88,32 @@ impl Replica {
         followers.into_iter().filter(answers).collect()
     }
 
-    /// Reports which followers no longer need a snapshot.
+    /// Returns how urgently a follower needs its snapshot, for the carrier to be told.
+    pub(super) fn note_urgency<L, E>(&mut self, host: &Host<'_, L, E>, to: NodeId) -> Urgency {
+        let urgency = self.urgency(host, to);
+        self.transfers.set_optional(to, urgency == Urgency::Optional);
+        urgency
+    }
+
+    fn urgency<L, E>(&self, host: &Host<'_, L, E>, to: NodeId) -> Urgency {
+        if self.transfers.is_late(to) {
+            return Urgency::Overdue;
+        }
+        // If the log outgrew a slow copy, the next one would have no limit at all.
+        let kept = self.log_size.bytes_after(self.log_size.begins_after());
+        let has_time = kept <= host.settings.raft.transfer_log_bytes as u64 / 4;
+        let Some(system) = host.system.filter(|_| has_time && !self.configuration.is_voter(to)) else {
+            return Urgency::Needed;
+        };
+        let (layout, nodes) = (system.state().layout(), system.configuration());
+        let others = self.raft.status(host.now.time).followers;
+        let voters = others.iter().filter(|of| of.answers).map(|of| of.node).chain([host.peers.me().node]);
+        let sound =
+            voters.filter(|node| self.configuration.is_voter(*node) && !layout.drains.contains_key(node));
+        if sound.count() >= layout.replication_with(nodes) { Urgency::Optional } else { Urgency::Needed }
+    }
+
+    /// Reports which followers no longer need a snapshot, and which need it sooner.
     pub(super) fn look_at_transfers<L, E>(&mut self, host: &Host<'_, L, E>, out: &mut Gathered) {
         if self.transfers.is_empty() {
             return;
@@ -98,6 +124,11 @@ impl Replica {
         out.snapshots.extend(left.iter().map(|&to| SnapshotEvent::Unwanted { range, to }));
         if !self.shares_carrier() {
             return;
+        }
+        for to in self.transfers.optional() {
+            if self.note_urgency(host, to) > Urgency::Optional {
+                out.snapshots.push(SnapshotEvent::Needed { range, to });
+            }
         }
         let is_away =
             |node: &NodeId| followers.iter().any(|of| of.node == *node && (!of.answers || of.held_back));

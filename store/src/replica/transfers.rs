@@ -27,6 +27,8 @@ struct Transfer {
     stage: Stage,
     /// How many transfers in a row the log has outgrown.
     overtaken: u32,
+    /// Whether the carrier was told that it can wait.
+    is_optional: bool,
 }
 
 /// The progress of a transfer.
@@ -150,6 +152,15 @@ impl Transfers {
     pub(super) fn lost(&mut self) {
         self.making = None;
         self.followers.clear();
+    }
+
+    pub(super) fn set_optional(&mut self, node: NodeId, is_optional: bool) {
+        self.followers.entry(node).and_modify(|transfer| transfer.is_optional = is_optional);
+    }
+
+    /// Returns the followers in need whose snapshots can wait.
+    pub(super) fn optional(&self) -> Vec<NodeId> {
+        self.in_need().filter(|node| self.followers[node].is_optional).collect()
     }
 
     /// Returns whether the log has outgrown the last transfer to this follower.

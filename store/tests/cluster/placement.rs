@@ -7,6 +7,7 @@ use store::effects::ClusterVersion;
 use store::engine::{Cursor, Engine, View};
 use store::key::user_span;
 use store::layout::{Drain, LayoutChange, Site};
+use store::pace::Urgency;
 use store::replica::Settings;
 use store::request::{Consistency, Reply, Request, RequestError};
 use store::store::{AdminError, AdminReply, AdminRequest, FIRST_RANGE, Listed, PlacementStatus};
@@ -103,6 +104,40 @@ fn new_nodes_take_their_share_and_every_node_knows_all_ranges() {
         matches!(world.routed(numbered(&KEYS, session, 1)), Ok(Reply::Write(_))),
         "a write spans all nodes"
     );
+}
+
+#[test]
+fn only_copies_for_balance_are_optional() {
+    let mut world = cluster(5, |settings| settings.replace_after = Duration::from_secs(1));
+    assert_eq!(std::mem::take(&mut world.urgencies), [Urgency::Optional].into());
+    world.lay_out(LayoutChange::Drain(id(4), Some(Drain::Draining)));
+    world.until("the drain", |world| world.replicas()[4] == 0);
+    assert!(std::mem::take(&mut world.urgencies).contains(&Urgency::Needed));
+    world.come_to_rest();
+    world.urgencies.clear();
+    world.crash(3);
+    world.until("the repair", |world| world.listed().iter().all(|of| of.voters == [0, 1, 2].map(id)));
+    assert_eq!(world.urgencies, [Urgency::Needed].into());
+}
+
+#[test]
+fn a_copy_for_balance_becomes_needed_if_a_voter_fails_or_the_log_grows() {
+    for fails in [true, false] {
+        let mut world = cluster(4, |_| {});
+        world.lay_out(LayoutChange::Drain(id(3), Some(Drain::Draining)));
+        world.come_to_rest();
+        (world.no_chunks, world.urged) = (true, 0);
+        world.urgencies.clear();
+        world.lay_out(LayoutChange::Drain(id(3), None));
+        world.until("a move", |world| world.urgencies.contains(&Urgency::Optional));
+        assert_eq!(world.urged, 0);
+        if fails {
+            world.crash((world.leader().unwrap() + 1) % 3);
+        } else {
+            KEYS.iter().for_each(|key| drop(world.routed(put(key, &"v".repeat(1_500))).unwrap()));
+        }
+        world.until("the news", |world| world.urged > 0);
+    }
 }
 
 #[test]

@@ -7,6 +7,7 @@ use raft::{Body, ClusterId, LogIndex, Message, NodeId, Payload, RangeId, RoleKin
 use store::carrier::ChunkMessage;
 use store::effects::ClusterVersion;
 use store::engine::Engine;
+use store::pace::Urgency;
 use store::range::{flushed_applied, state_hash};
 use store::replica::{Now, ReplicaStatus, SnapshotEvent};
 use store::request::{self, Reply, Request, RequestError, Token};
@@ -52,6 +53,10 @@ pub struct World {
     network: BTreeMap<(Time, u64), (usize, Packet)>,
     sent: u64,
     pub installed: u64,
+    /// How urgent the snapshots of user ranges were.
+    pub urgencies: BTreeSet<Urgency>,
+    /// How many of them became needed while they were sent.
+    pub urged: usize,
     pub replies: Vec<(Token, request::Result<Reply>)>,
     pub admin: Vec<(Token, Result<AdminReply, AdminError>)>,
     tokens: u64,
@@ -80,6 +85,8 @@ impl World {
             network: BTreeMap::new(),
             sent: 0,
             installed: 0,
+            urged: 0,
+            urgencies: BTreeSet::new(),
             replies: Vec::new(),
             admin: Vec::new(),
             tokens: 0,
@@ -298,6 +305,10 @@ impl World {
         let node = &mut self.nodes[at];
         match &event {
             SnapshotEvent::Installed { .. } => self.installed += 1,
+            SnapshotEvent::Wanted { range, urgency, .. } if *range != FIRST_RANGE => {
+                self.urgencies.insert(*urgency);
+            }
+            SnapshotEvent::Needed { .. } => self.urged += 1,
             SnapshotEvent::LogCut { range, base, .. } => {
                 let flushed = flushed_applied(&node.engine, *range).unwrap();
                 assert!(*base <= flushed.position.index, "the log was compacted beyond the flushed index");

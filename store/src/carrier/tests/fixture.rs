@@ -6,6 +6,7 @@ use raft::{LogIndex, NodeId};
 
 use crate::carrier::{Carrier, ChunkMessage, Output, Settings};
 use crate::memory::MemoryEngine;
+use crate::pace::Urgency;
 use crate::replica::SnapshotEvent;
 use crate::snapshot::tests::fixture::{self, Log, Node, RANGE, SUPPORTED, fetch_of, meta};
 use crate::store::StoreCall;
@@ -73,7 +74,7 @@ impl Side {
 }
 
 pub(super) fn wanted(to: NodeId, base: LogIndex) -> SnapshotEvent {
-    SnapshotEvent::Wanted { range: RANGE, to, base, supported: SUPPORTED, is_late: false }
+    SnapshotEvent::Wanted { range: RANGE, to, base, supported: SUPPORTED, urgency: Urgency::Needed }
 }
 
 /// Delivers messages until the receiver calls its store. Returns that call, and the ticks that passed.

@@ -7,7 +7,7 @@ use raft::{LogIndex, NodeId, RangeId, SnapshotId};
 use super::fixture::{Side, TICK, carry, settings, wanted};
 use crate::carrier::{ChunkMessage, Settings};
 use crate::engine::Engine;
-use crate::pace::Load;
+use crate::pace::{Load, Urgency};
 use crate::replica::SnapshotEvent;
 use crate::snapshot::tests::fixture::{RANGE, meta};
 use crate::snapshot::{ChunkReply, ChunkRequest, Failure, Piece};
@@ -35,19 +35,36 @@ fn transfers_are_throttled_on_either_side() {
 
 #[test]
 fn a_follower_that_the_log_has_outgrown_is_served_faster_than_clients_like() {
-    for is_late in [false, true] {
+    for urgency in [Urgency::Optional, Urgency::Needed, Urgency::Overdue] {
         let mut side = Side::new(1, 150, Settings { bytes_per_second: None, ..settings() }, FREE);
         let SnapshotEvent::Wanted { to, base, supported, .. } = wanted(NodeId(3), LogIndex::ZERO) else {
             panic!()
         };
-        side.event(SnapshotEvent::Wanted { range: RANGE, to, base, supported, is_late });
+        side.event(SnapshotEvent::Wanted { range: RANGE, to, base, supported, urgency });
         side.carrier.adapt_pace(Load::Writes(Duration::from_millis(1)));
         side.carrier.tick(Duration::from_secs(1)).unwrap();
-        assert_eq!(side.carrier.allowance.left() > 100 << 20, is_late);
+        assert_eq!(side.carrier.allowance.left() > 100 << 20, urgency == Urgency::Overdue);
         side.event(SnapshotEvent::Unwanted { range: RANGE, to });
         side.carrier.adapt_pace(Load::Writes(Duration::from_millis(1)));
         assert!(side.carrier.allowance.left() < 100 << 20, "only as long as it needs the snapshot");
     }
+}
+
+#[test]
+fn the_most_urgent_copy_decides_how_far_the_rate_falls_even_while_it_waits() {
+    let mut side = Side::new(1, 150, Settings { bytes_per_second: None, exports: 1, ..settings() }, FREE);
+    let (to, other) = (NodeId(3), RangeId(8));
+    let SnapshotEvent::Wanted { base, supported, .. } = wanted(to, LogIndex::ZERO) else { panic!() };
+    let optional = |range| SnapshotEvent::Wanted { range, to, base, supported, urgency: Urgency::Optional };
+    side.carrier.adapt_pace(Load::Writes(Duration::from_millis(1)));
+    let bursts =
+        [optional(RANGE), optional(other), SnapshotEvent::Needed { range: other, to }].map(|event| {
+            side.event(event);
+            (0..20).for_each(|_| side.carrier.adapt_pace(Load::Writes(Duration::from_millis(50))));
+            side.carrier.tick(Duration::from_secs(1)).unwrap();
+            side.carrier.allowance.left()
+        });
+    assert_eq!(bursts, [512 << 10, 512 << 10, 2 << 20]);
 }
 
 #[test]
@@ -125,7 +142,7 @@ fn concurrent_exports_are_limited() {
     let (other, to, index) = (RangeId(8), NodeId(3), side.node.applied());
     side.event(wanted(to, LogIndex::ZERO));
     let SnapshotEvent::Wanted { base, supported, .. } = wanted(to, LogIndex::ZERO) else { panic!() };
-    side.event(SnapshotEvent::Wanted { range: other, to, base, supported, is_late: false });
+    side.event(SnapshotEvent::Wanted { range: other, to, base, supported, urgency: Urgency::Needed });
     assert_eq!(side.calls(), [StoreCall::Cover { range: RANGE, index }]);
     side.event(SnapshotEvent::Covers { range: RANGE, index, meta: None });
     side.carrier.tick(TICK).unwrap();
@@ -142,7 +159,7 @@ fn ranges_take_turns_at_exporting_even_if_nobody_fetches() {
             to: NodeId(3),
             base: LogIndex::ZERO,
             supported,
-            is_late: false,
+            urgency: Urgency::Needed,
         });
     }
     for range in [2, 3, 4, 2].map(RangeId) {

@@ -5,6 +5,7 @@ use raft::{LogIndex, NodeId};
 use super::fixture::{Side, carry, round, settings, wanted};
 use crate::effects::ClusterVersion;
 use crate::engine::Engine;
+use crate::pace::Urgency;
 use crate::replica::SnapshotEvent;
 use crate::snapshot::Arrived;
 use crate::snapshot::tests::fixture::{Log, RANGE, meta};
@@ -97,7 +98,13 @@ fn version_0_1_0_is_offered_a_complete_manifest() {
     let (mut sender, mut receiver) = two();
     let (to, index) = (receiver.node.id, sender.node.applied());
     let supported = ClusterVersion::FIRST;
-    sender.event(SnapshotEvent::Wanted { range: RANGE, to, base: LogIndex::ZERO, supported, is_late: false });
+    sender.event(SnapshotEvent::Wanted {
+        range: RANGE,
+        to,
+        base: LogIndex::ZERO,
+        supported,
+        urgency: Urgency::Needed,
+    });
     assert_eq!(sender.calls(), [StoreCall::Cover { range: RANGE, index }]);
     sender.event(SnapshotEvent::Covers { range: RANGE, index, meta: Some(meta(index)) });
     assert_eq!(sender.carrier.work(1), Ok(true));
@@ -173,7 +180,13 @@ fn an_export_for_version_0_1_0_starts_over_when_the_log_outgrows_it() {
     let (mut sender, _) = two();
     let (to, index) = (NodeId(3), sender.node.applied());
     let supported = ClusterVersion::FIRST;
-    sender.event(SnapshotEvent::Wanted { range: RANGE, to, base: LogIndex::ZERO, supported, is_late: false });
+    sender.event(SnapshotEvent::Wanted {
+        range: RANGE,
+        to,
+        base: LogIndex::ZERO,
+        supported,
+        urgency: Urgency::Needed,
+    });
     sender.calls();
     sender.event(SnapshotEvent::Covers { range: RANGE, index, meta: Some(meta(index)) });
     assert_eq!(sender.carrier.work(1), Ok(true));
