@@ -71,6 +71,7 @@ impl World {
                     return Err(Violation::new("only what is flushed is cut from the log", detail));
                 }
             }
+            SnapshotEvent::Wanted { range, to, .. } => self.wants_snapshot(host, *range, *to),
             SnapshotEvent::Unwanted { range, to } => self.follows_by_log(host, *range, *to),
             SnapshotEvent::IntentDurable { range } => self.check_children_kept(host, *range)?,
             SnapshotEvent::Install { range, meta } => self.check_named(host, *range, meta)?,

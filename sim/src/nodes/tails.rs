@@ -18,6 +18,8 @@ type Matched = Vec<(NodeId, LogIndex)>;
 /// Everything observed of these followers.
 #[derive(Debug, Default)]
 pub struct Tails {
+    /// Followers for which a leader has wanted a snapshot. A carrier also remembers those of earlier terms.
+    wanted: BTreeSet<(Leader, NodeId)>,
     /// Followers that still lack entries after their snapshots, by leader.
     behind: BTreeSet<(Leader, NodeId)>,
     /// The applied index of each leader at its last tick, and the matching indexes of its followers.
@@ -37,6 +39,7 @@ impl Tails {
     /// A leader no longer sends snapshots to a follower.
     fn unwanted(&mut self, leader: Leader, node: NodeId, tail: u64) {
         if let Some((applied, has)) = self.seen.get(&leader.0)
+            && self.wanted.contains(&(leader, node))
             && is_behind(has, node, *applied, tail)
         {
             self.behind.insert((leader, node));
@@ -73,6 +76,11 @@ impl World {
                 self.tails.look(leader, &status, self.plan.settings.compaction.tail_entries);
             }
         }
+    }
+
+    pub(super) fn wants_snapshot(&mut self, host: usize, range: RangeId, node: NodeId) {
+        let leader = self.leader_with_tails(host, range);
+        self.tails.wanted.extend(leader.map(|(leader, _)| (leader, node)));
     }
 
     /// A host no longer sends snapshots to a follower.
