@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::io::ErrorKind;
 use std::ops::Range;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
@@ -59,7 +60,11 @@ fn space(folder: &Path) -> u64 {
     fn add(folder: &Path, files: &mut BTreeMap<u64, u64>) {
         for file in fs::read_dir(folder).expect("the folder should exist") {
             let file = file.expect("the folder should be readable");
-            let about = file.metadata().expect("the file should exist");
+            let about = match file.metadata() {
+                // RocksDB deletes obsolete files in the background.
+                Err(error) if error.kind() == ErrorKind::NotFound => continue,
+                about => about.expect("the file should be readable"),
+            };
             files.insert(about.ino(), about.blocks() * 512);
             if about.is_dir() {
                 add(&file.path(), files);
