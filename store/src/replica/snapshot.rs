@@ -100,17 +100,17 @@ impl Replica {
             return Urgency::Overdue;
         }
         // If the log outgrew a slow copy, the next one would have no limit at all.
-        let kept = self.log_size.bytes_after(self.log_size.begins_after());
+        let (_, kept) = self.log_size.size();
         let has_time = kept <= host.settings.raft.transfer_log_bytes as u64 / 4;
         let Some(system) = host.system.filter(|_| has_time && !self.configuration.is_voter(to)) else {
             return Urgency::Needed;
         };
         let (layout, nodes) = (system.state().layout(), system.configuration());
-        let others = self.raft.status(host.now.time).followers;
-        let voters = others.iter().filter(|of| of.answers).map(|of| of.node).chain([host.peers.me().node]);
-        let sound =
-            voters.filter(|node| self.configuration.is_voter(*node) && !layout.drains.contains_key(node));
-        if sound.count() >= layout.replication_with(nodes) { Urgency::Optional } else { Urgency::Needed }
+        let staying: Vec<_> =
+            self.configuration.voters().filter(|node| !layout.drains.contains_key(node)).collect();
+        let sound = usize::from(staying.contains(&host.peers.me().node))
+            + self.answering(host.now.time, staying).len();
+        if sound >= layout.replication_with(nodes) { Urgency::Optional } else { Urgency::Needed }
     }
 
     /// Reports which followers no longer need a snapshot, and which need it sooner.

@@ -40,15 +40,20 @@ impl World {
             change(&mut world.nodes[at].settings);
             world.start(at);
         }
-        let version = world.nodes[0].settings.supported;
-        world.bootstrap(3);
-        world.until("the upgrade", |world| {
-            (0..3).all(|at| world.status(at).is_some_and(|of| of.cluster_version == version))
-        });
+        world.bootstrap_and_upgrade();
         for key in keys {
             assert_eq!(world.routed(split(key.as_ref())), Ok(Reply::Done));
         }
         world
+    }
+
+    /// Makes all nodes voters, and waits until they have the newest cluster version that they support.
+    fn bootstrap_and_upgrade(&mut self) {
+        let (nodes, version) = (self.nodes.len(), self.nodes[0].settings.supported);
+        self.bootstrap(nodes);
+        self.until("the upgrade", |world| {
+            (0..nodes).all(|at| world.status(at).is_some_and(|of| of.cluster_version == version))
+        });
     }
 
     pub fn until(&mut self, what: &str, holds: impl Fn(&World) -> bool) {
@@ -432,10 +437,7 @@ fn a_child_that_is_born_on_a_lost_disk_takes_no_part() {
 #[test]
 fn a_leader_that_is_stuck_before_a_split_makes_way() {
     let mut world = World::of(7, 5, ClusterVersion::NEWEST);
-    world.bootstrap(5);
-    world.until("the upgrade", |world| {
-        (0..5).all(|at| world.status(at).is_some_and(|of| of.cluster_version == ClusterVersion::NEWEST))
-    });
+    world.bootstrap_and_upgrade();
     world.routed(split("f")).unwrap();
     world.until("rest", World::rests);
     let [ahead, stuck, lost, late @ ..] = [0, 1, 2, 3, 4].map(|next| (world.leader().unwrap() + next) % 5);

@@ -93,18 +93,16 @@ fn snapshots_are_reused_while_the_log_follows_them() {
     assert!(matches!(sender.calls()[..], [StoreCall::Offer { .. }]));
 }
 
+fn wanted_by_version_0_1_0(to: NodeId) -> SnapshotEvent {
+    let (base, supported) = (LogIndex::ZERO, ClusterVersion::FIRST);
+    SnapshotEvent::Wanted { range: RANGE, to, base, supported, urgency: Urgency::Needed }
+}
+
 #[test]
 fn version_0_1_0_is_offered_a_complete_manifest() {
     let (mut sender, mut receiver) = two();
     let (to, index) = (receiver.node.id, sender.node.applied());
-    let supported = ClusterVersion::FIRST;
-    sender.event(SnapshotEvent::Wanted {
-        range: RANGE,
-        to,
-        base: LogIndex::ZERO,
-        supported,
-        urgency: Urgency::Needed,
-    });
+    sender.event(wanted_by_version_0_1_0(to));
     assert_eq!(sender.calls(), [StoreCall::Cover { range: RANGE, index }]);
     sender.event(SnapshotEvent::Covers { range: RANGE, index, meta: Some(meta(index)) });
     assert_eq!(sender.carrier.work(1), Ok(true));
@@ -179,14 +177,7 @@ fn received_data_stay_until_newer_entries_are_compacted() {
 fn an_export_for_version_0_1_0_starts_over_when_the_log_outgrows_it() {
     let (mut sender, _) = two();
     let (to, index) = (NodeId(3), sender.node.applied());
-    let supported = ClusterVersion::FIRST;
-    sender.event(SnapshotEvent::Wanted {
-        range: RANGE,
-        to,
-        base: LogIndex::ZERO,
-        supported,
-        urgency: Urgency::Needed,
-    });
+    sender.event(wanted_by_version_0_1_0(to));
     sender.calls();
     sender.event(SnapshotEvent::Covers { range: RANGE, index, meta: Some(meta(index)) });
     assert_eq!(sender.carrier.work(1), Ok(true));
