@@ -71,3 +71,15 @@ fn a_snapshot_between_other_ranges_does_not_stop_their_writes() {
     assert!(levels.youngest_files < 24 && !levels.stopped, "{levels:?}");
     assert!((1..=FILES).all(|key| engine.view().get(&[key, 1]) == Ok(Some(Bytes::from_static(b"7")))));
 }
+
+#[test]
+fn making_room_for_a_new_range_rewrites_nothing() {
+    let folder = TempDir::new().expect("a temporary folder");
+    let engine = RocksEngine::open(folder.path(), &EngineSettings::default()).expect("it should open");
+    let mut around = Batch::default();
+    around.put(vec![0], vec![1]);
+    around.put(vec![0xff], vec![1]);
+    engine.write(around).expect("the write should succeed");
+    engine.remove(&[Span { start: vec![1], end: vec![2] }]).expect("the removal should succeed");
+    assert_eq!(engine.gauge().levels().youngest_files, 1, "what was written is flushed, but not compacted");
+}

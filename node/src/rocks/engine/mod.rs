@@ -177,17 +177,19 @@ impl Engine for RocksEngine {
 
     fn remove(&self, spans: &[Span]) -> Result<(), EngineError> {
         let view = self.view();
-        let mut changes = WriteBatch::default();
+        // Compacting even an empty span rewrites the youngest level, and all that it overlaps in the next one.
+        let (mut changes, mut used) = (WriteBatch::default(), Vec::new());
         for span in spans.iter().filter(|span| !span.is_empty()) {
             if !is_empty(&view, span)? {
                 changes.delete_range(&span.start, &span.end);
+                used.push(span.clone());
             }
         }
         drop(view);
         self.change("remove a span", |shared| {
             shared.database.write(changes, &shared.unlogged)?;
             shared.flush()?;
-            shared.compact(spans)
+            shared.compact(&used)
         })
     }
 

@@ -109,6 +109,7 @@ pub(super) fn adopt(engine: &RocksEngine, spans: &[Span], staging: &RocksEngine)
     if !is_covered(&staging.view(), spans, [last, &[0]].concat())? {
         return Err(refused("a staged entry is outside of the spans"));
     }
+    make_room(engine, spans)?;
     for (at, table) in tables.iter().enumerate() {
         if at > 0 && at % AT_ONCE == 0 {
             files.ingest()?;
