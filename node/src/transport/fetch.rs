@@ -22,10 +22,12 @@ use crate::config::PEER_MESSAGE_BYTES;
 use crate::hex;
 use crate::store_loop::Handle;
 
-/// The maximum number of requests in progress.
-const UNDER_WAY: usize = 32;
-/// Those that one peer can have, so that a stalled one does not hold up the copies from the others.
-const UNDER_WAY_TO_ONE: usize = UNDER_WAY / 2;
+/// The maximum number of requests in progress. A slow copy for balancing keeps its whole window waiting at the sender, so
+/// there must be room for others beside several of them.
+const UNDER_WAY: usize = 128;
+/// Those that one peer can have, so that a stalled one does not hold up the copies from the others: the windows of the two
+/// snapshots that it sends at a time.
+const UNDER_WAY_TO_ONE: usize = 32;
 /// The maximum number of requests, including those that wait for their turn.
 const TAKEN: usize = 512;
 /// The timeout of a request, after which the piece can be requested again. The disk of the peer or the network may be

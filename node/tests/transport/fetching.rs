@@ -83,9 +83,29 @@ fn a_stalled_peer_does_not_hold_up_the_pieces_of_another() {
         let member = Member::start(data.path());
         let (stalled, mut other) = (Peer::start(), Peer::start());
         let mut fetch = fetcher(&member, &[&stalled, &other]);
-        (0..40).for_each(|block| fetch(2, block));
+        for block in 0..200 {
+            fetch(2, block);
+            // Lets the request leave the queue, which drops what does not fit.
+            tokio::task::yield_now().await;
+        }
         fetch(3, 7);
         assert_eq!(timeout(Duration::from_secs(20), asked(&mut other.requests)).await, Ok(7));
+        member.stop();
+    });
+}
+
+#[test]
+fn slow_copies_do_not_hold_up_another_one_from_the_same_peer() {
+    block_on(async {
+        let data = TempDir::new().unwrap();
+        let member = Member::start(data.path());
+        let mut peers = [(); 3].map(|()| Peer::start());
+        let mut fetch = fetcher(&member, &peers.each_ref());
+        let window = store::snapshot::Settings::default().window as u32;
+        (2..5).for_each(|node| (0..window).for_each(|block| fetch(node, block)));
+        fetch(4, window);
+        let last = async { while asked(&mut peers[2].requests).await != window {} };
+        assert_eq!(timeout(Duration::from_secs(20), last).await, Ok(()));
         member.stop();
     });
 }
