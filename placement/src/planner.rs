@@ -56,7 +56,7 @@ impl<'a> Planner<'a> {
     /// still counts: sending it to a worse node that happens to be free would mean moving it twice.
     pub fn copy(&mut self, at: usize, source: Option<usize>, target: usize, reason: Reason) {
         let group = &self.groups[at];
-        let has_slots = self.sites[target].receive_slots >= group.slots && self.sites.can_send(group, reason);
+        let has_slots = self.sites.can_receive(target, group, reason) && self.sites.can_send(group, reason);
         let has_turn = reason.is_urgent() || self.waiting.is_none_or(|waiting| waiting >= reason);
         if has_slots && has_turn && !group.is_moving {
             self.sites.book_transfer(group, target);

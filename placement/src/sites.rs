@@ -170,6 +170,12 @@ impl Sites {
         self.sender(group).is_none_or(|sender| self[sender].sending + group.slots <= slots)
     }
 
+    /// Returns whether a node can receive another copy. Those that can wait are slow, so they leave room for one that cannot.
+    pub fn can_receive(&self, target: usize, group: &Group, reason: Reason) -> bool {
+        let is_spared = !reason.is_urgent() && self.slots > SLOTS_PER_TRANSFER;
+        self[target].receive_slots >= group.slots + if is_spared { SLOTS_PER_TRANSFER } else { 0 }
+    }
+
     pub fn book_transfer(&mut self, group: &Group, target: usize) {
         self[target].receive_slots = self[target].receive_slots.saturating_sub(group.slots);
         if let Some(sender) = self.sender(group) {

@@ -124,3 +124,15 @@ fn a_node_sends_one_range_at_a_time_unless_it_is_urgent() {
     model.node(3).duty = Duty::Drains;
     assert_eq!(model.plan().moves.len(), 4);
 }
+
+#[test]
+fn balancing_leaves_a_receiver_room_for_an_urgent_copy() {
+    let mut model = Model::new(7).with(30, &[1, 2, 3]).with(30, &[4, 5, 6]);
+    model.cluster.transfers = 4;
+    for (at, range) in (0..).zip(&mut model.cluster.ranges) {
+        range.leader = NodeId(1 + at / 10);
+    }
+    assert_eq!(model.plan().moves.len(), 3);
+    model.node(3).duty = Duty::Drains;
+    assert!(model.plan().moves.len() >= 4);
+}
