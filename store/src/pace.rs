@@ -8,8 +8,10 @@ use std::time::Duration;
 const FIRST: u64 = 32 << 20;
 /// The lowest rate, so that every transfer makes progress.
 const LOWEST: u64 = 8 << 20;
-/// The same for copies that nobody waits for.
-const LOWEST_IF_OPTIONAL: u64 = 2 << 20;
+/// While there are clients, copies that nobody waits for get at most `1 / OPTIONAL_PART` of the rate.
+const OPTIONAL_PART: u64 = 4;
+/// But they may be this many times as fast as clients write. Otherwise a node could fill up faster than its ranges leave.
+const PER_WRITTEN_BYTE: u64 = 2;
 /// The highest rate, which is no limit in practice.
 const HIGHEST: u64 = 4 << 30;
 /// The log is slow if its writes take this many times as long as usual.
@@ -29,8 +31,13 @@ pub enum Load {
     Idle,
     /// They sent requests, but the log was not written.
     Reads,
-    /// The log was written, which took this long on average.
-    Writes(Duration),
+    /// The log was written.
+    Writes {
+        /// The average duration of a write.
+        took: Duration,
+        /// How fast the log grew.
+        bytes_per_second: u64,
+    },
 }
 
 /// How much a copy may cost the clients.
@@ -52,6 +59,8 @@ pub(crate) struct Pace {
     usual: Option<Duration>,
     /// The number of periods since clients did something.
     quiet: u32,
+    /// How fast clients wrote in the last period, in bytes per second.
+    written: u64,
     /// The highest rate that is allowed, whatever clients do.
     limit: u64,
 }
@@ -59,22 +68,33 @@ pub(crate) struct Pace {
 impl Pace {
     /// Begins with the default rate, or with `limit` if that is lower.
     pub(crate) fn new(limit: Option<u64>) -> Self {
-        Self { rate: FIRST, usual: None, quiet: 0, limit: limit.unwrap_or(u64::MAX) }
+        Self { rate: FIRST, usual: None, quiet: 0, written: 0, limit: limit.unwrap_or(u64::MAX) }
     }
 
     /// Returns the rate in bytes per second.
-    pub(crate) fn rate(&self, urgency: Urgency) -> u64 {
-        let rate = match urgency {
-            Urgency::Optional => self.rate,
-            Urgency::Needed => self.rate.max(LOWEST),
-            Urgency::Overdue => HIGHEST,
-        };
-        rate.min(self.limit)
+    pub(crate) fn rate(&self) -> u64 {
+        self.rate.min(self.limit)
+    }
+
+    /// Returns the rate for copies that clients must not slow down.
+    pub(crate) fn overdue_rate(&self) -> u64 {
+        HIGHEST.min(self.limit)
+    }
+
+    /// Returns the rate for copies that nobody waits for. While there are clients, it stays below `gentle` unless they write
+    /// more than that. The log alone is no guide here: clients notice bursts that hardly change its average.
+    pub(crate) fn optional_rate(&self, gentle: u64) -> u64 {
+        if self.quiet >= QUIET {
+            return self.rate();
+        }
+        let keeping_up = self.written.saturating_mul(PER_WRITTEN_BYTE);
+        (self.rate / OPTIONAL_PART).min(gentle).max(keeping_up).min(self.rate())
     }
 
     /// Adapts the rate to what clients did in the last period. `is_used` says whether there were transfers.
     pub(crate) fn adapt(&mut self, load: Load, is_used: bool) {
         self.quiet = if load == Load::Idle { self.quiet.saturating_add(1) } else { 0 };
+        self.written = 0;
         let is_slow = match load {
             Load::Idle if self.quiet < QUIET => return,
             Load::Idle => {
@@ -82,7 +102,8 @@ impl Pace {
                 return;
             }
             Load::Reads => false,
-            Load::Writes(took) => {
+            Load::Writes { took, bytes_per_second } => {
+                self.written = bytes_per_second;
                 let usual = self.usual.map_or(took, |usual| (usual + usual / DRIFT).min(took));
                 self.usual = Some(usual);
                 took > usual * SLOW + NOISE
@@ -90,26 +111,48 @@ impl Pace {
         };
         let rate = if is_slow { self.rate / 4 * 3 } else { self.rate + self.rate / 10 };
         // A low rate outlasts a pause, or each of many small ranges would be copied at the first rate.
-        self.rate = rate.clamp(LOWEST_IF_OPTIONAL, if is_used { HIGHEST } else { FIRST });
+        self.rate = rate.clamp(LOWEST, if is_used { HIGHEST } else { FIRST });
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::Urgency::{Needed, Optional};
     use super::*;
 
+    const GENTLE: u64 = 4 << 20;
+
     fn millis(millis: u64) -> Load {
-        Load::Writes(Duration::from_millis(millis))
+        Load::Writes { took: Duration::from_millis(millis), bytes_per_second: 1_000 }
+    }
+
+    #[test]
+    fn optional_copies_are_gentle_only_while_there_are_clients() {
+        let mut pace = Pace::new(None);
+        for load in [millis(2), Load::Reads] {
+            (0..100).for_each(|_| pace.adapt(load, true));
+            assert_eq!((pace.rate(), pace.optional_rate(GENTLE)), (HIGHEST, GENTLE));
+        }
+        (0..QUIET).for_each(|_| pace.adapt(Load::Idle, true));
+        assert_eq!(pace.optional_rate(GENTLE), HIGHEST);
+    }
+
+    #[test]
+    fn optional_copies_outrun_the_writes_of_clients_within_the_limit() {
+        let writes = Load::Writes { took: Duration::from_millis(2), bytes_per_second: 10 << 20 };
+        for (limit, expected) in [(None, 20 << 20), (Some(7), 7)] {
+            let mut pace = Pace::new(limit);
+            pace.adapt(writes, true);
+            assert_eq!(pace.optional_rate(GENTLE), expected);
+        }
     }
 
     #[test]
     fn without_clients_there_is_soon_no_limit() {
         let mut pace = Pace::new(None);
         (0..10).for_each(|_| pace.adapt(Load::Idle, false));
-        assert_eq!(pace.rate(Needed), HIGHEST);
+        assert_eq!(pace.rate(), HIGHEST);
         let limited = Pace { limit: 7, ..pace };
-        assert_eq!(limited.rate(Needed), 7);
+        assert_eq!(limited.rate(), 7);
     }
 
     #[test]
@@ -121,7 +164,7 @@ mod tests {
             pace.adapt(Load::Idle, true);
             pace.adapt(millis(300), true);
         }
-        assert_eq!(pace.rate(Needed), LOWEST);
+        assert_eq!(pace.rate(), LOWEST);
     }
 
     #[test]
@@ -130,21 +173,21 @@ mod tests {
         for _ in 0..10 {
             pace.adapt(millis(2), true);
         }
-        assert!(pace.rate(Needed) > 2 * FIRST);
+        assert!(pace.rate() > 2 * FIRST);
         pace.adapt(millis(4), true);
-        let fast = pace.rate(Needed);
+        let fast = pace.rate();
         for _ in 0..4 {
             pace.adapt(millis(5), true);
         }
-        assert!(pace.rate(Needed) < fast / 2, "{} after {fast}", pace.rate(Needed));
+        assert!(pace.rate() < fast / 2, "{} after {fast}", pace.rate());
         for _ in 0..100 {
             pace.adapt(millis(50), true);
         }
-        assert_eq!((pace.rate(Needed), pace.rate(Optional)), (LOWEST, LOWEST_IF_OPTIONAL));
-        for _ in 0..25 {
+        assert_eq!((pace.rate(), pace.optional_rate(GENTLE)), (LOWEST, 2 << 20));
+        for _ in 0..10 {
             pace.adapt(millis(2), true);
         }
-        assert!(pace.rate(Needed) > 2 * LOWEST);
+        assert!(pace.rate() > 2 * LOWEST);
     }
 
     #[test]
@@ -153,9 +196,9 @@ mod tests {
         pace.adapt(millis(2), false);
         (0..20).for_each(|_| pace.adapt(millis(50), true));
         pace.adapt(millis(2), false);
-        assert_eq!(pace.rate(Needed), LOWEST);
+        assert_eq!(pace.rate(), LOWEST + LOWEST / 10);
         (0..40).for_each(|_| pace.adapt(millis(2), false));
-        assert_eq!(pace.rate(Optional), FIRST);
+        assert_eq!(pace.rate(), FIRST);
     }
 
     #[test]
@@ -165,7 +208,7 @@ mod tests {
         for _ in 0..2_000 {
             pace.adapt(millis(8), true);
         }
-        assert!(pace.rate(Needed) > FIRST, "{}", pace.rate(Needed));
+        assert!(pace.rate() > FIRST, "{}", pace.rate());
     }
 
     #[test]
@@ -173,6 +216,6 @@ mod tests {
         let mut pace = Pace::new(None);
         (0..10).for_each(|_| pace.adapt(Load::Idle, false));
         pace.adapt(millis(2), false);
-        assert_eq!(pace.rate(Needed), FIRST);
+        assert_eq!(pace.rate(), FIRST);
     }
 }

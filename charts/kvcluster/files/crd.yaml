@@ -931,7 +931,7 @@ spec:
               snapshotBytesPerSecond:
                 description: |-
                   Maximum rate at which a member sends and receives snapshots, in bytes per second. Default: as fast as possible
-                  without delaying writes.
+                  without delaying writes, but for balancing under load only about 1 MiB/s per core.
                 format: int64
                 minimum: 0.0
                 type: integer

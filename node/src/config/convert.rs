@@ -8,11 +8,16 @@ use store::replica::{Compaction, Settings};
 use store::request::Limits;
 use store::snapshot;
 
-use super::Budget;
 use super::settings::Config;
+use super::{Budget, cpu_limit};
 
 /// More than the tags, lengths and version of a row take in an answer.
 const AROUND_A_ROW: usize = 32;
+/// The bytes per second and core that a node sends for balancing while there are clients. With the compactions that follow
+/// on both nodes, this takes about 3 % of a core.
+const GENTLE_BYTES_PER_CORE: f64 = (1 << 20) as f64;
+/// Smaller nodes count as having this many cores, so that their ranges still move within minutes.
+const LEAST_CORES: f64 = 2.0;
 
 impl Config {
     /// Returns the settings of the consensus core.
@@ -107,7 +112,10 @@ impl Config {
         // The tables of a snapshot are collected in memory like those that clients write.
         let snapshots =
             snapshot::Settings { staged_bytes: budget.data_memtable as u64, ..defaults.snapshots };
-        carrier::Settings { snapshots, bytes_per_second: self.copy_rate(), reserve_bytes, ..defaults }
+        let bytes_per_second = self.copy_rate();
+        let gentle_bytes_per_second =
+            bytes_per_second.unwrap_or_else(|| (cpu_limit().max(LEAST_CORES) * GENTLE_BYTES_PER_CORE) as u64);
+        carrier::Settings { snapshots, bytes_per_second, gentle_bytes_per_second, reserve_bytes, ..defaults }
     }
 }
 

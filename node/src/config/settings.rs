@@ -148,7 +148,8 @@ settings! {
     /// Maximum size of the log that is kept while a follower copies a snapshot.
     transfer_log_bytes: Size = Size(1 << 30);
     /// Maximum rate at which this node sends and receives snapshots, and sends old log entries to members that are
-    /// behind, in bytes per second. Default: as fast as possible without delaying writes.
+    /// behind, in bytes per second. Default: as fast as possible without delaying writes, but for balancing under load
+    /// only about 1 MiB/s per core.
     snapshot_bytes_per_second: Option<Size> = None;
 
     /// A range is split when its keys and values exceed this, including old versions. At least 1MiB, or 0 for never.

@@ -85,6 +85,8 @@ pub struct Counters {
     pub log_batches: Counter,
     /// Synced writes to the log.
     pub log_syncs: Counter,
+    /// The size of the entries in these writes.
+    pub log_bytes: Counter,
     /// The durations of these writes.
     pub log_sync_times: Times,
     /// Flushes of the data engine.

@@ -15,6 +15,7 @@ pub(super) struct LoadMeter {
     requests: u64,
     log_writes: u64,
     log_nanos: u64,
+    log_bytes: u64,
 }
 
 impl LoadMeter {
@@ -24,7 +25,8 @@ impl LoadMeter {
 
     fn at(now: u64, counters: &Counters) -> Self {
         let (requests, log_writes) = (counters.requests.get(), counters.log_syncs.get());
-        Self { read_at: now, requests, log_writes, log_nanos: counters.log_sync_times.nanos() }
+        let (log_nanos, log_bytes) = (counters.log_sync_times.nanos(), counters.log_bytes.get());
+        Self { read_at: now, requests, log_writes, log_nanos, log_bytes }
     }
 
     /// Returns what clients have done since the last reading, if it is time for another. `now` is in nanoseconds.
@@ -39,6 +41,8 @@ impl LoadMeter {
         }
         let (writes, nanos) = (self.log_writes - before.log_writes, self.log_nanos - before.log_nanos);
         let average = nanos.checked_div(writes).map(Duration::from_nanos);
-        Some(average.map_or(Load::Reads, Load::Writes))
+        let period = Duration::from_nanos(now - before.read_at);
+        let bytes_per_second = ((self.log_bytes - before.log_bytes) as f64 / period.as_secs_f64()) as u64;
+        Some(average.map_or(Load::Reads, |took| Load::Writes { took, bytes_per_second }))
     }
 }

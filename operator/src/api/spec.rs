@@ -250,7 +250,7 @@ pub struct KvClusterSpec {
     pub read_mode: Option<ReadMode>,
 
     /// Maximum rate at which a member sends and receives snapshots, in bytes per second. Default: as fast as possible
-    /// without delaying writes.
+    /// without delaying writes, but for balancing under load only about 1 MiB/s per core.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(
         validation = Rule::new("self >= 1048576")

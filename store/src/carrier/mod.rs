@@ -53,6 +53,8 @@ pub struct Settings {
     /// The number of bytes that the snapshots of all ranges may send and receive per second. If `None`, the rate adapts
     /// to the writes of the log.
     pub bytes_per_second: Option<u64>,
+    /// The number of bytes per second that copies for balancing may send while there are clients, unless these write more.
+    pub gentle_bytes_per_second: u64,
     /// Free space that snapshots must leave alone.
     pub reserve_bytes: u64,
     /// How often timeouts are checked.
@@ -73,6 +75,7 @@ impl Default for Settings {
             snapshots: snapshot::Settings::default(),
             supported: ClusterVersion::NEWEST,
             bytes_per_second: None,
+            gentle_bytes_per_second: 8 << 20,
             reserve_bytes: 64 << 20,
             tick: Duration::from_millis(100),
             retry_ticks: 50,
@@ -124,6 +127,8 @@ pub struct Carrier<E: Engine> {
     /// The number of ranges that have snapshots for other nodes.
     exporting: usize,
     allowance: Allowance,
+    /// How much of `allowance` may go to copies that nobody waits for.
+    optional: Allowance,
     /// Whether there were transfers since the last call of [`Carrier::adapt_pace`].
     has_moved: bool,
     pace: Pace,
@@ -152,7 +157,8 @@ impl<E: Engine> Carrier<E> {
             queued: BTreeSet::new(),
             next_export: RangeId(0),
             exporting: 0,
-            allowance: Allowance::new(pace.rate(Urgency::Needed)),
+            allowance: Allowance::new(pace.rate()),
+            optional: Allowance::new(pace.optional_rate(settings.gentle_bytes_per_second)),
             has_moved: false,
             pace,
             since_tick: Duration::ZERO,
@@ -200,6 +206,9 @@ impl<E: Engine> Carrier<E> {
         *exporting = *exporting - before + usize::from(carried.is_exporting());
         let (moved, written) = carried.take_used();
         allowance.spend(moved);
+        if carried.urgency() == Urgency::Optional {
+            self.optional.spend(moved);
+        }
         self.has_moved |= moved > 0;
         *free_bytes = free_bytes.saturating_sub(written);
         carried.take_requests(&mut output.messages);
@@ -252,6 +261,7 @@ impl<E: Engine> Carrier<E> {
     /// Any error is fatal: the process must stop.
     pub fn tick(&mut self, elapsed: Duration) -> Result<(), StoreFault> {
         self.allowance.refill(elapsed);
+        self.optional.refill(elapsed);
         self.since_tick += elapsed;
         if self.since_tick < self.settings.tick {
             return Ok(());
@@ -292,16 +302,33 @@ impl<E: Engine> Carrier<E> {
         Ok(())
     }
 
-    /// Adapts the rate of transfers to what clients did since the last call, as far as the most urgent one allows. Call
-    /// this about ten times a second.
+    /// Adapts the rate of transfers to what clients did since the last call. Call this about ten times a second.
     pub fn adapt_pace(&mut self, load: Load) {
         // In some periods, a transfer only waits for its allowance.
-        let is_used = std::mem::take(&mut self.has_moved) || self.allowance.left() == 0;
+        let is_used =
+            std::mem::take(&mut self.has_moved) || self.allowance.left() == 0 || self.optional.left() == 0;
         self.pace.adapt(load, is_used);
+        let is_overdue = self.most_urgent(&self.busy) == Urgency::Overdue;
+        let rate = if is_overdue { self.pace.overdue_rate() } else { self.pace.rate() };
+        self.allowance.set_rate(rate);
         // A range that waits for its turn gets it sooner if the others are faster.
-        let ranges = self.busy.iter().chain(&self.queued).filter_map(|range| self.ranges.get(range));
-        let urgency = ranges.map(Carried::urgency).max();
-        self.allowance.set_rate(self.pace.rate(urgency.unwrap_or(Urgency::Optional)));
+        self.optional.set_rate(match self.most_urgent(&self.queued) {
+            Urgency::Optional => self.pace.optional_rate(self.settings.gentle_bytes_per_second),
+            Urgency::Needed | Urgency::Overdue => rate,
+        });
+    }
+
+    fn most_urgent(&self, ranges: &BTreeSet<RangeId>) -> Urgency {
+        let ranges = ranges.iter().filter_map(|range| self.ranges.get(range));
+        ranges.map(Carried::urgency).max().unwrap_or(Urgency::Optional)
+    }
+
+    /// Returns how many bytes a range may move now.
+    fn allowed(&self, range: RangeId) -> u64 {
+        match self.ranges.get(&range).map(Carried::urgency) {
+            Some(Urgency::Optional) => self.allowance.left().min(self.optional.left()),
+            _ => self.allowance.left(),
+        }
     }
 
     /// Updates the free space on the disk.
@@ -317,19 +344,24 @@ impl<E: Engine> Carrier<E> {
     pub fn work(&mut self, budget: u64) -> Result<bool, StoreFault> {
         let ranges: Vec<RangeId> = self.busy.iter().copied().collect();
         let next = ranges.partition_point(|range| *range < self.turn);
-        let mut more = false;
+        let mut unfinished = Vec::new();
         for range in ranges[next..].iter().chain(&ranges[..next]) {
-            self.turn = RangeId(range.0.saturating_add(1));
+            let following = RangeId(range.0.saturating_add(1));
             // The range serves nothing until the install is done, so it is not throttled.
             if self.with(*range, |carried, around| carried.step_install(around))? {
+                self.turn = following;
                 return Ok(true);
             }
-            let budget = self.allowance.left().min(budget);
-            if budget > 0 {
-                more |= self.with(*range, |carried, around| carried.work(budget, around))?;
+            let budget = self.allowed(*range).min(budget);
+            if budget > 0 && self.with(*range, |carried, around| carried.work(budget, around))? {
+                unfinished.push(*range);
+            }
+            // Otherwise the same range would use up every refill.
+            if budget > 0 && self.allowed(*range) == 0 {
+                self.turn = following;
             }
         }
-        Ok(more && self.allowance.left() > 0)
+        Ok(unfinished.into_iter().any(|range| self.allowed(range) > 0))
     }
 
     /// Returns the work for the caller that has come up since the last call.

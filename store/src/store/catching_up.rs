@@ -11,7 +11,7 @@ use super::deadlines::SLOT;
 use crate::allowance::Allowance;
 use crate::engine::Engine;
 use crate::log_store::LogReader;
-use crate::pace::{Load, Pace, Urgency};
+use crate::pace::{Load, Pace};
 use crate::replica::Now;
 
 /// For each byte that is applied, this many may be read for each follower that is behind, whatever the pace. Otherwise, it
@@ -52,7 +52,7 @@ impl CatchingUp {
             waiting: VecDeque::new(),
             behind: BTreeMap::new(),
             pace,
-            allowance: Allowance::new(pace.rate(Urgency::Needed)),
+            allowance: Allowance::new(pace.rate()),
             owed: 0,
             refilled: now,
             checked: now,
@@ -108,7 +108,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     pub fn adapt_pace(&mut self, load: Load) {
         let catching_up = &mut self.catching_up;
         catching_up.pace.adapt(load, std::mem::take(&mut catching_up.is_used));
-        catching_up.allowance.set_rate(catching_up.pace.rate(Urgency::Needed));
+        catching_up.allowance.set_rate(catching_up.pace.rate());
     }
 
     /// Reads as much of the log for followers that are behind as the pace allows, and everything that has become urgent.

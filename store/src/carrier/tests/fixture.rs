@@ -58,8 +58,12 @@ impl Side {
 
     /// Makes a snapshot and offers it to `to`.
     pub(super) fn offer(&mut self, to: NodeId) -> StoreCall {
-        let index = self.node.applied();
-        self.event(wanted(to, LogIndex::ZERO));
+        self.offer_with(to, Urgency::Needed)
+    }
+
+    pub(super) fn offer_with(&mut self, to: NodeId, urgency: Urgency) -> StoreCall {
+        let (index, base) = (self.node.applied(), LogIndex::ZERO);
+        self.event(SnapshotEvent::Wanted { range: RANGE, to, base, supported: SUPPORTED, urgency });
         assert_eq!(self.calls(), [StoreCall::Cover { range: RANGE, index }]);
         self.event(SnapshotEvent::Covers { range: RANGE, index, meta: Some(meta(index)) });
         let [offer] = <[_; 1]>::try_from(self.calls()).unwrap();

@@ -4,16 +4,20 @@ use std::time::Duration;
 
 use raft::{LogIndex, NodeId, RangeId, SnapshotId};
 
-use super::fixture::{Side, TICK, carry, settings, wanted};
+use super::fixture::{Side, TICK, carry, round, settings, wanted};
 use crate::carrier::{ChunkMessage, Settings};
 use crate::engine::Engine;
 use crate::pace::{Load, Urgency};
 use crate::replica::SnapshotEvent;
-use crate::snapshot::tests::fixture::{RANGE, meta};
+use crate::snapshot::tests::fixture::{RANGE, fetch_of, meta};
 use crate::snapshot::{ChunkReply, ChunkRequest, Failure, Piece};
 use crate::store::StoreCall;
 
 const FREE: u64 = 1 << 40;
+
+fn writes(millis: u64) -> Load {
+    Load::Writes { took: Duration::from_millis(millis), bytes_per_second: 0 }
+}
 
 #[test]
 fn transfers_are_throttled_on_either_side() {
@@ -41,12 +45,64 @@ fn a_follower_that_the_log_has_outgrown_is_served_faster_than_clients_like() {
             panic!()
         };
         side.event(SnapshotEvent::Wanted { range: RANGE, to, base, supported, urgency });
-        side.carrier.adapt_pace(Load::Writes(Duration::from_millis(1)));
+        side.carrier.adapt_pace(writes(1));
         side.carrier.tick(Duration::from_secs(1)).unwrap();
         assert_eq!(side.carrier.allowance.left() > 100 << 20, urgency == Urgency::Overdue);
         side.event(SnapshotEvent::Unwanted { range: RANGE, to });
-        side.carrier.adapt_pace(Load::Writes(Duration::from_millis(1)));
+        side.carrier.adapt_pace(writes(1));
         assert!(side.carrier.allowance.left() < 100 << 20, "only as long as it needs the snapshot");
+    }
+}
+
+#[test]
+fn only_copies_for_balancing_are_held_to_the_gentle_rate() {
+    for urgency in [Urgency::Optional, Urgency::Needed] {
+        let mut sender = Side::new(1, 150, Settings { gentle_bytes_per_second: 10_000, ..settings() }, FREE);
+        let mut receiver = Side::new(3, 0, settings(), FREE);
+        let offer = sender.offer_with(receiver.node.id, urgency);
+        receiver.fetch(sender.node.id, &offer);
+        let (call, ticks) = carry(&mut sender, &mut receiver);
+        assert!(matches!(call, StoreCall::Received { .. }), "{call:?}");
+        assert_eq!(ticks > 20, urgency == Urgency::Optional, "{urgency:?} took {ticks} ticks");
+    }
+}
+
+#[test]
+fn a_copy_for_balancing_is_no_faster_beside_a_needed_one() {
+    let mut side = Side::new(1, 150, Settings { gentle_bytes_per_second: 400, ..settings() }, FREE);
+    let (to, other) = (NodeId(3), RangeId(8));
+    side.offer_with(to, Urgency::Optional);
+    side.event(SnapshotEvent::Fetch { range: other, fetch: fetch_of(to, SnapshotId(1), meta(LogIndex(1))) });
+    side.carrier.adapt_pace(writes(1));
+    side.carrier.tick(Duration::from_secs(1)).unwrap();
+    assert_eq!([RANGE, other].map(|range| side.carrier.allowed(range)), [100, 8 << 20]);
+}
+
+#[test]
+fn throttled_copies_take_turns() {
+    let mut sender = Side::new(1, 150, Settings { gentle_bytes_per_second: 10_000, ..settings() }, FREE);
+    let mut receiver = Side::new(3, 0, settings(), FREE);
+    let (to, range) = (receiver.node.id, RangeId(8));
+    let (base, supported) = (LogIndex::ZERO, settings().supported);
+    sender.event(SnapshotEvent::Wanted { range, to, base, supported, urgency: Urgency::Optional });
+    assert_eq!(sender.calls(), [StoreCall::Cover { range, index: LogIndex::ZERO }]);
+    let offer = sender.offer_with(to, Urgency::Optional);
+    receiver.fetch(sender.node.id, &offer);
+    // One copy gets going, and then always has requests waiting.
+    while receiver.carrier.counters().received_bytes < 3_500 {
+        sender.carrier.tick(TICK / 10).unwrap();
+        round(&mut sender, &mut receiver);
+    }
+    round(&mut sender, &mut receiver);
+    assert_eq!(sender.carrier.allowed(range), 0);
+    let request = ChunkRequest { range, id: SnapshotId(1), piece: Piece::List { offset: 0 } };
+    sender.carrier.receive(to, ChunkMessage::Request(request.clone())).unwrap();
+    let answer = (to, ChunkMessage::Reply(ChunkReply::gone(request)));
+    let mut sent = Vec::new();
+    while !sent.contains(&answer) {
+        assert!(sent.len() <= 1, "one copy had {} turns in a row", sent.len());
+        sender.carrier.tick(TICK / 10).unwrap();
+        sent.extend(sender.run().messages);
     }
 }
 
@@ -56,13 +112,13 @@ fn the_most_urgent_copy_decides_how_far_the_rate_falls_even_while_it_waits() {
     let (to, other) = (NodeId(3), RangeId(8));
     let SnapshotEvent::Wanted { base, supported, .. } = wanted(to, LogIndex::ZERO) else { panic!() };
     let optional = |range| SnapshotEvent::Wanted { range, to, base, supported, urgency: Urgency::Optional };
-    side.carrier.adapt_pace(Load::Writes(Duration::from_millis(1)));
+    side.carrier.adapt_pace(writes(1));
     let bursts =
         [optional(RANGE), optional(other), SnapshotEvent::Needed { range: other, to }].map(|event| {
             side.event(event);
-            (0..20).for_each(|_| side.carrier.adapt_pace(Load::Writes(Duration::from_millis(50))));
+            (0..20).for_each(|_| side.carrier.adapt_pace(writes(50)));
             side.carrier.tick(Duration::from_secs(1)).unwrap();
-            side.carrier.allowance.left()
+            side.carrier.allowed(RANGE)
         });
     assert_eq!(bursts, [512 << 10, 512 << 10, 2 << 20]);
 }
