@@ -82,20 +82,20 @@ async fn join(cluster: &mut Cluster, added: &[Server]) -> Result<(), BenchError>
 
 fn print(rows: &[Figures]) {
     println!(
-        "\n| moves | s | MiB received | op/s | p50 ms | p99 ms | p99.9 ms | p99 / before | errors |\n|---|{}",
-        "--:|".repeat(8)
+        "\n| moves | s | MiB received | op/s | p50 ms | p99 ms | p99.9 ms | p99 / before | p99 / after | errors |\n|---|{}",
+        "--:|".repeat(9)
     );
-    let at_rest = rows.first().map_or(0, |row| row.measured.p99_micros);
+    let at_rest = [rows.first(), rows.last()].map(|row| row.map_or(0, |row| row.measured.p99_micros));
     for Figures { phase, seconds, received_bytes, measured } in rows {
+        let [to_before, to_after] = at_rest.map(|micros| measured.p99_micros as f64 / micros as f64);
         println!(
-            "| {} | {seconds:.1} | {:.0} | {:.0} | {} | {} | {} | {:.2} | {} |",
+            "| {} | {seconds:.1} | {:.0} | {:.0} | {} | {} | {} | {to_before:.2} | {to_after:.2} | {} |",
             format!("{phase:?}").to_lowercase(),
             *received_bytes as f64 / MIB,
             measured.operations_per_second,
             as_millis(measured.p50_micros),
             as_millis(measured.p99_micros),
             as_millis(measured.p999_micros),
-            measured.p99_micros as f64 / at_rest as f64,
             measured.errors(),
         );
     }
