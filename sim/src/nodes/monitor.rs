@@ -34,6 +34,8 @@ pub struct Monitor {
     pub fresh_locks: Vec<Arc<Lock>>,
     /// The moves and merges since faults were last aimed at them.
     pub turns: Vec<(RangeId, Turn)>,
+    /// The epochs and positions of the members that the directory showed for a range before later reports.
+    pub(super) shown: BTreeSet<(RangeId, u64, LogIndex)>,
     /// The nodes that were removed as gone for certain.
     pub gone: BTreeSet<NodeId>,
     pub(super) promises: Promises,
@@ -149,6 +151,7 @@ impl Monitor {
             model: Model::default(),
             fresh_locks: Vec::new(),
             turns: Vec::new(),
+            shown: BTreeSet::new(),
             gone: BTreeSet::new(),
             promises: Promises::default(),
             ranges: BTreeMap::from([(FIRST_RANGE, Reference::new(state, Arc::default(), engine.view()))]),
@@ -227,6 +230,7 @@ impl Monitor {
                 }
                 self.check_atomic(range, &effects)?;
                 self.check_reshaping(range, &effects)?;
+                self.note_shown(&effects);
                 match &effects.body {
                     Body::Lock(lock) => self.fresh_locks.push(Arc::clone(lock)),
                     Body::Commit(_, commit) => self.fresh_locks.extend(self.model.locks_of(commit).cloned()),

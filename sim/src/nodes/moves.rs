@@ -14,13 +14,23 @@ impl Monitor {
     pub(super) fn check_move(&mut self, range: RangeId) -> Result<(), Violation> {
         let reference = &self.ranges[&range];
         let detail = || format!("range {range} changes {:?}", reference.members);
-        // The removal of a node relies on this.
-        let described = self.first().state.directory().get(range).map(|of| (of.epoch, of.members_at));
-        let is_known = described == Some((reference.descriptor().epoch, reference.members_at));
+        // The removal of a node relies on this. By now, the directory may show this very change: a leader reports it once
+        // it is committed, and may apply it much later.
+        let last = (range, reference.descriptor().epoch, reference.members_at);
+        let described = self.first().state.directory().get(range).map(|of| (range, of.epoch, of.members_at));
+        let is_known = described == Some(last) || self.shown.contains(&last);
         ensure(is_known, "a range moves only after the directory shows its last change", detail)?;
         self.check_free(range)?;
         self.turns.push((range, Turn::Moved));
         Ok(())
+    }
+
+    /// Remembers what the directory shows, before these effects replace it.
+    pub(super) fn note_shown(&mut self, effects: &Effects) {
+        let Body::Described(reports) = &effects.body else { return };
+        let directory = self.ranges[&FIRST_RANGE].state.directory();
+        let shown = reports.iter().filter_map(|report| directory.get(report.range));
+        self.shown.extend(shown.map(|of| (of.range, of.epoch, of.members_at)));
     }
 
     /// Checks that no other range depends on the bounds and the members of this one.
