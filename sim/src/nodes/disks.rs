@@ -302,6 +302,11 @@ impl World {
         })
     }
 
+    /// Stops waiting for the old copy of a host's disk to be recognised.
+    pub(super) fn end_watch(&mut self, host: usize) {
+        self.watch = self.watch.filter(|watch| watch.host != host);
+    }
+
     /// Checks whether a store reports that its disk lost data, which may only happen if the disk really did.
     pub(crate) fn note_lost(&mut self, host: usize, replicas: &[ReplicaStatus]) -> Result<(), Violation> {
         let is_lost = |status: &ReplicaStatus| status.raft.role == RoleKind::LostDisk;
@@ -320,7 +325,7 @@ impl World {
             self.coverage.hit(Mark::LostDisk);
             self.hosts[host].condition = Condition::Lost;
         }
-        self.watch = self.watch.filter(|watch| watch.host != host);
+        self.end_watch(host);
         Ok(())
     }
 

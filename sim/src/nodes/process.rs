@@ -64,12 +64,22 @@ impl World {
             }
             (ExitCode::Corruption, _) if state.damaged.is_some() => {
                 self.coverage.hit(Mark::DamageFound);
-                self.stop(host)?;
-                self.hosts[host].condition = Condition::Corrupt;
-                self.boot(host)
+                self.stop_as_corrupt(host)
+            }
+            // An old copy of a disk can lack a freeze that its node has reported. If the merge arrives before any leader
+            // has recognised the copy, the node must stop instead of taking over an outdated right half.
+            (ExitCode::Corruption, _) if state.rolled_back && fault.to_string().contains("is not frozen") => {
+                self.end_watch(host);
+                self.stop_as_corrupt(host)
             }
             _ => Err(Violation::new("a process stops for a reason", format!("h{host}: {fault}"))),
         }
+    }
+
+    fn stop_as_corrupt(&mut self, host: usize) -> Result<(), Violation> {
+        self.stop(host)?;
+        self.hosts[host].condition = Condition::Corrupt;
+        self.boot(host)
     }
 
     /// A disk operation of the shell itself failed.
