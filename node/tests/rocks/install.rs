@@ -10,6 +10,16 @@ use tempfile::TempDir;
 /// More than the 36 files in the youngest level at which RocksDB stops all writes.
 const FILES: u8 = 40;
 
+/// Opens an engine in which other ranges have written before and after all keys of a test.
+fn with_keys_at_both_ends(folder: &TempDir) -> RocksEngine {
+    let engine = RocksEngine::open(folder.path(), &EngineSettings::default()).expect("it should open");
+    let mut around = Batch::default();
+    around.put(vec![0], vec![1]);
+    around.put(vec![0xff], vec![1]);
+    engine.write(around).expect("the write should succeed");
+    engine
+}
+
 #[test]
 fn a_snapshot_of_many_files_does_not_fill_the_youngest_level() {
     for had_data in [false, true] {
@@ -55,11 +65,7 @@ fn losing_what_other_ranges_wrote_during_an_install_is_no_damage() {
 #[test]
 fn a_snapshot_between_other_ranges_does_not_stop_their_writes() {
     let folder = TempDir::new().expect("a temporary folder");
-    let engine = RocksEngine::open(folder.path(), &EngineSettings::default()).expect("it should open");
-    let mut around = Batch::default();
-    around.put(vec![0], vec![1]);
-    around.put(vec![0xff], vec![1]);
-    engine.write(around).expect("the write should succeed");
+    let engine = with_keys_at_both_ends(&folder);
     let staging = engine.staging("a").expect("it should open");
     let files: Vec<_> = (1..=FILES).map(|key| Span { start: vec![key], end: vec![key, 0xff] }).collect();
     let mut entries = (1..=FILES).map(|key| Ok((Bytes::from(vec![key, 1]), Bytes::from_static(b"7"))));
@@ -75,11 +81,7 @@ fn a_snapshot_between_other_ranges_does_not_stop_their_writes() {
 #[test]
 fn making_room_for_a_new_range_rewrites_nothing() {
     let folder = TempDir::new().expect("a temporary folder");
-    let engine = RocksEngine::open(folder.path(), &EngineSettings::default()).expect("it should open");
-    let mut around = Batch::default();
-    around.put(vec![0], vec![1]);
-    around.put(vec![0xff], vec![1]);
-    engine.write(around).expect("the write should succeed");
+    let engine = with_keys_at_both_ends(&folder);
     engine.remove(&[Span { start: vec![1], end: vec![2] }]).expect("the removal should succeed");
     assert_eq!(engine.gauge().levels().youngest_files, 1, "what was written is flushed, but not compacted");
 }
