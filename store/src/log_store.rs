@@ -40,6 +40,17 @@ pub enum LogItem {
     Remove(RangeId, ReplicaId),
 }
 
+impl LogItem {
+    /// Returns the size of the entries that this item appends.
+    #[must_use]
+    pub fn entry_bytes(&self) -> usize {
+        match self {
+            LogItem::Write(_, write) => write.entries.iter().map(Entry::size).sum(),
+            _ => 0,
+        }
+    }
+}
+
 /// The voters that a cluster was bootstrapped with, and the disk of each.
 pub type FirstVoters = BTreeMap<NodeId, DiskId>;
 

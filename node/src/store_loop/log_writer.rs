@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use raft::Entry;
 use store::log_store::{LogBatch, LogItem, LogStore, LogStoreError};
 use store::store::BatchSeq;
 
@@ -43,17 +42,9 @@ impl<S: LogStore> LogWriter<S> {
         self.pulse.end();
         self.shared.counters.log_sync_times.add(clock::monotonic().saturating_sub(begun));
         self.shared.counters.log_syncs.add(1);
-        self.shared.counters.log_bytes.add(entry_bytes(batch));
+        self.shared.counters.log_bytes.add(batch.items.iter().map(LogItem::entry_bytes).sum());
         written
     }
-}
-
-fn entry_bytes(batch: &LogBatch) -> usize {
-    let of_item = |item: &LogItem| match item {
-        LogItem::Write(_, write) => write.entries.iter().map(Entry::size).sum(),
-        _ => 0,
-    };
-    batch.items.iter().map(of_item).sum()
 }
 
 /// Merges all batches into one, with the number of the last.

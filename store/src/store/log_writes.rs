@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use raft::{Entry, RangeId, WriteSeq};
+use raft::{RangeId, WriteSeq};
 
 use crate::log_store::LogItem;
 
@@ -44,11 +44,7 @@ impl LogWrites {
     pub(super) fn submit(&mut self, writes: Vec<(RangeId, WriteSeq)>, items: &[LogItem]) -> BatchSeq {
         let seq = self.next;
         self.next = BatchSeq(seq.0 + 1);
-        let size = |item: &LogItem| match item {
-            LogItem::Write(_, write) => write.entries.iter().map(Entry::size).sum(),
-            _ => 0,
-        };
-        let bytes = items.iter().map(size).sum();
+        let bytes = items.iter().map(LogItem::entry_bytes).sum();
         self.bytes += bytes;
         self.under_way.push_back(UnderWay { seq, writes, bytes });
         seq
