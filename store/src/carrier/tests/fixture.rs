@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use raft::{LogIndex, NodeId};
+use raft::{LogIndex, NodeId, RangeId};
 
 use crate::carrier::{Carrier, ChunkMessage, Output, Settings};
 use crate::memory::MemoryEngine;
@@ -62,8 +62,8 @@ impl Side {
     }
 
     pub(super) fn offer_with(&mut self, to: NodeId, urgency: Urgency) -> StoreCall {
-        let (index, base) = (self.node.applied(), LogIndex::ZERO);
-        self.event(SnapshotEvent::Wanted { range: RANGE, to, base, supported: SUPPORTED, urgency });
+        let index = self.node.applied();
+        self.event(wanted_of(RANGE, to, urgency));
         assert_eq!(self.calls(), [StoreCall::Cover { range: RANGE, index }]);
         self.event(SnapshotEvent::Covers { range: RANGE, index, meta: Some(meta(index)) });
         let [offer] = <[_; 1]>::try_from(self.calls()).unwrap();
@@ -79,6 +79,10 @@ impl Side {
 
 pub(super) fn wanted(to: NodeId, base: LogIndex) -> SnapshotEvent {
     SnapshotEvent::Wanted { range: RANGE, to, base, supported: SUPPORTED, urgency: Urgency::Needed }
+}
+
+pub(super) fn wanted_of(range: RangeId, to: NodeId, urgency: Urgency) -> SnapshotEvent {
+    SnapshotEvent::Wanted { range, to, base: LogIndex::ZERO, supported: SUPPORTED, urgency }
 }
 
 /// Delivers messages until the receiver calls its store. Returns that call, and the ticks that passed.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use raft::{LogIndex, NodeId, RangeId, SnapshotId};
 
-use super::fixture::{Side, TICK, carry, round, settings, wanted};
+use super::fixture::{Side, TICK, carry, round, settings, wanted, wanted_of};
 use crate::carrier::{ChunkMessage, Settings};
 use crate::engine::Engine;
 use crate::pace::{Load, Urgency};
@@ -41,10 +41,8 @@ fn transfers_are_throttled_on_either_side() {
 fn a_follower_that_the_log_has_outgrown_is_served_faster_than_clients_like() {
     for urgency in [Urgency::Optional, Urgency::Needed, Urgency::Overdue] {
         let mut side = Side::new(1, 150, Settings { bytes_per_second: None, ..settings() }, FREE);
-        let SnapshotEvent::Wanted { to, base, supported, .. } = wanted(NodeId(3), LogIndex::ZERO) else {
-            panic!()
-        };
-        side.event(SnapshotEvent::Wanted { range: RANGE, to, base, supported, urgency });
+        let to = NodeId(3);
+        side.event(wanted_of(RANGE, to, urgency));
         side.carrier.adapt_pace(writes(1));
         side.carrier.tick(Duration::from_secs(1)).unwrap();
         assert_eq!(side.carrier.allowance.left() > 100 << 20, urgency == Urgency::Overdue);
@@ -83,8 +81,7 @@ fn throttled_copies_take_turns() {
     let mut sender = Side::new(1, 150, Settings { gentle_bytes_per_second: 10_000, ..settings() }, FREE);
     let mut receiver = Side::new(3, 0, settings(), FREE);
     let (to, range) = (receiver.node.id, RangeId(8));
-    let (base, supported) = (LogIndex::ZERO, settings().supported);
-    sender.event(SnapshotEvent::Wanted { range, to, base, supported, urgency: Urgency::Optional });
+    sender.event(wanted_of(range, to, Urgency::Optional));
     assert_eq!(sender.calls(), [StoreCall::Cover { range, index: LogIndex::ZERO }]);
     let offer = sender.offer_with(to, Urgency::Optional);
     receiver.fetch(sender.node.id, &offer);
@@ -110,8 +107,7 @@ fn throttled_copies_take_turns() {
 fn the_most_urgent_copy_decides_how_far_the_rate_falls_even_while_it_waits() {
     let mut side = Side::new(1, 150, Settings { bytes_per_second: None, exports: 1, ..settings() }, FREE);
     let (to, other) = (NodeId(3), RangeId(8));
-    let SnapshotEvent::Wanted { base, supported, .. } = wanted(to, LogIndex::ZERO) else { panic!() };
-    let optional = |range| SnapshotEvent::Wanted { range, to, base, supported, urgency: Urgency::Optional };
+    let optional = |range| wanted_of(range, to, Urgency::Optional);
     side.carrier.adapt_pace(writes(1));
     let bursts =
         [optional(RANGE), optional(other), SnapshotEvent::Needed { range: other, to }].map(|event| {
@@ -197,8 +193,7 @@ fn concurrent_exports_are_limited() {
     let mut side = Side::new(1, 150, Settings { exports: 1, ..settings() }, FREE);
     let (other, to, index) = (RangeId(8), NodeId(3), side.node.applied());
     side.event(wanted(to, LogIndex::ZERO));
-    let SnapshotEvent::Wanted { base, supported, .. } = wanted(to, LogIndex::ZERO) else { panic!() };
-    side.event(SnapshotEvent::Wanted { range: other, to, base, supported, urgency: Urgency::Needed });
+    side.event(wanted_of(other, to, Urgency::Needed));
     assert_eq!(side.calls(), [StoreCall::Cover { range: RANGE, index }]);
     side.event(SnapshotEvent::Covers { range: RANGE, index, meta: None });
     side.carrier.tick(TICK).unwrap();
@@ -209,14 +204,7 @@ fn concurrent_exports_are_limited() {
 fn ranges_take_turns_at_exporting_even_if_nobody_fetches() {
     let mut side = Side::new(1, 0, Settings { exports: 1, ..settings() }, FREE);
     for range in [2, 3, 4].map(RangeId) {
-        let supported = settings().supported;
-        side.event(SnapshotEvent::Wanted {
-            range,
-            to: NodeId(3),
-            base: LogIndex::ZERO,
-            supported,
-            urgency: Urgency::Needed,
-        });
+        side.event(wanted_of(range, NodeId(3), Urgency::Needed));
     }
     for range in [2, 3, 4, 2].map(RangeId) {
         assert_eq!(side.calls(), [StoreCall::Cover { range, index: LogIndex::ZERO }]);
