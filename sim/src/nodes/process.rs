@@ -1,6 +1,7 @@
 //! Starting and stopping processes.
 
 use raft::LogIndex;
+use store::range::StateError;
 use store::replica::{ExitCode, StoreFault};
 use store::store::{Start, Store};
 
@@ -68,7 +69,7 @@ impl World {
             }
             // An old copy of a disk can lack a freeze that its node has reported. If the merge arrives before any leader
             // has recognised the copy, the node must stop instead of taking over an outdated right half.
-            (ExitCode::Corruption, _) if state.rolled_back && fault.to_string().contains("is not frozen") => {
+            _ if state.rolled_back && matches!(fault, StoreFault::State(StateError::NotFrozen { .. })) => {
                 self.end_watch(host);
                 self.stop_as_corrupt(host)
             }

@@ -1,5 +1,6 @@
 //! Errors of a range: a request is refused, or the replica must stop.
 
+use raft::RangeId;
 use thiserror::Error;
 
 use crate::effects::{ClusterVersion, Malformed};
@@ -34,6 +35,16 @@ pub enum StateError {
         what: Local,
         /// What is wrong with it.
         cause: Malformed,
+    },
+    /// A merge finds that the right half lacks the freeze that this node has reported.
+    #[error(
+        "range {right} is merged into range {left}, but is not frozen: the disk has lost data; replace this node"
+    )]
+    NotFrozen {
+        /// The range that takes over.
+        left: RangeId,
+        /// The range that should be frozen.
+        right: RangeId,
     },
     /// Range-local state has a newer format.
     #[error("{what} has format {found}: start the newer version again")]

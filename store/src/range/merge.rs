@@ -6,7 +6,7 @@ use super::state::codec;
 use super::{Merging, RangeState, Session, StateError};
 use crate::canary::{Canary, planted};
 use crate::effects::MergeStep;
-use crate::engine::{Batch, EngineError, View};
+use crate::engine::{Batch, View};
 use crate::key::{Local, local};
 
 impl RangeState {
@@ -43,9 +43,7 @@ impl RangeState {
     pub fn absorb<V: View>(&mut self, right: RangeId, view: &V, batch: &mut Batch) -> Result<(), StateError> {
         let right = Self::load(view, right, self.supported)?;
         if !right.is_frozen_for(self) {
-            let detail =
-                format!("range {} is merged into range {}, but is not frozen", right.range, self.range);
-            return Err(EngineError::Corruption { detail }.into());
+            return Err(StateError::NotFrozen { left: self.range, right: right.range });
         }
         self.descriptor.epoch = self.descriptor.epoch.max(right.descriptor.epoch) + 1;
         self.descriptor.end = right.descriptor.end.clone();
