@@ -77,7 +77,8 @@ impl Replica {
         // A full voter is held back as long as a majority has room, which a new leader may not have done yet.
         let stands_in = host.peers.presence.is_alive(node) && has_room(node);
         let is_ready = |&voter: &NodeId| {
-            voter == status.node || is_near(&status, voter, host.settings) && (has_room(voter) || !stands_in)
+            (voter == status.node || is_near(&status, voter, host.settings))
+                && (has_room(voter) || !stands_in)
         };
         !self.configuration.is_voter(node) || 2 * others().filter(is_ready).count() > others().count()
     }

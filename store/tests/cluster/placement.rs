@@ -21,7 +21,11 @@ const KEYS: [&str; 12] = ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j", "k",
 
 /// Returns three voters and some learners, with one of the keys in each range.
 fn cluster(nodes: usize, change: impl Fn(&mut Settings)) -> World {
-    let mut world = World::of(7, nodes, ClusterVersion::NEWEST);
+    cluster_of(7, nodes, change)
+}
+
+fn cluster_of(seed: u64, nodes: usize, change: impl Fn(&mut Settings)) -> World {
+    let mut world = World::of(seed, nodes, ClusterVersion::NEWEST);
     for at in 0..nodes {
         world.crash(at);
         change(&mut world.nodes[at].settings);
@@ -256,7 +260,11 @@ fn only_ranges_that_nobody_has_pinned_are_merged() {
 
 #[test]
 fn a_voter_stays_while_the_others_could_not_commit_without_it() {
-    let mut world = cluster(3, |_| {});
+    // With about half of the seeds, the full node leads in between.
+    (1..=8).for_each(|seed| drain_beside_a_full_node(cluster_of(seed, 3, |_| {})));
+}
+
+fn drain_beside_a_full_node(mut world: World) {
     let leader = world.leader().unwrap();
     let (leaving, full) = ((leader + 1) % 3, (leader + 2) % 3);
     world.nodes[full].store.as_mut().unwrap().set_free_bytes(0);
