@@ -18,7 +18,7 @@ impl Monitor {
         // it is committed, and may apply it much later.
         let last = (range, reference.descriptor().epoch, reference.members_at);
         let described = self.first().state.directory().get(range).map(|of| (range, of.epoch, of.members_at));
-        let is_known = described == Some(last) || self.shown.contains(&last);
+        let is_known = described == Some(last) || described > Some(last) && self.shown.contains(&last);
         ensure(is_known, "a range moves only after the directory shows its last change", detail)?;
         self.check_free(range)?;
         self.turns.push((range, Turn::Moved));
