@@ -10,7 +10,7 @@ use std::time::Duration;
 use clap::{Args, ValueEnum};
 use serde::Serialize;
 
-use crate::arguments::{Servers, Times, positive};
+use crate::arguments::{Servers, Times, above_zero, positive};
 use crate::cluster::Setup;
 use crate::compare::DEADLINE;
 use crate::error::BenchError;
@@ -44,6 +44,9 @@ pub struct RangesOptions {
     /// Numbers of clients with which the peaks are measured.
     #[arg(long, value_delimiter = ',', default_value = "64,1000", value_parser = positive)]
     clients: Vec<usize>,
+    /// Limit each server to this share of one core during a peak, as if it had a small machine of its own.
+    #[arg(long, value_parser = above_zero)]
+    share: Option<f64>,
     /// Use the batch stream instead of unary calls.
     #[arg(long)]
     batch: bool,
@@ -96,7 +99,9 @@ impl RangesOptions {
                     for &workload in &self.workloads {
                         for &clients in &self.clients {
                             let load = Load { workload, clients, ..load };
-                            results.peak.extend(peak::measure(&sides, protocol, &load, self.runs).await?);
+                            results
+                                .peak
+                                .extend(peak::measure(&sides, protocol, &load, self.runs, self.share).await?);
                         }
                     }
                 }

@@ -6,6 +6,7 @@ use serde::Serialize;
 
 use super::KEYS;
 use crate::bed::{Bed, Placement, SETTLE};
+use crate::cluster::cgroup::Quota;
 use crate::cluster::{Setup, System};
 use crate::compare::Row;
 use crate::error::BenchError;
@@ -34,20 +35,26 @@ pub fn sides(setup: &Setup, other: Option<PathBuf>) -> Vec<(String, Setup)> {
     sides
 }
 
-/// Starts a cluster for each side, and runs the load on them in turn.
+/// Starts a cluster for each side, and runs the load on them in turn. Each server may use `share` of a core.
 pub async fn measure(
     sides: &[(String, Setup)],
     protocol: Protocol,
     load: &Load,
     rounds: usize,
+    share: Option<f64>,
 ) -> Result<Vec<Figures>, BenchError> {
     let row = Row::of_curve(load.workload, load.clients);
     println!("\n{}", row.name());
+    // Dropped after the servers, because only an empty cgroup can be removed.
+    let mut quotas = Vec::new();
     let (mut beds, mut figures) = (Vec::new(), Vec::new());
     for (side, setup) in sides {
         let mut bed = Bed::start(System::Ours, setup, KEYS).await?;
         if row.filled() {
             bed.fill(load.value_bytes, load.seed).await?;
+        }
+        for pid in bed.cluster.pids() {
+            quotas.extend(share.map(|share| Quota::hold(pid, share)).transpose()?);
         }
         beds.push(bed);
         figures.push(Figures {
