@@ -43,6 +43,7 @@ async fn measure(clients: u64, time: Duration, value: Bytes) -> Result<(), Box<d
         settings: Settings::default(),
         carrier: carrier::Settings::default(),
         inbox: InboxLimits::default(),
+        threads: None,
         outbound: Box::new(Nowhere),
     })?;
     let (requests, replies) = handle.requests();

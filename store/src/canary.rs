@@ -96,6 +96,8 @@ canaries::canaries! {
     AskedBeforeArrival,
     /// The grant for an earlier question is taken for the current one.
     LateGrantCounts,
+    /// All ranges of a node take their timestamps from the beginning of a grant.
+    GrantNotDivided,
     /// The leader of a user range reads without confirming its leadership.
     ReadWithoutOffice,
     /// A read does not wait for effects in flight on its keys.

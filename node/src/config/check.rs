@@ -10,6 +10,7 @@ use super::layers::Effective;
 use super::settings::Config;
 use super::value::{Size, TlsMode, is_address};
 use super::{Budget, MIN_MEMORY, PEER_MESSAGE_BYTES};
+use crate::store_loop::MAX_THREADS;
 
 /// More than enough for the envelope around one entry.
 const AROUND_AN_ENTRY: usize = 1 << 20;
@@ -29,9 +30,12 @@ impl Effective {
         self.check_tls()?;
         self.check_limits()?;
         self.check_times()?;
-        let Config { memory_bytes, log_level, .. } = &self.config;
+        let Config { memory_bytes, store_threads, log_level, .. } = &self.config;
         if memory_bytes.is_some_and(|memory| memory < MIN_MEMORY) {
             return self.wrong("memory_bytes", format!("it must be at least {}MiB", MIN_MEMORY.0 >> 20));
+        }
+        if store_threads.is_some_and(|threads| !(1..=MAX_THREADS).contains(&threads)) {
+            return self.wrong("store_threads", format!("it must be from 1 to {MAX_THREADS}"));
         }
         if let Err(error) = EnvFilter::try_new(log_level) {
             return self.wrong("log_level", format!("{error}; use a level, as in info"));

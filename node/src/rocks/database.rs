@@ -4,6 +4,7 @@ use std::fs::{self, File};
 use std::io;
 use std::path::Path;
 use std::sync::atomic::{AtomicI32, AtomicU64, Ordering};
+use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
@@ -25,6 +26,8 @@ const LOOK_AGAIN: Duration = Duration::from_millis(1);
 pub(super) struct Database {
     pub(super) db: DB,
     mark: Mark,
+    /// Writers take turns. Otherwise several could find room for one batch.
+    writing: Mutex<()>,
     /// `None` if the database never flushes or compacts.
     background: Option<Background>,
 }
@@ -73,7 +76,7 @@ impl Database {
         }
         mark.set(found)?;
         mark.sync()?;
-        Ok(Self { db, mark, background: None })
+        Ok(Self { db, mark, writing: Mutex::new(()), background: None })
     }
 
     /// Returns whether the database ever flushes or compacts.
@@ -95,6 +98,7 @@ impl Database {
 
     /// Writes a batch once there is room for it in memory.
     pub(super) fn write(&self, changes: WriteBatch, options: &WriteOptions) -> Result<(), Cause> {
+        let _turn = self.writing.lock().unwrap_or_else(PoisonError::into_inner);
         self.wait_for_room()?;
         Ok(self.db.write_opt(changes, options)?)
     }
@@ -182,7 +186,7 @@ pub(super) fn options(pieces: Pieces) -> Result<Options, Cause> {
     options.set_disable_auto_compactions(true);
     // Verifies data on reads and writes, and stops accepting writes after a failure.
     options.set_paranoid_checks(true);
-    // There is only one writer, so nothing has to be coordinated.
+    // There is only one writer at a time, so nothing has to be coordinated.
     options.set_allow_concurrent_memtable_write(false);
     options.set_enable_write_thread_adaptive_yield(false);
     // One flush and one compaction at a time, because there are few cores and the store needs them.

@@ -167,6 +167,7 @@ impl Node {
             log: LogSettings { memtable_bytes: budget.log_memtable, cache_bytes: budget.log_blocks },
             settings: config.store(budget, reserve),
             carrier: config.carrier(budget, reserve),
+            threads: config.store_threads,
             // A quarter each for requests, for envelopes, for unread answers, and for partially received requests.
             inbox: InboxLimits {
                 foreground_bytes: budget.inboxes / 4,

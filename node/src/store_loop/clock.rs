@@ -44,9 +44,14 @@ pub(super) fn monotonic() -> Duration {
     duration(clock_gettime(ClockId::Monotonic))
 }
 
-/// Returns the processor time that the calling thread has used, and that of the whole process.
-pub(super) fn cpu_times() -> (Duration, Duration) {
-    (duration(clock_gettime(ClockId::ThreadCPUTime)), duration(clock_gettime(ClockId::ProcessCPUTime)))
+/// Returns the processor time that the calling thread has used.
+pub(super) fn thread_cpu_time() -> Duration {
+    duration(clock_gettime(ClockId::ThreadCPUTime))
+}
+
+/// Returns the processor time that the whole process has used.
+pub(super) fn process_cpu_time() -> Duration {
+    duration(clock_gettime(ClockId::ProcessCPUTime))
 }
 
 fn nanos(reading: Timespec) -> u64 {

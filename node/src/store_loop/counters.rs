@@ -73,6 +73,8 @@ impl Times {
 pub struct Counters {
     /// Iterations of the store loop.
     pub turns: Counter,
+    /// Steps that several threads shared.
+    pub shared_steps: Counter,
     /// Client requests that the store received.
     pub requests: Counter,
     /// Client requests that were refused because too many were waiting.

@@ -16,27 +16,44 @@ pub(super) struct CpuMeter {
     thread: Duration,
     process: Duration,
     average: f64,
+    cores_used: f64,
 }
 
 impl CpuMeter {
     /// `cores` is how many the process may use, which may be a fraction.
     pub(super) fn new(cores: f64) -> Self {
-        Self { cores, read_at: Duration::ZERO, thread: Duration::ZERO, process: Duration::ZERO, average: 0.0 }
+        Self {
+            cores,
+            read_at: Duration::ZERO,
+            thread: Duration::ZERO,
+            process: Duration::ZERO,
+            average: 0.0,
+            cores_used: 0.0,
+        }
     }
 
-    /// Returns the use of the calling thread or of all cores in percent, whichever is higher, if a reading is due.
-    pub(super) fn read(&mut self, now: Duration) -> Option<u32> {
-        (now >= self.read_at + PERIOD).then(|| self.note(now, clock::cpu_times()))
+    /// Returns the use of the calling thread or of all cores in percent, whichever is higher, if a reading is due. The
+    /// time that the thread has `waited` for its helpers counts as used.
+    pub(super) fn read(&mut self, now: Duration, waited: Duration) -> Option<u32> {
+        let is_due = now >= self.read_at + PERIOD;
+        is_due.then(|| self.note(now, (clock::thread_cpu_time() + waited, clock::process_cpu_time())))
+    }
+
+    /// Returns how many cores the process used between the last two readings.
+    pub(super) fn cores_used(&self) -> f64 {
+        self.cores_used
     }
 
     fn note(&mut self, now: Duration, (thread, process): (Duration, Duration)) -> u32 {
         let share = |used: Duration, before| used.saturating_sub(before).div_duration_f64(now - self.read_at);
-        let used = share(thread, self.thread).max(share(process, self.process) / self.cores).min(1.0);
+        let cores_used = share(process, self.process);
+        let used = share(thread, self.thread).max(cores_used / self.cores).min(1.0);
         *self = Self {
             read_at: now,
             thread,
             process,
             average: self.average + WEIGHT * (used - self.average),
+            cores_used,
             ..*self
         };
         (100.0 * self.average) as u32

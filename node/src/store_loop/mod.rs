@@ -13,6 +13,8 @@
 //! The loop takes all waiting inputs at once, passes them to the [`Store`], and carries out the result. Inputs that
 //! arrive during a write of the log share the next one. Busy threads cause no system calls for each piece of work: a
 //! thread is only woken if it sleeps, and a runtime gets all answers of a turn with one wake-up.
+//!
+//! Further "store" threads share the steps in which several ranges have work.
 
 mod ballast;
 mod clock;
@@ -40,6 +42,7 @@ mod tests;
 mod upkeep;
 mod waiting;
 mod watchdog;
+mod workers;
 mod write_limit;
 
 pub use clock::now;
@@ -60,6 +63,7 @@ pub use summary::Summary;
 pub use upkeep::SnapshotSummary;
 pub(crate) use upkeep::Task;
 pub use watchdog::STUCK;
+pub use workers::MAX_THREADS;
 
 #[cfg(doc)]
 use store::store::Store;

@@ -23,6 +23,7 @@ use super::summary::Publisher;
 use super::upkeep::Task;
 use super::waiting::Waiting;
 use super::watchdog::Pulse;
+use super::workers::Sharing;
 
 /// The maximum number of client requests in a turn, so that heartbeats do not have to wait for longer.
 const REQUESTS_PER_TURN: usize = 512;
@@ -59,10 +60,11 @@ pub(super) struct StoreLoop<L, E> {
     pub(super) pulse: Arc<Pulse>,
     pub(super) meter: LoadMeter,
     pub(super) cpu: CpuMeter,
+    pub(super) sharing: Sharing,
     pub(super) shared: Shared,
 }
 
-impl<L: LogReader, E: Engine> StoreLoop<L, E> {
+impl<L: LogReader + Sync, E: Engine + Sync> StoreLoop<L, E> {
     /// Runs until the inbox is closed, or the store has a fault.
     pub(super) fn run(mut self) {
         let mut taken = Taken::default();
@@ -99,8 +101,9 @@ impl<L: LogReader, E: Engine> StoreLoop<L, E> {
         if let Some(load) = self.meter.read(clock::monotonic_nanos(), &self.shared.counters) {
             self.store.adapt_pace(load);
         }
-        if let Some(percent) = self.cpu.read(clock::monotonic()) {
+        if let Some(percent) = self.cpu.read(clock::monotonic(), self.sharing.waited) {
             self.store.set_cpu_percent(percent);
+            self.sharing.cores_used = self.cpu.cores_used();
         }
         self.store.tick(now);
         if let Some(seq) = taken.persisted.take() {
@@ -135,7 +138,7 @@ impl<L: LogReader, E: Engine> StoreLoop<L, E> {
     /// Carries out what the store has to do. Returns whether it may have more.
     fn perform_outputs(&mut self, now: Now) -> Result<bool, StoreFault> {
         for _ in 0..OUTPUTS_PER_TURN {
-            let output = self.store.poll_output(now);
+            let output = self.store.poll_output(now, &mut self.sharing);
             // Published before the replies, which are checked against it.
             if let Some(policy) =
                 self.store.policy().filter(|policy| policy.version > self.policy.borrow().version)

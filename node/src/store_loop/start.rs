@@ -28,6 +28,7 @@ use super::summary::Publisher;
 use super::upkeep::{SnapshotSummary, Upkeep, free_bytes};
 use super::waiting::Waiting;
 use super::watchdog::{Pulse, Watched, watch};
+use super::workers::{self, Sharing};
 use super::{Databases, Handle, clock};
 use crate::config::cpu_limit;
 use crate::rocks::{EngineSettings, LogSettings, RocksEngine, RocksLogStore};
@@ -46,6 +47,8 @@ pub struct Parts {
     pub carrier: carrier::Settings,
     /// The limits of the inbox.
     pub inbox: InboxLimits,
+    /// The number of threads for the store. `None`: one for each core, as they are needed.
+    pub threads: Option<usize>,
     /// Sends envelopes to other nodes.
     pub outbound: Box<dyn Outbound>,
 }
@@ -83,10 +86,10 @@ pub(super) fn start_on<S, E>(
     parts: Parts,
 ) -> Result<(Handle, Running), Fault>
 where
-    S: LogStore<Reader: Send + 'static> + Send + 'static,
-    E: Engine<View: Send> + Send + 'static,
+    S: LogStore<Reader: Send + Sync + 'static> + Send + 'static,
+    E: Engine<View: Send> + Send + Sync + 'static,
 {
-    let Parts { data, settings, carrier, inbox, outbound, .. } = parts;
+    let Parts { data, settings, carrier, inbox, threads, outbound, .. } = parts;
     let released = ReleasedSnapshots::of(&data);
     finish_open_intents(&mut log, &engine, settings.supported, &|name| released.read(name))?;
     released.delete()?;
@@ -124,6 +127,8 @@ where
         databases: Arc::clone(&databases),
     };
 
+    let cores = cpu_limit();
+    let (sharing, pool) = Sharing::start(threads, cores, Arc::clone(&shared.counters))?;
     let store_loop = StoreLoop {
         store,
         log: Owner(Arc::clone(&batches)),
@@ -135,7 +140,8 @@ where
         waiting: Waiting::new(),
         pulse: Arc::clone(&turns),
         meter: LoadMeter::new(&shared.counters),
-        cpu: CpuMeter::new(cpu_limit()),
+        cpu: CpuMeter::new(cores),
+        sharing,
         shared: shared.clone(),
     };
     let log_writer = LogWriter { store: log, batches, pulse: Arc::clone(&writes), shared: shared.clone() };
@@ -164,7 +170,8 @@ where
     running.spawn("log", move || log_writer.run())?;
     running.spawn("flush", move || flusher.run())?;
     running.spawn("upkeep", move || upkeep.run())?;
-    running.spawn("store", move || store_loop.run())?;
+    // On a thread of the pool, the loop takes back the work that no other thread has begun.
+    running.spawn(workers::NAME, move || pool.install(|| store_loop.run()))?;
     Ok((handle, running))
 }
 

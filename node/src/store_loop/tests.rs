@@ -65,6 +65,7 @@ fn start(data: &Path, mode: &Arc<AtomicU8>) -> (Handle, Running) {
         settings: Settings::default(),
         carrier: carrier::Settings::default(),
         inbox: InboxLimits::default(),
+        threads: None,
         outbound: Box::new(Nowhere),
     };
     let log = RocksLogStore::open(&data.join("log"), &parts.log).unwrap();

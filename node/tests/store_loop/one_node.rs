@@ -6,10 +6,13 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use node::store_loop::{AdminCallError, InboxLimits};
+use futures_util::future::try_join_all;
+use node::store_loop::{AdminCallError, InboxLimits, RequestSender};
 use raft::{ClusterId, NodeId};
-use store::request::RequestError;
+use store::effects::ClusterVersion;
+use store::request::{Reply, Request, RequestError, WriteOutcome};
 use store::store::{AdminError, AdminRequest};
+use store::timestamp::Timestamp;
 use tempfile::TempDir;
 use tokio::task::{spawn_local, yield_now};
 
@@ -91,6 +94,70 @@ fn concurrent_callers_get_their_own_answers() {
         assert!(counters.log_batches.get() >= syncs);
         node.stop();
     });
+}
+
+#[test]
+fn threads_share_the_ranges_while_these_are_split() {
+    const WRITERS: usize = 32;
+    let data = TempDir::new().unwrap();
+    let key = |writer: usize| format!("key {writer:02}");
+    // Large values make the steps long enough to be shared.
+    let value = |round: usize| format!("{round:08}").repeat(4_000);
+    let rounds = block_on(async {
+        let node = one(&data).await;
+        node.until(|summary| summary.cluster_version == Some(ClusterVersion::NEWEST)).await;
+        let is_over = Rc::new(Cell::new(false));
+        let writers: Vec<_> = (0..WRITERS)
+            .map(|writer| {
+                let (requests, is_over) = (node.requests.clone(), Rc::clone(&is_over));
+                spawn_local(async move {
+                    let (mut round, mut last) = (0, Timestamp::ZERO);
+                    while round == 0 || !is_over.get() {
+                        round += 1;
+                        let written = patiently(&requests, put(&key(writer), &value(round))).await;
+                        let Reply::Write(WriteOutcome::Written { timestamp, .. }) = written else {
+                            panic!("{written:?}")
+                        };
+                        assert!(std::mem::replace(&mut last, timestamp) < timestamp);
+                        assert!(
+                            found(Ok(patiently(&requests, get(&key(writer))).await)) == Some(value(round))
+                        );
+                    }
+                    round
+                })
+            })
+            .collect();
+        for writer in (2..WRITERS).step_by(2) {
+            patiently(&node.requests, Request::Split { key: key(writer).into() }).await;
+        }
+        while node.handle.counters().shared_steps.get() < 50 {
+            patiently(&node.requests, get("key")).await;
+        }
+        is_over.set(true);
+        let rounds = try_join_all(writers).await.unwrap();
+        node.stop();
+        rounds
+    });
+    block_on(async {
+        let node = Node::start(data.path(), Nowhere);
+        node.until(|summary| summary.ranges.led == WRITERS / 2).await;
+        for (writer, round) in rounds.into_iter().enumerate() {
+            assert!(found(Ok(patiently(&node.requests, get(&key(writer))).await)) == Some(value(round)));
+        }
+        node.stop();
+    });
+}
+
+/// Repeats a request while its range is being split or has no leader.
+async fn patiently(requests: &RequestSender, request: Request) -> Reply {
+    loop {
+        match requests.call(request.clone()).await {
+            Err(RequestError::Busy { .. } | RequestError::NoLeader | RequestError::NotLeader { .. }) => {
+                tokio::time::sleep(Duration::from_millis(1)).await;
+            }
+            reply => return reply.unwrap(),
+        }
+    }
 }
 
 #[test]

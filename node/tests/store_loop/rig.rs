@@ -71,6 +71,7 @@ impl Node {
             settings: settings(),
             carrier,
             inbox,
+            threads: Some(4),
             outbound: Box::new(outbound),
         })
         .unwrap();

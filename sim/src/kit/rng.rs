@@ -92,6 +92,7 @@ pub struct Streams {
     pub operator: Rng,
     pub fault: Rng,
     pub identity: Rng,
+    pub threads: Rng,
 }
 
 impl Streams {
@@ -105,6 +106,7 @@ impl Streams {
             operator: stream(5),
             fault: stream(6),
             identity: stream(7),
+            threads: stream(17),
         }
     }
 }

@@ -36,6 +36,8 @@ pub enum Event {
     Deliver { host: usize, packet: Box<Packet> },
     /// The timer of a host fires.
     Tick { host: usize },
+    /// A busy process takes the output of its store.
+    Poll { host: usize },
     /// A sync of the log ends.
     Synced { host: usize, process: u64 },
     /// The process learns that a sync has ended.
@@ -99,6 +101,7 @@ impl Event {
         match self {
             Event::Deliver { host, .. }
             | Event::Tick { host }
+            | Event::Poll { host }
             | Event::Notice { host, .. }
             | Event::Carry { host }
             | Event::CarrierCalls { host, .. }

@@ -6,6 +6,7 @@
 //!   world      the whole simulation around one event queue; event: the events
 //!   host       a machine: log, data, clock and, while its process runs, a store
 //!   process    starts and stops; shell: handles the output of a store; snapshot: snapshot transfers
+//!   workers    the threads that share the work of a store
 //!   client     runs one request at a time, with retries; workload: the requests; history: their outcomes
 //!   operator   membership changes; belonging: mistakes of administrators, and removed nodes;
 //!              outside: an external driver that replaces the operator
@@ -54,6 +55,7 @@ mod snapshot;
 mod splits;
 mod tails;
 mod transaction;
+mod workers;
 mod workload;
 pub(crate) mod world;
 

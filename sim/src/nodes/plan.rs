@@ -73,6 +73,10 @@ pub struct Plan {
     pub patience: u64,
     /// Maximum delay of a timer.
     pub tick_late: u64,
+    /// Number of threads that share the work of a store.
+    pub threads: usize,
+    /// Share of requests and envelopes after which a process waits for more, in parts per thousand.
+    pub batched: u64,
     /// Maximum number of events in a run. More than that means an endless loop.
     pub most_events: u64,
     /// The time at which the faults end.
@@ -141,6 +145,12 @@ impl Plan {
         }
         if Plan::moves(seed) {
             plan.add_moves(&mut Rng::new(seed, 15));
+        }
+        let rng = &mut Rng::new(seed, 16);
+        (plan.threads, plan.batched) = (rng.pick(&[1, 2, 3, 8]), rng.pick(&[0, 0, 300, 900]));
+        if rng.per_mille(250) {
+            // Reads then wait for later outputs.
+            plan.settings.answer_bytes = rng.pick(&[1, 200]);
         }
         plan
     }
@@ -260,6 +270,8 @@ impl Plan {
             think: rng.pick(&[3 * MILLI, 10 * MILLI, 40 * MILLI]),
             patience: rng.pick(&[election / 5, election, election * 2, election * 3]),
             tick_late: rng.pick(&[0, 0, MILLI, election / 20]),
+            threads: 1,
+            batched: 0,
             most_events: 500_000,
             end,
             splits: false,

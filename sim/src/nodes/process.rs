@@ -69,7 +69,9 @@ impl World {
             }
             // An old copy of a disk can lack a freeze that its node has reported. If the merge arrives before any leader
             // has recognised the copy, the node must stop instead of taking over an outdated right half.
-            _ if state.rolled_back && matches!(fault, StoreFault::State(StateError::NotFrozen { .. })) => {
+            (ExitCode::Corruption, _)
+                if state.rolled_back && matches!(fault, StoreFault::State(StateError::NotFrozen { .. })) =>
+            {
                 self.end_watch(host);
                 self.stop_as_corrupt(host)
             }

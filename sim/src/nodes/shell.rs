@@ -7,6 +7,7 @@ use store::store::{BatchSeq, NodeEnvelope, Output};
 
 use super::coverage::Mark;
 use super::event::{Content, Event, Packet};
+use super::workers::Threads;
 use super::world::World;
 use crate::kit::fault::CrashPoint;
 use crate::kit::{Rng, Violation};
@@ -17,6 +18,8 @@ const FAR: u64 = 3_600_000_000_000;
 const SLOW: u64 = 40;
 /// One in this many envelopes is encoded and decoded, to test the codec.
 const CODED: u64 = 8;
+/// A busy process collects inputs for up to this many nanoseconds.
+const LONGEST_TURN: u64 = 1_000_000;
 /// A store with more outputs in a row than this is in an endless loop.
 const MOST_OUTPUTS: usize = 10_000;
 
@@ -27,7 +30,9 @@ impl World {
         let mut outputs = 0;
         while self.runs(host, process) {
             let now = self.hosts[host].now(self.now);
-            let output = self.hosts[host].store.as_mut().and_then(|store| store.poll_output(now));
+            let (count, rng, coverage) = (self.plan.threads, &mut self.rng.threads, &mut self.coverage);
+            let threads = &mut Threads { count, rng, coverage };
+            let output = self.hosts[host].store.as_mut().and_then(|store| store.poll_output(now, threads));
             let Some(output) = output else { break };
             self.perform(host, output)?;
             outputs += 1;
@@ -43,6 +48,16 @@ impl World {
             self.observe(host)?;
             self.set_timer(host);
         }
+        Ok(())
+    }
+
+    /// The same, but a busy process first takes the inputs of the next moments.
+    fn pump_soon(&mut self, host: usize) -> Result<(), Violation> {
+        if !self.rng.threads.per_mille(self.plan.batched) {
+            return self.pump(host);
+        }
+        self.coverage.hit(Mark::InputsBatched);
+        self.queue.push(self.now + self.rng.threads.below(LONGEST_TURN), Event::Poll { host });
         Ok(())
     }
 
@@ -200,7 +215,7 @@ impl World {
             format!("h{host} receives request {token}: {request:?}")
         });
         store.request(now, Token(token), request);
-        self.pump(host)
+        self.pump_soon(host)
     }
 
     /// Sends an envelope over the network.
@@ -274,7 +289,7 @@ impl World {
             store.connected(now, &envelope.envelope.header);
         }
         store.receive(now, envelope);
-        self.pump(host)
+        self.pump_soon(host)
     }
 }
 

@@ -232,6 +232,7 @@ impl World {
         match event {
             Event::Deliver { host, packet } => self.deliver(host, *packet),
             Event::Tick { host } => self.tick(host),
+            Event::Poll { host } => self.pump(host),
             Event::Synced { host, process } => self.synced(host, process),
             Event::Notice { host, process, seq } => self.notice(host, process, seq),
             Event::Flushed { host, process } => self.flushed(host, process),

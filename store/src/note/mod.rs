@@ -122,6 +122,17 @@ pub struct Grant {
     pub applied: LogIndex,
 }
 
+impl Grant {
+    /// Returns what is left when `used` has had its timestamps and ids.
+    pub(crate) fn after(self, used: &Question) -> Self {
+        Self {
+            timestamp: Timestamp(self.timestamp.0.saturating_add(used.timestamps.into())),
+            range: RangeId(self.range.0.saturating_add(used.ranges.into())),
+            ..self
+        }
+    }
+}
+
 impl Note {
     /// Returns about how many bytes the note takes in memory.
     #[must_use]

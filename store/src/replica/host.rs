@@ -1,5 +1,8 @@
 //! The inputs that a replica needs for every call, and the outputs that it collects.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
 use bytes::Bytes;
 use raft::{
     ChangeResult, LogIndex, LogRead, NodeId, Outgoing, RangeId, SnapshotFetch, SnapshotMeta, Target, WriteSeq,
@@ -63,8 +66,8 @@ pub struct Gathered {
     pub writes: Vec<(RangeId, WriteSeq)>,
     /// Replies to clients.
     pub replies: Vec<(Token, request::Result<Reply>)>,
-    /// The size of the replies' keys and values in bytes, plus an equivalent for the work of finding them.
-    pub reply_bytes: usize,
+    /// The size of the replies' keys and values, plus an equivalent for the work of finding them.
+    pub(crate) reply_bytes: ReplyBytes,
     /// Results of membership changes.
     pub changes: Vec<(Token, ChangeResult)>,
     /// Events for the [carrier](crate::carrier).
@@ -103,9 +106,81 @@ pub struct Gathered {
     pub(crate) transactions: TransactionCounters,
 }
 
+/// A count that all parts of an output share.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ReplyBytes(Arc<AtomicUsize>);
+
+impl ReplyBytes {
+    pub(crate) fn add(&self, bytes: usize) {
+        self.0.fetch_add(bytes, Ordering::Relaxed);
+    }
+
+    /// Returns whether another read may begin. So each thread can exceed the limit by one reply.
+    pub(crate) fn has_room(&self, settings: &Settings) -> bool {
+        self.0.load(Ordering::Relaxed) < settings.answer_bytes
+    }
+}
+
 impl Gathered {
+    /// Returns an empty part of the same output, for another thread.
+    pub(crate) fn part(&self) -> Self {
+        Self { reply_bytes: self.reply_bytes.clone(), ..Self::default() }
+    }
+
+    /// Takes over what a [part](Gathered::part) has collected.
+    pub(crate) fn append(&mut self, part: Self) {
+        // Names every field, so that a new one cannot be forgotten.
+        let Self {
+            messages,
+            items,
+            writes,
+            replies,
+            changes,
+            snapshots,
+            patient_reads,
+            notes,
+            returned,
+            asking,
+            sweeps,
+            born,
+            absorbed,
+            descriptions,
+            described,
+            session_uses,
+            steps,
+            splits,
+            reply_bytes: _,
+            applied_entries,
+            applied_bytes,
+            access_changed,
+            transactions,
+        } = part;
+        self.messages.extend(messages);
+        self.items.extend(items);
+        self.writes.extend(writes);
+        self.replies.extend(replies);
+        self.changes.extend(changes);
+        self.snapshots.extend(snapshots);
+        self.patient_reads.extend(patient_reads);
+        self.notes.extend(notes);
+        self.returned.extend(returned);
+        self.asking.extend(asking);
+        self.sweeps.extend(sweeps);
+        self.born.extend(born);
+        self.absorbed.extend(absorbed);
+        self.descriptions.extend(descriptions);
+        self.described.extend(described);
+        self.session_uses.extend(session_uses);
+        self.steps.extend(steps);
+        self.splits.extend(splits);
+        self.applied_entries += applied_entries;
+        self.applied_bytes += applied_bytes;
+        self.access_changed |= access_changed;
+        self.transactions += transactions;
+    }
+
     pub(crate) fn reply(&mut self, token: Token, reply: Reply) {
-        self.reply_bytes += reply.size();
+        self.reply_bytes.add(reply.size());
         self.replies.push((token, Ok(reply)));
     }
 

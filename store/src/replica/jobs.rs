@@ -141,11 +141,11 @@ impl Replica {
         }
     }
 
-    /// Does the jobs of the last question, and advances `grant` past what they used. Refuses them if there is none.
+    /// Does the jobs of the last question with this range's part of the grant. Refuses them if there is none.
     pub(crate) fn answered<L, E: Engine>(
         &mut self,
         host: &Host<'_, L, E>,
-        mut grant: Option<&mut Grant>,
+        mut grant: Option<Grant>,
         out: &mut Gathered,
     ) -> Result<(), StoreFault> {
         self.follow_role(host, out);
@@ -162,7 +162,7 @@ impl Replica {
         jobs.written = None;
         jobs.has_split = jobs.has_split && jobs.queued.iter().any(Job::is_split);
         for job in asked {
-            let Some(grant) = grant.as_deref_mut() else {
+            let Some(grant) = &mut grant else {
                 self.refuse_job(job, RequestError::NoLeader, out);
                 continue;
             };

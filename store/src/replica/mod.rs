@@ -234,6 +234,10 @@ impl Replica {
         self.parking.return_all(out);
     }
 
+    pub(crate) fn leads(&self) -> bool {
+        self.leadership.is_some()
+    }
+
     pub(crate) fn has_lost_disk(&self) -> bool {
         self.lost_disk
     }

@@ -392,7 +392,7 @@ impl Replica {
         consistency: Consistency,
         out: &mut Gathered,
     ) -> Result<(), StoreFault> {
-        if self.reads.are_late() || out.reply_bytes >= host.settings.answer_bytes {
+        if self.reads.are_late() || !out.reply_bytes.has_room(host.settings) {
             self.reads.late.push_back((token, query, consistency));
             return Ok(());
         }
@@ -405,7 +405,7 @@ impl Replica {
         host: &Host<'_, L, E>,
         out: &mut Gathered,
     ) -> Result<(), StoreFault> {
-        while out.reply_bytes < host.settings.answer_bytes {
+        while out.reply_bytes.has_room(host.settings) {
             let Some((token, query, consistency)) = self.reads.late.pop_front() else { break };
             // The confirmation is still valid, but the data may be gone by now, for example while a snapshot is
             // installed.
@@ -447,7 +447,7 @@ impl Replica {
             },
             Err(error) => out.refuse(token, refusal(error)?),
         }
-        out.reply_bytes += looked_at * LOOKED_AT_BYTES;
+        out.reply_bytes.add(looked_at * LOOKED_AT_BYTES);
         Ok(())
     }
 

@@ -89,7 +89,7 @@ impl Replica {
         let lags = self.lags || self.installing || unapplied > host.settings.raft.caught_up_entries;
         Standing {
             leader: self.leader,
-            leads: self.leadership.is_some(),
+            leads: self.leads(),
             is_resting: self.is_resting,
             is_busy: self.is_busy(host),
             is_behind: votes && lags && self.state.is_born(),

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use raft::{RangeId, Target, Time};
 
-use super::{FIRST_RANGE, Store};
+use super::Store;
+use super::work::{Alone, Duty, Workers};
 use crate::canary::{Canary, planted};
 use crate::engine::Engine;
 use crate::log_store::LogReader;
@@ -28,7 +29,8 @@ pub(super) struct Asking {
 #[derive(Debug)]
 struct Open {
     question: Question,
-    ranges: BTreeSet<RangeId>,
+    /// The ranges that have asked, each with the part of the question before its own.
+    ranges: Vec<(RangeId, Question)>,
     begins: Vec<Token>,
     since: Time,
     /// `None` if the question has to be sent, or sent again.
@@ -71,8 +73,8 @@ impl<L: LogReader, E: Engine> Store<L, E> {
 
     /// Uses a grant that has arrived, and asks the next question. If this node has the clock and a lease, the answer
     /// comes at once.
-    pub(super) fn consult_clock(&mut self, now: Now) {
-        self.use_grant(now);
+    pub(super) fn consult_clock(&mut self, now: Now, workers: &mut dyn Workers<L, E>) {
+        self.use_grant(now, workers);
         self.asking.waiting.extend(self.gathered.asking.drain(..));
         if self.asking.is_question_due() {
             self.open_question(now);
@@ -84,8 +86,8 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         {
             let note = Note::Question(open.question);
             self.tell_system_leader(now, note);
-            self.serve_if_dirty(now, FIRST_RANGE);
-            self.use_grant(now);
+            self.serve_first(now);
+            self.use_grant(now, workers);
         }
     }
 
@@ -101,7 +103,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         let waited = now.time.since(open.since);
         if waited >= self.settings.raft.election_timeout {
             self.counters.clock_timeouts += 1;
-            self.close_question(now, None);
+            self.close_question(now, None, &mut Alone);
         } else if waited >= self.settings.raft.heartbeat / 2 {
             open.sent_to = None;
         }
@@ -111,11 +113,12 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         self.asking.last_number += 1;
         let id = QuestionId { boot: self.boot, number: self.asking.last_number };
         let begins = std::mem::take(&mut self.asking.begins);
-        let mut question = Question { id, timestamps: u32::from(!begins.is_empty()), ranges: 0 };
-        let ranges = std::mem::take(&mut self.asking.waiting);
-        for range in &ranges {
-            self.visit(now, *range, |replica, _, _| replica.ask(&mut question));
+        let (mut question, mut ranges) = (Question { id, timestamps: 0, ranges: 0 }, Vec::new());
+        for range in std::mem::take(&mut self.asking.waiting) {
+            ranges.push((range, question));
+            self.visit(now, range, |replica, _, _| replica.ask(&mut question));
         }
+        question.timestamps += u32::from(!begins.is_empty());
         if question.timestamps > 0 {
             self.counters.clock_questions += 1;
             self.asking.open =
@@ -130,26 +133,24 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         (applied >= grant.applied || planted(Canary::GrantBeforeSystemCopy)).then_some(grant)
     }
 
-    fn use_grant(&mut self, now: Now) {
+    fn use_grant(&mut self, now: Now, workers: &mut dyn Workers<L, E>) {
         if let Some(grant) = self.usable_grant() {
-            self.close_question(now, Some(grant));
+            self.close_question(now, Some(grant), workers);
         }
     }
 
-    fn close_question(&mut self, now: Now, mut grant: Option<Grant>) {
+    /// Gives each range its own part of the grant. Transactions begin at its last timestamp.
+    fn close_question(&mut self, now: Now, grant: Option<Grant>, workers: &mut dyn Workers<L, E>) {
         let Some(open) = self.asking.open.take() else { return };
-        for range in open.ranges {
-            let done =
-                self.with(now, range, |replica, host, out| replica.answered(host, grant.as_mut(), out));
-            self.fail(done.unwrap_or(Ok(())));
+        let part =
+            |before| grant.map(|all| if planted(Canary::GrantNotDivided) { all } else { all.after(before) });
+        let duties = open.ranges.iter().map(|(range, before)| (*range, Duty::UseGrant(part(before))));
+        for done in self.work(now, duties, workers) {
+            self.note_result(&done);
         }
-        let begun = grant.map(|rest| Reply::Begun(rest.timestamp)).ok_or(RequestError::NoLeader);
+        let last = grant.map(|grant| Timestamp(grant.after(&open.question).timestamp.0.saturating_sub(1)));
+        let begun = last.map(Reply::Begun).ok_or(RequestError::NoLeader);
         self.gathered.replies.extend(open.begins.iter().map(|token| (*token, begun.clone())));
-        if let Some(rest) = grant {
-            self.asking.issued = self
-                .asking
-                .issued
-                .max(Timestamp(rest.timestamp.0.saturating_sub(open.begins.is_empty().into())));
-        }
+        self.asking.issued = self.asking.issued.max(last.unwrap_or_default());
     }
 }

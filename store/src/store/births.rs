@@ -10,7 +10,7 @@ use crate::canary::{Canary, planted};
 use crate::engine::Engine;
 use crate::log_store::{LogItem, LogReader};
 use crate::range::RangeState;
-use crate::replica::{MAX_RANGES, Now, StoreFault};
+use crate::replica::{MAX_RANGES, Now, Replica, StoreFault};
 use crate::transaction::Bounds;
 
 impl<L: LogReader, E: Engine> Store<L, E> {
@@ -47,12 +47,14 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         Ok(())
     }
 
-    /// Starts the children of the splits that a range has just applied.
-    pub(super) fn deliver_children(&mut self, now: Now, parent_leads: bool) -> Result<(), StoreFault> {
+    /// Starts the children of the splits that were just applied.
+    pub(super) fn deliver_children(&mut self, now: Now) -> Result<(), StoreFault> {
         for state in std::mem::take(&mut self.gathered.born) {
             let (range, Some(replica)) = (state.range(), state.first_replica_on(self.peer().node)) else {
                 continue;
             };
+            let parent = state.birth().and_then(|birth| self.replicas.get(birth.parent));
+            let parent_leads = parent.is_some_and(Replica::leads);
             self.create_child(now, range, replica)?;
             self.with(now, range, |child, host, _| child.be_born(host, state, parent_leads));
             self.update_holdings(range);

@@ -64,7 +64,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         are_gone: bool,
     ) -> Result<(), AdminError> {
         // What is decided below must rest on the current role, members and splits.
-        self.serve_if_dirty(now, FIRST_RANGE);
+        self.serve_first(now);
         let system = self.replicas.system().filter(|system| system.leads_since().is_some());
         let Some((_, members)) = system.map(|system| system.members()).filter(|(at, _)| *at == planned_on)
         else {

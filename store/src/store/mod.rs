@@ -13,7 +13,8 @@
 //! ```
 //!
 //! The caller passes in all pending input, then takes one output, which is how batches form. The store is
-//! deterministic: it has no clock, threads or source of randomness.
+//! deterministic: it has no clock, threads or source of randomness. A caller that has threads can lend them as
+//! [`Workers`].
 
 mod admin;
 mod admission;
@@ -48,6 +49,7 @@ mod status;
 mod strays;
 mod sweeps;
 mod waking;
+mod work;
 
 pub use admin::{AdminError, AdminReply, AdminRequest, FIRST_RANGE};
 pub use belonging::Roster;
@@ -62,6 +64,7 @@ pub use placing::{NodeShare, PlacementStatus};
 pub use replicas::RangeCounts;
 pub use snapshots::StoreCall;
 pub use status::{NodeCounters, NodeStatus};
+pub use work::{Alone, Work, Workers};
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;

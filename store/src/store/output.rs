@@ -5,6 +5,7 @@ use raft::RangeId;
 use super::admin::{AdminError, AdminReply};
 use super::envelope::{self, NodeEnvelope};
 use super::log_writes::BatchSeq;
+use super::work::{Done, Duty, Workers};
 use super::{FIRST_RANGE, Store};
 use crate::canary::{Canary, planted};
 use crate::engine::Engine;
@@ -40,17 +41,17 @@ pub struct Output {
 impl<L: LogReader, E: Engine> Store<L, E> {
     /// Returns the work that has come up since the last call, or `None` if there is none. Call this until it returns
     /// `None`, passing in any new input between calls.
-    pub fn poll_output(&mut self, now: Now) -> Option<Output> {
+    pub fn poll_output(&mut self, now: Now, workers: &mut dyn Workers<L, E>) -> Option<Output> {
         // Steps that have just arrived join the next question to the clock.
         self.route_returned(now);
         // The children depend on the first range, and on the timestamps that it hands out.
-        self.serve_if_dirty(now, FIRST_RANGE);
+        self.serve_first(now);
         if self.replicas.system().is_some() && self.fault.is_none() {
             self.do_round(now);
-            self.consult_clock(now);
+            self.consult_clock(now, workers);
         }
         self.review(now);
-        self.serve_children(now);
+        self.serve_children(now, workers);
         self.tend_merges(now);
         self.report_descriptions(now);
         self.run_errands(now);
@@ -64,65 +65,79 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         (has_more || output != Output::default()).then_some(output)
     }
 
-    fn serve_children(&mut self, now: Now) {
+    /// Lets the first range do its work, if it may have any.
+    pub(super) fn serve_first(&mut self, now: Now) {
+        if !self.dirty.remove(&FIRST_RANGE) || self.fault.is_some() {
+            return;
+        }
+        let done = self.visit(now, FIRST_RANGE, |first, host, out| Duty::Serve.perform(first, host, out));
+        self.follow_up(now, done.as_slice());
+        if self.fault.is_none()
+            && let Some(first) = self.replicas.first()
+        {
+            self.is_accepted |= first.leads();
+            self.follow_system(now);
+        }
+    }
+
+    fn serve_children(&mut self, now: Now, workers: &mut dyn Workers<L, E>) {
         let (children, turn) = (self.dirty.split_off(&FIRST_CHILD), self.turn);
-        for &range in children.range(turn..).chain(children.range(..turn)) {
-            if self.gathered.reply_bytes < self.settings.answer_bytes {
-                self.turn = RangeId(range.0.saturating_add(1));
-            }
-            self.serve(now, range);
-        }
-    }
-
-    pub(super) fn serve_if_dirty(&mut self, now: Now, range: RangeId) {
-        if self.dirty.remove(&range) {
-            self.serve(now, range);
-        }
-    }
-
-    /// Lets a replica do its work, and acts on what has changed. The range stays dirty if it has more to do.
-    fn serve(&mut self, now: Now, range: RangeId) {
         if self.fault.is_some() {
             return;
         }
-        let served = self.visit(now, range, |replica, host, out| {
-            let epoch = replica.state().descriptor().epoch;
-            let is_done = replica.serve(host, out);
-            let was_reshaped = replica.state().descriptor().epoch != epoch;
-            (is_done, was_reshaped, replica.has_lost_disk(), replica.standing(host), replica.next_deadline())
-        });
-        let Some((is_done, was_reshaped, has_lost_disk, standing, deadline)) = served else { return };
-        self.deadlines.schedule(range, deadline);
-        match is_done {
-            Ok(true) => {}
-            Ok(false) => {
-                self.dirty.insert(range);
-            }
-            Err(fault) => return self.fail(Err(fault)),
+        let duties = children.range(turn..).chain(children.range(..turn)).map(|range| (*range, Duty::Serve));
+        let done = self.work(now, duties, workers);
+        if let Some(last) = done.iter().take_while(|done| done.had_room).last() {
+            self.turn = RangeId(last.range.0.saturating_add(1));
         }
+        self.follow_up(now, &done);
+    }
+
+    /// Acts on what has changed while replicas were served.
+    fn follow_up(&mut self, now: Now, served: &[Done]) {
+        // This comes first, because a merge removes its right half, which may be among them.
+        served.iter().for_each(|done| self.note_served(now, done));
+        if self.fault.is_some() {
+            return;
+        }
+        for right in std::mem::take(&mut self.gathered.absorbed) {
+            self.counters.merges += 1;
+            self.remove_replica(now, right);
+        }
+        served.iter().filter(|done| done.was_reshaped).for_each(|done| self.update_holdings(done.range));
+        let delivered = self.deliver_children(now);
+        self.fail(delivered);
+        // Installs come last, because they rely on the holdings.
+        served.iter().for_each(|done| self.install_if_ready(now, done.range));
+    }
+
+    /// Updates what the store knows about a replica. The range stays dirty if it has more to do.
+    fn note_served(&mut self, now: Now, done: &Done) {
+        let range = done.range;
+        let Some(replica) = self.replicas.get(range) else { return };
+        let (standing, has_lost_disk) = (replica.standing(&self.host(now, range)), replica.has_lost_disk());
+        self.deadlines.schedule(range, replica.next_deadline());
+        self.note_result(done);
         self.routes_version += u64::from(self.replicas.recount(range, standing));
         self.merges.note(range, standing.is_merging);
         if !standing.has_open_install {
             self.holdings.release(range);
-        }
-        if was_reshaped {
-            for right in std::mem::take(&mut self.gathered.absorbed) {
-                self.counters.merges += 1;
-                self.remove_replica(now, right);
-            }
-            self.update_holdings(range);
-            let delivered = self.deliver_children(now, standing.leads);
-            self.fail(delivered);
         }
         if has_lost_disk && !self.has_lost_disk && !planted(Canary::LostDiskOfOneRange) {
             self.has_lost_disk = true;
             let overruled = self.is_overruled(now, range);
             self.each(now, |replica, _| replica.lose_disk(overruled));
         }
-        self.install_if_ready(now, range);
-        if range == FIRST_RANGE {
-            self.is_accepted |= standing.leads;
-            self.follow_system(now);
+    }
+
+    /// Notes whether a replica has more to do, or has failed.
+    pub(super) fn note_result(&mut self, done: &Done) {
+        match &done.is_idle {
+            Ok(true) => {}
+            Ok(false) => {
+                self.dirty.insert(done.range);
+            }
+            Err(fault) => self.fail(Err(fault.clone())),
         }
     }
 

@@ -57,6 +57,13 @@ pub(super) struct Replicas {
     counts: RangeCounts,
 }
 
+/// A child that is away for a step of [work](super::work). It is still counted.
+#[derive(Debug)]
+pub(super) struct Lent {
+    pub(super) replica: Box<Replica>,
+    standing: Standing,
+}
+
 impl Replicas {
     pub(super) fn insert(&mut self, range: RangeId, replica: Replica, standing: Standing) {
         if range == FIRST_RANGE {
@@ -71,6 +78,14 @@ impl Replicas {
         let (replica, standing) = self.children.remove(&child)?;
         self.counts.including(standing).for_each(|count| *count -= 1);
         Some(replica)
+    }
+
+    pub(super) fn lend(&mut self, child: RangeId) -> Option<Lent> {
+        self.children.remove(&child).map(|(replica, standing)| Lent { replica, standing })
+    }
+
+    pub(super) fn give_back(&mut self, Lent { replica, standing }: Lent) {
+        self.children.insert(replica.state().range(), (replica, standing));
     }
 
     pub(super) fn first(&self) -> Option<&Replica> {

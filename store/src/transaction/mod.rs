@@ -84,3 +84,20 @@ pub struct TransactionCounters {
     /// Claims that nobody released in time.
     pub claims_expired: u64,
 }
+
+impl std::ops::AddAssign for TransactionCounters {
+    fn add_assign(&mut self, other: Self) {
+        *self = Self {
+            commits_in_one_range: self.commits_in_one_range + other.commits_in_one_range,
+            commits_across_ranges: self.commits_across_ranges + other.commits_across_ranges,
+            conflicts: self.conflicts + other.conflicts,
+            repeats: self.repeats + other.repeats,
+            restarts: self.restarts + other.restarts,
+            waits: self.waits + other.waits,
+            timeouts: self.timeouts + other.timeouts,
+            locks_left: self.locks_left + other.locks_left,
+            locks_cleared: self.locks_cleared + other.locks_cleared,
+            claims_expired: self.claims_expired + other.claims_expired,
+        };
+    }
+}

@@ -19,6 +19,7 @@ mod requests;
 mod snapshots;
 mod space;
 mod transactions;
+mod workers;
 mod world;
 
 use bytes::Bytes;

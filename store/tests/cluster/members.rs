@@ -10,7 +10,7 @@ use raft::{
 use store::effects::ClusterVersion;
 use store::log_store::{DiskIdentity, LogItem};
 use store::request::{Consistency, RequestError};
-use store::store::{AdminError, AdminReply, AdminRequest, FIRST_RANGE, NodeEnvelope};
+use store::store::{AdminError, AdminReply, AdminRequest, Alone, FIRST_RANGE, NodeEnvelope};
 
 use crate::node::disk;
 use crate::world::{self, World};
@@ -71,7 +71,7 @@ fn only_a_leader_that_names_the_disk_makes_it_a_member() {
             NodeEnvelope { envelope, notes: Vec::new(), clock_millis: 0, spare_bytes: 0, supported };
         let store = world.nodes[0].store.as_mut().unwrap();
         store.receive(now, envelope);
-        store.poll_output(now)
+        store.poll_output(now, &mut Alone)
     };
     assert_eq!(receive(disk(0), Body::Vote(vote)), None);
     assert_eq!(receive(disk(1), Body::Heartbeat(heartbeat)), None, "the message names another disk");
@@ -87,7 +87,7 @@ fn only_a_leader_that_names_the_disk_makes_it_a_member() {
     );
     let store = world.nodes[0].store.as_mut().unwrap();
     store.log_persisted(now, seq);
-    let (_, batch) = store.poll_output(now).unwrap().log.unwrap();
+    let (_, batch) = store.poll_output(now, &mut Alone).unwrap().log.unwrap();
     assert_eq!(batch.items, [LogItem::Create(FIRST_RANGE, ReplicaId(5))]);
 }
 

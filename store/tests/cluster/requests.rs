@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use store::effects::ClusterVersion;
+use store::store::Alone;
 
 use store::request::{
     Attempt, Condition, Consistency, Operation, Query, Read, Reply, Request, RequestError, Scan, Test, Token,
@@ -74,7 +75,7 @@ fn the_reply_bytes_of_one_output_are_bounded() {
         store.request(now, Token(1_000 + token), get("k", consistency));
     }
     let mut answered = Vec::new();
-    while let Some(output) = store.poll_output(now) {
+    while let Some(output) = store.poll_output(now, &mut Alone) {
         let mut bytes = 0;
         for (token, reply) in output.replies {
             bytes += value(reply).1.unwrap().len();

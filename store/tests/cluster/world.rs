@@ -11,7 +11,7 @@ use store::pace::Urgency;
 use store::range::{flushed_applied, state_hash};
 use store::replica::{Now, ReplicaStatus, SnapshotEvent};
 use store::request::{self, Reply, Request, RequestError, Token};
-use store::store::{AdminError, AdminReply, AdminRequest, FIRST_RANGE, NodeEnvelope};
+use store::store::{AdminError, AdminReply, AdminRequest, Alone, FIRST_RANGE, NodeEnvelope};
 
 use crate::node::{Node, disk, id};
 use crate::random::Random;
@@ -247,7 +247,9 @@ impl World {
     /// Carries out the outputs of a store.
     pub fn pump(&mut self, at: usize) {
         let now = self.now(at);
-        while let Some(output) = self.nodes[at].store.as_mut().and_then(|store| store.poll_output(now)) {
+        while let Some(output) =
+            self.nodes[at].store.as_mut().and_then(|store| store.poll_output(now, &mut Alone))
+        {
             assert_eq!(output.fault, None, "node {at}");
             for envelope in output.envelopes {
                 self.send(at, envelope);
