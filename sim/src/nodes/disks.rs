@@ -125,7 +125,8 @@ impl World {
                 || members.members.keys().any(leaves)
                 || self.hosts.iter().any(|host| host.condition == Condition::Fine && host.damaged.is_some())
                 || self.monitor.children().any(|(range, reference)| {
-                    reference.members.voters().count() > replication + 1
+                    // A single voter grows by way of two, which need each other.
+                    !(2..=replication + 1).contains(&reference.members.voters().count())
                         || (0..self.hosts.len())
                             .any(|host| self.replica(host, range).is_some_and(|of| of.is_changing))
                 }))
