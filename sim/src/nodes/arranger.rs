@@ -82,8 +82,12 @@ impl World {
         let Some((_, leader)) = self.leader().filter(|_| self.outside.is_none()) else { return Ok(()) };
         let is_complete = !self.operator.is_busy() && self.wrong_size(&leader).is_none();
         let (layout, members) = (self.monitor.first().state.layout(), &leader.configuration);
-        let lacks_room = self.serving_nodes(members).len() < layout.replication_with(members);
-        let mut drains = layout.drains.iter().filter(|(node, _)| members.members.contains_key(node));
+        let serving = self.serving_nodes(members).len();
+        let lacks_room = serving < layout.replication_with(members);
+        // If all nodes drain, a voter has to stay: the operator may still be removing the others.
+        let may_stay =
+            |node: &NodeId| members.members.contains_key(node) && (serving > 0 || members.is_voter(*node));
+        let mut drains = layout.drains.iter().filter(|(node, _)| may_stay(node));
         match drains.find(|(_, drain)| if **drain == Drain::Leaving { is_complete } else { lacks_room }) {
             Some((&node, _)) => {
                 self.administer(FIRST_RANGE, Request::ChangeLayout(LayoutChange::Drain(node, None)))
