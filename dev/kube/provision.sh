@@ -1,17 +1,24 @@
 #!/usr/bin/env bash
-# The provisioner of localkube's StorageClass "standard". It creates a folder on this machine for each claim, as a
-# volume of type "local". For these, unlike for host paths, the kubelet changes the group to the fsGroup of the pod.
+# The provisioner of localkube's StorageClasses. It creates a folder on this machine for each claim, as a volume of type
+# "local". For these, unlike for host paths, the kubelet changes the group to the fsGroup of the pod. In the class "sized",
+# the folder is a file system of the size that was claimed.
 set -uo pipefail
 . "$(dirname "$0")/env.sh"
 
-provide() { # provide NAMESPACE CLAIM UID ACCESS_MODE SIZE: creates a volume for a claim
+limit() { # limit FOLDER SIZE: mounts a new file system there. Its image disappears when it is unmounted.
+  truncate --size "${2}B" "$1.image" && mkfs.ext4 -q -m 0 -i 65536 -O ^has_journal "$1.image" &&
+    mount -o loop "$1.image" "$1" && rm "$1.image"
+}
+
+provide() { # provide NAMESPACE CLAIM UID ACCESS_MODE SIZE CLASS: creates a volume for a claim
   mkdir -p "$state/volumes/pvc-$3"
+  if [ "$6" = sized ]; then limit "$state/volumes/pvc-$3" "$5" || return; fi
   kubectl create -f - <<YAML
 apiVersion: v1
 kind: PersistentVolume
 metadata: {name: pvc-$3}
 spec:
-  storageClassName: standard
+  storageClassName: $6
   capacity: {storage: $5}
   accessModes: [$4]
   persistentVolumeReclaimPolicy: Delete
@@ -27,8 +34,8 @@ claims() { # creates volumes for new claims
   columns+=' {.metadata.annotations.volume\.kubernetes\.io/selected-node}'
   kubectl get persistentvolumeclaims --all-namespaces --watch --output "jsonpath=$columns{\"\n\"}" |
     while read -r phase class namespace claim uid access size for_node; do
-      if [ "$phase $class $for_node" = "Pending standard $node" ] && ! [ -d "$state/volumes/pvc-$uid" ]; then
-        provide "$namespace" "$claim" "$uid" "$access" "$size"
+      if [[ "$phase $class $for_node" =~ ^Pending\ (standard|sized)\ $node$ && ! -d $state/volumes/pvc-$uid ]]; then
+        provide "$namespace" "$claim" "$uid" "$access" "$size" "$class"
       fi
     done
 }
@@ -36,8 +43,9 @@ claims() { # creates volumes for new claims
 volumes() { # deletes released volumes, since Kubernetes has no controller that does this for the type "local"
   kubectl get persistentvolumes --watch --output 'jsonpath={.status.phase} {.spec.storageClassName} {.metadata.name}{"\n"}' |
     while read -r phase class volume; do
-      if [[ "$phase $class" =~ ^(Released|Failed)\ standard$ ]]; then
+      if [[ "$phase $class" =~ ^(Released|Failed)\ (standard|sized)$ ]]; then
         kubectl delete persistentvolume "$volume" --ignore-not-found --wait=false
+        if [ "$class" = sized ]; then umount --lazy "$state/volumes/$volume"; fi
         rm -rf "${state:?}/volumes/$volume"
       fi
     done

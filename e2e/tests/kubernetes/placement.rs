@@ -15,8 +15,8 @@ use crate::{Ended, assert_correct};
 const VALUES: u64 = 7_200;
 /// Their size while every member has all of them.
 const SMALL: u64 = 1 << 10;
-/// Their size from six members on.
-const LARGE: u64 = 16 << 10;
+/// Their size from six members on. Together they are more than one volume of 1Gi can take beside its reserve.
+const LARGE: u64 = 118 << 10;
 /// The ranges with these values, which all have the same size.
 const FILLED_RANGES: usize = 24;
 const SCANNED_RANGES: u32 = 5;
@@ -63,7 +63,9 @@ async fn a_released_cluster_grows_loses_a_disk_drains_and_shrinks_under_load() {
         Operator::uninstall().await?;
         Operator::install_released().await?;
         let released = format!("{}:released", repository("kv-node"));
-        let cluster = KvCluster::apply_image(namespace, "kv", 3, &released, "").await?;
+        // This line continues `storage`.
+        let cluster =
+            KvCluster::apply_image(namespace, "kv", 3, &released, "  storageClassName: sized").await?;
         cluster.wait_available(180).await?;
         let load = LoadPod::start_scanning(namespace, "load", &cluster.endpoint(), 100).await?;
         load.fill(&cluster.endpoint(), VALUES, SMALL).await?;
