@@ -1,5 +1,5 @@
-//! Measures how many puts per second a cluster of one node executes. Each client waits for its answer before it sends
-//! the next request: `cargo run --release -p node --example closed_loop -- [clients] [seconds] [value bytes]`.
+//! Measures the store of a single node, without a network. Each client waits for its answer before it sends the next
+//! request: `cargo run --release -p node --example closed_loop -- --help`.
 
 use std::cell::Cell;
 use std::error::Error;
@@ -7,16 +7,82 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use clap::{Parser, ValueEnum};
+use futures_util::future::try_join_all;
 use node::rocks::{EngineSettings, LogSettings};
-use node::store_loop::{InboxLimits, Outbound, Parts, RequestSender, now, start};
+use node::store_loop::{Handle, InboxLimits, Outbound, Parts, RequestSender, now, start};
 use raft::{ClusterId, NodeId};
 use rustix::time::{ClockId, clock_gettime};
 use store::carrier;
+use store::effects::ClusterVersion;
 use store::replica::Settings;
-use store::request::{Operation, Request, Write};
+use store::request::{Consistency, Operation, Query, Read, Request, RequestError, Scan, Write};
 use store::snapshot::ChunkRequest;
 use store::store::{AdminRequest, NodeEnvelope};
 use tokio::task::{LocalSet, spawn_local};
+
+const KEYS: u32 = 100_000;
+/// The keys that one write fills.
+const FILLED: usize = 100;
+
+/// Measures the store of a single node, without a network.
+#[derive(Parser)]
+struct Options {
+    /// What the clients do, each time at a random key.
+    #[arg(long, value_enum, default_value = "put")]
+    workload: Workload,
+    /// Number of concurrent requests.
+    #[arg(long, default_value_t = 64)]
+    clients: u32,
+    /// Duration of the measurement.
+    #[arg(long, default_value_t = 5)]
+    seconds: u64,
+    /// Size of the values.
+    #[arg(long, default_value_t = 256)]
+    value_bytes: usize,
+    /// Number of ranges.
+    #[arg(long, default_value_t = 1)]
+    ranges: u32,
+    /// Number of threads of the store.
+    #[arg(long)]
+    threads: Option<usize>,
+}
+
+#[derive(Clone, Copy, ValueEnum)]
+enum Workload {
+    Put,
+    Get,
+    /// Reads 100 rows.
+    Scan,
+}
+
+impl Workload {
+    fn request(self, value: &Bytes) -> Request {
+        let number = rand::random_range(0..KEYS);
+        let query = match self {
+            Workload::Put => return put([number], value),
+            Workload::Get => Query::Get { key: key(number) },
+            Workload::Scan => Query::Scan(Scan {
+                start: key(number),
+                end: Bytes::new(),
+                reverse: false,
+                limit: 100,
+                keys_only: false,
+            }),
+        };
+        Request::Read(Read { query, consistency: Consistency::Linearizable })
+    }
+}
+
+fn key(number: u32) -> Bytes {
+    format!("{number:08}").into()
+}
+
+fn put(numbers: impl IntoIterator<Item = u32>, value: &Bytes) -> Request {
+    let operations =
+        numbers.into_iter().map(|number| Operation::Put { key: key(number), value: value.clone() });
+    Request::Write(Write { operations: operations.collect(), ..Write::default() })
+}
 
 struct Nowhere;
 
@@ -26,73 +92,78 @@ impl Outbound for Nowhere {
 }
 
 fn main() -> Result<(), Box<dyn Error>> {
-    let mut arguments = std::env::args().skip(1);
-    let mut number = |default| arguments.next().map_or(Ok(default), |argument| argument.parse::<u64>());
-    let (clients, seconds, bytes) = (number(64)?, number(5)?, number(256)?);
-    let value = Bytes::from(vec![b'v'; usize::try_from(bytes)?]);
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    LocalSet::new().block_on(&runtime, measure(clients, Duration::from_secs(seconds), value))
-}
-
-async fn measure(clients: u64, time: Duration, value: Bytes) -> Result<(), Box<dyn Error>> {
+    let options = Options::parse();
     let data = tempfile::tempdir()?;
     let (handle, running) = start(Parts {
         data: data.path().to_owned(),
         engine: EngineSettings::default(),
         log: LogSettings::default(),
-        settings: Settings::default(),
+        settings: Settings { split_requests_per_second: 0, ..Settings::default() },
         carrier: carrier::Settings::default(),
         inbox: InboxLimits::default(),
-        threads: None,
+        threads: options.threads,
         outbound: Box::new(Nowhere),
     })?;
-    let (requests, replies) = handle.requests();
-    spawn_local(replies);
-    let disk = handle.summary().borrow().identity.disk;
-    let voters = vec![(NodeId(1), disk)];
-    handle.admin(AdminRequest::Bootstrap { cluster: ClusterId(1), voters }).await?;
-    handle.summary().wait_for(|summary| summary.serves_writes).await?;
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    LocalSet::new().block_on(&runtime, async {
+        let (requests, replies) = handle.requests();
+        spawn_local(replies);
+        let value = Bytes::from(vec![b'v'; options.value_bytes]);
+        prepare(&handle, &requests, options.ranges, &value).await?;
+        measure(&handle, &requests, &options, &value).await
+    })?;
+    Ok(running.stop()?)
+}
 
-    let counters = handle.counters();
-    let count = || [counters.log_syncs.get(), counters.log_sync_times.nanos(), counters.turns.get()];
-    let (before, begun, used) = (count(), now().time, cpu_micros()?);
-    let (puts, on) = (Rc::new(Cell::new(0_u64)), Rc::new(Cell::new(true)));
-    let tasks: Vec<_> = (0..clients)
-        .map(|client| {
-            let state = (requests.clone(), value.clone(), Rc::clone(&puts), Rc::clone(&on));
-            spawn_local(ask(client, state))
-        })
-        .collect();
-    tokio::time::sleep(time).await;
-    on.set(false);
-    for task in tasks {
-        task.await??;
+/// Bootstraps the cluster, writes all keys, and splits them.
+async fn prepare(
+    handle: &Handle,
+    requests: &RequestSender,
+    ranges: u32,
+    value: &Bytes,
+) -> Result<(), Box<dyn Error>> {
+    let voters = vec![(NodeId(1), handle.summary().borrow().identity.disk)];
+    handle.admin(AdminRequest::Bootstrap { cluster: ClusterId(1), voters }).await?;
+    handle.summary().wait_for(|summary| summary.cluster_version == Some(ClusterVersion::NEWEST)).await?;
+    for first in (0..KEYS).step_by(FILLED) {
+        requests.call(put((first..).take(FILLED), value)).await?;
     }
-    let elapsed = now().time.since(begun).as_secs_f64();
-    let (after, used) = (count(), cpu_micros()? - used);
-    let [syncs, sync_nanos, turns] = [0, 1, 2].map(|place| (after[place] - before[place]) as f64);
-    let puts = puts.get() as f64;
-    println!("{clients} clients, {} bytes: {:.0} puts/s", value.len(), puts / elapsed);
-    println!("  {:.2} puts per sync, {:.0} us per sync", puts / syncs, sync_nanos / syncs / 1e3);
-    println!("  {:.2} turns per put, {:.1} us CPU per put", turns / puts, used / puts);
-    running.stop()?;
+    for range in 1..ranges {
+        requests.call(Request::Split { key: key(KEYS / ranges * range) }).await?;
+    }
     Ok(())
 }
 
-async fn ask(
-    client: u64,
-    (requests, value, puts, on): (RequestSender, Bytes, Rc<Cell<u64>>, Rc<Cell<bool>>),
-) -> Result<(), store::request::RequestError> {
-    let mut number = 0_u64;
-    while on.get() {
-        number += 1;
-        // Spreads the keys, so that they are not in order.
-        let key = (client << 32 | number).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-        let operation =
-            Operation::Put { key: Bytes::copy_from_slice(&key.to_be_bytes()), value: value.clone() };
-        requests.call(Request::Write(Write { operations: vec![operation], ..Write::default() })).await?;
-        puts.set(puts.get() + 1);
-    }
+async fn measure(
+    handle: &Handle,
+    requests: &RequestSender,
+    options: &Options,
+    value: &Bytes,
+) -> Result<(), Box<dyn Error>> {
+    let counters = handle.counters();
+    let count = || [counters.log_syncs.get(), counters.turns.get(), counters.shared_steps.get()];
+    let (before, begun, used) = (count(), now().time, cpu_micros()?);
+    let (answers, is_on) = (Rc::new(Cell::new(0_u64)), Rc::new(Cell::new(true)));
+    let client = |_| {
+        let (workload, requests, value) = (options.workload, requests.clone(), value.clone());
+        let (answers, is_on) = (Rc::clone(&answers), Rc::clone(&is_on));
+        spawn_local(async move {
+            while is_on.get() {
+                requests.call(workload.request(&value)).await?;
+                answers.set(answers.get() + 1);
+            }
+            Ok::<_, RequestError>(())
+        })
+    };
+    let clients: Vec<_> = (0..options.clients).map(client).collect();
+    tokio::time::sleep(Duration::from_secs(options.seconds)).await;
+    is_on.set(false);
+    try_join_all(clients).await?.into_iter().collect::<Result<(), _>>()?;
+    let (seconds, after, used) = (now().time.since(begun).as_secs_f64(), count(), cpu_micros()? - used);
+    let [syncs, turns, shared] = [0, 1, 2].map(|place| after[place] - before[place]);
+    let answers = answers.get() as f64;
+    println!("{:.0} op/s, {:.1} us CPU per operation", answers / seconds, used / answers);
+    println!("{turns} turns, {shared} shared steps, {syncs} syncs");
     Ok(())
 }
 
