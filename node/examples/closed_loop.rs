@@ -21,6 +21,10 @@ use store::snapshot::ChunkRequest;
 use store::store::{AdminRequest, NodeEnvelope};
 use tokio::task::{LocalSet, spawn_local};
 
+/// The same as that of `kv-node`.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 const KEYS: u32 = 100_000;
 /// The keys that one write fills.
 const FILLED: usize = 100;
