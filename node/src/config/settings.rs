@@ -139,7 +139,7 @@ settings! {
     /// Size of the cache for blocks of data. Default: a quarter of `memory_bytes`.
     block_cache_bytes: Option<Size> = None;
     /// Number of threads that share the work of the ranges, from 1 to 8. Default: one per core, but only while the node
-    /// uses most of a core, or more.
+    /// is busy, mostly with reads.
     store_threads: Option<usize> = None;
 
     /// The log is compacted when it reaches this size.

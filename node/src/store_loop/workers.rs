@@ -30,7 +30,7 @@ const MEMORY: u32 = 4;
 /// Decides which steps are shared. Must be used on a thread of its pool.
 pub(super) struct Sharing {
     threads: usize,
-    /// Whether the threads were asked for, and so are used at any load.
+    /// Whether the threads were asked for, and so are used for any load.
     is_forced: bool,
     /// The average time for the work of one range.
     per_range: Duration,
@@ -73,7 +73,8 @@ impl Sharing {
 impl<L: LogReader + Sync, E: Engine + Sync> Workers<L, E> for Sharing {
     fn help(&mut self, work: &mut Work<'_, L, E>) {
         let ranges = u32::try_from(work.ranges()).unwrap_or(u32::MAX);
-        if ranges < 2 || !self.is_on() {
+        // Threads take turns at writing to the engine, which makes writes slower than on one thread.
+        if ranges < 2 || !self.is_on() || !(self.is_forced || work.is_mostly_reading()) {
             return;
         }
         let is_short = self.per_range.saturating_mul(ranges) < LEAST_SHARED;

@@ -234,6 +234,13 @@ impl Replica {
         self.parking.return_all(out);
     }
 
+    /// Returns how many reads are waiting, and how many entries of the log are not applied yet.
+    pub(crate) fn reads_and_writes(&self) -> (u64, u64) {
+        let unapplied =
+            self.raft.last_position().index.0.saturating_sub(self.state.applied().position.index.0);
+        (self.reads.len() as u64, unapplied)
+    }
+
     pub(crate) fn leads(&self) -> bool {
         self.leadership.is_some()
     }

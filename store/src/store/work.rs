@@ -78,6 +78,14 @@ impl<L: LogReader, E: Engine> Work<'_, L, E> {
         self.tasks.len()
     }
 
+    /// Returns whether these ranges have more reads than writes in progress.
+    #[must_use]
+    pub fn is_mostly_reading(&self) -> bool {
+        let all = self.tasks.iter().map(|task| task.lent.replica.reads_and_writes());
+        let (reads, writes) = all.fold((0, 0), |(reads, writes), of| (reads + of.0, writes + of.1));
+        reads > writes
+    }
+
     /// Does the work of the next range. Returns `false` if none was left.
     pub fn do_next(&mut self) -> bool {
         let Some(task) = self.tasks.split_off_first_mut() else { return false };
