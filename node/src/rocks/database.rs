@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::io;
 use std::path::Path;
 use std::sync::atomic::{AtomicI32, AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
@@ -14,6 +14,7 @@ use super::failure::Cause;
 use super::mark::Mark;
 use super::pieces::{self, Pieces};
 use super::space::{Space, free_bytes};
+use super::tables::{Catalog, Tables};
 use super::tail;
 
 /// Values from this size on, including their overhead, are stored in separate files, so that compactions do not
@@ -26,6 +27,7 @@ const LOOK_AGAIN: Duration = Duration::from_millis(1);
 pub(super) struct Database {
     pub(super) db: DB,
     mark: Mark,
+    catalog: Catalog,
     /// Writers take turns. Otherwise several could find room for one batch.
     writing: Mutex<()>,
     /// `None` if the database never flushes or compacts.
@@ -76,7 +78,7 @@ impl Database {
         }
         mark.set(found)?;
         mark.sync()?;
-        Ok(Self { db, mark, writing: Mutex::new(()), background: None })
+        Ok(Self { db, mark, catalog: Catalog::default(), writing: Mutex::new(()), background: None })
     }
 
     /// Returns whether the database ever flushes or compacts.
@@ -93,7 +95,12 @@ impl Database {
             // Nothing has finished since the last look. This reads the whole folder, so busy nodes should not do it.
             self.db.enable_file_deletions()?;
         }
-        space.look(&self.db, free_bytes(self.db.path())?)
+        space.look(&self.db, &*self.tables()?, free_bytes(self.db.path())?)
+    }
+
+    /// Returns the current tables.
+    pub(super) fn tables(&self) -> Result<Arc<Tables>, Cause> {
+        self.catalog.tables(&self.db)
     }
 
     /// Writes a batch once there is room for it in memory.

@@ -12,6 +12,7 @@ mod log;
 mod mark;
 mod pieces;
 mod space;
+mod tables;
 mod tail;
 
 pub use engine::{EngineSettings, RocksCursor, RocksEngine, RocksView};

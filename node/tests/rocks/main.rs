@@ -10,6 +10,7 @@ mod files;
 mod full;
 mod install;
 mod kill;
+mod moves;
 mod parallel;
 mod passing;
 mod removals;

@@ -11,7 +11,7 @@ use store::engine::{Batch, Engine, View};
 use crate::files::Rng;
 use crate::full::Disk;
 
-const DISK: u64 = 224 << 20;
+pub const DISK: u64 = 224 << 20;
 const MEMTABLE: usize = 2 << 20;
 const TABLE: usize = 2 << 20;
 /// The size of writes that are accepted before the lack of space is noticed.
@@ -19,10 +19,10 @@ const IN_FLIGHT: usize = 4 << 20;
 /// An hour of clients that write 1 MiB/s.
 const WORK: u64 = 3_600 << 20;
 /// How long removals may take to free space.
-const PATIENCE: Duration = Duration::from_secs(60);
+pub const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Returns the reserve of a node, without the part for its log.
-fn reserve() -> u64 {
+pub fn reserve() -> u64 {
     let pieces = Pieces::new(MEMTABLE, TABLE);
     (2 * (pieces.compaction() + pieces.table()) + pieces.flush() + 2 * IN_FLIGHT) as u64
 }
@@ -39,7 +39,7 @@ struct Member {
     written: u64,
 }
 
-fn open(disk: &Disk) -> RocksEngine {
+pub fn open(disk: &Disk) -> RocksEngine {
     let settings = EngineSettings {
         memtable_bytes: MEMTABLE,
         cache_bytes: 8 << 20,
@@ -50,7 +50,7 @@ fn open(disk: &Disk) -> RocksEngine {
 }
 
 /// Returns bytes that cannot be compressed.
-fn value(seed: u64, size: usize) -> Vec<u8> {
+pub fn value(seed: u64, size: usize) -> Vec<u8> {
     let mut rng = Rng(seed);
     let mut value: Vec<u8> = (0..size.div_ceil(8)).flat_map(|_| rng.number().to_le_bytes()).collect();
     value.truncate(size);
@@ -188,7 +188,7 @@ fn small_values() {
 }
 
 #[test]
-fn values_just_below_the_size_for_separate_files() {
+pub fn values_just_below_the_size_for_separate_files() {
     fills_again_and_again(4_000);
 }
 

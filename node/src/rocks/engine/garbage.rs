@@ -11,11 +11,10 @@ use crate::rocks::database::Database;
 use crate::rocks::failure::Cause;
 use crate::rocks::pieces::Pieces;
 
-/// The shares of garbage at which copying begins and ends. Below that, copying the remaining values costs more than
-/// the space is worth.
-const PLENTY: (f64, f64) = (0.3, 0.15);
+/// The share of garbage at which copying begins. It ends at half of that, below which it costs more than the space is worth.
+const PLENTY: f64 = 0.3;
 /// The same if space is short.
-const SHORT: (f64, f64) = (0.02, 0.01);
+const SHORT: f64 = 0.02;
 /// The maximum number of files that a compaction copies from, because other compactions wait for it.
 const MAX_FILES: u64 = 16;
 
@@ -51,7 +50,7 @@ impl Collection {
         }
         let part = if wanted == 0 { 0.0 } else { (wanted as f64 + 0.5) / large.files as f64 }.min(1.0);
         // The oldest files may have no garbage, and be in the way. But once all are covered, one pass is enough.
-        let least = if wanted == large.files { SHORT.1 } else { 0.0 };
+        let least = if wanted == large.files { SHORT / 2.0 } else { 0.0 };
         database.db.set_options(&[
             ("blob_garbage_collection_age_cutoff", &part.to_string()),
             ("blob_garbage_collection_force_threshold", &least.to_string()),
@@ -63,8 +62,10 @@ impl Collection {
     /// Returns how many files to copy from at once.
     fn wanted(&self, large: LargeValues, free: u64, is_on: bool) -> u64 {
         let is_short = free < self.reserve.saturating_add(self.reserve / 4);
-        let (begin, end) = if is_short { SHORT } else { PLENTY };
-        let least = if is_on { end } else { begin };
+        // Garbage must not take most of the room that is left, or the node would seem full and give ranges away.
+        let spare = if is_short { 0.0 } else { (free - self.reserve) as f64 / large.bytes.max(1) as f64 };
+        let begin = spare.clamp(SHORT, PLENTY);
+        let least = if is_on { begin / 2.0 } else { begin };
         if large.garbage as f64 <= large.bytes as f64 * least {
             return 0;
         }
@@ -104,6 +105,12 @@ mod tests {
     fn with_plenty_of_space_only_much_garbage_is_removed() {
         assert_eq!((wanted(30, 90, false), wanted(31, 90, false)), (0, MAX_FILES));
         assert_eq!((wanted(15, 90, true), wanted(16, 90, true)), (0, MAX_FILES));
+    }
+
+    #[test]
+    fn garbage_takes_no_more_than_the_space_that_is_left() {
+        assert_eq!((wanted(9, 40, false), wanted(11, 40, false)), (0, 5));
+        assert_eq!((wanted(4, 40, true), wanted(6, 40, true)), (0, 5));
     }
 
     #[test]

@@ -17,7 +17,6 @@ use rocksdb::{CompactOptions, FlushOptions, Options, ReadOptions, ReadTier, Writ
 use store::engine::{Batch, Change, Cursor, Engine, EngineError, IngestEntry, Span, View};
 
 use self::garbage::Collection;
-use self::references::Catalog;
 use super::database::Database;
 use super::failure::{Cause, Failed};
 use super::levels::Gauge;
@@ -46,7 +45,6 @@ struct Shared {
     /// The folder for staging areas, on the same file system.
     staged: PathBuf,
     collection: Collection,
-    catalog: Catalog,
     failed: Failed<EngineError>,
 }
 
@@ -84,7 +82,6 @@ impl RocksEngine {
             files: AtomicU64::new(0),
             staged,
             collection: Collection::new(settings.pieces(), settings.reserve_bytes),
-            catalog: Catalog::default(),
             failed: Failed::default(),
         };
         Ok(Self { shared: Arc::new(shared) })
@@ -118,8 +115,7 @@ impl Shared {
         self.database.mark(sequence)
     }
 
-    /// Rewrites the remains of removed spans. Otherwise all files ingested there would go into the youngest level,
-    /// above the removal, and RocksDB stops all writes when that level has too many files.
+    /// Merges the tables that have entries in `spans` into the oldest level.
     fn compact(&self, spans: &[Span]) -> Result<(), Cause> {
         let mut options = CompactOptions::default();
         options.set_exclusive_manual_compaction(false);
@@ -189,6 +185,8 @@ impl Engine for RocksEngine {
         self.change("remove a span", |shared| {
             shared.database.write(changes, &shared.unlogged)?;
             shared.flush()?;
+            // Otherwise all files ingested there would go into the youngest level, above the removal, and RocksDB stops
+            // all writes when that level has too many files.
             shared.compact(&used)
         })
     }

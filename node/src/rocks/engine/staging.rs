@@ -11,9 +11,11 @@ use rocksdb::Options;
 use store::engine::{Engine, EngineError, Span};
 
 use super::ingest::{Files, refused};
-use super::{RocksEngine, RocksView, is_empty};
+use super::{RocksEngine, RocksView, Shared, is_empty};
 use crate::rocks::database::{self, Database, sync_folder};
 use crate::rocks::failure::Cause;
+use crate::rocks::space::free_bytes;
+use crate::rocks::tables::{LEVELS, Table};
 
 /// How many files are adopted in one step.
 const AT_ONCE: usize = 12;
@@ -103,22 +105,39 @@ pub(super) fn release(engine: &RocksEngine, end: &[u8]) -> Result<(), EngineErro
 pub(super) fn adopt(engine: &RocksEngine, spans: &[Span], staging: &RocksEngine) -> Result<(), EngineError> {
     let mut files = Files::new(engine, spans)?;
     let db = &staging.shared.database.db;
-    let mut tables = db.live_files().map_err(|error| Cause::from(error).of_engine("list staged files"))?;
-    tables.sort_unstable_by(|a, b| a.start_key.cmp(&b.start_key));
-    let last = tables.iter().filter_map(|table| table.end_key.as_deref()).max().unwrap_or_default();
+    let tables = Table::all_of(db).map_err(|cause| cause.of_engine("list staged files"))?;
+    let last = tables.iter().map(|table| &table.last[..]).max().unwrap_or_default();
     if !is_covered(&staging.view(), spans, [last, &[0]].concat())? {
         return Err(refused("a staged entry is outside of the spans"));
     }
-    make_room(engine, spans)?;
-    for (at, table) in tables.iter().enumerate() {
-        if at > 0 && at % AT_ONCE == 0 {
-            files.ingest()?;
-            make_room(engine, spans)?;
-        }
-        // RocksDB puts a slash before the name.
-        files.link(&db.path().join(table.name.trim_start_matches('/')))?;
+    if tables.is_empty() {
+        return files.ingest();
     }
-    files.ingest()
+    for step in tables.chunks(AT_ONCE) {
+        make_room(engine, spans)?;
+        engine.change("compact the tables above adopted files", |shared| clear_above(shared, step))?;
+        step.iter().try_for_each(|table| files.link(&db.path().join(&table.name)))?;
+        files.ingest()?;
+    }
+    Ok(())
+}
+
+/// Compacts the tables that reach across the place of the `incoming` ones, if too much would end up below them. Later, that
+/// would rewrite all of it at once, which can take more than the reserve.
+fn clear_above(shared: &Shared, incoming: &[Table]) -> Result<(), Cause> {
+    // Each round clears one level, but may leave a part of its table in the next.
+    for _ in 0..2 * LEVELS {
+        let tables = shared.database.tables()?;
+        let limit = shared.settings.pieces().compaction() as u64;
+        let Some(table) = tables.burdened_by(incoming, limit) else { break };
+        if free_bytes(&shared.incoming)? < tables.largest_compaction() {
+            // Failing now would end the process, and the next one too.
+            break;
+        }
+        // A single key is enough to select the table, and selects little in the levels below.
+        shared.compact(&[Span { start: table.first.clone(), end: [&table.first[..], &[0]].concat() }])?;
+    }
+    Ok(())
 }
 
 /// Compacts the youngest level if it is filling up. Adopted files end up there if tables of other ranges reach across
