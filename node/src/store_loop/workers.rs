@@ -55,8 +55,9 @@ impl Sharing {
         Ok((Self { threads, is_forced, per_range, cores_used: 0.0, waited, counters }, pool))
     }
 
-    fn is_on(&self) -> bool {
-        self.threads > 1 && (self.is_forced || self.cores_used >= LEAST_CORES_USED)
+    fn is_on(&self, is_mostly_reading: impl FnOnce() -> bool) -> bool {
+        // Threads take turns at writing to the engine, which makes writes slower than on one thread.
+        self.threads > 1 && (self.is_forced || self.cores_used >= LEAST_CORES_USED && is_mostly_reading())
     }
 
     /// Does the work on all threads, and returns how long they took together.
@@ -73,8 +74,7 @@ impl Sharing {
 impl<L: LogReader + Sync, E: Engine + Sync> Workers<L, E> for Sharing {
     fn help(&mut self, work: &mut Work<'_, L, E>) {
         let ranges = u32::try_from(work.ranges()).unwrap_or(u32::MAX);
-        // Threads take turns at writing to the engine, which makes writes slower than on one thread.
-        if ranges < 2 || !self.is_on() || !(self.is_forced || work.is_mostly_reading()) {
+        if ranges < 2 || !self.is_on(|| work.is_mostly_reading()) {
             return;
         }
         let is_short = self.per_range.saturating_mul(ranges) < LEAST_SHARED;
@@ -95,13 +95,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn by_default_work_is_shared_only_if_one_core_is_not_enough() {
-        let is_on = |wanted, cores, cores_used| {
+    fn by_default_only_reads_are_shared_and_only_if_one_core_is_not_enough() {
+        let is_on = |wanted, cores, cores_used, reads| {
             let (sharing, _pool) = Sharing::start(wanted, cores, Arc::default()).unwrap();
-            Sharing { cores_used, ..sharing }.is_on()
+            Sharing { cores_used, ..sharing }.is_on(|| reads)
         };
-        assert!(is_on(None, 4.0, 1.0) && !is_on(None, 4.0, 0.6));
-        assert!(!is_on(None, 1.5, 1.5), "half a core is not enough for another thread");
-        assert!(is_on(Some(2), 0.5, 0.0) && !is_on(Some(1), 4.0, 4.0));
+        assert!(is_on(None, 4.0, 1.0, true) && !is_on(None, 4.0, 0.6, true) && !is_on(None, 4.0, 1.0, false));
+        assert!(!is_on(None, 1.5, 1.5, true), "half a core is not enough for another thread");
+        assert!(is_on(Some(2), 0.5, 0.0, false) && !is_on(Some(1), 4.0, 4.0, true));
     }
 }
