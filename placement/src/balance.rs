@@ -84,7 +84,8 @@ impl Planner<'_> {
         let (gauge, amount) = (from.gauge(measure), group.amount(measure));
         let empty_enough = |to: &Site| gauge.is_far_above(to.gauge(measure));
         let improves = |to: &Site| {
-            gauge.stays_above(to.gauge(measure), amount)
+            to.can_easily_take(group)
+                && gauge.stays_above(to.gauge(measure), amount)
                 && gauge.gain(to.gauge(measure), amount) > 0
                 // Load never costs space, or the two would push a range back and forth.
                 && (measure == Measure::Space || from.space.gain(&to.space, group.weight) >= 0)

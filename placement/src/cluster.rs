@@ -34,6 +34,8 @@ pub struct Node {
     pub duty: Duty,
     /// Its free space above the reserve, as last reported.
     pub spare_bytes: u64,
+    /// The same if it had no data. Its share goes by this, because the free space changes with logs and garbage.
+    pub capacity_bytes: u64,
 }
 
 /// Whether a node answers.
@@ -69,8 +71,10 @@ pub struct Range {
     pub learners: Vec<NodeId>,
     /// Its last known leader, which sends the copies.
     pub leader: NodeId,
-    /// Its size on a disk.
+    /// Its size before compression, by which space is balanced.
     pub bytes: u64,
+    /// The room that it needs on a disk. This is only roughly known.
+    pub stored_bytes: u64,
     /// Its requests per second.
     pub load: u64,
     /// Whether it cannot take a step right now.

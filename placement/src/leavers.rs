@@ -49,6 +49,8 @@ pub(crate) fn badness(group: &Group, home: usize, sites: &Sites) -> impl Ord + u
     let site = &sites[home];
     (
         Crowding::at(home, group.homes.iter().copied(), sites),
+        // It may have been full when the move began.
+        site.is_tight(),
         site.space.relief(group.weight),
         site.load.relief(group.range.load),
         site.space.fill(),

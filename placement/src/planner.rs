@@ -70,7 +70,7 @@ impl<'a> Planner<'a> {
         group.is_moving = true;
         group.homes.push(target);
         self.targets.update(&mut self.sites, target, |site| {
-            site.room = site.room.saturating_sub(group.range.bytes);
+            site.room = site.room.saturating_sub(group.range.stored_bytes);
             site.charge(group);
         });
         if let Some(source) = source {

@@ -13,6 +13,13 @@ use crate::{Cluster, Duty, Health, Node, Reason};
 pub(crate) const SLOTS_PER_TRANSFER: usize = 4;
 /// Copies that can wait get one part in so many of the slots of their sender, whose clients notice them.
 const GENTLE_PART: usize = 4;
+/// A node that has less than one part in so many of its capacity to spare is full. It gives ranges away even if it only has
+/// its share, because its data may compress worse than those of others.
+const FULL_PART: u64 = 32;
+/// For that, it counts as so many times smaller.
+const FULL_WORTH: u64 = 8;
+/// Balancing leaves a node one part in so many of its capacity, so that those ranges do not come back.
+const TIGHT_PART: u64 = 16;
 
 /// What a node is worth as the place of a voter, from best to worst.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -54,6 +61,7 @@ pub(crate) struct Site {
     pub is_live: bool,
     pub standing: Standing,
     pub spare_bytes: u64,
+    capacity_bytes: u64,
     /// Its spare bytes, less what is on its way there.
     pub room: u64,
     pub receive_slots: usize,
@@ -73,7 +81,21 @@ impl Site {
 
     /// Returns whether it can take a new replica. It must not end up full, or the learner would be removed.
     pub fn can_take(&self, group: &Group) -> bool {
-        self.standing == Standing::Sound && self.room > group.range.bytes
+        self.standing == Standing::Sound && self.room > group.range.stored_bytes
+    }
+
+    /// Returns whether it would still be far from full with a new replica.
+    pub fn can_easily_take(&self, group: &Group) -> bool {
+        self.room.saturating_sub(group.range.stored_bytes) >= self.capacity_bytes / TIGHT_PART
+    }
+
+    pub fn is_tight(&self) -> bool {
+        self.spare_bytes < self.capacity_bytes / TIGHT_PART
+    }
+
+    /// Returns what its share of the space goes by.
+    fn worth(&self) -> u64 {
+        self.capacity_bytes / if self.spare_bytes < self.capacity_bytes / FULL_PART { FULL_WORTH } else { 1 }
     }
 
     pub fn charge(&mut self, group: &Group) {
@@ -114,6 +136,7 @@ impl Sites {
                 is_live: node.health == Health::Live,
                 standing: Standing::of(node),
                 spare_bytes: node.spare_bytes,
+                capacity_bytes: node.capacity_bytes,
                 room: node.spare_bytes,
                 receive_slots: slots,
                 sending: 0,
@@ -130,23 +153,17 @@ impl Sites {
 
     /// Gives each node its share, and charges it with its replicas.
     pub fn weigh(&mut self, groups: &[Group], least_load: u64) {
-        // A learner counts in full, however much has arrived. A node that seemed to shrink while it receives
-        // would lose the learner again.
-        let mut capacities: Vec<_> = self.iter().map(|site| site.spare_bytes).collect();
         // The totals are those at rest, so that the shares do not change as replicas move.
         let (mut weight, mut load) = (0_u64, 0_u64);
         for group in groups {
-            for &home in &group.homes {
-                capacities[home] = capacities[home].saturating_add(group.range.bytes);
-            }
             weight = weight.saturating_add(group.weight.saturating_mul(group.goal as u64));
             load = load.saturating_add(group.range.load.saturating_mul(group.goal as u64));
         }
-        let fit = || self.iter().zip(&capacities).filter(|(site, _)| site.standing.is_fit());
-        let all_capacity = fit().map(|(_, &capacity)| u128::from(capacity)).sum();
+        let fit = || self.iter().filter(|site| site.standing.is_fit());
+        let all_worth = fit().map(|site| u128::from(site.worth())).sum();
         let load = Gauge::of_load(load, fit().count(), least_load);
-        for (site, capacity) in self.iter_mut().zip(capacities) {
-            site.space = Gauge::of_space(weight, capacity, all_capacity);
+        for site in self.iter_mut() {
+            site.space = Gauge::of_space(weight, site.worth(), all_worth);
             site.load = load;
         }
         for group in groups {
@@ -158,7 +175,7 @@ impl Sites {
     pub fn book_learners(&mut self, group: &Group) {
         for learner in group.learners() {
             let Some(index) = self.find(learner) else { continue };
-            self[index].room = self[index].room.saturating_sub(group.range.bytes);
+            self[index].room = self[index].room.saturating_sub(group.range.stored_bytes);
             self.book_transfer(group, index);
         }
     }

@@ -89,6 +89,7 @@ fn described(start: Bytes, number: u64) -> Body {
         is_pinned: true,
         may_merge: false,
         bytes: number,
+        stored_bytes: number / 2,
         load: 9,
     }])
 }

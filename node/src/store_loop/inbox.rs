@@ -58,6 +58,8 @@ pub(crate) enum Input {
     /// A runtime is going to send requests. Mailboxes are numbered in the order in which they arrive.
     Mailbox(Arc<Mailbox>),
     FreeBytes(u64),
+    /// The free space, and that of the node's own files.
+    CapacityBytes(u64),
     Flushed,
 }
 

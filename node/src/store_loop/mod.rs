@@ -17,6 +17,7 @@
 //! Further "store" threads share the steps in which several ranges have work.
 
 mod ballast;
+mod capacity;
 mod clock;
 mod counters;
 mod cpu_meter;

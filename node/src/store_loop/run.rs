@@ -175,6 +175,7 @@ impl<L: LogReader + Sync, E: Engine + Sync> StoreLoop<L, E> {
             Input::Members(roster) => self.store.told_members(now, roster),
             Input::Mailbox(mailbox) => self.waiting.add_runtime(mailbox),
             Input::FreeBytes(free_bytes) => self.store.set_free_bytes(free_bytes),
+            Input::CapacityBytes(capacity_bytes) => self.store.set_capacity_bytes(capacity_bytes),
             Input::Flushed => self.store.flushed(),
         }
     }

@@ -13,6 +13,7 @@ use store::store::{Start, Store};
 use tokio::sync::watch;
 
 use super::ballast::Ballast;
+use super::capacity::Capacity;
 use super::counters::Counters;
 use super::cpu_meter::CpuMeter;
 use super::fault::{Fault, Faults};
@@ -103,7 +104,10 @@ where
     };
     let caught_up_entries = settings.raft.caught_up_entries;
     let boot = start.nonce;
-    let store = Store::open(&mut log, engine.clone(), settings, start)?;
+    let mut store = Store::open(&mut log, engine.clone(), settings, start)?;
+    // If the node seemed smaller for a moment, its restart would move ranges.
+    let mut capacity = Capacity::default();
+    store.set_capacity_bytes(capacity.measure(&data)?);
     let (tick, reserve) = (carrier.tick, carrier.reserve_bytes);
     let carrier = Carrier::open(engine.clone(), carrier, free_bytes, boot)?;
 
@@ -150,6 +154,7 @@ where
     let upkeep = Upkeep {
         carrier,
         ballast,
+        capacity,
         tick,
         tasks,
         data,

@@ -14,6 +14,7 @@ use tokio::sync::{oneshot, watch};
 
 use super::Databases;
 use super::ballast::Ballast;
+use super::capacity::Capacity;
 use super::clock::monotonic_nanos;
 use super::fault::Fault;
 use super::inbox::{Errand, Input};
@@ -83,6 +84,7 @@ impl SnapshotSummary {
 pub(super) struct Upkeep<E: Engine> {
     pub(super) carrier: Carrier<E>,
     pub(super) ballast: Ballast,
+    pub(super) capacity: Capacity,
     /// How often the carrier checks for overdue transfers.
     pub(super) tick: Duration,
     pub(super) tasks: Arc<Queue<Task>>,
@@ -188,6 +190,9 @@ impl<E: Engine> Upkeep<E> {
         self.ballast.keep(free_bytes);
         self.carrier.set_free_bytes(free_bytes);
         self.shared.inbox.send_now(Input::FreeBytes(free_bytes));
+        if self.capacity.is_due() {
+            self.shared.inbox.send_now(Input::CapacityBytes(self.capacity.measure(&self.data)?));
+        }
         let summary = SnapshotSummary { counters: *self.carrier.counters(), ranges: self.carrier.status() };
         self.summary.send_if_modified(|published| {
             let changed = *published != summary;

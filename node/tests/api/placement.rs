@@ -1,7 +1,9 @@
 //! Ranges live on some of the nodes, and every node still serves all of them.
 
 use proto::admin::v1::set_layout_request::{Keys, Sites};
-use proto::admin::v1::{DrainNodeRequest, SetLayoutRequest, Site, TransferRangeRequest, UnpinRangeRequest};
+use proto::admin::v1::{
+    DrainNodeRequest, Range, SetLayoutRequest, Site, TransferRangeRequest, UnpinRangeRequest,
+};
 use proto::v1::GetProgressRequest;
 use proto::v1::cluster_client::ClusterClient;
 use proto::v1::consistency::Level;
@@ -86,4 +88,25 @@ async fn the_layout_is_checked_and_only_changes_in_the_fields_that_are_present()
     assert_eq!(layout.split_keys, ["h", "p"]);
     let is_split = async || node.list_ranges().await.filter(|ranges| ranges.len() == 3);
     assert_eq!(wait_until("the cluster splits itself", is_split).await[2].start, "p");
+}
+
+/// RocksDB keeps large values in files of their own, and does not know which keys they belong to.
+#[tokio::test]
+async fn the_sizes_of_ranges_with_small_and_large_values_are_right() {
+    const RANGES: [(&str, usize, usize); 3] = [("a", 30, 200_000), ("m", 1_000, 10), ("t", 100, 10_000)];
+    let cluster = Cluster::start(1, Options::default()).await;
+    cluster.split("m").await;
+    for (prefix, keys, bytes) in RANGES {
+        let (mut kv, value) = (cluster.node(1).kv(), "v".repeat(bytes));
+        for number in 0..keys {
+            kv.put(put(&format!("{prefix}{number}"), &value)).await.unwrap();
+        }
+    }
+    cluster.split("t").await;
+    // Changes below 256 KiB are not reported.
+    let is_near = |(range, (_, keys, bytes)): (&Range, (_, usize, usize))| {
+        range.approximate_bytes.abs_diff((keys * bytes) as u64) < 400_000
+    };
+    let are_near = |ranges: &Vec<Range>| ranges.len() == 3 && ranges.iter().zip(RANGES).all(is_near);
+    wait_until("the sizes are right", async || cluster.node(1).list_ranges().await.filter(are_near)).await;
 }

@@ -33,9 +33,47 @@ fn disks_fill_in_proportion_to_their_size() {
 #[test]
 fn a_full_node_beside_endless_ones_is_relieved() {
     let mut model = Model::new(4).with(20, &[1, 2, 3]);
-    model.node(1).spare_bytes = 0;
+    model.disks.insert(NodeId(1), 20 * SIZE);
     model.settle();
     assert!(model.counts()[0] <= 1, "{:?}", model.counts());
+}
+
+#[test]
+fn garbage_and_logs_move_nothing() {
+    let mut model = Model::new(6).with(12, &[1, 2, 3]).with(12, &[4, 5, 6]);
+    for (id, spare) in (1..).zip([2, 12, 6, 12, 9, 4]) {
+        model.limit(id, 24 * SIZE);
+        model.node(id).spare_bytes = spare * SIZE;
+    }
+    assert_eq!(model.plan(), Plan::default());
+}
+
+#[test]
+fn a_full_node_gives_away_just_enough_although_it_only_has_its_share() {
+    let mut model = Model::new(6).with(100, &[1, 2, 3]).with(100, &[4, 5, 6]);
+    (1..=6).for_each(|id| model.limit(id, 120 * SIZE));
+    for _ in 0..200 {
+        // The data of the others compress to a half.
+        for (id, count) in (1..).zip(model.counts()) {
+            let used = count * SIZE / if id == 1 { 1 } else { 2 } + 20 * SIZE;
+            model.node(id).spare_bytes = (120 * SIZE).saturating_sub(used);
+        }
+        model.plan().moves.into_iter().for_each(|next| model.apply(next));
+    }
+    assert_eq!(model.plan(), Plan::default());
+    assert!((90..=96).contains(&model.counts()[0]) && model.copies < 20, "{:?}", model.counts());
+}
+
+#[test]
+fn a_move_off_a_full_node_goes_on_if_it_gains_a_little_room() {
+    let mut model = Model::new(6).with(100, &[1, 2, 3]).with(100, &[4, 5, 6]);
+    (1..=6).for_each(|id| model.limit(id, 200 * SIZE));
+    model.node(1).spare_bytes = 6 * SIZE;
+    let begun = model.plan().moves;
+    begun.iter().for_each(|&next| model.apply(next));
+    model.node(1).spare_bytes = 7 * SIZE;
+    model.settle();
+    assert!(!begun.is_empty() && model.counts()[0] == 100 - begun.len() as u64, "{:?}", model.counts());
 }
 
 #[test]
@@ -51,7 +89,7 @@ fn a_move_that_only_turns_the_tables_is_not_made() {
 }
 
 #[test]
-fn noise_in_the_free_space_stops_moving_anything() {
+fn noise_in_the_capacity_stops_moving_anything() {
     let mut model = Model::new(5).with(300, &[1, 2, 3]);
     let mut copies = Vec::new();
     for round in 0..40 {
@@ -84,7 +122,7 @@ fn balancing_pauses_while_a_drain_waits() {
 #[test]
 fn a_blocked_drain_does_not_stop_balancing() {
     let mut model = Model::new(5).with(12, &[1, 2, 3]).with(1, &[1, 2, 5]);
-    (1..=5).for_each(|id| model.node(id).spare_bytes = 100 * SIZE);
+    (1..=5).for_each(|id| model.limit(id, 100 * SIZE));
     model.range(12).bytes = 100 * SIZE;
     model.node(5).duty = Duty::Drains;
     assert_eq!(model.plan().blocked, 1);

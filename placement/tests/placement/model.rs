@@ -15,6 +15,8 @@ pub struct Model {
     pub cluster: Cluster,
     /// The nodes whose spare bytes follow their replicas, with the size of their disks.
     pub disks: BTreeMap<NodeId, u64>,
+    /// How many times smaller a range is on a disk.
+    pub compression: u64,
     /// The learners that were added so far.
     pub copies: usize,
 }
@@ -30,7 +32,7 @@ impl Model {
             least_bytes: MIB,
             least_load: 100,
         };
-        let mut model = Self { cluster, disks: BTreeMap::new(), copies: 0 };
+        let mut model = Self { cluster, disks: BTreeMap::new(), compression: 1, copies: 0 };
         (1..=nodes).for_each(|id| model.add_node(id, ""));
         model
     }
@@ -50,6 +52,7 @@ impl Model {
             health: Health::Live,
             duty: Duty::Serves,
             spare_bytes: u64::MAX,
+            capacity_bytes: u64::MAX,
         });
     }
 
@@ -63,6 +66,7 @@ impl Model {
                 learners: vec![],
                 leader: NodeId(voters[at % voters.len()]),
                 bytes: SIZE,
+                stored_bytes: SIZE,
                 load: 0,
                 is_held: false,
                 joins_previous: false,
@@ -73,6 +77,12 @@ impl Model {
 
     pub fn node(&mut self, id: u64) -> &mut Node {
         self.cluster.nodes.iter_mut().find(|node| node.id.0 == id).expect("the node exists")
+    }
+
+    /// Gives a node a disk of this size, and reports all of it as free.
+    pub fn limit(&mut self, id: u64, bytes: u64) {
+        let node = self.node(id);
+        (node.spare_bytes, node.capacity_bytes) = (bytes, bytes);
     }
 
     pub fn lose(&mut self, id: u64) {
@@ -103,10 +113,11 @@ impl Model {
     }
 
     pub fn report_space(&mut self) {
-        let used = self.sums(|range| range.bytes);
+        self.cluster.ranges.iter_mut().for_each(|range| range.stored_bytes = range.bytes / self.compression);
+        let used = self.sums(|range| range.stored_bytes);
         for (node, used) in self.cluster.nodes.iter_mut().zip(used) {
             if let Some(disk) = self.disks.get(&node.id) {
-                node.spare_bytes = disk.saturating_sub(used);
+                (node.spare_bytes, node.capacity_bytes) = (disk.saturating_sub(used), *disk);
             }
         }
     }

@@ -22,6 +22,7 @@ fn node() -> impl Strategy<Value = Node> {
             health,
             duty,
             spare_bytes: u64::MAX,
+            capacity_bytes: u64::MAX,
         },
     )
 }
@@ -42,6 +43,7 @@ fn range(nodes: usize) -> impl Strategy<Value = Range> {
             learners,
             leader,
             bytes,
+            stored_bytes: bytes,
             load,
             is_held: false,
             joins_previous: joins == 0,
@@ -191,7 +193,8 @@ fn extreme() -> impl Strategy<Value = u64> + Clone {
 /// Clusters that break every promise of the input types.
 fn nonsense() -> impl Strategy<Value = Cluster> {
     let id = || (0..7_u64).prop_map(NodeId);
-    let node = (node(), id(), extreme()).prop_map(|(node, id, spare_bytes)| Node { id, spare_bytes, ..node });
+    let node = (node(), id(), extreme(), extreme())
+        .prop_map(|(node, id, spare_bytes, capacity_bytes)| Node { id, spare_bytes, capacity_bytes, ..node });
     let range =
         (0..9_u64, vec(id(), 0..7), vec(id(), 0..3), id(), extreme(), extreme(), any::<(bool, bool)>())
             .prop_map(|(id, voters, learners, leader, bytes, load, (is_held, joins_previous))| Range {
@@ -200,6 +203,7 @@ fn nonsense() -> impl Strategy<Value = Cluster> {
                 learners,
                 leader,
                 bytes,
+                stored_bytes: bytes,
                 load,
                 is_held,
                 joins_previous,
@@ -226,7 +230,7 @@ proptest! {
         rng in Just(()).prop_perturb(|(), rng| rng),
     ) {
         let disks = (0..).map(NodeId).zip(disks.unwrap_or_default()).collect();
-        run(Model { cluster, disks, copies: 0 }, rng);
+        run(Model { cluster, disks, compression: 1, copies: 0 }, rng);
     }
 
     #[test]

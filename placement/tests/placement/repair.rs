@@ -177,3 +177,14 @@ fn what_is_on_its_way_takes_room() {
     model.range(1).learners.push(NodeId(3));
     assert_eq!((model.steps(), model.plan().blocked), (vec![(promote(3), Repair)], 1));
 }
+
+#[test]
+fn a_range_only_needs_room_for_its_compressed_size() {
+    let mut model = Model::new(4).with(1, &[1, 2, 3]);
+    model.limit(4, SIZE / 2);
+    model.lose(3);
+    assert_eq!(model.plan().blocked, 1);
+    model.compression = 4;
+    model.settle();
+    assert_eq!(model.voters(0), [1, 2, 4]);
+}

@@ -307,6 +307,10 @@ impl World {
         state.was_short |= free == 0;
         if let Some(store) = &mut state.store {
             store.set_free_bytes(free);
+            // On every other host, the files of others fill the disk.
+            if host % 2 == 1 || free > 0 {
+                store.set_capacity_bytes(free);
+            }
         }
         if let Some(carrier) = &mut state.carrier {
             carrier.set_free_bytes(free);

@@ -36,8 +36,8 @@ impl<E: Engine> Carrier<E> {
                 carried.abandon_exports();
                 carried.offer_or_make(around)
             }),
-            SnapshotEvent::Covers { range, index, meta } => {
-                self.with(range, |carried, around| carried.covers(index, meta, around))
+            SnapshotEvent::Covers { range, index, meta, bytes } => {
+                self.with(range, |carried, around| carried.covers(index, meta, bytes, around))
             }
             SnapshotEvent::Fetch { range, fetch } => self.with(range, |carried, _| {
                 carried.without_fetch = None;
@@ -106,13 +106,14 @@ impl<E: Engine> Carried<E> {
         &mut self,
         index: LogIndex,
         meta: Option<SnapshotMeta>,
+        bytes: Option<u64>,
         around: &mut Surroundings<'_, E>,
     ) -> Result<(), StoreFault> {
         let Some((_, view, format)) = self.view.take_if(|(of, ..)| *of == index) else { return Ok(()) };
         match meta {
             Some(meta) => {
                 around.counters.exported += 1;
-                self.snapshots.export(view, meta, format, around.settings.supported)?;
+                self.snapshots.export(view, meta, bytes, format, around.settings.supported)?;
                 self.offer_or_make(around)?;
             }
             // The store will ask again if it still needs a snapshot.

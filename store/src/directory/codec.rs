@@ -27,6 +27,7 @@ impl<S: Sink> Writer<'_, S> {
         self.flag(of.is_pinned);
         self.flag(of.may_merge);
         self.number(of.bytes);
+        self.number(of.stored_bytes);
         self.number(of.load);
     }
 }
@@ -45,6 +46,7 @@ impl Reader<'_> {
             is_pinned: self.flag()?,
             may_merge: self.flag()?,
             bytes: self.number()?,
+            stored_bytes: self.number()?,
             load: self.number()?,
         })
     }

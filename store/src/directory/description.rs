@@ -27,8 +27,10 @@ pub struct Description {
     pub is_pinned: bool,
     /// Whether it has been small and quiet for a while.
     pub may_merge: bool,
-    /// About how much space a copy takes on a disk.
+    /// About the size of its versions, before compression.
     pub bytes: u64,
+    /// Roughly how much space a copy takes on a disk. This depends on the leader's engine.
+    pub stored_bytes: u64,
     /// About how many requests it gets per second.
     pub load: u64,
 }
@@ -63,6 +65,6 @@ impl Description {
 
     /// Returns more than its encoded size, in bytes.
     pub(crate) fn size(&self) -> usize {
-        100 + self.bounds.start.len() + self.bounds.end.len() + 20 * self.seats.len()
+        110 + self.bounds.start.len() + self.bounds.end.len() + 20 * self.seats.len()
     }
 }

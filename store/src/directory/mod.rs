@@ -135,6 +135,7 @@ mod tests {
             is_pinned: false,
             may_merge: false,
             bytes: 0,
+            stored_bytes: 0,
             load: 0,
         }
     }

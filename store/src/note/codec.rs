@@ -49,6 +49,7 @@ impl Writer<'_, Vec<u8>> {
                 self.flag(alive.may_lead);
                 self.flag(alive.is_caught_up);
                 self.number(alive.cpu_percent.into());
+                self.number(alive.capacity_bytes);
                 self.flag(alive.is_loaded);
                 self.flag(alive.accepts.is_some());
                 alive.accepts.into_iter().for_each(|boot| self.boot(boot));
@@ -135,6 +136,7 @@ impl Reader<'_> {
                 may_lead: self.flag()?,
                 is_caught_up: self.flag()?,
                 cpu_percent: self.small_number()?,
+                capacity_bytes: self.number()?,
                 is_loaded: self.flag()?,
                 accepts: self.flag()?.then(|| self.boot()).transpose()?,
             }),

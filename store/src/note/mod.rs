@@ -83,6 +83,8 @@ pub struct Alive {
     pub is_caught_up: bool,
     /// How much of its processor time it has used lately, in percent.
     pub cpu_percent: u32,
+    /// The disk space above its reserve that it would have without data.
+    pub capacity_bytes: u64,
     /// From the leader of the system range: whether the load is too high for one node to lead all ranges.
     pub is_loaded: bool,
     /// From the leader of the system range: the boot of the receiver that it has accepted.

@@ -4,11 +4,19 @@
 use bytes::Bytes;
 
 use super::{StateError, effort};
-use crate::engine::{Cursor, Span, View};
+use crate::engine::{Cursor, Engine, EngineError, Span, View};
 use crate::key::{decode_version, versions_span};
 
 /// About this many keys are noted as places for a split.
 const MARKS: u64 = 64;
+
+/// Returns roughly how much space the `bytes` that are in `spans` take on the disk. The engine still knows best how well they
+/// compress.
+pub(crate) fn stored_bytes(engine: &impl Engine, spans: &[Span], bytes: u64) -> Result<u64, EngineError> {
+    let (stored, content) = (engine.estimate_bytes(spans)?, engine.estimate_content_bytes(spans)?);
+    let scaled = (u128::from(bytes) * u128::from(stored)).checked_div(content.into());
+    Ok(scaled.and_then(|scaled| scaled.try_into().ok()).unwrap_or(bytes))
+}
 
 /// A pass over the versions of a range.
 #[derive(Debug)]
@@ -18,6 +26,8 @@ pub(crate) struct Weighing {
     /// The pass ends early once it has found more bytes than this.
     enough: u64,
     bytes: u64,
+    /// How much the part that was read has grown since.
+    growth: i64,
     /// The user key of the last version.
     key: Vec<u8>,
     /// Some user keys, each with the bytes below it.
@@ -26,7 +36,7 @@ pub(crate) struct Weighing {
 
 impl Weighing {
     pub(crate) fn new(span: Span, enough: u64) -> Self {
-        Self { rest: span, enough, bytes: 0, key: Vec::new(), marks: Vec::new() }
+        Self { rest: span, enough, bytes: 0, growth: 0, key: Vec::new(), marks: Vec::new() }
     }
 
     /// Reads about `budget` versions, of which large ones count as several. Returns whether the pass has ended.
@@ -67,6 +77,18 @@ impl Weighing {
         self.bytes
     }
 
+    /// Notes a change of the size at an engine key, between two steps.
+    pub(crate) fn changed(&mut self, key: &[u8], by: i64) {
+        if key < &self.rest.start[..] {
+            self.growth += by;
+        }
+    }
+
+    /// Returns the size that the part that was read has by now.
+    pub(crate) fn current_bytes(&self) -> u64 {
+        self.bytes.saturating_add_signed(self.growth)
+    }
+
     /// Returns whether the pass may have left some versions unread.
     pub(crate) fn is_partial(&self) -> bool {
         self.bytes > self.enough
@@ -82,7 +104,7 @@ impl Weighing {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::engine::{Batch, Engine};
+    use crate::engine::Batch;
     use crate::key::{user_span, version};
     use crate::memory::MemoryEngine;
     use crate::timestamp::Timestamp;
@@ -103,6 +125,22 @@ mod tests {
     fn the_middle_halves_the_bytes() {
         assert_eq!(weigh(&[("a", 1), ("b", 1), ("c", 4), ("d", 5)], 2_000), (1_100, Some("d".into())));
         assert_eq!(weigh(&[], 2_000), (0, None));
+    }
+
+    #[test]
+    fn changes_during_a_pass_count_once() {
+        let (engine, mut weighing) = (MemoryEngine::default(), Weighing::new(user_span(b"", b""), u64::MAX));
+        let put = |weighing: &mut Weighing, key: &str| {
+            let (key, mut batch) = (version(key.as_bytes(), Timestamp(1)), Batch::default());
+            weighing.changed(&key, 100);
+            batch.put(key, vec![0; 88]);
+            engine.write(batch).unwrap();
+        };
+        ["b", "d", "f"].into_iter().for_each(|key| put(&mut weighing, key));
+        assert!(!weighing.step(&engine.view(), 1).unwrap());
+        ["a", "c", "e"].into_iter().for_each(|key| put(&mut weighing, key));
+        assert!(weighing.step(&engine.view(), 10).unwrap());
+        assert_eq!(weighing.current_bytes(), 600);
     }
 
     #[test]

@@ -10,6 +10,7 @@ use super::{MAX_RANGES, Replica, StoreFault};
 use crate::directory::{Description, Seat};
 use crate::engine::Engine;
 use crate::note::Fence;
+use crate::range::stored_bytes;
 
 /// A size or a load is reported again once it has changed by one part in so many, and by at least these amounts.
 const BYTES_DRIFT: (u64, u64) = (16, 256 << 10);
@@ -39,7 +40,6 @@ struct Measures {
     /// They start over with each epoch.
     epoch: u64,
     at: Time,
-    bytes: u64,
     load: u64,
     quiet_since: Time,
     may_merge: bool,
@@ -95,7 +95,7 @@ impl Replica {
             self.propose_unasked(host, |evaluator, clock| evaluator.describe(&mut received, clock))?;
             self.take_descriptions(received.into_values());
         } else if self.state.is_child() && own.reported.replace(now) != Some(now) {
-            let Measures { bytes, load, may_merge, .. } = self.measures(host)?;
+            let (Measures { load, may_merge, .. }, bytes) = self.measures(host)?;
             let members = &self.members.1;
             let seat = |(&node, member): (_, &raft::Member)| Seat {
                 node,
@@ -114,6 +114,7 @@ impl Replica {
                 is_pinned: now.1,
                 may_merge,
                 bytes,
+                stored_bytes: stored_bytes(host.engine, &[self.span()], bytes)?,
                 load,
             });
         }
@@ -131,21 +132,20 @@ impl Replica {
         }
     }
 
-    /// Returns the measures. A new leader goes on from those of the last one.
-    fn measures<L, E: Engine>(&mut self, host: &Host<'_, L, E>) -> Result<Measures, StoreFault> {
+    /// Returns the measures and the size. A new leader goes on from those of the last one.
+    fn measures<L, E: Engine>(&mut self, host: &Host<'_, L, E>) -> Result<(Measures, u64), StoreFault> {
         let (epoch, at) = (self.state.descriptor().epoch, host.now.time);
+        let known = host.system.and_then(|system| system.state().directory().get(self.state.range()));
+        let known = known.filter(|known| known.epoch == epoch);
+        let bytes = self.bytes(host, known.map(|known| known.bytes))?;
         let own = self.leadership.as_ref().and_then(|leadership| leadership.describing.measures);
         if let Some(own) = own.filter(|own| own.epoch == epoch) {
-            return Ok(own);
+            return Ok((own, bytes));
         }
-        let known = host.system.and_then(|system| system.state().directory().get(self.state.range()));
-        let (bytes, load, may_merge) = match known.filter(|known| known.epoch == epoch) {
-            Some(known) => (known.bytes, known.load, known.may_merge),
-            None => (host.engine.estimate_bytes(&[self.span()])?, 0, false),
-        };
-        let measures = Measures { epoch, at, bytes, load, quiet_since: at, may_merge };
+        let (load, may_merge) = known.map_or((0, false), |known| (known.load, known.may_merge));
+        let measures = Measures { epoch, at, load, quiet_since: at, may_merge };
         self.leadership.iter_mut().for_each(|leadership| leadership.describing.measures = Some(measures));
-        Ok(measures)
+        Ok((measures, bytes))
     }
 
     /// Updates the measures, and has them reported if those in the directory are far off.
@@ -154,25 +154,22 @@ impl Replica {
         host: &Host<'_, L, E>,
         out: &mut Gathered,
     ) -> Result<(), StoreFault> {
-        let (before, now, settings) = (self.measures(host)?, host.now.time, host.settings);
+        self.keep_count(host, out);
+        let ((before, bytes), now, settings) = (self.measures(host)?, host.now.time, host.settings);
         let requests = self.leadership.as_ref().map_or(0, |leadership| leadership.describing.requests);
         let (elapsed, window) =
             (now.since(before.at).as_millis(), (LOAD_WINDOW * settings.upkeep).as_millis().max(1));
         let weighted =
             u128::from(before.load) * window.saturating_sub(elapsed) + u128::from(requests) * 1_000;
         let load = u64::try_from(weighted / window.max(elapsed)).unwrap_or(u64::MAX);
-        let bytes = host.engine.estimate_bytes(&[self.span()])?;
-        let mut next = Measures { at: now, bytes, load, ..before };
+        let mut next = Measures { at: now, load, ..before };
 
         let limit = |set, unset| if set == 0 { unset } else { set } / MERGE_PART;
         let most_bytes = limit(settings.split_bytes, UNSPLIT_BYTES);
         if bytes > most_bytes || load > limit(settings.split_requests_per_second, UNSPLIT_LOAD) {
             (next.quiet_since, next.may_merge) = (now, false);
-        } else if now.since(next.quiet_since) >= settings.merge_after
-            // The estimate misses large values, and what compression saves.
-            && let Some(is_small) = self.is_within(most_bytes, out)
-        {
-            (next.quiet_since, next.may_merge) = (now, is_small);
+        } else if now.since(next.quiet_since) >= settings.merge_after && self.size.counted().is_some() {
+            next.may_merge = true;
         }
         let is_known = self.described(host).is_some_and(|of| {
             of.may_merge == next.may_merge

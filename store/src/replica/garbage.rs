@@ -139,6 +139,7 @@ impl Replica {
         if !step.batch.is_empty() {
             out.applied_bytes += step.batch.changes.len() * REMOVAL_BYTES;
             host.engine.write(step.batch)?;
+            self.size.swept(&from, step.bytes);
         }
         self.sweeping.from = step.next;
         if self.sweeping.from.is_none() {

@@ -88,6 +88,8 @@ pub struct Gathered {
     pub(crate) asking: Vec<RangeId>,
     /// Ranges that may have garbage to remove, or are being weighed.
     pub(crate) sweeps: Vec<RangeId>,
+    /// Those of them whose split waits for that.
+    pub(crate) overgrown: Vec<RangeId>,
     /// The children of the splits that were applied.
     pub(crate) born: Vec<RangeState>,
     /// The right halves of the merges that were applied.
@@ -142,6 +144,7 @@ impl Gathered {
             returned,
             asking,
             sweeps,
+            overgrown,
             born,
             absorbed,
             descriptions,
@@ -166,6 +169,7 @@ impl Gathered {
         self.returned.extend(returned);
         self.asking.extend(asking);
         self.sweeps.extend(sweeps);
+        self.overgrown.extend(overgrown);
         self.born.extend(born);
         self.absorbed.extend(absorbed);
         self.descriptions.extend(descriptions);
@@ -233,6 +237,8 @@ pub enum SnapshotEvent {
         index: LogIndex,
         /// What a snapshot at `index` covers. `None` if this is unknown: take another view.
         meta: Option<SnapshotMeta>,
+        /// The size of the range's versions, if the replica has counted it.
+        bytes: Option<u64>,
     },
     /// Fetch a snapshot, then report that it was received or that it failed.
     Fetch {

@@ -188,7 +188,7 @@ impl Replica {
     /// Returns the reason why this replica cannot evaluate requests.
     pub(super) fn not_ready(&self) -> RequestError {
         let leader = self.leader;
-        if self.leadership.is_some() {
+        if self.leads() {
             let what = "the new leader is still applying earlier log entries";
             RequestError::Busy { what, delay_millis: SHORT_MILLIS }
         } else if leader.is_none() && !self.lost_disk {

@@ -453,6 +453,7 @@ impl Replica {
             self.state.policy().version != policy || policy.0 > 0 && entries.iter().any(changes_members);
         let (changes, before) = (applied.batch.changes.len(), out.applied_bytes);
         self.surveys.applied(&applied.batch);
+        self.size.applied(&applied.batch);
         let (torn, batch) = canary::tear(applied.batch);
         torn.map(|torn| host.engine.write(torn)).transpose()?;
         host.engine.write(batch)?;
@@ -462,7 +463,6 @@ impl Replica {
         }
         out.applied_entries += entries.len();
         self.sweeping.applied(changes, out.applied_bytes - before);
-        self.size.applied(out.applied_bytes - before);
         let index = self.state.applied().position.index;
         self.raft.applied(host.now.time, index);
         self.overlay_applied(index);

@@ -29,6 +29,8 @@ pub struct Peers {
     pub(crate) presence: Presence,
     me: Option<Target>,
     free_bytes: u64,
+    /// The free space, and that of this node's own files.
+    capacity_bytes: u64,
     /// The reserve of this node's disk. Other disks have other reserves.
     reserve_bytes: u64,
     supported: ClusterVersion,
@@ -53,6 +55,7 @@ impl Peers {
             presence: Presence::default(),
             me: None,
             free_bytes,
+            capacity_bytes: free_bytes,
             reserve_bytes,
             supported,
         }
@@ -68,6 +71,18 @@ impl Peers {
 
     pub(crate) fn set_free_bytes(&mut self, free_bytes: u64) {
         self.free_bytes = free_bytes;
+    }
+
+    pub(crate) fn set_capacity_bytes(&mut self, capacity_bytes: u64) {
+        self.capacity_bytes = capacity_bytes;
+    }
+
+    /// Returns the space above the reserve that a node would have without data. 0 for one that is not alive.
+    pub(crate) fn capacity_bytes(&self, node: NodeId) -> u64 {
+        if node == self.me().node {
+            return self.capacity_bytes.saturating_sub(self.reserve_bytes);
+        }
+        self.presence.get(node).map_or(0, |alive| alive.capacity_bytes)
     }
 
     pub(crate) fn free_bytes(&self) -> u64 {

@@ -118,7 +118,7 @@ impl Replica {
         let applied = self.state.applied().timestamp;
         let at_once = match consistency {
             Consistency::Linearizable | Consistency::Latest => false,
-            Consistency::Snapshot(at) if at > applied && self.leadership.is_some() => {
+            Consistency::Snapshot(at) if at > applied && self.leads() => {
                 return self.read_after_tick(host, token, query, at, out);
             }
             Consistency::Snapshot(at) if at > applied && planted(Canary::FollowerTellsFuture) => {

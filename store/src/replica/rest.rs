@@ -25,7 +25,7 @@ impl Replica {
 
     /// Ends a rest, unless another node is known to lead. Returns whether it did.
     pub(crate) fn wake_unless_led<L, E>(&mut self, host: &Host<'_, L, E>) -> bool {
-        let is_due = self.leader.is_none() || self.leadership.is_some();
+        let is_due = self.leader.is_none() || self.leads();
         let wakes = is_due && self.is_resting;
         if is_due {
             self.wake(host);

@@ -1,54 +1,74 @@
-//! Splits a range that has grown too large. Its leader weighs it whenever the writes may have taken it over the limit.
+//! Counts the bytes of a range, and splits it when it has grown too large.
+//!
+//! The engine's estimates cannot tell which range its large values belong to. So a leader weighs its range once, and counts
+//! what is written and removed from there on. It weighs again whenever the writes may have taken the range over the limit.
 
 use bytes::Bytes;
 
 use super::host::{Gathered, Host};
 use super::{Replica, StoreFault};
-use crate::engine::{Engine, Span, View};
-use crate::key::user_span;
+use crate::engine::{Batch, Change, Engine, Span, View};
+use crate::key::{Tag, user_span};
 use crate::range::{Weighing, middle_key};
 
 /// At least one part in so many of the limit is written between two weighings.
 const LEAST_PART: u64 = 8;
 
-/// What a replica knows about the size of its range, in bytes.
+/// What a replica knows about the size of its range: that of the keys and values of all versions, in bytes.
 #[derive(Debug, Default)]
 pub(super) struct Size {
+    /// The current size. Until the first weighing, it starts from a guess.
+    bytes: Option<u64>,
     /// The result of the last weighing, if there was one since the start.
     weighed: Option<u64>,
-    /// The size of the entries that were applied since then.
+    /// What was written since then.
     written: u64,
-    /// Whether the range is a half of a split, and has not been weighed as such.
-    is_half: bool,
     progress: Progress,
-    /// The result of a probe that nobody has asked for yet.
-    probed: Option<u64>,
 }
 
 #[derive(Debug, Default)]
 enum Progress {
     #[default]
     Idle,
-    /// With the value of `written` at its beginning.
-    Weighing(Box<Weighing>, u64),
-    /// A weighing that only has to show whether the range is small.
-    Probing(Box<Weighing>),
+    Weighing(Box<Weighing>),
     /// The split is requested until it is applied.
     Splitting(Bytes),
 }
 
 impl Size {
-    pub(super) fn after_split() -> Self {
-        Self { is_half: true, ..Self::default() }
+    /// Counts the versions in a batch.
+    pub(super) fn applied(&mut self, batch: &Batch) {
+        for change in &batch.changes {
+            if let Change::Put { key, value } = change
+                && key.first() == Some(&(Tag::User as u8))
+            {
+                let bytes = (key.len() + value.len()) as u64;
+                self.written += bytes;
+                self.changed(key, bytes.cast_signed());
+            }
+        }
     }
 
-    pub(super) fn applied(&mut self, bytes: usize) {
-        self.written += bytes as u64;
+    /// Counts the garbage that a step of a sweep has removed, from the engine key `from` on.
+    pub(super) fn swept(&mut self, from: &[u8], bytes: u64) {
+        self.changed(from, -bytes.cast_signed());
+    }
+
+    fn changed(&mut self, key: &[u8], by: i64) {
+        self.bytes = self.bytes.map(|bytes| bytes.saturating_add_signed(by));
+        if let Progress::Weighing(weighing) = &mut self.progress {
+            weighing.changed(key, by);
+        }
+    }
+
+    /// Returns the current size, unless it goes back to a guess.
+    pub(super) fn counted(&self) -> Option<u64> {
+        self.weighed.and(self.bytes)
     }
 
     /// Forgets the work of a leadership that has ended.
     pub(super) fn abandon(&mut self) {
-        (self.progress, self.probed) = (Progress::Idle, None);
+        self.progress = Progress::Idle;
     }
 }
 
@@ -58,67 +78,101 @@ impl Replica {
         user_span(&self.state.descriptor().start, &self.state.descriptor().end)
     }
 
+    /// Returns the size of a child, if this replica has counted it.
+    pub(crate) fn counted_bytes(&self) -> Option<u64> {
+        self.size.counted().filter(|_| self.state.is_child())
+    }
+
+    /// Returns the size of the range. Until it has been weighed, this goes by what the last leader has `reported`, or by the
+    /// engine's estimate.
+    pub(super) fn bytes<L, E: Engine>(
+        &mut self,
+        host: &Host<'_, L, E>,
+        reported: Option<u64>,
+    ) -> Result<u64, StoreFault> {
+        let bytes = match self.size.bytes.or(reported) {
+            Some(bytes) => bytes,
+            None => host.engine.estimate_content_bytes(&[self.span()])?,
+        };
+        Ok(*self.size.bytes.insert(bytes))
+    }
+
+    /// Begins a weighing if there is no result to count from.
+    pub(super) fn keep_count<L, E>(&mut self, host: &Host<'_, L, E>, out: &mut Gathered) {
+        let (limit, size) = (split_limit(host), &self.size);
+        let has_shrunk = size.bytes.is_some_and(|bytes| bytes <= limit);
+        let is_due = match size.progress {
+            // A result above twice the limit only covers a part of the range.
+            Progress::Idle => size.weighed.is_none_or(|weighed| has_shrunk && weighed / 2 >= limit),
+            Progress::Splitting(_) => has_shrunk,
+            Progress::Weighing(_) => false,
+        };
+        if is_due {
+            self.begin_weighing(host, out);
+        }
+    }
+
+    fn begin_weighing<L, E>(&mut self, host: &Host<'_, L, E>, out: &mut Gathered) {
+        let weighing = Weighing::new(self.span(), split_limit(host).saturating_mul(2));
+        self.size.progress = Progress::Weighing(Box::new(weighing));
+        out.sweeps.push(self.state.range());
+    }
+
     /// Takes the next step towards a split by size, if one is due.
     pub(super) fn look_at_size<L, E: Engine>(
         &mut self,
         host: &Host<'_, L, E>,
         out: &mut Gathered,
     ) -> Result<(), StoreFault> {
-        let (limit, Size { weighed, written, is_half, .. }) = (host.settings.split_bytes, &self.size);
+        let (limit, Size { weighed, written, .. }) = (host.settings.split_bytes, &self.size);
         match &self.size.progress {
             Progress::Idle if limit > 0 => {
                 // A range above the limit had no middle, which takes as many bytes again to change.
                 let room = weighed.map_or(0, |weighed| limit.checked_sub(weighed).unwrap_or(weighed));
-                if *is_half
-                    || *written > room.max(limit / LEAST_PART)
+                if *written > room.max(limit / LEAST_PART)
                     || weighed.is_none() && host.engine.estimate_bytes(&[self.span()])? > limit
                 {
-                    let weighing = Weighing::new(self.span(), limit.saturating_mul(2));
-                    self.size.progress = Progress::Weighing(Box::new(weighing), *written);
-                    out.sweeps.push(self.state.range());
+                    self.begin_weighing(host, out);
                 }
             }
+            Progress::Weighing(_) if self.size.bytes.is_some_and(|bytes| bytes > split_limit(host)) => {
+                out.overgrown.push(self.state.range());
+            }
             Progress::Splitting(key) => out.splits.push(key.clone()),
-            Progress::Idle | Progress::Weighing(..) | Progress::Probing(_) => {}
+            Progress::Idle | Progress::Weighing(_) => {}
         }
         Ok(())
-    }
-
-    /// Returns whether the range has at most `limit` bytes, or begins to find that out.
-    pub(super) fn is_within(&mut self, limit: u64, out: &mut Gathered) -> Option<bool> {
-        if self.size.probed.is_none() && matches!(self.size.progress, Progress::Idle) {
-            self.size.progress = Progress::Probing(Box::new(Weighing::new(self.span(), limit)));
-            out.sweeps.push(self.state.range());
-        }
-        self.size.probed.take().map(|bytes| bytes <= limit)
     }
 
     /// Takes the next step of a weighing. Returns whether there was one to take.
     pub(crate) fn weigh<L, E: Engine>(&mut self, host: &Host<'_, L, E>) -> Result<bool, StoreFault> {
         let (span, size) = (self.span(), &mut self.size);
-        let (Progress::Weighing(weighing, _) | Progress::Probing(weighing)) = &mut size.progress else {
-            return Ok(false);
-        };
+        let Progress::Weighing(weighing) = &mut size.progress else { return Ok(false) };
         if !weighing.step(&host.engine.view().in_passing(), host.settings.sweep_versions)? {
             return Ok(true);
         }
-        let bytes = weighing.bytes();
-        let Progress::Weighing(weighing, written) = &size.progress else {
-            (size.progress, size.probed) = (Progress::Idle, Some(bytes));
-            return Ok(true);
-        };
-        let mut middle = weighing.middle().filter(|_| weighing.bytes() > host.settings.split_bytes);
-        if middle.is_some() && weighing.is_partial() {
-            // Cutting one piece after the other off a huge range would make a long chain of parents.
-            middle = middle.max(middle_key(host.engine, &span)?);
+        let mut middle = weighing.middle().filter(|_| weighing.bytes() > split_limit(host));
+        let mut bytes = weighing.current_bytes();
+        if weighing.is_partial() {
+            bytes = bytes.max(size.bytes.unwrap_or(0));
+            if middle.is_some() {
+                // Cutting one piece after the other off a huge range would make a long chain of parents.
+                middle = middle.max(middle_key(host.engine, &span)?);
+            }
         }
+        size.bytes = Some(bytes);
         match middle {
             Some(key) => size.progress = Progress::Splitting(key),
             None => {
-                let written = size.written - *written;
-                *size = Size { weighed: Some(weighing.bytes()), written, ..Size::default() };
+                let written = weighing.current_bytes().saturating_sub(weighing.bytes());
+                *size =
+                    Size { bytes: Some(bytes), weighed: Some(weighing.bytes()), written, ..Size::default() };
             }
         }
         Ok(true)
     }
+}
+
+fn split_limit<L, E>(host: &Host<'_, L, E>) -> u64 {
+    if host.settings.split_bytes == 0 { u64::MAX } else { host.settings.split_bytes }
 }

@@ -33,7 +33,7 @@ impl Replica {
 
     /// The same, but a split of an earlier leader may also be among the committed entries that are not applied yet.
     pub(super) fn may_be_splitting(&self) -> bool {
-        let is_applying = self.leadership.is_some() && self.overlay().is_none() && !self.has_applied_all();
+        let is_applying = self.leads() && self.overlay().is_none() && !self.has_applied_all();
         self.is_reshaping() || is_applying && self.state.cluster_version() >= ClusterVersion::RANGES
     }
 
@@ -90,7 +90,7 @@ impl Replica {
     /// Returns whether this is the leader of a child whose last split or merge is not over.
     pub(super) fn split_waits<L, E>(&self, host: &Host<'_, L, E>) -> bool {
         self.state.is_child()
-            && self.leadership.is_some()
+            && self.leads()
             && (self.state.merging().is_some() && !planted(Canary::SplitsDuringMerge)
                 || !self.is_in_directory(host) && !planted(Canary::SplitsBeforeDescribed))
     }
@@ -105,7 +105,7 @@ impl Replica {
     ) -> Result<(), StoreFault> {
         let (range, view) = (self.state.range(), host.engine.view());
         let created = self.state.finish_split(&mut child, &view, batch)?;
-        self.size = Size::after_split();
+        self.size = Size::default();
         out.snapshots.push(SnapshotEvent::Obsolete { range });
         // The node may have joined later, or the child may have left it already. The store clears the keys then.
         let first = child.first_replica_on(host.peers.me().node);
@@ -127,7 +127,7 @@ impl Replica {
         let Some(base) = state.birth().map(|birth| birth.base()) else { return };
         self.raft.begin_after(host.now.time, &base);
         self.log_size = LogSize::new(host.settings.compaction, base.last.index);
-        self.size = Size::after_split();
+        self.size = Size::default();
         (self.state, self.lags, self.role_may_differ) = (state, false, true);
         if campaigns {
             self.raft.campaign(host.now.time);

@@ -85,7 +85,7 @@ impl Replica {
         self.versions.observe(now, applied);
         self.activity.observe(now, applied);
         self.held.observe(now, self.state.holds());
-        if self.leadership.is_some() {
+        if self.leads() {
             self.hold_back(host);
             self.split_if_due(host, out)?;
             match host.system {

@@ -11,7 +11,7 @@ use super::source::{Format, Served, Source};
 use super::{Settings, staging};
 use crate::effects::ClusterVersion;
 use crate::engine::{Engine, EngineError};
-use crate::range::StateError;
+use crate::range::{StateError, stored_bytes};
 
 /// The state of a transfer after a step.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -62,7 +62,8 @@ impl<E: Engine> Snapshots<E> {
         self.outgoing.reusable(base, format)
     }
 
-    /// Begins a snapshot of `view`, which must have applied exactly what `meta` covers.
+    /// Begins a snapshot of `view`, which must have applied exactly what `meta` covers. `bytes` is the size of its
+    /// versions, if that is known better than the engine could estimate it.
     ///
     /// # Errors
     /// Any error is fatal: the process must stop.
@@ -70,17 +71,23 @@ impl<E: Engine> Snapshots<E> {
         &mut self,
         view: E::View,
         meta: SnapshotMeta,
+        bytes: Option<u64>,
         format: Format,
         supported: ClusterVersion,
     ) -> Result<(), StateError> {
         self.made += 1;
         let described = Head::of(&view, self.range, meta, supported)?;
         let spans = described.spans();
+        let content_bytes = match bytes {
+            // A receiver takes 0 for a transfer that has not begun.
+            Some(bytes) => bytes.max(1),
+            None => self.engine.estimate_content_bytes(&spans)?,
+        };
         let head = Head {
             block_bytes: self.settings.block_bytes,
             part_bytes: self.settings.part_bytes,
-            stored_bytes: self.engine.estimate_bytes(&spans)?,
-            content_bytes: self.engine.estimate_content_bytes(&spans)?,
+            stored_bytes: stored_bytes(&self.engine, &spans, content_bytes)?,
+            content_bytes,
             boot: self.boot,
             number: self.made,
             ..described

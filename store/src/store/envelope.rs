@@ -161,6 +161,7 @@ mod tests {
                 may_lead: true,
                 is_caught_up: false,
                 cpu_percent: 80,
+                capacity_bytes: 1 << 40,
                 is_loaded: true,
                 accepts: Some(boot),
             }),

@@ -191,6 +191,11 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         self.peers.set_free_bytes(free_bytes);
     }
 
+    /// Updates how much of the disk is free or taken by this node's own files.
+    pub fn set_capacity_bytes(&mut self, capacity_bytes: u64) {
+        self.peers.set_capacity_bytes(capacity_bytes);
+    }
+
     /// Detects a wall clock that was set. The replicas must then distrust earlier readings of the clocks.
     pub(super) fn advance(&mut self, now: Now) {
         let elapsed = now.time.since(self.last.time);

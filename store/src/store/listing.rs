@@ -120,7 +120,7 @@ impl<L, E: Engine> Store<L, E> {
                 )
             }
         };
-        let (bytes, load) = self.directory().get(range).map_or((0, 0), |of| (of.bytes, of.load));
+        let (bytes, load) = self.directory().get(range).map_or((0, 0), |of| (of.stored_bytes, of.load));
         let replica = self.replica_status(now, range);
         Listed { range, start, end, leader, term, voters, learners, bytes, load, is_pinned, replica }
     }

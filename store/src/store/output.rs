@@ -185,6 +185,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             notes,
             session_uses,
             sweeps,
+            overgrown,
             ..
         } = gathered;
         self.flushing.applied(applied_entries, applied_bytes);
@@ -198,6 +199,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
 
         self.rounds.report(session_uses);
         self.sweeps.waiting.extend(sweeps);
+        self.sweeps.hurry(overgrown);
         self.belonging.note(&mut items);
         let log = (!items.is_empty()).then(|| (self.writes.submit(writes, &items), LogBatch { items }));
         let flush = self.flushing.is_due(now.time, &self.settings, reported.1 == 0);

@@ -125,7 +125,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         for Move { range, step, .. } in &mut plan.moves {
             let Step::Promote(node) = *step else { continue };
             let spare = cluster.nodes.iter().find(|of| of.id == node).map_or(0, |of| of.spare_bytes);
-            if self.directory().get(*range).is_some_and(|of| of.bytes > spare) {
+            if self.directory().get(*range).is_some_and(|of| of.stored_bytes > spare) {
                 let since = before.get(&(*range, node)).copied().unwrap_or(now.time);
                 self.placing.cramped_since.insert((*range, node), since);
                 if now.time.since(since) >= self.settings.replace_after {
@@ -164,7 +164,8 @@ impl<L: LogReader, E: Engine> Store<L, E> {
                 None => Duty::Serves,
             };
             let spare_bytes = self.peers.last_spare_bytes(now, members, id);
-            Node { id, zone: site.zone, host: site.host, health, duty, spare_bytes }
+            let capacity_bytes = self.peers.capacity_bytes(id);
+            Node { id, zone: site.zone, host: site.host, health, duty, spare_bytes, capacity_bytes }
         };
         Some(Cluster {
             nodes: members.members.keys().map(node).collect(),
@@ -194,6 +195,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
                 learners: of.nodes(false).collect(),
                 leader: of.leader,
                 bytes: of.bytes,
+                stored_bytes: of.stored_bytes,
                 load: of.load,
                 // Until a majority of its child is born, the log of a range may hold the only other copy of the child.
                 is_held: !directory.has_next(of) && !planted(Canary::MovesBeforeChildIsBorn),
@@ -211,7 +213,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
                 if let Some(share) = shares.get_mut(node) {
                     share.replicas += 1;
                     share.led += usize::from(*node == range.leader);
-                    share.bytes = share.bytes.saturating_add(range.bytes);
+                    share.bytes = share.bytes.saturating_add(range.stored_bytes);
                 }
             }
         }

@@ -82,6 +82,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
                 may_lead,
                 is_caught_up,
                 cpu_percent,
+                capacity_bytes: self.peers.capacity_bytes(me),
                 is_loaded,
                 accepts: system.accepted_boot(node),
             };

@@ -84,7 +84,8 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         match call {
             StoreCall::Cover { range, index } => {
                 let meta = self.with(now, range, |replica, _, _| replica.covers(index)).flatten();
-                self.gathered.snapshots.push(SnapshotEvent::Covers { range, index, meta });
+                let bytes = self.replicas.get(range).and_then(|replica| replica.counted_bytes());
+                self.gathered.snapshots.push(SnapshotEvent::Covers { range, index, meta, bytes });
             }
             StoreCall::Offer { range, to, id, meta } => {
                 self.with(now, range, |replica, host, out| replica.offer_snapshot(host, to, id, meta, out));

@@ -17,7 +17,9 @@ const PAUSE: u32 = 4;
 #[derive(Debug, Default)]
 pub(super) struct Sweeps {
     pub(super) waiting: BTreeSet<RangeId>,
-    /// The first waiting range from here on takes the next step.
+    /// Those that go first, because a split waits for them.
+    urgent: BTreeSet<RangeId>,
+    /// Otherwise, the first waiting range from here on takes the next step.
     turn: RangeId,
     /// When the next step may start.
     due: Time,
@@ -29,6 +31,27 @@ impl Sweeps {
     /// Returns when the next call is due. After a step it is due at once, so that its time marks the end of the step.
     pub(super) fn due(&self) -> Option<Time> {
         self.stepped.or((!self.waiting.is_empty()).then_some(self.due))
+    }
+
+    /// Lets waiting ranges go first.
+    pub(super) fn hurry(&mut self, ranges: Vec<RangeId>) {
+        self.urgent.extend(ranges.into_iter().filter(|range| self.waiting.contains(range)));
+    }
+
+    /// Returns the range that takes the next step.
+    fn next(&mut self) -> Option<RangeId> {
+        if self.urgent.is_empty() {
+            self.turn = *self.waiting.range(self.turn..).next().or(self.waiting.first())?;
+        }
+        Some(self.urgent.first().copied().unwrap_or(self.turn))
+    }
+
+    /// Notes that a range has taken its last step.
+    fn finish(&mut self, range: RangeId) {
+        self.waiting.remove(&range);
+        if !self.urgent.remove(&range) {
+            self.turn = RangeId(range.0.saturating_add(1));
+        }
     }
 
     /// Notes the end of a step, and schedules the next one after a pause of at least `least`.
@@ -44,15 +67,13 @@ impl<L, E: Engine> Store<L, E> {
     pub(super) fn sweep(&mut self, now: Now) {
         let sweeps = &mut self.sweeps;
         sweeps.pause(now.time, self.settings.sweep_pause);
-        let next = sweeps.waiting.range(sweeps.turn..).next().or(sweeps.waiting.first());
-        let Some(&range) = next.filter(|_| sweeps.due <= now.time) else { return };
-        (sweeps.turn, sweeps.stepped) = (range, Some(now.time));
+        let Some(range) = (sweeps.due <= now.time).then(|| sweeps.next()).flatten() else { return };
+        sweeps.stepped = Some(now.time);
         let goes_on = self
             .visit(now, range, |replica, host, out| Ok(replica.weigh(host)? | replica.sweep(host, out)?))
             .unwrap_or(Ok(false));
         if goes_on != Ok(true) {
-            self.sweeps.waiting.remove(&range);
-            self.sweeps.turn = RangeId(range.0.saturating_add(1));
+            self.sweeps.finish(range);
         }
         self.fail(goes_on.map(drop));
     }
@@ -61,6 +82,16 @@ impl<L, E: Engine> Store<L, E> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_urgent_range_interrupts_the_turn_of_another() {
+        let mut sweeps =
+            Sweeps { waiting: [2, 4, 6, 8].map(RangeId).into(), turn: RangeId(3), ..Sweeps::default() };
+        assert_eq!(sweeps.next(), Some(RangeId(4)));
+        sweeps.hurry(vec![RangeId(1), RangeId(8)]);
+        let order = std::iter::from_fn(|| sweeps.next().inspect(|range| sweeps.finish(*range)));
+        assert_eq!(order.collect::<Vec<_>>(), [8, 4, 6, 2].map(RangeId));
+    }
 
     #[test]
     fn slow_steps_are_followed_by_long_pauses() {

@@ -278,3 +278,36 @@ fn drain_beside_a_full_node(mut world: World) {
     assert!(world.listed()[0].voters.contains(&id(leaving)));
     assert!(matches!(world.routed(put("a", "a")), Ok(Reply::Write(_))));
 }
+
+#[test]
+fn the_size_of_a_range_follows_its_writes_and_its_garbage_under_any_leader() {
+    const VALUE: usize = 100_000;
+    let mut world = cluster(3, |_| {});
+    let wait_for = |world: &mut World, values: usize| {
+        // Changes below 256 KiB are not reported.
+        world.until("the size", |world| world.listed()[0].bytes.abs_diff((values * VALUE) as u64) < 300_000);
+    };
+    let write = |world: &mut World, keys: usize| {
+        (0..keys).for_each(|key| drop(world.routed(put(&format!("a{key}"), &"v".repeat(VALUE))).unwrap()));
+    };
+    write(&mut world, 20);
+    wait_for(&mut world, 20);
+    for versions in [30, 40] {
+        let Listed { range, leader, .. } = world.listed().remove(0);
+        let at = (0..3).find(|at| Some(id(*at)) == leader).unwrap();
+        world.administer(at, AdminRequest::Transfer { range, to: id((at + 1) % 3) }).unwrap();
+        write(&mut world, 10);
+        wait_for(&mut world, versions);
+    }
+    // The retention passes, and then once more until the threshold is flushed.
+    (0..35_000).for_each(|_| world.pass(5_000));
+    wait_for(&mut world, 20);
+}
+
+#[test]
+fn a_node_gets_a_share_that_goes_by_its_capacity() {
+    let mut world = cluster(6, |_| {});
+    world.nodes[5].store.as_mut().unwrap().set_capacity_bytes(1 << 38);
+    world.come_to_rest();
+    assert!(world.replicas()[5] <= 2, "{:?}", world.replicas());
+}

@@ -65,7 +65,7 @@ impl Side {
         let index = self.node.applied();
         self.event(wanted_of(RANGE, to, urgency));
         assert_eq!(self.calls(), [StoreCall::Cover { range: RANGE, index }]);
-        self.event(SnapshotEvent::Covers { range: RANGE, index, meta: Some(meta(index)) });
+        self.event(SnapshotEvent::Covers { range: RANGE, index, meta: Some(meta(index)), bytes: None });
         let [offer] = <[_; 1]>::try_from(self.calls()).unwrap();
         offer
     }

@@ -155,7 +155,7 @@ fn snapshots_for_others_end_when_space_runs_out() {
 
     side.carrier.set_free_bytes(FREE);
     assert_eq!(next(&mut side), StoreCall::Cover { range, index });
-    side.event(SnapshotEvent::Covers { range, index, meta: Some(meta(index)) });
+    side.event(SnapshotEvent::Covers { range, index, meta: Some(meta(index)), bytes: None });
     assert!(matches!(next(&mut side), StoreCall::Offer { .. }));
     assert!(side.carrier.status()[0].exporting);
     side.carrier.set_free_bytes(settings().reserve_bytes);
@@ -195,7 +195,7 @@ fn concurrent_exports_are_limited() {
     side.event(wanted(to, LogIndex::ZERO));
     side.event(wanted_of(other, to, Urgency::Needed));
     assert_eq!(side.calls(), [StoreCall::Cover { range: RANGE, index }]);
-    side.event(SnapshotEvent::Covers { range: RANGE, index, meta: None });
+    side.event(SnapshotEvent::Covers { range: RANGE, index, meta: None, bytes: None });
     side.carrier.tick(TICK).unwrap();
     assert_eq!(side.calls(), [StoreCall::Cover { range: other, index: LogIndex::ZERO }]);
 }

@@ -87,7 +87,7 @@ fn snapshots_are_reused_while_the_log_follows_them() {
     assert_eq!(sender.calls(), [StoreCall::Offer { range, to, id, meta }]);
     sender.event(wanted(to, index.next()));
     assert_eq!(sender.calls(), [StoreCall::Cover { range, index }]);
-    sender.event(SnapshotEvent::Covers { range, index, meta: None });
+    sender.event(SnapshotEvent::Covers { range, index, meta: None, bytes: None });
     assert!(sender.calls().is_empty(), "the store will ask again");
     sender.event(wanted(to, index));
     assert!(matches!(sender.calls()[..], [StoreCall::Offer { .. }]));
@@ -104,7 +104,7 @@ fn version_0_1_0_is_offered_a_complete_manifest() {
     let (to, index) = (receiver.node.id, sender.node.applied());
     sender.event(wanted_by_version_0_1_0(to));
     assert_eq!(sender.calls(), [StoreCall::Cover { range: RANGE, index }]);
-    sender.event(SnapshotEvent::Covers { range: RANGE, index, meta: Some(meta(index)) });
+    sender.event(SnapshotEvent::Covers { range: RANGE, index, meta: Some(meta(index)), bytes: None });
     assert_eq!(sender.carrier.work(1), Ok(true));
     assert!(sender.carrier.take_output().is_empty(), "not all tables are known yet");
     let [offer] = <[_; 1]>::try_from(sender.calls()).unwrap();
@@ -125,7 +125,7 @@ fn a_receiver_whose_snapshot_is_gone_is_offered_another() {
     let asked = (0..200).find_map(|_| round(&mut sender, &mut receiver)[1].pop());
     assert_eq!(asked, Some(StoreCall::Failed { range: RANGE, id }));
     sender.event(wanted(receiver.node.id, LogIndex::ZERO));
-    sender.event(SnapshotEvent::Covers { range: RANGE, index, meta: Some(meta(index)) });
+    sender.event(SnapshotEvent::Covers { range: RANGE, index, meta: Some(meta(index)), bytes: None });
     let offers = sender.calls();
     assert_eq!(offers.len(), 2, "{offers:?}");
     receiver.fetch(NodeId(1), &offers[0]);
@@ -179,13 +179,17 @@ fn an_export_for_version_0_1_0_starts_over_when_the_log_outgrows_it() {
     let (to, index) = (NodeId(3), sender.node.applied());
     sender.event(wanted_by_version_0_1_0(to));
     sender.calls();
-    sender.event(SnapshotEvent::Covers { range: RANGE, index, meta: Some(meta(index)) });
+    sender.event(SnapshotEvent::Covers { range: RANGE, index, meta: Some(meta(index)), bytes: None });
     assert_eq!(sender.carrier.work(1), Ok(true));
     sender.node.apply(&Log::with(180, 1), LogIndex(180));
     sender.event(SnapshotEvent::LogCut { range: RANGE, base: index.next(), last: LogIndex(180) });
     assert_eq!(sender.calls(), [StoreCall::Cover { range: RANGE, index: LogIndex(180) }]);
-    let covers =
-        SnapshotEvent::Covers { range: RANGE, index: LogIndex(180), meta: Some(meta(LogIndex(180))) };
+    let covers = SnapshotEvent::Covers {
+        range: RANGE,
+        index: LogIndex(180),
+        meta: Some(meta(LogIndex(180))),
+        bytes: None,
+    };
     sender.event(covers);
     assert!(matches!(sender.calls()[..], [StoreCall::Offer { .. }]));
 }

@@ -36,6 +36,8 @@ pub fn is_garbage(
 pub struct Sweep {
     /// The removals, to be written atomically.
     pub batch: Batch,
+    /// The size of the keys and values that they remove.
+    pub bytes: u64,
     /// Where the next step starts. `None` if the sweep is complete.
     pub next: Option<Vec<u8>>,
     /// The cost of the step, in units of versions with small values.
@@ -60,13 +62,13 @@ pub fn gc_batch<V: View>(
     cursor.seek(from)?;
     let mut batch = Batch::default();
     let budget = budget.max(1);
-    let mut looked_at = 0;
+    let (mut looked_at, mut bytes) = (0, 0);
     let (mut prefix, mut target) = (Vec::new(), Vec::new());
     while let Some((key, _)) = cursor.entry() {
         prefix.clear();
         prefix.extend(split_version(key)?.0);
         if looked_at >= budget {
-            return Ok(Sweep { batch, next: Some(prefix), effort: looked_at });
+            return Ok(Sweep { batch, bytes, next: Some(prefix), effort: looked_at });
         }
         let mut newer = None;
         let mut tombstone = None;
@@ -77,17 +79,19 @@ pub fn gc_batch<V: View>(
                 break;
             }
             looked_at += effort(stored.len());
+            let size = (key.len() + stored.len()) as u64;
             let is_tombstone = decode_value(stored)?.is_none();
             // Older versions are still ahead. Whether all of them are dropped is known only at the end of the key.
             let older_possible = !planted(Canary::GarbageResurrects);
             if is_garbage(newer, version, is_tombstone, flushed_threshold, older_possible) {
                 batch.delete(key.to_vec());
+                bytes += size;
                 if batch.changes.len() >= budget || looked_at >= budget {
                     // If there is a tombstone above, it stays until everything that it shadows is gone.
-                    return Ok(Sweep { batch, next: Some(prefix), effort: looked_at });
+                    return Ok(Sweep { batch, bytes, next: Some(prefix), effort: looked_at });
                 }
             } else if is_garbage(newer, version, is_tombstone, flushed_threshold, false) {
-                tombstone = Some(key.to_vec());
+                tombstone = Some((key.to_vec(), size));
             }
             newer = Some(version);
             steps += 1;
@@ -98,9 +102,10 @@ pub fn gc_batch<V: View>(
                 cursor.next()?;
             }
         }
-        if let Some(tombstone) = tombstone {
+        if let Some((tombstone, size)) = tombstone {
             batch.delete(tombstone);
+            bytes += size;
         }
     }
-    Ok(Sweep { batch, next: None, effort: looked_at })
+    Ok(Sweep { batch, bytes, next: None, effort: looked_at })
 }

@@ -176,7 +176,7 @@ impl Node {
     }
 
     pub(crate) fn offer_as(&mut self, format: Format, to: NodeId) -> (SnapshotId, SnapshotMeta) {
-        self.snapshots.export(self.engine.view(), meta(self.applied()), format, SUPPORTED).unwrap();
+        self.snapshots.export(self.engine.view(), meta(self.applied()), None, format, SUPPORTED).unwrap();
         while self.snapshots.is_unfinished() {
             self.snapshots.export_step(1).unwrap();
         }

@@ -94,7 +94,8 @@ fn manifests_describe_the_snapshot_to_version_0_1_0() {
 #[test]
 fn a_view_at_another_index_is_rejected() {
     let mut node = Node::at(1, &Log::with(20, 1));
-    let wrong = node.snapshots.export(node.engine.view(), meta(LogIndex(19)), Format::Listing, SUPPORTED);
+    let wrong =
+        node.snapshots.export(node.engine.view(), meta(LogIndex(19)), None, Format::Listing, SUPPORTED);
     assert!(matches!(wrong, Err(StateError::Engine(EngineError::Refused { .. }))), "{wrong:?}");
 }
 

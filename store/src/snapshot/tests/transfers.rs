@@ -137,7 +137,7 @@ impl World {
         }
         let format = if self.random.one_in(4) { Format::Manifest } else { Format::Listing };
         let index = sender.applied();
-        sender.snapshots.export(sender.engine.view(), meta(index), format, SUPPORTED).unwrap();
+        sender.snapshots.export(sender.engine.view(), meta(index), None, format, SUPPORTED).unwrap();
         self.exported.insert(index, (sender.state.clone(), sender.hash()));
     }
 
