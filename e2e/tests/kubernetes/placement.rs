@@ -65,7 +65,6 @@ async fn a_released_cluster_grows_loses_a_disk_drains_and_shrinks_under_load() {
 }
 
 #[tokio::test]
-#[ignore = "fails: on small volumes with large values, balancing does not come to rest"]
 async fn a_cluster_holds_more_than_one_of_its_volumes() {
     grow_repair_drain_and_shrink("sized", HUGE, "  storageClassName: sized").await;
 }
@@ -131,9 +130,15 @@ async fn grow_repair_drain_and_shrink(name: &str, value_bytes: u64, storage: &st
         delete().await?;
         cluster.patch(r#"{"spec": {"replication": 1}}"#).await?;
         cluster.wait("jsonpath={.status.ranges.replication}=1", 60).await?;
-        let refusal = delete().await.expect_err("the deletion of the only copies").to_string();
-        assert!(refusal.contains("may be needed"), "{refusal}");
-        Ok(())
+        // While ranges move, the refusal may name members that have not caught up instead.
+        let begun = Instant::now();
+        loop {
+            let refusal = delete().await.expect_err("the deletion of the only copies").to_string();
+            if refusal.contains("may be needed") {
+                return Ok(());
+            }
+            assert!(refusal.contains("are not ready") && begun.elapsed().as_secs() < 120, "{refusal}");
+        }
     })
     .await;
 }
