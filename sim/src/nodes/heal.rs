@@ -96,8 +96,9 @@ impl World {
             |client: &Client| client.transaction.as_ref().is_some_and(|of| of.began <= healing.since);
         // If a node admits fewer requests than there are clients, a try may keep outlasting its claims. That overload
         // ends halfway, when the clients stop. The transaction then still has to get through.
-        let ends_overload = self.plan.settings.waiting < self.clients.len()
-            && self.now > healing.since.midpoint(healing.deadline);
+        let admitted = self.plan.settings.waiting.min(self.plan.settings.raft.pending_reads);
+        let ends_overload =
+            admitted < self.clients.len() && self.now > healing.since.midpoint(healing.deadline);
         if let Some(client) = self.clients.iter().position(starves).filter(|_| !ends_overload) {
             return Some(format!("the transaction of client {client} has not got through"));
         }
