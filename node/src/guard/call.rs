@@ -10,8 +10,9 @@ use tonic::codegen::http::header::AUTHORIZATION;
 use tonic::codegen::http::{HeaderMap, HeaderValue};
 use tonic::{Extensions, Status};
 
-use super::{Guard, Pass, unix_seconds, uptime};
+use super::{Guard, Pass, unix_seconds};
 use crate::errors::not_admitted;
+use crate::store_loop::uptime;
 
 /// The header with which a member relays an administrative call from its socket file.
 pub(crate) const RELAYED: &str = "kvcluster-relayed";

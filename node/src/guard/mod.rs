@@ -21,13 +21,12 @@ pub(crate) use tally::Tally;
 
 use std::io;
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
 
 use access::{Gate, Rules, Standing};
 use certificates::{ANY_MEMBER, About, Role, member_name};
 use prost::Message;
 use proto::admin::v1::{Certificate, MemberTls, SecurityStatus, StoredPolicy};
-use raft::{NodeId, Time};
+use raft::NodeId;
 use store::range::Policy;
 use tokio::net::TcpStream;
 use tokio::sync::watch;
@@ -56,11 +55,6 @@ struct Inner {
     /// Why this leader cannot move to the next stage of TLS.
     waiting_for: watch::Sender<String>,
     tally: Tally,
-}
-
-/// Returns the time on a clock that continues while the machine is suspended.
-pub(crate) fn uptime() -> Duration {
-    store_loop::now().time.since(Time::ZERO)
 }
 
 /// Returns the seconds since 1970.

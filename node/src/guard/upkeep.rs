@@ -8,8 +8,8 @@ use store::request::Request;
 use tokio::runtime::Handle as Runtime;
 use tokio::time::{sleep, timeout};
 
-use super::{GRACE, Guard, uptime};
-use crate::store_loop::{Handle, RequestSender, Summary};
+use super::{GRACE, Guard};
+use crate::store_loop::{Handle, RequestSender, Summary, uptime};
 
 /// The pause between two looks at the files.
 const LOOK: Duration = Duration::from_millis(500);

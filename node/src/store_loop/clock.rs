@@ -44,6 +44,12 @@ pub(super) fn monotonic() -> Duration {
     duration(clock_gettime(ClockId::Monotonic))
 }
 
+/// Returns the time on a clock that continues while the machine is suspended. Unlike [`now`], it takes one reading, and may
+/// be slewed.
+pub(crate) fn uptime() -> Duration {
+    duration(clock_gettime(ClockId::Boottime))
+}
+
 /// Returns the processor time that the calling thread has used.
 pub(super) fn thread_cpu_time() -> Duration {
     duration(clock_gettime(ClockId::ThreadCPUTime))

@@ -47,6 +47,7 @@ mod workers;
 mod write_limit;
 
 pub use clock::now;
+pub(crate) use clock::uptime;
 pub use counters::{Counter, Counters, Times};
 pub use fault::Fault;
 pub(crate) use handle::Databases;
