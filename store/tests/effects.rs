@@ -76,7 +76,7 @@ fn split(key: Bytes, child: u64) -> Body {
     Body::Split(Split { key, child: RangeId(child), configuration, is_pinned: child.is_multiple_of(2) })
 }
 
-fn described(start: Bytes, number: u64) -> Body {
+fn described(start: Bytes, number: u64, stored_bytes: u64) -> Body {
     Body::Described(vec![Description {
         range: RangeId(number),
         epoch: 2,
@@ -89,7 +89,7 @@ fn described(start: Bytes, number: u64) -> Body {
         is_pinned: true,
         may_merge: false,
         bytes: number,
-        stored_bytes: number / 2,
+        stored_bytes,
         load: 9,
     }])
 }
@@ -156,7 +156,7 @@ fn body() -> impl Strategy<Value = Body> {
             .prop_map(|(timestamp, next_range)| Body::Ceiling(Ceiling { timestamp, next_range })),
         prop::collection::vec(session_use(), 0..4).prop_map(Body::SessionsUsed),
         prop::collection::vec(timestamp(), 0..4).prop_map(Body::ForgetSessions),
-        number().prop_map(|number| described("m".into(), number)),
+        number().prop_map(|number| described("m".into(), number, number & !1)),
         number().prop_map(|number| layout("m".into(), number)),
         any::<bool>().prop_map(Body::Pin),
         (number(), 0..5_usize).prop_map(|(range, step)| Body::Merge(merge_steps(range)[step])),
@@ -466,7 +466,8 @@ fn samples() -> Vec<(&'static str, Effects)> {
         ("followed", Body::Followed { index: LogIndex(5) }),
     ];
     let placed = [
-        ("described", described("m".into(), 300)),
+        ("described", described("m".into(), 300, 300)),
+        ("described-compressed", described("m".into(), 300, 100)),
         ("set-layout", layout("m".into(), 2)),
         ("pin", Body::Pin(true)),
     ];

@@ -9,6 +9,10 @@ use crate::effects::reader::Reader;
 use crate::effects::writer::{Sink, Writer};
 use crate::transaction::Bounds;
 
+/// The bits of the byte before the size. The stored size only follows that if it differs.
+const MAY_MERGE: u8 = 1;
+const COMPRESSED: u8 = 2;
+
 impl<S: Sink> Writer<'_, S> {
     pub(crate) fn description(&mut self, of: &Description) {
         self.number(of.range.0);
@@ -25,28 +29,45 @@ impl<S: Sink> Writer<'_, S> {
         });
         self.number(of.next_replica.0);
         self.flag(of.is_pinned);
-        self.flag(of.may_merge);
+        let is_compressed = of.stored_bytes != of.bytes;
+        self.byte(if of.may_merge { MAY_MERGE } else { 0 } | if is_compressed { COMPRESSED } else { 0 });
         self.number(of.bytes);
-        self.number(of.stored_bytes);
+        if is_compressed {
+            self.number(of.stored_bytes);
+        }
         self.number(of.load);
     }
 }
 
 impl Reader<'_> {
     pub(crate) fn description(&mut self) -> Result<Description, Malformed> {
+        let (range, epoch) = (RangeId(self.number()?), self.number()?);
+        let bounds = Bounds { start: self.copied()?, end: self.copied()? };
+        let (term, leader, members_at) =
+            (Term(self.number()?), NodeId(self.number()?), LogIndex(self.number()?));
+        let (seats, next_replica) = (self.list(Self::seat)?, ReplicaId(self.number()?));
+        let (is_pinned, flags) = (self.flag()?, self.byte()?);
+        if flags & !(MAY_MERGE | COMPRESSED) != 0 {
+            return Err(Malformed::UnknownFlag { found: flags });
+        }
+        let bytes = self.number()?;
+        let stored = (flags & COMPRESSED != 0).then(|| self.number()).transpose()?;
+        if stored == Some(bytes) {
+            return Err(Malformed::NotCanonical { what: "a size is given twice" });
+        }
         Ok(Description {
-            range: RangeId(self.number()?),
-            epoch: self.number()?,
-            bounds: Bounds { start: self.copied()?, end: self.copied()? },
-            term: Term(self.number()?),
-            leader: NodeId(self.number()?),
-            members_at: LogIndex(self.number()?),
-            seats: self.list(Self::seat)?,
-            next_replica: ReplicaId(self.number()?),
-            is_pinned: self.flag()?,
-            may_merge: self.flag()?,
-            bytes: self.number()?,
-            stored_bytes: self.number()?,
+            range,
+            epoch,
+            bounds,
+            term,
+            leader,
+            members_at,
+            seats,
+            next_replica,
+            is_pinned,
+            may_merge: flags & MAY_MERGE != 0,
+            bytes,
+            stored_bytes: stored.unwrap_or(bytes),
             load: self.number()?,
         })
     }
