@@ -11,6 +11,7 @@ use raft::{NodeId, RangeId, Time};
 use super::Store;
 use crate::canary::{Canary, planted};
 use crate::directory::Description;
+use crate::effects::ClusterVersion;
 use crate::engine::Engine;
 use crate::layout::Drain;
 use crate::log_store::LogReader;
@@ -179,11 +180,13 @@ impl<L: LogReader, E: Engine> Store<L, E> {
 
     fn planned_ranges(&self, system: &Replica) -> Vec<Range> {
         let (directory, layout) = (system.state().directory(), system.state().layout());
+        // Without transactions, a write over several ranges is refused for good. After a merge, a late copy would succeed.
+        let merges = layout.merges && system.state().cluster_version() >= ClusterVersion::TRANSACTIONS;
         // The range that the next one could be merged into.
         let mut left: Option<&Description> = None;
         let range = |of| {
             let of: &Description = of;
-            let may_merge = layout.merges && of.may_merge;
+            let may_merge = merges && of.may_merge;
             let joins_previous = may_merge
                 && !of.is_pinned
                 && !layout.splits_at(&of.bounds.start)

@@ -233,6 +233,22 @@ fn a_silent_node_keeps_its_replicas_for_a_while() {
 }
 
 #[test]
+fn a_write_that_was_refused_for_spanning_ranges_is_never_executed() {
+    let mut world = World::split_with(["m"], |settings| {
+        (settings.supported, settings.merge_after) = (ClusterVersion::RANGES, Duration::from_millis(300));
+        settings.session_expiry = Duration::from_secs(60);
+    });
+    let session = world.open_session();
+    // The second attempt stands for a duplicate that arrives late.
+    for _ in 0..2 {
+        let answer = world.routed(numbered(&["a", "z"], session, 1));
+        assert!(matches!(answer, Err(RequestError::SpansRanges { .. })), "{answer:?}");
+        world.routed(Request::Unpin { key: bytes("m") }).unwrap();
+        world.pass_millis(2_000);
+    }
+}
+
+#[test]
 fn only_ranges_that_nobody_has_pinned_are_merged() {
     let mut world = cluster(5, |settings| {
         (settings.merge_after, settings.session_expiry) =
