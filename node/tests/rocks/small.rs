@@ -188,7 +188,7 @@ fn small_values() {
 }
 
 #[test]
-pub fn values_just_below_the_size_for_separate_files() {
+fn values_just_below_the_size_for_separate_files() {
     fills_again_and_again(4_000);
 }
 
