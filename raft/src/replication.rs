@@ -611,7 +611,7 @@ impl Raft {
         }
     }
 
-    fn commit_to(&mut self, index: LogIndex) {
+    pub(crate) fn commit_to(&mut self, index: LogIndex) {
         let Role::Leader(leader) = &mut self.role else { return };
         let first = self.commit.next().max(leader.term_start);
         let freed: usize = self.log.cached_between(first, index).map(Entry::size).sum();

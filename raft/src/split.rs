@@ -38,6 +38,15 @@ impl Raft {
         }
     }
 
+    /// Commits the log of a leader up to an entry that another replica has applied, if the log has that entry. By itself,
+    /// a leader commits entries of earlier terms only together with one of its own.
+    pub fn confirm_commit(&mut self, now: Time, applied: LogPosition) {
+        self.advance(now);
+        if applied.index > self.commit && self.log.contains(applied) {
+            self.commit_to(applied.index);
+        }
+    }
+
     /// Returns whether a snapshot is replacing the state machine, or the log that goes with it is not durable yet.
     #[must_use]
     pub fn is_installing(&self) -> bool {

@@ -781,3 +781,20 @@ fn read_indexes_of_another_history_serve_no_reads() {
     assert_eq!(output.failed_reads, [(9, ReadError::Aborted)]);
     assert_eq!(node.raft.counters().disputes, 1);
 }
+
+/// A leader that gets no majority for an entry of its own never learned that an earlier one was committed.
+#[test]
+fn a_leader_commits_what_another_has_applied_but_serves_no_reads_from_it() {
+    let mut log = vec![first_entry(members(&[1, 2, 3], &[], 0))];
+    log.extend((2..=4).map(|index| entry(index, 2)));
+    let mut node = Node::start(1, 1, Settings::default(), (hard_state(3, 1), SnapshotMeta::empty(), log), 1);
+    node.pass(SECOND * 10);
+    node.output();
+    node.elect(&[2]);
+    node.raft.read_index(node.now, 9).unwrap();
+    for (applied, commit) in [(at(3, 3), 1), (at(9, 2), 1), (at(3, 2), 3), (at(2, 2), 3)] {
+        node.raft.confirm_commit(node.now, applied);
+        assert!(node.output().reads.is_empty());
+        assert_eq!((node.raft.commit_index().0, node.applied.0), (commit, commit), "after {applied:?}");
+    }
+}

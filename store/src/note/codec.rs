@@ -21,6 +21,8 @@ const TRANSACTION: u8 = 8;
 const DESCRIBED: u8 = 9;
 const ORDER: u8 = 10;
 const FROZEN: u8 = 11;
+const ASK_CHILDREN: u8 = 12;
+const CHILD: u8 = 13;
 
 const ADD: u8 = 1;
 const PROMOTE: u8 = 2;
@@ -82,9 +84,16 @@ impl Writer<'_, Vec<u8>> {
             }
             Note::Bounds(range, bounds) => {
                 self.byte(BOUNDS);
-                self.number(range.0);
-                self.sized(&bounds.start);
-                self.sized(&bounds.end);
+                self.range_with(*range, bounds);
+            }
+            Note::AskChildren(range, bounds) => {
+                self.byte(ASK_CHILDREN);
+                self.range_with(*range, bounds);
+            }
+            Note::Child { parent, split } => {
+                self.byte(CHILD);
+                self.number(parent.0);
+                self.position(*split);
             }
             Note::Described(all) => {
                 self.byte(DESCRIBED);
@@ -104,6 +113,12 @@ impl Writer<'_, Vec<u8>> {
                 self.message(message);
             }
         }
+    }
+
+    fn range_with(&mut self, range: RangeId, bounds: &Bounds) {
+        self.number(range.0);
+        self.sized(&bounds.start);
+        self.sized(&bounds.end);
     }
 
     fn order(&mut self, Order { range, fence, step }: &Order) {
@@ -155,6 +170,10 @@ impl Reader<'_> {
             REST => Note::Rest { range: self.range()?, last: self.position()? },
             ASK_BOUNDS => Note::AskBounds { range: self.range()? },
             BOUNDS => Note::Bounds(self.range()?, Bounds { start: self.sized()?, end: self.sized()? }),
+            ASK_CHILDREN => {
+                Note::AskChildren(self.range()?, Bounds { start: self.sized()?, end: self.sized()? })
+            }
+            CHILD => Note::Child { parent: self.range()?, split: self.position()? },
             DESCRIBED => Note::Described(self.list(Reader::description)?),
             ORDER => Note::Order(self.order()?),
             FROZEN => Note::Frozen { left: self.range()?, epoch: self.number()? },

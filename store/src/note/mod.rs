@@ -37,6 +37,15 @@ pub enum Note {
     },
     /// The answer to that.
     Bounds(RangeId, Bounds),
+    /// Asks for children of a range within its bounds. It comes from a leader that cannot commit.
+    AskChildren(RangeId, Bounds),
+    /// The answer to that, from a node that has one.
+    Child {
+        /// The range that was split.
+        parent: RangeId,
+        /// The position of the split in its log.
+        split: LogPosition,
+    },
     /// Asks the leader of the system range to update the directory.
     Described(Vec<Description>),
     /// Tells the leader of a range to take a step.
@@ -142,7 +151,9 @@ impl Note {
         size_of::<Self>()
             + match self {
                 Note::SessionsUsed(uses) => size_of_val(&uses[..]),
-                Note::Bounds(_, bounds) => bounds.start.len() + bounds.end.len(),
+                Note::Bounds(_, bounds) | Note::AskChildren(_, bounds) => {
+                    bounds.start.len() + bounds.end.len()
+                }
                 Note::Described(all) => all.iter().map(Description::size).sum(),
                 Note::Transaction(message) => {
                     size_of::<Message>() + message.from.len() + message.to.len() + message.step.size()

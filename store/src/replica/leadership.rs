@@ -18,9 +18,6 @@ use crate::range::Overlay;
 use crate::request::RequestError;
 use crate::timestamp::{Earliest, MedianClock, Timestamp};
 
-/// How many election timeouts a new leader waits for its first commit before it looks for the cause.
-const FIRST_COMMIT_PATIENCE: u32 = 3;
-
 /// The state of one leadership.
 #[derive(Debug)]
 pub(super) struct Leadership {
@@ -34,6 +31,8 @@ pub(super) struct Leadership {
     pub(super) hand_over_due: Time,
     /// When the leadership began.
     since: Time,
+    /// When this leader last asked for its children, or else when it began.
+    pub(super) asked_children_at: Time,
     /// In the system range: the clock.
     pub(super) issuer: Issuer,
     /// In a child: the work that waits for timestamps.
@@ -78,6 +77,7 @@ impl Replica {
             clock_at: None,
             hand_over_due: Time::default(),
             since: host.now.time,
+            asked_children_at: host.now.time,
             issuer: Issuer::after(self.state.ceiling()),
             jobs: Jobs::default(),
             granted: None,
@@ -157,32 +157,6 @@ impl Replica {
             && !self.is_unsettled()
             && is_near(&self.raft.status(host.now.time), to, host.settings)
             && self.transfer_leadership(host, to).is_ok()
-    }
-
-    /// Passes the leadership on if this leader cannot commit, and the directory shows a split that it has not applied.
-    /// Followers that have the child refuse its snapshots, so it may never get a majority. But some voter has applied the
-    /// split, and going round in the order of the ids reaches it.
-    pub(super) fn yield_if_behind_a_split<L, E>(&mut self, host: &Host<'_, L, E>) {
-        let patience = FIRST_COMMIT_PATIENCE * host.settings.raft.election_timeout;
-        let is_stuck = self.leads_since().is_some_and(|since| host.now.time.since(since) >= patience)
-            && !self.is_ready_to_lead();
-        let Some(system) = host.system.filter(|_| is_stuck) else { return };
-        let (epoch, bounds) = (self.state.descriptor().epoch, self.state.descriptor().bounds());
-        let described = system.state().directory().from(&bounds.start);
-        if !described
-            .take_while(|of| bounds.end.is_empty() || of.bounds.start < bounds.end)
-            .any(|of| of.epoch > epoch && of.bounds.start > bounds.start)
-        {
-            return;
-        }
-        let (me, last) = (host.peers.me().node, self.raft.last_position().index);
-        let followers = self.raft.status(host.now.time).followers.into_iter();
-        let able =
-            followers.filter(|of| of.answers && of.matched == last && self.configuration.is_voter(of.node));
-        if let Some(next) = able.map(|of| of.node).min_by_key(|node| (*node < me, *node)) {
-            // If this is refused, the next tick tries again.
-            let _ = self.transfer_leadership(host, next);
-        }
     }
 
     /// Returns the reason why this replica cannot evaluate requests.

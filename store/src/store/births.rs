@@ -3,12 +3,13 @@
 //! Replicas of one node never overlap, because data are stored by key alone. So a child takes a snapshot only once its
 //! parent on this node, if there is one, is past the split.
 
-use raft::{Body, Message, RangeId, ReplicaId};
+use raft::{Body, Message, RangeId, ReplicaId, Target};
 
 use super::{FIRST_RANGE, Store};
 use crate::canary::{Canary, planted};
 use crate::engine::Engine;
 use crate::log_store::{LogItem, LogReader};
+use crate::note::Note;
 use crate::range::RangeState;
 use crate::replica::{MAX_RANGES, Now, Replica, StoreFault};
 use crate::transaction::Bounds;
@@ -61,6 +62,16 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             self.counters.splits += 1;
         }
         Ok(())
+    }
+
+    /// Names the last split of `parent` whose child is on this node.
+    pub(super) fn tell_child(&mut self, now: Now, to: Target, parent: RangeId, bounds: &Bounds) {
+        let within = self.holdings.overlapping(bounds).filter_map(|(_, range)| self.replicas.get(range));
+        let births = within.filter_map(|replica| replica.state().birth());
+        let splits = births.filter(|birth| birth.parent == parent).map(|birth| birth.at);
+        if let Some(split) = splits.max_by_key(|split| split.index) {
+            self.tell(now, to, Note::Child { parent, split });
+        }
     }
 
     pub(super) fn told_bounds(&mut self, now: Now, range: RangeId, bounds: &Bounds) {

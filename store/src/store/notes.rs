@@ -46,6 +46,10 @@ impl<L: LogReader, E: Engine> Store<L, E> {
                     .extend(state.map(|state| (sender, Note::Bounds(range, state.descriptor().bounds()))));
             }
             Note::Bounds(range, bounds) => self.told_bounds(now, range, &bounds),
+            Note::AskChildren(parent, bounds) => self.tell_child(now, sender, parent, &bounds),
+            Note::Child { parent, split } => {
+                self.with(now, parent, |replica, host, _| replica.told_child(host, split));
+            }
             Note::Described(all) => {
                 self.with(now, FIRST_RANGE, |system, _, _| system.take_descriptions(all));
             }

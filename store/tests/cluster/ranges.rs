@@ -435,7 +435,7 @@ fn a_child_that_is_born_on_a_lost_disk_takes_no_part() {
 }
 
 #[test]
-fn a_leader_that_is_stuck_before_a_split_makes_way() {
+fn a_leader_learns_from_the_child_that_its_split_is_committed() {
     let mut world = World::of(7, 5, ClusterVersion::NEWEST);
     world.bootstrap_and_upgrade();
     world.routed(split("f")).unwrap();
@@ -461,11 +461,14 @@ fn a_leader_that_is_stuck_before_a_split_makes_way() {
     world.muted.retain(|(range, _)| *range != oldest);
     world.until("the child", |world| late.iter().all(|at| replica(world, *at, child).is_some()));
 
+    // Nobody who has applied the split is left, and the two refuse a parent that overlaps the child.
     world.crash(ahead);
     world.crash(lost);
     world.muted.clear();
     world.until("the election", |world| replica(world, stuck, parent).unwrap().raft.role == RoleKind::Leader);
-    world.start(ahead);
     world.until("the split", |world| replica(world, stuck, child).is_some());
     world.until("the parent", |world| late.iter().all(|at| replica(world, *at, parent).is_some()));
+    let is_led = |world: &World, range| replica(world, stuck, range).unwrap().raft.leader.is_some();
+    world.until("the leaders", |world| is_led(world, parent) && is_led(world, child));
+    ["n", "u"].into_iter().for_each(|key| drop(world.routed(put(key, "1")).unwrap()));
 }
