@@ -22,8 +22,10 @@ use crate::replica::{Now, Replica};
 const LEAST_BYTES: u64 = 1 << 20;
 /// Differences in load below this many requests per second are not worth a move.
 const LEAST_LOAD: u64 = 500;
-/// The least time between two plans, for each range. A plan takes about a hundredth of that.
+/// The least time between two plans, for each range. A plan takes about a fiftieth of that.
 const PAUSE_PER_RANGE: Duration = Duration::from_micros(50);
+/// The pause is this many times as long while there is nothing to do.
+const REST_FACTOR: u32 = 8;
 /// The most orders in a round. Each one wakes a range.
 const AT_ONCE: usize = 256;
 
@@ -68,6 +70,18 @@ pub(super) struct Placing {
 }
 
 impl Placing {
+    /// Returns the time from the last plan to the next.
+    fn pause(&self, ranges: usize, routes_version: u64, upkeep: Duration) -> Duration {
+        let least = PAUSE_PER_RANGE * u32::try_from(ranges).unwrap_or(u32::MAX);
+        if routes_version != self.planned.1 {
+            least
+        } else if self.orders.is_empty() && self.silent_since.is_empty() {
+            upkeep.max(REST_FACTOR * least)
+        } else {
+            upkeep.max(least)
+        }
+    }
+
     fn time_left(&mut self, now: Time, left: u64) -> Option<Duration> {
         if left == 0 || left > self.peak.1 {
             self.peak = (now, left);
@@ -85,10 +99,9 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             self.placing = Placing::default();
             return;
         }
-        let (at, version) = self.placing.planned;
-        let pause = PAUSE_PER_RANGE * u32::try_from(self.directory().iter().len()).unwrap_or(u32::MAX);
-        let pause = if version == self.routes_version { pause.max(self.settings.upkeep) } else { pause };
-        if self.placing.status.is_none() || now.time.since(at) >= pause {
+        let pause =
+            self.placing.pause(self.directory().iter().len(), self.routes_version, self.settings.upkeep);
+        if self.placing.status.is_none() || now.time.since(self.placing.planned.0) >= pause {
             self.plan(now);
         }
         for _ in 0..self.placing.orders.len().min(AT_ONCE) {
@@ -227,6 +240,18 @@ impl<L: LogReader, E: Engine> Store<L, E> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_large_cluster_is_planned_rarely_until_something_happens() {
+        let millis = |placing: &Placing, ranges, version| {
+            placing.pause(ranges, version, Duration::from_secs(1)).as_millis()
+        };
+        let mut placing = Placing::default();
+        assert_eq!([100, 10_000].map(|ranges| millis(&placing, ranges, 0)), [1_000, 4_000]);
+        assert_eq!(millis(&placing, 10_000, 1), 500);
+        placing.silent_since.insert(NodeId(1), Time::ZERO);
+        assert_eq!(millis(&placing, 10_000, 0), 1_000);
+    }
 
     #[test]
     fn the_time_left_follows_from_the_rate_so_far() {
