@@ -210,17 +210,29 @@ pub trait Engine: Clone {
     /// Any error is fatal: the process must stop.
     fn release(&self, end: &[u8]) -> Result<(), EngineError>;
 
-    /// Estimates how many bytes the entries in `spans` take on the disk, where they may be compressed.
+    /// Estimates the size of the entries in `spans`, without reading them.
     ///
     /// # Errors
     /// Any error is fatal: the process must stop.
-    fn estimate_bytes(&self, spans: &[Span]) -> Result<u64, EngineError>;
+    fn estimate(&self, spans: &[Span]) -> Result<Estimate, EngineError>;
+}
 
-    /// Estimates the size of all keys and values in `spans`, in bytes.
-    ///
-    /// # Errors
-    /// Any error is fatal: the process must stop.
-    fn estimate_content_bytes(&self, spans: &[Span]) -> Result<u64, EngineError>;
+/// The approximate size of some entries.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Estimate {
+    /// The size of their keys and values.
+    pub content_bytes: u64,
+    /// What they take on the disk, where they may be compressed.
+    pub stored_bytes: u64,
+}
+
+impl Estimate {
+    /// Returns what the entries take on the disk if their keys and values really have `content_bytes`.
+    pub(crate) fn stored_bytes_of(self, content_bytes: u64) -> u64 {
+        let product = u128::from(content_bytes) * u128::from(self.stored_bytes);
+        let scaled = product.checked_div(self.content_bytes.into());
+        scaled.and_then(|scaled| scaled.try_into().ok()).unwrap_or(content_bytes)
+    }
 }
 
 /// A consistent view of an engine. Cloning it is cheap, and it stays valid for as long as it is held.

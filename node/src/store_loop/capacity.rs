@@ -16,21 +16,24 @@ const PAUSE: (Duration, u32) = (Duration::from_secs(5), 200);
 const BLOCK: u64 = 512;
 
 /// Decides when to measure.
-#[derive(Default)]
 pub(super) struct Capacity {
-    due: Option<Instant>,
+    due: Instant,
 }
 
 impl Capacity {
+    pub(super) fn new() -> Self {
+        Self { due: Instant::now() }
+    }
+
     pub(super) fn is_due(&self) -> bool {
-        self.due.is_none_or(|due| due <= Instant::now())
+        self.due <= Instant::now()
     }
 
     /// Returns the capacity for the data folder, in bytes.
     pub(super) fn measure(&mut self, data: &Path) -> Result<u64, Fault> {
         let begun = Instant::now();
         let bytes = used_bytes(data).saturating_add(free_bytes(data)?);
-        self.due = Some(begun + PAUSE.0.max(PAUSE.1 * begun.elapsed()));
+        self.due = begun + PAUSE.0.max(PAUSE.1 * begun.elapsed());
         Ok(bytes)
     }
 }

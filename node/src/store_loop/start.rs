@@ -106,7 +106,7 @@ where
     let boot = start.nonce;
     let mut store = Store::open(&mut log, engine.clone(), settings, start)?;
     // If the node seemed smaller for a moment, its restart would move ranges.
-    let mut capacity = Capacity::default();
+    let mut capacity = Capacity::new();
     store.set_capacity_bytes(capacity.measure(&data)?);
     let (tick, reserve) = (carrier.tick, carrier.reserve_bytes);
     let carrier = Carrier::open(engine.clone(), carrier, free_bytes, boot)?;

@@ -141,7 +141,8 @@ fn interrupted_creations_and_deletions_are_harmless() {
 
 fn assert_estimate(engine: &RocksEngine, pieces: Range<u8>) {
     let actual = keys(pieces.clone()).map(|key| key.len() + value(key).len()).sum::<usize>() as f64;
-    let estimate = engine.estimate_bytes(&span(pieces.clone())).expect("the estimate should succeed") as f64;
+    let estimate =
+        engine.estimate(&span(pieces.clone())).expect("the estimate should succeed").stored_bytes as f64;
     assert!((0.8..1.2).contains(&(estimate / actual)), "{pieces:?}: {estimate} instead of {actual}");
 }
 
@@ -183,7 +184,8 @@ fn large_values_are_not_attributed_to_an_ingested_range() {
     let mut moved = entries(3).map(|(key, value)| Ok((key.into(), value)));
     engine.ingest(&span(3..4), &mut moved).expect("the ingestion should succeed");
     for piece in 0..4 {
-        let estimate = engine.estimate_bytes(&span(piece..piece + 1)).expect("the estimate should succeed");
+        let estimate =
+            engine.estimate(&span(piece..piece + 1)).expect("the estimate should succeed").stored_bytes;
         let ratio = estimate as f64 / (VALUES as usize * LENGTH) as f64;
         assert!((0.5..1.5).contains(&ratio), "piece {piece}: {ratio}");
     }
@@ -201,8 +203,8 @@ fn the_size_of_compressed_data_is_estimated() {
     let content: usize = entries.clone().map(|(key, value)| key.len() + value.len()).sum();
     let spans = [Span { start: vec![0], end: vec![1] }];
     engine.ingest(&spans, &mut entries.map(Ok)).expect("the ingestion should succeed");
-    let stored = engine.estimate_bytes(&spans).expect("the estimate should succeed") as f64;
-    let estimate = engine.estimate_content_bytes(&spans).expect("the estimate should succeed") as f64;
+    let sizes = engine.estimate(&spans).expect("the estimate should succeed");
+    let (stored, estimate) = (sizes.stored_bytes as f64, sizes.content_bytes as f64);
     assert!(stored < content as f64 / 2.0, "{stored} of {content}");
     assert!((0.8..1.3).contains(&(estimate / content as f64)), "{estimate} instead of {content}");
 }

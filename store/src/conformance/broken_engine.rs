@@ -4,7 +4,7 @@ use bytes::Bytes;
 
 use super::in_memory::damage_any;
 use super::{EngineHarness, Failure, engine, engine_damage, tables};
-use crate::engine::{Batch, Cursor, Engine, EngineError, IngestEntry, Span, View};
+use crate::engine::{Batch, Cursor, Engine, EngineError, Estimate, IngestEntry, Span, View};
 use crate::memory::{Choose, MemoryEngine, MemoryView};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -243,12 +243,8 @@ impl Engine for Broken {
         }
     }
 
-    fn estimate_bytes(&self, spans: &[Span]) -> Result<u64, EngineError> {
-        self.inner.estimate_bytes(spans)
-    }
-
-    fn estimate_content_bytes(&self, spans: &[Span]) -> Result<u64, EngineError> {
-        self.inner.estimate_content_bytes(spans)
+    fn estimate(&self, spans: &[Span]) -> Result<Estimate, EngineError> {
+        self.inner.estimate(spans)
     }
 }
 

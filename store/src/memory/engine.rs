@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use super::sorted::{Place, Record, SortedMap};
 use super::{Choose, DiskFault, Faults, lock};
-use crate::engine::{Batch, Change, Cursor, Engine, EngineError, IngestEntry, Span, View};
+use crate::engine::{Batch, Change, Cursor, Engine, EngineError, Estimate, IngestEntry, Span, View};
 
 /// An in-memory [`Engine`].
 #[derive(Clone, Debug, Default)]
@@ -260,7 +260,7 @@ impl Engine for MemoryEngine {
         self.remove(&[Span { start: Vec::new(), end: end.to_vec() }])
     }
 
-    fn estimate_bytes(&self, spans: &[Span]) -> Result<u64, EngineError> {
+    fn estimate(&self, spans: &[Span]) -> Result<Estimate, EngineError> {
         let MemoryView { map } = self.view();
         let (mut place, mut bytes) = (map.lower_bound(&[]), 0);
         while let Some((key, record)) = map.at(place) {
@@ -269,11 +269,7 @@ impl Engine for MemoryEngine {
             }
             place = map.after(place);
         }
-        Ok(bytes)
-    }
-
-    fn estimate_content_bytes(&self, spans: &[Span]) -> Result<u64, EngineError> {
-        self.estimate_bytes(spans)
+        Ok(Estimate { content_bytes: bytes, stored_bytes: bytes })
     }
 }
 

@@ -11,7 +11,7 @@ const TRIES: usize = 24;
 
 /// Returns a key near the middle of `span`. `None` if a half would be almost empty.
 pub(crate) fn middle_key<E: Engine>(engine: &E, span: &Span) -> Result<Option<Bytes>, StateError> {
-    let total = engine.estimate_bytes(std::slice::from_ref(span))?;
+    let total = engine.estimate(std::slice::from_ref(span))?.stored_bytes;
     let view = engine.view().in_passing();
     let mut cursor = view.cursor(span);
     cursor.seek(&span.start)?;
@@ -28,7 +28,7 @@ pub(crate) fn middle_key<E: Engine>(engine: &E, span: &Span) -> Result<Option<By
         cursor.seek(&guess)?;
         let Some(key) = key_at(&cursor)? else { break };
         let below =
-            engine.estimate_bytes(&[Span { start: span.start.clone(), end: version_prefix(&key) }])?;
+            engine.estimate(&[Span { start: span.start.clone(), end: version_prefix(&key) }])?.stored_bytes;
         let above = total.saturating_sub(below);
         if below.min(above) > smaller_half {
             (best, smaller_half) = (Some(key.clone()), below.min(above));

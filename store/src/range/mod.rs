@@ -41,4 +41,4 @@ pub use split::{FIRST_CHILD, runs};
 pub use state::{
     Applied, Birth, Descriptor, Hold, Merging, Policy, RangeKind, RangeState, Recorded, Session,
 };
-pub(crate) use weighing::{Weighing, stored_bytes};
+pub(crate) use weighing::Weighing;

@@ -4,19 +4,11 @@
 use bytes::Bytes;
 
 use super::{StateError, effort};
-use crate::engine::{Cursor, Engine, EngineError, Span, View};
+use crate::engine::{Cursor, Span, View};
 use crate::key::{decode_version, versions_span};
 
 /// About this many keys are noted as places for a split.
 const MARKS: u64 = 64;
-
-/// Returns roughly how much space the `bytes` that are in `spans` take on the disk. The engine still knows best how well they
-/// compress.
-pub(crate) fn stored_bytes(engine: &impl Engine, spans: &[Span], bytes: u64) -> Result<u64, EngineError> {
-    let (stored, content) = (engine.estimate_bytes(spans)?, engine.estimate_content_bytes(spans)?);
-    let scaled = (u128::from(bytes) * u128::from(stored)).checked_div(content.into());
-    Ok(scaled.and_then(|scaled| scaled.try_into().ok()).unwrap_or(bytes))
-}
 
 /// A pass over the versions of a range.
 #[derive(Debug)]
@@ -105,6 +97,7 @@ impl Weighing {
 mod tests {
     use super::*;
     use crate::engine::Batch;
+    use crate::engine::Engine;
     use crate::key::{user_span, version};
     use crate::memory::MemoryEngine;
     use crate::timestamp::Timestamp;

@@ -10,7 +10,6 @@ use super::{MAX_RANGES, Replica, StoreFault};
 use crate::directory::{Description, Seat};
 use crate::engine::Engine;
 use crate::note::Fence;
-use crate::range::stored_bytes;
 
 /// A size or a load is reported again once it has changed by one part in so many, and by at least these amounts.
 const BYTES_DRIFT: (u64, u64) = (16, 256 << 10);
@@ -114,7 +113,7 @@ impl Replica {
                 is_pinned: now.1,
                 may_merge,
                 bytes,
-                stored_bytes: stored_bytes(host.engine, &[self.span()], bytes)?,
+                stored_bytes: host.engine.estimate(&[self.span()])?.stored_bytes_of(bytes),
                 load,
             });
         }

@@ -92,7 +92,7 @@ impl Replica {
     ) -> Result<u64, StoreFault> {
         let bytes = match self.size.bytes.or(reported) {
             Some(bytes) => bytes,
-            None => host.engine.estimate_content_bytes(&[self.span()])?,
+            None => host.engine.estimate(&[self.span()])?.content_bytes,
         };
         Ok(*self.size.bytes.insert(bytes))
     }
@@ -124,18 +124,20 @@ impl Replica {
         host: &Host<'_, L, E>,
         out: &mut Gathered,
     ) -> Result<(), StoreFault> {
-        let (limit, Size { weighed, written, .. }) = (host.settings.split_bytes, &self.size);
+        let (limit, Size { weighed, written, .. }) = (split_limit(host), &self.size);
         match &self.size.progress {
-            Progress::Idle if limit > 0 => {
+            Progress::Idle if limit < u64::MAX => {
                 // A range above the limit had no middle, which takes as many bytes again to change.
                 let room = weighed.map_or(0, |weighed| limit.checked_sub(weighed).unwrap_or(weighed));
+                // A child is weighed in any case, for its description.
+                let is_unknown = weighed.is_none() && !self.state.is_child();
                 if *written > room.max(limit / LEAST_PART)
-                    || weighed.is_none() && host.engine.estimate_bytes(&[self.span()])? > limit
+                    || is_unknown && host.engine.estimate(&[self.span()])?.stored_bytes > limit
                 {
                     self.begin_weighing(host, out);
                 }
             }
-            Progress::Weighing(_) if self.size.bytes.is_some_and(|bytes| bytes > split_limit(host)) => {
+            Progress::Weighing(_) if self.size.bytes.is_some_and(|bytes| bytes > limit) => {
                 out.overgrown.push(self.state.range());
             }
             Progress::Splitting(key) => out.splits.push(key.clone()),

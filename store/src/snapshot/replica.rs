@@ -11,7 +11,7 @@ use super::source::{Format, Served, Source};
 use super::{Settings, staging};
 use crate::effects::ClusterVersion;
 use crate::engine::{Engine, EngineError};
-use crate::range::{StateError, stored_bytes};
+use crate::range::StateError;
 
 /// The state of a transfer after a step.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -77,16 +77,13 @@ impl<E: Engine> Snapshots<E> {
     ) -> Result<(), StateError> {
         self.made += 1;
         let described = Head::of(&view, self.range, meta, supported)?;
-        let spans = described.spans();
-        let content_bytes = match bytes {
-            // A receiver takes 0 for a transfer that has not begun.
-            Some(bytes) => bytes.max(1),
-            None => self.engine.estimate_content_bytes(&spans)?,
-        };
+        let estimate = self.engine.estimate(&described.spans())?;
+        // A receiver takes 0 for a transfer that has not begun.
+        let content_bytes = bytes.map_or(estimate.content_bytes, |bytes| bytes.max(1));
         let head = Head {
             block_bytes: self.settings.block_bytes,
             part_bytes: self.settings.part_bytes,
-            stored_bytes: stored_bytes(&self.engine, &spans, content_bytes)?,
+            stored_bytes: estimate.stored_bytes_of(content_bytes),
             content_bytes,
             boot: self.boot,
             number: self.made,

@@ -51,7 +51,7 @@ impl<E: Engine> Staging<E> {
         let mut earlier: Option<(u64, E, String)> = None;
         for name in others.into_iter().filter(|name| *name != own) {
             let area = open(engine, &name)?;
-            let bytes = area.estimate_bytes(&[everything()])?;
+            let bytes = area.estimate(&[everything()])?.stored_bytes;
             let largest = earlier.as_ref().is_none_or(|(largest, ..)| bytes > *largest);
             let smaller =
                 if largest { earlier.replace((bytes, area, name)) } else { Some((bytes, area, name)) };
@@ -79,10 +79,8 @@ impl<E: Engine> Staging<E> {
 
     /// Returns the size of what has already arrived. It takes up space that is needed for the snapshot anyway.
     pub(super) fn reusable_bytes(&self) -> Result<u64, EngineError> {
-        let earlier = self.earlier.iter().map(|earlier| earlier.estimate_bytes(&[everything()]));
-        earlier
-            .sum::<Result<u64, _>>()
-            .and_then(|bytes| Ok(bytes + self.area.estimate_bytes(&[everything()])?))
+        let areas = self.earlier.iter().chain([&self.area]);
+        areas.map(|area| Ok(area.estimate(&[everything()])?.stored_bytes)).sum()
     }
 
     /// Returns what the area already has of the table with this content hash in `span`.

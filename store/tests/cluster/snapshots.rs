@@ -123,7 +123,7 @@ fn a_transfer_resumes_after_a_crash() {
     while sent(&world) < 40_000 {
         world.pass(1_000);
     }
-    let whole = world.nodes[leader].engine.estimate_bytes(&node::spans()).unwrap();
+    let whole = world.nodes[leader].engine.estimate(&node::spans()).unwrap().stored_bytes;
     let before = sent(&world);
     assert!(before < whole * 3 / 4, "{before} of {whole} bytes were sent before the crash");
     world.crash(lagging);

@@ -1,26 +1,14 @@
 //! Estimates the size of entries from RocksDB's statistics, without reading them.
 
 use rocksdb::Range;
-use store::engine::Span;
+use store::engine::{Estimate, Span};
 
 use super::{Shared, references};
 use crate::rocks::failure::Cause;
 
-/// Returns about how many bytes the keys and values in `spans` take on the disk.
-pub(super) fn bytes_in(engine: &Shared, spans: &[Span]) -> Result<u64, Cause> {
-    let (tables, rest) = tables_and_rest(engine, spans)?;
-    Ok(tables + rest)
-}
-
-/// Returns about how many bytes the keys and values in `spans` have without compression.
-pub(super) fn content_bytes_in(engine: &Shared, spans: &[Span]) -> Result<u64, Cause> {
-    let (tables, rest) = tables_and_rest(engine, spans)?;
-    Ok((tables as f64 * engine.database.tables()?.compression) as u64 + rest)
-}
-
-/// Returns the size of tables, and that of large values and memtables, which are not compressed.
-fn tables_and_rest(engine: &Shared, spans: &[Span]) -> Result<(u64, u64), Cause> {
-    let database = &engine.database;
+/// Implements [`Engine::estimate`](store::engine::Engine::estimate).
+pub(super) fn of(engine: &Shared, spans: &[Span]) -> Result<Estimate, Cause> {
+    let (database, listed) = (&engine.database, engine.database.tables()?);
     let spans = || spans.iter().filter(|span| !span.is_empty());
     let ranges: Vec<_> = spans().map(|span| Range::new(&span.start, &span.end)).collect();
     let sizes = database.db.get_approximate_sizes(&ranges);
@@ -32,11 +20,12 @@ fn tables_and_rest(engine: &Shared, spans: &[Span]) -> Result<(u64, u64), Cause>
     let garbage = database.property("rocksdb.live-blob-file-garbage-size")?;
     let large = database.property("rocksdb.live-blob-file-size")?.saturating_sub(garbage);
     if large > 0 {
-        let listed = database.tables()?;
         let within: f64 =
             spans().zip(sizes).map(|(span, bytes)| references::within(&listed, span, bytes)).sum();
         let all = references::all(&listed);
         rest += large as f64 * if all == 0 { share } else { within / all as f64 };
     }
-    Ok((tables, rest as u64))
+    // Large values and memtables are not compressed.
+    let content_bytes = (tables as f64 * listed.compression + rest) as u64;
+    Ok(Estimate { content_bytes, stored_bytes: tables + rest as u64 })
 }

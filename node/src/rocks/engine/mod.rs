@@ -14,7 +14,7 @@ use std::sync::atomic::AtomicU64;
 
 use bytes::Bytes;
 use rocksdb::{CompactOptions, FlushOptions, Options, ReadOptions, ReadTier, WriteBatch, WriteOptions};
-use store::engine::{Batch, Change, Cursor, Engine, EngineError, IngestEntry, Span, View};
+use store::engine::{Batch, Change, Cursor, Engine, EngineError, Estimate, IngestEntry, Span, View};
 
 use self::garbage::Collection;
 use super::database::Database;
@@ -220,11 +220,7 @@ impl Engine for RocksEngine {
         staging::release(self, end)
     }
 
-    fn estimate_bytes(&self, spans: &[Span]) -> Result<u64, EngineError> {
-        estimate::bytes_in(&self.shared, spans).map_err(|cause| cause.of_engine("estimate sizes"))
-    }
-
-    fn estimate_content_bytes(&self, spans: &[Span]) -> Result<u64, EngineError> {
-        estimate::content_bytes_in(&self.shared, spans).map_err(|cause| cause.of_engine("estimate sizes"))
+    fn estimate(&self, spans: &[Span]) -> Result<Estimate, EngineError> {
+        estimate::of(&self.shared, spans).map_err(|cause| cause.of_engine("estimate sizes"))
     }
 }

@@ -32,7 +32,7 @@ fn step(node: &mut Node) -> Receiving {
 /// Returns the size of the range.
 fn size(node: &Node) -> usize {
     let spans = [crate::key::local_span(RANGE), user_span(b"", b"")];
-    usize::try_from(node.engine.estimate_bytes(&spans).unwrap()).unwrap()
+    usize::try_from(node.engine.estimate(&spans).unwrap().stored_bytes).unwrap()
 }
 
 /// Exchanges this many rounds of requests and replies. Returns the number of bytes sent.
