@@ -6,14 +6,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use placement::{Cluster, Duty, Health, Move, Node, Plan, Range, Step};
-use raft::{NodeId, RangeId, Time};
+use raft::{LogPosition, NodeId, RangeId, Time};
 
 use super::Store;
 use crate::canary::{Canary, planted};
 use crate::directory::Description;
 use crate::effects::ClusterVersion;
 use crate::engine::Engine;
-use crate::layout::Drain;
+use crate::layout::{Drain, Layout};
 use crate::log_store::LogReader;
 use crate::note::{Fence, Note, Order};
 use crate::replica::{Now, Replica};
@@ -57,8 +57,8 @@ pub struct NodeShare {
 #[derive(Debug, Default)]
 pub(super) struct Placing {
     pub(super) status: Option<Arc<PlacementStatus>>,
-    /// When the last plan was made, and the version of the routes then.
-    planned: (Time, u64),
+    /// When the last plan was made, and from what.
+    planned: (Time, Basis),
     orders: Vec<Order>,
     /// The index of the next order to send.
     turn: usize,
@@ -69,11 +69,19 @@ pub(super) struct Placing {
     peak: (Time, u64),
 }
 
+/// What calls for a new plan when it changes.
+#[derive(PartialEq, Eq, Debug, Default)]
+struct Basis {
+    routes_version: u64,
+    members_at: LogPosition,
+    layout: Arc<Layout>,
+}
+
 impl Placing {
     /// Returns the time from the last plan to the next.
-    fn pause(&self, ranges: usize, routes_version: u64, upkeep: Duration) -> Duration {
+    fn pause(&self, ranges: usize, basis: &Basis, upkeep: Duration) -> Duration {
         let least = PAUSE_PER_RANGE * u32::try_from(ranges).unwrap_or(u32::MAX);
-        if routes_version != self.planned.1 {
+        if *basis != self.planned.1 {
             least
         } else if self.orders.is_empty() && self.silent_since.is_empty() {
             upkeep.max(REST_FACTOR * least)
@@ -95,13 +103,18 @@ impl Placing {
 impl<L: LogReader, E: Engine> Store<L, E> {
     /// Plans again if that is due, and repeats the orders that are not carried out yet.
     pub(super) fn place(&mut self, now: Now) {
-        if !self.replicas.system().is_some_and(Replica::is_ready_to_lead) {
+        let Some(system) = self.replicas.system().filter(|system| system.is_ready_to_lead()) else {
             self.placing = Placing::default();
             return;
-        }
-        let pause =
-            self.placing.pause(self.directory().iter().len(), self.routes_version, self.settings.upkeep);
+        };
+        let basis = Basis {
+            routes_version: self.routes_version,
+            members_at: system.members().0,
+            layout: Arc::clone(system.state().layout()),
+        };
+        let pause = self.placing.pause(self.directory().iter().len(), &basis, self.settings.upkeep);
         if self.placing.status.is_none() || now.time.since(self.placing.planned.0) >= pause {
+            self.placing.planned = (now.time, basis);
             self.plan(now);
         }
         for _ in 0..self.placing.orders.len().min(AT_ONCE) {
@@ -126,7 +139,6 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             })
         });
         self.placing.orders = orders.collect();
-        self.placing.planned = (now.time, self.routes_version);
         let (nodes, time_left) =
             (self.shares(&cluster), self.placing.time_left(now.time, plan.bytes_to_copy));
         self.placing.status =
@@ -243,8 +255,10 @@ mod tests {
 
     #[test]
     fn a_large_cluster_is_planned_rarely_until_something_happens() {
-        let millis = |placing: &Placing, ranges, version| {
-            placing.pause(ranges, version, Duration::from_secs(1)).as_millis()
+        let millis = |placing: &Placing, ranges, routes_version| {
+            placing
+                .pause(ranges, &Basis { routes_version, ..Basis::default() }, Duration::from_secs(1))
+                .as_millis()
         };
         let mut placing = Placing::default();
         assert_eq!([100, 10_000].map(|ranges| millis(&placing, ranges, 0)), [1_000, 4_000]);
