@@ -258,6 +258,7 @@ impl Raft {
             votes: configuration.is_voter(self.me.peer.node),
             term_start: next,
             awaited: next,
+            applied_elsewhere: None,
             elected_at: self.now,
             rounds: Rounds::new(),
             heartbeat_due: self.now + self.settings.heartbeat,

@@ -24,7 +24,9 @@ use crate::settings::Settings;
 use crate::snapshot::Inbound;
 use crate::status::Counters;
 use crate::transfer::Transfer;
-use crate::types::{CampaignId, LogIndex, LogPosition, NodeId, ReadId, ReplicaId, Term, Time, WriteSeq};
+use crate::types::{
+    CampaignId, LogIndex, LogPosition, NodeId, ReadId, ReplicaId, Round, Term, Time, WriteSeq,
+};
 
 /// One replica of one group.
 ///
@@ -134,6 +136,8 @@ pub(crate) struct Leader {
     pub(crate) term_start: LogIndex,
     /// Followers are told at once when entries up to here are committed.
     pub(crate) awaited: LogIndex,
+    /// An entry that another replica has applied, and the latest round when the leader was told.
+    pub(crate) applied_elsewhere: Option<(Round, LogIndex)>,
     /// The size of this term's uncommitted entries in bytes.
     pub(crate) uncommitted_bytes: usize,
     pub(crate) change: Option<ChangeCall>,

@@ -539,6 +539,7 @@ impl Raft {
             }
         }
         self.confirm_reads();
+        self.confirm_applied();
         self.recheck_change();
     }
 
@@ -611,7 +612,7 @@ impl Raft {
         }
     }
 
-    pub(crate) fn commit_to(&mut self, index: LogIndex) {
+    fn commit_to(&mut self, index: LogIndex) {
         let Role::Leader(leader) = &mut self.role else { return };
         let first = self.commit.next().max(leader.term_start);
         let freed: usize = self.log.cached_between(first, index).map(Entry::size).sum();

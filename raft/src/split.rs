@@ -2,7 +2,7 @@
 
 use crate::entry::SnapshotMeta;
 use crate::raft::{Raft, Role};
-use crate::types::{LogIndex, LogPosition, Time};
+use crate::types::{LogIndex, LogPosition, Round, Time};
 
 impl Raft {
     /// Lets an empty log begin after `meta`, which the state machine now holds although it was sent no snapshot.
@@ -38,12 +38,29 @@ impl Raft {
         }
     }
 
-    /// Commits the log of a leader up to an entry that another replica has applied, if the log has that entry. By itself,
-    /// a leader commits entries of earlier terms only together with one of its own.
-    pub fn confirm_commit(&mut self, now: Time, applied: LogPosition) {
-        self.advance(now);
-        if applied.index > self.commit && self.log.contains(applied) {
-            self.commit_to(applied.index);
+    /// Tells a leader that another replica has applied an entry of an earlier term. By itself, it would commit that only
+    /// together with an entry of its own, for which it may lack a majority.
+    ///
+    /// It first confirms that it still leads. Otherwise a later leader might have committed the entry, and this replica
+    /// would dispute the leaders of the terms in between, which need not have it.
+    pub fn told_applied(&mut self, applied: LogPosition) {
+        if let Role::Leader(leader) = &mut self.role
+            && applied.index > leader.applied_elsewhere.map_or(self.commit, |(_, index)| index)
+            && applied.index < leader.term_start
+            && self.log.contains(applied)
+        {
+            leader.applied_elsewhere = Some((leader.rounds.latest(), applied.index));
+        }
+    }
+
+    /// Commits what this leader was told, once a majority has acked a later round of heartbeats.
+    pub(crate) fn confirm_applied(&mut self) {
+        if let Role::Leader(leader) = &mut self.role
+            && let Some((before, index)) = leader.applied_elsewhere
+            && leader.majority(Round(u64::MAX), |p| p.round, |p| p.voter) > before
+        {
+            leader.applied_elsewhere = None;
+            self.learn_commit(index);
         }
     }
 

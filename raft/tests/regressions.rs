@@ -782,19 +782,39 @@ fn read_indexes_of_another_history_serve_no_reads() {
     assert_eq!(node.raft.counters().disputes, 1);
 }
 
-/// A leader that gets no majority for an entry of its own never learned that an earlier one was committed.
-#[test]
-fn a_leader_commits_what_another_has_applied_but_serves_no_reads_from_it() {
+/// Returns a leader with entries of an earlier term up to index 4, of which it knows only the first to be committed.
+fn unsure_leader() -> (Node, u64) {
     let mut log = vec![first_entry(members(&[1, 2, 3], &[], 0))];
     log.extend((2..=4).map(|index| entry(index, 2)));
     let mut node = Node::start(1, 1, Settings::default(), (hard_state(3, 1), SnapshotMeta::empty(), log), 1);
     node.pass(SECOND * 10);
     node.output();
-    node.elect(&[2]);
+    let term = node.elect(&[2]);
+    (node, term)
+}
+
+/// A leader that gets no majority for an entry of its own never learned that an earlier one was committed.
+#[test]
+fn a_leader_commits_what_another_has_applied_but_serves_no_reads_from_it() {
+    let (mut node, term) = unsure_leader();
     node.raft.read_index(node.now, 9).unwrap();
-    for (applied, commit) in [(at(3, 3), 1), (at(9, 2), 1), (at(3, 2), 3), (at(2, 2), 3)] {
-        node.raft.confirm_commit(node.now, applied);
-        assert!(node.output().reads.is_empty());
+    let start = Some(BootStart::default());
+    for (applied, commit) in [(at(3, 3), 1), (at(9, 2), 1), (at(5, term), 1), (at(3, 2), 3), (at(2, 2), 3)] {
+        node.raft.told_applied(applied);
+        assert!(node.ack_heartbeat(peer(2, 1), term, Duration::ZERO, start).reads.is_empty());
         assert_eq!((node.raft.commit_index().0, node.applied.0), (commit, commit), "after {applied:?}");
     }
+}
+
+/// A deposed leader believed in a commit from a later term, and then disputed a leader from before that.
+#[test]
+fn a_leader_confirms_that_it_leads_before_it_believes_what_another_has_applied() {
+    let (mut node, term) = unsure_leader();
+    node.ack_heartbeat(peer(2, 1), term, Duration::ZERO, Some(BootStart::default()));
+    node.raft.told_applied(at(3, 2));
+    let late = HeartbeatAck { to_boot: node.me.boot, round: Round(2), promised: Duration::ZERO, start: None };
+    node.from(peer(2, 1), term, Body::HeartbeatAck(late));
+    node.pass(SECOND / 10);
+    node.output();
+    assert_eq!(node.raft.commit_index(), LogIndex(1));
 }

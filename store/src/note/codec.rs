@@ -21,8 +21,8 @@ const TRANSACTION: u8 = 8;
 const DESCRIBED: u8 = 9;
 const ORDER: u8 = 10;
 const FROZEN: u8 = 11;
-const ASK_CHILDREN: u8 = 12;
-const CHILD: u8 = 13;
+const ASK_APPLIED: u8 = 12;
+const APPLIED: u8 = 13;
 
 const ADD: u8 = 1;
 const PROMOTE: u8 = 2;
@@ -86,14 +86,14 @@ impl Writer<'_, Vec<u8>> {
                 self.byte(BOUNDS);
                 self.range_with(*range, bounds);
             }
-            Note::AskChildren(range, bounds) => {
-                self.byte(ASK_CHILDREN);
+            Note::AskApplied(range, bounds) => {
+                self.byte(ASK_APPLIED);
                 self.range_with(*range, bounds);
             }
-            Note::Child { parent, split } => {
-                self.byte(CHILD);
-                self.number(parent.0);
-                self.position(*split);
+            Note::Applied { range, position } => {
+                self.byte(APPLIED);
+                self.number(range.0);
+                self.position(*position);
             }
             Note::Described(all) => {
                 self.byte(DESCRIBED);
@@ -170,10 +170,10 @@ impl Reader<'_> {
             REST => Note::Rest { range: self.range()?, last: self.position()? },
             ASK_BOUNDS => Note::AskBounds { range: self.range()? },
             BOUNDS => Note::Bounds(self.range()?, Bounds { start: self.sized()?, end: self.sized()? }),
-            ASK_CHILDREN => {
-                Note::AskChildren(self.range()?, Bounds { start: self.sized()?, end: self.sized()? })
+            ASK_APPLIED => {
+                Note::AskApplied(self.range()?, Bounds { start: self.sized()?, end: self.sized()? })
             }
-            CHILD => Note::Child { parent: self.range()?, split: self.position()? },
+            APPLIED => Note::Applied { range: self.range()?, position: self.position()? },
             DESCRIBED => Note::Described(self.list(Reader::description)?),
             ORDER => Note::Order(self.order()?),
             FROZEN => Note::Frozen { left: self.range()?, epoch: self.number()? },

@@ -37,14 +37,14 @@ pub enum Note {
     },
     /// The answer to that.
     Bounds(RangeId, Bounds),
-    /// Asks for children of a range within its bounds. It comes from a leader that cannot commit.
-    AskChildren(RangeId, Bounds),
-    /// The answer to that, from a node that has one.
-    Child {
-        /// The range that was split.
-        parent: RangeId,
-        /// The position of the split in its log.
-        split: LogPosition,
+    /// Asks how far a range with these bounds was applied. It comes from a leader that cannot commit.
+    AskApplied(RangeId, Bounds),
+    /// The answer to that, from a node that has the range or one of its children.
+    Applied {
+        /// The range.
+        range: RangeId,
+        /// An entry that some replica has applied.
+        position: LogPosition,
     },
     /// Asks the leader of the system range to update the directory.
     Described(Vec<Description>),
@@ -151,7 +151,7 @@ impl Note {
         size_of::<Self>()
             + match self {
                 Note::SessionsUsed(uses) => size_of_val(&uses[..]),
-                Note::Bounds(_, bounds) | Note::AskChildren(_, bounds) => {
+                Note::Bounds(_, bounds) | Note::AskApplied(_, bounds) => {
                     bounds.start.len() + bounds.end.len()
                 }
                 Note::Described(all) => all.iter().map(Description::size).sum(),

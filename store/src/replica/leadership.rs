@@ -31,8 +31,8 @@ pub(super) struct Leadership {
     pub(super) hand_over_due: Time,
     /// When the leadership began.
     since: Time,
-    /// When this leader last asked for its children, or else when it began.
-    pub(super) asked_children_at: Time,
+    /// When this leader last asked how far others have applied, or else when it began.
+    pub(super) asked_at: Time,
     /// In the system range: the clock.
     pub(super) issuer: Issuer,
     /// In a child: the work that waits for timestamps.
@@ -77,7 +77,7 @@ impl Replica {
             clock_at: None,
             hand_over_due: Time::default(),
             since: host.now.time,
-            asked_children_at: host.now.time,
+            asked_at: host.now.time,
             issuer: Issuer::after(self.state.ceiling()),
             jobs: Jobs::default(),
             granted: None,

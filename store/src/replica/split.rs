@@ -22,7 +22,7 @@ use crate::request::{Call, Request, RequestError, Token};
 /// The maximum number of user ranges.
 pub const MAX_RANGES: usize = 16_384;
 
-/// How many election timeouts a new leader waits for its first commit before it asks for its children, and asks again.
+/// How many election timeouts a new leader waits for its first commit before it asks the other nodes, and asks again.
 const FIRST_COMMIT_PATIENCE: u32 = 3;
 
 pub(super) const RESHAPING: RequestError =
@@ -137,25 +137,24 @@ impl Replica {
         }
     }
 
-    /// Asks all nodes for children of this range, if its leader cannot commit. Its log may have a split that only a lost
-    /// disk knew to be committed. Followers that have the child then refuse its snapshots, so it never gets a majority.
-    pub(super) fn ask_for_children<L, E>(&mut self, host: &Host<'_, L, E>, out: &mut Gathered) {
+    /// Asks all nodes how far this range was applied, if its leader cannot commit. Its log may have a split that only a
+    /// lost disk knew to be committed. Followers that have the child then refuse its snapshots, so it gets no majority.
+    pub(super) fn ask_applied<L, E>(&mut self, host: &Host<'_, L, E>, out: &mut Gathered) {
         let Some((leadership, system)) = self.leadership.as_mut().zip(host.system) else { return };
         let patience = FIRST_COMMIT_PATIENCE * host.settings.raft.election_timeout;
-        if leadership.overlay.is_some() || host.now.time.since(leadership.asked_children_at) < patience {
+        if leadership.overlay.is_some() || host.now.time.since(leadership.asked_at) < patience {
             return;
         }
-        leadership.asked_children_at = host.now.time;
-        let note = Note::AskChildren(self.state.range(), self.state.descriptor().bounds());
+        leadership.asked_at = host.now.time;
+        let note = Note::AskApplied(self.state.range(), self.state.descriptor().bounds());
         // The child may have left the members of this range by now.
         let nodes = system.configuration().members.iter().map(|(&node, of)| Target { node, disk: of.disk });
         out.notes.extend(nodes.filter(|to| *to != host.peers.me()).map(|to| (to, note.clone())));
     }
 
-    /// Notes that some node has a child from the split at this position, which proves that the split is committed.
-    pub(crate) fn told_child<L, E>(&mut self, host: &Host<'_, L, E>, split: LogPosition) {
-        self.role_may_differ = true;
-        self.raft.confirm_commit(host.now.time, split);
+    /// Notes that some node has applied the log of this range up to here.
+    pub(crate) fn told_applied(&mut self, position: LogPosition) {
+        self.raft.told_applied(position);
     }
 
     pub(super) fn may_be_fed(&self) -> bool {

@@ -53,7 +53,7 @@ impl Replica {
             self.follow_role(host, out);
             self.look_at_description(host);
             self.look_at_merge(host, out);
-            self.ask_for_children(host, out);
+            self.ask_applied(host, out);
             // Other ranges may be waiting for their turn to send a snapshot.
             self.look_at_transfers(host, out);
             self.rest_if_idle(host, out);

@@ -64,13 +64,15 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         Ok(())
     }
 
-    /// Names the last split of `parent` whose child is on this node.
-    pub(super) fn tell_child(&mut self, now: Now, to: Target, parent: RangeId, bounds: &Bounds) {
-        let within = self.holdings.overlapping(bounds).filter_map(|(_, range)| self.replicas.get(range));
-        let births = within.filter_map(|replica| replica.state().birth());
-        let splits = births.filter(|birth| birth.parent == parent).map(|birth| birth.at);
-        if let Some(split) = splits.max_by_key(|split| split.index) {
-            self.tell(now, to, Note::Child { parent, split });
+    /// Says how far a range was applied, according to its replica on this node and to its children.
+    pub(super) fn tell_applied(&mut self, now: Now, to: Target, range: RangeId, bounds: &Bounds) {
+        let known = |replica: &Replica| match replica.state() {
+            own if own.range() == range => Some(own.applied().position),
+            other => other.birth().filter(|birth| birth.parent == range).map(|birth| birth.at),
+        };
+        let within = self.holdings.overlapping(bounds).filter_map(|(_, other)| self.replicas.get(other));
+        if let Some(position) = within.filter_map(known).max_by_key(|position| position.index) {
+            self.tell(now, to, Note::Applied { range, position });
         }
     }
 

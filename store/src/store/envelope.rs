@@ -175,8 +175,8 @@ mod tests {
             Note::Rest { range, last: LogPosition::new(LogIndex(7), Term(8)) },
             Note::AskBounds { range },
             Note::Bounds(range, Bounds { start: "m".into(), end: "x".into() }),
-            Note::AskChildren(range, Bounds { start: "n".into(), end: "y".into() }),
-            Note::Child { parent: range, split: LogPosition::new(LogIndex(9), Term(2)) },
+            Note::AskApplied(range, Bounds { start: "n".into(), end: "y".into() }),
+            Note::Applied { range, position: LogPosition::new(LogIndex(9), Term(2)) },
             Note::Order(Order {
                 range,
                 fence: Fence { epoch: 3, members_at: LogIndex(4) },

@@ -46,9 +46,9 @@ impl<L: LogReader, E: Engine> Store<L, E> {
                     .extend(state.map(|state| (sender, Note::Bounds(range, state.descriptor().bounds()))));
             }
             Note::Bounds(range, bounds) => self.told_bounds(now, range, &bounds),
-            Note::AskChildren(parent, bounds) => self.tell_child(now, sender, parent, &bounds),
-            Note::Child { parent, split } => {
-                self.with(now, parent, |replica, host, _| replica.told_child(host, split));
+            Note::AskApplied(range, bounds) => self.tell_applied(now, sender, range, &bounds),
+            Note::Applied { range, position } => {
+                self.visit(now, range, |replica, _, _| replica.told_applied(position));
             }
             Note::Described(all) => {
                 self.with(now, FIRST_RANGE, |system, _, _| system.take_descriptions(all));
