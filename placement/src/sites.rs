@@ -20,6 +20,9 @@ const FULL_PART: u64 = 32;
 const FULL_WORTH: u64 = 8;
 /// Balancing leaves a node one part in so many of its capacity, so that those ranges do not come back.
 const TIGHT_PART: u64 = 16;
+/// A target needs one part in so many more room than that takes, because sizes are estimates. A move that made it tight
+/// would be undone, and planned again.
+const MARGIN_PART: u64 = 3;
 
 /// What a node is worth as the place of a voter, from best to worst.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -86,7 +89,8 @@ impl Site {
 
     /// Returns whether it would still be far from full with a new replica.
     pub fn can_easily_take(&self, group: &Group) -> bool {
-        self.room.saturating_sub(group.range.stored_bytes) >= self.capacity_bytes / TIGHT_PART
+        let needed = group.range.stored_bytes.saturating_add(self.capacity_bytes / TIGHT_PART);
+        self.room >= needed.saturating_add(needed / MARGIN_PART)
     }
 
     pub fn is_tight(&self) -> bool {

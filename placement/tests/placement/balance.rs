@@ -77,6 +77,22 @@ fn a_move_off_a_full_node_goes_on_if_it_gains_a_little_room() {
 }
 
 #[test]
+fn a_copy_that_takes_more_space_than_planned_is_not_taken_back() {
+    for capacity in [16 * SIZE, 200 * SIZE] {
+        for spare in (10..40).map(|tenths| capacity / 16 + tenths * SIZE / 10) {
+            let mut model = Model::new(4).with(100, &[1, 2, 3]);
+            (1..=3).for_each(|id| model.limit(id, 200 * SIZE));
+            model.limit(4, capacity);
+            for _ in 0..30 {
+                model.node(4).spare_bytes = spare - model.counts()[3] * SIZE * 6 / 5;
+                model.plan().moves.into_iter().for_each(|next| model.apply(next));
+            }
+            assert_eq!(model.copies as u64, model.counts()[3], "with {spare} of {capacity} bytes");
+        }
+    }
+}
+
+#[test]
 fn it_rests_inside_the_band() {
     let mut model = Model::new(2).with(104, &[1]).with(96, &[2]);
     model.cluster.replication = 1;
