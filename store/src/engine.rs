@@ -231,7 +231,9 @@ impl Estimate {
     pub(crate) fn stored_bytes_of(self, content_bytes: u64) -> u64 {
         let product = u128::from(content_bytes) * u128::from(self.stored_bytes);
         let scaled = product.checked_div(self.content_bytes.into());
-        scaled.and_then(|scaled| scaled.try_into().ok()).unwrap_or(content_bytes)
+        // The engine may only know how well all of its data compress, and these may do worse.
+        let least = self.stored_bytes.min(content_bytes);
+        scaled.and_then(|scaled| u64::try_from(scaled).ok()).unwrap_or(content_bytes).max(least)
     }
 }
 
@@ -289,4 +291,16 @@ pub trait Cursor {
 
     /// Returns the current entry, or `None` without a position.
     fn entry(&self) -> Option<(&[u8], &[u8])>;
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Estimate;
+
+    #[test]
+    fn data_that_compress_worse_than_the_others_count_with_what_they_take() {
+        let fifth = Estimate { content_bytes: 2_500, stored_bytes: 500 };
+        assert_eq!([400, 600, 5_000].map(|bytes| fifth.stored_bytes_of(bytes)), [400, 500, 1_000]);
+        assert_eq!(Estimate { content_bytes: 0, stored_bytes: 0 }.stored_bytes_of(7), 7);
+    }
 }
