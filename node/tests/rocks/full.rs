@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use node::rocks::{EngineSettings, LogSettings, RocksEngine, RocksLogStore, free_bytes};
 use raft::{LogIndex, ReplicaId};
-use store::engine::{Batch, Engine, EngineError, View};
+use store::engine::{Batch, Engine, EngineError, Span, View};
 use store::log_store::{LogBatch, LogItem, LogReader, LogStore, LogStoreError};
 use tempfile::TempDir;
 
@@ -110,12 +110,43 @@ fn a_compaction_that_does_not_fit_waits_for_space() {
     assert_eq!(engine.gauge().levels().youngest_files, 6);
     assert!(engine.view().get(&7_u64.to_be_bytes()).expect("the read should succeed").is_some());
     fs::remove_file(&filler).expect("it should exist");
+    wait_for_compaction(&engine);
+}
+
+fn wait_for_compaction(engine: &RocksEngine) {
     engine.gauge().look_for_space().expect("the maintenance should succeed");
     let begun = Instant::now();
     while engine.gauge().levels().youngest_files > 0 {
         assert!(begun.elapsed() < Duration::from_secs(30), "{:?}", engine.gauge().levels());
         thread::sleep(Duration::from_millis(10));
     }
+}
+
+#[test]
+fn a_range_is_adopted_without_a_compaction_that_does_not_fit() {
+    let Some(disk) = Disk::new("size=96m") else { return };
+    let settings = EngineSettings { memtable_bytes: 8 << 20, ..EngineSettings::default() };
+    let engine = RocksEngine::open(disk.path(), &settings).expect("there should be room");
+    // These are merged into one table that reaches across the new range, whose files then fill the youngest level.
+    let mut batch = Batch::default();
+    batch.put(vec![99], vec![1]);
+    engine.write(batch).expect("there should be room");
+    (0..4).for_each(|_| flush_one(&engine, 4));
+    wait_for_compaction(&engine);
+    // Otherwise the replaced files would free their space later.
+    drop(engine);
+    let engine = RocksEngine::open(disk.path(), &settings).expect("it should open");
+    let free = free_bytes(disk.path()).expect("the free space should be known");
+    fs::write(disk.path().join("filler"), vec![7; free as usize - (2 << 20)]).expect("there should be room");
+    engine.gauge().look_for_space().expect("the maintenance should succeed");
+    let span = |start, end| [Span { start: vec![start], end: vec![end] }];
+    let area = engine.staging("1").expect("it should open");
+    for key in 10..30 {
+        let mut entries = [Ok((vec![key].into(), vec![1].into()))].into_iter();
+        area.ingest(&span(key, key + 1), &mut entries).expect("there should be room");
+    }
+    engine.adopt(&span(10, 30), &area).expect("there should be room");
+    assert!(engine.view().get(&[29]).expect("the read should succeed").is_some());
 }
 
 /// It depends on chance where a flush and a writer meet the end of the space. Without our own wait for room, about
