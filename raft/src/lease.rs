@@ -50,6 +50,11 @@ impl Rounds {
 }
 
 impl Leader {
+    /// Returns the latest round of heartbeats that a majority of the voters has acked.
+    pub(crate) fn confirmed_round(&self) -> Round {
+        self.majority(Round(u64::MAX), |p| p.round, |p| p.voter)
+    }
+
     /// Returns the largest value that a majority has reached, among the followers selected by `count` and the
     /// leader. The leader's value `own` counts only if it is a voter.
     pub(crate) fn majority<T: Ord + Copy + Default>(

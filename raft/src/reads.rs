@@ -180,7 +180,7 @@ impl Raft {
         if leader.reads.asked.is_empty() {
             return;
         }
-        let acked = leader.majority(Round(u64::MAX), |p| p.round, |p| p.voter);
+        let acked = leader.confirmed_round();
         let done = leader.reads.asked.partition_point(|(round, _, _)| *round <= acked);
         let confirmed: Vec<_> = leader.reads.asked.drain(..done).collect();
         for (_, index, origin) in confirmed {

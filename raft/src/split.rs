@@ -2,7 +2,7 @@
 
 use crate::entry::SnapshotMeta;
 use crate::raft::{Raft, Role};
-use crate::types::{LogIndex, LogPosition, Round, Time};
+use crate::types::{LogIndex, LogPosition, Time};
 
 impl Raft {
     /// Lets an empty log begin after `meta`, which the state machine now holds although it was sent no snapshot.
@@ -57,7 +57,7 @@ impl Raft {
     pub(crate) fn confirm_applied(&mut self) {
         if let Role::Leader(leader) = &mut self.role
             && let Some((before, index)) = leader.applied_elsewhere
-            && leader.majority(Round(u64::MAX), |p| p.round, |p| p.voter) > before
+            && leader.confirmed_round() > before
         {
             leader.applied_elsewhere = None;
             self.learn_commit(index);

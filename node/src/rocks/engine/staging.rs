@@ -130,9 +130,11 @@ fn clear_above(shared: &Shared, incoming: &[Table]) -> Result<(), Cause> {
         let tables = shared.database.tables()?;
         let limit = shared.settings.pieces().compaction() as u64;
         let Some(table) = tables.burdened_by(incoming, limit) else { break };
+        if !compaction_fits(shared)? {
+            break;
+        }
         // A single key is enough to select the table, and selects little in the levels below.
-        let span = Span { start: table.first.clone(), end: [&table.first[..], &[0]].concat() };
-        compact_if_it_fits(shared, &[span])?;
+        shared.compact(&[Span { start: table.first.clone(), end: [&table.first[..], &[0]].concat() }])?;
     }
     Ok(())
 }
@@ -143,13 +145,14 @@ fn make_room(engine: &RocksEngine, spans: &[Span]) -> Result<(), EngineError> {
     if engine.gauge().levels().youngest_files < AT_ONCE as u64 {
         return Ok(());
     }
-    engine.change("compact adopted files", |shared| compact_if_it_fits(shared, spans))
+    engine.change("compact adopted files", |shared| {
+        if compaction_fits(shared)? { shared.compact(spans) } else { Ok(()) }
+    })
 }
 
 /// A compaction that fills the disk would end the process, and the next one too.
-fn compact_if_it_fits(shared: &Shared, spans: &[Span]) -> Result<(), Cause> {
-    let fits = free_bytes(&shared.incoming)? >= shared.database.tables()?.largest_compaction();
-    if fits { shared.compact(spans) } else { Ok(()) }
+fn compaction_fits(shared: &Shared) -> Result<bool, Cause> {
+    Ok(free_bytes(&shared.incoming)? >= shared.database.tables()?.largest_compaction())
 }
 
 /// Returns whether `spans`, which are in order, contain all entries of a view. These are before `end`.
