@@ -48,7 +48,12 @@ impl Cluster {
                 return;
             }
             let changes = vec![Change { kind: Some(kind) }];
-            let request = ChangeMembersRequest { planned_on: leader.configuration_at, changes, gone };
+            let request = ChangeMembersRequest {
+                planned_on: leader.configuration_at,
+                changes,
+                gone,
+                accept_data_loss: false,
+            };
             let answer = self.node(leader.node).admin().change_members(request).await;
             if answer.as_ref().is_ok_and(|answer| answer.get_ref().committed == 1) {
                 return;

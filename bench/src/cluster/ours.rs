@@ -141,7 +141,12 @@ pub(super) async fn remove_gone(leader: &str, node: u64) -> Result<(), BenchErro
     let mut leader = admin(leader)?;
     let status = leader.node_status(NodeStatusRequest {}).await.map_err(failed("NodeStatus"))?.into_inner();
     let changes = vec![Change { kind: Some(Kind::Remove(node)) }];
-    let request = ChangeMembersRequest { planned_on: status.configuration_at, changes, gone: true };
+    let request = ChangeMembersRequest {
+        planned_on: status.configuration_at,
+        changes,
+        gone: true,
+        accept_data_loss: false,
+    };
     let reply = leader.change_members(request).await.map_err(failed("ChangeMembers"))?.into_inner();
     if reply.committed == 0 {
         return Err(BenchError::Call { what: "ChangeMembers".to_owned(), reason: reply.error });

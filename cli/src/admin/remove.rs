@@ -112,7 +112,10 @@ impl Remove {
         let (&Self { node, gone }, planned_on) = (self, status.configuration_at);
         let answer = if gone {
             let changes = vec![Change { kind: Some(change::Kind::Remove(node)) }];
-            leader.client.change_members(ChangeMembersRequest { planned_on, changes, gone }).await
+            leader
+                .client
+                .change_members(ChangeMembersRequest { planned_on, changes, gone, accept_data_loss: false })
+                .await
         } else {
             leader.client.remove(MemberRequest { planned_on, node }).await
         };

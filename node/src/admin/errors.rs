@@ -103,7 +103,7 @@ pub fn refused(
 
 fn is_unsafe(message: String, silent: Vec<NodeId>) -> Status {
     let silent = silent.into_iter().map(|node| node.0).collect();
-    status(Code::FailedPrecondition, message, Kind::Unsafe(Unsafe { silent }))
+    status(Code::FailedPrecondition, message, Kind::Unsafe(Unsafe { silent, ranges: None }))
 }
 
 fn change(
@@ -196,7 +196,10 @@ mod tests {
     #[test]
     fn temporary_errors_differ_from_permanent_ones() {
         let (code, kind) = of(ChangeError::NoQuorum { answering: 1, voters: 3 });
-        assert_eq!((code, kind), (Code::FailedPrecondition, Some(Kind::Unsafe(Unsafe { silent: vec![3] }))));
+        assert_eq!(
+            (code, kind),
+            (Code::FailedPrecondition, Some(Kind::Unsafe(Unsafe { silent: vec![3], ranges: None })))
+        );
         assert_eq!(of(ChangeError::TermNotCommitted).0, Code::Unavailable);
         assert_eq!(
             of(AdminError::RangesBehind { ranges: 2 }),

@@ -235,7 +235,7 @@ impl Admin for AdminService {
         &self,
         request: Request<pb::ChangeMembersRequest>,
     ) -> Result<Response<pb::ChangeResponse>, Status> {
-        let pb::ChangeMembersRequest { planned_on, changes, gone } = Call::message(request)?;
+        let pb::ChangeMembersRequest { planned_on, changes, gone, .. } = Call::message(request)?;
         let changes = changes.into_iter().map(change_of).collect::<Result<Vec<_>, _>>()?;
         let (_, response) = self.change(planned_on, changes, gone).await?;
         Ok(Response::new(response))

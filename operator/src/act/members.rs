@@ -74,7 +74,12 @@ impl Act<'_> {
         gone: bool,
     ) -> Result<(), Error> {
         let changes = changes.iter().map(|change| pb::Change { kind: Some(kind(*change)) }).collect();
-        let request = pb::ChangeMembersRequest { planned_on: Some(position(planned_on)), changes, gone };
+        let request = pb::ChangeMembersRequest {
+            planned_on: Some(position(planned_on)),
+            changes,
+            gone,
+            accept_data_loss: false,
+        };
         let wanted = request.changes.len();
         let changed = self.under_claim(self.leader()?.change(request)).await?;
         let pb::ChangeResponse { committed, error, .. } = changed;

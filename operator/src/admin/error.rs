@@ -96,7 +96,7 @@ impl AdminError {
             Kind::Fenced(_) => Self::Fenced { call, message },
             Kind::NotNow(_) => Self::NotNow { call, message },
             Kind::Invalid(_) => Self::Invalid { call, message },
-            Kind::Unsafe(proto::admin::v1::Unsafe { silent }) => Self::Unsafe { call, message, silent },
+            Kind::Unsafe(proto::admin::v1::Unsafe { silent, .. }) => Self::Unsafe { call, message, silent },
         }
     }
 }
@@ -143,7 +143,8 @@ mod tests {
 
     #[test]
     fn a_refusal_says_why() {
-        let error = AdminError::of("Remove", NODE, &refusal(Kind::Unsafe(Unsafe { silent: vec![2] })));
+        let error =
+            AdminError::of("Remove", NODE, &refusal(Kind::Unsafe(Unsafe { silent: vec![2], ranges: None })));
         let expected = AdminError::Unsafe { call: "Remove", message: "no".to_owned(), silent: vec![2] };
         assert_eq!(error, expected);
     }
