@@ -1,6 +1,6 @@
 # Builds two images: kv-node (with kvctl) and kv-operator.
-#   docker build --target kv-node --tag kv-node:0.1.0 .
-#   docker build --target kv-operator --tag kv-operator:0.1.0 .
+#   docker build --target kv-node --tag kv-node:0.2.0 .
+#   docker build --target kv-operator --tag kv-operator:0.2.0 .
 # The programs write only to /data, so the root file system can be read-only.
 
 FROM rust:1.95-bookworm AS build

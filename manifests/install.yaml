@@ -15,7 +15,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 automountServiceAccountToken: false
 ---
 apiVersion: apiextensions.k8s.io/v1
@@ -25,7 +25,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: kvcluster
     app.kubernetes.io/name: kvcluster-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
 spec:
   group: kvcluster.dev
   names:
@@ -168,7 +168,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: kvcluster
     app.kubernetes.io/name: kvcluster-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
 spec:
   group: kvcluster.dev
   names:
@@ -776,7 +776,7 @@ spec:
                 maxLength: 512
                 type: string
                 x-kubernetes-validations:
-                - message: image must be the name of a kv-node image without spaces, as in registry.example/kv-node:0.1.0
+                - message: image must be the name of a kv-node image without spaces, as in registry.example/kv-node:0.2.0
                   rule: self.matches('^[^[:space:]]+$')
               imagePullPolicy:
                 description: 'When the image is pulled. Default: the default of Kubernetes, which depends on the tag.'
@@ -1661,7 +1661,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 rules:
   - apiGroups: [kvcluster.dev]
     resources: [kvclusters]
@@ -1720,7 +1720,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [kvcluster.dev]
@@ -1734,7 +1734,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
@@ -1752,7 +1752,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -1771,7 +1771,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -1789,7 +1789,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -1807,7 +1807,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 spec:
   replicas: 1
   selector:
@@ -1819,7 +1819,7 @@ spec:
       labels:
         app.kubernetes.io/name: kvcluster-operator
         app.kubernetes.io/instance: kvcluster
-        app.kubernetes.io/version: "0.1.0"
+        app.kubernetes.io/version: "0.2.0"
     spec:
       serviceAccountName: kvcluster
       automountServiceAccountToken: true
@@ -1831,7 +1831,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: kv-operator
-          image: localhost/kv-operator:0.1.0
+          image: localhost/kv-operator:0.2.0
           imagePullPolicy: IfNotPresent
           args:
             - run
@@ -1897,7 +1897,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 spec:
   failurePolicy: Ignore
   paramKind:
@@ -1959,7 +1959,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 spec:
   policyName: kvcluster-needed-volumes
   validationActions: [Deny]

@@ -84,7 +84,7 @@ monitoring:
 # cluster.
 test:
   # Image of the members.
-  image: localhost/kv-node:0.1.0
+  image: localhost/kv-node:0.2.0
   storage: 1Gi
   # Defaults to the default storage class.
   storageClassName: ""

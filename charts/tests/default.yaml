@@ -8,7 +8,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 automountServiceAccountToken: false
 ---
@@ -20,7 +20,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [kvcluster.dev]
@@ -81,7 +81,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
@@ -97,7 +97,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
@@ -117,7 +117,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -138,7 +138,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [coordination.k8s.io]
@@ -158,7 +158,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -178,7 +178,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   replicas: 1
@@ -191,7 +191,7 @@ spec:
       labels:
         app.kubernetes.io/name: kvcluster-operator
         app.kubernetes.io/instance: kvcluster
-        app.kubernetes.io/version: "0.1.0"
+        app.kubernetes.io/version: "0.2.0"
         app.kubernetes.io/managed-by: Helm
     spec:
       serviceAccountName: kvcluster
@@ -204,7 +204,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: kv-operator
-          image: localhost/kv-operator:0.1.0
+          image: localhost/kv-operator:0.2.0
           imagePullPolicy: IfNotPresent
           args:
             - run
@@ -271,7 +271,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   failurePolicy: Ignore
@@ -335,7 +335,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   policyName: kvcluster-needed-volumes
@@ -436,13 +436,13 @@ spec:
       type: RuntimeDefault
   containers:
     - name: test
-      image: localhost/kv-operator:0.1.0
+      image: localhost/kv-operator:0.2.0
       imagePullPolicy: IfNotPresent
       args:
         - helm-test
         - --cluster=kvcluster-helm-test
         - --namespace=kvcluster-system
-        - --image=localhost/kv-node:0.1.0
+        - --image=localhost/kv-node:0.2.0
         - --storage=1Gi
         - --timeout=3m
       resources:

@@ -8,7 +8,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   podSelector:
@@ -55,7 +55,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   podSelector:
@@ -124,7 +124,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   podSelector:
@@ -193,7 +193,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 automountServiceAccountToken: false
 ---
@@ -206,7 +206,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     grafana_dashboard: "1"
 data:
@@ -1405,7 +1405,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [kvcluster.dev]
@@ -1466,7 +1466,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
@@ -1482,7 +1482,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
@@ -1502,7 +1502,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -1523,7 +1523,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [coordination.k8s.io]
@@ -1543,7 +1543,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -1563,7 +1563,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   replicas: 2
@@ -1576,7 +1576,7 @@ spec:
       labels:
         app.kubernetes.io/name: kvcluster-operator
         app.kubernetes.io/instance: kvcluster
-        app.kubernetes.io/version: "0.1.0"
+        app.kubernetes.io/version: "0.2.0"
         app.kubernetes.io/managed-by: Helm
         team: storage
       annotations:
@@ -1673,7 +1673,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     release: prometheus
 spec:
@@ -1703,7 +1703,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     release: prometheus
 spec:
@@ -1729,7 +1729,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     release: prometheus
 spec:
@@ -1927,7 +1927,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   failurePolicy: Ignore
@@ -1991,7 +1991,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   policyName: kvcluster-needed-volumes

@@ -8,7 +8,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 automountServiceAccountToken: false
 ---
@@ -21,7 +21,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [kvcluster.dev]
@@ -76,7 +76,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [""]
@@ -93,7 +93,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [coordination.k8s.io]
@@ -113,7 +113,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -133,7 +133,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -153,7 +153,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -173,7 +173,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   replicas: 1
@@ -186,7 +186,7 @@ spec:
       labels:
         app.kubernetes.io/name: kvcluster-operator
         app.kubernetes.io/instance: kvcluster
-        app.kubernetes.io/version: "0.1.0"
+        app.kubernetes.io/version: "0.2.0"
         app.kubernetes.io/managed-by: Helm
     spec:
       serviceAccountName: kvcluster
@@ -199,7 +199,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: kv-operator
-          image: localhost/kv-operator:0.1.0
+          image: localhost/kv-operator:0.2.0
           imagePullPolicy: IfNotPresent
           args:
             - run
@@ -347,13 +347,13 @@ spec:
       type: RuntimeDefault
   containers:
     - name: test
-      image: localhost/kv-operator:0.1.0
+      image: localhost/kv-operator:0.2.0
       imagePullPolicy: IfNotPresent
       args:
         - helm-test
         - --cluster=kvcluster-helm-test
         - --namespace=data
-        - --image=localhost/kv-node:0.1.0
+        - --image=localhost/kv-node:0.2.0
         - --storage=1Gi
         - --timeout=3m
       resources:

@@ -16,7 +16,7 @@ spec:
     merges: true # small, quiet neighbours are merged, but not across those keys
 
   # A new image is rolled out one member at a time, and to the leader last. Use a fixed version, not "latest".
-  image: registry.example/kv-node:0.1.0
+  image: registry.example/kv-node:0.2.0
   imagePullPolicy: IfNotPresent
   imagePullSecrets:
     - name: registry-example
