@@ -58,7 +58,7 @@ struct Inner {
 }
 
 /// Returns the seconds since 1970.
-fn unix_seconds() -> i64 {
+pub(crate) fn unix_seconds() -> i64 {
     i64::try_from(store_loop::now().wall_millis / 1_000).unwrap_or(i64::MAX)
 }
 
