@@ -22,9 +22,11 @@ mod sites;
 mod spread;
 mod steps;
 mod targets;
+mod tolerance;
 
 pub use cluster::{Cluster, Duty, Health, Node, Range};
 pub use plan::{Move, Plan, Reason, Step};
+pub use tolerance::{Limit, Member, Quorums, RangeSample, Tolerance, Weakest};
 
 use gauge::Measure;
 use planner::Planner;

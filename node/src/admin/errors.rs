@@ -8,6 +8,7 @@ use raft::{ChangeError, NodeId, TransferError};
 use store::store::AdminError;
 use tonic::{Code, Status};
 
+use super::tolerance::sample;
 use crate::hex;
 
 const TYPE: &str = "type.googleapis.com/kvcluster.admin.v1.AdminErrorDetail";
@@ -89,6 +90,14 @@ pub fn refused(
             TransferError::NotVoter { .. } => impossible(message),
             TransferError::Silent { node } => is_unsafe(message, vec![*node]),
         },
+        AdminError::Needed { ranges, .. } => {
+            let silent = silent.into_iter().map(|node| node.0).collect();
+            status(
+                Code::FailedPrecondition,
+                message,
+                Kind::Unsafe(Unsafe { silent, ranges: Some(sample(ranges)) }),
+            )
+        }
         // Only members can lead.
         AdminError::NoReplica { .. } => not_leader(message, None, address),
         AdminError::BecomingMember | AdminError::RangesBehind { .. } => not_now(message),

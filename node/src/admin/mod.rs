@@ -11,6 +11,7 @@ mod ranges;
 mod removal;
 mod security;
 mod status;
+mod tolerance;
 mod transfer;
 
 use proto::admin::v1 as pb;
@@ -72,16 +73,9 @@ impl AdminService {
 
     async fn change(
         &self,
-        planned_on: Option<pb::LogPosition>,
-        changes: Vec<Change>,
-        gone: bool,
+        request: AdminRequest,
     ) -> Result<(raft::ChangeResult, pb::ChangeResponse), Status> {
-        tracing::info!(?changes, ?planned_on, gone, "membership change requested");
-        let planned_on = status::read_position(planned_on);
-        let request = match gone {
-            true => AdminRequest::ChangeWithGone { planned_on, changes },
-            false => AdminRequest::Change { range: FIRST_RANGE, planned_on, changes },
-        };
+        tracing::info!(?request, "membership change requested");
         let AdminReply::Changed(result) = self.call(request).await? else {
             return Err(Status::internal("the store returned the wrong kind of answer"));
         };
@@ -100,7 +94,9 @@ impl AdminService {
         planned_on: Option<pb::LogPosition>,
         change: Change,
     ) -> Result<(raft::ChangeResult, pb::ChangeResponse), Status> {
-        let (result, response) = self.change(planned_on, vec![change], false).await?;
+        let (planned_on, changes) = (status::read_position(planned_on), vec![change]);
+        let (result, response) =
+            self.change(AdminRequest::Change { range: FIRST_RANGE, planned_on, changes }).await?;
         match result.error {
             Some(error) => {
                 let silent = self.replica().await?.as_ref().map(status::silent);
@@ -235,9 +231,19 @@ impl Admin for AdminService {
         &self,
         request: Request<pb::ChangeMembersRequest>,
     ) -> Result<Response<pb::ChangeResponse>, Status> {
-        let pb::ChangeMembersRequest { planned_on, changes, gone, .. } = Call::message(request)?;
+        let pb::ChangeMembersRequest { planned_on, changes, gone, accept_data_loss } =
+            Call::message(request)?;
         let changes = changes.into_iter().map(change_of).collect::<Result<Vec<_>, _>>()?;
-        let (_, response) = self.change(planned_on, changes, gone).await?;
+        let planned_on = status::read_position(planned_on);
+        let request = match (gone, accept_data_loss) {
+            (true, true) => AdminRequest::ChangeAcceptingLoss { planned_on, changes },
+            (true, false) => AdminRequest::ChangeWithGone { planned_on, changes },
+            (false, false) => AdminRequest::Change { range: FIRST_RANGE, planned_on, changes },
+            (false, true) => {
+                return Err(errors::invalid("accept_data_loss is only for members that are gone: set gone"));
+            }
+        };
+        let (_, response) = self.change(request).await?;
         Ok(Response::new(response))
     }
 

@@ -7,7 +7,7 @@ use store::store::{Move, PlacementStatus, RangeCounts, Reason, Step};
 /// The maximum number of moves in a status.
 const MAX_MOVES: usize = 256;
 
-fn count(count: usize) -> u32 {
+pub(super) fn count(count: usize) -> u32 {
     u32::try_from(count).unwrap_or(u32::MAX)
 }
 

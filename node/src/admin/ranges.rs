@@ -153,6 +153,5 @@ fn describe(listed: &Listed) -> pb::Range {
         applied_index: replica.map_or(0, |replica| replica.applied.position.index.0),
         pinned: listed.is_pinned,
         requests_per_second: listed.load,
-        silent_voters: Vec::new(),
     }
 }

@@ -8,7 +8,7 @@ use store::replica::ReplicaStatus;
 use store::store::NodeStatus;
 
 use super::errors::position;
-use super::{layout, placement};
+use super::{layout, placement, tolerance};
 use crate::health::{OVERRULED, Readiness};
 use crate::hex;
 use crate::process::Termination;
@@ -47,6 +47,7 @@ pub fn response(
         ranges: Some(placement::counts(status.ranges)),
         layout: status.shown_layout().as_ref().map(layout::describe),
         placement: status.placement.as_deref().map(placement::describe),
+        tolerance: status.tolerance.as_deref().map(tolerance::describe),
         security: Some(addresses.guard().status(&addresses.guard().gate())),
         ..NodeStatusResponse::default()
     };

@@ -5,9 +5,9 @@ use bytes::Bytes;
 use proto::v1::cluster_server::Cluster;
 use proto::v1::{
     ClusterMember, GetClusterRequest, GetClusterResponse, GetProgressRequest, GetProgressResponse,
-    GetRoutesRequest, GetRoutesResponse, Route,
+    GetRoutesRequest, GetRoutesResponse, Route, ToleranceSummary,
 };
-use raft::MemberRole;
+use raft::{MemberRole, RoleKind};
 use store::request::RequestError;
 use tokio::sync::watch;
 use tonic::{Request, Response, Status};
@@ -90,6 +90,13 @@ impl Cluster for ClusterService {
             replicas: count(ranges.replicas),
             split: ranges.is_split,
             unavailable_ranges: count(summary.unavailable_ranges),
+            tolerance_pending: summary.role == Some(RoleKind::Leader) && summary.tolerance.is_none(),
+            tolerance: summary.tolerance.map(|tolerance| ToleranceSummary {
+                failures: count(tolerance.failures),
+                limited_by: tolerance.limit.map(|limit| limit.to_string()).unwrap_or_default(),
+                needed_zones: tolerance.needed_zones.iter().cloned().collect(),
+                short_of_copies: count(tolerance.short_of_copies.count),
+            }),
         }))
     }
 

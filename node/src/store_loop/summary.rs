@@ -9,7 +9,7 @@ use store::effects::ClusterVersion;
 use store::engine::Engine;
 use store::log_store::{DiskIdentity, LogReader};
 use store::replica::Now;
-use store::store::{NodeStatus, RangeCounts, Store};
+use store::store::{NodeStatus, RangeCounts, Store, Tolerance};
 use store::timestamp::Timestamp;
 use tokio::sync::watch;
 
@@ -56,7 +56,9 @@ pub struct Summary {
     pub ranges: RangeCounts,
     /// Those without a live majority, if this node plans their places.
     pub unavailable_ranges: usize,
-    /// Their leaders. With thousands of ranges, these are some tenths of a second old.
+    /// The failures that the cluster survives, if this node leads it and has worked them out.
+    pub tolerance: Option<Arc<Tolerance>>,
+    /// The leaders of the ranges. With thousands of ranges, these are some tenths of a second old.
     pub routes: Arc<Routes>,
 }
 
@@ -80,6 +82,7 @@ impl Summary {
             cluster_version: None,
             ranges: RangeCounts::default(),
             unavailable_ranges: 0,
+            tolerance: None,
             routes: Arc::default(),
         }
     }
@@ -89,6 +92,7 @@ impl Summary {
         summary.removed = status.removed;
         summary.ranges = status.ranges;
         summary.unavailable_ranges = status.placement.map_or(0, |placement| placement.plan.unavailable);
+        summary.tolerance = status.tolerance;
         if let Some(replica) = status.first {
             let raft = replica.raft;
             let behind = raft.commit.0.saturating_sub(raft.applied.0);

@@ -7,3 +7,4 @@ mod random;
 mod repair;
 mod scale;
 mod spread;
+mod tolerance;

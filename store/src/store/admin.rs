@@ -1,5 +1,6 @@
 //! Administrative requests to a node.
 
+use placement::RangeSample;
 use raft::{
     Change, ChangeError, ChangeResult, ClusterId, DiskId, LogPosition, NodeId, RangeId, TransferError,
 };
@@ -30,6 +31,13 @@ pub enum AdminRequest {
     },
     /// Like `Change` for the first range, but the members that it removes are gone for certain, and leave at once.
     ChangeWithGone {
+        /// The log position of the committed configuration that the changes are based on.
+        planned_on: LogPosition,
+        /// The changes.
+        changes: Vec<Change>,
+    },
+    /// Like `ChangeWithGone`, but they leave even if a range has no majority without them.
+    ChangeAcceptingLoss {
         /// The log position of the committed configuration that the changes are based on.
         planned_on: LogPosition,
         /// The changes.
@@ -86,6 +94,17 @@ pub enum AdminError {
         /// How many ranges.
         ranges: usize,
     },
+    /// Some ranges have no majority without a node that is said to be gone.
+    #[error(
+        "without node {node}, there is no majority in {ranges}. A removed node can never return, so these data may be \
+         lost for good: first bring back the nodes that are only down"
+    )]
+    Needed {
+        /// The node.
+        node: NodeId,
+        /// The ranges.
+        ranges: RangeSample,
+    },
     /// This disk is already a member of a cluster.
     #[error("this disk is already node {node} of cluster {:032x}: a disk never changes its cluster", cluster.0)]
     Member {
@@ -122,7 +141,8 @@ pub enum AdminError {
     /// The cluster has removed this node.
     #[error(
         "this disk was node {node} of cluster {:032x}, which has removed it; neither id can be used again. \
-         To reuse this machine, stop the node, delete its data folder, and start it as a new node",
+         Keep its data while that cluster has unavailable ranges. To reuse this machine, stop the node, delete its \
+         data folder, and start it as a new node",
         cluster.0
     )]
     Removed {

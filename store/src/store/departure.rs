@@ -15,6 +15,17 @@ use crate::request::{Request, Token};
 /// How long a call waits for the user ranges, in election timeouts.
 const PATIENCE: u32 = 3;
 
+/// When the nodes that a call removes leave.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Removal {
+    /// Once their ranges have moved.
+    Drained,
+    /// At once, if every range has a majority without them.
+    Gone,
+    /// At once.
+    Forced,
+}
+
 /// A call in progress that removes nodes.
 #[derive(Debug)]
 pub(super) struct Departure {
@@ -61,16 +72,19 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         token: Token,
         planned_on: LogPosition,
         changes: Vec<Change>,
-        are_gone: bool,
+        removal: Removal,
     ) -> Result<(), AdminError> {
         // What is decided below must rest on the current role, members and splits.
         self.serve_first(now);
         let system = self.replicas.system().filter(|system| system.leads_since().is_some());
-        let Some((_, members)) = system.map(|system| system.members()).filter(|(at, _)| *at == planned_on)
-        else {
+        let Some(system) = system.filter(|system| system.members().0 == planned_on) else {
             // The cluster is not split, or the core will change nothing.
             return self.propose_change(now, token, planned_on, changes);
         };
+        if removal == Removal::Gone {
+            self.check_dispensable(system, &changes)?;
+        }
+        let (members, are_gone) = (system.members().1, removal != Removal::Drained);
         // A removal that waits for its ranges must not delay that of a lost node.
         let waits = |departure: &Departure| matches!(departure.stage, Stage::Waiting { .. });
         if let Some(waiting) = self.departure.take_if(|departure| are_gone && waits(departure)) {

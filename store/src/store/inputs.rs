@@ -6,6 +6,7 @@ use raft::{Body, Header, Message, RangeId, Time};
 
 use super::Store;
 use super::admin::{AdminError, AdminReply, AdminRequest, FIRST_RANGE};
+use super::departure::Removal;
 use super::envelope::NodeEnvelope;
 use super::log_writes::BatchSeq;
 use crate::canary::{Canary, planted};
@@ -116,10 +117,13 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         let answer = match request {
             AdminRequest::Bootstrap { cluster, voters } => self.bootstrap(token, cluster, voters),
             AdminRequest::Change { range: FIRST_RANGE, planned_on, changes } => {
-                self.change_members(now, token, planned_on, changes, false).err().map(Err)
+                self.change_members(now, token, planned_on, changes, Removal::Drained).err().map(Err)
             }
             AdminRequest::ChangeWithGone { planned_on, changes } => {
-                self.change_members(now, token, planned_on, changes, true).err().map(Err)
+                self.change_members(now, token, planned_on, changes, Removal::Gone).err().map(Err)
+            }
+            AdminRequest::ChangeAcceptingLoss { planned_on, changes } => {
+                self.change_members(now, token, planned_on, changes, Removal::Forced).err().map(Err)
             }
             AdminRequest::Change { range, .. } => Some(Err(AdminError::Placed { range })),
             AdminRequest::Resign => {

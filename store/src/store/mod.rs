@@ -48,6 +48,7 @@ mod spread;
 mod status;
 mod strays;
 mod sweeps;
+mod tolerance;
 mod waking;
 mod work;
 
@@ -59,7 +60,7 @@ pub(crate) use holdings::Holdings;
 pub use listing::{Listed, Route};
 pub use log_writes::BatchSeq;
 pub use output::Output;
-pub use placement::{Move, Plan, Reason, Step};
+pub use placement::{Move, Plan, RangeSample, Reason, Step, Tolerance};
 pub use placing::{NodeShare, PlacementStatus};
 pub use replicas::RangeCounts;
 pub use snapshots::StoreCall;

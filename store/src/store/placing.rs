@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use placement::{Cluster, Duty, Health, Move, Node, Plan, Range, Step};
+use placement::{Cluster, Duty, Health, Move, Node, Plan, Range, Step, Tolerance};
 use raft::{LogPosition, NodeId, RangeId, Time};
 
 use super::Store;
+use super::tolerance::quorums;
 use crate::canary::{Canary, planted};
 use crate::directory::Description;
 use crate::effects::ClusterVersion;
@@ -57,6 +58,7 @@ pub struct NodeShare {
 #[derive(Debug, Default)]
 pub(super) struct Placing {
     pub(super) status: Option<Arc<PlacementStatus>>,
+    tolerance: Option<Arc<Tolerance>>,
     /// When the last plan was made, and from what.
     planned: (Time, Basis),
     orders: Vec<Order>,
@@ -65,6 +67,8 @@ pub(super) struct Placing {
     silent_since: BTreeMap<NodeId, Time>,
     /// Since when each learner has had less room than its range takes. A part of that may be on its disk already.
     cramped_since: BTreeMap<(RangeId, NodeId), Time>,
+    /// Since when each replica has been planned for removal.
+    surplus_since: BTreeMap<(RangeId, NodeId), Time>,
     /// When the most bytes were left to copy since the cluster was at rest, and how many.
     peak: (Time, u64),
 }
@@ -78,6 +82,13 @@ struct Basis {
 }
 
 impl Placing {
+    /// Returns the failures that the cluster survives, unless its members or its layout have changed since the last plan.
+    pub(super) fn tolerance(&self, system: &Replica) -> Option<Arc<Tolerance>> {
+        let Basis { members_at, layout, .. } = &self.planned.1;
+        let is_current = *members_at == system.members().0 && layout == system.state().layout();
+        self.tolerance.clone().filter(|_| is_current)
+    }
+
     /// Returns the time from the last plan to the next.
     fn pause(&self, ranges: usize, basis: &Basis, upkeep: Duration) -> Duration {
         let least = PAUSE_PER_RANGE * u32::try_from(ranges).unwrap_or(u32::MAX);
@@ -120,16 +131,34 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         for _ in 0..self.placing.orders.len().min(AT_ONCE) {
             let order = self.placing.orders[self.placing.turn % self.placing.orders.len()];
             self.placing.turn = self.placing.turn.wrapping_add(1);
+            if self.is_premature(order) {
+                continue;
+            }
             let leader = self.directory().get(order.range).and_then(|of| self.target(of.leader));
             leader.into_iter().for_each(|leader| self.tell(now, leader, Note::Order(order)));
         }
     }
 
+    /// Returns whether an order removes a live replica in favour of one that may have failed. A failure takes an election
+    /// timeout to show, so the voters that the plan takes for live must be heard once more after it.
+    fn is_premature(&self, Order { range, step, .. }: Order) -> bool {
+        let (Step::Remove(node), Some(of)) = (step, self.directory().get(range)) else { return false };
+        let since = self.placing.surplus_since.get(&(range, node)).copied();
+        let seems_live =
+            |node: NodeId| self.target(node).is_some() && !self.placing.silent_since.contains_key(&node);
+        let is_confirmed =
+            |voter: NodeId| voter == self.peer().node || self.peers.presence.heard_at(voter) > since;
+        seems_live(node) && of.nodes(true).any(|voter| seems_live(voter) && !is_confirmed(voter))
+    }
+
     fn plan(&mut self, now: Now) {
         self.note_silence(now);
+        let quorums = self.replicas.system().map(|system| quorums(system, |node| self.is_alive(node)));
+        self.placing.tolerance = quorums.map(|quorums| Arc::new(quorums.tolerance()));
         let Some(cluster) = self.cluster(now) else { return };
         let mut plan = placement::plan(&cluster);
         self.give_up_cramped(now, &cluster, &mut plan);
+        self.note_removals(now, &plan);
         let orders = plan.moves.iter().filter_map(|next| {
             let of = self.directory().get(next.range)?;
             Some(Order {
@@ -157,6 +186,16 @@ impl<L: LogReader, E: Engine> Store<L, E> {
                 if now.time.since(since) >= self.settings.replace_after {
                     *step = Step::Remove(node);
                 }
+            }
+        }
+    }
+
+    fn note_removals(&mut self, now: Now, plan: &Plan) {
+        let before = std::mem::take(&mut self.placing.surplus_since);
+        for Move { range, step, .. } in &plan.moves {
+            if let Step::Remove(node) = *step {
+                let since = before.get(&(*range, node)).copied().unwrap_or(now.time);
+                self.placing.surplus_since.insert((*range, node), since);
             }
         }
     }

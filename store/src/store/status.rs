@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use raft::{Boot, RangeId};
 
-use super::{FIRST_RANGE, PlacementStatus, RangeCounts, Store};
+use super::{FIRST_RANGE, PlacementStatus, RangeCounts, Store, Tolerance};
 use crate::effects::ClusterVersion;
 use crate::engine::Engine;
 use crate::layout::Layout;
@@ -38,6 +38,8 @@ pub struct NodeStatus {
     pub layout: Option<Arc<Layout>>,
     /// The last plan, if this node leads a split cluster.
     pub placement: Option<Arc<PlacementStatus>>,
+    /// The failures that the cluster survives, if this node leads it and has judged its current members and layout.
+    pub tolerance: Option<Arc<Tolerance>>,
 }
 
 impl NodeStatus {
@@ -79,6 +81,7 @@ impl<L, E: Engine> Store<L, E> {
         let first = self.replicas.first();
         let knows_ranges =
             first.map(Replica::state).filter(|of| of.cluster_version() >= ClusterVersion::RANGES);
+        let first_status = self.replica_status(now, FIRST_RANGE);
         NodeStatus {
             identity: self.identity,
             first_voters: self.belonging.first_voters().cloned(),
@@ -87,7 +90,8 @@ impl<L, E: Engine> Store<L, E> {
             free_bytes: self.peers.free_bytes(),
             reserve_bytes: self.settings.reserve_bytes,
             counters: NodeCounters { transactions: self.gathered.transactions, ..self.counters },
-            first: self.replica_status(now, FIRST_RANGE),
+            tolerance: first_status.as_ref().and_then(|status| self.tolerance(status)),
+            first: first_status,
             ranges: self.range_counts(),
             layout: knows_ranges.map(|state| Arc::clone(state.layout())),
             placement: self.placing.status.clone().filter(|_| first.is_some_and(Replica::is_ready_to_lead)),

@@ -1,0 +1,61 @@
+//! The failures that the cluster survives, as its leader sees them.
+
+use std::sync::Arc;
+
+use placement::{Member, Quorums, Tolerance};
+use raft::{Change, NodeId};
+
+use super::admin::AdminError;
+use super::{FIRST_RANGE, Store};
+use crate::engine::Engine;
+use crate::replica::{Replica, ReplicaStatus};
+
+impl<L, E: Engine> Store<L, E> {
+    /// Returns the answer of a leader. That of a split cluster takes long, so it is worked out with each plan.
+    pub(super) fn tolerance(&self, status: &ReplicaStatus) -> Option<Arc<Tolerance>> {
+        let first = self.replicas.first().filter(|first| first.is_ready_to_lead())?;
+        if first.state().is_system() {
+            return self.placing.tolerance(first);
+        }
+        let raft = &status.raft;
+        let answers =
+            |node| node == raft.node || raft.followers.iter().any(|of| of.node == node && of.answers);
+        Some(Arc::new(quorums(first, answers).tolerance()))
+    }
+
+    /// Refuses to give up nodes without which a range has no majority. If they are only switched off, they can still
+    /// save it, but not after their removal.
+    pub(super) fn check_dispensable(&self, system: &Replica, changes: &[Change]) -> Result<(), AdminError> {
+        let goes = |node| changes.contains(&Change::Remove { node });
+        let all = quorums(system, |node| self.is_alive(node) && !goes(node));
+        // The core protects the system range, whose majority shrinks with the removal.
+        let needed = Quorums { system: None, ..all }.tolerance().needed;
+        match needed.into_iter().find(|(node, _)| goes(*node)) {
+            Some((node, ranges)) => Err(AdminError::Needed { node, ranges }),
+            None => Ok(()),
+        }
+    }
+}
+
+/// Returns the voters of all ranges, according to a replica of the first one.
+pub(super) fn quorums(first: &Replica, is_live: impl Fn(NodeId) -> bool) -> Quorums {
+    let (configuration, state) = (first.configuration(), first.state());
+    let member = |&node: &NodeId| {
+        let zone = state.layout().sites.get(&node).map(|site| site.zone.clone()).unwrap_or_default();
+        (node, Member { zone, is_live: is_live(node) })
+    };
+    let members = configuration.members.keys().map(member).collect();
+    let voters: Vec<_> = configuration.voters().collect();
+    if !state.is_system() {
+        return Quorums {
+            members,
+            replication: voters.len(),
+            system: None,
+            ranges: vec![(FIRST_RANGE, voters)],
+        };
+    }
+    // A child that is not described yet has the voters of its parent, which does not move until it is.
+    let ranges = state.directory().iter().map(|of| (of.range, of.nodes(true).collect())).collect();
+    let replication = state.layout().replication_with(configuration);
+    Quorums { members, replication, system: Some((FIRST_RANGE, voters)), ranges }
+}
