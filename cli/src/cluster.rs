@@ -1,19 +1,21 @@
 //! Shows the members and their state, as far as the client port reveals it.
 
 use std::process::ExitCode;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use client::{ClusterMember, GetClusterResponse, status_message};
 use proto::v1::cluster_client::ClusterClient;
-use proto::v1::{GetClusterRequest, GetProgressRequest, GetProgressResponse};
+use proto::v1::{GetClusterRequest, GetProgressRequest, GetProgressResponse, ToleranceSummary};
 use tokio::time::sleep;
 use tonic::Code;
 
+use crate::admin::call::PAUSE;
 use crate::args::Connection;
 use crate::channel::Dialer;
 use crate::data::connect;
 use crate::failure::Failure;
 use crate::output::{Format, Object, copied, print, table};
+use crate::tolerance::{self, JUDGING, counted};
 
 /// How long to wait for the answer of a member.
 const TIMEOUT: Duration = Duration::from_secs(1);
@@ -21,7 +23,16 @@ const TIMEOUT: Duration = Duration::from_secs(1);
 const REPLICATION_DELAY: Duration = Duration::from_millis(300);
 
 /// The answer of a member, or why there is none.
-type Answer = Result<(GetClusterResponse, GetProgressResponse), String>;
+type Answer = Result<(GetClusterResponse, GetProgressResponse), NoAnswer>;
+
+#[derive(Debug, thiserror::Error)]
+enum NoAnswer {
+    #[error("{0}")]
+    Unreachable(String),
+    /// Another node has the address of the member.
+    #[error("{0}")]
+    Stranger(String),
+}
 
 pub async fn members(connection: &Connection, format: Format) -> Result<ExitCode, Failure> {
     let cluster = connect(connection).await?.cluster().await?;
@@ -47,7 +58,14 @@ pub async fn status(connection: &Connection, format: Format) -> Result<ExitCode,
     let mut answers = Vec::new();
     let dialer = Dialer::for_clients(connection, TIMEOUT)?;
     for member in &cluster.members {
-        answers.push((member, ask(&member.client_address, &dialer).await));
+        answers.push((member, ask(&cluster, member, &dialer).await));
+    }
+    let begun = Instant::now();
+    for (member, answer) in &mut answers {
+        while answer.as_ref().is_ok_and(|(_, of)| of.tolerance_pending) && begun.elapsed() < JUDGING {
+            sleep(PAUSE).await;
+            *answer = ask(&cluster, member, &dialer).await;
+        }
     }
     let newest =
         answers.iter().filter_map(|(_, answer)| Some(answer.as_ref().ok()?.0.applied_timestamp)).max();
@@ -61,7 +79,7 @@ pub async fn status(connection: &Connection, format: Format) -> Result<ExitCode,
     if answers.iter().any(|(_, answer)| is_behind(answer)) {
         sleep(REPLICATION_DELAY).await;
         for (member, answer) in answers.iter_mut().filter(|(_, answer)| is_behind(answer)) {
-            *answer = ask(&member.client_address, &dialer).await;
+            *answer = ask(&cluster, member, &dialer).await;
         }
     }
     let leader =
@@ -69,20 +87,17 @@ pub async fn status(connection: &Connection, format: Format) -> Result<ExitCode,
     let answered: Vec<_> = answers.iter().filter_map(|(_, answer)| answer.as_ref().ok()).collect();
     let (ranges, leaderless) = count_ranges(&answered);
     let mut healthy = leader && leaderless == 0;
+    // A leader that has been cut off may not know yet that it has a successor.
+    let leading = answered.iter().filter(|(of, _)| of.leader == of.node).max_by_key(|(of, _)| of.term);
+    let leading = leading.map(|(_, progress)| progress);
     if !format.json {
         let id = if cluster.cluster_id.is_empty() {
             "none yet: see `kvctl admin bootstrap`"
         } else {
             &cluster.cluster_id
         };
-        print(format, Object::default(), || format!("cluster  {id}"))?;
-        match (ranges, leaderless) {
-            (0 | 1, 0) => {}
-            (_, 0) => print(format, Object::default(), || format!("ranges   {ranges}"))?,
-            _ => print(format, Object::default(), || {
-                format!("ranges   {ranges}, {leaderless} without a leader")
-            })?,
-        }
+        let head = head(id, ranges, leaderless, leading);
+        print(format, Object::default(), || head.join("\n"))?;
     }
     for (member, answer) in &answers {
         let (state, term, behind) = match answer {
@@ -95,7 +110,8 @@ pub async fn status(connection: &Connection, format: Format) -> Result<ExitCode,
                 };
                 (state, answer.term.to_string(), behind)
             }
-            Err(_) => ("unreachable".to_owned(), String::new(), String::new()),
+            Err(NoAnswer::Unreachable(_)) => ("unreachable".to_owned(), String::new(), String::new()),
+            Err(NoAnswer::Stranger(who)) => (who.clone(), String::new(), String::new()),
         };
         healthy &= answer.as_ref().is_ok_and(|(answer, _)| answer.leader != 0);
         if format.json {
@@ -110,8 +126,9 @@ pub async fn status(connection: &Connection, format: Format) -> Result<ExitCode,
                     .with("ranges_behind", progress.ranges_behind)
                     .timestamp("applied_timestamp", answer.applied_timestamp)
                     .with("snapshot_bytes", progress.snapshot_bytes)
-                    .with("snapshot_expected_bytes", progress.snapshot_expected_bytes),
-                Err(error) => object.with("error", error.as_str()),
+                    .with("snapshot_expected_bytes", progress.snapshot_expected_bytes)
+                    .with("tolerance", progress.tolerance.as_ref().map(tolerance::summary_object)),
+                Err(error) => object.with("error", error.to_string()),
             };
             print(format, object, String::new)?;
         }
@@ -127,10 +144,48 @@ pub async fn status(connection: &Connection, format: Format) -> Result<ExitCode,
     if !format.json {
         print(format, Object::default(), || table(&rows))?;
     }
-    if healthy {
-        return Ok(ExitCode::SUCCESS);
+    if !healthy {
+        return Err(Failure::Unhealthy("some members are unhealthy, or there is no leader".to_owned()));
     }
-    Err(Failure::Unavailable("some members are unhealthy, or there is no leader".to_owned()))
+    let voters = cluster.members.iter().filter(|member| member.voter).count();
+    leading
+        .and_then(|leader| weakness(leader, voters))
+        .map_or(Ok(ExitCode::SUCCESS), |why| Err(Failure::Unhealthy(why)))
+}
+
+/// Returns the lines about the cluster as a whole.
+fn head(id: &str, ranges: u32, leaderless: u32, leader: Option<&GetProgressResponse>) -> Vec<String> {
+    let summary = leader.and_then(|leader| leader.tolerance.as_ref());
+    let short = summary.filter(|_| leader.is_some_and(|of| of.split)).map_or(0, |of| of.short_of_copies);
+    let faults = [(leaderless, "without a leader"), (short, "short of copies")];
+    let faults =
+        faults.iter().filter(|(count, _)| *count > 0).map(|(count, what)| format!(", {count} {what}"));
+    let faults = faults.collect::<Vec<_>>().concat();
+    let mut lines = vec![format!("cluster  {id}")];
+    if ranges > 1 || !faults.is_empty() {
+        lines.push(format!("ranges   {ranges}{faults}"));
+    }
+    lines.extend(summary.map(|summary| format!("survives {}", tolerance::survives(summary))));
+    lines.extend(summary.and_then(tolerance::needed_zones).map(|zones| format!("zones    {zones}")));
+    lines
+}
+
+/// Returns why no node may go, although all members are well.
+fn weakness(leader: &GetProgressResponse, voters: usize) -> Option<String> {
+    if leader.tolerance_pending {
+        return Some("the leader has not worked out yet which failures the cluster survives".to_owned());
+    }
+    match leader.tolerance.as_ref()? {
+        ToleranceSummary { short_of_copies: short @ 1.., .. } => Some(format!(
+            "{} short of copies, so stop no node: `kvctl ranges` shows the repairs. If there are none, add a node or \
+             lower the replication",
+            counted(*short, "range")
+        )),
+        _ if leader.split && voters == 2 => {
+            Some("the system range has two voters, and needs both: promote a third".to_owned())
+        }
+        _ => None,
+    }
 }
 
 /// Counts the ranges, and those without a leader. A member only judges its own replicas, and may be cut off or not have
@@ -168,7 +223,18 @@ fn behind(newest: Option<u64>, answer: &GetClusterResponse, progress: &GetProgre
     format!("{millis} ms")
 }
 
-async fn ask(address: &str, dialer: &Dialer) -> Answer {
+async fn ask(cluster: &GetClusterResponse, member: &ClusterMember, dialer: &Dialer) -> Answer {
+    let (answer, progress) = call(&member.client_address, dialer).await.map_err(NoAnswer::Unreachable)?;
+    let stranger = match answer.node {
+        0 => "an empty node answers".to_owned(),
+        _ if answer.cluster_id != cluster.cluster_id => "a node of another cluster answers".to_owned(),
+        node if node != member.node => format!("node {node} answers"),
+        _ => return Ok((answer, progress)),
+    };
+    Err(NoAnswer::Stranger(stranger))
+}
+
+async fn call(address: &str, dialer: &Dialer) -> Result<(GetClusterResponse, GetProgressResponse), String> {
     if address.is_empty() {
         return Err("the address is unknown".to_owned());
     }

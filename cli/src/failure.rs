@@ -35,6 +35,9 @@ pub enum Failure {
     Unsettled(Error, Unsettled),
     #[error("{0}")]
     Unavailable(String),
+    /// The cluster answers, but is not well.
+    #[error("{0}")]
+    Unhealthy(String),
     /// Something was changed or may have been.
     #[error("{0}")]
     Unknown(String),
@@ -61,6 +64,7 @@ impl Failure {
             Failure::Call(error) if error.outcome_unknown() => 4,
             Failure::Call(error) if error.unavailable() => 3,
             Failure::Call(Error::Unexpected { .. } | Error::Conflict { .. }) | Failure::Unavailable(_) => 3,
+            Failure::Unhealthy(_) => 3,
             Failure::Call(Error::Denied { .. }) => 7,
             Failure::Call(_) => 2,
             Failure::Local(_) => 5,
@@ -81,8 +85,7 @@ impl Failure {
                  --admin-endpoint port 7401. If the node requires TLS, use --tls-ca-file. To try KvCluster, start a local cluster with `kv-node dev`"
             }
             Failure::Call(Error::NoLeader) => {
-                "`kvctl status` shows which nodes respond. A new cluster must be bootstrapped first: see \
-                 `kvctl admin bootstrap --help`"
+                "`kvctl status` shows what the cluster lacks, and `kvctl ranges` which ranges have lost their majority"
             }
             Failure::Call(Error::Denied { .. }) => {
                 "--tls-cert-file or --token-file says who you are, and `kvctl access` shows an administrator the grants"

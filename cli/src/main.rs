@@ -15,6 +15,7 @@ mod placement;
 mod ranges;
 mod script;
 mod settings;
+mod tolerance;
 mod transfer;
 mod txn;
 

@@ -162,6 +162,8 @@ pub fn refusal(status: Status) -> Failure {
                 Failure::Refused(format!("not possible right now: {message}; try again later"))
             }
             Kind::Invalid(_) => Failure::Refused(message),
+            // Only the voters of the system range are listed as silent.
+            Kind::Unsafe(at_risk) if at_risk.ranges.is_some() => Failure::Refused(message),
             Kind::Unsafe(at_risk) => {
                 let silent = at_risk.silent.iter().map(u64::to_string).collect::<Vec<_>>().join(", ");
                 Failure::Refused(format!("{message} (no response from node {silent})"))

@@ -20,6 +20,8 @@ pub enum Task {
     Follow,
     /// Catches up with the ranges in which it votes. This is measured in ranges.
     Ranges,
+    /// Takes the copies that ranges lack. This is measured in ranges, too.
+    Repair,
     /// Gives up its ranges. This is measured in ranges, too.
     Leave,
 }

@@ -125,14 +125,14 @@ async fn until_empty(
     loop {
         let found = patiently(patience, async || leader_now(endpoints, dialer).await).await;
         let (_, status) = found.map_err(|failure| unfinished(node, failure))?;
-        if emptying.look(&status, Instant::now()) {
+        if emptying.look(&status, dialer).await {
             return Ok(());
         }
         // A new leader may not have applied the drain before it makes its first plan.
         if status.placement.is_some() && drain_of(&status, node).is_none() {
             return Err(Failure::Unknown(format!("node {node} is not empty: its drain was called off")));
         }
-        if let Some(why) = shortage.take().or_else(|| emptying.stall(patience, Instant::now())) {
+        if let Some(why) = shortage.take().or_else(|| emptying.stall(patience)) {
             return Err(unfinished(node, why));
         }
         sleep(PERIOD).await;

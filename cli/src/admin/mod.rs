@@ -2,10 +2,12 @@
 
 mod bootstrap;
 pub mod call;
+mod copying;
 mod display;
 mod drain;
 mod emptying;
 mod remove;
+mod repairs;
 mod status;
 mod wait;
 
@@ -21,6 +23,7 @@ use crate::channel::Dialer;
 use crate::failure::Failure;
 use crate::output::{Format, Object, print};
 use crate::placement::{is_leaving, is_split, warn_of_fewer_copies};
+use crate::tolerance::warn_of_risks;
 use call::{Node, change_failure, glance_at_leader, leader, reach};
 
 const EXAMPLES: &str = "\
@@ -77,8 +80,8 @@ enum AdminCommand {
         /// The node id from `reserve`; if omitted, an id is reserved
         #[arg(long)]
         node: Option<u64>,
-        /// Wait until the new member has caught up, and show its progress. Ctrl-C only ends the wait, and repeating
-        /// the command continues it
+        /// Wait until the new member has caught up and taken the copies that ranges lack, and show the progress. Ctrl-C
+        /// only ends the wait, and repeating the command continues it
         #[arg(long)]
         wait: bool,
     },
@@ -129,6 +132,7 @@ pub async fn run(args: AdminArgs, dialer: &Dialer, format: Format) -> Result<Exi
             let request = MemberRequest { planned_on: status.configuration_at, node };
             let answer = leader.client.promote(request).await.map_err(change_failure)?.into_inner();
             changed(format, &answer, node, "is a voter")?;
+            warn_of_risks(&endpoints, dialer).await;
         }
         AdminCommand::Demote { node } => {
             let (mut leader, status) = leader(&endpoints, dialer).await?;
@@ -136,12 +140,10 @@ pub async fn run(args: AdminArgs, dialer: &Dialer, format: Format) -> Result<Exi
             let request = MemberRequest { planned_on: status.configuration_at, node };
             let answer = leader.client.demote(request).await.map_err(change_failure)?.into_inner();
             changed(format, &answer, node, "is a learner")?;
+            warn_of_risks(&endpoints, dialer).await;
         }
         AdminCommand::Drain(drain) => drain.run(&endpoints, dialer, format).await?,
-        AdminCommand::Remove(remove) => {
-            let answer = remove.run(&endpoints, dialer, format).await?;
-            changed(format, &answer, remove.node, "is removed")?;
-        }
+        AdminCommand::Remove(remove) => remove.run(&endpoints, dialer, format).await?,
         AdminCommand::Transfer { node } => {
             let (mut leader, _) = leader(&endpoints, dialer).await?;
             let request = TransferLeadershipRequest { to: node.unwrap_or(0) };
@@ -152,9 +154,11 @@ pub async fn run(args: AdminArgs, dialer: &Dialer, format: Format) -> Result<Exi
         AdminCommand::Status => {
             for endpoint in &endpoints {
                 let (_, mut status) = reach(endpoint, dialer).await?;
-                if is_split(&status) && status.leader != status.node {
-                    let leader = glance_at_leader(std::slice::from_ref(endpoint), dialer).await;
-                    status.placement = leader.and_then(|leader| leader.placement);
+                if is_split(&status)
+                    && status.leader != status.node
+                    && let Some(leader) = glance_at_leader(std::slice::from_ref(endpoint), dialer).await
+                {
+                    (status.placement, status.tolerance) = (leader.placement, leader.tolerance);
                 }
                 status::show(format, endpoint, &status)?;
             }
@@ -183,7 +187,7 @@ async fn add(
     let is_awaited = new.cluster_id == status.cluster_id && new.node == status.reserved && new.node > 0;
     let known = known.or_else(|| is_awaited.then_some(new.node));
     if known.is_none() && !new.cluster_id.is_empty() {
-        return Err(belongs(new_node, &new, &status.cluster_id));
+        return Err(belongs(new_node, &new, &status));
     }
     let node = match node.or(known) {
         Some(node) => node,
@@ -203,24 +207,33 @@ async fn add(
         return changed(format, &answer, node, "is a learner; promote it when it has caught up");
     }
     wait::until_caught_up(endpoints, dialer, format, &mut member, node).await?;
-    changed(format, &answer, node, "has caught up")
+    repairs::until_repaired(endpoints, dialer, format, node).await?;
+    changed(format, &answer, node, "has caught up")?;
+    warn_of_risks(endpoints, dialer).await;
+    Ok(())
 }
 
 /// Returns the error for a node whose disk belongs or belonged to a cluster. Such a disk can never join another one, so
 /// no id is reserved for it.
-fn belongs(endpoint: &str, new: &NodeStatusResponse, to: &str) -> Failure {
-    let (node, cluster) = (new.node, &new.cluster_id);
+fn belongs(endpoint: &str, new: &NodeStatusResponse, leader: &NodeStatusResponse) -> Failure {
+    let (node, cluster, to) = (new.node, &new.cluster_id, &leader.cluster_id);
     let what = if new.removed || cluster == to {
         format!("{endpoint} was node {node} of cluster {cluster}, was removed from it, and cannot join again")
     } else {
         format!("{endpoint} is node {node} of another cluster, {cluster}")
     };
+    if cluster == to && leader.placement.as_ref().is_some_and(|placement| placement.unavailable > 0) {
+        return Failure::Refused(format!(
+            "{what}. Keep its data folder: it may have the last copies of ranges that are unavailable (see `kvctl \
+             ranges`). To use the machine, start a node with another --data-dir"
+        ));
+    }
     Failure::Refused(format!(
         "{what}. To use it as a new node, stop it, delete its data folder, and start it. This erases its data"
     ))
 }
 
-/// Finds the leader, and prepares a request to change a member, based on the leader's current configuration.
+/// Prints the result of a change, or returns why it was not made.
 fn changed(format: Format, answer: &ChangeResponse, node: u64, what: &str) -> Result<(), Failure> {
     if !answer.error.is_empty() {
         return Err(Failure::Refused(answer.error.clone()));

@@ -15,12 +15,14 @@ use tokio::time::sleep;
 use tonic::{Response, Status};
 
 use super::call::{Node, PAUSE, change_failure, detail, leader, leader_now, patiently};
+use super::changed;
 use super::emptying::{Emptying, shortage};
 use super::wait::PATIENCE;
 use crate::channel::Dialer;
 use crate::failure::Failure;
 use crate::output::{Format, tell};
 use crate::placement::{drain_of, is_live, is_split, warn_of_fewer_copies};
+use crate::tolerance::warn_of_risks;
 
 const HELP: &str = "\
 If the cluster has been split, the ranges of the member move to other nodes first, which takes as long as copying them. \
@@ -32,28 +34,42 @@ Keep it running until then. Ctrl-C only ends the wait: repeat the command to fin
 pub struct Remove {
     /// The node id of the member
     pub node: u64,
-    /// Its disk is lost for good: remove it at once, and restore its ranges from their other copies. A range that needs
-    /// it for a majority stays unavailable
+    /// Its disk is lost for good: remove it at once, and restore its ranges from their other copies. Refused if a
+    /// range has no majority without it
     #[arg(long)]
     gone: bool,
+    /// With --gone: remove it even then. Unless a majority of their voters return, such ranges are lost for good
+    #[arg(long, requires = "gone")]
+    accept_data_loss: bool,
 }
 
 impl Remove {
-    pub async fn run(
-        &self,
-        endpoints: &[String],
-        dialer: &Dialer,
-        format: Format,
-    ) -> Result<ChangeResponse, Failure> {
+    pub async fn run(&self, endpoints: &[String], dialer: &Dialer, format: Format) -> Result<(), Failure> {
         let node = self.node;
-        let (mut asked, mut status) = self.prepare(endpoints, dialer).await?;
-        let was = role(&status, node);
-        let takes_steps = was.is_some() && is_split(&status);
+        let (asked, status) = self.prepare(endpoints, dialer).await?;
         // The only endpoint may be the member that leaves.
         let others =
             status.members.iter().filter(|member| member.node != node && !member.peer_address.is_empty());
         let endpoints: Vec<_> =
             endpoints.iter().chain(others.map(|member| &member.peer_address)).cloned().collect();
+        let answer = self.finish(asked, status, &endpoints, dialer, format).await?;
+        changed(format, &answer, node, "is removed")?;
+        warn_of_risks(&endpoints, dialer).await;
+        Ok(())
+    }
+
+    /// Calls the leader until the member is removed.
+    async fn finish(
+        &self,
+        mut asked: Node,
+        mut status: NodeStatusResponse,
+        endpoints: &[String],
+        dialer: &Dialer,
+        format: Format,
+    ) -> Result<ChangeResponse, Failure> {
+        let node = self.node;
+        let was = role(&status, node);
+        let takes_steps = was.is_some() && is_split(&status);
         let (mut emptying, patience) = (Emptying::new(node, format), dialer.timeout.max(PATIENCE));
         let (mut has_begun, mut is_announced) = (false, format.json);
         loop {
@@ -66,7 +82,7 @@ impl Remove {
                 return Err(failure);
             }
             sleep(PAUSE).await;
-            let found = patiently(patience, async || leader_now(&endpoints, dialer).await).await;
+            let found = patiently(patience, async || leader_now(endpoints, dialer).await).await;
             (asked, status) = found.map_err(|failure| unfinished(node, failure))?;
             let (is, is_leaving) = (role(&status, node), drain_of(&status, node).is_some());
             if is.is_none() && status.configuration_committed {
@@ -79,8 +95,8 @@ impl Remove {
             if is_leaving && !std::mem::replace(&mut is_announced, true) {
                 announce(&status, node);
             }
-            emptying.look(&status, Instant::now());
-            if let Some(why) = emptying.stall(patience, Instant::now()) {
+            emptying.look(&status, dialer).await;
+            if let Some(why) = emptying.stall(patience) {
                 return Err(if has_begun { unfinished(node, format!("{why} ({failure})")) } else { failure });
             }
         }
@@ -109,12 +125,12 @@ impl Remove {
     }
 
     async fn call(&self, leader: &mut Node, status: &NodeStatusResponse) -> Result<ChangeResponse, Status> {
-        let (&Self { node, gone }, planned_on) = (self, status.configuration_at);
+        let (&Self { node, gone, accept_data_loss }, planned_on) = (self, status.configuration_at);
         let answer = if gone {
             let changes = vec![Change { kind: Some(change::Kind::Remove(node)) }];
             leader
                 .client
-                .change_members(ChangeMembersRequest { planned_on, changes, gone, accept_data_loss: false })
+                .change_members(ChangeMembersRequest { planned_on, changes, gone, accept_data_loss })
                 .await
         } else {
             leader.client.remove(MemberRequest { planned_on, node }).await
@@ -138,6 +154,10 @@ fn announce(leader: &NodeStatusResponse, node: u64) {
 fn judge(status: Status) -> (bool, Failure) {
     let kind = detail(&status).and_then(|detail| detail.kind);
     let failure = change_failure(status);
+    if matches!(&kind, Some(Kind::Unsafe(at_risk)) if at_risk.ranges.is_some()) {
+        let advice = "If this disk is certainly lost, repeat the command with --accept-data-loss";
+        return (true, Failure::Refused(format!("{failure}. {advice}")));
+    }
     let may_pass = matches!(kind, Some(Kind::NotNow(_) | Kind::NotLeader(_) | Kind::Fenced(_)))
         || matches!(failure, Failure::Unknown(_));
     (!may_pass, failure)

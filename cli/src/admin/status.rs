@@ -6,7 +6,7 @@ use time::OffsetDateTime;
 
 use crate::failure::Failure;
 use crate::output::{Format, Object, copied, print, table};
-use crate::placement;
+use crate::{placement, tolerance};
 
 pub fn show(format: Format, endpoint: &str, status: &NodeStatusResponse) -> Result<(), Failure> {
     print(format, object(endpoint, status), || text(endpoint, status))?;
@@ -68,6 +68,7 @@ fn object(endpoint: &str, status: &NodeStatusResponse) -> Object {
         .with("members", members)
         .with("ranges", status.ranges.map(ranges))
         .with("placement", status.placement.as_ref().map(placement::object))
+        .with("tolerance", status.tolerance.as_ref().map(tolerance::object))
         .with("draining", status.layout.as_ref().map_or_else(Vec::new, |layout| layout.draining.clone()))
         .with("leaving", status.layout.as_ref().map_or_else(Vec::new, |layout| layout.leaving.clone()))
         .with(
@@ -163,7 +164,12 @@ fn text(endpoint: &str, status: &NodeStatusResponse) -> String {
             format!("{total}, of which {replicas} are here: {led} led, {resting} resting, {unwell}"),
         );
     }
-    for [name, text] in status.placement.iter().flat_map(placement::rows) {
+    for [name, text] in status
+        .placement
+        .iter()
+        .flat_map(placement::rows)
+        .chain(status.tolerance.iter().flat_map(tolerance::rows))
+    {
         note(&name, text);
     }
     if status.reserved != 0 {

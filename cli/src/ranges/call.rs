@@ -13,6 +13,7 @@ use tonic::{Code, Response, Status};
 use crate::admin::call::{PAUSE, detail, glance_at_leader, leader, refusal};
 use crate::channel::{Channel, Dialer};
 use crate::failure::Failure;
+use crate::tolerance::warn_of_risks;
 
 /// The pause before the first retry. It doubles until it reaches `PAUSE`.
 const FIRST_PAUSE: Duration = Duration::from_millis(2);
@@ -41,6 +42,11 @@ impl<'a> Nodes<'a> {
     /// Returns the same, if the leader answers right away.
     pub async fn glance_at_leader(&self) -> Option<NodeStatusResponse> {
         glance_at_leader(&self.endpoints, self.dialer).await
+    }
+
+    /// Warns if the cluster is at risk after a change.
+    pub async fn warn_of_risks(&self) {
+        warn_of_risks(&self.endpoints, self.dialer).await;
     }
 
     /// Makes a call that changes nothing.

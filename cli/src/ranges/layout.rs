@@ -70,6 +70,7 @@ impl Layout {
             split_keys: split_keys(before.split_keys, added, &removed, format),
             sites: sites(before.sites, self.site, &status)?,
         };
+        let changes_risks = request.replication.is_some() || request.sites.is_some();
         if request != SetLayoutRequest::default() {
             nodes.change(&mut None, async |mut node| node.set_layout(request.clone()).await).await?;
             status = nodes.leader().await.map_err(|failure| {
@@ -87,6 +88,12 @@ impl Layout {
             tell("until the first split, every member has a copy of all data");
         } else if copies > members {
             tell(format!("{copies} copies need as many members, but there are only {members}"));
+        }
+        if self.replication == Some(1) && members > 1 {
+            tell("with one copy of each range, the loss of any disk loses data for good");
+        }
+        if changes_risks {
+            nodes.warn_of_risks().await;
         }
         Ok(())
     }

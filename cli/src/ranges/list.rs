@@ -70,6 +70,8 @@ struct Listed<'a> {
     range: &'a Range,
     /// `None` without a plan of the leader.
     is_short: Option<bool>,
+    /// The same.
+    is_unavailable: Option<bool>,
     next: Option<&'a RangeMove>,
 }
 
@@ -80,6 +82,7 @@ impl<'a> Listed<'a> {
         Self {
             range,
             is_short: placement.map(|plan| live < plan.replication as usize),
+            is_unavailable: placement.map(|_| 2 * live <= range.voters.len()),
             next: placement.and_then(|plan| plan.moves.iter().find(|next| next.range == range.id)),
         }
     }
@@ -104,6 +107,7 @@ impl<'a> Listed<'a> {
             .with("applied_index", range.applied_index)
             .with("pinned", range.pinned)
             .with("short_of_copies", self.is_short)
+            .with("unavailable", self.is_unavailable)
             .with("move", next)
     }
 
@@ -115,7 +119,8 @@ impl<'a> Listed<'a> {
             (doing, node) => format!("{doing} node {node} ({})", reason(next)),
         });
         let short = self.is_short.unwrap_or_default().then_some("short of copies");
-        let notes = [range.pinned.then_some("pinned"), short, next.as_deref()];
+        let lacks = self.is_unavailable.unwrap_or_default().then_some("unavailable").or(short);
+        let notes = [range.pinned.then_some("pinned"), lacks, next.as_deref()];
         vec![
             range.id.to_string(),
             if range.leader == 0 { "none".to_owned() } else { range.leader.to_string() },
@@ -177,5 +182,6 @@ mod tests {
         };
         assert_eq!(notes(5, [1, 2, 3]), "pinned, short of copies, copying to node 4 (repair)");
         assert_eq!(notes(6, [1, 2, 4]), "pinned");
+        assert_eq!(notes(6, [1, 3, 9]), "pinned, unavailable");
     }
 }

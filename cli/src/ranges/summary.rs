@@ -7,6 +7,7 @@ use serde_json::Value;
 use crate::failure::Failure;
 use crate::output::{Format, Object, print, table};
 use crate::placement::{self, drain_of, is_live};
+use crate::tolerance;
 
 pub fn show(leader: &NodeStatusResponse, placement: &Placement, format: Format) -> Result<(), Failure> {
     let total = leader.ranges.map_or(0, |ranges| ranges.total);
@@ -18,10 +19,14 @@ pub fn show(leader: &NodeStatusResponse, placement: &Placement, format: Format) 
             .with("led", share.led)
             .with("bytes", share.bytes)
     });
-    let summary = placement::object(placement).with("ranges", total).with("nodes", Value::from_iter(nodes));
+    let summary = placement::object(placement)
+        .with("ranges", total)
+        .with("nodes", Value::from_iter(nodes))
+        .with("tolerance", leader.tolerance.as_ref().map(tolerance::object));
     print(format, Object::default().with("summary", summary), || {
         let mut counts = vec![vec!["ranges".to_owned(), total.to_string()]];
         counts.extend(placement::rows(placement).map(Vec::from));
+        counts.extend(leader.tolerance.iter().flat_map(tolerance::rows).map(Vec::from));
         let mut shares = vec![["NODE", "STATE", "REPLICAS", "LED", "SIZE"].map(str::to_owned).to_vec()];
         shares.extend(placement.nodes.iter().map(|share| row(leader, share)));
         format!("\n{}\n\n{}", table(&counts), table(&shares))

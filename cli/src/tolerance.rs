@@ -1,0 +1,139 @@
+//! Says which failures the cluster survives, according to its leader.
+
+use std::time::Duration;
+
+use proto::admin::v1::{FaultTolerance, NodeStatusResponse, RangeSample};
+use proto::v1::ToleranceSummary;
+use serde_json::Value;
+use tokio::time::{sleep, timeout};
+
+use crate::admin::call::{PAUSE, leader_now};
+use crate::bytes::line;
+use crate::channel::Dialer;
+use crate::output::{Object, ids, tell};
+
+/// How long a leader may take to judge the cluster after an election or a change.
+pub const JUDGING: Duration = Duration::from_secs(3);
+/// The version whose leaders never do.
+const WITHOUT_TOLERANCE: &str = "0.1.0";
+
+fn summary(tolerance: &FaultTolerance) -> ToleranceSummary {
+    ToleranceSummary {
+        failures: tolerance.failures,
+        limited_by: tolerance.limited_by.clone(),
+        needed_zones: tolerance.needed_zones.clone(),
+        short_of_copies: count(tolerance.short_of_copies.as_ref()),
+    }
+}
+
+fn count(ranges: Option<&RangeSample>) -> u32 {
+    ranges.map_or(0, |ranges| ranges.count)
+}
+
+/// Formats a number of things, as in "1 range" and "2 ranges".
+pub fn counted(count: u32, thing: &str) -> String {
+    format!("{count} {thing}{}", if count == 1 { "" } else { "s" })
+}
+
+/// Says what the cluster survives, as in "1 failure: range 2 has 3 voters".
+pub fn survives(summary: &ToleranceSummary) -> String {
+    let failures = match summary.failures {
+        0 => "no failure".to_owned(),
+        failures => counted(failures, "failure"),
+    };
+    format!("{failures}: {}", summary.limited_by)
+}
+
+/// Names the zones that the cluster cannot do without, if there are any.
+pub fn needed_zones(summary: &ToleranceSummary) -> Option<String> {
+    let zones: Vec<_> = summary.needed_zones.iter().map(|zone| line(zone.as_bytes(), false)).collect();
+    (!zones.is_empty())
+        .then(|| format!("losing zone {} would leave a range without a majority", zones.join(" or ")))
+}
+
+/// Returns the rows of a table for administrators.
+pub fn rows(tolerance: &FaultTolerance) -> Vec<[String; 2]> {
+    let summary = summary(tolerance);
+    let mut rows = vec![["survives".to_owned(), survives(&summary)]];
+    if !tolerance.needed.is_empty() {
+        let nodes: Vec<_> = tolerance.needed.iter().map(|member| member.node).collect();
+        rows.push(["needed".to_owned(), format!("node {} must not go now", ids(&nodes))]);
+    }
+    rows.extend(needed_zones(&summary).map(|zones| ["zones".to_owned(), zones]));
+    rows
+}
+
+/// Returns a summary for programs.
+pub fn summary_object(summary: &ToleranceSummary) -> Object {
+    Object::default()
+        .with("failures", summary.failures)
+        .with("limited_by", summary.limited_by.as_str())
+        .with("needed_zones", summary.needed_zones.clone())
+        .with("short_of_copies", summary.short_of_copies)
+}
+
+/// Returns the same with the details for administrators.
+pub fn object(tolerance: &FaultTolerance) -> Object {
+    summary_object(&summary(tolerance))
+        .with("unavailable", count(tolerance.unavailable.as_ref()))
+        .with("needed_nodes", Value::from_iter(tolerance.needed.iter().map(|member| member.node)))
+}
+
+/// Warns if the cluster is at risk after a change. The change has been made, so this does not fail.
+pub async fn warn_of_risks(endpoints: &[String], dialer: &Dialer) {
+    let judged = async {
+        loop {
+            match leader_now(endpoints, dialer).await {
+                Ok((_, leader)) if leader.tolerance.is_some() || leader.version == WITHOUT_TOLERANCE => {
+                    return leader;
+                }
+                _ => sleep(PAUSE).await,
+            }
+        }
+    };
+    match timeout(JUDGING, judged).await {
+        Ok(leader) => risks(&leader).iter().for_each(tell),
+        Err(_) => tell("the leader has not said which failures the cluster survives now: see `kvctl status`"),
+    }
+}
+
+fn risks(leader: &NodeStatusResponse) -> Vec<String> {
+    let Some(summary) = leader.tolerance.as_ref().map(summary) else { return Vec::new() };
+    let copies = leader.placement.as_ref().map_or(0, |placement| placement.replication);
+    let mut risks = Vec::new();
+    if summary.short_of_copies > 0 {
+        let ranges = counted(summary.short_of_copies, "range");
+        risks.push(format!("{ranges} short of copies: stop no other node until `kvctl status` succeeds"));
+    }
+    // More copies promise nothing that the system range does not keep.
+    if summary.failures < (copies / 2).max(1) {
+        risks.push(format!("the cluster survives {}", survives(&summary)));
+    }
+    risks.extend(needed_zones(&summary));
+    risks
+}
+
+#[cfg(test)]
+mod tests {
+    use proto::admin::v1::Placement;
+
+    use super::*;
+
+    #[test]
+    fn a_cluster_that_survives_less_than_its_copies_promise_is_at_risk() {
+        let risks_of = |replication, failures, zones: &[&str]| {
+            let tolerance = FaultTolerance {
+                failures,
+                limited_by: "why".to_owned(),
+                needed_zones: zones.iter().map(ToString::to_string).collect(),
+                ..FaultTolerance::default()
+            };
+            let placement = Some(Placement { replication, ..Placement::default() });
+            risks(&NodeStatusResponse { tolerance: Some(tolerance), placement, ..Default::default() })
+        };
+        assert!(risks_of(3, 1, &[]).is_empty() && risks_of(5, 2, &[]).is_empty());
+        assert_eq!(risks_of(5, 1, &[]), ["the cluster survives 1 failure: why"]);
+        assert_eq!(risks_of(1, 0, &[]), ["the cluster survives no failure: why"]);
+        assert_eq!(risks_of(3, 1, &["a\n"]), ["losing zone a\\n would leave a range without a majority"]);
+    }
+}
