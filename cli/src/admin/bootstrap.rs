@@ -71,7 +71,7 @@ fn plan(seen: &[Seen]) -> Result<BootstrapRequest, Failure> {
         }
     }
     if let Some(Seen { endpoint, status, .. }) = seen.iter().find(|of| of.status.removed) {
-        return Err(super::belongs(endpoint, status, &status.cluster_id));
+        return Err(super::belongs(endpoint, status, status));
     }
     let Some(member) = seen.iter().find(|of| !of.status.cluster_id.is_empty()) else {
         return Ok(BootstrapRequest { cluster_id: random_id()?, voters: voters(seen, |at, _| at) });

@@ -19,7 +19,7 @@ fn cluster(zones: &str, replication: usize, system: &[u64], ranges: &[&[u64]]) -
 
 fn verdict(quorums: &Quorums) -> String {
     let tolerance = quorums.tolerance();
-    format!("{}: {}", tolerance.failures, tolerance.limit.unwrap())
+    format!("{}: {}", tolerance.failures, tolerance.limit.map(|limit| limit.to_string()).unwrap_or_default())
 }
 
 #[test]
