@@ -44,6 +44,12 @@ impl<E: Engine> Carrier<E> {
                 carried.snapshots.fetch(fetch);
                 Ok(())
             }),
+            SnapshotEvent::Offered { range, id } => {
+                if let Some(carried) = self.ranges.get_mut(&range) {
+                    carried.snapshots.on_offer(id);
+                }
+                Ok(())
+            }
             SnapshotEvent::Install { range, meta } => {
                 self.with(range, |carried, around| carried.install(&meta, around))
             }

@@ -5,7 +5,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::Bytes;
 use raft::{
-    ChangeResult, LogIndex, LogRead, NodeId, Outgoing, RangeId, SnapshotFetch, SnapshotMeta, Target, WriteSeq,
+    ChangeResult, LogIndex, LogRead, NodeId, Outgoing, RangeId, SnapshotFetch, SnapshotId, SnapshotMeta,
+    Target, WriteSeq,
 };
 
 use super::Replica;
@@ -246,6 +247,13 @@ pub enum SnapshotEvent {
         range: RangeId,
         /// The snapshot, and the node to fetch it from.
         fetch: SnapshotFetch,
+    },
+    /// A leader offers a snapshot, which may not be the one that is being fetched. Repeated with every heartbeat.
+    Offered {
+        /// The range.
+        range: RangeId,
+        /// The snapshot.
+        id: SnapshotId,
     },
     /// Replace the data of the range with the received snapshot. This replica serves no requests until the snapshot is
     /// ingested.

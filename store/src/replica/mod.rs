@@ -212,6 +212,10 @@ impl Replica {
                 return self.ask_bounds(header, out);
             }
             Body::SnapshotOffer(ref offer) if self.is_before_me(host, &offer.meta, &message) => return,
+            Body::SnapshotOffer(ref offer) => {
+                out.snapshots.push(SnapshotEvent::Offered { range: self.state.range(), id: offer.id });
+                self.wake(host);
+            }
             _ => self.wake(host),
         }
         self.role_may_differ = true;

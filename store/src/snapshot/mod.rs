@@ -18,7 +18,7 @@
 //! log cut      log_compacted(base)
 //! export due   export_step(budget)
 //!
-//! fetch        fetch; after on_reply and tick: receive_step(budget, free) while it is Busy; send take_requests()
+//! fetch        fetch; after on_reply, on_offer, tick: receive_step(budget, free) while it is Busy; send take_requests()
 //! received     end_install if it is not needed, otherwise write Install::intent to the log
 //! intent       once durable: intent_persisted, then Install::step until it returns the state of the range
 //! log reset    once durable: log_reset_persisted, end_install
@@ -73,7 +73,7 @@ pub struct Settings {
     pub held_bytes: u64,
     /// How many ticks to wait for a piece before requesting it again.
     pub resend_ticks: u32,
-    /// How many ticks without any data end a transfer.
+    /// How many ticks without any data end a transfer, unless another snapshot is offered.
     pub give_up_ticks: u32,
     /// How many ticks without a request end an offer.
     pub offer_ticks: u32,

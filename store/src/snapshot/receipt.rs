@@ -22,6 +22,9 @@ use crate::table::{Content, Hashing};
 const MAX_BLOCKS: u64 = 4_096;
 /// Only tables up to this size are fetched in parts. Those of a larger one might not fit into a message.
 const MAX_BYTES_IN_PARTS: u64 = 8 << 20;
+/// Once a piece was late, the timeout is this many times as long, because the link may just be slow. It grows no further,
+/// so that a transfer goes on soon after an outage.
+const SLOW_LINK_FACTOR: u32 = 2;
 
 /// The reason why a transfer ended without the snapshot. Data that has arrived is kept for the next transfer, except
 /// after [`Failure::NoSpace`] and [`Failure::Staging`].
@@ -92,9 +95,8 @@ pub(super) struct Receipt<E> {
     failed: Option<Failure>,
     /// The ticks since the last requested piece arrived.
     idle_ticks: u32,
-    /// How many ticks to wait before requesting a piece again; `None` stands for the value in the settings. It
-    /// doubles each time, because the link may just be slow, and every repetition would send the same data twice.
-    patience: Option<u32>,
+    /// Whether a piece had to be requested again.
+    was_late: bool,
     requests: Vec<ChunkRequest>,
 }
 
@@ -116,9 +118,9 @@ struct Begun<E> {
 impl<E: Engine> Receipt<E> {
     pub(super) fn begin(range: RangeId, fetch: SnapshotFetch) -> Self {
         let listing = Listing::new(range, fetch.clone());
-        let (begun, failed, idle_ticks, patience) = (None, None, 0, None);
+        let (begun, failed, idle_ticks, was_late) = (None, None, 0, false);
         let mut receipt =
-            Self { range, fetch, listing, begun, failed, idle_ticks, patience, requests: Vec::new() };
+            Self { range, fetch, listing, begun, failed, idle_ticks, was_late, requests: Vec::new() };
         receipt.request_list();
         receipt
     }
@@ -190,9 +192,16 @@ impl<E: Engine> Receipt<E> {
         }
     }
 
+    /// Notes which snapshot the leader offers. If that is another one, a sender that has fallen silent is not waited for.
+    pub(super) fn on_offer(&mut self, id: SnapshotId, settings: &Settings) {
+        if id != self.id() && self.idle_ticks >= settings.resend_ticks.saturating_mul(SLOW_LINK_FACTOR) {
+            self.failed.get_or_insert(Failure::TimedOut);
+        }
+    }
+
     /// Advances the timeouts by one tick, and requests late pieces again.
     pub(super) fn tick(&mut self, settings: &Settings) {
-        let patience = self.patience.unwrap_or(settings.resend_ticks);
+        let patience = settings.resend_ticks.saturating_mul(if self.was_late { SLOW_LINK_FACTOR } else { 1 });
         let mut late = |age: &mut u32| {
             *age += 1;
             let late = *age >= patience;
@@ -215,9 +224,7 @@ impl<E: Engine> Receipt<E> {
             // Nothing is in flight, so the sender cannot be late.
             return;
         }
-        if !again.is_empty() {
-            self.patience = Some(patience.saturating_mul(2).min(settings.give_up_ticks / 2));
-        }
+        self.was_late |= !again.is_empty();
         for piece in again {
             self.request(piece);
         }

@@ -190,6 +190,13 @@ impl<E: Engine> Snapshots<E> {
         }
     }
 
+    /// Notes which snapshot the leader offers. Call [`Snapshots::receive_step`] afterwards.
+    pub fn on_offer(&mut self, id: SnapshotId) {
+        if let Some(receipt) = &mut self.receipt {
+            receipt.on_offer(id, &self.settings);
+        }
+    }
+
     /// Advances the timeouts by one tick, whose length is up to the caller. Call [`Snapshots::receive_step`]
     /// afterwards.
     pub fn tick(&mut self) {
