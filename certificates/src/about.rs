@@ -4,8 +4,10 @@ use std::fmt::Write;
 
 use sha2::{Digest, Sha256};
 use x509_parser::extensions::GeneralName;
-use x509_parser::pem::Pem;
 use x509_parser::prelude::{FromDer, X509Certificate};
+
+use crate::chain::{Date, Flaw};
+use crate::pem;
 
 /// The organizational units in the subjects of certificates with a role.
 pub(crate) const MEMBERS: &str = "kvcluster:members";
@@ -76,8 +78,13 @@ impl About {
     /// Reads all certificates in a text in PEM format, and skips everything else.
     #[must_use]
     pub fn of_pem(text: &str) -> Vec<Self> {
-        let blocks = Pem::iter_from_buffer(text.as_bytes()).map_while(Result::ok);
-        blocks.filter_map(|block| Self::of_der(&block.contents)).collect()
+        pem::blocks(text, pem::CERTIFICATE).iter().filter_map(|der| Self::of_der(der)).collect()
+    }
+
+    /// Returns why the certificate is not valid at `now`, in seconds since 1970.
+    pub(crate) fn flaw(&self, now: i64) -> Option<Flaw> {
+        let early = (now < self.begins).then(|| Flaw::NotValidYet(self.name.clone(), Date(self.begins)));
+        (now >= self.expires).then(|| Flaw::Expired(self.name.clone(), Date(self.expires))).or(early)
     }
 }
 

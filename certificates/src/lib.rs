@@ -1,12 +1,16 @@
 //! Makes certificate authorities, and the certificates that they sign: for trials, small installations, the operator and
-//! tests.
+//! tests. Also reads those that others have made.
 
 mod about;
+mod chain;
 pub mod files;
 mod folder;
+mod pem;
 
 pub use about::{ANY_MEMBER, About, Role, member_name};
+pub use chain::{Chain, Date, Flaw, Usage};
 pub use folder::{Folder, FolderError};
+pub use pem::{Unreadable, tidy};
 
 use std::fmt;
 
@@ -16,7 +20,7 @@ use rcgen::{
 };
 use thiserror::Error;
 use time::{Duration, OffsetDateTime};
-use x509_parser::pem::parse_x509_pem;
+use x509_parser::parse_x509_certificate;
 
 /// A new certificate was valid this long ago, because clocks differ.
 pub const EARLIER: Duration = Duration::minutes(10);
@@ -77,6 +81,7 @@ pub enum Purpose {
 /// A certificate authority.
 pub struct Authority {
     pair: Pair,
+    about: About,
     issuer: Issuer<'static, KeyPair>,
 }
 
@@ -84,8 +89,19 @@ fn sign(error: rcgen::Error) -> Error {
     Error::Sign(error.to_string())
 }
 
-fn invalid(error: rcgen::Error) -> Error {
-    Error::Authority(error.to_string())
+fn invalid(problem: impl ToString) -> Error {
+    Error::Authority(problem.to_string())
+}
+
+/// Reads the key of an authority. `certificate` is in DER encoding, and only helps to name the problem.
+fn read_key(text: &str, certificate: &[u8]) -> Result<KeyPair, Error> {
+    let Some(key) = pem::blocks(text, pem::KEY).pop() else {
+        if pem::OLDER_KEYS.iter().any(|label| !pem::blocks(text, label).is_empty()) {
+            return Err(invalid("the key is not in PKCS #8 format: convert it with `openssl pkey`"));
+        }
+        return Err(invalid(Unreadable::of_key(text.as_bytes())));
+    };
+    KeyPair::try_from(key).map_err(|_| invalid(Unreadable::of_signer(certificate)))
 }
 
 /// Makes a key on the curve P-256. Handshakes take several times as long with P-384, the default of the library.
@@ -118,7 +134,7 @@ impl Authority {
     /// # Errors
     /// The key is invalid.
     pub fn again(name: &str, life: Duration, key: &str) -> Result<Self, Error> {
-        Self::with_key(name, life, KeyPair::from_pem(key).map_err(invalid)?)
+        Self::with_key(name, life, read_key(key, &[])?)
     }
 
     fn with_key(name: &str, life: Duration, key: KeyPair) -> Result<Self, Error> {
@@ -127,21 +143,27 @@ impl Authority {
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
         let certificate = params.self_signed(&key).map_err(sign)?;
+        let about = About::of_der(certificate.der()).ok_or_else(|| invalid(Unreadable::Damaged))?;
         let pair = Pair { certificate: certificate.pem(), key: key.serialize_pem() };
-        Ok(Self { pair, issuer: Issuer::new(params, key) })
+        Ok(Self { pair, about, issuer: Issuer::new(params, key) })
     }
 
-    /// Continues with an authority that was made earlier.
+    /// Continues with an authority that was made earlier. Its certificate may be one of several in the text.
     ///
     /// # Errors
     /// The certificate or the key is invalid.
     pub fn load(pair: Pair) -> Result<Self, Error> {
-        let key = KeyPair::from_pem(&pair.key).map_err(invalid)?;
-        if public_key(&pair.certificate).as_deref() != Some(key.public_key_raw()) {
-            return Err(Error::Authority("the key does not belong to the certificate".to_owned()));
-        }
-        let issuer = Issuer::from_ca_cert_pem(&pair.certificate, key).map_err(invalid)?;
-        Ok(Self { pair, issuer })
+        let all = pem::blocks(&pair.certificate, pem::CERTIFICATE);
+        let first =
+            all.first().ok_or_else(|| invalid(Unreadable::of_certificates(pair.certificate.as_bytes())))?;
+        let key = read_key(&pair.key, first)?;
+        let own = all.iter().filter(|der| public_key(der).as_deref() == Some(key.public_key_raw()));
+        let (about, der) = own
+            .filter_map(|der| Some((About::of_der(der)?, der.as_slice())))
+            .max_by_key(|(about, _)| about.expires)
+            .ok_or_else(|| invalid("the key does not belong to the certificate"))?;
+        let issuer = Issuer::from_ca_cert_der(&der.into(), key).map_err(invalid)?;
+        Ok(Self { pair, about, issuer })
     }
 
     /// Returns the certificate of the authority, which everyone may know, and its key.
@@ -188,10 +210,9 @@ impl Authority {
     }
 }
 
-/// Returns the public key in a certificate, or `None` if it is not a certificate.
-fn public_key(certificate: &str) -> Option<Vec<u8>> {
-    let (_, pem) = parse_x509_pem(certificate.as_bytes()).ok()?;
-    Some(pem.parse_x509().ok()?.public_key().subject_public_key.data.to_vec())
+/// Returns the public key in a certificate in DER encoding, or `None` if it is not a certificate.
+fn public_key(certificate: &[u8]) -> Option<Vec<u8>> {
+    Some(parse_x509_certificate(certificate).ok()?.1.public_key().subject_public_key.data.to_vec())
 }
 
 /// Returns whether `name` is an IP address or a DNS name, whose first label may be a wildcard.

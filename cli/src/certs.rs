@@ -3,10 +3,10 @@
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use certificates::{Folder, FolderError, Purpose};
+use certificates::{About, Date, Folder, FolderError, Purpose};
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
-use time::Duration;
+use time::{Duration, OffsetDateTime};
 
 use crate::failure::Failure;
 use crate::output::{Format, Object, print};
@@ -28,7 +28,7 @@ pub struct Certs {
     /// Make the certificate of an administrator, who may do everything
     #[arg(long, value_name = "NAME", group = "holder", conflicts_with = "names", value_parser = NonEmptyStringValueParser::new())]
     admin: Option<String>,
-    /// Number of days that the certificate is valid
+    /// Number of days that the certificate is valid, unless the authority expires earlier
     #[arg(long, default_value_t = 365, value_parser = clap::value_parser!(u16).range(1..=3_650))]
     days: u16,
 }
@@ -43,10 +43,18 @@ pub fn make(args: &Certs, format: Format) -> Result<ExitCode, Failure> {
         _ => (names.first(), Purpose::Server(names.clone())),
     };
     let name = name.map_or("", String::as_str);
+    let wanted = (OffsetDateTime::now_utc() + life).unix_timestamp();
     let files = Folder::issue(folder, name, &purpose, life).map_err(|error| match error {
         FolderError::Certificates(certificates::Error::Name { .. }) => Failure::Usage(error.to_string()),
         _ => Failure::Local(error.to_string()),
     })?;
+    let made = std::fs::read_to_string(&files.certificate).ok().and_then(|text| About::of_pem(&text).pop());
+    let valid = match made {
+        Some(About { expires, .. }) if expires < wanted => {
+            format!("only until its authority expires on {}", Date(expires))
+        }
+        _ => format!("for {days} days"),
+    };
     let shown = |path: &Path| path.display().to_string();
     let [authority, certificate, key] =
         [&files.authority, &files.certificate, &files.key].map(|path| shown(path));
@@ -71,7 +79,7 @@ pub fn make(args: &Certs, format: Format) -> Result<ExitCode, Failure> {
             ),
         };
         format!(
-            "The certificate is valid for {days} days, for {holder}.\n\n{usage}\n\n\
+            "The certificate is valid {valid}, for {holder}.\n\n{usage}\n\n\
              Keep {} secret: it can make certificates for any name.",
             shown(&files.authority_key),
         )

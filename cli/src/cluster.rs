@@ -127,6 +127,7 @@ pub async fn status(connection: &Connection, format: Format) -> Result<ExitCode,
                     .timestamp("applied_timestamp", answer.applied_timestamp)
                     .with("snapshot_bytes", progress.snapshot_bytes)
                     .with("snapshot_expected_bytes", progress.snapshot_expected_bytes)
+                    .with("certificate_warnings", progress.certificate_warnings.clone())
                     .with("tolerance", progress.tolerance.as_ref().map(tolerance::summary_object)),
                 Err(error) => object.with("error", error.to_string()),
             };
@@ -143,6 +144,11 @@ pub async fn status(connection: &Connection, format: Format) -> Result<ExitCode,
     }
     if !format.json {
         print(format, Object::default(), || table(&rows))?;
+        for (answer, progress) in &answered {
+            for warning in &progress.certificate_warnings {
+                print(format, Object::default(), || format!("warning: node {}: {warning}", answer.node))?;
+            }
+        }
     }
     if !healthy {
         return Err(Failure::Unhealthy("some members are unhealthy, or there is no leader".to_owned()));

@@ -34,6 +34,14 @@ pub enum Error {
         /// The file with the key.
         key: PathBuf,
     },
+    /// The other side would refuse a certificate.
+    #[error("{path} would be refused: {flaw}", path = path.display())]
+    Flawed {
+        /// The file with the certificate.
+        path: PathBuf,
+        /// What is wrong.
+        flaw: certificates::Flaw,
+    },
     /// Other members would not accept the certificate of this one.
     #[error(
         "{certificate} is not a valid certificate of a member under the authorities in {authorities} ({problem}): \

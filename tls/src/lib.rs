@@ -9,6 +9,7 @@ mod client;
 mod error;
 mod files;
 mod pem;
+mod refusal;
 mod reloaded;
 mod server;
 mod stream;
@@ -17,7 +18,8 @@ pub use channel::{channel, local_channel};
 pub use client::{Client, ClientSettings};
 pub use error::Error;
 pub use pem::{PemIdentity, Unfit, check_authorities};
-pub use rustls::pki_types::CertificateDer;
+pub use rustls::pki_types::{CertificateDer, UnixTime};
+pub use rustls::time_provider::{DefaultTimeProvider, TimeProvider};
 pub use server::{Acceptor, Loaded, Member, MemberFiles, Server, ServerFiles};
 pub use stream::Stream;
 

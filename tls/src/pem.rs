@@ -1,7 +1,8 @@
-//! Certificates and keys that are in memory instead of files, as the operator has them.
+//! Decodes and checks certificates and keys in PEM format.
 
 use std::sync::Arc;
 
+use certificates::{Unreadable, tidy};
 use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
@@ -11,28 +12,29 @@ use rustls::{CertificateError, RootCertStore};
 use thiserror::Error;
 
 use crate::provider;
+use crate::refusal::fault;
 
 /// Why a certificate cannot be used. It never quotes its input, which may contain a key.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 pub enum Unfit {
     /// The certificate cannot be read.
-    #[error("the certificate is missing, damaged, or not in PEM format")]
-    Certificate,
+    #[error("there is no valid certificate in PEM format: {0}")]
+    Certificate(Unreadable),
     /// The authorities cannot be read.
-    #[error("the authority's certificate is missing, damaged, or not in PEM format")]
-    Authorities,
+    #[error("there is no valid certificate of an authority in PEM format: {0}")]
+    Authorities(Unreadable),
     /// The key cannot be used.
-    #[error("the key is missing, damaged, encrypted, or does not belong to the certificate")]
-    Key,
+    #[error("there is no valid private key in PEM format: {0}")]
+    Key(Unreadable),
+    /// The certificate and the key are from different pairs.
+    #[error("the key does not belong to the certificate")]
+    Pair,
     /// The certificate lacks a name.
     #[error("the certificate is not valid for the name {0}")]
     Name(String),
-    /// The certificate is not valid now.
-    #[error("the certificate has expired, or is not valid yet")]
-    Dates,
-    /// The certificate does not lead to an authority.
-    #[error("the certificate was not signed by the authority, or is not meant for a server")]
-    Chain,
+    /// The certificate is refused, for a reason that completes the sentence.
+    #[error("the certificate {0}")]
+    Refused(String),
 }
 
 /// A certificate and its key in PEM format.
@@ -46,9 +48,7 @@ pub struct PemIdentity<'a> {
 
 impl PemIdentity<'_> {
     pub(crate) fn load(self) -> Result<Arc<CertifiedKey>, Unfit> {
-        let chain = certificates(self.certificate).ok_or(Unfit::Certificate)?;
-        let key = PrivateKeyDer::from_pem_slice(self.key.as_bytes()).map_err(|_| Unfit::Key)?;
-        CertifiedKey::from_der(chain, key, &provider()).map(Arc::new).map_err(|_| Unfit::Key)
+        identity(self.certificate.as_bytes(), self.key.as_bytes())
     }
 
     /// Checks that clients would accept a server with this identity under all of these names. Without `authorities`,
@@ -58,16 +58,17 @@ impl PemIdentity<'_> {
     /// The first reason why they would not.
     pub fn check_server(self, authorities: Option<&str>, names: &[String]) -> Result<(), Unfit> {
         let identity = self.load()?;
-        let (own, intermediates) = identity.cert.split_first().ok_or(Unfit::Certificate)?;
-        let own = ParsedCertificate::try_from(own).map_err(|_| Unfit::Certificate)?;
+        let (own, intermediates) =
+            identity.cert.split_first().ok_or(Unfit::Certificate(Unreadable::Missing))?;
+        let own = ParsedCertificate::try_from(own).map_err(refused)?;
         for name in names {
             let parsed = ServerName::try_from(name.as_str()).ok();
             let verified = parsed.and_then(|parsed| verify_server_name(&own, &parsed).ok());
             verified.ok_or_else(|| Unfit::Name(name.clone()))?;
         }
         let trusted = match authorities {
-            Some(authorities) => roots(authorities)?,
-            None => store(intermediates.last().cloned())?,
+            Some(authorities) => roots(authorities.as_bytes()).map_err(Unfit::Authorities)?,
+            None => store(intermediates.last().cloned()).map_err(Unfit::Certificate)?,
         };
         let algorithms = provider().signature_verification_algorithms.all;
         match verify_server_cert_signed_by_trust_anchor(
@@ -82,9 +83,42 @@ impl PemIdentity<'_> {
             Err(rustls::Error::InvalidCertificate(CertificateError::UnknownIssuer)) if trusted.is_empty() => {
                 Ok(())
             }
-            Err(rustls::Error::InvalidCertificate(error)) if is_about_dates(&error) => Err(Unfit::Dates),
-            Err(_) => Err(Unfit::Chain),
+            Err(error) => Err(refused(error)),
         }
+    }
+}
+
+fn refused(error: rustls::Error) -> Unfit {
+    match error {
+        rustls::Error::InvalidCertificate(why) if why != CertificateError::BadEncoding => {
+            Unfit::Refused(fault(&why))
+        }
+        _ => Unfit::Certificate(Unreadable::Damaged),
+    }
+}
+
+/// Decodes a certificate, with those of intermediate authorities after it, and its key.
+pub(crate) fn identity(certificate: &[u8], key: &[u8]) -> Result<Arc<CertifiedKey>, Unfit> {
+    let chain = certificates(certificate).map_err(Unfit::Certificate)?;
+    // The error of the library may quote the file.
+    let secret = PrivateKeyDer::from_pem_slice(tidy(key).as_bytes())
+        .map_err(|_| Unfit::Key(Unreadable::of_key(key)))?;
+    let unsupported = |_| Unfit::Key(Unreadable::of_signer(chain.first().map_or(&[], |own| own)));
+    let signer = provider().key_provider.load_private_key(secret).map_err(unsupported)?;
+    let identity = CertifiedKey::new(chain, Arc::clone(&signer));
+    let has_key = |one: &CertificateDer<'static>| {
+        CertifiedKey::new(vec![one.clone()], Arc::clone(&signer)).keys_match().is_ok()
+    };
+    match identity.keys_match() {
+        // Some keys cannot tell their public half.
+        Ok(()) | Err(rustls::Error::InconsistentKeys(rustls::InconsistentKeys::Unknown)) => {
+            Ok(Arc::new(identity))
+        }
+        Err(_) if identity.cert.iter().any(has_key) => {
+            Err(Unfit::Refused("of the key has to come first, before those of authorities".to_owned()))
+        }
+        Err(rustls::Error::InconsistentKeys(_)) => Err(Unfit::Pair),
+        Err(error) => Err(refused(error)),
     }
 }
 
@@ -98,22 +132,24 @@ pub(crate) fn is_about_dates(error: &CertificateError) -> bool {
 /// # Errors
 /// It has none, or a damaged one.
 pub fn check_authorities(text: &str) -> Result<(), Unfit> {
-    roots(text).map(drop)
+    roots(text.as_bytes()).map(drop).map_err(Unfit::Authorities)
 }
 
-pub(crate) fn roots(text: &str) -> Result<RootCertStore, Unfit> {
-    store(certificates(text).ok_or(Unfit::Authorities)?)
+pub(crate) fn roots(file: &[u8]) -> Result<RootCertStore, Unreadable> {
+    store(certificates(file)?)
 }
 
-fn store(authorities: impl IntoIterator<Item = CertificateDer<'static>>) -> Result<RootCertStore, Unfit> {
+fn store(
+    authorities: impl IntoIterator<Item = CertificateDer<'static>>,
+) -> Result<RootCertStore, Unreadable> {
     let mut store = RootCertStore::empty();
-    authorities.into_iter().try_for_each(|one| store.add(one)).map_err(|_| Unfit::Authorities)?;
+    authorities.into_iter().try_for_each(|one| store.add(one)).map_err(|_| Unreadable::Damaged)?;
     Ok(store)
 }
 
-fn certificates(text: &str) -> Option<Vec<CertificateDer<'static>>> {
-    let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(text.as_bytes()).collect();
-    found.ok().filter(|found| !found.is_empty())
+pub(crate) fn certificates(file: &[u8]) -> Result<Vec<CertificateDer<'static>>, Unreadable> {
+    let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(tidy(file).as_bytes()).collect();
+    found.ok().filter(|found| !found.is_empty()).ok_or_else(|| Unreadable::of_certificates(file))
 }
 
 #[cfg(test)]
@@ -136,13 +172,17 @@ mod tests {
         for authority in [Some(&own), None] {
             assert_eq!(check(&good, authority, "a.kv.svc"), Ok(()));
             assert_eq!(check(&good, authority, "kv.svc"), Err(Unfit::Name("kv.svc".into())));
-            assert_eq!(check(&expired, authority, "a.kv.svc"), Err(Unfit::Dates));
+            assert!(check(&expired, authority, "a.kv.svc").unwrap_err().to_string().contains("expired on"));
             let mixed = Pair { key: expired.key.clone(), ..good.clone() };
-            assert_eq!(check(&mixed, authority, "a.kv.svc"), Err(Unfit::Key));
+            assert_eq!(check(&mixed, authority, "a.kv.svc"), Err(Unfit::Pair));
         }
-        assert_eq!(check(&good, Some(&other), "a.kv.svc"), Err(Unfit::Chain));
+        let stranger = Err(Unfit::Refused("was not signed by a trusted authority".into()));
+        assert_eq!(check(&good, Some(&other), "a.kv.svc"), stranger);
         let broken = Pair { certificate: good.certificate.clone() + &other.pair().certificate, ..good };
-        assert_eq!(check(&broken, None, "a.kv.svc"), Err(Unfit::Chain));
-        assert_eq!(check_authorities(&broken.key), Err(Unfit::Authorities));
+        assert_eq!(check(&broken, None, "a.kv.svc"), stranger);
+        assert_eq!(
+            check_authorities(&broken.key),
+            Err(Unfit::Authorities(Unreadable::Other("PRIVATE KEY".into())))
+        );
     }
 }

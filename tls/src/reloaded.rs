@@ -1,18 +1,19 @@
 //! Something that is made from files, and made again when they change.
 
-use std::fs;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, Instant};
 
 use crate::canary::{Canary, planted};
 use crate::error::Error;
+use crate::files;
 
 /// How often files are checked for changes, at most.
 const PERIOD: Duration = Duration::from_secs(1);
 
-/// What tells that a file was replaced. Kubernetes and cert-manager replace the whole file, with a new time.
-type Stamp = Vec<Option<(SystemTime, u64)>>;
+/// The hash of each file. A renewed certificate often has the same size, and `cp -p` or Nix give it the same time.
+type Stamp = Vec<Option<u64>>;
 
 /// A value and the files that it is made from.
 #[derive(Debug)]
@@ -32,8 +33,9 @@ struct State<T> {
 
 fn stamp(files: &[PathBuf]) -> Stamp {
     let of = |path: &PathBuf| {
-        let about = fs::metadata(path).ok()?;
-        Some((about.modified().ok()?, about.len()))
+        // A pipe can be read only once.
+        let bytes = path.is_file().then(|| files::read(path))?.ok()?;
+        Some(BuildHasherDefault::<DefaultHasher>::default().hash_one(bytes))
     };
     files.iter().map(of).collect()
 }
@@ -52,20 +54,21 @@ impl<T> Reloaded<T> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner).problem.clone()
     }
 
-    /// Returns the current value. If a file has changed and the new value is invalid, this is the last valid one.
-    pub(crate) fn get(&self, make: impl FnOnce() -> Result<T, Error>) -> Arc<T> {
+    /// Returns the current value. If a file has changed and the new value is invalid, this is the last valid one,
+    /// which `make` also gets.
+    pub(crate) fn get(&self, make: impl FnOnce(&T) -> Result<T, Error>) -> Arc<T> {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         if state.looked.elapsed() >= PERIOD {
             state.looked = Instant::now();
             let found = stamp(&self.files);
             if (found != state.stamp || state.problem.is_some()) && !planted(Canary::NotReadAgain) {
-                match make() {
+                match make(&state.value) {
                     Ok(value) => {
                         (state.stamp, state.problem) = (found, None);
                         tracing::info!(files = ?self.files, "the certificates were read again");
                         state.value = Arc::new(value);
                     }
-                    // It is tried again later, because a new owner or more free memory does not change the stamp.
+                    // It is tried again later, because the cause may be the time or a lack of memory.
                     Err(error) if state.problem.as_ref() == Some(&error) => {}
                     Err(error) => {
                         tracing::warn!(%error, "the changed certificates are not used; the last valid ones stay in use");
@@ -81,6 +84,7 @@ impl<T> Reloaded<T> {
 #[cfg(test)]
 mod tests {
     use std::cell::Cell;
+    use std::fs;
 
     use super::*;
 
@@ -89,7 +93,7 @@ mod tests {
         let mut state = reloaded.state.lock().unwrap();
         state.looked = state.looked.checked_sub(PERIOD).unwrap();
         drop(state);
-        reloaded.get(read).to_string()
+        reloaded.get(|_| read()).to_string()
     }
 
     #[test]
@@ -103,7 +107,7 @@ mod tests {
         fs::write(&path, "1").unwrap();
         let reloaded = Reloaded::new(vec![path.clone()], read).unwrap();
         fs::write(&path, "22").unwrap();
-        assert_eq!(*reloaded.get(read), "1", "files are not read for every connection");
+        assert_eq!(*reloaded.get(|_| read()), "1", "files are not read for every connection");
         assert_eq!(later(&reloaded, read), "22");
         fs::write(&path, "").unwrap();
         assert_eq!(later(&reloaded, read), "22");
@@ -111,6 +115,10 @@ mod tests {
         assert_eq!(later(&reloaded, read), "22");
         fs::write(&path, "333").unwrap();
         assert_eq!(later(&reloaded, read), "333");
+        let time = fs::metadata(&path).unwrap().modified().unwrap();
+        fs::write(&path, "444").unwrap();
+        fs::File::options().write(true).open(&path).unwrap().set_modified(time).unwrap();
+        assert_eq!(later(&reloaded, read), "444", "size and time are the same");
     }
 
     /// For example because the new file belonged to another user at first.

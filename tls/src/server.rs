@@ -5,11 +5,15 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rustls::pki_types::{CertificateDer, UnixTime};
+use certificates::Chain;
+use rustls::client::verify_server_name;
+use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::server::danger::ClientCertVerifier;
-use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
+use rustls::server::{NoServerSessionStorage, ParsedCertificate, WebPkiClientVerifier};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::time_provider::TimeProvider;
 use rustls::{CertificateError, RootCertStore, ServerConfig};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
@@ -17,12 +21,15 @@ use tokio_rustls::TlsAcceptor;
 use crate::client::Client;
 use crate::error::Error;
 use crate::files::{authorities, certificates, content, identity};
+use crate::refusal::{cause, explained_to_server, fault};
 use crate::reloaded::Reloaded;
 use crate::stream::Stream;
 use crate::{HTTP_2, provider};
 
 /// How long a caller may take until its connection is secure.
 const PATIENCE: Duration = Duration::from_secs(10);
+/// How long a refused caller may go on sending, and how many bytes.
+const LINGER: (Duration, u64) = (Duration::from_secs(1), 64 << 10);
 /// The first byte of a TLS connection: a record of the handshake (RFC 8446, section 5.1). HTTP/2 begins with `P`.
 const HANDSHAKE: u8 = 22;
 
@@ -55,6 +62,7 @@ pub struct MemberFiles {
 #[derive(Debug)]
 pub struct Server {
     files: ServerFiles,
+    clock: Arc<dyn TimeProvider>,
     loaded: Reloaded<Loaded>,
 }
 
@@ -87,24 +95,24 @@ pub struct Acceptor {
 }
 
 impl Server {
-    /// Reads the files.
+    /// Reads the files. The dates of all certificates are compared with `clock`.
     ///
     /// # Errors
     /// A file is missing or invalid, or they do not fit together.
-    pub fn new(files: ServerFiles) -> Result<Self, Error> {
+    pub fn new(files: ServerFiles, clock: Arc<dyn TimeProvider>) -> Result<Self, Error> {
         let ServerFiles { certificate, key, client_authorities, member } = &files;
         let member = member.iter().flat_map(|member| [&member.certificate, &member.key, &member.authorities]);
         let watched =
             [certificate, key].into_iter().chain(client_authorities).chain(member).cloned().collect();
         // A node whose certificate has expired still starts, so that it can say so and pick up a new one.
-        let loaded = Reloaded::new(watched, || load(&files, true))?;
-        Ok(Self { files, loaded })
+        let loaded = Reloaded::new(watched, || load(&files, &clock, true))?;
+        Ok(Self { files, clock, loaded })
     }
 
     /// Returns the last valid set of files. Looks for changes at most once per second.
     #[must_use]
     pub fn current(&self) -> Arc<Loaded> {
-        self.loaded.get(|| load(&self.files, false))
+        self.loaded.get(|_| load(&self.files, &self.clock, false))
     }
 
     /// Returns why changed files are not used.
@@ -114,41 +122,39 @@ impl Server {
     }
 }
 
-fn load(files: &ServerFiles, at_any_date: bool) -> Result<Loaded, Error> {
-    let member = files.member.as_ref().map(|files| Member::load(files, at_any_date)).transpose()?;
+fn load(files: &ServerFiles, clock: &Arc<dyn TimeProvider>, at_any_date: bool) -> Result<Loaded, Error> {
+    let member = files.member.as_ref().map(|files| Member::load(files, clock, at_any_date)).transpose()?;
     let mut trusted = RootCertStore::empty();
     trusted.add_parsable_certificates(member.iter().flat_map(|member| member.authorities.clone()));
     if let Some(path) = &files.client_authorities {
         trusted.extend(authorities(path)?.roots.clone());
     }
-    let clients = Acceptor::new(identity(&files.certificate, &files.key)?, Arc::new(trusted));
+    let clients = Acceptor::new(identity(&files.certificate, &files.key)?, Arc::new(trusted), clock);
     Ok(Loaded { clients: clients.map_err(content(&files.certificate, "certificate"))?, member })
 }
 
 impl Member {
-    fn load(files: &MemberFiles, at_any_date: bool) -> Result<Self, Error> {
+    fn load(files: &MemberFiles, clock: &Arc<dyn TimeProvider>, at_any_date: bool) -> Result<Self, Error> {
         let (identity, authorities) =
             (identity(&files.certificate, &files.key)?, certificates(&files.authorities)?);
         let mut trusted = RootCertStore::empty();
         trusted.add_parsable_certificates(authorities.clone());
         let trusted = Arc::new(trusted);
-        let acceptor = Acceptor::new(Arc::clone(&identity), Arc::clone(&trusted))
+        let acceptor = Acceptor::new(Arc::clone(&identity), Arc::clone(&trusted), clock)
             .map_err(content(&files.certificate, "certificate"))?;
         match acceptor.verify(&identity.cert) {
             Ok(()) => {}
             Err(problem) if at_any_date && is_about_dates(&problem) => {}
             Err(problem) => {
                 let MemberFiles { certificate, authorities, .. } = files.clone();
-                // The original message has the current time, and would be logged again every second.
-                let problem = if is_about_dates(&problem) {
-                    "it has expired or is not valid yet".to_owned()
-                } else {
-                    problem.to_string()
+                let problem = match problem {
+                    rustls::Error::InvalidCertificate(why) => format!("it {}", fault(&why)),
+                    other => other.to_string(),
                 };
                 return Err(Error::Member { certificate, authorities, problem });
             }
         }
-        Ok(Self { acceptor, client: Client::fixed(trusted, identity, None)?, authorities })
+        Ok(Self { acceptor, client: Client::fixed(trusted, identity, None, Arc::clone(clock))?, authorities })
     }
 }
 
@@ -157,9 +163,13 @@ fn is_about_dates(error: &rustls::Error) -> bool {
 }
 
 impl Acceptor {
-    fn new(identity: Arc<CertifiedKey>, trusted: Arc<RootCertStore>) -> Result<Self, rustls::Error> {
-        let builder =
-            ServerConfig::builder_with_provider(provider()).with_safe_default_protocol_versions()?;
+    fn new(
+        identity: Arc<CertifiedKey>,
+        trusted: Arc<RootCertStore>,
+        clock: &Arc<dyn TimeProvider>,
+    ) -> Result<Self, rustls::Error> {
+        let builder = ServerConfig::builder_with_details(provider(), Arc::clone(clock))
+            .with_safe_default_protocol_versions()?;
         // This only fails if there are no authorities. A caller without a certificate may still have a token.
         let verifier = WebPkiClientVerifier::builder_with_provider(trusted, provider())
             .allow_unauthenticated()
@@ -177,10 +187,18 @@ impl Acceptor {
         Ok(Self { config: Arc::new(config), identity, verifier })
     }
 
-    /// Returns the certificate that callers see, in DER encoding.
+    /// Returns the certificates that callers see.
     #[must_use]
-    pub fn certificate(&self) -> &[u8] {
-        self.identity.cert.first().map_or(&[], |certificate| certificate)
+    pub fn chain(&self) -> Option<Chain> {
+        Chain::of_der(&self.identity.cert)
+    }
+
+    /// Returns whether the certificate that callers see has this name.
+    #[must_use]
+    pub fn has_name(&self, name: &str) -> bool {
+        let own = self.identity.cert.first().and_then(|own| ParsedCertificate::try_from(own).ok());
+        own.zip(ServerName::try_from(name).ok())
+            .is_some_and(|(own, name)| verify_server_name(&own, &name).is_ok())
     }
 
     /// Returns whether a caller with these certificates would be accepted now.
@@ -192,7 +210,8 @@ impl Acceptor {
     fn verify(&self, chain: &[CertificateDer<'_>]) -> Result<(), rustls::Error> {
         let (verifier, (own, intermediates)) =
             self.verifier.as_ref().zip(chain.split_first()).ok_or(CertificateError::UnknownIssuer)?;
-        verifier.verify_client_cert(own, intermediates, UnixTime::now()).map(drop)
+        let now = self.config.time_provider.current_time().ok_or(rustls::Error::FailedToGetCurrentTime)?;
+        verifier.verify_client_cert(own, intermediates, now).map(drop)
     }
 
     /// Makes a connection secure if its first byte asks for that, and returns it as it is otherwise. Takes at most ten
@@ -212,7 +231,21 @@ impl Acceptor {
         if first != [HANDSHAKE] {
             return Ok(Stream::Plain(socket));
         }
-        let secure = TlsAcceptor::from(Arc::clone(&self.config)).accept(socket).await?;
-        Ok(Stream::Accepted(Box::new(secure)))
+        match TlsAcceptor::from(Arc::clone(&self.config)).accept(socket).into_fallible().await {
+            Ok(secure) => Ok(Stream::Accepted(Box::new(secure))),
+            Err((error, socket)) => {
+                if matches!(cause(&error), Some(rustls::Error::InvalidCertificate(_))) {
+                    let _ = timeout(LINGER.0, linger(socket)).await;
+                }
+                Err(explained_to_server(error))
+            }
+        }
     }
+}
+
+/// Waits until a refused caller has closed its side. Otherwise, its first request would reset the connection before it
+/// has read the reason.
+async fn linger(mut socket: TcpStream) -> io::Result<u64> {
+    socket.shutdown().await?;
+    tokio::io::copy(&mut socket.take(LINGER.1), &mut tokio::io::sink()).await
 }

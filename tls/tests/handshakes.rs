@@ -5,17 +5,22 @@ use std::fs;
 use std::io;
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
+use std::process::Command;
 use std::sync::Arc;
 
 use certificates::{Authority, Pair, Purpose};
 use tempfile::TempDir;
 use time::Duration;
 use tls::canary::{Canary, Planted};
-use tls::{Client, ClientSettings, Error, MemberFiles, Server, ServerFiles, Stream};
+use tls::{Client, ClientSettings, DefaultTimeProvider, Error, MemberFiles, Server, ServerFiles, Stream};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
 const DAY: Duration = Duration::days(1);
+
+fn open(files: ServerFiles) -> Result<Server, Error> {
+    Server::new(files, Arc::new(DefaultTimeProvider))
+}
 
 /// An authority and its files.
 struct Files {
@@ -43,7 +48,7 @@ impl Files {
     }
 
     fn server(&self) -> Server {
-        Server::new(self.server_files()).unwrap()
+        open(self.server_files()).unwrap()
     }
 
     fn server_files(&self) -> ServerFiles {
@@ -124,6 +129,92 @@ async fn expired_certificates_are_refused() {
     assert!(opened.unwrap_err().to_string().contains("expired"));
 }
 
+/// HTTP/2 would lose the reason if it came after the connection was handed over.
+#[tokio::test]
+async fn a_refused_client_is_told_why_when_it_connects() {
+    let (files, others) = (Files::new(), Files::new());
+    files.sign("expired", &Purpose::Client, -Duration::MINUTE);
+    for file in ["crt", "key"] {
+        fs::copy(others.path(&format!("client.{file}")), files.path(&format!("other.{file}"))).unwrap();
+    }
+    let (server, listener) =
+        (files.server().current(), TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap());
+    for (name, cause) in [("expired", "expired"), ("server", "usage"), ("other", "not signed by")] {
+        let (client, socket) =
+            (files.client(Some(name)), TcpStream::connect(listener.local_addr().unwrap()).await);
+        let accepted = async { server.clients.accept(listener.accept().await?.0).await };
+        let (opened, accepted) = tokio::join!(client.connect("kv.example", socket.unwrap()), accepted);
+        for error in [opened.unwrap_err(), accepted.unwrap_err()] {
+            assert!(error.to_string().contains(cause), "{error}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_client_keeps_its_certificate_if_the_new_one_cannot_work() {
+    let files = Files::new();
+    let (server, client) = (files.server(), files.client(Some("client")));
+    files.sign("client", &Purpose::Client, -Duration::MINUTE);
+    next_look().await;
+    talk(&server, &client, "kv.example").await.1.unwrap();
+}
+
+#[tokio::test]
+async fn files_are_taken_as_editors_save_them() {
+    let savers: [fn(&str) -> Vec<u8>; 5] = [
+        |text| format!("\u{feff}{}", text.replace('\n', "\r\n")).into(),
+        |text| format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect(),
+        |text| text.lines().flat_map(|line| ["\t  ", line, " \n"]).collect::<String>().into(),
+        |text| [b"friendlyName: M\xfcller\n", text.as_bytes()].concat(),
+        |text| text.trim_end().into(),
+    ];
+    for save in savers {
+        let files = Files::new();
+        for name in ["ca.crt", "server.crt", "server.key", "client.crt", "client.key"] {
+            // The authority that counts is appended to another one.
+            let mut bytes =
+                if name == "ca.crt" { save(&Files::new().authority.pair().certificate) } else { vec![] };
+            bytes.extend(save(&fs::read_to_string(files.path(name)).unwrap()));
+            fs::write(files.path(name), bytes).unwrap();
+        }
+        talk(&files.server(), &files.client(Some("client")), "kv.example").await.1.unwrap();
+    }
+}
+
+#[test]
+fn files_of_openssl_are_taken_or_refused_with_their_cause() {
+    let new = "openssl req -x509 -subj /CN=kv -nodes -keyout server.key -out server.crt -newkey";
+    let (key, certificate) =
+        ("-in server.key -out new && mv new server.key", "-out new && mv new server.crt");
+    for (script, cause) in [
+        (format!("{new} ed25519"), None),
+        (format!("openssl ec {key}"), None),
+        ("cat server.crt >>server.key && cp server.key server.crt".to_owned(), None),
+        (format!("openssl pkey -aes256 -passout pass:word {key}"), Some("the key is encrypted")),
+        (format!("openssl ec -aes256 -passout pass:word {key}"), Some("the key is encrypted")),
+        (format!("{new} ec -pkeyopt ec_paramgen_curve:P-521"), Some("ECDSA P-521 is not supported")),
+        (format!("{new} rsa:1024"), Some("RSA with 1024 bits is not supported")),
+        (format!("{new} ed448"), Some("Ed448 is not supported")),
+        (format!("openssl pkey -outform der {key}"), Some("DER format")),
+        (format!("openssl x509 -in server.crt -outform der {certificate}"), Some("DER format")),
+        (format!("openssl base64 -in server.crt {certificate}"), Some("base64")),
+        (format!("openssl req -new -subj /CN=kv -key server.key {certificate}"), Some("CERTIFICATE REQUEST")),
+        (
+            format!("openssl pkcs12 -export -passout pass: -in server.crt -inkey server.key {certificate}"),
+            Some("PKCS #12"),
+        ),
+        ("cat ca.crt server.crt >new && mv new server.crt".to_owned(), Some("has to come first")),
+    ] {
+        let files = Files::new();
+        let ran = Command::new("sh").args(["-c", &script]).current_dir(files.path("")).output().unwrap();
+        assert!(ran.status.success(), "{script}: {ran:?}");
+        match cause {
+            None => drop(files.server()),
+            Some(cause) => assert!(refused(&files).contains(cause), "{script}: {}", refused(&files)),
+        }
+    }
+}
+
 #[tokio::test]
 async fn plain_connections_are_recognised_and_left_unread() {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
@@ -158,7 +249,7 @@ async fn a_member_keeps_its_files_if_the_new_ones_do_not_fit() {
     files.sign("member", &Purpose::Member { node: 1, names: Vec::new() }, DAY);
     let [certificate, key, authorities] = ["member.crt", "member.key", "ca.crt"].map(|name| files.path(name));
     let member = Some(MemberFiles { certificate, key, authorities });
-    let server = Server::new(ServerFiles { member, ..files.server_files() }).unwrap();
+    let server = open(ServerFiles { member, ..files.server_files() }).unwrap();
     let before = server.current();
     next_look().await;
     fs::copy(others.path("ca.crt"), files.path("ca.crt")).unwrap();
@@ -180,7 +271,7 @@ async fn a_server_without_tls_is_recognised() {
 }
 
 fn refused(files: &Files) -> String {
-    Server::new(files.server_files()).unwrap_err().to_string()
+    open(files.server_files()).unwrap_err().to_string()
 }
 
 #[test]
@@ -188,7 +279,7 @@ fn errors_name_the_file_and_never_its_contents() {
     let files = Files::new();
     let key = fs::read_to_string(files.path("server.key")).unwrap();
     fs::copy(files.path("client.key"), files.path("server.key")).unwrap();
-    let pair = Server::new(files.server_files()).unwrap_err();
+    let pair = open(files.server_files()).unwrap_err();
     assert!(matches!(pair, Error::Pair { .. }), "{pair}");
     for damaged in ["", "secret", &key.replace("-----END", "secret"), &key[..60]] {
         fs::write(files.path("server.key"), damaged).unwrap();

@@ -3,10 +3,11 @@
 
 use std::fs;
 use std::net::Ipv4Addr;
+use std::sync::Arc;
 
 use certificates::{Authority, Purpose};
 use time::Duration;
-use tls::{Client, PemIdentity, Server, ServerFiles};
+use tls::{Client, DefaultTimeProvider, PemIdentity, Server, ServerFiles};
 use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpListener, TcpStream};
 
@@ -25,7 +26,7 @@ async fn a_refusal_by_either_side_is_told_from_a_closed_connection() {
         client_authorities: Some(file("ca.crt", &own.pair().certificate)),
         member: None,
     };
-    let server = Server::new(files).unwrap();
+    let server = Server::new(files, Arc::new(DefaultTimeProvider)).unwrap();
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
     let refusal = async |trusted: &Authority, signer: &Authority| {
         let pair = signer.sign("operator", &Purpose::Operator, Duration::DAY).unwrap();

@@ -56,6 +56,23 @@ async fn a_renewed_certificate_is_used_without_a_restart() {
     wait_until("the new certificate is used", async || (named("kv.example").code == 1).then_some(())).await;
 }
 
+#[tokio::test]
+async fn status_warns_before_certificates_expire() {
+    let folder = tempfile::tempdir().unwrap();
+    // It has been valid for ten minutes already, and no certificate outlives it.
+    let authority = certificates::Authority::new("kv", time::Duration::seconds(100)).unwrap();
+    std::fs::write(folder.path().join("ca.crt"), &authority.pair().certificate).unwrap();
+    std::fs::write(folder.path().join("ca.key"), &authority.pair().key).unwrap();
+    let folder = folder.path().to_str().unwrap();
+    assert!(kvctl(&[], &["certs", folder]).success().contains("only until its authority expires"));
+    let cluster = with_certificates(folder, "permissive").await;
+    let status = kvctl(&cluster.nodes, &["status"]);
+    assert!(
+        status.success().contains("warning: node 3: its certificate for clients is only valid"),
+        "{status:?}"
+    );
+}
+
 #[test]
 fn certificates_are_made_for_the_given_names() {
     let folder = tempfile::tempdir().unwrap();

@@ -90,6 +90,7 @@ impl Cluster for ClusterService {
             replicas: count(ranges.replicas),
             split: ranges.is_split,
             unavailable_ranges: count(summary.unavailable_ranges),
+            certificate_warnings: self.book.guard().warnings(),
             tolerance_pending: summary.role == Some(RoleKind::Leader) && summary.tolerance.is_none(),
             tolerance: summary.tolerance.map(|tolerance| ToleranceSummary {
                 failures: count(tolerance.failures),

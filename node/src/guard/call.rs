@@ -10,7 +10,7 @@ use tonic::codegen::http::header::AUTHORIZATION;
 use tonic::codegen::http::{HeaderMap, HeaderValue};
 use tonic::{Extensions, Status};
 
-use super::{Guard, Pass, unix_seconds};
+use super::{Guard, Pass};
 use crate::errors::not_admitted;
 use crate::store_loop::uptime;
 
@@ -100,7 +100,8 @@ impl Call {
         let mut verdict = || {
             if let Some(authorization) = &self.authorization {
                 let mut last = pass.last_token.lock().unwrap_or_else(PoisonError::into_inner);
-                *caller = gate.identify(&pass.origin, authorization.as_bytes(), &mut last, unix_seconds())?;
+                *caller =
+                    gate.identify(&pass.origin, authorization.as_bytes(), &mut last, pass.guard.now())?;
             }
             if self.is_relayed && gate.may_relay(caller) {
                 *caller = Caller::Local;

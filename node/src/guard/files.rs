@@ -3,11 +3,12 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use access::Presets;
-use certificates::{About, Role, files};
+use access::{Port, Presets};
+use certificates::{ANY_MEMBER, About, Chain, Date, Role, Usage, files, member_name};
 use tls::{Loaded, MemberFiles, ServerFiles};
 
-use super::{Guard, unix_seconds};
+use super::pass::acceptor;
+use super::{Clock, Guard};
 use crate::config::Config;
 
 #[derive(Debug)]
@@ -17,7 +18,7 @@ pub(super) struct Files {
     folder: Option<PathBuf>,
 }
 
-/// The certificates that a node uses.
+/// The certificates that a node uses. Each has the dates of the first in its chain to expire.
 #[derive(Debug, Default)]
 pub(crate) struct Certificates {
     pub(crate) member: Option<About>,
@@ -29,7 +30,7 @@ pub(crate) struct Certificates {
 
 impl Files {
     /// Reads the files. Returns `None` if the node has no certificate at all.
-    pub(super) fn open(config: &Config) -> Result<Option<Self>, tls::Error> {
+    pub(super) fn open(config: &Config, clock: &Arc<Clock>) -> Result<Option<Self>, tls::Error> {
         let folder = config.tls_folder();
         let path = |name| folder.as_ref().map(|folder| folder.join(name));
         let optional = |name| path(name).filter(|path| path.exists());
@@ -41,7 +42,8 @@ impl Files {
         let member = own.zip(path(files::AUTHORITIES));
         let member =
             member.map(|((certificate, key), authorities)| MemberFiles { certificate, key, authorities });
-        let server = tls::Server::new(ServerFiles { certificate, key, client_authorities, member })?;
+        let files = ServerFiles { certificate, key, client_authorities, member };
+        let server = tls::Server::new(files, clock.clone())?;
         Ok(Some(Self { server, folder }))
     }
 
@@ -56,8 +58,28 @@ impl Files {
     }
 }
 
-fn member_certificate(loaded: &Loaded) -> Option<About> {
-    About::of_der(loaded.member.as_ref()?.acceptor.certificate())
+fn chain(loaded: &Loaded, port: Port) -> Option<Chain> {
+    acceptor(loaded, port)?.chain()
+}
+
+fn about(loaded: &Loaded, port: Port) -> Option<About> {
+    Some(chain(loaded, port)?.about())
+}
+
+/// Both ports, each with those who see its certificate.
+const PORTS: [(Port, &str); 2] = [(Port::Peer, "members"), (Port::Client, "clients")];
+
+/// Returns why callers would refuse the certificate of a port.
+fn flaw(loaded: &Loaded, port: Port, now: i64) -> Option<String> {
+    let acceptor = acceptor(loaded, port)?;
+    let chain = acceptor.chain()?;
+    let names = match chain.about().role {
+        Role::Member(node) if port == Port::Peer => vec![member_name(node), ANY_MEMBER.to_owned()],
+        _ => Vec::new(),
+    };
+    let missing = names.into_iter().find(|name| !acceptor.has_name(name));
+    let flaw = chain.flaw(Usage::Server, now).map(|flaw| flaw.to_string());
+    flaw.or(missing.map(|name| format!("it lacks the name {name}")))
 }
 
 impl Guard {
@@ -75,6 +97,7 @@ impl Guard {
             self.0.loaded.send_replace(Some(loaded));
             self.0.reconnect.send_replace(());
         }
+        self.0.warnings.send_replace(self.find_warnings());
         let problem = unfit.clone().or(files.server.problem().map(|problem| problem.to_string()));
         if self.0.problem.send_replace(problem) != unfit
             && let Some(problem) = unfit
@@ -87,7 +110,7 @@ impl Guard {
     fn unfit(&self, new: &Loaded, before: Option<&Loaded>) -> Option<String> {
         let me =
             self.0.summary.get().and_then(|summary| summary.borrow().identity.member).map(|(_, node)| node.0);
-        if let Some(About { name, role, .. }) = member_certificate(new)
+        if let Some(About { name, role, .. }) = about(new, Port::Peer)
             && !matches!(role, Role::Member(node) if me.is_none_or(|me| me == node))
         {
             let node = me.map_or("NODE".to_owned(), |node| node.to_string());
@@ -96,12 +119,40 @@ impl Guard {
                 files::CERTIFICATE
             ));
         }
-        // A certificate for clients that has expired in use must not hold up the renewal of the member's.
-        let shown = Some(new.clients.certificate())
-            .filter(|new| before.is_some_and(|old| old.clients.certificate() != *new));
-        let About { begins, expires, .. } = About::of_der(shown?)?;
-        (!(begins..expires).contains(&unix_seconds()))
-            .then(|| "the new certificate for clients has expired or is not valid yet".to_owned())
+        // A certificate that has expired in use must not hold up the renewal of the other one.
+        let before = before?;
+        PORTS.into_iter().filter(|(port, _)| chain(before, *port) != chain(new, *port)).find_map(
+            |(port, callers)| {
+                Some(format!("{callers} would refuse the new certificate: {}", flaw(new, port, self.now())?))
+            },
+        )
+    }
+
+    /// Describes the certificates in use that cannot work, or have less than a sixth of their life left.
+    fn find_warnings(&self) -> Vec<String> {
+        let (Some(loaded), now) = (self.loaded(), self.now()) else { return Vec::new() };
+        let ends_soon = |About { begins, expires, .. }| {
+            ((expires - now) * 6 <= expires - begins).then_some(Date(expires))
+        };
+        let is_shared = chain(&loaded, Port::Peer) == chain(&loaded, Port::Client);
+        let ports = PORTS.into_iter().filter(|(port, _)| *port == Port::Peer || !is_shared);
+        let own = ports.filter_map(|(port, callers)| match flaw(&loaded, port, now) {
+            Some(flaw) => Some(format!("{callers} refuse its certificate: {flaw}")),
+            None => about(&loaded, port)
+                .and_then(ends_soon)
+                .map(|end| format!("its certificate for {callers} is only valid until {end}: renew it")),
+        });
+        // While an authority is being replaced, the old one may run out.
+        let authority = self.certificates().authorities.into_iter().max_by_key(|authority| authority.expires);
+        let authority = authority
+            .and_then(ends_soon)
+            .map(|end| format!("its authority is only valid until {end}: replace it"));
+        own.chain(authority).collect()
+    }
+
+    /// Returns what was wrong with the certificates in use at the last look.
+    pub(crate) fn warnings(&self) -> Vec<String> {
+        self.0.warnings.borrow().clone()
     }
 
     pub(crate) fn certificates(&self) -> Certificates {
@@ -110,8 +161,8 @@ impl Guard {
         };
         let authorities = loaded.member.iter().flat_map(|member| &member.authorities);
         Certificates {
-            member: member_certificate(&loaded),
-            server: About::of_der(loaded.clients.certificate()),
+            member: about(&loaded, Port::Peer),
+            server: about(&loaded, Port::Client),
             authorities: authorities.filter_map(|authority| About::of_der(authority)).collect(),
             problem: self.0.problem.borrow().clone(),
         }

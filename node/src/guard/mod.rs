@@ -7,6 +7,7 @@
 //! ```
 
 mod call;
+mod clock;
 mod files;
 mod pass;
 mod tally;
@@ -31,6 +32,7 @@ use store::range::Policy;
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 
+use self::clock::Clock;
 use self::files::Files;
 use crate::config::{Config, TlsMode};
 use crate::store_loop::{self, Summary};
@@ -42,6 +44,7 @@ pub struct Guard(Arc<Inner>);
 #[derive(Debug, Default)]
 struct Inner {
     files: Option<Files>,
+    clock: Arc<Clock>,
     /// The certificates in use.
     loaded: watch::Sender<Option<Arc<tls::Loaded>>>,
     /// The policy that the store has applied, once that is open.
@@ -49,6 +52,7 @@ struct Inner {
     summary: OnceLock<watch::Receiver<Summary>>,
     /// Why changed files are not used.
     problem: watch::Sender<Option<String>>,
+    warnings: watch::Sender<Vec<String>>,
     gate: watch::Sender<Arc<Gate>>,
     /// Notified when existing connections may no longer be what new ones would be.
     reconnect: watch::Sender<()>,
@@ -68,7 +72,8 @@ impl Guard {
     /// # Errors
     /// A file is missing or invalid, or they do not fit together.
     pub fn new(config: &Config) -> Result<Self, tls::Error> {
-        let guard = Self(Arc::new(Inner { files: Files::open(config)?, ..Inner::default() }));
+        let clock = Arc::default();
+        let guard = Self(Arc::new(Inner { files: Files::open(config, &clock)?, clock, ..Inner::default() }));
         guard.update(|standing| standing.requires_tls = config.tls_mode == TlsMode::Required);
         guard.read_files();
         Ok(guard)
@@ -121,6 +126,16 @@ next.standing.has_known_policy = gate.has_known_policy();
     /// Notes that a member with this version of the policy has called over TLS.
     pub(crate) fn called_with_tls(&self, version: u64) {
         self.update(|standing| standing.called_with_tls = standing.called_with_tls.max(Some(version)));
+    }
+
+    /// Notes what the wall clock of a member has just shown, in milliseconds since 1970.
+    pub(crate) fn hear_clock(&self, node: NodeId, wall_millis: u64) {
+        self.0.clock.hear(node, wall_millis);
+    }
+
+    /// Returns the time for certificates and tokens, in seconds since 1970.
+    pub(crate) fn now(&self) -> i64 {
+        self.0.clock.seconds()
     }
 
     /// Returns whether this node connects to members with TLS.

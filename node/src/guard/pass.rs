@@ -12,7 +12,7 @@ use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-use super::{Guard, unix_seconds};
+use super::Guard;
 
 /// How long a connection that has to close may finish its calls.
 pub(crate) const GRACE: Duration = Duration::from_secs(5);
@@ -33,26 +33,25 @@ pub struct Pass {
     pub(super) closing: watch::Sender<bool>,
 }
 
-fn acceptor(loaded: &Loaded, port: Port) -> Option<&Acceptor> {
+pub(super) fn acceptor(loaded: &Loaded, port: Port) -> Option<&Acceptor> {
     match port {
         Port::Client => Some(&loaded.clients),
         Port::Peer => loaded.member.as_ref().map(|member| &member.acceptor),
     }
 }
 
-/// Returns the holder of a certificate and when it expires, or `None` if this port does not trust it.
-fn holder(loaded: &Loaded, port: Port, chain: &[CertificateDer<'_>]) -> Option<(Caller, i64)> {
-    let About { name, role, expires, .. } = About::of_der(chain.first()?)?;
+/// Returns the holder of a certificate, or `None` if this port does not trust it.
+fn holder(loaded: &Loaded, port: Port, chain: &[CertificateDer<'_>]) -> Option<Caller> {
+    let About { name, role, .. } = About::of_der(chain.first()?)?;
     let trusts = |port| acceptor(loaded, port).is_some_and(|acceptor| acceptor.trusts(chain));
     // Any other authority might give anybody a certificate with a role.
     let role = if trusts(Port::Peer) { role } else { trusts(port).then_some(Role::Client)? };
-    let caller = match role {
+    Some(match role {
         Role::Member(node) => Caller::Member(node),
         Role::Operator => Caller::Operator,
         Role::Administrator => Caller::Administrator(name.into()),
         Role::Client => Caller::certified(&name),
-    };
-    Some((caller, expires))
+    })
 }
 
 impl Guard {
@@ -77,7 +76,7 @@ impl Guard {
         } else {
             let found = loaded.and_then(|loaded| holder(&loaded, port, &chain));
             Origin::Secure(
-                found.ok_or_else(|| io::Error::other("the certificate of the caller cannot be read"))?.0,
+                found.ok_or_else(|| io::Error::other("the certificate of the caller cannot be read"))?,
             )
         };
         Ok((stream, Pass { address, chain, ..Pass::new(self, origin, port) }))
@@ -117,8 +116,11 @@ impl Pass {
             }
             Origin::Secure(_) if self.chain.is_empty() => Some(LOOK),
             Origin::Secure(caller) => {
-                let (holder, expires) = holder(&*self.guard.loaded()?, self.port, &self.chain)?;
-                let left = Duration::from_secs(expires.saturating_sub(unix_seconds()).try_into().ok()?);
+                let holder = holder(&*self.guard.loaded()?, self.port, &self.chain)?;
+                // The chain is trusted, so it does not need those of its certificates that have expired.
+                let now = self.guard.now();
+                let left = |der: &CertificateDer<'_>| u64::try_from(About::of_der(der)?.expires - now).ok();
+                let left = Duration::from_secs(self.chain.iter().filter_map(left).min()?);
                 (holder == *caller && left > GRACE).then(|| left - GRACE)
             }
         }

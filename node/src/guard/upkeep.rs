@@ -13,17 +13,37 @@ use crate::store_loop::{Handle, RequestSender, Summary, uptime};
 
 /// The pause between two looks at the files.
 const LOOK: Duration = Duration::from_millis(500);
+/// A larger step of the time makes all connections prove themselves again, in seconds.
+const JUMP: u64 = 60;
+/// The pause between two equal warnings about certificates.
+const REMINDER: Duration = Duration::from_secs(6 * 3_600);
 /// The pause after the leader has failed to confirm the rules.
 const AGAIN: Duration = Duration::from_millis(20);
 
 impl Guard {
-    /// Picks up changed files for as long as the runtime exists.
+    /// Picks up changed files, and follows what the time does to certificates, for as long as the runtime exists.
     pub(crate) async fn watch_files(self) {
+        let started = || self.now() - uptime().as_secs().cast_signed();
+        let (mut known_start, mut warned, mut remind_at) = (started(), Vec::new(), Duration::ZERO);
         while self.has_tls() {
             sleep(LOOK).await;
+            // A node that refuses new connections must not keep its leaderships through old ones.
+            if std::mem::replace(&mut known_start, started()).abs_diff(known_start) > JUMP {
+                tracing::warn!(
+                    "the wall clock has jumped, so the certificates of all connections are checked again"
+                );
+                self.0.reconnect.send_replace(());
+            }
             let guard = self.clone();
             // The thread of this task carries heartbeats, and must not wait for a disk.
             let _ = tokio::task::spawn_blocking(move || guard.read_files()).await;
+            let warnings = self.warnings();
+            if warnings != warned || uptime() >= remind_at {
+                for problem in &warnings {
+                    tracing::warn!(problem, "a certificate of this node needs attention");
+                }
+                (warned, remind_at) = (warnings, uptime() + REMINDER);
+            }
         }
     }
 

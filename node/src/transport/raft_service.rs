@@ -1,7 +1,7 @@
 //! Receives Raft messages from peers.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use proto::peer::v1::raft_server::Raft;
@@ -19,6 +19,8 @@ use crate::store_loop::Handle;
 
 /// A stream without a hello for this long is closed, because its memory is reserved for peers.
 const FIRST_FRAME: Duration = Duration::from_secs(3);
+/// How often the guard is told the clock of a peer.
+const CLOCK_PERIOD: Duration = Duration::from_millis(500);
 
 /// Implements `kvcluster.peer.v1.Raft`.
 pub struct RaftService {
@@ -110,6 +112,7 @@ impl Raft for RaftService {
         if let Some(from) = from {
             self.book.see(header.from.node, from.ip());
         }
+        let mut hear_clock_at = Instant::now();
         loop {
             call.renew().map_err(|refusal| self.refuse(not_admitted(refusal)))?;
             if self.book.met_boot(header.from.node).is_some_and(|met| met != header.from.boot) {
@@ -121,6 +124,10 @@ impl Raft for RaftService {
             self.counters.received_bytes.add(frame.envelopes.iter().map(|bytes| bytes.len() as u64).sum());
             for bytes in frame.envelopes {
                 let envelope = Self::open(&header, bytes).map_err(|status| self.refuse(status))?;
+                if Instant::now() >= hear_clock_at {
+                    self.book.guard().hear_clock(header.from.node, envelope.clock_millis);
+                    hear_clock_at = Instant::now() + CLOCK_PERIOD;
+                }
                 self.handle.receive(envelope).await;
             }
             frame = match frames.message().await? {

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test may fail")]
 
 mod changes;
+mod dates;
 mod isolation;
 mod matrix;
 mod members;
