@@ -11,8 +11,8 @@ use crate::timestamp::{Timestamp, TimestampSource};
 
 /// The retry delay of a client that has to wait until other clients release something.
 const RETRY_MILLIS: u64 = 1_000;
-/// A session that was used this recently makes room for another one only if all sessions were.
-const YOUNG_MILLIS: u64 = 2_000;
+/// A session is in use for this long after it was opened or has written. Clients retry and settle a write for less time.
+const IN_USE_MILLIS: u64 = 60_000;
 
 /// How a timestamp becomes applied.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -50,15 +50,8 @@ impl<E: Engine> Evaluator<'_, E> {
         }
         let sessions = self.overlay.live_sessions(self.state);
         let body = if self.state.cluster_version() >= ClusterVersion::SETTLES {
-            // A client that keeps opening sessions uses each of them only a few times. It loses its own sessions first,
-            // and not those that others use all the time. Numbers of writes are compared by their power of two; among
-            // equals, the session that has been idle for longest is closed. Recently used sessions are spared, so that
-            // a client that has just opened one gets to its first write.
-            let young = self.overlay.timestamp().millis().saturating_sub(YOUNG_MILLIS);
-            let least = sessions.min_by_key(|(active, writes, _)| {
-                (active.millis() >= young, (*writes).max(1).ilog2(), *active)
-            });
-            least.map(|(_, _, session)| Body::CloseSession { session })
+            least_used(sessions.collect(), self.overlay.timestamp())
+                .map(|session| Body::CloseSession { session })
         } else {
             // The first release can only expire the sessions that have been idle for longest.
             let oldest = sessions.map(|(active, ..)| active).min();
@@ -223,4 +216,26 @@ impl<E: Engine> Evaluator<'_, E> {
         }
         self.propose(Body::SetClusterVersion { version }, clock).map(Some)
     }
+}
+
+/// Chooses the session that makes room for another one. Each comes with its last activity, its number of writes and its id.
+///
+/// A program that floods the table should lose its own sessions, however fast it is and however often it uses each. So
+/// up to half of the table is kept for the sessions in use that were opened first. The newest quarter is kept, too, so that
+/// a session gets to its first writes. Of the others, the one with the fewest writes goes, compared by their power of two,
+/// and among equals the one that has been idle for longest.
+fn least_used(mut sessions: Vec<(Timestamp, u64, Timestamp)>, now: Timestamp) -> Option<Timestamp> {
+    sessions.sort_by_key(|(.., id)| *id);
+    let (mut places, newest) = (sessions.len() / 2, sessions.len() / 4);
+    sessions.truncate(sessions.len() - newest);
+    let in_use_since = now.millis().saturating_sub(IN_USE_MILLIS);
+    sessions.retain(|(active, ..)| {
+        let is_kept = places > 0 && active.millis() >= in_use_since;
+        places -= usize::from(is_kept);
+        !is_kept
+    });
+    sessions
+        .into_iter()
+        .min_by_key(|(active, writes, _)| (writes.checked_ilog2(), *active))
+        .map(|(.., id)| id)
 }

@@ -207,6 +207,48 @@ fn a_client_that_keeps_opening_sessions_does_not_harm_others() {
 }
 
 #[test]
+fn a_flood_of_sessions_spares_those_in_use() {
+    for flood_writes in [0, 1, 5] {
+        let mut leader = full(12);
+        // Other programs have left half of the table behind.
+        for _ in 0..6 {
+            let left = open(&mut leader);
+            leader.done(write(left, 100, 100));
+        }
+        leader.physical(100_000);
+        let used = open(&mut leader);
+        leader.done(write(used, 1, 1));
+        for (number, millis) in (2..).zip([100_000, 105_000, 150_000]) {
+            leader.physical(millis);
+            for _ in 0..30 {
+                let flooding = open(&mut leader);
+                for number in 1..=flood_writes {
+                    leader.done(write(flooding, number, number));
+                }
+            }
+            leader.done(write(used, number, number));
+        }
+        let new = open(&mut leader);
+        for _ in 0..2 {
+            open(&mut leader);
+        }
+        leader.done(write(new, 1, 1));
+        assert_eq!(leader.state.sessions().len(), 12);
+    }
+}
+
+#[test]
+fn a_session_that_has_written_outlasts_those_that_never_did() {
+    let mut leader = full(8);
+    let flood = |leader: &mut Leader| (0..30).map(|_| open(leader)).count();
+    flood(&mut leader);
+    let used = open(&mut leader);
+    leader.done(write(used, 1, 1));
+    flood(&mut leader);
+    leader.done(write(used, 2, 2));
+}
+
+#[test]
 fn before_the_upgrade_the_longest_idle_session_makes_room() {
     let mut leader = Leader::new();
     leader.limits.sessions = 3;
