@@ -1,0 +1,141 @@
+//! Reads the values of options as people type them, in the same way for all programs. Spaces and line breaks around a
+//! value do not count: files of variables that were saved on Windows and values from Secrets end with them.
+
+use std::time::Duration;
+
+use jiff::SignedDuration;
+use thiserror::Error;
+
+const LEVELS: [&str; 6] = ["off", "error", "warn", "info", "debug", "trace"];
+
+/// How to correct a value.
+#[derive(Clone, PartialEq, Eq, Debug, Error)]
+pub enum Misspelt {
+    /// It is not a duration.
+    #[error("use a number followed by ms, s, m or h, as in 100ms, 1.5s or 1h30m")]
+    Duration,
+    /// It is not an address.
+    #[error("use host:port, as in kv-1.example:7400 or [::1]:7400")]
+    Address,
+    /// It is a URL with this scheme.
+    #[error("use host:port without {0}://; TLS has options of its own")]
+    Scheme(String),
+    /// This word is not a level of the log.
+    #[error("{0:?} is not a level: use error, warn, info, debug or trace, or MODULE=LEVEL")]
+    Level(String),
+}
+
+/// Returns the entries of a list that are not blank. Commas, semicolons and line breaks separate them.
+pub fn list(text: &str) -> impl Iterator<Item = &str> {
+    text.split([',', ';', '\n', '\r']).map(str::trim).filter(|entry| !entry.is_empty())
+}
+
+/// Parses a duration of whole milliseconds.
+///
+/// # Errors
+/// It is something else, negative, or ambiguous.
+pub fn duration(text: &str) -> Result<Duration, Misspelt> {
+    let text = text.trim();
+    // `1,000ms` may be a second or a millisecond, and `1M` a minute or a month.
+    if text.contains([',', ':']) || text.ends_with('M') {
+        return Err(Misspelt::Duration);
+    }
+    let signed: SignedDuration = text.to_ascii_lowercase().parse().map_err(|_| Misspelt::Duration)?;
+    let millis = u64::try_from(signed.as_millis()).ok().filter(|_| signed.subsec_nanos() % 1_000_000 == 0);
+    millis.map(Duration::from_millis).ok_or(Misspelt::Duration)
+}
+
+/// Returns an address as host:port. It may also be written as a URL with `http`, as for other gRPC servers.
+///
+/// # Errors
+/// It is something else. That includes `https`, which must not lead to a connection without TLS.
+pub fn address(text: &str) -> Result<&str, Misspelt> {
+    let address = match text.trim().split_once("://") {
+        Some((scheme, rest)) if scheme.eq_ignore_ascii_case("http") => rest.strip_suffix('/').unwrap_or(rest),
+        Some((scheme, _)) => return Err(Misspelt::Scheme(scheme.to_owned())),
+        None => text.trim(),
+    };
+    let (host, port) = address.rsplit_once(':').ok_or(Misspelt::Address)?;
+    let is_foreign = |letter: char| letter.is_whitespace() || "/,;\"'".contains(letter);
+    let is_bracketed = host.starts_with('[') && host.ends_with(']');
+    let is_host = !host.is_empty() && !host.contains(is_foreign) && (is_bracketed || !host.contains(':'));
+    let is_port = port.parse::<u16>().is_ok_and(|port| port > 0);
+    if is_host && is_port { Ok(address) } else { Err(Misspelt::Address) }
+}
+
+/// Returns a filter of the log in the syntax of `tracing`. A blank one is `info`.
+///
+/// # Errors
+/// It is a single word that is no level. `tracing` would take that for a module, and log nothing at all.
+pub fn log_filter(text: &str) -> Result<String, Misspelt> {
+    let level = |word: &str| {
+        let word = word.trim();
+        let name = if word.eq_ignore_ascii_case("warning") { "warn" } else { word };
+        LEVELS.into_iter().find(|level| level.eq_ignore_ascii_case(name)).unwrap_or(word).to_owned()
+    };
+    let directive = |entry: &str| match entry.rsplit_once('=') {
+        Some((module, word)) => format!("{}={}", module.trim(), level(word)),
+        None => level(entry),
+    };
+    let filter = list(text).map(directive).collect::<Vec<_>>().join(",");
+    if filter.is_empty() {
+        return Ok("info".to_owned());
+    }
+    let is_word = !filter.contains([',', '=', '[']) && !filter.contains("::");
+    // The levels also have the numbers 0 to 5.
+    let is_level =
+        LEVELS.contains(&filter.as_str()) || filter.parse().is_ok_and(|at: usize| at < LEVELS.len());
+    if is_word && !is_level { Err(Misspelt::Level(filter)) } else { Ok(filter) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn blank_entries_of_a_list_do_not_count() {
+        for text in ["a,b", " a , b, ", ",a,,b", "a\r\n\r\nb\r\n", "a; b", "a,\n  b"] {
+            assert_eq!(Vec::from_iter(list(text)), ["a", "b"], "{text:?}");
+        }
+    }
+
+    #[test]
+    fn a_duration_has_many_spellings() {
+        for text in
+            ["90s", "90000ms", "1m30s", "1m 30s", "1.5m", " 90 S\r\n", "90 seconds", "0h1m30s", "PT90S"]
+        {
+            assert_eq!(duration(text), Ok(Duration::from_secs(90)), "{text:?}");
+        }
+        for text in
+            ["", "90", "s", "-1s", "1s ago", "1,000ms", "1M", "1d", "1us", "01:30:00", "9999999999999999s0"]
+        {
+            assert_eq!(duration(text), Err(Misspelt::Duration), "{text:?}");
+        }
+    }
+
+    #[test]
+    fn an_address_may_be_a_url_without_tls() {
+        for text in ["a:1", " a:1\r\n", "http://a:1", "HTTP://a:1/"] {
+            assert_eq!(address(text), Ok("a:1"), "{text:?}");
+        }
+        assert_eq!(address("https://a:1"), Err(Misspelt::Scheme("https".into())));
+        for text in ["", "a", "a:0", ":1", "::1:80", "a:1 b:1", "a,b:1", "http://a", "http://a:1/kv", "\"a:1"]
+        {
+            assert_eq!(address(text), Err(Misspelt::Address), "{text:?}");
+        }
+    }
+
+    #[test]
+    fn a_misspelt_level_does_not_silence_the_log() {
+        for (text, filter) in [
+            ("WARNING\r\n", "warn"),
+            ("", "info"),
+            ("info, raft = Debug,", "info,raft=debug"),
+            ("node::transport", "node::transport"),
+            ("warn,audit", "warn,audit"),
+        ] {
+            assert_eq!(log_filter(text).as_deref(), Ok(filter));
+        }
+        assert_eq!(log_filter("verbose"), Err(Misspelt::Level("verbose".into())));
+    }
+}
