@@ -15,6 +15,10 @@ canaries::canaries! {
     ExpiredTokenCached,
     /// A token stays valid on its connection after its key was withdrawn.
     WithdrawnKeyCached,
+    /// The tokens of a replaced issuer are accepted for ever.
+    FormerIssuerStays,
+    /// A withdrawn key stays valid under the issuer's former name.
+    WithdrawnKeyInherited,
     /// A token for any audience is accepted.
     AudienceIgnored,
     /// A token is accepted without TLS.

@@ -20,6 +20,7 @@ mod rules;
 mod spans;
 pub mod stage;
 mod standing;
+mod succession;
 mod token;
 
 pub use caller::Caller;
@@ -30,4 +31,5 @@ pub use policy::{InvalidPolicy, check_grant, check_issuer, check_policy, check_s
 pub use refusal::{Missing, Refusal};
 pub use rules::Rules;
 pub use standing::{CONFIRMED_FOR, Presets, Roster, Standing};
+pub use succession::succeed;
 pub use token::{LastToken, TokenError};

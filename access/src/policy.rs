@@ -10,7 +10,7 @@ use crate::caller::{ANONYMOUS, CERTIFICATE, SERVICE_ACCOUNT};
 use crate::token::Verifier;
 
 /// The maximum size of an encoded policy.
-const MAX_BYTES: usize = 1 << 20;
+pub(crate) const MAX_BYTES: usize = 1 << 20;
 
 /// What is wrong with a policy.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]

@@ -8,7 +8,7 @@ use crate::caller::{ANONYMOUS, Caller};
 use crate::canary::{Canary, planted};
 use crate::need::Need;
 use crate::spans::Spans;
-use crate::token::Verifier;
+use crate::token::Issuers;
 
 /// One version of the policy. The default is that of a new cluster.
 #[derive(Debug, Default)]
@@ -21,7 +21,7 @@ pub struct Rules {
     spans: Vec<Spans>,
     /// The positions of each subject's grants.
     by_subject: BTreeMap<String, Vec<usize>>,
-    pub(crate) verifier: Option<Verifier>,
+    pub(crate) issuers: Issuers,
 }
 
 impl Rules {
@@ -37,8 +37,8 @@ impl Rules {
                 by_subject.entry(subject.clone()).or_default().push(at);
             }
         }
-        let verifier = policy.token_issuer.as_ref().and_then(|issuer| Verifier::new(issuer).ok());
-        Self { version, policy, is_set, member_tls, spans, by_subject, verifier }
+        let issuers = Issuers::new(&policy);
+        Self { version, policy, is_set, member_tls, spans, by_subject, issuers }
     }
 
     /// Returns rules that grant nothing, in place of a policy that cannot be decoded.

@@ -2,7 +2,7 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use proto::admin::v1::TokenIssuer;
+use proto::admin::v1::{Policy, TokenIssuer};
 use ring::signature::{self, EcdsaVerificationAlgorithm, RsaPublicKeyComponents, UnparsedPublicKey};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -40,6 +40,9 @@ pub enum TokenError {
     /// It is not valid at this time.
     #[error("the token has expired or is not valid yet: read its file again, and check the clocks")]
     Expired,
+    /// It was issued for longer than this many seconds.
+    #[error("the token was issued for longer than the cluster allows: request one for at most {0} seconds")]
+    TooLong(u32),
 }
 
 /// A public key. It alone determines the algorithm, so that a token cannot choose a weaker one.
@@ -81,6 +84,7 @@ struct Claims {
     exp: i64,
     #[serde(default)]
     nbf: i64,
+    iat: Option<i64>,
 }
 
 #[derive(Deserialize)]
@@ -145,7 +149,7 @@ impl Verifier {
     }
 
     /// Returns the holder of a token, and when the token expires.
-    fn verify(&self, authorization: &[u8], now: i64) -> Result<(Caller, i64), TokenError> {
+    fn verify(&self, authorization: &[u8], max_seconds: u32, now: i64) -> Result<(Caller, i64), TokenError> {
         let parts = || {
             let (scheme, token) = str::from_utf8(authorization).ok()?.split_once(' ')?;
             let (signed, signature) = token.trim().rsplit_once('.')?;
@@ -161,7 +165,7 @@ impl Verifier {
         if !key.has_signed(signed.as_bytes(), &signature) {
             return Err(TokenError::Forged);
         }
-        let Claims { iss, sub, aud, exp, nbf } = json(claims)?;
+        let Claims { iss, sub, aud, exp, nbf, iat } = json(claims)?;
         let is_for_us = match aud {
             Audiences::One(audience) => audience == self.audience,
             Audiences::Several(audiences) => audiences.contains(&self.audience),
@@ -175,9 +179,59 @@ impl Verifier {
         if now >= exp || now.saturating_add(EARLY_SECONDS) < nbf {
             return Err(TokenError::Expired);
         }
+        let issued = iat.map_or(now, |iat| iat.min(now.saturating_add(EARLY_SECONDS)));
+        if max_seconds > 0 && exp.saturating_sub(issued) > max_seconds.into() {
+            return Err(TokenError::TooLong(max_seconds));
+        }
         let account = sub.strip_prefix("system:serviceaccount:").and_then(|account| account.split_once(':'));
         let (namespace, name) = account.ok_or(TokenError::Malformed)?;
         Ok((Caller::Client(format!("{SERVICE_ACCOUNT}{namespace}/{name}").into()), exp))
+    }
+}
+
+/// Returns the ids of an issuer's keys.
+pub(crate) fn key_ids(issuer: &TokenIssuer) -> Vec<String> {
+    Verifier::new(issuer).into_iter().flat_map(|verifier| verifier.keys).map(|(id, _)| id).collect()
+}
+
+/// Verifies the tokens of all issuers of a policy.
+#[derive(Debug, Default)]
+pub(crate) struct Issuers {
+    current: Option<Verifier>,
+    /// Each with the time until which it is trusted.
+    former: Vec<(Verifier, i64)>,
+    /// 0: no limit.
+    max_seconds: u32,
+}
+
+impl Issuers {
+    pub(crate) fn new(policy: &Policy) -> Self {
+        let verifier = |issuer: &Option<TokenIssuer>| Verifier::new(issuer.as_ref()?).ok();
+        let former = policy.former_token_issuers.iter();
+        Self {
+            current: verifier(&policy.token_issuer),
+            former: former.filter_map(|former| Some((verifier(&former.issuer)?, former.until))).collect(),
+            max_seconds: policy.max_token_seconds(),
+        }
+    }
+
+    /// Returns the holder of a token, and when it stops being accepted.
+    fn verify(&self, authorization: &[u8], now: i64) -> Result<(Caller, i64), TokenError> {
+        let is_foreign = |verdict: &Result<_, _>| {
+            matches!(verdict, Err(TokenError::UnknownKey | TokenError::Forged | TokenError::Audience(_)))
+        };
+        let current = self.current.as_ref().ok_or(TokenError::UnknownKey)?;
+        let verdict = current.verify(authorization, self.max_seconds, now);
+        if !is_foreign(&verdict) {
+            return verdict;
+        }
+        let trusted =
+            self.former.iter().filter(|(_, until)| now < *until || planted(Canary::FormerIssuerStays));
+        let mut verdicts = trusted.map(|(former, until)| {
+            let verdict = former.verify(authorization, self.max_seconds, now);
+            verdict.map(|(caller, expires)| (caller, expires.min(*until)))
+        });
+        verdicts.find(|verdict| !is_foreign(verdict)).unwrap_or(verdict)
     }
 }
 
@@ -209,8 +263,7 @@ impl LastToken {
         {
             return Ok(last.caller.clone());
         }
-        let (caller, expires) =
-            rules.verifier.as_ref().ok_or(TokenError::UnknownKey)?.verify(authorization, now)?;
+        let (caller, expires) = rules.issuers.verify(authorization, now)?;
         let (authorization, version) = (authorization.to_vec(), rules.version());
         self.0 = Some(Verified { authorization, version, caller: caller.clone(), expires });
         Ok(caller)

@@ -54,6 +54,8 @@ fn every_planted_bug_is_caught() {
             Canary::ExpiredTokenCached | Canary::WithdrawnKeyCached => {
                 tokens::a_known_token_ends_like_a_new_one
             }
+            Canary::FormerIssuerStays => tokens::a_replaced_issuer_is_trusted_for_a_day,
+            Canary::WithdrawnKeyInherited => tokens::withdrawn_keys_and_removed_issuers_end_at_once,
             Canary::AudienceIgnored | Canary::PlainTokenAccepted => {
                 tokens::wrong_tokens_are_refused_with_their_cause
             }

@@ -1,7 +1,7 @@
 //! Tokens of ServiceAccounts.
 
-use access::{Caller, Gate, LastToken, Origin, Port, Refusal, TokenError};
-use proto::admin::v1::{MemberTls, Policy};
+use access::{Caller, Gate, LastToken, Origin, Port, Refusal, TokenError, succeed};
+use proto::admin::v1::{MemberTls, Policy, TokenIssuer};
 use testing::Issuer;
 
 use crate::{enforced, gate};
@@ -71,4 +71,71 @@ fn a_cluster_without_an_access_mode_ignores_the_header() {
         identify(&Gate::default(), &Origin::Plain(Port::Client), "for-a-proxy"),
         Ok(Caller::Anonymous)
     );
+}
+
+const DAY: i64 = 86_400;
+
+/// Returns the policy after each of these issuers was set at `NOW`.
+fn after_issuers(issuers: impl IntoIterator<Item = Option<TokenIssuer>>) -> Policy {
+    let next = |before, token_issuer| succeed(&before, Policy { token_issuer, ..Policy::default() }, NOW);
+    issuers.into_iter().fold(enforced(Vec::new()), next)
+}
+
+fn renamed(issuer: &Issuer, name: &str) -> Option<TokenIssuer> {
+    Some(TokenIssuer { issuer: name.into(), ..issuer.public() })
+}
+
+#[test]
+pub(crate) fn a_replaced_issuer_is_trusted_for_a_day() {
+    let (old, new) = (Issuer::new("one"), Issuer::new("two"));
+    let other_audience = Some(TokenIssuer { audience: "other".into(), ..old.public() });
+    let token = format!("Bearer {}", old.token(9 * DAY, &[]));
+    for successors in [
+        vec![renamed(&old, "new")],
+        vec![other_audience],
+        vec![renamed(&new, "misspelt"), renamed(&new, "new"), renamed(&new, "new")],
+    ] {
+        let policy = after_issuers([Some(old.public())].into_iter().chain(successors));
+        let (gate, mut last) = (gate(1, policy.clone(), MemberTls::Only), LastToken::default());
+        let mut is_accepted = |now| gate.identify(&TLS, token.as_bytes(), &mut last, now).is_ok();
+        assert_eq!([NOW, NOW + DAY, NOW + 2 * DAY].map(&mut is_accepted), [true, true, false]);
+        assert_eq!(identify(&gate, &TLS, &old.token(NOW, &[])), Err(TokenError::Expired.into()));
+        assert!(identify(&gate, &TLS, &Issuer::new("one").token(LATER, &[])).is_err());
+        assert_eq!(succeed(&policy, policy.clone(), NOW + DAY), policy, "the time does not begin again");
+        assert_eq!(succeed(&policy, policy.clone(), NOW + 2 * DAY).former_token_issuers, []);
+    }
+    let many = after_issuers((0..9).map(|number| renamed(&old, &number.to_string())));
+    assert_eq!(many.former_token_issuers.len(), 3);
+}
+
+#[test]
+pub(crate) fn withdrawn_keys_and_removed_issuers_end_at_once() {
+    let (old, new) = (Issuer::new("one"), Issuer::new("two"));
+    for successors in [
+        vec![Some(new.public())],
+        vec![renamed(&old, "new"), renamed(&new, "new")],
+        vec![renamed(&new, "new"), None, renamed(&new, "new")],
+    ] {
+        let policy = after_issuers([Some(old.public())].into_iter().chain(successors));
+        let refusal = identify(&gate(1, policy, MemberTls::Only), &TLS, &old.token(LATER, &[]));
+        assert_eq!(refusal, Err(TokenError::UnknownKey.into()));
+    }
+}
+
+#[test]
+fn a_token_that_was_issued_for_too_long_is_refused_all_its_life() {
+    let issuer = Issuer::new("one");
+    let limited = Policy { max_token_seconds: Some(600), ..after_issuers([Some(issuer.public())]) };
+    let verdict = |limit, expires, issued: Option<i64>| {
+        let policy = succeed(&limited, Policy { max_token_seconds: limit, ..limited.clone() }, NOW);
+        let token = issuer.token(expires, &[("iat", issued.into())]);
+        identify(&gate(1, policy, MemberTls::Only), &TLS, &token).map(drop)
+    };
+    for issued in [Some(NOW), Some(NOW + 5), None] {
+        assert_eq!(verdict(None, issued.unwrap_or(NOW) + 600, issued), Ok(()));
+    }
+    for (expires, issued) in [(NOW + 601, None), (NOW + 1, Some(NOW - 600)), (DAY + 1, Some(DAY))] {
+        assert_eq!(verdict(None, expires, issued), Err(TokenError::TooLong(600).into()));
+        assert_eq!(verdict(Some(0), expires, issued), Ok(()));
+    }
 }

@@ -19,6 +19,7 @@ The file is in YAML or JSON. Whatever it leaves out stays as it is; a list of gr
   tls: required                  # off, permissive or required
   access: enforced               # open, report or enforced
   audit: true                    # log administrative calls
+  maxTokenLifetime: 24h          # refuse tokens that were issued for longer; null: no limit
   grants:
     - name: shop
       subjects: [\"certificate:CN=shop\"]
@@ -39,6 +40,8 @@ pub struct Changes {
     grants: Option<Option<Vec<WrittenGrant>>>,
     #[serde(default, deserialize_with = "present")]
     token_issuer: Option<Option<WrittenIssuer>>,
+    #[serde(default, deserialize_with = "present")]
+    max_token_lifetime: Option<Option<String>>,
 }
 
 #[derive(Deserialize)]
@@ -84,7 +87,7 @@ fn present<'de, D: serde::Deserializer<'de>, T: Deserialize<'de>>(from: D) -> Re
 /// Parses one of three words in any letter case.
 fn one_of<T: Copy>(text: &str, choices: [(&str, T); 3]) -> Result<T, String> {
     let [a, b, c] = choices.map(|(name, _)| name);
-    let found = choices.iter().find(|(name, _)| name.eq_ignore_ascii_case(text));
+    let found = choices.iter().find(|(name, _)| name.eq_ignore_ascii_case(text.trim()));
     found.map(|(_, value)| *value).ok_or_else(|| format!("{text:?} is not {a}, {b} or {c}"))
 }
 
@@ -105,6 +108,14 @@ pub fn access_name(mode: AccessMode) -> &'static str {
         AccessMode::Unspecified | AccessMode::Open => "open",
         AccessMode::Report => "report",
         AccessMode::Enforced => "enforced",
+    }
+}
+
+fn token_seconds(text: &str) -> Result<u32, Failure> {
+    let wrong = |right: &str| Failure::Usage(format!("maxTokenLifetime is {text:?}: {right}"));
+    match spelling::duration(text).map_err(|right| wrong(&right.to_string()))?.as_secs() {
+        0 => Err(wrong("use at least 1s, or null for no limit")),
+        seconds => Ok(u32::try_from(seconds).unwrap_or(u32::MAX)),
     }
 }
 
@@ -167,10 +178,13 @@ impl Changes {
         }
         if let Some(written) = self.token_issuer.clone() {
             policy.token_issuer = written.map(|WrittenIssuer { issuer, audience, keys }| TokenIssuer {
-                issuer,
-                audience,
+                issuer: issuer.trim().to_owned(),
+                audience: audience.trim().to_owned(),
                 keys,
             });
+        }
+        if let Some(written) = &self.max_token_lifetime {
+            policy.max_token_seconds = Some(written.as_deref().map_or(Ok(0), token_seconds)?);
         }
         check_policy(&policy).map_err(|error| Failure::Usage(error.to_string()))?;
         Ok(policy)

@@ -9,7 +9,8 @@ use std::process::ExitCode;
 use ::access::{Caller, Missing, Need, Rules, check_subject, stage};
 use clap::{Args, Subcommand};
 use proto::admin::v1::{
-    GetPolicyRequest, MemberTls, Policy, SecurityStatus, SetPolicyRequest, StoredPolicy, TlsMode, Verb,
+    GetPolicyRequest, GetPolicyResponse, MemberTls, Policy, SecurityStatus, SetPolicyRequest, StoredPolicy,
+    TlsMode, Verb,
 };
 use tonic::Code;
 
@@ -70,14 +71,18 @@ pub async fn run(args: AccessArgs, dialer: &Dialer, format: Format) -> Result<Ex
     Ok(ExitCode::SUCCESS)
 }
 
-async fn policy_of(node: &mut Node) -> Result<(Policy, SecurityStatus), Failure> {
+async fn get_policy(node: &mut Node) -> Result<GetPolicyResponse, Failure> {
     let answer = node.security.get_policy(GetPolicyRequest {}).await.map_err(|status| match status.code() {
         Code::Unimplemented => {
             Failure::Refused("the leader has no access control: upgrade all members first".into())
         }
         _ => refusal(status),
     });
-    let answer = answer?.into_inner();
+    Ok(answer?.into_inner())
+}
+
+async fn policy_of(node: &mut Node) -> Result<(Policy, SecurityStatus), Failure> {
+    let answer = get_policy(node).await?;
     Ok((answer.policy.unwrap_or_default(), answer.status.unwrap_or_default()))
 }
 
@@ -109,9 +114,13 @@ async fn apply(endpoints: &[String], dialer: &Dialer, format: Format, path: &Pat
     let changes = file::read(path)?;
     let set = async || {
         let (mut node, _) = leader_now(endpoints, dialer).await?;
-        let (before, status) = policy_of(&mut node).await?;
-        let policy = changes.applied_to(before)?;
-        let request = SetPolicyRequest { policy: Some(policy.clone()), replaces: status.policy_version };
+        let found = get_policy(&mut node).await?;
+        let policy = changes.applied_to(found.policy.unwrap_or_default())?;
+        if policy.max_token_seconds() > 0 && !found.limits_tokens {
+            return Err(Failure::Refused("the leader cannot limit tokens: upgrade all members first".into()));
+        }
+        let replaces = found.status.unwrap_or_default().policy_version;
+        let request = SetPolicyRequest { policy: Some(policy.clone()), replaces };
         match node.security.set_policy(request).await {
             Ok(_) => Ok(policy),
             // The leader has refused for now, for example because it has just moved to another stage of TLS.

@@ -6,6 +6,7 @@ use proto::admin::v1::{
     UngrantedCalls,
 };
 use serde_json::Value;
+use time::OffsetDateTime;
 
 use super::file::{access_name, tls_name};
 use super::{is_in_effect, policy_of};
@@ -59,6 +60,13 @@ fn verbs(grant: &Grant) -> Vec<&'static str> {
     grant.verbs().map(verb_name).collect()
 }
 
+/// Returns the replaced issuers whose tokens are still accepted, each with the seconds that are left.
+fn former_issuers(policy: &Policy) -> impl Iterator<Item = (&str, i64)> {
+    let now = OffsetDateTime::now_utc().unix_timestamp();
+    let trusted = policy.former_token_issuers.iter().filter(move |former| now < former.until);
+    trusted.filter_map(move |former| Some((former.issuer.as_ref()?.issuer.as_str(), former.until - now)))
+}
+
 fn object(policy: &Policy, status: &SecurityStatus, counted: &Counted, format: Format) -> Object {
     let grants = policy.grants.iter().map(|grant| {
         let prefixes = grant.prefixes.iter().map(|prefix| Object::default().bytes("prefix", prefix, format));
@@ -80,10 +88,14 @@ fn object(policy: &Policy, status: &SecurityStatus, counted: &Counted, format: F
     let plain = counted.plain.iter().map(|(node, caller)| {
         seen(*node, caller.count, caller.idle_seconds).with("address", caller.address.clone())
     });
+    let former = former_issuers(policy)
+        .map(|(issuer, left)| Object::default().with("issuer", issuer).with("seconds_left", left));
     Object::default()
         .with("tls", tls_name(policy.tls()))
         .with("access", access_name(policy.access()))
         .with("audit", policy.audit)
+        .with("max_token_seconds", policy.max_token_seconds())
+        .with("former_issuers", Value::from_iter(former))
         .with("in_effect", is_in_effect(policy, status))
         .with("members_use_tls", status.member_tls() != MemberTls::Unused)
         .with("waiting_for", status.waiting_for.clone())
@@ -101,12 +113,18 @@ fn text(policy: &Policy, status: &SecurityStatus, counted: &Counted, format: For
         MemberTls::Used => "use TLS",
         MemberTls::Only => "use TLS, and their port accepts nothing else",
     };
+    let limit = policy.max_token_seconds.filter(|seconds| *seconds > 0);
+    let limit = limit.map(|seconds| format!("issued for at most {seconds} s")).unwrap_or_default();
+    let former = former_issuers(policy).map(|(issuer, left)| format!("{issuer}, for another {left} s"));
+    let former = former.collect::<Vec<_>>().join("; ");
     let modes = [
         ("tls", tls_name(policy.tls())),
         ("access", access_name(policy.access())),
         ("in effect", if is_in_effect(policy, status) { "" } else { "not yet" }),
         ("audit", if policy.audit { "on" } else { "off" }),
         ("audience", policy.token_issuer.as_ref().map_or("", |issuer| &issuer.audience)),
+        ("tokens", &limit),
+        ("former issuer", &former),
         ("members", members),
         ("waiting", &status.waiting_for),
     ];

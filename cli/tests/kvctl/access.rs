@@ -1,6 +1,7 @@
 use std::process::Command;
 
-use testing::{Cluster, Options, wait_until};
+use serde_json::json;
+use testing::{Cluster, Issuer, Options, wait_until};
 
 use crate::{Printed, kvctl, kvctl_with};
 
@@ -78,6 +79,8 @@ async fn mistakes_are_refused_with_their_cause() {
         ("a.secret.token", "not a policy"),
         ("acess: open", "unknown field"),
         ("access: closed", "open, report or enforced"),
+        ("maxTokenLifetime: 3600", "followed by ms, s, m or h"),
+        ("maxTokenLifetime: 0s", "null for no limit"),
         ("access: open\n---\naccess: report", "only one"),
         (&GRANT.replace("[shop/]", "[~]"), "blank prefix"),
         (&GRANT.replace("certificate:CN=", ""), "not a subject"),
@@ -89,4 +92,20 @@ async fn mistakes_are_refused_with_their_cause() {
         assert_fails(&refused, 2, cause);
         assert!(!refused.errors.contains("secret"));
     }
+}
+
+#[tokio::test]
+async fn a_limit_on_tokens_and_a_former_issuer_stay_until_they_are_removed() {
+    let cluster = Cluster::start(1, Options::default()).await;
+    let applied = |input: &str| {
+        kvctl_with(&cluster.nodes, &["access", "apply", "-"], input.as_bytes()).success();
+        let shown = kvctl(&cluster.nodes, &["access", "-o", "json"]);
+        (shown.json("max_token_seconds"), shown.json("former_issuers")[0]["issuer"].clone())
+    };
+    let keys = Issuer::new("key").public().keys;
+    let issuer = |name: &str| format!("tokenIssuer: {{issuer: {name}, audience: kv, keys: '{keys}'}}\n");
+    assert_eq!(applied(&(issuer("old") + "maxTokenLifetime: 2h")), (json!(7_200), json!(null)));
+    assert_eq!(applied(&issuer("new")), (json!(7_200), json!("old")));
+    assert_eq!(applied("maxTokenLifetime: null"), (json!(0), json!("old")));
+    assert_eq!(applied("tokenIssuer: null"), (json!(0), json!(null)));
 }

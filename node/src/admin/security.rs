@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use access::{Gate, check_policy, locks_out, stage};
+use access::{Gate, check_policy, locks_out, stage, succeed};
 use futures_util::future::join_all;
 use prost::Message;
 use proto::admin::v1 as pb;
@@ -14,7 +14,7 @@ use tokio::time::sleep;
 use tonic::{Request, Response, Status};
 
 use super::{ask, errors};
-use crate::guard::Call;
+use crate::guard::{Call, unix_seconds};
 use crate::store_loop::{Handle, RequestSender, Summary};
 use crate::transport::AddressBook;
 
@@ -86,7 +86,11 @@ impl Security for SecurityService {
         Call::message(request)?;
         let gate = self.book.guard().gate();
         let (policy, status) = (gate.rules.policy().clone(), self.book.guard().status(&gate));
-        Ok(Response::new(pb::GetPolicyResponse { policy: Some(policy), status: Some(status) }))
+        Ok(Response::new(pb::GetPolicyResponse {
+            policy: Some(policy),
+            status: Some(status),
+            limits_tokens: true,
+        }))
     }
 
     async fn set_policy(
@@ -95,18 +99,13 @@ impl Security for SecurityService {
     ) -> Result<Response<pb::SetPolicyResponse>, Status> {
         let call = Call::of(request.extensions_mut())?;
         let pb::SetPolicyRequest { policy, replaces } = request.into_inner();
-        let mut policy = policy.ok_or_else(|| errors::invalid("policy is missing"))?;
+        let policy = policy.ok_or_else(|| errors::invalid("policy is missing"))?;
         let gate = self.book.guard().gate();
         // The store checks this too, but the stage and unspecified modes have to come from the same version.
         if replaces != gate.rules.version() {
             return Err(errors::not_now(RequestError::PolicyChanged.to_string()));
         }
-        let before = gate.rules.policy();
-        for (mode, before) in [(&mut policy.tls, before.tls), (&mut policy.access, before.access)] {
-            if *mode == 0 {
-                *mode = before;
-            }
-        }
+        let policy = succeed(gate.rules.policy(), policy, unix_seconds());
         check_policy(&policy).map_err(|error| errors::invalid(error.to_string()))?;
         if stage::wanted(&policy) == pb::MemberTls::Only && !gate.standing.is_certified {
             return Err(errors::impossible(

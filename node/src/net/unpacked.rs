@@ -2,7 +2,7 @@
 //! hundreds of bytes in memory.
 
 use bytes::Bytes;
-use proto::admin::v1::Grant;
+use proto::admin::v1::{FormerTokenIssuer, Grant};
 use proto::peer::v1::NodeAddress;
 use proto::v1::batch_item::Request;
 use proto::v1::{BatchItem, Condition, Operation};
@@ -23,7 +23,8 @@ const BATCH: Shape = Shape { bytes: 0, parts: &[(1, &ITEM)] };
 const NAME: Shape = Shape { bytes: size_of::<String>(), parts: &[] };
 const FORWARDED: Shape = Shape { bytes: 0, parts: &[(1, &ITEM), (2, &NAME)] };
 const GRANT: Shape = Shape { bytes: size_of::<Grant>(), parts: &[(2, &NAME), (3, &BYTES)] };
-const POLICY: Shape = Shape { bytes: 0, parts: &[(3, &GRANT)] };
+const ISSUER: Shape = Shape { bytes: size_of::<FormerTokenIssuer>(), parts: &[] };
+const POLICY: Shape = Shape { bytes: 0, parts: &[(3, &GRANT), (6, &ISSUER)] };
 const SET_POLICY: Shape = Shape { bytes: 0, parts: &[(1, &POLICY)] };
 const BYTES: Shape = Shape { bytes: size_of::<Bytes>(), parts: &[] };
 const ADDRESS: Shape = Shape { bytes: size_of::<NodeAddress>(), parts: &[] };

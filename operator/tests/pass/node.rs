@@ -205,7 +205,11 @@ impl Security for FakeNode {
         _: Request<pb::GetPolicyRequest>,
     ) -> Result<Response<pb::GetPolicyResponse>, Status> {
         let policy = Some(self.policy.lock().unwrap().clone());
-        Ok(Response::new(pb::GetPolicyResponse { policy, status: self.status().security }))
+        Ok(Response::new(pb::GetPolicyResponse {
+            policy,
+            status: self.status().security,
+            limits_tokens: true,
+        }))
     }
 
     async fn set_policy(

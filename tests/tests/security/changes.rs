@@ -172,3 +172,20 @@ async fn open_streams_lose_what_their_caller_loses() {
     site.set(1, &Policy::default()).await;
     assert!(!granted.reads().await, "a policy without modes must not open the cluster");
 }
+
+#[tokio::test]
+async fn tokens_outlast_their_issuer_but_not_a_limit_on_their_life() {
+    let site = Site::enforced(1, &[]).await;
+    let open = async |seconds, issuer: &str| {
+        let kv = KvClient::new(channel(site.cluster.node(1).client_address(), Some(&site.tls())));
+        Stream::open(kv, Some(site.issuer.token(after(seconds), &[("iss", issuer.into())]))).await
+    };
+    let mut policy = site.policy(TlsMode::Permissive, AccessMode::Enforced);
+    let former = std::mem::replace(&mut policy.token_issuer.as_mut().unwrap().issuer, "new".into());
+    let (mut brief, lasting) = (open(600, &former).await, open(10 * 365 * 86_400, &former).await);
+    site.set(1, &Policy { max_token_seconds: Some(3_600), ..policy }).await;
+    lasting.ends().await;
+    assert!(brief.reads().await);
+    open(600, &former).await;
+    open(600, "new").await;
+}

@@ -107,6 +107,7 @@ impl Site {
             grants,
             token_issuer: Some(self.issuer.public()),
             audit: true,
+            ..Policy::default()
         }
     }
 
