@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use futures_util::StreamExt;
 use k8s_openapi::api::apps::v1::StatefulSet;
-use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, Service};
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, PodSpec, Service};
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use kube::core::{DeserializeGuard, NamespaceResourceScope};
 use kube::runtime::reflector::{self, Store};
@@ -79,7 +79,7 @@ impl Watching {
             ),
             sets: self.follow("statefulsets", ours.clone(), owner, whole),
             claims: self.follow("persistentvolumeclaims", ours.clone(), owner, whole),
-            pods: self.follow("pods", ours.clone(), owner, without_spec),
+            pods: self.follow("pods", ours.clone(), owner, only_machine),
             services: self.follow("services", ours.clone(), owner, whole),
             budgets: self.follow("poddisruptionbudgets", ours, owner, whole),
         }
@@ -158,9 +158,10 @@ impl Caches {
 /// Keeps the whole object, which is needed for comparisons or plans.
 fn whole<K>(_: &mut K) {}
 
-/// Drops the spec. Plans only need the status, the labels and the annotations.
-fn without_spec(pod: &mut Pod) {
-    pod.spec = None;
+/// Drops the spec, except for the name of the machine. Otherwise, plans only need the status, the labels and the
+/// annotations.
+fn only_machine(pod: &mut Pod) {
+    pod.spec = pod.spec.take().map(|spec| PodSpec { node_name: spec.node_name, ..PodSpec::default() });
 }
 
 fn key(object: &impl ResourceExt, cluster: &str) -> Option<ClusterKey> {
@@ -175,6 +176,15 @@ fn owner(object: &impl ResourceExt) -> Option<ClusterKey> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_cached_pod_knows_its_machine() {
+        let machine = PodSpec { node_name: Some("left".to_owned()), ..PodSpec::default() };
+        let spec = PodSpec { priority: Some(1), ..machine.clone() };
+        let mut pod = Pod { spec: Some(spec), ..Pod::default() };
+        only_machine(&mut pod);
+        assert_eq!(pod.spec, Some(machine));
+    }
 
     #[test]
     fn an_object_triggers_the_cluster_that_its_label_names() {

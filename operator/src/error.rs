@@ -154,7 +154,13 @@ impl Error {
     fn may_last(&self) -> bool {
         matches!(
             self.kind(),
-            "Forbidden" | "Invalid" | "ApiRefused" | "NameTaken" | "Contested" | "RefusedByNode"
+            "Forbidden"
+                | "Invalid"
+                | "ApiRefused"
+                | "NameTaken"
+                | "Contested"
+                | "RefusedByNode"
+                | "MemberNeeded"
         )
     }
 

@@ -9,7 +9,7 @@ use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use kube::ResourceExt;
 use kube::api::{DeleteParams, Preconditions};
 use kube::runtime::reflector::{ObjectRef, Store};
-use planner::{Contests, Plan, Role};
+use planner::{Contests, NodeId, Plan, Role};
 use serde_json::json;
 
 use crate::caches::Caches;
@@ -52,9 +52,7 @@ impl Upkeep<'_> {
         kept = kept.and(self.budget(plan, contests).await);
         for (node, sight) in &seen.members {
             if let Some(pod) = &sight.pod {
-                kept = kept.and(
-                    self.pod_labels(pod, plan.roles.get(node).copied(), plan.admits_clients_to(*node)).await,
-                );
+                kept = kept.and(self.pod_labels(pod, *node, plan).await);
             }
         }
         kept
@@ -123,8 +121,8 @@ impl Upkeep<'_> {
 
     async fn budget(self, plan: &Plan, contests: &mut Contests) -> Result<(), Error> {
         let call = "apply PodDisruptionBudget";
-        if let Some(min_available) = plan.min_available {
-            let wanted = objects::budget(self.live.cluster, min_available, plan.protects_learners);
+        if let Some(budget) = plan.budget {
+            let wanted = objects::budget(self.live.cluster, budget);
             return self.keep(call, &self.caches.budgets, &wanted, contests).await;
         }
         let name = self.live.cluster.name_any();
@@ -171,20 +169,19 @@ impl Upkeep<'_> {
         kept
     }
 
-    /// Updates the labels of a pod. `role` is `None` for a pod that is not a member.
-    async fn pod_labels(self, pod: &Pod, role: Option<Role>, serving: bool) -> Result<(), Error> {
-        let role_wanted = role.map(label);
-        let serving_wanted = serving.then_some(labels::TRUE);
-        let has = |key: &str| pod.labels().get(key).map(String::as_str);
-        let is_right = has(labels::ROLE) == role_wanted && has(labels::SERVING) == serving_wanted;
+    /// Updates the labels of the pod of a node, which need not be a member.
+    async fn pod_labels(self, pod: &Pod, node: NodeId, plan: &Plan) -> Result<(), Error> {
+        let wanted = BTreeMap::from([
+            (labels::ROLE, plan.roles.get(&node).copied().map(label)),
+            (labels::SERVING, plan.admits_clients_to(node).then_some(labels::TRUE)),
+            (labels::OUTGOING, plan.outgoing.contains(&node).then_some(labels::TRUE)),
+        ]);
+        let is_right = wanted.iter().all(|(key, value)| pod.labels().get(*key).map(String::as_str) == *value);
         if is_right || pod.metadata.deletion_timestamp.is_some() {
             return Ok(());
         }
         // The API server rejects the patch if the pod has been recreated under the same name.
-        let patch = json!({ "metadata": {
-            "uid": pod.uid(),
-            "labels": { labels::ROLE: role_wanted, labels::SERVING: serving_wanted },
-        }});
+        let patch = json!({ "metadata": { "uid": pod.uid(), "labels": wanted } });
         unless_race(self.live.merge::<Pod>("label pod", LABELLING_MANAGER, &pod.name_any(), patch).await)
     }
 }

@@ -3,6 +3,7 @@
 
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{Container, PersistentVolumeClaim, PodSpec};
+use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use k8s_openapi::jiff::Timestamp;
 use kube::{Resource, ResourceExt};
@@ -10,6 +11,7 @@ use operator::api::{KvCluster, KvClusterStatus, Retention};
 use operator::objects::{self, Platform, edits, labels, names, needs_apply, quantity, repair};
 use operator::observe::spec;
 use operator::status::recorded;
+use planner::Budget;
 use planner::{Uid, VolumeSize};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -242,6 +244,10 @@ fn users_cannot_take_the_labels_of_the_operator() {
     assert_eq!(labels["team"], "x");
 }
 
+fn budget(min_available: u32, protects_learners: bool) -> PodDisruptionBudget {
+    objects::budget(&cluster(json!({})), Budget { min_available, protects_learners, protects_unready: false })
+}
+
 fn anti_affinity(spec: Value) -> Value {
     let set = objects::set(&cluster(spec), 1, 1, Platform::default());
     let affinity = pod(&set).affinity.as_ref();
@@ -292,6 +298,10 @@ fn pods_are_spread_softly_unless_the_user_says_how() {
     let constraint = &pod(&hard).topology_spread_constraints.as_ref().unwrap()[0];
     let selected = constraint.label_selector.as_ref().unwrap().match_labels.as_ref().unwrap();
     assert_eq!(selected[labels::CLUSTER], "kv");
+    for constraint in [constraint, &constraints[0]] {
+        let further = &constraint.label_selector.as_ref().unwrap().match_expressions;
+        assert_eq!(json!(further), json!([{ "key": labels::OUTGOING, "operator": "DoesNotExist" }]));
+    }
 }
 
 #[test]
@@ -392,7 +402,7 @@ fn scaling_touches_nothing_but_the_number_of_pods() {
 
 #[test]
 fn the_budget_counts_voters_and_never_keeps_a_sick_pod() {
-    let budget = objects::budget(&cluster(json!({})), 4, false).spec.unwrap();
+    let budget = budget(4, false).spec.unwrap();
     assert_eq!(serde_json::to_value(budget.min_available).unwrap(), json!(4));
     assert_eq!(budget.selector.unwrap().match_labels.unwrap()[labels::ROLE], "voter");
     assert_eq!(budget.unhealthy_pod_eviction_policy.as_deref(), Some("AlwaysAllow"));
@@ -608,7 +618,7 @@ fn a_service_that_somebody_changed_is_put_right_once_and_keeps_what_was_added() 
 
 #[test]
 fn after_a_split_the_budget_covers_every_pod_with_a_role() {
-    let [before, after] = [false, true].map(|is_split| objects::budget(&cluster(json!({})), 2, is_split));
+    let [before, after] = [false, true].map(|is_split| budget(2, is_split));
     let patch = repair(&before, &after).unwrap();
     let has_role = json!([{ "key": labels::ROLE, "operator": "Exists" }]);
     let selector = json!({ "matchLabels": { labels::ROLE: null }, "matchExpressions": has_role });
@@ -617,7 +627,7 @@ fn after_a_split_the_budget_covers_every_pod_with_a_role() {
 
 #[test]
 fn a_disruption_budget_has_no_second_limit() {
-    let wanted = objects::budget(&cluster(json!({})), 2, false);
+    let wanted = budget(2, false);
     let mut live = serde_json::to_value(&wanted).unwrap();
     live["spec"]["maxUnavailable"] = json!(1);
     live["spec"].as_object_mut().unwrap().remove("minAvailable");

@@ -217,6 +217,22 @@ canaries::canaries! {
     AvailableBeforeCopies,
     /// The volume of a removed member is deleted although it may have the last copy of a range.
     LastCopyDeleted,
+    /// A member that a range needs for its majority is restarted, or may be evicted.
+    NeededMemberStopped,
+    /// A member whose disk is lost is removed at once although a range has no majority without it.
+    NeededMemberGone,
+    /// Voters share a zone although a learner runs in another one.
+    VotersStayCrowded,
+    /// Learners are promoted whatever their zones.
+    PromotedAnywhere,
+    /// Scaling down removes and demotes members whatever their zones.
+    RemovedAnywhere,
+    /// The vote of a member that is being replaced goes to a learner in any zone.
+    ReplacedAnywhere,
+    /// The pod of a member that is being replaced keeps its successor out of its zone.
+    OutgoingPodsCount,
+    /// A zone that holds a majority is not reported.
+    ZoneUnreported,
 }
 
 canaries::planting!();

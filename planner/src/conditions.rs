@@ -5,7 +5,7 @@ use crate::ids::NodeId;
 use crate::members::{Members, voters_of};
 use crate::observed::{MemberView, Observed, Report, ReportedState, Role, VolumeSize};
 use crate::security::{self, HANDSHAKE_REFUSED};
-use crate::{complete, ranges, retained};
+use crate::{complete, ranges, retained, tolerance, zones};
 
 /// Time without a leader after which it no longer counts as an election, in milliseconds.
 pub(crate) const LEADERLESS_MILLIS: u64 = 30_000;
@@ -51,9 +51,11 @@ pub enum Kind {
     Degraded,
     /// There are too few members or copies to tolerate the loss of a member.
     NotHighlyAvailable,
+    /// The loss of one zone would leave a range without a majority.
+    ZoneHoldsMajority,
     /// A disk lost data or is damaged, and its member is being replaced.
     LostDisk,
-    /// The disks of a majority are gone. The operator does not start over by itself.
+    /// The disks of a majority of some range are gone. The operator does not start over by itself.
     DataLost,
     /// The log repeatedly overtakes the snapshots sent to a member.
     CatchUpStalled,
@@ -88,6 +90,7 @@ impl Kind {
             Self::Progressing => "Progressing",
             Self::Degraded => "Degraded",
             Self::NotHighlyAvailable => "NotHighlyAvailable",
+            Self::ZoneHoldsMajority => "ZoneHoldsMajority",
             Self::LostDisk => "LostDisk",
             Self::DataLost => "DataLost",
             Self::CatchUpStalled => "CatchUpStalled",
@@ -117,6 +120,7 @@ pub(crate) fn all(
         progressing(observed, doing),
         degraded(observed, members, doing),
         not_highly_available(observed),
+        zones::condition(observed, members, doing),
         damaged(observed),
         data_lost(observed, members),
         listed(Kind::CatchUpStalled, members.view.map(|view| &view.catch_up_stalled), |nodes| {
@@ -233,7 +237,10 @@ fn not_highly_available(observed: &Observed) -> Condition {
         if has_few_voters { ("FewVoters", "replicas") } else { ("SingleCopy", "replication") };
     let holds = has_few_voters || observed.spec.replication == Some(1);
     when(Kind::NotHighlyAvailable, holds, reason, "EnoughVoters", || {
-        format!("the loss of a single member interrupts service: set spec.{field} to 3 or more")
+        format!(
+            "a write is acknowledged with a single copy, so the loss of one member interrupts service, and that of its \
+             disk loses data: set spec.{field} to 3 or more"
+        )
     })
 }
 
@@ -317,6 +324,16 @@ fn data_lost(observed: &Observed, members: &Members<'_>) -> Condition {
         return when(Kind::DataLost, true, "AdoptedDisksEmpty", "", || {
             "all adopted disks are empty: delete the KvCluster and its volume claims, and apply it again"
                 .to_owned()
+        });
+    }
+    let lost = tolerance::lost_with_ranges(observed, members);
+    if !lost.is_empty() {
+        return when(Kind::DataLost, true, "RangeDisksGone", "", || {
+            format!(
+                "some ranges have no majority without the lost disk of member {}: bring back a volume, or restore an \
+                 export into a new cluster",
+                join(&lost)
+            )
         });
     }
     let holds = lost_half(observed, members, |node| has_lost_data(observed, node));

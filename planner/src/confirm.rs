@@ -65,8 +65,8 @@ impl Observed {
     }
 
     /// Whether the same leader still leads the same members, and no voter other than `node` has stopped answering or
-    /// fallen behind since, nor have the ranges become unsteady. `live` is the leader's current view, if it answers and
-    /// still leads.
+    /// fallen behind since, nor have the ranges become unsteady or come to need `node`. `live` is the leader's current
+    /// view, if it answers and still leads.
     #[must_use]
     pub fn still_leads(&self, node: NodeId, live: Option<&LeaderView>) -> bool {
         let Some(then) = &self.leader else { return true };
@@ -75,6 +75,7 @@ impl Observed {
             is_in_office
                 && now.ranges.is_some() == then.ranges.is_some()
                 && (is_steady(now) || !is_steady(then))
+                && (!now.must_run(node) || then.must_run(node))
                 && able(then, node).is_subset(&able(now, node))
         };
         live.is_some_and(is_same) || planted(Canary::LeaderNotAskedAgain) || planted(Canary::RestartsSeveral)

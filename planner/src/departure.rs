@@ -51,8 +51,13 @@ pub(crate) fn awaited(observed: &Observed, members: &Members<'_>) -> Vec<String>
         true => ", but no member can take some of them yet: see the condition RangesBlocked",
         false => "",
     };
-    let departing = members.departing();
-    departing
-        .map(|member| format!("member {} is removed once its ranges have moved{hint}", member.node))
-        .collect()
+    let is_needed = |member: &MemberView| members.view.is_some_and(|view| view.needs(member.node));
+    let awaited = |member: &MemberView| match is_needed(member) && repair::has_lost_disk(observed, member) {
+        true => format!(
+            "member {} has lost its disk, but is not removed while ranges have no majority without it",
+            member.node
+        ),
+        false => format!("member {} is removed once its ranges have moved{hint}", member.node),
+    };
+    members.departing().map(awaited).collect()
 }

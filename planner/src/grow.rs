@@ -55,10 +55,10 @@ fn promote(observed: &Observed, members: &Members<'_>, view: &LeaderView) -> Ste
     let learners = || members.staying().filter(|member| member.role == Role::Learner).filter(stays);
     let is_able =
         |member: &&MemberView| (member.caught_up || planted(Canary::PromotedEarly)) && member.answers;
-    let able: Vec<NodeId> = learners().filter(is_able).map(|member| member.node).collect();
+    let able: Vec<&MemberView> = learners().filter(is_able).collect();
     let step = if voters.is_multiple_of(2) || planted(Canary::EvenVoters) { 1 } else { 2 };
     if missing >= step && able.len() >= step {
-        let changes: Vec<Change> = able[..step].iter().map(|node| Change::Promote(*node)).collect();
+        let changes = furthest(observed, members, able, step).into_iter().map(Change::Promote).collect();
         let why = format!("there should be {wanted} voters, and there are {voters}");
         return Step::Act(
             Action::ChangeMembers { planned_on: view.configuration_at, changes, gone: false },
@@ -72,6 +72,25 @@ fn promote(observed: &Observed, members: &Members<'_>, view: &LeaderView) -> Ste
         None if missing > 0 && !members.lacks_one() => Step::Wait("waiting for learners".to_owned()),
         None => Step::Done,
     }
+}
+
+/// Chooses this many learners, each as far as possible from the voters and from those chosen before it.
+fn furthest<'a>(
+    observed: &Observed,
+    members: &Members<'a>,
+    mut learners: Vec<&'a MemberView>,
+    count: usize,
+) -> Vec<NodeId> {
+    let (mut voters, mut chosen) = (members.staying_voters(), Vec::new());
+    while chosen.len() < count {
+        let crowding = |at: &usize| {
+            (!planted(Canary::PromotedAnywhere)).then(|| observed.crowding(learners[*at].node, &voters))
+        };
+        let Some(at) = (0..learners.len()).min_by_key(crowding) else { break };
+        chosen.push(learners[at].node);
+        voters.push(learners.remove(at));
+    }
+    chosen
 }
 
 /// Creates a volume and a pod for the reserved id, then adds the pod's disk. A pod that cannot run never affects the

@@ -59,7 +59,7 @@ pub(crate) fn step(observed: &Observed, members: &Members<'_>) -> Step {
     split_keys.retain(|key| key.as_slice() > LOWEST_KEY);
     split_keys.sort();
     split_keys.dedup();
-    let sites = sites(observed, members, layout);
+    let sites = sites(observed, members);
     let has_moved = sites.iter().any(|(node, site)| layout.sites.get(node) != Some(site));
     let change = LayoutChange {
         replication: Some(replication(observed, members, layout))
@@ -98,13 +98,9 @@ fn replication(observed: &Observed, members: &Members<'_>, layout: &Layout) -> u
     u32::try_from(voters_of(most.min(nodes))).unwrap_or(MOST_VOTERS)
 }
 
-/// Returns where the members run. One whose machine is not known at the moment stays where it was.
-fn sites(observed: &Observed, members: &Members<'_>, layout: &Layout) -> BTreeMap<NodeId, Site> {
-    let site = |node: NodeId| {
-        let seen = observed.objects.get(&node).and_then(|objects| objects.site.as_ref());
-        Some((node, seen.or(layout.sites.get(&node))?.clone()))
-    };
-    members.iter().filter_map(|member| site(member.node)).collect()
+/// Returns where the members run.
+fn sites(observed: &Observed, members: &Members<'_>) -> BTreeMap<NodeId, Site> {
+    members.iter().filter_map(|member| Some((member.node, observed.site(member.node)?.clone()))).collect()
 }
 
 /// Whether the ranges still aim for more copies than they should have. A drain would then make copies in vain.

@@ -7,10 +7,11 @@
 //! itself.
 //!
 //! ```text
-//!   plan        the next action, by rules in order of priority: start, admit, layout, repair, cleanup, grow, shrink,
-//!               roll, departure
+//!   plan        the next action, by rules in order of priority: start, admit, layout, repair, cleanup, grow, zones,
+//!               shrink, roll, departure
 //!   conditions  the conditions of the status
 //!   ranges      what waits for the ranges of a cluster that has been split
+//!   tolerance   whether a member may go now; budget: how many a drain may evict
 //!   pass        one pass, step by step
 //!   look        the leader and the input of a plan, whose types are in observed
 //!   confirm     what is looked up again right before an action
@@ -23,6 +24,7 @@
 
 mod action;
 mod admit;
+mod budget;
 pub mod canary;
 mod cleanup;
 mod complete;
@@ -51,9 +53,12 @@ mod roll;
 pub mod security;
 mod shrink;
 mod start;
+mod tolerance;
 mod volumes;
+mod zones;
 
 pub use action::{Action, Change};
+pub use budget::Budget;
 pub use conditions::{Condition, Kind, Truth};
 pub use confirm::Doubt;
 pub use contests::Contests;
@@ -72,4 +77,5 @@ pub use pace::News;
 pub use pass::{Contested, Pass, Step, Version};
 pub use plan::{Plan, plan};
 pub use ranges::{Placement, RangeSummary, Ranges};
+pub use tolerance::Tolerance;
 pub use volumes::{Owners, Resize, Volume, Volumes};

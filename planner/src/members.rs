@@ -51,7 +51,7 @@ impl<'a> Members<'a> {
     }
 
     pub fn voters(&self) -> usize {
-        self.iter().filter(|member| member.role == Role::Voter).count()
+        self.view.map_or(0, LeaderView::voters)
     }
 
     /// Returns a view that changes may be based on: it is committed, and its leader hears a majority, so that no other
@@ -125,6 +125,11 @@ impl<'a> Members<'a> {
     /// Returns all other members.
     pub fn staying(&self) -> impl Iterator<Item = &'a MemberView> {
         self.iter().filter(|member| !self.is_departing(member.node) || planted(Canary::DepartureForgotten))
+    }
+
+    /// Returns the voters among them.
+    pub fn staying_voters(&self) -> Vec<&'a MemberView> {
+        self.staying().filter(|member| member.role == Role::Voter).collect()
     }
 
     /// Returns the members that are being replaced. Each keeps its place until another member has taken it.

@@ -7,6 +7,7 @@ use crate::ids::{ClusterId, DiskId, NodeId, Position, Template, Uid};
 use crate::layout::{Layout, Site};
 use crate::ranges::{Placement, Ranges};
 use crate::security::Findings;
+use crate::tolerance::Tolerance;
 use crate::volumes::{Resize, Volume};
 
 /// Everything that a plan depends on.
@@ -169,6 +170,14 @@ pub struct LeaderView {
     pub layout: Option<Layout>,
     /// The places of the ranges. `None` if the cluster has not been split, or if the leader has made no plan yet.
     pub placement: Option<Placement>,
+    /// The failures that the cluster survives. `None` before version 0.2.0, and if the leader has made no plan yet.
+    pub tolerance: Option<Tolerance>,
+}
+
+impl LeaderView {
+    pub(crate) fn voters(&self) -> usize {
+        self.members.iter().filter(|member| member.role == Role::Voter).count()
+    }
 }
 
 /// The role of a member.

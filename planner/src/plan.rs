@@ -1,15 +1,16 @@
 //! The rules of a plan, in order of priority.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::action::Action;
+use crate::budget::{self, Budget};
 use crate::canary::{Canary, planted};
-use crate::conditions::{self, Condition};
+use crate::conditions::{self, Condition, join};
 use crate::ids::NodeId;
 use crate::members::Members;
 use crate::observed::{Observed, Role, VolumeSize};
 use crate::ranges::{self, RangeSummary};
-use crate::{admit, cleanup, departure, grow, layout, repair, roll, shrink, start};
+use crate::{admit, cleanup, departure, grow, layout, repair, roll, shrink, start, zones};
 
 /// What to do next, and what to report.
 #[derive(Clone, Debug)]
@@ -28,10 +29,10 @@ pub struct Plan {
     pub serving: bool,
     /// The role of each member, for labels.
     pub roles: BTreeMap<NodeId, Role>,
-    /// Minimum number of available members among those that the disruption budget covers. `None`: no budget.
-    pub min_available: Option<u32>,
-    /// Whether the budget covers learners as well as voters, because they vote in ranges.
-    pub protects_learners: bool,
+    /// The nodes that are being replaced or removed. New pods are spread as if theirs were gone.
+    pub outgoing: BTreeSet<NodeId>,
+    /// The disruption budget, if there is to be one.
+    pub budget: Option<Budget>,
     /// The ranges. `None` without a leader.
     pub ranges: Option<RangeSummary>,
 }
@@ -82,7 +83,7 @@ impl Step {
 type Rule = fn(&Observed, &Members<'_>) -> Step;
 
 /// In order of priority. If a rule only waits, the next ones still apply.
-const RULES: [Rule; 11] = [
+const RULES: [Rule; 12] = [
     start::restore,
     admit::step,
     layout::step,
@@ -90,6 +91,7 @@ const RULES: [Rule; 11] = [
     repair::step,
     cleanup::step,
     grow::finish,
+    zones::step,
     shrink::step,
     roll::step,
     grow::step,
@@ -106,32 +108,29 @@ pub fn plan(observed: &Observed) -> Plan {
         && !is_left_alone
         && observed.recorded.became_available
         && members.view.is_some();
-    let protects_learners = observed.is_split() && !planted(Canary::BudgetOmitsLearners);
     Plan {
         conditions: conditions::all(observed, &members, &doing, settled),
         settled,
         // Clients are admitted before the status reports it.
         serving: observed.recorded.became_available || action == Some(Action::RecordAvailable),
         roles: members.iter().map(|member| (member.node, member.role)).collect(),
-        min_available: min_available(observed, &members, protects_learners),
-        protects_learners,
+        outgoing: outgoing(observed, &members),
+        budget: budget::of(observed, &members),
         ranges: ranges::summary(observed, &members),
         action,
         doing,
     }
 }
 
-/// Allows one eviction at a time, and none that would cost a range its majority: if two voters are left while a third is
-/// being replaced, or while copies are missing.
-fn min_available(observed: &Observed, members: &Members<'_>, protects_learners: bool) -> Option<u32> {
-    // Without a leader, use the voters of the last look, so that the budget still protects them from a drain.
-    let voters = match members.view {
-        None if !planted(Canary::BudgetForgotten) => observed.recorded.voters.len(),
-        _ => members.voters(),
+fn outgoing(observed: &Observed, members: &Members<'_>) -> BTreeSet<NodeId> {
+    let Some(view) = members.view.filter(|_| !planted(Canary::OutgoingPodsCount)) else {
+        return BTreeSet::new();
     };
-    let covered = if protects_learners { members.len().max(voters) } else { voters };
-    let may_evict = voters > 2 && ranges::before_disruption(observed, members).is_none();
-    u32::try_from(covered - usize::from(may_evict)).ok().filter(|_| voters > 1)
+    let goes = |node: &NodeId| match members.get(*node) {
+        Some(_) => observed.is_leaving(*node) || members.is_departing(*node),
+        None => view.reserved != Some(*node),
+    };
+    observed.objects.keys().copied().filter(goes).collect()
 }
 
 fn next(observed: &Observed, members: &Members<'_>) -> (Option<Action>, Vec<String>) {
@@ -182,6 +181,14 @@ fn next(observed: &Observed, members: &Members<'_>) -> (Option<Action>, Vec<Stri
     doing.extend(members.down().map(|member| {
         format!("waiting for member {} to become ready{}", member.node, observed.why_down(member.node))
     }));
+    let needed: Vec<NodeId> = members.needed().map(|member| member.node).collect();
+    // Whatever else is going on explains this.
+    if doing.is_empty() && !needed.is_empty() {
+        doing.push(format!(
+            "waiting until every range would keep its majority without member {}",
+            join(&needed)
+        ));
+    }
     let growing = members.iter().filter(|member| observed.has_volume(member.node, VolumeSize::Grows));
     doing.extend(growing.map(|member| format!("waiting for the volume of member {} to expand", member.node)));
     doing.extend(observed.not_kept.clone());

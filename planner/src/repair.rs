@@ -22,14 +22,19 @@ pub(crate) fn step(observed: &Observed, members: &Members<'_>) -> Step {
     let may_be_gone = |member: &&MemberView| member.node != view.leader && !planted(Canary::LossUnrepaired);
     let lost =
         members.iter().filter(may_be_gone).filter_map(|member| Some((member, loss(observed, member)?)));
-    let due = lost.filter(|(member, loss)| loss.is_certain || !members.is_departing(member.node));
+    // Any other member departs, but remains a member while its ranges need it: its disk may yet be found.
+    let is_gone = |member: &MemberView, loss: &Loss| {
+        let is_needed = observed.is_split() && view.needs(member.node) && !planted(Canary::NeededMemberGone);
+        loss.is_certain && !is_needed
+    };
+    let due = lost.filter(|(member, loss)| is_gone(member, loss) || !members.is_departing(member.node));
     let Some((member, loss)) = due.min_by_key(|(member, _)| member.role == Role::Learner) else {
         return replace(observed, members, view);
     };
     let action = Action::ChangeMembers {
         planned_on: view.configuration_at,
         changes: vec![Change::Remove(member.node)],
-        gone: loss.is_certain || planted(Canary::SilenceIsGone),
+        gone: is_gone(member, &loss) || planted(Canary::SilenceIsGone),
     };
     Step::Act(action, format!("member {} is removed: {}", member.node, loss.why))
 }
@@ -37,6 +42,11 @@ pub(crate) fn step(observed: &Observed, members: &Members<'_>) -> Step {
 /// Whether the member is a learner that is lost. The leader and Kubernetes may not have noticed the loss yet.
 pub(crate) fn is_being_removed(observed: &Observed, member: &MemberView) -> bool {
     member.role == Role::Learner && loss(observed, member).is_some()
+}
+
+/// Whether the data of the member is certainly gone.
+pub(crate) fn has_lost_disk(observed: &Observed, member: &MemberView) -> bool {
+    loss(observed, member).is_some_and(|loss| loss.is_certain)
 }
 
 /// Returns why a member is lost, if it is. Removing such a member never reduces the number of failures that the cluster
@@ -105,12 +115,12 @@ fn replace(observed: &Observed, members: &Members<'_>, view: &LeaderView) -> Ste
     let stays = |node: NodeId| members.leaving().all(|member| member.node != node);
     let staying =
         || members.staying().filter(|member| stays(member.node) && member.caught_up && member.answers);
-    let new = staying().find(|member| member.role == Role::Learner).map(|member| member.node);
     let change = |changes: Vec<Change>| {
         let why = format!("replacing member {} with another member", old.node);
         Step::Act(Action::ChangeMembers { planned_on: view.configuration_at, changes, gone: false }, why)
     };
     let has_extra = members.staying().count() > observed.spec.replicas as usize;
+    let new = heir(observed, members, old, has_extra);
     // Its ranges stay until the member that takes them has joined.
     let remove = match has_extra || !observed.is_split() || planted(Canary::DrainedBeforeReplaced) {
         true => Change::Remove(old.node),
@@ -138,6 +148,24 @@ fn replace(observed: &Observed, members: &Members<'_>, view: &LeaderView) -> Ste
         (false, Role::Voter, Some(new)) => change(vec![Change::Promote(new), remove]),
         (false, _, _) => waits_for_another(old.node),
     }
+}
+
+/// Returns the learner that can take the vote of `old` now: the one that is furthest from the other voters, once it has
+/// caught up. If that is closer to them than `old`, the extra member may be a better choice, and is waited for.
+fn heir(observed: &Observed, members: &Members<'_>, old: &MemberView, has_extra: bool) -> Option<NodeId> {
+    let voters = members.staying_voters();
+    let crowding = |member: &MemberView| {
+        (!planted(Canary::ReplacedAnywhere)).then(|| observed.crowding(member.node, &voters))
+    };
+    let is_able = |member: &MemberView| member.caught_up && member.answers;
+    // A member that has just been added does not answer its leader yet.
+    let runs = |member: &MemberView| member.answers || observed.report(member.node).is_some();
+    let learners = members.staying().filter(|member| member.role == Role::Learner && runs(member));
+    let best = learners
+        .filter(|member| !observed.is_leaving(member.node))
+        .min_by_key(|member| (crowding(member), !is_able(member)))?;
+    let is_best_to_come = has_extra || !old.answers || crowding(best) <= crowding(old);
+    (is_able(best) && is_best_to_come).then_some(best.node)
 }
 
 fn waits_for_another(old: NodeId) -> Step {

@@ -129,6 +129,13 @@ fn voters(observed: &Observed, members: &Members<'_>) -> Step {
     if let Some(what) = ranges::before_restart(observed, members, &others) {
         return Step::Wait(format!("member {node} is restarted once {what}"));
     }
+    if view.must_run(node) {
+        // The template may be the cure. Only a person can decide whether it is worth an outage.
+        return match pods::update(observed, node, objects) {
+            act @ Step::Act(..) if is_overdue => act,
+            _ => Step::Wait(format!("member {node} is restarted once every range has a majority without it")),
+        };
+    }
     if node == view.leader && voters > 1 && !planted(Canary::LeaderRestarted) {
         return match members.successor(|other| other != node) {
             Some(to) => Step::Act(

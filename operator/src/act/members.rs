@@ -78,6 +78,7 @@ impl Act<'_> {
             planned_on: Some(position(planned_on)),
             changes,
             gone,
+            // Even a disk that Kubernetes has lost may be found again. Only a person gives up ranges.
             accept_data_loss: false,
         };
         let wanted = request.changes.len();

@@ -3,8 +3,8 @@
 use std::net::SocketAddr;
 
 use prost::Message;
-use proto::admin::v1::AdminErrorDetail;
 use proto::admin::v1::admin_error_detail::Kind;
+use proto::admin::v1::{AdminErrorDetail, Unsafe};
 use tonic::Status;
 
 const TYPE: &str = "type.googleapis.com/kvcluster.admin.v1.AdminErrorDetail";
@@ -70,6 +70,14 @@ pub enum AdminError {
         /// The voters that do not answer.
         silent: Vec<u64>,
     },
+    /// Ranges have no majority without the member that was to be removed.
+    #[error("{call}: {message}")]
+    MemberNeeded {
+        /// The call.
+        call: &'static str,
+        /// The explanation of the node, which names the ranges.
+        message: String,
+    },
 }
 
 impl AdminError {
@@ -83,6 +91,7 @@ impl AdminError {
             Self::NotNow { .. } => "NotNow",
             Self::Invalid { .. } => "RefusedByNode",
             Self::Unsafe { .. } => "Unsafe",
+            Self::MemberNeeded { .. } => "MemberNeeded",
         }
     }
 
@@ -96,7 +105,8 @@ impl AdminError {
             Kind::Fenced(_) => Self::Fenced { call, message },
             Kind::NotNow(_) => Self::NotNow { call, message },
             Kind::Invalid(_) => Self::Invalid { call, message },
-            Kind::Unsafe(proto::admin::v1::Unsafe { silent, .. }) => Self::Unsafe { call, message, silent },
+            Kind::Unsafe(Unsafe { ranges: Some(_), .. }) => Self::MemberNeeded { call, message },
+            Kind::Unsafe(Unsafe { silent, ranges: None }) => Self::Unsafe { call, message, silent },
         }
     }
 }
@@ -123,7 +133,8 @@ fn detail(status: &Status) -> Option<AdminErrorDetail> {
 mod tests {
     use std::net::{Ipv4Addr, SocketAddrV4};
 
-    use proto::admin::v1::Unsafe;
+    use planner::Failure;
+    use proto::admin::v1::RangeSample;
     use tonic::Code;
 
     use super::*;
@@ -147,6 +158,13 @@ mod tests {
             AdminError::of("Remove", NODE, &refusal(Kind::Unsafe(Unsafe { silent: vec![2], ranges: None })));
         let expected = AdminError::Unsafe { call: "Remove", message: "no".to_owned(), silent: vec![2] };
         assert_eq!(error, expected);
+    }
+
+    #[test]
+    fn a_removal_that_would_end_ranges_is_a_refusal_for_the_status() {
+        let needed = Unsafe { silent: Vec::new(), ranges: Some(RangeSample { count: 1, first: vec![4] }) };
+        let error = crate::error::Error::from(AdminError::of("Remove", NODE, &refusal(Kind::Unsafe(needed))));
+        assert!(matches!(error.failure(), Failure::Refused { why, .. } if why == "Remove: no"));
     }
 
     #[test]

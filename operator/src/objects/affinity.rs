@@ -3,6 +3,7 @@
 use k8s_openapi::api::core::v1::{
     Affinity, PodAffinityTerm, PodAntiAffinity, TopologySpreadConstraint, WeightedPodAffinityTerm,
 };
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelectorRequirement;
 
 use super::labels;
 use crate::api::KvCluster;
@@ -42,23 +43,26 @@ fn are_spread(cluster: &KvCluster) -> bool {
     cluster.spec.topology_spread_constraints.as_ref().is_none_or(|wanted| !wanted.is_empty())
 }
 
-/// Returns the spread constraints from the spec. By default, pods are spread over zones as far as possible.
+/// Returns the spread constraints from the spec. By default, pods are spread over zones as far as possible. The pod of a
+/// member that is being replaced does not count, or it would keep its successor out of its zone.
 pub(super) fn spread(cluster: &KvCluster) -> Vec<TopologySpreadConstraint> {
-    let ours = || Some(labels::selector(labels::select(cluster)));
-    match &cluster.spec.topology_spread_constraints {
-        Some(wanted) => wanted
-            .iter()
-            .map(|constraint| TopologySpreadConstraint {
-                label_selector: constraint.label_selector.clone().or_else(ours),
-                ..constraint.clone()
-            })
-            .collect(),
-        None => vec![TopologySpreadConstraint {
-            max_skew: 1,
-            topology_key: ZONE.into(),
-            when_unsatisfiable: "ScheduleAnyway".into(),
-            label_selector: ours(),
-            ..TopologySpreadConstraint::default()
-        }],
+    let by_default = || TopologySpreadConstraint {
+        max_skew: 1,
+        topology_key: ZONE.into(),
+        when_unsatisfiable: "ScheduleAnyway".into(),
+        ..TopologySpreadConstraint::default()
+    };
+    let mut constraints =
+        cluster.spec.topology_spread_constraints.clone().unwrap_or_else(|| vec![by_default()]);
+    for constraint in &mut constraints {
+        let counted =
+            constraint.label_selector.get_or_insert_with(|| labels::selector(labels::select(cluster)));
+        let stays = LabelSelectorRequirement {
+            key: labels::OUTGOING.into(),
+            operator: "DoesNotExist".into(),
+            values: None,
+        };
+        counted.match_expressions.get_or_insert_default().push(stays);
     }
+    constraints
 }

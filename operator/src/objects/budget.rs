@@ -4,14 +4,17 @@ use k8s_openapi::api::policy::v1::{PodDisruptionBudget, PodDisruptionBudgetSpec}
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, LabelSelectorRequirement};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use kube::ResourceExt;
+use planner::Budget;
 
 use super::{labels, metadata};
 use crate::api::KvCluster;
 
-/// Returns a budget that keeps at least `min_available` voters running while machines are drained, or as many members if
-/// it `protects_learners`. Pods that are not ready can always be evicted: they serve nobody, and would block the drain.
+/// Returns a budget that keeps enough members running while machines are drained. Unless one of them is needed, pods that
+/// are not ready can always be evicted: they serve nobody, and would block the drain.
 #[must_use]
-pub fn budget(cluster: &KvCluster, min_available: u32, protects_learners: bool) -> PodDisruptionBudget {
+pub fn budget(cluster: &KvCluster, budget: Budget) -> PodDisruptionBudget {
+    let Budget { min_available, protects_learners, protects_unready } = budget;
+    let policy = if protects_unready { "IfHealthyBudget" } else { "AlwaysAllow" };
     let selector = if protects_learners {
         let has_role =
             LabelSelectorRequirement { key: labels::ROLE.into(), operator: "Exists".into(), values: None };
@@ -24,7 +27,7 @@ pub fn budget(cluster: &KvCluster, min_available: u32, protects_learners: bool) 
         spec: Some(PodDisruptionBudgetSpec {
             min_available: Some(IntOrString::Int(i32::try_from(min_available).unwrap_or(i32::MAX))),
             selector: Some(selector),
-            unhealthy_pod_eviction_policy: Some("AlwaysAllow".into()),
+            unhealthy_pod_eviction_policy: Some(policy.into()),
             ..PodDisruptionBudgetSpec::default()
         }),
         status: None,

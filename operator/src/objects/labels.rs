@@ -27,6 +27,8 @@ pub const VOTER: &str = "voter";
 pub const LEARNER: &str = "learner";
 /// On pods, with the value "true": clients may connect to this pod.
 pub const SERVING: &str = "kvcluster.dev/serving";
+/// On pods, with the value "true": the member is being replaced or removed, so spread constraints do not count it.
+pub const OUTGOING: &str = "kvcluster.dev/outgoing";
 /// On a claim, with the value "true": it belonged to a removed member, and no other member uses it.
 pub const REMOVED: &str = "kvcluster.dev/removed";
 /// The value of boolean labels and annotations that are set.

@@ -6,7 +6,7 @@ use std::time::Instant;
 use futures_util::future::join_all;
 use planner::{
     Answer, ClusterId, DiskId, Layout, LeaderView, MemberView, NodeId, Placement, Position, Ranges, Report,
-    ReportedState, Role, Site,
+    ReportedState, Role, Site, Tolerance,
 };
 use proto::admin::v1::{self as pb, MemberRole, NodeState, NodeStatusResponse, RangeCounts};
 
@@ -131,6 +131,13 @@ fn placement(placement: &pb::Placement) -> Placement {
     }
 }
 
+fn tolerance(tolerance: &pb::FaultTolerance) -> Tolerance {
+    Tolerance {
+        needed: tolerance.needed.iter().map(|member| NodeId(member.node)).collect(),
+        needed_zones: tolerance.needed_zones.clone(),
+    }
+}
+
 fn view(status: &NodeStatusResponse) -> LeaderView {
     let at = status.configuration_at.unwrap_or_default();
     let members = status.members.iter().map(|member| {
@@ -158,6 +165,7 @@ fn view(status: &NodeStatusResponse) -> LeaderView {
         ranges: ranges(status),
         layout: status.layout.as_ref().map(layout),
         placement: status.placement.as_ref().map(placement),
+        tolerance: status.tolerance.as_ref().map(tolerance),
     }
 }
 

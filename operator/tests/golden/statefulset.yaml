@@ -133,6 +133,9 @@ spec:
       terminationGracePeriodSeconds: 30
       topologySpreadConstraints:
       - labelSelector:
+          matchExpressions:
+          - key: kvcluster.dev/outgoing
+            operator: DoesNotExist
           matchLabels:
             kvcluster.dev/cluster: kv
         maxSkew: 1

@@ -53,6 +53,10 @@ pub fn condition(observed: &Observed, kind: Kind) -> Option<(Truth, &'static str
     Some((condition.status, condition.reason))
 }
 
+pub fn min_available(observed: &Observed) -> Option<u32> {
+    plan(observed).budget.map(|budget| budget.min_available)
+}
+
 /// Makes a member silent towards both its leader and the operator.
 pub fn silence(observed: &mut Observed, node: NodeId) {
     let mut members = observed.leader.iter_mut().flat_map(|view| &mut view.members);

@@ -18,6 +18,8 @@ mod replace;
 mod roll;
 mod size;
 mod start;
+mod tolerance;
 mod trust;
 mod volumes;
 mod world;
+mod zones;

@@ -2,19 +2,19 @@
 
 use planner::{Action, Kind, NodeId, Retention, Template, Truth, VolumeSize, plan};
 
-use crate::common::{STEPS, at_rest, comes_to_rest, condition};
+use crate::common::{STEPS, at_rest, comes_to_rest, condition, min_available};
 
 #[test]
 fn the_disruption_budget_stays_while_no_leader_is_seen() {
     let world = at_rest(3);
     let mut observed = world.observe();
-    assert_eq!(plan(&observed).min_available, Some(2));
+    assert_eq!(min_available(&observed), Some(2));
     observed.leader = None;
-    assert_eq!(plan(&observed).min_available, Some(2));
+    assert_eq!(min_available(&observed), Some(2));
     observed.recorded.voters.pop();
-    assert_eq!(plan(&observed).min_available, Some(2), "one of two voters is no majority");
+    assert_eq!(min_available(&observed), Some(2), "one of two voters is no majority");
     observed.recorded.voters.pop();
-    assert_eq!(plan(&observed).min_available, None);
+    assert_eq!(min_available(&observed), None);
 }
 
 #[test]

@@ -6,13 +6,15 @@ use planner::canary::{Canary, Planted};
 use proptest::strategy::{Strategy, ValueTree};
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 
-use crate::{chance, departures, layout, modes, objects, passes, ranges, replace, trust, volumes};
+use crate::{
+    chance, departures, layout, modes, objects, passes, ranges, replace, tolerance, trust, volumes, zones,
+};
 
 /// Maximum number of random cases to find a planted bug.
 const CASES: usize = 20_000;
 
 /// Bugs in the code around a plan, each with the rule that finds it.
-const BY_RULES: [(Canary, fn()); 68] = [
+const BY_RULES: [(Canary, fn()); 76] = [
     (Canary::AnyAnswerCounts, passes::an_answer_counts_for_the_member_that_gave_it),
     (Canary::MisaddressedLeaderIgnored, passes::a_leader_is_believed_at_whatever_address_it_answers),
     (Canary::DeposedLeaderBelieved, passes::the_leader_of_the_latest_term_of_this_cluster_is_believed),
@@ -81,6 +83,14 @@ const BY_RULES: [(Canary, fn()); 68] = [
     (Canary::SilenceIsGone, departures::only_a_lost_disk_is_gone),
     (Canary::AvailableBeforeCopies, ranges::clients_are_admitted_once_the_ranges_have_their_copies),
     (Canary::LastCopyDeleted, departures::a_volume_is_not_deleted_while_a_range_lacks_its_majority),
+    (Canary::NeededMemberStopped, tolerance::a_member_that_is_needed_is_never_restarted),
+    (Canary::NeededMemberGone, tolerance::a_lost_member_stays_while_a_range_has_no_majority_without_it),
+    (Canary::VotersStayCrowded, zones::a_learner_in_another_zone_takes_the_vote_of_a_crowded_voter),
+    (Canary::PromotedAnywhere, zones::learners_are_promoted_by_zone),
+    (Canary::RemovedAnywhere, zones::scaling_down_keeps_every_zone),
+    (Canary::ReplacedAnywhere, zones::a_vote_stays_in_its_zone_while_its_member_is_replaced),
+    (Canary::OutgoingPodsCount, zones::pods_that_are_about_to_go_do_not_count_when_new_ones_are_spread),
+    (Canary::ZoneUnreported, zones::a_zone_that_holds_a_majority_is_reported),
 ];
 
 /// Bugs that only show up in a whole cluster. The simulator finds them (`sim plan canaries`).

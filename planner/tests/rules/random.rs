@@ -20,4 +20,9 @@ proptest! {
     fn the_same_holds_if_members_have_to_be_drained(case in chance::split_case()) {
         chance::run(&case).map_err(TestCaseError::fail)?;
     }
+
+    #[test]
+    fn the_same_holds_in_several_zones(case in chance::zoned_case()) {
+        chance::run(&case).map_err(TestCaseError::fail)?;
+    }
 }

@@ -2,7 +2,7 @@
 
 use planner::{Action, Kind, Memory, NodeId, Observed, RangeSummary, Ranges, Template, Truth, plan};
 
-use crate::common::{at_rest, condition, placement, silence, split};
+use crate::common::{at_rest, condition, min_available, placement, silence, split};
 use crate::passes::{before, ends, pass_at, seen};
 use crate::world::RANGES;
 
@@ -33,13 +33,13 @@ fn before_promotion() -> Observed {
 }
 
 /// Returns the state in which the pod of the last member is about to be restarted.
-fn before_restart(replicas: u32) -> Observed {
+pub fn before_restart(replicas: u32) -> Observed {
     let mut world = split(replicas);
     world.spec.template = Template("next".to_owned());
     before(world, "delete-pod").0
 }
 
-fn restarts(observed: &Observed) -> bool {
+pub fn restarts(observed: &Observed) -> bool {
     matches!(plan(observed).action, Some(Action::DeletePod { .. }))
 }
 
@@ -114,7 +114,8 @@ fn a_restart_is_called_off_if_the_ranges_have_become_unsteady_since() {
 #[test]
 pub fn the_budget_covers_all_members() {
     let mut observed = split(8).observe();
-    let budget = |observed: &Observed| (plan(observed).min_available, plan(observed).protects_learners);
+    let budget =
+        |observed: &Observed| (min_available(observed), plan(observed).budget.unwrap().protects_learners);
     assert_eq!(budget(&observed), (Some(7), true));
     placement(&mut observed).short_of_copies = 1;
     assert_eq!(budget(&observed), (Some(8), true));

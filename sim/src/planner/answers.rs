@@ -10,7 +10,7 @@ use planner::{
 use raft::{MemberRole, RoleKind};
 use store::layout::{Drain, Layout};
 use store::replica::ReplicaStatus;
-use store::store::{NodeStatus, PlacementStatus};
+use store::store::{NodeStatus, PlacementStatus, Tolerance};
 
 use super::objects::{Cluster, is_bad};
 use super::operator::{Run, uid};
@@ -94,11 +94,12 @@ impl World {
             ranges: ranges(status),
             layout: status.shown_layout().as_ref().map(layout),
             placement: status.placement.as_deref().map(placement),
+            tolerance: status.tolerance.as_deref().map(tolerance),
         }
     }
 
     /// Returns where the pod of a member runs: on a machine of its own, in one of the zones.
-    fn site(&self, node: NodeId) -> Site {
+    pub(super) fn site(&self, node: NodeId) -> Site {
         Site { zone: format!("zone-{}", node.0 % self.draw.zones), host: format!("machine-{node}") }
     }
 
@@ -182,6 +183,13 @@ fn placement(placement: &PlacementStatus) -> planner::Placement {
         blocked: plan.blocked as u64,
         is_moving: !plan.moves.is_empty(),
         replicas: nodes.iter().map(|(id, share)| (node(*id), share.replicas as u64)).collect(),
+    }
+}
+
+fn tolerance(tolerance: &Tolerance) -> planner::Tolerance {
+    planner::Tolerance {
+        needed: tolerance.needed.keys().copied().map(node).collect(),
+        needed_zones: tolerance.needed_zones.iter().cloned().collect(),
     }
 }
 

@@ -355,6 +355,7 @@ fn failure(error: &AdminError) -> Failure {
             | ChangeError::LostDisk,
         )
         | AdminError::Member { .. }
+        | AdminError::Needed { .. }
         | AdminError::Begun { .. }
         | AdminError::OtherDisk { .. }
         | AdminError::Removed { .. }

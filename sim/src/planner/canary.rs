@@ -4,7 +4,7 @@ use planner::canary::Canary;
 
 /// Bugs that only show up in a whole cluster, and a selection of the others. The tests of the crate `planner` find
 /// every bug that breaks a plan or a single rule.
-pub const ALL: [Canary; 19] = [
+pub const ALL: [Canary; 21] = [
     Canary::OldMemberList,
     Canary::StopsBeforeRemoval,
     Canary::ForgetsRemoved,
@@ -24,4 +24,6 @@ pub const ALL: [Canary; 19] = [
     Canary::SecondVoterRestarted,
     Canary::MistakenSizeKept,
     Canary::RefusedSizeDropped,
+    Canary::VotersStayCrowded,
+    Canary::ZoneUnreported,
 ];

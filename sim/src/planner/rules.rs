@@ -40,6 +40,8 @@ pub struct Rules {
     down_since: BTreeMap<NodeId, u64>,
     /// Since when each member has had replicas of ranges with keys, according to the leader.
     holds_since: BTreeMap<NodeId, u64>,
+    /// Since when the leader has reported that some range needs each member, although it should have several copies.
+    needed_since: BTreeMap<NodeId, u64>,
     /// When there last was a leader.
     led_at: u64,
     at_rest_since: Option<u64>,
@@ -60,6 +62,10 @@ impl Rules {
 
 fn broken(rule: &str, detail: String) -> Result<(), Violation> {
     Err(Violation::new(rule, detail))
+}
+
+fn holds(status: &Status, kind: Kind) -> bool {
+    status.conditions.iter().any(|one| one.kind == kind && one.status == Truth::True)
 }
 
 impl World {
@@ -116,6 +122,12 @@ impl World {
         Some(host.store.as_ref()?.status(host.now(self.now())))
     }
 
+    /// Returns the members that have been needed for so long that every plan knows it.
+    fn long_needed(&self) -> impl Iterator<Item = NodeId> {
+        let known = self.now().saturating_sub(self.election() * KNOWN_DOWN);
+        self.rules.needed_since.iter().filter(move |(_, since)| **since < known).map(|(node, _)| *node)
+    }
+
     /// Checks that a healthy voter of any range may be restarted when an operator deletes its pod.
     pub(super) fn check_restart(&mut self, node: NodeId) -> Result<(), Violation> {
         let Some(committed) = self.committed() else { return Ok(()) };
@@ -127,6 +139,9 @@ impl World {
         let healthy = |node: &NodeId| self.pods.get(*node).is_some_and(|pod| pod.object.ready);
         if !voters.contains(&node) || !healthy(&node) {
             return Ok(());
+        }
+        if self.long_needed().any(|needed| needed == node) {
+            return broken("no member is restarted while a range needs it", node.to_string());
         }
         let others: Vec<NodeId> = voters.into_iter().filter(|other| *other != node).collect();
         let down =
@@ -270,6 +285,11 @@ impl World {
                 return broken("clients are admitted once all voters are there", detail);
             }
         }
+        if let Some(needed) =
+            self.long_needed().next().filter(|_| holds(next, Kind::Ready) && !holds(last, Kind::Ready))
+        {
+            return broken("a cluster that needs a member does not become ready", needed.to_string());
+        }
         // Conditions may change at rest: that of a clock whose error is close to the limit comes and goes.
         if next.conditions != last.conditions {
             return Ok(());
@@ -302,7 +322,14 @@ impl World {
         if self.nodes.leader().is_some() {
             self.rules.led_at = now;
         }
-        let placement = self.leader_status().and_then(|status| status.placement);
+        let (placement, tolerance) =
+            self.leader_status().map(|status| (status.placement, status.tolerance)).unwrap_or_default();
+        let has_copies =
+            self.nodes.leader().is_some_and(|(_, leader)| leader.configuration.voters().count() > 1)
+                && placement.as_ref().is_none_or(|placement| placement.replication > 1);
+        let needed = tolerance.iter().filter(|_| has_copies).flat_map(|tolerance| tolerance.needed.keys());
+        let since = |node: NodeId| (node, self.rules.needed_since.get(&node).copied().unwrap_or(now));
+        self.rules.needed_since = needed.map(|node| since(NodeId(node.0))).collect();
         let holders =
             placement.iter().flat_map(|placement| &placement.nodes).filter(|(_, share)| share.replicas > 0);
         let since = |node: NodeId| (node, self.rules.holds_since.get(&node).copied().unwrap_or(now));
@@ -340,6 +367,24 @@ impl World {
         let is_right =
             layout.replication == Some(copies) && layout.merges == spec.merges && layout.drains.is_empty();
         (!is_right).then(|| format!("the layout is {layout:?}, but the spec is {spec:?}"))
+    }
+
+    /// Returns a learner that would spread the voters better, or a zone with a majority that the status keeps quiet about.
+    fn wrong_zones(&self, configuration: &Configuration, status: &Status) -> Option<String> {
+        let zone = |node: raft::NodeId| self.site(NodeId(node.0)).zone;
+        let voters_beside = |node| configuration.voters().filter(|voter| zone(*voter) == zone(node)).count();
+        let crowded = configuration.voters().max_by_key(|voter| voters_beside(*voter))?;
+        let most = voters_beside(crowded);
+        let members = || configuration.members.keys().copied();
+        if let Some(learner) =
+            members().find(|node| !configuration.is_voter(*node) && voters_beside(*node) + 1 < most)
+        {
+            return Some(format!("{most} voters are in {}, but {learner} is a learner", zone(crowded)));
+        }
+        let is_needed =
+            most * 2 > configuration.voters().count() && members().any(|node| zone(node) != zone(crowded));
+        (is_needed && !holds(status, Kind::ZoneHoldsMajority))
+            .then(|| format!("{} holds a majority, but the status is {status:?}", zone(crowded)))
     }
 
     /// Returns how the cluster differs from the state that the user wants.
@@ -382,12 +427,10 @@ impl World {
         if let Some((node, _)) = kept.find(|(node, _)| is_extra(node)) {
             return Some(format!("{node} is no member, but its volume is not marked as removed"));
         }
-        let is_available =
-            |one: &planner::Condition| one.kind == Kind::Available && one.status == Truth::True;
         let is_complete = status.recorded.available_at == Some(spec.generation);
-        if !is_complete || !status.conditions.iter().any(is_available) {
+        if !is_complete || !holds(status, Kind::Available) {
             return Some(format!("generation {} is not complete in the status: {status:?}", spec.generation));
         }
-        self.wrong_layout(spec)
+        self.wrong_layout(spec).or_else(|| self.wrong_zones(configuration, status))
     }
 }

@@ -6,9 +6,10 @@ mod rules;
 
 use std::collections::VecDeque;
 
-use planner::{Action, Observed, Plan, Template, plan, voters_of};
+use planner::{Action, Observed, Plan, Role, Template, plan, voters_of};
 use proptest::collection::vec;
 use proptest::prelude::*;
+use proptest::sample::select;
 
 use crate::world::{BAD, CRASHING, Caches, Held, World, hold};
 use event::{Event, Leader, event};
@@ -26,6 +27,7 @@ pub struct Case {
     replicas: u32,
     begun: bool,
     is_split: bool,
+    zones: &'static str,
     events: Vec<Event>,
 }
 
@@ -36,12 +38,18 @@ pub fn case() -> impl Strategy<Value = Case> {
         replicas,
         begun,
         is_split: false,
+        zones: "",
         events,
     })
 }
 
 pub fn split_case() -> impl Strategy<Value = Case> {
     case().prop_map(|case| Case { is_split: true, ..case })
+}
+
+pub fn zoned_case() -> impl Strategy<Value = Case> {
+    let zones = select(&["ab", "abc", "aacb", "aaabbc", "abacad"][..]);
+    (case(), any::<bool>(), zones).prop_map(|(case, is_split, zones)| Case { is_split, zones, ..case })
 }
 
 /// Whether an action removes something. Such an action is only carried out after a late look if the current state leads
@@ -213,7 +221,13 @@ pub fn fulfilled(world: &World) -> Held {
     hold(is_right || !world.is_split, || format!("{copies} copies on {replicas} members"))?;
     hold(world.members().len() == replicas as usize, || "wrong number of members".to_owned())?;
     hold(world.voters().len() == voters_of(replicas), || "wrong number of voters".to_owned())?;
-    for (node, _) in world.members() {
+    let zones = world.zones_of_voters();
+    let voters_in = |zone| zones.matches(zone).count();
+    let most = zones.chars().map(voters_in).max().unwrap_or_default();
+    for (node, role) in world.members() {
+        let is_better =
+            role == Role::Learner && world.zone(node).is_some_and(|zone| voters_in(zone) + 1 < most);
+        hold(!is_better, || format!("the voters are in the zones {zones}, but member {node} is a learner"))?;
         hold(world.lives(node), || format!("member {node} is not running"))?;
         let template = world.template_of(node);
         hold(template == Some(&world.spec.template), || format!("wrong template of member {node}"))?;
@@ -234,6 +248,7 @@ pub fn fulfilled(world: &World) -> Held {
 /// Checks that no event puts anything at risk, and that the cluster comes to rest once the events stop.
 pub fn run(case: &Case) -> Held {
     let mut run = Run::new(case.replicas);
+    run.world.zones = case.zones;
     if case.begun {
         run.come_to_rest()?;
     }
@@ -256,5 +271,5 @@ pub fn run(case: &Case) -> Held {
 fn surplus_learners_wait_for_a_voter_that_is_being_replaced() {
     let events =
         [Event::Replace(18), Event::Scale(7), Event::Wipe(2), Event::Plan { performed_twice: false }];
-    run(&Case { replicas: 20, begun: true, is_split: true, events: events.into() }).unwrap();
+    run(&Case { replicas: 20, begun: true, is_split: true, zones: "", events: events.into() }).unwrap();
 }

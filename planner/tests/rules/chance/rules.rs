@@ -25,7 +25,9 @@ pub fn of_plan(looked_at: &Observed, planned: &Plan) -> Held {
             let voters = recorded.voters.len();
             let kept = if voters > 2 { voters - 1 } else { voters };
             let budget = u32::try_from(kept).ok().filter(|_| voters > 1);
-            hold(planned.min_available == budget, || "the budget does not match the known voters".to_owned())
+            hold(planned.budget.map(|budget| budget.min_available) == budget, || {
+                "the budget does not match the known voters".to_owned()
+            })
         }
         Some(view) if view.configuration_at < recorded.configuration_at => {
             let unseen = Observed { leader: None, ..looked_at.clone() };

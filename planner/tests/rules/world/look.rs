@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use planner::{
     Claim, DiskId, LeaderView, MemberObjects, MemberView, NodeId, Observed, Pod, Ranges, Report,
-    ReportedState, Role, Set,
+    ReportedState, Role, Set, Site,
 };
 
 use super::{BAD, CRASHING, RANGES, World};
@@ -62,6 +62,8 @@ impl World {
             let at_address = if is_there { Some(*node) } else { self.damaged() };
             member.report = at_address.and_then(|node| self.report(node));
             member.pod = Some(pod.clone());
+            member.site =
+                self.zone(*node).map(|zone| Site { zone: zone.into(), host: format!("machine-{node}") });
         }
         Observed {
             spec: self.spec.clone(),
@@ -143,6 +145,7 @@ impl World {
             ranges: self.ranges(leader),
             layout: self.is_split.then(|| self.reported_layout()),
             placement: self.is_split.then(|| self.placement()),
+            tolerance: None,
         })
     }
 

@@ -59,6 +59,8 @@ pub struct World {
     pub group: Group,
     /// Whether the keys are in ranges of their own. Otherwise the members are of a version without a layout.
     pub is_split: bool,
+    /// The zones that members get in turn, by node id, one letter each. Empty: nobody knows where members run.
+    pub zones: &'static str,
     /// The layout, without the members that depart.
     pub layout: Layout,
     /// The members whose removal has begun, with the remaining number of steps until they are empty.
@@ -104,6 +106,7 @@ impl World {
             remembered: Remembered::default(),
             group: Group::default(),
             is_split: false,
+            zones: "",
             layout: Layout::default(),
             departing: BTreeMap::new(),
             repairing: 0,
@@ -131,6 +134,17 @@ impl World {
 
     pub fn voters(&self) -> Vec<NodeId> {
         self.members().into_iter().filter(|(_, role)| *role == Role::Voter).map(|(node, _)| node).collect()
+    }
+
+    pub fn zone(&self, node: NodeId) -> Option<char> {
+        self.zones.chars().cycle().nth(usize::try_from(node.0 - 1).unwrap())
+    }
+
+    /// Returns the zones of the voters, in alphabetical order.
+    pub fn zones_of_voters(&self) -> String {
+        let mut zones: Vec<char> = self.voters().into_iter().filter_map(|node| self.zone(node)).collect();
+        zones.sort_unstable();
+        zones.into_iter().collect()
     }
 
     pub fn object(&self, node: NodeId) -> Option<&MemberObjects> {
