@@ -202,6 +202,10 @@ canaries::canaries! {
     ChildForgetsCommits,
     /// A range does not ask about locks that nobody resolves.
     LeftLocksStay,
+    /// Nothing is sent around a cut link.
+    NoDetour,
+    /// A link counts as working if it does in one direction.
+    OneWayLinkCounts,
     /// A description from before a replica was added counts as proof of its removal.
     RemovedByOldDescription,
     /// A description that arrives late replaces a newer one.

@@ -43,6 +43,13 @@ impl Proxies {
         Self { cuts, _listeners: listeners }
     }
 
+    /// Cuts or restores the link between two nodes.
+    pub fn cut_between(&self, one: u64, other: u64, cut: bool) {
+        for direction in [(one, other), (other, one)] {
+            self.cuts[&direction].send_replace(cut);
+        }
+    }
+
     /// Cuts or restores the connections from a node to its peers.
     pub fn cut_from(&self, node: u64, cut: bool) {
         for (_, direction) in self.cuts.iter().filter(|((from, _), _)| *from == node) {

@@ -6,18 +6,20 @@ use tonic::{Request, Response, Status, Streaming};
 
 use super::batch::Batches;
 use super::executor::Executor;
-use crate::transport::{RECEIVER, receiver};
+use crate::transport::{DETOUR, RECEIVER, receiver};
 
 /// Implements `kvcluster.peer.v1.Forward`.
 pub struct ForwardService {
     executor: Executor,
+    passing_on: Executor,
 }
 
 impl ForwardService {
-    /// Serves requests with an executor that does not forward them again.
+    /// Serves requests with an executor that does not forward them again. Those on a detour go to `passing_on`, which
+    /// forwards them but takes no detour itself, so that none goes in circles.
     #[must_use]
-    pub fn new(executor: Executor) -> Self {
-        Self { executor }
+    pub fn new(executor: Executor, passing_on: Executor) -> Self {
+        Self { executor, passing_on }
     }
 }
 
@@ -35,6 +37,8 @@ impl Forward for ForwardService {
                 "{RECEIVER} is {meant}, but this is {me}: the address leads to another node"
             )));
         }
-        Batches::answer(&self.executor, request, |forwarded| forwarded)
+        let executor =
+            if request.metadata().contains_key(DETOUR) { &self.passing_on } else { &self.executor };
+        Batches::answer(executor, request, |forwarded| forwarded)
     }
 }

@@ -125,12 +125,16 @@ fn executor(
     )
 }
 
-fn kv(config: &Config, runtime: &RuntimeThread, parts: &Parts) -> KvServer<KvService> {
-    let most = config.message_bytes.0;
+fn forwarder(config: &Config, parts: &Parts) -> Forwarder {
     let summary = parts.handle.summary();
     let cluster = move || summary.borrow().identity.member.unwrap_or_default().0;
-    let room = parts.rooms.forwarding.clone();
-    let forwarder = Forwarder::new(parts.book.clone(), cluster, config.deadline, room);
+    Forwarder::new(parts.book.clone(), cluster, config.deadline, parts.rooms.forwarding.clone())
+}
+
+fn kv(config: &Config, runtime: &RuntimeThread, parts: &Parts) -> KvServer<KvService> {
+    let (most, summary) = (config.message_bytes.0, parts.handle.summary());
+    let forwarder =
+        forwarder(config, parts).with_detours(move |leader| summary.borrow().detours.get(&leader).copied());
     let kv = KvService::new(executor(config, runtime, parts, Some(forwarder)));
     KvServer::new(kv).max_decoding_message_size(most).max_encoding_message_size(most)
 }
@@ -246,7 +250,8 @@ fn serve_peers(
     drained: watch::Receiver<bool>,
 ) -> impl Future<Output = io::Result<()>> + Send + use<> {
     let most = config.message_bytes.0.max(2 * PEER_MESSAGE_BYTES);
-    let forward = ForwardService::new(executor(config, runtime, &parts, None));
+    let passing_on = executor(config, runtime, &parts, Some(forwarder(config, &parts)));
+    let forward = ForwardService::new(executor(config, runtime, &parts, None), passing_on);
     let Parts { handle, book, transport, .. } = parts;
     let raft = RaftService::new(handle.clone(), book, Arc::clone(&transport));
     let snapshot = SnapshotService::new(handle, transport);

@@ -1,5 +1,6 @@
 //! A summary of the store's state, which other parts of a node can always read.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -60,6 +61,8 @@ pub struct Summary {
     pub tolerance: Option<Arc<Tolerance>>,
     /// The leaders of the ranges. With thousands of ranges, these are some tenths of a second old.
     pub routes: Arc<Routes>,
+    /// The members whose link to this node is cut, each with the member through which it is reached.
+    pub detours: BTreeMap<NodeId, NodeId>,
 }
 
 impl Summary {
@@ -84,6 +87,7 @@ impl Summary {
             unavailable_ranges: 0,
             tolerance: None,
             routes: Arc::default(),
+            detours: BTreeMap::new(),
         }
     }
 
@@ -167,6 +171,9 @@ impl Publisher {
             self.copy_routes(now.time, store);
         }
         summary.routes = Arc::clone(&self.routes);
+        summary.detours = store.detours();
+        let before = self.summaries.borrow().detours.clone();
+        log_detours(&before, &summary.detours);
         self.summaries.send_if_modified(|published| {
             let changed = *published != summary;
             // Also if it is equal: routes are only compared quickly while both sides share them.
@@ -183,5 +190,15 @@ impl Publisher {
         let routes = store.routes();
         self.routes_due = now + PERIOD_PER_ROUTE * u32::try_from(routes.len()).unwrap_or(u32::MAX);
         (self.routes, self.routes_version) = (Arc::new(Routes::new(routes)), Some(store.routes_version()));
+    }
+}
+
+/// A detour hides a fault of the network, which somebody should repair.
+fn log_detours(before: &BTreeMap<NodeId, NodeId>, after: &BTreeMap<NodeId, NodeId>) {
+    for (node, via) in after.iter().filter(|(node, _)| !before.contains_key(node)) {
+        tracing::info!(%node, %via, "the link to a peer does not work: taking a detour through another member");
+    }
+    for node in before.keys().filter(|node| !after.contains_key(node)) {
+        tracing::info!(%node, "the detour to a peer has ended");
     }
 }

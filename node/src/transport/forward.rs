@@ -1,5 +1,5 @@
-//! Forwards requests of clients to the leader, at most once and over a single hop. There is one stream for each
-//! leader.
+//! Forwards requests of clients to the leader, at most once. They take a single hop, or two if the link to the leader is
+//! cut. There is one stream for each hop.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Mutex};
@@ -16,6 +16,7 @@ use proto::v1::{BatchItem, BatchResult, Busy, DeadlineExceeded, NoLeader, Outcom
 use raft::{ClusterId, NodeId};
 use tokio::sync::{Notify, OwnedSemaphorePermit, watch};
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
+use tonic::metadata::MetadataValue;
 
 use super::{AddressBook, Encrypt, channel, lock};
 use crate::api::Method;
@@ -50,7 +51,17 @@ pub struct Forwarder {
     cluster: Arc<dyn Fn() -> ClusterId + Send + Sync>,
     default_deadline: Duration,
     room: Room,
-    links: Arc<Mutex<HashMap<NodeId, Arc<Link>>>>,
+    /// Returns the node through which a leader is reached, if its link is cut.
+    detour: Arc<dyn Fn(NodeId) -> Option<NodeId> + Send + Sync>,
+    links: Arc<Mutex<HashMap<Hop, Arc<Link>>>>,
+}
+
+/// The receiver of a stream.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+struct Hop {
+    node: NodeId,
+    /// Whether it is asked to pass the requests on.
+    is_detour: bool,
 }
 
 /// The stream to one leader.
@@ -110,7 +121,14 @@ impl Forwarder {
         default_deadline: Duration,
         room: Room,
     ) -> Self {
-        Self { book, cluster: Arc::new(cluster), default_deadline, room, links: Arc::default() }
+        let (cluster, detour) = (Arc::new(cluster), Arc::new(|_| None));
+        Self { book, cluster, default_deadline, room, detour, links: Arc::default() }
+    }
+
+    /// Sends the requests for a leader through the node that `detour` returns for it, if any.
+    #[must_use]
+    pub fn with_detours(self, detour: impl Fn(NodeId) -> Option<NodeId> + Send + Sync + 'static) -> Self {
+        Self { detour: Arc::new(detour), ..self }
     }
 
     /// Forwards `item` to `leader`, at most once. `then` is called with the answer, which has the id of the item.
@@ -134,15 +152,17 @@ impl Forwarder {
 
     /// Returns the stream to a leader, and opens it if necessary.
     fn link(&self, leader: NodeId) -> Arc<Link> {
+        let via = (self.detour)(leader);
+        let hop = Hop { node: via.unwrap_or(leader), is_detour: via.is_some() };
         let mut links = lock(&self.links);
         links.retain(|_, link| {
             !lock(&link.state).closed && !link.reconnects.has_changed().unwrap_or_default()
         });
-        let link = links.entry(leader).or_insert_with(|| {
+        let link = links.entry(hop).or_insert_with(|| {
             let reconnects = self.book.guard().reconnects();
             let link = Arc::new(Link { reconnects, state: Mutex::default(), filled: Notify::new() });
-            let receiver = receiver((self.cluster)(), leader);
-            tokio::spawn(run(Arc::clone(&link), self.book.clone(), leader, receiver));
+            let receiver = receiver((self.cluster)(), hop.node);
+            tokio::spawn(run(Arc::clone(&link), self.book.clone(), hop, receiver));
             link
         });
         Arc::clone(link)
@@ -151,6 +171,8 @@ impl Forwarder {
 
 /// The metadata key for the intended receiver of a stream, because an address may lead to another node or cluster.
 pub(crate) const RECEIVER: &str = "kvcluster-receiver";
+/// The metadata key that asks the receiver of a stream to pass its requests on to their leaders.
+pub(crate) const DETOUR: &str = "kvcluster-detour";
 
 /// Returns the value of [`RECEIVER`] for a node.
 pub(crate) fn receiver(cluster: ClusterId, node: NodeId) -> String {
@@ -280,9 +302,9 @@ impl Drop for Closing {
 }
 
 /// Runs until the stream ends, or nothing was forwarded for a long time.
-async fn run(link: Arc<Link>, book: AddressBook, leader: NodeId, receiver: String) {
+async fn run(link: Arc<Link>, book: AddressBook, hop: Hop, receiver: String) {
     let link = Closing(link);
-    let streaming = stream_to(&link.0, &book, leader, &receiver);
+    let streaming = stream_to(&link.0, &book, hop, &receiver);
     tokio::pin!(streaming);
     let mut look = interval(LOOK);
     look.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -303,9 +325,10 @@ async fn run(link: Arc<Link>, book: AddressBook, leader: NodeId, receiver: Strin
     }
 }
 
-async fn stream_to(link: &Arc<Link>, book: &AddressBook, leader: NodeId, receiver: &str) {
-    let Some(address) = book.peer(leader) else { return };
-    let Ok(Ok(channel)) = timeout(CONNECT, channel::connect(&address, leader, book, Encrypt::ByPolicy)).await
+async fn stream_to(link: &Arc<Link>, book: &AddressBook, hop: Hop, receiver: &str) {
+    let Some(address) = book.peer(hop.node) else { return };
+    let Ok(Ok(channel)) =
+        timeout(CONNECT, channel::connect(&address, hop.node, book, Encrypt::ByPolicy)).await
     else {
         return;
     };
@@ -319,6 +342,9 @@ async fn stream_to(link: &Arc<Link>, book: &AddressBook, leader: NodeId, receive
     let mut requests = tonic::Request::new(requests);
     let Ok(receiver) = receiver.parse() else { return };
     requests.metadata_mut().insert(RECEIVER, receiver);
+    if hop.is_detour {
+        requests.metadata_mut().insert(DETOUR, MetadataValue::from_static("true"));
+    }
     let Ok(opened) = client.batch(requests).await else { return };
     let mut responses = opened.into_inner();
     while let Ok(Some(response)) = responses.message().await {

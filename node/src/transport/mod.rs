@@ -24,7 +24,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 pub use address_book::{AddressBook, Mine, PeerAddresses};
 pub(crate) use channel::{Encrypt, connect, connect_to, with_causes};
 pub use forward::Forwarder;
-pub(crate) use forward::{RECEIVER, receiver};
+pub(crate) use forward::{DETOUR, RECEIVER, receiver};
 pub use introduce::introduce;
 pub use raft_service::RaftService;
 pub use senders::{Senders, TransportCounters};

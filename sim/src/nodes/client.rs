@@ -118,6 +118,11 @@ impl Client {
         self.stopped = true;
     }
 
+    /// Lets a stopped client make requests again.
+    pub fn resume(&mut self) {
+        self.stopped = false;
+    }
+
     /// Returns the number of requests that were answered.
     pub fn done(&self) -> u64 {
         self.done
@@ -423,6 +428,14 @@ impl World {
                 self.again(client)
             }
             RequestError::NoLeader | RequestError::Removed | RequestError::Busy { .. } => self.again(client),
+            RequestError::Locked { key, .. } if key.is_empty() => Err(Violation::new(
+                "clients are refused for a reason",
+                format!("client {client} receives: {error}"),
+            )),
+            RequestError::Locked { .. } => {
+                self.coverage.hit(Mark::LockStranded);
+                self.again(client)
+            }
             RequestError::DiskReserve { nodes } => {
                 self.coverage.hit(Mark::DiskReserve);
                 let was_short = |node| self.address.get(node).is_some_and(|host| self.hosts[*host].was_short);

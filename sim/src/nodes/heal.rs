@@ -4,6 +4,7 @@ use raft::{RangeId, Status};
 use store::store::FIRST_RANGE;
 
 use super::client::Client;
+use super::cut_link::CutLink;
 use super::event::Event;
 use super::world::World;
 use crate::kit::{Condition, Violation, Weather};
@@ -14,6 +15,8 @@ const PATIENCE: u64 = 120;
 const LONG_PATIENCE: u64 = 800;
 /// Number of requests that each client must get answered after the faults.
 const PROGRESS: u64 = 3;
+/// Time allowed for the leaders to spread before a link is cut, in election timeouts. With single copies they cannot.
+const SPREADING: u64 = 8;
 
 /// The progress of the recovery.
 #[derive(Clone, Debug)]
@@ -22,8 +25,26 @@ pub struct Healing {
     deadline: u64,
     /// For each client, the number of requests answered when the faults ended.
     done_before: Vec<u64>,
-    /// True once the clients have stopped and the replicas have to converge.
-    settling: bool,
+    stage: Stage,
+}
+
+/// What the run waits for.
+#[derive(Clone, Debug)]
+enum Stage {
+    /// The clients have to be served.
+    Serving,
+    /// The clients have stopped, and the replicas have to converge.
+    Settling { is_last: bool },
+    /// The clients work again, and the leaders move apart.
+    Spreading,
+    /// The clients have to be served although a link is cut.
+    Cut(CutLink),
+}
+
+impl Healing {
+    pub(super) fn cut_link(&self) -> Option<&CutLink> {
+        if let Stage::Cut(link) = &self.stage { Some(link) } else { None }
+    }
 }
 
 impl World {
@@ -34,10 +55,7 @@ impl World {
         self.filters.clear();
         self.idle_until = 0;
         self.net.weather = Weather { loss: 0, duplicate: 0, reorder: 0, straggle: 0, ..self.plan.weather };
-        let done_before = self.clients.iter().map(|client| client.done()).collect();
-        let patience = if self.outside.is_some() { LONG_PATIENCE } else { PATIENCE };
-        let deadline = self.now + self.plan.election * patience;
-        self.healing = Some(Healing { since: self.now, deadline, done_before, settling: false });
+        self.begin_stage(Stage::Serving);
         self.operator.settle();
         self.clients.iter_mut().for_each(Client::unpin);
         self.free_space()?;
@@ -53,27 +71,65 @@ impl World {
         Ok(())
     }
 
+    /// Begins a stage with its own deadline. Only what the clients get done from now on counts.
+    fn begin_stage(&mut self, stage: Stage) {
+        let done_before = self.clients.iter().map(|client| client.done()).collect();
+        let patience = if self.outside.is_some() { LONG_PATIENCE } else { PATIENCE };
+        let deadline = self.now + self.plan.election * patience;
+        self.healing = Some(Healing { since: self.now, deadline, done_before, stage });
+    }
+
     /// Checks whether everything has recovered.
     pub(super) fn check_healed(&mut self) -> Result<(), Violation> {
-        let Some(mut healing) = self.healing.clone() else { return Ok(()) };
-        let trouble = if healing.settling { self.unsettled() } else { self.unwell(&healing) };
+        let Some(healing) = self.healing.clone() else { return Ok(()) };
+        let trouble = match healing.stage {
+            Stage::Serving | Stage::Cut(_) => self.unwell(&healing),
+            Stage::Settling { .. } => self.unsettled(),
+            Stage::Spreading => None,
+        };
         match trouble {
-            None if healing.settling => self.done = true,
-            None => {
-                healing.settling = true;
-                self.clients.iter_mut().for_each(Client::stop);
-            }
+            None => self.end_stage(&healing),
             Some(trouble) if self.now > healing.deadline => {
-                let since = self.plan.end / self.plan.election;
-                let late = self.now / self.plan.election - since;
-                let detail = format!("{late} election timeouts after the last fault, {trouble}");
-                return Err(Violation::new("liveness", detail));
+                let late = (self.now - healing.since) / self.plan.election;
+                let (rule, event) = match healing.cut_link() {
+                    Some(_) => ("one cut link stops nothing", "a link was cut"),
+                    None => ("liveness", "the last fault"),
+                };
+                return Err(Violation::new(
+                    rule,
+                    format!("{late} election timeouts after {event}, {trouble}"),
+                ));
             }
             Some(_) => {}
         }
-        self.healing = Some(healing);
         self.queue.push(self.now + self.plan.election / 2, Event::CheckHealed);
         Ok(())
+    }
+
+    fn end_stage(&mut self, healing: &Healing) {
+        match &healing.stage {
+            Stage::Serving => self.stop_clients(false),
+            Stage::Settling { is_last: false } if self.may_cut_link() => {
+                self.resume_under_load();
+                self.begin_stage(Stage::Spreading);
+            }
+            Stage::Settling { .. } => self.done = true,
+            Stage::Spreading => match self.cut_link() {
+                Some(link) => self.begin_stage(Stage::Cut(link)),
+                None if self.now > healing.since + self.plan.election * SPREADING => self.stop_clients(true),
+                None => {}
+            },
+            Stage::Cut(link) => {
+                self.mend_link(link);
+                self.stop_clients(true);
+            }
+        }
+    }
+
+    /// Lets the cluster settle, within the deadline of the stage that ends.
+    fn stop_clients(&mut self, is_last: bool) {
+        self.clients.iter_mut().for_each(Client::stop);
+        self.healing.iter_mut().for_each(|healing| healing.stage = Stage::Settling { is_last });
     }
 
     /// Returns what has to recover before the clients may stop.
@@ -92,13 +148,14 @@ impl World {
         if let Some(range) = self.unproven() {
             return Some(format!("range {range} has not executed a write"));
         }
+        if let Some(keys) = self.unwritten_across_cut() {
+            return Some(format!("writes of both {keys:?} do not get through"));
+        }
         let starves =
             |client: &Client| client.transaction.as_ref().is_some_and(|of| of.began <= healing.since);
-        // If a node admits fewer requests than there are clients, a try may keep outlasting its claims. That overload
-        // ends halfway, when the clients stop. The transaction then still has to get through.
-        let admitted = self.plan.settings.waiting.min(self.plan.settings.raft.pending_reads);
-        let ends_overload =
-            admitted < self.clients.len() && self.now > healing.since.midpoint(healing.deadline);
+        // Under overload, a try may keep outlasting its claims. The overload ends halfway, when the clients stop. The
+        // transaction then still has to get through.
+        let ends_overload = self.plan.is_overloaded() && self.now > healing.since.midpoint(healing.deadline);
         if let Some(client) = self.clients.iter().position(starves).filter(|_| !ends_overload) {
             return Some(format!("the transaction of client {client} has not got through"));
         }

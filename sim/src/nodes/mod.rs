@@ -11,6 +11,7 @@
 //!   operator   membership changes; belonging: mistakes of administrators, and removed nodes;
 //!              outside: an external driver that replaces the operator
 //!   inject     faults; disks: faults that destroy disks; heal: the end of the faults
+//!   cut_link   progress while one link is cut
 //!   splits     splits, and faults right around them; filters: faults in the traffic of one range
 //!   arranger   drains, layouts and merges, and faults right around them; moves: their rules;
 //!              removals: rules for the coming and going of replicas
@@ -31,6 +32,7 @@ mod births;
 pub mod check;
 mod client;
 mod coverage;
+mod cut_link;
 mod disks;
 mod event;
 mod filters;

@@ -33,9 +33,14 @@ impl World {
     /// An envelope arrives at a host.
     pub(super) fn notes_received(&mut self, host: usize, envelope: &NodeEnvelope) {
         let (from, issued) = (envelope.envelope.header.from.node, self.issued());
-        let state = &mut self.hosts[host];
         for note in &envelope.notes {
+            let state = &mut self.hosts[host];
             match note {
+                Note::Relayed { to, envelope: inner } if *to == envelope.envelope.header.to.node => {
+                    if let Ok(inner) = NodeEnvelope::decode(inner.clone()) {
+                        self.notes_received(host, &inner);
+                    }
+                }
                 Note::Question(question) => {
                     state
                         .told

@@ -17,6 +17,8 @@ const MILLI: u64 = 1_000_000;
 const SPLIT_BYTES: usize = 500;
 /// Every schedule has at least this many faults.
 const LEAST_FAULTS: usize = 6;
+/// Share of the overloaded plans that stay so, in parts per thousand. They get a weaker check of progress.
+const OVERLOADS_KEPT: u64 = 140;
 
 /// The parameters of a run, all fixed before it begins. Times are in nanoseconds.
 #[derive(Clone, Debug)]
@@ -85,6 +87,8 @@ pub struct Plan {
     pub splits: bool,
     /// Whether there are more nodes than copies, and an administrator who drains them and allows merges.
     pub moves: bool,
+    /// Whether a link between two leaders is cut once the cluster has recovered.
+    pub cuts_link: bool,
     /// The faults.
     pub faults: Vec<Fault>,
 }
@@ -152,7 +156,25 @@ impl Plan {
             // Reads then wait for later outputs.
             plan.settings.answer_bytes = rng.pick(&[1, 200]);
         }
+        let rng = &mut Rng::new(seed, 17);
+        if !rng.per_mille(OVERLOADS_KEPT) {
+            plan.admit_all_clients();
+        }
+        plan.cuts_link = plan.splits && plan.settings.supported >= ClusterVersion::TRANSACTIONS && rng.coin();
         plan
+    }
+
+    /// Returns whether a node admits fewer requests than there are clients.
+    #[must_use]
+    pub fn is_overloaded(&self) -> bool {
+        self.settings.waiting.min(self.settings.raft.pending_reads) < self.clients
+    }
+
+    /// Raises the limits no further than necessary, so that retries and late requests still reach them.
+    fn admit_all_clients(&mut self) {
+        let raft = Arc::make_mut(&mut self.settings.raft);
+        raft.pending_reads = raft.pending_reads.max(self.clients);
+        self.settings.waiting = self.settings.waiting.max(self.clients);
     }
 
     fn add_moves(&mut self, rng: &mut Rng) {
@@ -276,6 +298,7 @@ impl Plan {
             end,
             splits: false,
             moves: false,
+            cuts_link: false,
             faults,
         }
     }
@@ -357,6 +380,12 @@ fn carrier_settings(rng: &mut Rng, election: u64) -> carrier::Settings {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn few_seeds_are_overloaded() {
+        let overloaded = (0..2_000).filter(|seed| Plan::draw(*seed).is_overloaded()).count();
+        assert!((100..200).contains(&overloaded), "{overloaded} of 2,000 seeds, not 5 to 10 %");
+    }
 
     #[test]
     fn every_seed_draws_valid_settings() {

@@ -2,6 +2,7 @@
 
 use raft::{Body, Message, Payload};
 use store::engine::Engine;
+use store::note::Note;
 use store::request::{Request, Token};
 use store::store::{BatchSeq, NodeEnvelope, Output};
 
@@ -232,6 +233,7 @@ impl World {
             }
         }
         self.check_sent(host, target, &envelope)?;
+        self.open_relayed(host, &mut envelope)?;
         self.keep_echo(host, target, &envelope);
         self.filter(host, target, &mut envelope);
         self.disturb_steps(host, target, &mut envelope);
@@ -244,6 +246,25 @@ impl World {
             }
         }
         self.transmit(host, target, usize::from(bulk), Content::Envelope(envelope));
+        Ok(())
+    }
+
+    /// Checks and filters the envelopes that begin a detour inside this one.
+    fn open_relayed(&mut self, host: usize, outer: &mut NodeEnvelope) -> Result<(), Violation> {
+        for note in &mut outer.notes {
+            let Note::Relayed { to, envelope } = note else { continue };
+            let Some(&target) = self.address.get(to).filter(|_| *to != outer.envelope.header.to.node) else {
+                continue;
+            };
+            let mut inner = NodeEnvelope::decode(envelope.clone())
+                .map_err(|error| Violation::new("an envelope survives its encoding", error.to_string()))?;
+            self.coverage.hit(Mark::Relayed);
+            self.check_sent(host, target, &inner)?;
+            self.filter(host, target, &mut inner);
+            let mut bytes = Vec::new();
+            inner.encode(&mut bytes);
+            *envelope = bytes.into();
+        }
         Ok(())
     }
 

@@ -37,6 +37,9 @@ impl World {
             let operations = vec![Operation::Put { key, value: self.clients[client].next_value() }];
             return Some(Request::Write(Write { operations, ..Write::default() }));
         }
+        if let Some(write) = self.write_across_cut(client) {
+            return Some(Request::Write(write));
+        }
         let rng = &mut self.rng.client;
         if let Some((scan, timestamp)) = self.clients[client].rest.take()
             && rng.per_mille(700)

@@ -1,10 +1,11 @@
 //! Encoding of notes: their number, then the kind and the fields of each, as in [`effects`](crate::effects).
 
+use bytes::Bytes;
 use placement::Step;
 use raft::codec::MAX_MESSAGES;
-use raft::{Boot, LogIndex, NodeId, RangeId};
+use raft::{Boot, LogIndex, MAX_MEMBERS, NodeId, RangeId};
 
-use super::{Alive, Fence, Grant, Note, Order, Question, QuestionId};
+use super::{Alive, Fence, Grant, Hearing, Note, Order, Question, QuestionId};
 use crate::effects::Malformed;
 use crate::effects::reader::Reader;
 use crate::effects::writer::Writer;
@@ -23,6 +24,11 @@ const ORDER: u8 = 10;
 const FROZEN: u8 = 11;
 const ASK_APPLIED: u8 = 12;
 const APPLIED: u8 = 13;
+const RELAYED: u8 = 14;
+
+/// Version 0.1.0 refuses a whole stream for a kind of note that it does not know, but ignores the bounds of a range that
+/// it does not have. So a [`Hearing`] is written as the start key of this range, which does not exist.
+const NO_RANGE: RangeId = RangeId(0);
 
 const ADD: u8 = 1;
 const PROMOTE: u8 = 2;
@@ -39,6 +45,26 @@ pub(crate) fn decode(reader: &mut Reader<'_>) -> Result<Vec<Note>, Malformed> {
     match reader.count(1)? {
         count @ 1..=MAX_MESSAGES => (0..count).map(|_| reader.note()).collect(),
         _ => Err(Malformed::NotCanonical { what: "no notes, or too many" }),
+    }
+}
+
+impl Hearing {
+    fn to_bounds(&self) -> Bounds {
+        let mut start = Vec::new();
+        let mut writer = Writer::new(&mut start);
+        writer.flag(self.hears_receiver);
+        writer.list(&self.linked, |writer, node| writer.number(node.0));
+        Bounds { start: start.into(), end: Bytes::new() }
+    }
+
+    fn from_bounds(Bounds { start, end }: &Bounds) -> Result<Self, Malformed> {
+        let mut reader = Reader::new(start, start);
+        let (hears_receiver, linked) = (reader.flag()?, reader.list(|reader| reader.number().map(NodeId))?);
+        reader.end()?;
+        if linked.len() > 2 * MAX_MEMBERS || !end.is_empty() {
+            return Err(Malformed::NotCanonical { what: "too many links, or bytes after them" });
+        }
+        Ok(Self { hears_receiver, linked })
     }
 }
 
@@ -112,6 +138,15 @@ impl Writer<'_, Vec<u8>> {
                 self.byte(TRANSACTION);
                 self.message(message);
             }
+            Note::Hearing(hearing) => {
+                self.byte(BOUNDS);
+                self.range_with(NO_RANGE, &hearing.to_bounds());
+            }
+            Note::Relayed { to, envelope } => {
+                self.byte(RELAYED);
+                self.number(to.0);
+                self.sized(envelope);
+            }
         }
     }
 
@@ -169,7 +204,10 @@ impl Reader<'_> {
             SESSIONS_USED => Note::SessionsUsed(self.session_uses()?),
             REST => Note::Rest { range: self.range()?, last: self.position()? },
             ASK_BOUNDS => Note::AskBounds { range: self.range()? },
-            BOUNDS => Note::Bounds(self.range()?, Bounds { start: self.sized()?, end: self.sized()? }),
+            BOUNDS => match (self.range()?, Bounds { start: self.sized()?, end: self.sized()? }) {
+                (NO_RANGE, bounds) => Note::Hearing(Hearing::from_bounds(&bounds)?),
+                (range, bounds) => Note::Bounds(range, bounds),
+            },
             ASK_APPLIED => {
                 Note::AskApplied(self.range()?, Bounds { start: self.sized()?, end: self.sized()? })
             }
@@ -178,6 +216,7 @@ impl Reader<'_> {
             ORDER => Note::Order(self.order()?),
             FROZEN => Note::Frozen { left: self.range()?, epoch: self.number()? },
             TRANSACTION => Note::Transaction(Box::new(self.message()?)),
+            RELAYED => Note::Relayed { to: NodeId(self.number()?), envelope: self.sized()? },
             found => return Err(Malformed::UnknownFlag { found }),
         })
     }

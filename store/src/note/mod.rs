@@ -4,8 +4,9 @@ mod codec;
 
 pub(crate) use codec::{decode, encode};
 
+use bytes::Bytes;
 use placement::Step;
-use raft::{Boot, LogIndex, LogPosition, RangeId};
+use raft::{Boot, LogIndex, LogPosition, NodeId, RangeId};
 
 use crate::directory::Description;
 use crate::effects::SessionUse;
@@ -59,6 +60,24 @@ pub enum Note {
     },
     /// A message for the leader of a range.
     Transaction(Box<Message>),
+    /// Sent to every member at the interval of heartbeats, to find out which links work.
+    Hearing(Hearing),
+    /// An envelope on its way around a cut link. It is only sent to nodes that send [`Note::Hearing`].
+    Relayed {
+        /// The receiver of that envelope.
+        to: NodeId,
+        /// Its encoding.
+        envelope: Bytes,
+    },
+}
+
+/// Whom the sender hears without a detour.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Hearing {
+    /// Whether it hears the receiver.
+    pub hears_receiver: bool,
+    /// The nodes that it hears, and that hear it.
+    pub linked: Vec<NodeId>,
 }
 
 /// The next step of a range towards its place.
@@ -145,6 +164,11 @@ impl Grant {
 }
 
 impl Note {
+    /// Returns whether the note never takes a detour.
+    pub(crate) fn is_direct(&self) -> bool {
+        matches!(self, Note::Hearing(_) | Note::Relayed { .. })
+    }
+
     /// Returns about how many bytes the note takes in memory.
     #[must_use]
     pub fn size(&self) -> usize {
@@ -158,6 +182,8 @@ impl Note {
                 Note::Transaction(message) => {
                     size_of::<Message>() + message.from.len() + message.to.len() + message.step.size()
                 }
+                Note::Hearing(hearing) => size_of_val(&hearing.linked[..]),
+                Note::Relayed { envelope, .. } => envelope.len(),
                 _ => 0,
             }
     }

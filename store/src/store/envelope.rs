@@ -122,7 +122,7 @@ fn size_of(message: &Message) -> usize {
 mod tests {
     use super::*;
     use crate::effects::SessionUse;
-    use crate::note::{Alive, Fence, Grant, Order, Question, QuestionId};
+    use crate::note::{Alive, Fence, Grant, Hearing, Order, Question, QuestionId};
     use crate::timestamp::Timestamp;
     use crate::transaction::Bounds;
     use placement::Step;
@@ -183,6 +183,8 @@ mod tests {
                 step: Step::Add(NodeId(5)),
             }),
             Note::Frozen { left: range, epoch: 3 },
+            Note::Hearing(Hearing { hears_receiver: true, linked: vec![NodeId(2), NodeId(300)] }),
+            Note::Relayed { to: NodeId(2), envelope: "inner".into() },
         ];
         let addressed = notes.clone().map(|note| (Target::default(), note)).to_vec();
         let mut bytes = Vec::new();
@@ -194,6 +196,18 @@ mod tests {
             damaged[at] ^= 0xff;
             assert_ne!(NodeEnvelope::decode(damaged.into()), NodeEnvelope::decode(bytes.clone().into()));
         }
+    }
+
+    #[test]
+    fn version_0_1_0_reads_a_hearing_as_the_bounds_of_no_range() {
+        let encoded = |note| {
+            let mut bytes = Vec::new();
+            note::encode(&[note], &mut bytes);
+            bytes
+        };
+        let hearing = Hearing { hears_receiver: true, linked: vec![NodeId(7)] };
+        let bounds = Bounds { start: vec![1, 1, 7].into(), end: Bytes::new() };
+        assert_eq!(encoded(Note::Hearing(hearing)), encoded(Note::Bounds(RangeId(0), bounds)));
     }
 
     #[test]

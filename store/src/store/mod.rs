@@ -30,6 +30,7 @@ mod flushing;
 mod holdings;
 mod inputs;
 mod join;
+mod links;
 mod listing;
 mod log_writes;
 mod merges;
@@ -81,6 +82,7 @@ use self::departure::Departure;
 use self::errands::Errands;
 use self::flushing::Flushing;
 use self::join::Joining;
+use self::links::Links;
 use self::log_writes::LogWrites;
 use self::merges::Merges;
 use self::placing::Placing;
@@ -150,6 +152,7 @@ pub struct Store<L, E> {
     /// Received snapshots that wait until their replica has applied its own log.
     received: BTreeMap<RangeId, (SnapshotId, History)>,
     peers: Peers,
+    links: Links,
     /// The time of the last input.
     last: Now,
     /// The ranges that may have work to do.
@@ -210,6 +213,7 @@ impl<L, E> Store<L, E> {
             has_lost_disk: false,
             received: BTreeMap::new(),
             peers,
+            links: Links::default(),
             last: now,
             dirty: BTreeSet::new(),
             deadlines: Deadlines::default(),

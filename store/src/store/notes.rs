@@ -26,6 +26,8 @@ impl<L: LogReader, E: Engine> Store<L, E> {
                     self.wake_ranges(now, Some(from.node));
                 }
             }
+            Note::Hearing(hearing) => self.take_hearing(from, hearing),
+            Note::Relayed { to, envelope } => self.take_relayed(now, from, to, envelope),
             Note::Question(question) => {
                 self.with(now, FIRST_RANGE, |system, host, out| system.question(host, sender, question, out));
             }

@@ -3,7 +3,7 @@
 use raft::RangeId;
 
 use super::admin::{AdminError, AdminReply};
-use super::envelope::{self, NodeEnvelope};
+use super::envelope::NodeEnvelope;
 use super::log_writes::BatchSeq;
 use super::work::{Done, Duty, Workers};
 use super::{FIRST_RANGE, Store};
@@ -193,8 +193,6 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             // After a crash, the node must not let in callers that it has already locked out.
             self.flushing.hurry();
         }
-        let cluster = self.identity.member.unwrap_or_default().0;
-        let reported = (now.wall_millis, self.peers.spare_bytes(), self.settings.supported);
         changes.into_iter().for_each(|(token, result)| self.members_changed(now, token, result));
 
         self.rounds.report(session_uses);
@@ -202,12 +200,12 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         self.sweeps.hurry(overgrown);
         self.belonging.note(&mut items);
         let log = (!items.is_empty()).then(|| (self.writes.submit(writes, &items), LogBatch { items }));
-        let flush = self.flushing.is_due(now.time, &self.settings, reported.1 == 0);
+        let flush = self.flushing.is_due(now.time, &self.settings, self.peers.spare_bytes() == 0);
         if flush {
             self.removals.flush_begun();
         }
         Output {
-            envelopes: envelope::close(messages, notes, (cluster, self.peer()), reported),
+            envelopes: self.envelopes(now, messages, notes),
             log,
             replies,
             admin: std::mem::take(&mut self.admin_replies),

@@ -59,6 +59,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         self.place(now);
         self.judge_load();
         self.tell_alive(now);
+        self.look_at_links(now);
         self.yield_if_unfit(now);
         if self.rounds.upkeep_due <= now.time {
             self.rounds.upkeep_due = now.time + self.settings.upkeep;

@@ -104,7 +104,7 @@ impl World {
 }
 
 /// Returns a cluster of twelve resting ranges whose leaders are spread.
-fn spread() -> World {
+pub fn spread() -> World {
     let mut world = World::split_with(('b'..='l').map(String::from), |settings| settings.spread_ranges = 12);
     world.until("even leaders", |world| world.counts().iter().all(|of| of.led == 4) && world.rests());
     world
@@ -250,9 +250,10 @@ fn a_node_that_stops_or_cannot_reach_the_clock_gives_its_ranges_away() {
     let mut world = spread();
     let clock = world.leader().unwrap();
     let (cut_off, stopping) = ((clock + 1) % 3, (clock + 2) % 3);
-    world.cut.extend([(clock, cut_off), (cut_off, clock)]);
+    // There is no detour for what the system range loses.
+    world.muted.insert((FIRST_RANGE, cut_off));
     world.until("the transfers", |world| world.counts()[cut_off].led == 0);
-    world.cut.clear();
+    world.muted.clear();
     world.administer(stopping, AdminRequest::Resign).unwrap();
     world.until("the transfers", |world| {
         world.counts()[stopping].led == 0 && world.counts()[cut_off].led == 6

@@ -1,7 +1,12 @@
-//! The leader is cut off from its peers, while clients can still reach it.
+//! Links between nodes are cut, while clients can still reach all of them.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
 
 use process_tests::{Load, Proxies, verify};
-use testing::wait_until;
+use proto::v1::{Operation, PutOperation, WriteRequest, operation};
+use testing::{Cluster, Options, wait_until};
+use tokio::time::timeout;
 
 use crate::{alone, three};
 
@@ -60,4 +65,38 @@ async fn the_leader_cannot_receive_from_its_peers() {
 #[tokio::test]
 async fn the_leader_is_isolated() {
     cut_off("leader cut off, both ways", Cut::Both).await;
+}
+
+#[tokio::test]
+async fn every_node_serves_writes_over_two_ranges_while_their_leaders_are_cut_apart() {
+    let _alone = alone().await;
+    let flags = ["--spread-ranges", "3"].map(str::to_owned).to_vec();
+    let mut cluster = Cluster::start(3, Options { flags, ..Options::default() }).await;
+    let proxies = Proxies::between(&mut cluster).await;
+    cluster.split("k").await;
+    cluster.split("z").await;
+    for (start, node) in [("k", 2), ("z", 3), ("", 1)] {
+        cluster.lead_range(start, node).await;
+    }
+    wait_until("each node leads a range", async || {
+        let leaders: BTreeSet<_> = cluster.node(1).list_ranges().await?.iter().map(|of| of.leader).collect();
+        (leaders == [1, 2, 3].into()).then_some(())
+    })
+    .await;
+    let putting = |key: &'static str| Operation {
+        kind: Some(operation::Kind::Put(PutOperation { key: key.into(), value: "v".into() })),
+    };
+    // Two of the three links are those of the clock.
+    for (one, other) in [(1, 2), (2, 3), (3, 1)] {
+        proxies.cut_between(one, other, true);
+        for node in &cluster.nodes {
+            for keys in [["a", "k"], ["k", "z"], ["a", "z"]] {
+                let write = WriteRequest { operations: keys.map(putting).into(), ..WriteRequest::default() };
+                let attempt =
+                    async || timeout(Duration::from_secs(1), node.kv().write(write.clone())).await.ok()?.ok();
+                wait_until(&format!("{keys:?} are written while {one} and {other} are apart"), attempt).await;
+            }
+        }
+        proxies.cut_between(one, other, false);
+    }
 }

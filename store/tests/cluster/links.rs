@@ -1,0 +1,77 @@
+//! A link between two nodes is cut, while the third node reaches both.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use raft::RoleKind;
+use store::request::{Consistency, Operation, Request, Write};
+
+use crate::node::id;
+use crate::ranges::{bytes, spread};
+use crate::world::World;
+use crate::{get, put, value, written};
+
+/// Long enough for two election timeouts, in milliseconds.
+const A_WHILE: usize = 400;
+
+impl World {
+    /// Returns the first key of a range that a node leads.
+    fn key_led_by(&self, at: usize) -> Bytes {
+        let led = self.ranges(at).into_iter().find(|range| range.raft.role == RoleKind::Leader);
+        led.unwrap().descriptor.start
+    }
+
+    fn detours(&self, at: usize) -> BTreeMap<raft::NodeId, raft::NodeId> {
+        self.nodes[at].store.as_ref().unwrap().detours()
+    }
+}
+
+#[test]
+fn writes_over_the_ranges_of_both_ends_go_on_and_leave_no_locks() {
+    let pairs = (0..3).flat_map(|one| [(one, (one + 1) % 3), (one, (one + 2) % 3)]);
+    let mut world = spread();
+    for ((one, other), is_one_way) in pairs.flat_map(|pair| [(pair, true), (pair, false)]) {
+        let keys = [one, other].map(|at| world.key_led_by(at));
+        world.cut.insert((one, other));
+        world.cut.extend((!is_one_way).then_some((other, one)));
+        world.pass_millis(A_WHILE);
+        let operations = keys.clone().map(|key| Operation::Put { key, value: bytes("v") }).to_vec();
+        written(world.routed(Request::Write(Write { operations, ..Write::default() })).unwrap());
+        world.until("the end of the transaction", |world| {
+            (0..3).flat_map(|at| world.ranges(at)).all(|range| range.locks + range.commits == 0)
+        });
+        assert_eq!([one, other].map(|at| world.key_led_by(at)), keys, "no leader had to move");
+        assert_eq!(world.detours(one), [(id(other), id(3 - one - other))].into());
+
+        world.cut.clear();
+        world.until("the end of the detours", |world| (0..3).all(|at| world.detours(at).is_empty()));
+    }
+}
+
+#[test]
+fn a_node_that_needs_a_snapshot_from_beyond_the_cut_gets_it_from_another_leader() {
+    let mut world = World::split_at(["m"]);
+    let leader = world.leader().unwrap();
+    let far = (leader + 1) % 3;
+    world.crash(far);
+    for number in 0..60 {
+        written(world.routed(put("z", &number.to_string())).unwrap());
+    }
+    let (last, installed) = (written(world.routed(put("z", "last")).unwrap()), world.installed);
+    world.pass_millis(A_WHILE);
+    world.cut.extend([(leader, far), (far, leader)]);
+    world.start(far);
+    world.until("the snapshot", |world| {
+        world.ranges(far).get(1).is_some_and(|of| of.applied.timestamp >= last)
+    });
+    assert!(world.installed > installed);
+    assert_eq!(value(world.answer(far, get("z", Consistency::Snapshot(last)))).1, Some(bytes("last")));
+}
+
+#[test]
+fn there_is_no_detour_to_a_node_that_is_down() {
+    let mut world = World::split_at(["m"]);
+    world.crash(2);
+    world.pass_millis(A_WHILE);
+    assert!(world.detours(0).is_empty() && world.detours(1).is_empty());
+}
