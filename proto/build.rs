@@ -25,6 +25,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         .bytes(".")
         .boxed(".kvcluster.v1.ErrorDetail.denied")
         .boxed(".kvcluster.v1.ErrorDetail.spans_ranges")
+        .boxed(".kvcluster.v1.ErrorDetail.locked")
         .compile_fds(compiler.file_descriptor_set())?;
     Ok(())
 }

@@ -79,6 +79,12 @@ impl Failure {
                  `kvctl settle {write}` to find out what became of it"
             ));
         }
+        if let Failure::Call(Error::Locked { range, readable_at, .. }) = self {
+            return Some(format!(
+                "the key is free again once range {range} is available: see `kvctl ranges`. Until then, leave it out, or \
+                 read an earlier state with `--at {readable_at}`"
+            ));
+        }
         let advice = match self {
             Failure::Call(Error::Unavailable { .. } | Error::DeadlineExceeded) | Failure::Unavailable(_) => {
                 "check that the node is running and that the address is right: --endpoints takes port 7400, \

@@ -97,6 +97,19 @@ pub enum Error {
         /// How long to wait before the next attempt.
         retry_after: Duration,
     },
+    /// A key is locked by a transaction, and the range that knows its outcome did not answer until the deadline.
+    #[error(
+        "the key \"{}\" is locked by a transaction whose outcome only range {range} knows, and that range does not answer",
+        key.escape_ascii()
+    )]
+    Locked {
+        /// The first key of the request that is locked.
+        key: Bytes,
+        /// The id of the range that does not answer.
+        range: u64,
+        /// Reads at this timestamp or before pass the lock.
+        readable_at: u64,
+    },
     /// The cluster, or the range of the key, had no leader until the deadline.
     #[error("there is no leader: is a majority of the nodes running and connected?")]
     NoLeader,
@@ -171,6 +184,7 @@ impl Error {
         matches!(
             self,
             Error::Busy { .. }
+                | Error::Locked { .. }
                 | Error::NoLeader
                 | Error::NotLeader { .. }
                 | Error::Unavailable { .. }
@@ -189,12 +203,15 @@ impl Error {
     }
 
     pub(crate) fn from_detail(detail: ErrorDetail, address: &str) -> Self {
-        let ErrorDetail { message, kind, denied, spans_ranges } = detail;
+        let ErrorDetail { message, kind, denied, spans_ranges, locked } = detail;
         if denied.is_some() {
             return Error::Denied { message };
         }
         if let Some(spans) = spans_ranges {
             return Error::SpansRanges { boundary: spans.boundary };
+        }
+        if let Some(locked) = locked {
+            return Error::Locked { key: locked.key, range: locked.range, readable_at: locked.readable_at };
         }
         match kind {
             Some(Kind::NotLeader(other)) => {

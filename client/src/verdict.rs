@@ -93,7 +93,9 @@ impl Trial {
             }
             End::TimedOut => {
                 self.unknown = self.kind == Kind::Write;
-                self.again(Error::DeadlineExceeded, true)
+                // The last attempt may have too little time to meet the lock again.
+                let is_locked = matches!(self.cause, Error::Locked { .. });
+                self.again(if is_locked { self.cause.clone() } else { Error::DeadlineExceeded }, true)
             }
             End::Refused(error) => self.refused(error),
             End::GivenUp => Step::Fail(self.definite()),
@@ -108,6 +110,7 @@ impl Trial {
             Error::Busy { retry_after } => {
                 Step::Again(Again { error: self.failure(error), after: retry_after, costly: true })
             }
+            Error::Locked { .. } => self.again(error, false),
             Error::DeadlineExceeded => self.judge(End::TimedOut),
             Error::OutcomeUnknown { .. } => self.judge(End::Lost(error)),
             Error::SessionExpired if self.kind == Kind::Write && !self.unknown => Step::NewSession,

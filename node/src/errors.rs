@@ -5,8 +5,8 @@ use prost::Message;
 use proto::v1::error_detail::Kind;
 use proto::v1::{
     AlreadyAcknowledged, Busy, DeadlineExceeded, Denied, DiskReserve, ErrorDetail, GivenUp, InTheFuture,
-    Invalid, NeedsUpgrade, NoLeader, NotLeader, OutcomeUnknown, SessionExpired, SpansRanges, TooLarge,
-    TooOld, TooStale, WrongCluster,
+    Invalid, Locked, NeedsUpgrade, NoLeader, NotLeader, OutcomeUnknown, SessionExpired, SpansRanges,
+    TooLarge, TooOld, TooStale, WrongCluster,
 };
 use raft::NodeId;
 use store::request::RequestError;
@@ -116,6 +116,12 @@ pub(crate) fn detail(error: &RequestError, address: impl Fn(NodeId) -> Option<St
         }),
         RequestError::Removed => Kind::WrongCluster(WrongCluster::default()),
         RequestError::Busy { delay_millis, .. } => Kind::Busy(Busy { retry_after_millis: *delay_millis }),
+        RequestError::Locked { key, range, readable_at } => {
+            let locked =
+                Some(Box::new(Locked { key: key.clone(), range: range.0, readable_at: readable_at.0 }));
+            let busy = Kind::Busy(Busy { retry_after_millis: RETRY_MILLIS });
+            return ErrorDetail { locked, ..of_kind(busy, error.to_string()) };
+        }
         RequestError::TooOld { oldest, .. } => Kind::TooOld(TooOld { oldest: oldest.0 }),
         RequestError::InTheFuture { latest, .. } => Kind::InTheFuture(InTheFuture { latest: latest.0 }),
         RequestError::TooStale => Kind::TooStale(TooStale {}),

@@ -16,4 +16,5 @@ pub use cluster::Cluster;
 pub use http::get;
 pub use placement::Shares;
 pub use process::{NodeProcess, Options, kv_node, wait_until, wait_within};
+pub use rustix::process::Signal;
 pub use tokens::Issuer;

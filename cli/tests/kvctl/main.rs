@@ -5,6 +5,7 @@
 mod access;
 mod administration;
 mod data;
+mod locks;
 mod placement;
 mod ranges;
 mod tls;

@@ -1,7 +1,7 @@
 //! Errors of requests. Their messages are for users.
 
 use bytes::Bytes;
-use raft::NodeId;
+use raft::{NodeId, RangeId};
 use thiserror::Error;
 
 use crate::effects::ClusterVersion;
@@ -59,6 +59,20 @@ pub enum RequestError {
         what: &'static str,
         /// How long to wait before the next attempt.
         delay_millis: u64,
+    },
+    /// A key is locked, and the range that knows the outcome of its transaction does not answer. Nothing was done.
+    #[error(
+        "the key \"{}\" is locked by a transaction whose outcome only range {range} knows, and that range does not \
+         answer. Until it does, the key can only be read at timestamp {readable_at} or before",
+        key.escape_ascii()
+    )]
+    Locked {
+        /// The first key of the request that is in the way of the lock.
+        key: Bytes,
+        /// The range of the transaction's anchor.
+        range: RangeId,
+        /// The last timestamp at which reads pass the lock.
+        readable_at: Timestamp,
     },
     /// The versions at the requested timestamp may be gone.
     #[error("timestamp {timestamp} is too old: the oldest that can still be read is {oldest}")]

@@ -6,12 +6,14 @@
 //!   coordinator  in the range of the anchor: collects the votes, and decides
 //!   resolver     in the range of the anchor: tells the others about a commit until they have resolved their locks
 //!   participant  in the other ranges: lays and resolves locks, and asks about them
+//!   stranded     locks whose anchor does not answer
 //! ```
 
 mod claims;
 mod coordinator;
 mod participant;
 mod resolver;
+mod stranded;
 mod waiting;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -115,6 +117,7 @@ impl Replica {
         }
         out.transactions.claims_expired += own.claims.expire(now);
         own.wanted.expire(now);
+        own.refuse_stranded(host, overlay.locks(), out);
         own.tend_waiters(now, out);
         own.tend_undecided(now, out);
         own.tend_commits(&self.state, out);

@@ -1,8 +1,10 @@
 //! Lays and resolves the locks of a range, and asks their anchors about those that are in the way or stay too long.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
+use raft::Time;
 
 use super::waiting::Obstacle;
 use super::{Silence, Transactions};
@@ -24,6 +26,8 @@ pub(super) struct Watch {
     undecided_at: Timestamp,
     /// Whether an inquiry is under way.
     is_asked: bool,
+    /// The first round that found it unanswered.
+    unanswered_since: Option<Time>,
     /// Whether an older transaction waits for it.
     aborts: bool,
     /// Whether it has stayed for more than a round.
@@ -32,6 +36,11 @@ pub(super) struct Watch {
 }
 
 impl Watch {
+    /// Returns for how long the anchor has owed an answer. It is called once per round.
+    pub(super) fn unanswered_for(&mut self, now: Time) -> Duration {
+        if self.is_asked { now.since(*self.unanswered_since.get_or_insert(now)) } else { Duration::ZERO }
+    }
+
     fn ask(&mut self, state: &RangeState, lock: &Lock, out: &mut Gathered) {
         self.is_asked = true;
         let (from, to) = (state.descriptor().start.clone(), lock.anchor.clone());
@@ -58,6 +67,7 @@ impl Transactions {
         let Some(watch) = self.watches.get_mut(&transaction) else { return };
         let at = if planted(Canary::UndecidedForGood) { Timestamp::MAX } else { at };
         (watch.undecided_at, watch.is_asked) = (watch.undecided_at.max(at), false);
+        watch.unanswered_since = None;
         self.waiters.wake(|obstacle| obstacle == Obstacle::Outcome(transaction), out);
     }
 
@@ -189,7 +199,7 @@ impl Replica {
 }
 
 /// Returns the keys of a query, up to where it resumes.
-fn shown(query: &Query, resume: Option<&Bytes>) -> Keys {
+pub(super) fn shown(query: &Query, resume: Option<&Bytes>) -> Keys {
     let (start, end) = match query {
         Query::Get { key } => (key, None),
         Query::Scan(Scan { start, end, reverse: true, .. }) => (resume.unwrap_or(start), Some(end)),

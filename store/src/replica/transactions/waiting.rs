@@ -15,7 +15,7 @@ use crate::timestamp::Timestamp;
 use crate::transaction::{Priority, Step, merged};
 
 /// How long a request waits in all, in election timeouts. That is enough for another range to replace its leader.
-const PATIENCE: u32 = 3;
+pub(super) const PATIENCE: u32 = 3;
 /// Waiters get one part in so many of the budget for requests. Those that they wait for need some of it, too.
 const SHARE: usize = 4;
 
@@ -90,6 +90,14 @@ impl Waiters {
             calls.sort_by_key(Call::priority);
             out.returned.append(&mut calls);
         }
+    }
+
+    /// Removes the requests that wait for an obstacle.
+    pub(super) fn take(&mut self, obstacle: Obstacle) -> Vec<Call> {
+        let calls = self.by_obstacle.remove(&obstacle).unwrap_or_default();
+        self.count -= calls.len();
+        self.bytes -= calls.iter().map(|call| call.request.size()).sum::<usize>();
+        calls
     }
 
     pub(super) fn remove(&mut self, is_meant: impl Fn(&Call) -> bool) -> Vec<Call> {
