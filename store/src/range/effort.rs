@@ -17,19 +17,18 @@ pub(crate) struct ReadBudget {
     keys: usize,
     bytes: usize,
     effort: usize,
-    taken: usize,
 }
 
 impl ReadBudget {
     /// Allows `keys` keys, but at least one, and an equivalent number of value bytes.
     pub(crate) fn of_scan(keys: usize) -> Self {
         let keys = keys.max(1);
-        Self { keys, bytes: keys.saturating_mul(PIECE).min(MOST_BYTES), effort: 0, taken: 0 }
+        Self { keys, bytes: keys.saturating_mul(PIECE).min(MOST_BYTES), effort: 0 }
     }
 
     /// Allows `keys` keys with values of any size.
     pub(crate) fn of_keys(keys: usize) -> Self {
-        Self { keys, bytes: usize::MAX, effort: 0, taken: 0 }
+        Self { keys, bytes: usize::MAX, effort: 0 }
     }
 
     /// Takes another key from the budget. Returns false if the budget is used up.
@@ -38,7 +37,6 @@ impl ReadBudget {
         if takes {
             self.keys -= 1;
             self.effort += 1;
-            self.taken += 1;
         }
         takes
     }
@@ -47,11 +45,6 @@ impl ReadBudget {
     pub(crate) fn read(&mut self, bytes: usize) {
         self.bytes = self.bytes.saturating_sub(bytes);
         self.effort += bytes / PIECE;
-    }
-
-    /// Returns the number of keys that were taken.
-    pub(crate) fn keys_taken(&self) -> usize {
-        self.taken
     }
 
     /// Returns the cost so far, in units of versions with small values.

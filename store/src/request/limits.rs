@@ -17,8 +17,8 @@ pub struct Limits {
     pub page_keys: usize,
     /// The maximum total length of the keys and values on a page of a scan. A single row may exceed it.
     pub page_bytes: usize,
-    /// The maximum number of keys that a page of a scan examines, including deleted ones. The same goes for the
-    /// `DeleteRange`s of a write in one range, and for the spans that it tests there.
+    /// The maximum number of keys that a page of a scan examines, including deleted ones. Also the maximum number
+    /// of keys with a value in the `DeleteRange`s of a write in one range, and in the spans that it tests there.
     pub looked_at: usize,
     /// The maximum size of a log entry in bytes.
     pub entry_bytes: usize,

@@ -8,6 +8,10 @@ use raft::Time;
 use crate::range::gc::LEAST_RETENTION;
 use crate::replica::Settings;
 
+/// Anything that was applied is flushed within one part in so many of the retention time. Garbage stays that much longer,
+/// because it is only removed below the flushed threshold.
+const RETENTION_PART: u32 = 8;
+
 /// What has been applied since the last flush began.
 #[derive(Debug)]
 pub(super) struct Flushing {
@@ -35,7 +39,7 @@ impl Flushing {
     }
 
     /// Returns whether a flush should begin: either because enough was applied, or because anything was applied and
-    /// the retention time has passed. The latter lets deletions free space even when nothing else is written.
+    /// the last flush is long ago. The latter lets deletions free space even when nothing else is written.
     /// `is_short` means that the disk is short of space.
     pub(super) fn is_due(&mut self, now: Time, settings: &Settings, is_short: bool) -> bool {
         let much = self.bytes >= settings.flush_bytes || self.entries >= settings.flush_entries;
@@ -53,7 +57,8 @@ impl Flushing {
 }
 
 fn longest(settings: &Settings, is_short: bool) -> Duration {
-    if is_short { LEAST_RETENTION } else { settings.retention.max(LEAST_RETENTION) }
+    let retention = if is_short { LEAST_RETENTION } else { settings.retention.max(LEAST_RETENTION) };
+    retention / RETENTION_PART
 }
 
 #[cfg(test)]
@@ -79,15 +84,15 @@ mod tests {
     }
 
     #[test]
-    fn small_backlogs_are_flushed_after_the_retention_time() {
+    fn small_backlogs_are_flushed_after_a_part_of_the_retention_time() {
         let settings = Settings::default();
         let mut flushing = Flushing::new(at(1_000));
         assert!(!flushing.is_due(at(9_000), &settings, true), "an idle node writes nothing");
         flushing.applied(1, 1);
-        assert!(flushing.is_due(at(1_600), &settings, false));
+        assert!(flushing.is_due(at(1_075), &settings, false));
         flushing.done();
         flushing.applied(1, 1);
-        assert!(!flushing.is_due(at(2_199), &settings, false));
-        assert!(flushing.is_due(at(2_199), &settings, true), "space is short");
+        assert!(!flushing.is_due(at(1_149), &settings, false));
+        assert!(flushing.is_due(at(1_083), &settings, true), "space is short");
     }
 }

@@ -8,7 +8,7 @@ use store::request::{Consistency, Operation, Request, RequestError, Write};
 
 use crate::check::Versions;
 use crate::world::World;
-use crate::{get, put, value, written};
+use crate::{delete, get, put, value, written};
 
 #[test]
 fn unreadable_versions_are_removed_without_further_writes() {
@@ -29,13 +29,33 @@ fn unreadable_versions_are_removed_without_further_writes() {
         let old = world.answer(at, get("k", Consistency::Snapshot(first)));
         assert!(matches!(old, Err(RequestError::TooOld { .. })), "{old:?}");
     }
-    // Few bytes were written, but they are flushed after the retention time, and the flushed threshold then allows
-    // removal.
-    for _ in 0..15_000 {
+    // Few bytes were written, but they are flushed after a while, and the flushed threshold then allows removal.
+    for _ in 0..2_000 {
         world.pass(5_000);
     }
     for at in 0..3 {
         assert_eq!(versions(&world, at), 2);
+    }
+}
+
+#[test]
+fn a_deleted_key_is_removed_soon_after_the_retention() {
+    // Flushes begin on a schedule of their own.
+    for delay_seconds in [1, 30] {
+        let mut world = World::new(12, 1);
+        world.crash(0);
+        world.nodes[0].settings.flush_entries = usize::MAX;
+        world.start(0);
+        world.bootstrap(1);
+        let pass_seconds = |world: &mut World, seconds| (0..50 * seconds).for_each(|_| world.pass(20_000));
+        let versions = |world: &World| Versions::of(&world.nodes[0].engine.view()).count();
+        world.done(put("k", "1"));
+        pass_seconds(&mut world, delay_seconds);
+        world.done(delete("k"));
+        pass_seconds(&mut world, 59);
+        assert_eq!(versions(&world), 2);
+        pass_seconds(&mut world, 13);
+        assert_eq!(versions(&world), 0);
     }
 }
 

@@ -151,6 +151,40 @@ fn limits_hold_across_ranges() {
 }
 
 #[test]
+fn deleted_keys_do_not_count_against_the_limits() {
+    let delete_range = |start, end| {
+        let operations = vec![Operation::DeleteRange { start: bytes(start), end: bytes(end) }];
+        Request::Write(Write { operations, ..Write::default() })
+    };
+    for layout in LAYOUTS {
+        let mut world = World::split_with(layout, |settings| {
+            (settings.limits.looked_at, settings.sweep_versions) = (5, 3)
+        });
+        let own = world.begin(1);
+        let jobs: Vec<_> = (10..50).map(|number| format!("q{number}")).collect();
+        let jobs: Vec<_> = jobs.iter().map(String::as_str).collect();
+        written(world.routed(commit(own, own.age, &[], &jobs)).unwrap());
+        let mut now = Timestamp::ZERO;
+        for job in &jobs[..39] {
+            now = written(world.routed(delete(job)).unwrap());
+        }
+        // The range of the queue decides, or only votes.
+        for result in ["r", "a"] {
+            written(world.routed(commit(own, now, &["q..q5"], &[result])).unwrap());
+        }
+        let taken = written(world.routed(delete("q49")).unwrap());
+        let late = world.routed(commit(own, now, &["q..q5"], &["a"]));
+        assert!(
+            matches!(&late, Ok(Reply::Write(WriteOutcome::Conflict { version, .. })) if *version == taken),
+            "{late:?}"
+        );
+        written(world.routed(put("q50", "job")).unwrap());
+        let cleared = world.routed(delete_range("q", "r"));
+        assert!(matches!(cleared, Ok(Reply::Write(WriteOutcome::Written { deleted: 1, .. }))), "{cleared:?}");
+    }
+}
+
+#[test]
 fn a_commit_waits_for_the_upgrade() {
     let mut world = World::split_with(LAYOUTS[0], |settings| settings.supported = ClusterVersion::RANGES);
     let own = world.begin(1);

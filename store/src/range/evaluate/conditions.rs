@@ -12,7 +12,7 @@ use crate::request::{Condition, Limits, RequestError, Test, Versioned, Write};
 use crate::timestamp::{Timestamp, TimestampSource};
 use crate::transaction::{Failure, Found, Keys};
 
-pub(super) const READ_KEYS: &str = "the number of keys in the spans that were read, including deleted ones,";
+pub(super) const READ_KEYS: &str = "the number of keys in the spans that were read";
 
 pub(super) fn too_many_read(limits: &Limits) -> RequestError {
     RequestError::TooLarge {
@@ -82,8 +82,10 @@ impl<E: Engine> Evaluator<'_, E> {
     ) -> Result<Option<(Bytes, Timestamp)>, RangeError> {
         let applied = match lookup.survey().and_then(|survey| survey.first_change(index)) {
             Some(changed) => changed.clone(),
+            // Only single keys come without a survey.
             None => {
-                first_change(lookup.view(), keys, since, &mut ReadBudget::of_keys(self.limits.looked_at))?
+                let mut budget = ReadBudget::of_keys(self.limits.looked_at);
+                first_change(lookup.view(), keys, since, &mut budget, &mut 0)?
             }
         };
         let applied = match applied {

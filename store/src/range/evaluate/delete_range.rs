@@ -16,7 +16,7 @@ use crate::request::Limits;
 use crate::timestamp::Timestamp;
 
 /// What [`RequestError::TooLarge`](crate::request::RequestError::TooLarge) names, where several places check a limit.
-pub(super) const PASSED: &str = "the number of keys in a DeleteRange, including deleted ones,";
+pub(super) const PASSED: &str = "the number of keys in a DeleteRange, counted up to the limit,";
 pub(super) const DELETED: &str = "the number of keys that a DeleteRange deletes, counted up to the limit,";
 pub(super) const REMOVAL_BYTES: &str = "the log entry of a DeleteRange, counted up to the limit,";
 

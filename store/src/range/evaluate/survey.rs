@@ -4,6 +4,9 @@
 //!
 //! A survey describes the *applied* state, and is updated with everything that is applied after its first step. The
 //! effects in flight are considered when the write is evaluated.
+//!
+//! Deleted keys count against no limit, because a client can do nothing about them: a queue leaves one for every job.
+//! They take no memory, and only add steps.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::{Bound, ControlFlow};
@@ -33,7 +36,7 @@ pub struct Survey {
     left: VecDeque<Look>,
     /// The spans that must be unchanged, by the index of their condition.
     read: BTreeMap<u32, ReadSpan>,
-    /// The number of keys that were examined in them.
+    /// The number of keys with a value that were found in them.
     read_keys: usize,
     /// The single keys that the write deletes.
     singles: BTreeSet<Bytes>,
@@ -43,9 +46,9 @@ pub struct Survey {
     present: BTreeSet<Bytes>,
     /// The conditions that hold, by key and index.
     holding: BTreeSet<(Bytes, u32)>,
-    /// The number of keys that were examined in ranges.
+    /// The number of keys with a value that were found in ranges.
     passed: usize,
-    /// The total length of those that have a value.
+    /// Their total length.
     bytes: usize,
     /// Set if the ranges contain too much. The write can still have another outcome, if it is a retry or a condition
     /// fails.
@@ -179,16 +182,19 @@ impl Survey {
         index: u32,
         budget: usize,
     ) -> Result<usize, RangeError> {
-        let Some(span) = self.read.get_mut(&index) else { return Ok(0) };
+        let is_within = |keys: usize| keys <= limits.looked_at;
+        let Some(span) = self.read.get_mut(&index).filter(|_| is_within(self.read_keys)) else {
+            return Ok(0);
+        };
         let Changed::NothingBefore(next) = &span.changed else { return Ok(0) };
-        let allowed = limits.looked_at.saturating_sub(self.read_keys);
-        let mut budget =
-            if allowed == 0 { ReadBudget::of_keys(0) } else { ReadBudget::of_scan(budget.min(allowed)) };
+        let mut budget = ReadBudget::of_scan(budget);
         let rest = Keys { start: next.clone(), end: span.keys.end.clone() };
-        span.changed = read::first_change(view, &rest, span.since, &mut budget)?;
-        self.read_keys += budget.keys_taken();
-        if allowed > 0 && matches!(span.changed, Changed::NothingBefore(_)) {
-            self.left.push_front(Look::Read(index));
+        let changed = read::first_change(view, &rest, span.since, &mut budget, &mut self.read_keys)?;
+        if is_within(self.read_keys) {
+            if matches!(changed, Changed::NothingBefore(_)) {
+                self.left.push_front(Look::Read(index));
+            }
+            span.changed = changed;
         }
         Ok(budget.effort().max(1))
     }
@@ -200,16 +206,16 @@ impl Survey {
         (start, end): (Bytes, Bytes),
         budget: usize,
     ) -> Result<usize, RangeError> {
-        let Self { present, bytes, .. } = self;
+        let Self { present, passed, bytes, .. } = self;
         let mut budget = ReadBudget::of_scan(budget);
         let opened = || Ok::<(), RangeError>(());
         let left =
             read::forward(view, &user_span(&start, &end), Timestamp::MAX, &mut budget, opened, |row| {
+                *passed += 1;
                 *bytes += row.key.len();
                 present.insert(Bytes::copy_from_slice(row.key));
                 ControlFlow::Continue(())
             })?;
-        self.passed += budget.keys_taken();
         within(PASSED, self.passed, limits.looked_at)?;
         within(REMOVAL_BYTES, self.bytes, limits.entry_bytes)?;
         if let Left::From(next) = left {

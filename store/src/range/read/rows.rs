@@ -104,12 +104,14 @@ pub(crate) enum Changed {
     NothingBefore(Bytes),
 }
 
-/// Finds the first of `keys` that was set or deleted after `since`, which must not be below the GC threshold.
+/// Finds the first of `keys` that was set or deleted after `since`, which must not be below the GC threshold. Adds
+/// the number of unchanged keys that have a value to `present`.
 pub(crate) fn first_change<V: View>(
     view: &V,
     keys: &Keys,
     since: Timestamp,
     budget: &mut ReadBudget,
+    present: &mut usize,
 ) -> Result<Changed, StateError> {
     let span =
         keys.end.as_ref().map_or_else(|| versions_span(&keys.start), |end| user_span(&keys.start, end));
@@ -123,9 +125,11 @@ pub(crate) fn first_change<V: View>(
             return Ok(Changed::NothingBefore(key()?));
         }
         budget.read(stored.len());
-        if version > since && !(planted(Canary::DeletionIsNoChange) && decode_value(stored)?.is_none()) {
+        let has_value = decode_value(stored)?.is_some();
+        if version > since && (has_value || !planted(Canary::DeletionIsNoChange)) {
             return Ok(Changed::Key(key()?, version));
         }
+        *present += usize::from(has_value);
         if keys.end.is_none() {
             break;
         }

@@ -79,6 +79,25 @@ fn a_step_reads_a_limited_number_of_bytes() {
 }
 
 #[test]
+fn deleted_keys_are_passed_in_steps_of_a_limited_size() {
+    let mut leader = Leader::new();
+    leader.upgrade();
+    for key in 0..40 {
+        leader.put(&format!("k{key:02}"), "1");
+    }
+    let since = super::fixture::timestamp(&leader.done(operations([delete_range("", "")])));
+    leader.limits.looked_at = 4;
+    let read = Condition { key: "k".into(), test: Test::Unchanged { since, end: Some("l".into()) } };
+    for write in [super::fixture::put_if([read], "a", "1"), operations([delete_range("k", "l")])] {
+        let mut survey = leader.evaluate(|evaluator, _| evaluator.survey(&write)).unwrap();
+        let steps = (1..).find(|_| survey.step(&leader.engine.view(), &leader.limits, 5).unwrap());
+        assert_eq!(steps, Some(8), "{write:?}");
+        let found = leader.evaluate(|evaluator, clock| evaluator.surveyed_write(write, Some(&survey), clock));
+        assert!(matches!(found, Ok(Evaluated::Propose(_))), "{found:?}");
+    }
+}
+
+#[test]
 fn a_survey_ends_if_the_write_examines_too_many_keys() {
     let mut leader = Leader::new();
     for key in ["a", "b", "c", "d", "e"] {
@@ -93,7 +112,7 @@ fn a_survey_ends_if_the_write_examines_too_many_keys() {
     };
     let refused = evaluate(write.clone()).err();
     let too_large = RequestError::TooLarge {
-        what: "the number of keys in a DeleteRange, including deleted ones,",
+        what: "the number of keys in a DeleteRange, counted up to the limit,",
         size: 5,
         limit: 4,
     };
