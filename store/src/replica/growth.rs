@@ -70,13 +70,12 @@ impl Replica {
         host: &Host<'_, L, E>,
         out: &mut Gathered,
     ) -> Result<(), StoreFault> {
-        // Writes must stay atomic across the split. A snapshot that is on its way would have to start over.
+        // Writes must stay atomic across the split. It does not wait for a snapshot that is on its way, although that has
+        // to start over: a slow or failing copy would let the range grow without limit.
         let first = &host.system.unwrap_or(self).state;
         let (version, layout) = (first.cluster_version(), Arc::clone(first.layout()));
-        let may_split = version >= ClusterVersion::TRANSACTIONS
-            && !self.state.is_system()
-            && !self.is_sending_snapshot()
-            && host.ranges() < MAX_RANGES;
+        let may_split =
+            version >= ClusterVersion::TRANSACTIONS && !self.state.is_system() && host.ranges() < MAX_RANGES;
         let Some(leadership) = self.leadership.as_mut().filter(|_| may_split) else { return Ok(()) };
         let wanted = layout.split_keys_within(&self.state.descriptor().bounds());
         // Halving the list keeps the chains of parents short.

@@ -24,6 +24,7 @@ pub struct Node {
     pub free_bytes: u64,
     /// The settings from the next start on.
     pub settings: Settings,
+    pub carrier_settings: carrier::Settings,
     /// `None` while the node is down.
     pub store: Option<MemoryStore>,
     pub carrier: Option<Carrier<MemoryEngine>>,
@@ -101,6 +102,7 @@ impl Node {
             engine: MemoryEngine::default(),
             free_bytes: 1 << 40,
             settings: Settings { supported, upkeep: Duration::from_millis(50), ..settings() },
+            carrier_settings: carrier_settings(),
             store: None,
             carrier: None,
             events: VecDeque::new(),
@@ -152,7 +154,7 @@ impl Node {
     }
 
     fn carrier_settings(&self) -> carrier::Settings {
-        carrier::Settings { supported: self.settings.supported, ..carrier_settings() }
+        carrier::Settings { supported: self.settings.supported, ..self.carrier_settings }
     }
 
     pub fn remove(&self) {

@@ -62,6 +62,20 @@ impl World {
         assert_eq!(self.routed(Request::ChangeLayout(change)), Ok(Reply::Done));
     }
 
+    /// Restarts all nodes with the default timeouts of snapshots, in proportion to the election timeout.
+    fn use_default_timeouts_of_snapshots(&mut self) {
+        let default = store::carrier::Settings::default();
+        for at in 0..self.nodes.len() {
+            self.crash(at);
+            let node = &mut self.nodes[at];
+            node.carrier_settings.tick = node.settings.raft.election_timeout / 10;
+            node.carrier_settings.snapshots.resend_ticks = default.snapshots.resend_ticks;
+            node.carrier_settings.snapshots.give_up_ticks = default.snapshots.give_up_ticks;
+            self.start(at);
+        }
+        self.come_to_rest();
+    }
+
     fn placement(&self) -> Option<PlacementStatus> {
         let leader = self.leader()?;
         self.nodes[leader].store.as_ref()?.status(self.now(leader)).placement.as_deref().cloned()
@@ -142,6 +156,78 @@ fn a_copy_for_balance_becomes_needed_if_a_voter_fails_or_the_log_grows() {
         }
         world.until("the news", |world| world.urged > 0);
     }
+}
+
+#[test]
+fn a_range_splits_while_it_is_being_copied() {
+    let causes: [fn(&mut World, String); 3] = [
+        |world, key| assert_eq!(world.routed(split(&key)), Ok(Reply::Done)),
+        |world, key| {
+            let split_keys = Some(vec![bytes(&key)]);
+            world.lay_out(LayoutChange::Set { replication: None, merges: None, split_keys, sites: None });
+        },
+        |world, key| {
+            (0..3).for_each(|at| drop(world.routed(put(&format!("{key}{at}"), &"v".repeat(1_000))).unwrap()));
+        },
+    ];
+    for cause in causes {
+        let mut world = cluster(4, |settings| settings.split_bytes = 2_500);
+        world.use_default_timeouts_of_snapshots();
+        world.no_chunks = true;
+        world.lay_out(LayoutChange::Drain(id(3), Some(Drain::Draining)));
+        let moving = |world: &World| world.listed().into_iter().skip(1).find(|of| !of.learners.is_empty());
+        world.until("a move", |world| moving(world).is_some());
+        world.pass_millis(300);
+        let key = format!("{}/half", char::from(moving(&world).unwrap().start[0]));
+        cause(&mut world, key);
+        world.until("the split", |world| world.listed().len() > KEYS.len());
+        world.no_chunks = false;
+        world.come_to_rest();
+        assert_eq!(world.replicas()[3], 0);
+        world.assert_all_keys();
+    }
+}
+
+/// Returns a cluster in which node 3 has just begun to fetch ranges from the leader, and gets no data.
+fn cluster_with_stalled_copies() -> World {
+    let mut world = cluster(4, |_| {});
+    world.lay_out(LayoutChange::Drain(id(3), Some(Drain::Draining)));
+    world.come_to_rest();
+    world.use_default_timeouts_of_snapshots();
+    let leader = world.leader().unwrap();
+    world.no_chunks = true;
+    world.lay_out(LayoutChange::Drain(id(3), None));
+    world.lay_out(LayoutChange::Drain(id((leader + 1) % 3), Some(Drain::Draining)));
+    world.until("a fetch", |world| {
+        world.nodes[3].carrier.as_ref().unwrap().status().iter().any(|range| range.fetching)
+    });
+    world
+}
+
+#[test]
+fn a_copy_goes_on_from_the_next_leader_when_its_sender_dies() {
+    let mut world = cluster_with_stalled_copies();
+    let status = world.nodes[3].carrier.as_ref().unwrap().status();
+    let range = status.iter().find(|range| range.fetching).unwrap().range;
+    let sender = world.listed().into_iter().find(|of| of.range == range).unwrap().leader.unwrap();
+    world.crash(sender.0 as usize - 1);
+    world.no_chunks = false;
+    let begun = world.time;
+    world.until("the copy", |world| world.ranges(3).iter().any(|of| of.range == range));
+    let took = world.time.since(begun);
+    assert!(took < 7 * world.nodes[3].settings.raft.election_timeout, "{took:?}");
+}
+
+#[test]
+fn a_copy_goes_on_soon_after_an_outage() {
+    let mut world = cluster_with_stalled_copies();
+    let election_timeout = world.nodes[3].settings.raft.election_timeout;
+    world.pass_millis(8 * election_timeout.as_millis() as usize);
+    world.no_chunks = false;
+    let begun = world.time;
+    world.until("a copy", |world| !world.ranges(3).is_empty());
+    let took = world.time.since(begun);
+    assert!(took < 2 * election_timeout, "{took:?}");
 }
 
 #[test]
