@@ -8,7 +8,7 @@ use tracing_subscriber::EnvFilter;
 use super::error::ConfigError;
 use super::layers::Effective;
 use super::settings::Config;
-use super::value::{Size, TlsMode, is_address};
+use super::value::{Size, TlsMode};
 use super::{Budget, MIN_MEMORY, PEER_MESSAGE_BYTES};
 use crate::store_loop::MAX_THREADS;
 
@@ -24,6 +24,19 @@ const MIN_WRITE_WAIT: Duration = Duration::from_millis(10);
 const MIN_SPLIT_BYTES: usize = 1 << 20;
 
 impl Effective {
+    /// Brings the settings that are text into the form that the rest of the node expects.
+    pub(super) fn tidy(&mut self) -> Result<(), ConfigError> {
+        let Config { client_advertise, peer_advertise, peer_address_template, .. } = &mut self.config;
+        for address in [client_advertise, peer_advertise, peer_address_template].into_iter().flatten() {
+            if let Ok(plain) = spelling::address(address) {
+                *address = plain.to_owned();
+            }
+        }
+        let filter = spelling::log_filter(&self.config.log_level);
+        self.config.log_level = filter.or_else(|right| self.wrong("log_level", right.to_string()))?;
+        Ok(())
+    }
+
     /// Checks all settings.
     pub(super) fn check(&self) -> Result<(), ConfigError> {
         self.check_addresses()?;
@@ -68,7 +81,7 @@ impl Effective {
         self.check_advertised("client_advertise", &config.client_advertise, config.client_listen)?;
         self.check_advertised("peer_advertise", &config.peer_advertise, config.peer_listen)?;
         if let Some(template) = &config.peer_address_template
-            && !(template.contains("{node}") && is_address(&template.replace("{node}", "1")))
+            && !(template.contains("{node}") && spelling::address(template).is_ok())
         {
             let right = "use host:port with {node} in it, as in kv-m{node}.kv-peers:7401";
             return self.wrong("peer_address_template", right);
@@ -97,8 +110,9 @@ impl Effective {
         listen: SocketAddr,
     ) -> Result<(), ConfigError> {
         match advertised {
-            Some(address) if is_address(address) => Ok(()),
-            Some(_) => self.wrong(name, "use host:port, as in kv-1.example:7401"),
+            Some(address) => {
+                spelling::address(address).map(drop).or_else(|right| self.wrong(name, right.to_string()))
+            }
             None if listen.ip().is_unspecified() => self.wrong(
                 name,
                 format!(

@@ -8,6 +8,7 @@ use serde_yaml::Value as Yaml;
 
 use super::error::ConfigError;
 use super::settings::{Config, SETTINGS};
+use super::value::folded;
 
 const PREFIX: &str = "KV_NODE_";
 /// The largest configuration file, in bytes.
@@ -70,6 +71,7 @@ impl Effective {
             let origin = Origin::Flag(flag(&name));
             effective.set(&name, &value, origin)?;
         }
+        effective.tidy()?;
         effective.check()?;
         Ok(effective)
     }
@@ -110,7 +112,7 @@ impl Effective {
 }
 
 /// Reads the names and values in a YAML file. It must be a flat mapping, except that the addresses of peers may be a
-/// mapping themselves.
+/// mapping or a list themselves.
 ///
 /// # Errors
 /// The file cannot be read, or holds something else.
@@ -129,17 +131,23 @@ pub fn file(path: &Path) -> Result<Vec<(String, String)>, ConfigError> {
     };
     let read = |(name, value): (Yaml, Yaml)| {
         let name = scalar(&name).ok_or_else(|| wrong("a name is not a string".to_owned()))?;
-        let value =
-            text_of(&value).ok_or_else(|| wrong(format!("{name}: use a string, a number or a map of them")));
+        let value = text_of(&value)
+            .ok_or_else(|| wrong(format!("{name}: use a single value, or pairs as in {{1: a:7401}}")));
         Ok((name, value?))
     };
     pairs.into_iter().map(read).collect()
 }
 
 fn text_of(value: &Yaml) -> Option<String> {
-    let Yaml::Mapping(pairs) = value else { return scalar(value) };
-    let pairs: Option<Vec<_>> =
-        pairs.iter().map(|(name, value)| Some(format!("{}={}", scalar(name)?, scalar(value)?))).collect();
+    let pairs: Option<Vec<_>> = match value {
+        Yaml::Mapping(pairs) => {
+            pairs.iter().map(|(name, value)| Some(format!("{}={}", scalar(name)?, scalar(value)?))).collect()
+        }
+        Yaml::Sequence(pairs) => {
+            pairs.iter().map(|pair| text_of(pair).filter(|pair| pair.contains('='))).collect()
+        }
+        _ => return scalar(value),
+    };
     Some(pairs?.join(","))
 }
 
@@ -164,11 +172,13 @@ pub(super) fn variable(name: &str) -> String {
 }
 
 fn hint(name: &str, origin: &Origin) -> String {
-    let plain = |name: &str| name.replace(['_', '-', '.'], "").to_ascii_lowercase();
-    if let Some(near) = SETTINGS.iter().find(|setting| plain(setting.name) == plain(name)) {
+    if let Some(near) = SETTINGS.iter().find(|setting| folded(setting.name) == folded(name)) {
         return format!("; did you mean {}?", near.name);
     }
     if matches!(origin, Origin::Environment(_)) {
+        if name == "config" {
+            return "; name the file with --config".to_owned();
+        }
         return format!(
             "; remove it. Kubernetes sets variables that begin with {PREFIX} for a Service named kv-node: \
              set enableServiceLinks to false"
@@ -237,6 +247,27 @@ mod tests {
     }
 
     #[test]
+    fn values_are_read_as_people_type_them() {
+        for (name, typed, meant) in [
+            ("read_mode", "ReadIndex", "read_index"),
+            ("log_format", "JSON\r", "json"),
+            ("log_level", "Warning, raft=debug,\n", "warn,raft=debug"),
+            ("log_level", "", "info"),
+            ("log_bytes", "128 mib", "128MiB"),
+            ("key_bytes", "512B", "512"),
+            ("retention", "1h30m0s", "90m"),
+            ("deadline", "1.5S", "1500ms"),
+            ("memory_bytes", "\r", ""),
+            ("client_advertise", "a:7400\n", "a:7400"),
+            ("peer_address_template", "http://m{node}:7401/", "m{node}:7401"),
+            ("peer_addresses", "1=http://a:1\r\n2 = b:1;\r\n", "1=a:1,2=b:1"),
+        ] {
+            let effective = load("", &[(&variable(name), typed)], &[]).unwrap();
+            assert_eq!(effective.config.show(name).unwrap(), meant);
+        }
+    }
+
+    #[test]
     fn unknown_settings_are_refused_by_name() {
         for (found, shown) in [
             (load("hearbeat: 1s", &[], &[]), "\"hearbeat\""),
@@ -273,6 +304,11 @@ mod tests {
             ("peer_address_template: kv:7401", "{node}"),
             ("client_advertise: http://a", "host:port"),
             ("log_level: 'a=b=c'", "log_level is"),
+            ("log_level: verbose", "not a level"),
+            ("peer_advertise: https://a:1", "without https://"),
+            ("peer_advertise: a,b:1", "host:port"),
+            ("data_dir: ~/kv", "only a shell expands ~"),
+            ("data_dir: \"kv\\r\"", "line break"),
             ("tls_cert_file: a", "tls_key_file is \"\""),
             ("tls_key_file: a", "tls_cert_file is \"\""),
             ("tls_mode: required", "tls_cert_file is \"\""),
@@ -283,9 +319,11 @@ mod tests {
     }
 
     #[test]
-    fn peer_addresses_can_be_a_map_in_the_file() {
-        let effective = load("peer_addresses:\n  1: a:7401\n  2: b:7401\n", &[], &[]).unwrap();
-        assert_eq!(effective.config.show("peer_addresses").unwrap(), "1=a:7401,2=b:7401");
+    fn peer_addresses_can_be_a_map_or_a_list_in_the_file() {
+        for pairs in ["\n  1: a:7401\n  2: b:7401", "[1=a:7401, 2=b:7401,]", "\n- 1: a:7401\n- 2: b:7401"] {
+            let effective = load(format!("peer_addresses: {pairs}\n"), &[], &[]).unwrap();
+            assert_eq!(effective.config.show("peer_addresses").unwrap(), "1=a:7401,2=b:7401");
+        }
     }
 
     #[test]

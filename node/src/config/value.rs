@@ -49,15 +49,21 @@ fn number<T: std::str::FromStr>(text: &str, what: &str) -> Result<T, String> {
     text.trim().parse().map_err(|_| format!("use {what}"))
 }
 
+/// Returns a name without letter case and separators, so that `ReadIndex` and `read-index` equal `read_index`.
+pub(super) fn folded(name: &str) -> String {
+    name.trim().replace(['_', '-', '.'], "").to_ascii_lowercase()
+}
+
 impl Value for Size {
     const KIND: &'static str = "bytes, or KiB, MiB, GiB";
 
     fn parse(text: &str) -> Result<Self, String> {
         let what = "a whole number of bytes, or one followed by KiB, MiB or GiB, as in 64MiB";
-        let text = text.trim();
+        let text = text.trim().to_ascii_lowercase();
+        // `64MB` and `64M` are refused, because programs differ on whether they count in thousands.
+        let text = text.strip_suffix('b').unwrap_or(&text);
         let unit = SIZES.iter().find_map(|(unit, size)| {
-            let digits = text.strip_suffix(unit).or_else(|| text.strip_suffix(unit.trim_end_matches('B')));
-            Some((digits?.trim_end(), *size))
+            Some((text.strip_suffix(&unit.trim_end_matches('B').to_ascii_lowercase())?, *size))
         });
         let (digits, unit) = unit.unwrap_or((text, 1));
         let count: usize = number(digits, what)?;
@@ -76,12 +82,7 @@ impl Value for Duration {
     const KIND: &'static str = "time: ms, s, m or h";
 
     fn parse(text: &str) -> Result<Self, String> {
-        let what = "a whole number followed by ms, s, m or h, as in 100ms";
-        let digits = text.trim_end_matches(|letter: char| !letter.is_ascii_digit());
-        let unit = text[digits.len()..].trim();
-        let unit = TIMES.iter().find(|(name, _)| *name == unit).ok_or_else(|| format!("use {what}"))?.1;
-        let count: u64 = number(digits, what)?;
-        count.checked_mul(unit).map(Duration::from_millis).ok_or_else(|| format!("use {what}"))
+        spelling::duration(text).map_err(|right| right.to_string())
     }
 
     fn show(&self) -> String {
@@ -109,9 +110,9 @@ macro_rules! plain {
 }
 
 plain! {
-    u32: "number", "a whole number";
-    u64: "number", "a whole number";
-    usize: "number", "a whole number";
+    u32: "number", "a whole number, with digits only";
+    u64: "number", "a whole number, with digits only";
+    usize: "number", "a whole number, with digits only";
     SocketAddr: "IP:port", "an IP address and a port, as in 0.0.0.0:7400 or [::]:7400";
 }
 
@@ -119,7 +120,7 @@ impl Value for String {
     const KIND: &'static str = "text";
 
     fn parse(text: &str) -> Result<Self, String> {
-        Ok(text.to_owned())
+        Ok(text.trim().to_owned())
     }
 
     fn show(&self) -> String {
@@ -131,7 +132,16 @@ impl Value for PathBuf {
     const KIND: &'static str = "path";
 
     fn parse(text: &str) -> Result<Self, String> {
-        if text.is_empty() { Err("use a path".to_owned()) } else { Ok(text.into()) }
+        // Neither is corrected silently: a node may already have its data in a folder of that very name.
+        let right = match text {
+            _ if text.trim().is_empty() => "use a path",
+            _ if text.trim() != text => "remove the space or line break around it",
+            _ if text == "~" || text.starts_with("~/") => {
+                "write the home folder out, because only a shell expands ~"
+            }
+            _ => return Ok(text.into()),
+        };
+        Err(right.to_owned())
     }
 
     fn show(&self) -> String {
@@ -144,7 +154,7 @@ impl<T: Value> Value for Option<T> {
     const KIND: &'static str = T::KIND;
 
     fn parse(text: &str) -> Result<Self, String> {
-        if text.is_empty() { Ok(None) } else { T::parse(text).map(Some) }
+        if text.trim().is_empty() { Ok(None) } else { T::parse(text).map(Some) }
     }
 
     fn show(&self) -> String {
@@ -159,9 +169,9 @@ macro_rules! either {
             const KIND: &'static str = concat!($first_name, ", ", $second_name);
 
             fn parse(text: &str) -> Result<Self, String> {
-                match text {
-                    $first_name => Ok($kind::$first),
-                    $second_name => Ok($kind::$second),
+                match folded(text) {
+                    text if text == folded($first_name) => Ok($kind::$first),
+                    text if text == folded($second_name) => Ok($kind::$second),
                     _ => Err(concat!("use ", $first_name, " or ", $second_name).to_owned()),
                 }
             }
@@ -183,22 +193,20 @@ either! {
     TlsMode: Permissive "permissive", Required "required";
 }
 
-/// Addresses by node id: `1=host:port,2=host:port`. The file may also use a map.
+/// Addresses by node id: `1=host:port,2=host:port`. The file may also use a map or a list.
 impl Value for BTreeMap<u64, String> {
     const KIND: &'static str = "1=host:port,2=host:port";
 
     fn parse(text: &str) -> Result<Self, String> {
         let what = "a comma-separated list of node=host:port, as in 1=a:7401,2=b:7401";
-        let pair = |pair: &str| {
-            let (node, address) = pair.split_once('=')?;
-            let node = node.trim().parse().ok().filter(|node| *node > 0)?;
-            is_address(address.trim()).then(|| (node, address.trim().to_owned()))
-        };
-        let pairs = text.split(',').filter(|pair| !pair.trim().is_empty());
         let mut addresses = BTreeMap::new();
-        for found in pairs {
-            let (node, address) = pair(found).ok_or_else(|| format!("use {what}"))?;
-            if addresses.insert(node, address).is_some() {
+        for pair in spelling::list(text) {
+            let split = pair.split_once('=').and_then(|(node, address)| {
+                Some((node.trim().parse().ok().filter(|node| *node > 0)?, address))
+            });
+            let (node, address) = split.ok_or_else(|| format!("use {what}"))?;
+            let address = spelling::address(address).map_err(|right| format!("for node {node}, {right}"))?;
+            if addresses.insert(node, address.to_owned()).is_some() {
                 return Err(format!("node {node} is listed twice"));
             }
         }
@@ -209,14 +217,6 @@ impl Value for BTreeMap<u64, String> {
         let pairs: Vec<_> = self.iter().map(|(node, address)| format!("{node}={address}")).collect();
         pairs.join(",")
     }
-}
-
-/// Returns whether `text` has the form host:port.
-pub(super) fn is_address(text: &str) -> bool {
-    let Some((host, port)) = text.rsplit_once(':') else { return false };
-    let plain = !host.is_empty() && host.chars().all(|letter| !letter.is_whitespace() && letter != '/');
-    let bracketed = host.starts_with('[') && host.ends_with(']');
-    plain && (bracketed || !host.contains(':')) && port.parse::<u16>().is_ok_and(|port| port > 0)
 }
 
 #[cfg(test)]
@@ -250,13 +250,13 @@ mod tests {
 
     #[test]
     fn errors_show_how_to_correct_the_value() {
-        for text in ["", "1.5s", "10", "s", "-1s", "99999999999999999999s"] {
+        for text in ["", "1,5s", "10", "s", "-1s", "99999999999999999999s"] {
             assert!(Duration::parse(text).unwrap_err().contains("as in 100ms"), "{text}");
         }
-        for text in ["", "-1", "1TB", "MiB", "99999999999999999999GiB"] {
+        for text in ["", "-1", "1TB", "64MB", "64M", "MiB", "99999999999999999999GiB"] {
             assert!(Size::parse(text).unwrap_err().contains("as in 64MiB"), "{text}");
         }
-        for text in ["a:1", "0=a:1", "1=a", "1=a:0", "1=http://a:1", "1=::1:80", "1=a:1,1=b:1"] {
+        for text in ["a:1", "0=a:1", "1=a", "1=a:0", "1=https://a:1", "1=::1:80", "1=a:1,1=b:1"] {
             assert!(BTreeMap::<u64, String>::parse(text).is_err(), "{text}");
         }
     }
