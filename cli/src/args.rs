@@ -1,11 +1,9 @@
 //! Command-line arguments and help.
 
-use std::convert::Infallible;
 use std::os::unix::net::UnixStream;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::builder::BoolishValueParser;
 use clap::{ArgGroup, Args as ClapArgs, Parser, Subcommand, ValueEnum, ValueHint};
 use proto::{LOCAL_ADDRESS, LOCAL_SOCKET};
 
@@ -15,6 +13,7 @@ use crate::certs::Certs;
 use crate::failure::{EXIT_CODES, Failure};
 use crate::ranges::RangesArgs;
 use crate::txn::Txn;
+use crate::values;
 
 /// The default addresses.
 const ENDPOINT: &str = "127.0.0.1:7400";
@@ -38,7 +37,7 @@ pub struct Args {
     #[command(flatten)]
     pub connection: Connection,
     /// Output format
-    #[arg(short, long, global = true, value_enum, default_value_t = Output::Text)]
+    #[arg(short, long, global = true, value_enum, ignore_case = true, default_value_t = Output::Text)]
     pub output: Output,
     /// Read and print all keys and values as hexadecimal digits, which allows arbitrary bytes
     #[arg(long, global = true)]
@@ -51,28 +50,43 @@ pub struct Args {
 #[derive(ClapArgs, Debug)]
 pub struct Connection {
     /// Addresses of nodes as host:port (port 7400), separated by commas
-    #[arg(
-        short,
-        long = "endpoints",
-        global = true,
-        env = "KVCTL_ENDPOINTS",
-        value_delimiter = ',',
-        value_parser = endpoint,
-        default_value = ENDPOINT
-    )]
+    #[arg(short, long = "endpoints", global = true, env = "KVCTL_ENDPOINTS", default_value = ENDPOINT)]
     pub endpoints: Vec<String>,
     /// Give up after this time, such as 5s or 500ms
-    #[arg(long, global = true, env = "KVCTL_TIMEOUT", value_parser = duration, default_value = "5s")]
+    #[arg(long, global = true, env = "KVCTL_TIMEOUT", value_parser = spelling::duration, default_value = "5s")]
     pub timeout: Duration,
     #[command(flatten)]
     pub tls: Tls,
     /// Connect through this socket file in the data folder of a node, which needs no credential. The default in the pod
     /// of a member
-    #[arg(long, value_name = "FILE", global = true, env = "KVCTL_SOCKET", value_hint = ValueHint::FilePath)]
+    #[arg(
+        long,
+        value_name = "FILE",
+        global = true,
+        env = "KVCTL_SOCKET",
+        value_parser = values::path(),
+        value_hint = ValueHint::FilePath
+    )]
     pub socket: Option<PathBuf>,
 }
 
 impl Args {
+    /// Splits and checks the list of addresses that the command uses.
+    pub fn read_endpoints(&mut self) -> Result<(), Failure> {
+        let list = match &mut self.command {
+            Command::Certs(_) | Command::Completions { .. } => return Ok(()),
+            Command::Admin(AdminArgs { endpoints, .. })
+            | Command::Access(AccessArgs { endpoints, .. })
+            | Command::Ranges(RangesArgs { endpoints, .. }) => &mut endpoints.list,
+            _ => &mut self.connection.endpoints,
+        };
+        // The address that stands for the socket has no port.
+        if *list != [LOCAL_ADDRESS] {
+            *list = values::addresses(list)?;
+        }
+        Ok(())
+    }
+
     /// Uses the socket of the node that this environment describes, unless the user has chosen another way.
     pub fn prefer_socket(&mut self) -> Result<(), Failure> {
         let Connection { endpoints, tls, socket, .. } = &mut self.connection;
@@ -105,7 +119,7 @@ impl Args {
 #[derive(ClapArgs, Debug, Default)]
 pub struct Tls {
     /// Connect with TLS. By default, the certificate of a node must be signed by an authority that this machine trusts
-    #[arg(long = "tls", global = true, env = "KVCTL_TLS", value_parser = BoolishValueParser::new())]
+    #[arg(long = "tls", global = true, env = "KVCTL_TLS", value_parser = values::switch)]
     pub on: bool,
     /// Trust only the authorities in this PEM file
     #[arg(
@@ -113,6 +127,7 @@ pub struct Tls {
         value_name = "FILE",
         global = true,
         env = "KVCTL_TLS_CA_FILE",
+        value_parser = values::path(),
         value_hint = ValueHint::FilePath
     )]
     pub ca_file: Option<PathBuf>,
@@ -122,6 +137,7 @@ pub struct Tls {
         value_name = "FILE",
         global = true,
         env = "KVCTL_TLS_CERT_FILE",
+        value_parser = values::path(),
         value_hint = ValueHint::FilePath
     )]
     pub cert_file: Option<PathBuf>,
@@ -131,14 +147,22 @@ pub struct Tls {
         value_name = "FILE",
         global = true,
         env = "KVCTL_TLS_KEY_FILE",
+        value_parser = values::path(),
         value_hint = ValueHint::FilePath
     )]
     pub key_file: Option<PathBuf>,
     /// Expect this name in the certificates of all nodes, for connections through a tunnel
-    #[arg(long = "tls-name", value_name = "NAME", global = true, env = "KVCTL_TLS_NAME")]
+    #[arg(long = "tls-name", value_name = "NAME", global = true, env = "KVCTL_TLS_NAME", value_parser = values::name)]
     pub name: Option<String>,
     /// Show the token of a Kubernetes ServiceAccount in this file
-    #[arg(long, value_name = "FILE", global = true, env = "KVCTL_TOKEN_FILE", value_hint = ValueHint::FilePath)]
+    #[arg(
+        long,
+        value_name = "FILE",
+        global = true,
+        env = "KVCTL_TOKEN_FILE",
+        value_parser = values::path(),
+        value_hint = ValueHint::FilePath
+    )]
     pub token_file: Option<PathBuf>,
 }
 
@@ -272,7 +296,7 @@ pub struct Freshness {
     #[arg(long, conflicts_with = "stale")]
     pub at: Option<u64>,
     /// Accept a result that is out of date by up to this duration, such as 2s, and ask the nearest node
-    #[arg(long, value_parser = duration)]
+    #[arg(long, value_parser = spelling::duration)]
     pub stale: Option<Duration>,
 }
 
@@ -353,25 +377,6 @@ pub struct Scan {
     pub freshness: Freshness,
 }
 
-/// Parses one address of a comma-separated list, which may have spaces around the commas.
-pub fn endpoint(text: &str) -> Result<String, Infallible> {
-    Ok(text.trim().to_owned())
-}
-
-/// Parses a duration: a whole number with the unit `ms`, `s` or `m`.
-pub fn duration(text: &str) -> Result<Duration, String> {
-    let wrong = || format!("{text:?} is not a duration: use a number and a unit, such as 500ms, 5s or 1m");
-    let digits = text.find(|c: char| !c.is_ascii_digit()).ok_or_else(wrong)?;
-    let number: u64 = text[..digits].parse().map_err(|_| wrong())?;
-    let millis = match &text[digits..] {
-        "ms" => number,
-        "s" => number.saturating_mul(1_000),
-        "m" => number.saturating_mul(60_000),
-        _ => return Err(wrong()),
-    };
-    Ok(Duration::from_millis(millis))
-}
-
 #[cfg(test)]
 mod tests {
     use clap::CommandFactory;
@@ -383,23 +388,39 @@ mod tests {
         Args::command().debug_assert();
     }
 
+    fn parsed(arguments: &[&str]) -> Result<Args, String> {
+        let mut args =
+            Args::try_parse_from(["kvctl"].iter().chain(arguments)).map_err(|error| error.to_string())?;
+        args.read_endpoints().map_err(|failure| failure.to_string())?;
+        Ok(args)
+    }
+
     #[test]
-    fn durations_need_units() {
-        let parsed = ["500ms", "5s", "2m"].map(|text| duration(text).unwrap().as_millis());
-        assert_eq!(parsed, [500, 5_000, 120_000]);
-        for wrong in ["5", "s", "5h", "", "-1s", "1.5s"] {
-            assert!(duration(wrong).unwrap_err().contains("500ms"), "{wrong}");
+    fn addresses_are_read_as_people_type_them() {
+        for list in
+            [" a:1 , b:2\n", "a:1,b:2,", "a:1\r\nb:2\r\n", "a:1 b:2", "a:1;b:2", "http://a:1,http://b:2/"]
+        {
+            assert_eq!(parsed(&["status", "-e", list]).unwrap().connection.endpoints, ["a:1", "b:2"]);
+            let command = parsed(&["admin", "status", "--admin-endpoint", list]).unwrap().command;
+            let Command::Admin(admin) = command else { panic!("{command:?}") };
+            assert_eq!(admin.endpoints.list, ["a:1", "b:2"]);
+        }
+        for (list, cause) in [("https://a:1", "without https://"), ("a:1,b", "host:port"), (" ,", "is empty")]
+        {
+            assert!(parsed(&["status", "-e", list]).unwrap_err().contains(cause), "{list}");
+            assert!(parsed(&["ranges", "--admin-endpoint", list]).unwrap_err().contains(cause), "{list}");
         }
     }
 
     #[test]
-    fn spaces_around_the_commas_of_a_list_are_ignored() {
+    fn other_values_are_read_as_people_type_them() {
         let line =
-            ["kvctl", "admin", "status", "--admin-endpoint", "a:1, b:2", "--endpoints", " a:1 , b:2,c:3\n"];
-        let args = Args::try_parse_from(line).unwrap();
-        assert_eq!(args.connection.endpoints, ["a:1", "b:2", "c:3"]);
-        let Command::Admin(admin) = args.command else { panic!("{:?}", args.command) };
-        assert_eq!(admin.endpoints.list, ["a:1", "b:2"]);
+            ["status", "-o", "JSON", "--timeout", "1h", "--tls-ca-file", "ca.crt\r", "--tls-name", "kv\n"];
+        let Args { connection: Connection { timeout, tls, .. }, output, .. } = parsed(&line).unwrap();
+        assert_eq!((output, timeout.as_secs()), (Output::Json, 3_600));
+        assert_eq!((tls.ca_file, tls.name), (Some("ca.crt".into()), Some("kv".into())));
+        assert!(parsed(&["status", "--timeout", "5"]).unwrap_err().contains("as in 100ms"));
+        assert!(parsed(&["status", "--token-file", ""]).unwrap_err().contains("unset the variable"));
     }
 
     #[test]

@@ -18,6 +18,7 @@ mod settings;
 mod tolerance;
 mod transfer;
 mod txn;
+mod values;
 
 use std::process::ExitCode;
 
@@ -43,6 +44,7 @@ fn main() -> ExitCode {
 }
 
 async fn run(mut args: Args) -> Result<ExitCode, Failure> {
+    args.read_endpoints()?;
     args.prefer_socket()?;
     let Args { connection, output, hex, command } = args;
     let format = output::Format { json: output == args::Output::Json, hex };

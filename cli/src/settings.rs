@@ -7,7 +7,7 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use clap::{Arg, Command, ValueHint};
-use serde_yaml::Value;
+use serde_yaml::{Mapping, Value};
 
 use crate::failure::Failure;
 
@@ -16,7 +16,7 @@ const VARIABLE: &str = "KVCTL_CONFIG";
 
 /// Returns `command` with the defaults from the settings file, if there is one.
 pub fn apply(command: Command) -> Result<Command, Failure> {
-    let named = env::var_os(VARIABLE).map(PathBuf::from);
+    let named = env::var_os(VARIABLE).filter(|path| !path.is_empty()).map(PathBuf::from);
     let Some(path) = named.clone().or_else(usual) else { return Ok(command) };
     match std::fs::read(&path) {
         Ok(content) => with_defaults(command, &path, &content),
@@ -45,17 +45,24 @@ fn with_defaults(command: Command, path: &Path, content: &[u8]) -> Result<Comman
     let wrong = |problem: String| Failure::Usage(format!("{}: {problem}", path.display()));
     let content = charset::decode(content).map_err(|error| wrong(error.to_string()))?;
     let mut settings = BTreeMap::new();
-    for (name, value) in
-        serde_yaml::from_str::<BTreeMap<String, Value>>(&content).map_err(|error| wrong(error.to_string()))?
-    {
-        let value = text(&value).ok_or_else(|| wrong(format!("{name} must be a single value or a list")))?;
-        settings.insert(name.to_lowercase().replace('-', "_"), value);
+    let pairs = match serde_yaml::from_str(&content).map_err(|error| wrong(error.to_string()))? {
+        Value::Null => Mapping::new(),
+        Value::Mapping(pairs) => pairs,
+        _ => return Err(wrong("use lines of the form name: value".to_owned())),
+    };
+    for (name, value) in pairs {
+        let name = text(&name).unwrap_or_default().to_lowercase().replace('-', "_");
+        let value = text(&value).filter(|value| !value.trim().is_empty());
+        let value = value.ok_or_else(|| wrong(format!("{name} must be a single value or a list")))?;
+        if settings.insert(name.clone(), value).is_some() {
+            return Err(wrong(format!("{name} is set twice")));
+        }
     }
     let folder = path.parent().unwrap_or(Path::new(""));
     let take = |argument: Arg| {
         let Some(value) = name(&argument).and_then(|name| settings.get(&name)) else { return argument };
-        let is_path = argument.get_value_hint() == ValueHint::FilePath;
-        argument.default_value(if is_path {
+        let is_relative = argument.get_value_hint() == ValueHint::FilePath && !value.starts_with("~/");
+        argument.default_value(if is_relative {
             folder.join(value).into_os_string()
         } else {
             OsString::from(value)
@@ -84,7 +91,51 @@ fn text(value: &Value) -> Option<String> {
         Value::String(text) => Some(text.clone()),
         Value::Bool(value) => Some(value.to_string()),
         Value::Number(number) => Some(number.to_string()),
-        Value::Sequence(items) => Some(items.iter().map(text).collect::<Option<Vec<_>>>()?.join(",")),
+        Value::Sequence(items) => {
+            let items = items.iter().filter(|item| !item.is_null());
+            Some(items.map(text).collect::<Option<Vec<_>>>()?.join(","))
+        }
         Value::Null | Value::Mapping(_) | Value::Tagged(_) => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::{CommandFactory, FromArgMatches};
+
+    use super::*;
+    use crate::args::{Args, Connection};
+
+    fn read(content: &str) -> Result<Connection, String> {
+        let command = with_defaults(Args::command(), Path::new("/etc/kvctl.yaml"), content.as_bytes());
+        let matches =
+            command.map_err(|failure| failure.to_string())?.try_get_matches_from(["kvctl", "status"]);
+        let mut args = Args::from_arg_matches(&matches.map_err(|error| error.to_string())?).unwrap();
+        args.read_endpoints().unwrap();
+        Ok(args.connection)
+    }
+
+    #[test]
+    fn a_file_is_read_as_people_write_it() {
+        read("---\n# endpoints: a:1\n").unwrap();
+        let file = "endpoints:\n- a:1\n-\n- b:1,\ntls: Yes\ntls_ca_file: ~/ca.crt\ntoken_file: token\n";
+        let Connection { endpoints, tls, .. } = read(file).unwrap();
+        assert_eq!((endpoints, tls.on), (vec!["a:1".to_owned(), "b:1".to_owned()], true));
+        assert_eq!(tls.ca_file, Some(env::home_dir().unwrap().join("ca.crt")));
+        assert_eq!(tls.token_file, Some("/etc/token".into()));
+    }
+
+    #[test]
+    fn mistakes_are_refused_with_their_cause() {
+        for (file, cause) in [
+            ("endpoints: a:1\nendpoints: b:1", "duplicate"),
+            ("tls-name: a\ntls_name: b", "set twice"),
+            ("endpoints=a:1", "name: value"),
+            ("tls_ca_file: ''", "single value"),
+            ("timeout: 5", "followed by ms"),
+        ] {
+            let refusal = read(file).unwrap_err();
+            assert!(refusal.contains(cause), "{file}: {refusal}");
+        }
     }
 }

@@ -18,12 +18,13 @@ const MAX_BYTES: usize = 12 << 10;
 pub fn authorization(file: &Path) -> Result<AsciiMetadataValue, Error> {
     let wrong =
         |problem: &str| Error::Invalid { message: format!("token file {}: {problem}", file.display()) };
-    let mut text = String::new();
-    let read = File::open(file).and_then(|file| file.take(MAX_BYTES as u64).read_to_string(&mut text));
+    let mut bytes = Vec::new();
+    let read = File::open(file).and_then(|file| file.take(MAX_BYTES as u64).read_to_end(&mut bytes));
     read.map_err(|error| wrong(&error.to_string()))?;
+    let text = decode(&bytes);
     let token = text.trim_start_matches('\u{feff}').trim();
     // If the wrong file was named, such as that of a key, its contents must not leave this machine.
-    let is_token = text.len() < MAX_BYTES
+    let is_token = bytes.len() < MAX_BYTES
         && token.split('.').count() == 3
         && token.bytes().all(|byte| byte.is_ascii_graphic());
     let value = format!("Bearer {token}").parse().ok().filter(|_| is_token);
@@ -31,4 +32,29 @@ pub fn authorization(file: &Path) -> Result<AsciiMetadataValue, Error> {
         value.ok_or_else(|| wrong("it must contain a JSON Web Token and nothing else"))?;
     value.set_sensitive(true);
     Ok(value)
+}
+
+/// Decodes UTF-8, or the UTF-16 that `>` writes in PowerShell.
+fn decode(bytes: &[u8]) -> String {
+    let unit = match bytes {
+        [0xFF, 0xFE, ..] => u16::from_le_bytes,
+        [0xFE, 0xFF, ..] => u16::from_be_bytes,
+        _ => return String::from_utf8_lossy(bytes).into_owned(),
+    };
+    String::from_utf16_lossy(&Vec::from_iter(bytes.as_chunks().0.iter().copied().map(unit)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_token_saved_by_windows_is_read() {
+        let (file, text) = (tempfile::NamedTempFile::new().unwrap(), "\u{feff}a.b.c\r\n");
+        let utf_16 = |bytes: fn(u16) -> [u8; 2]| Vec::from_iter(text.encode_utf16().flat_map(bytes));
+        for contents in [text.into(), utf_16(u16::to_le_bytes), utf_16(u16::to_be_bytes)] {
+            std::fs::write(&file, contents).unwrap();
+            assert_eq!(authorization(file.path()).unwrap(), "Bearer a.b.c");
+        }
+    }
 }

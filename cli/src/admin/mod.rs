@@ -47,8 +47,6 @@ pub struct Endpoints {
         long = "admin-endpoint",
         global = true,
         env = "KVCTL_ADMIN_ENDPOINT",
-        value_delimiter = ',',
-        value_parser = crate::args::endpoint,
         default_value = crate::args::ADMIN_ENDPOINT
     )]
     pub list: Vec<String>,
@@ -120,7 +118,7 @@ pub async fn run(args: AdminArgs, dialer: &Dialer, format: Format) -> Result<Exi
             })?;
         }
         AdminCommand::Add { new_node, node, wait } => {
-            add(&endpoints, dialer, format, &new_node, node, wait).await?;
+            add(&endpoints, dialer, format, &crate::values::address(&new_node)?, node, wait).await?;
         }
         AdminCommand::Promote { node } => {
             let (mut leader, status) = leader(&endpoints, dialer).await?;

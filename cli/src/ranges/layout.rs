@@ -25,10 +25,10 @@ the KvCluster instead: the operator sets the layout.";
 #[command(after_help = HELP)]
 pub struct Layout {
     /// Copies of each range. The default is the number of voters, rounded up to an odd number
-    #[arg(long, value_name = "COPIES", value_parser = copies())]
+    #[arg(long, value_name = "COPIES", ignore_case = true, value_parser = copies())]
     replication: Option<u32>,
     /// Whether small, quiet neighbours are merged
-    #[arg(long, value_parser = PossibleValuesParser::new(["on", "off"]).map(|word| word == "on"))]
+    #[arg(long, ignore_case = true, value_parser = switch())]
     merges: Option<bool>,
     /// Say where a member runs, so that copies are spread over zones and hosts; `NODE=` forgets it. Can be repeated
     #[arg(long, value_name = "NODE=ZONE[/HOST]", value_parser = site)]
@@ -46,11 +46,23 @@ fn copies() -> impl TypedValueParser<Value = u32> {
     PossibleValuesParser::new(["1", "3", "5", "7", "default"]).map(|word| word.parse().unwrap_or(0))
 }
 
+fn switch() -> impl TypedValueParser<Value = bool> {
+    PossibleValuesParser::new(["on", "off"]).map(|word| word.eq_ignore_ascii_case("on"))
+}
+
 fn site(text: &str) -> Result<Site, &'static str> {
     let wrong = "use a node id, a zone and optionally a host, as in 4=west/rack-7";
     let (node, place) = text.split_once('=').ok_or(wrong)?;
+    // A list would otherwise become the name of one zone.
+    if place.contains(['=', ',', ';']) {
+        return Err("name one member, and repeat the flag for the others");
+    }
     let (zone, host) = place.split_once('/').unwrap_or((place, ""));
-    Ok(Site { node: node.parse().map_err(|_| wrong)?, zone: zone.to_owned(), host: host.to_owned() })
+    Ok(Site {
+        node: node.trim().parse().map_err(|_| wrong)?,
+        zone: zone.trim().to_owned(),
+        host: host.trim().to_owned(),
+    })
 }
 
 impl Layout {
@@ -163,4 +175,20 @@ fn text(layout: &pb::Layout, format: Format) -> String {
         drains.iter().filter(|(_, nodes)| !nodes.is_empty()).map(|(name, nodes)| row(name, ids(nodes))),
     );
     table(&rows)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn neither_spaces_nor_other_sites_become_part_of_a_zone() {
+        assert_eq!(
+            site("4 = west / rack-7\r"),
+            Ok(Site { node: 4, zone: "west".into(), host: "rack-7".into() })
+        );
+        for list in ["1=a,2=b", "1=a 2=b", "1=a,"] {
+            assert!(site(list).unwrap_err().contains("repeat the flag"), "{list}");
+        }
+    }
 }

@@ -69,10 +69,15 @@ impl Split {
     fn keys(self, format: Format) -> Result<BTreeSet<Bytes>, Failure> {
         let key = |text: &str| split_key(text, format);
         match &self.file {
-            Some(file) => text(file)?.lines().filter(|line| !line.is_empty()).map(key).collect(),
+            Some(file) => lines(&text(file)?).map(key).collect(),
             None => self.keys.iter().map(String::as_str).map(key).collect(),
         }
     }
+}
+
+/// Returns the lines that are not blank. Spaces around a key are part of it.
+fn lines(text: &str) -> impl Iterator<Item = &str> {
+    text.split(['\n', '\r']).filter(|line| !line.trim().is_empty())
 }
 
 /// Parses a key at which one range can end and another begin.
@@ -121,5 +126,15 @@ async fn bisect<'k>(
             Some(Err(failed)) => result = result.and(Err(failed)),
             None => return result,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn blank_lines_and_line_ends_are_no_keys() {
+        assert_eq!(Vec::from_iter(lines("a\r\n \t\r\nb c \rd\r")), ["a", "b c ", "d"]);
     }
 }

@@ -1,0 +1,51 @@
+//! Parses the values of flags as people type them.
+
+use std::path::PathBuf;
+
+use clap::builder::{OsStringValueParser, TypedValueParser};
+
+use crate::failure::Failure;
+
+/// Returns the addresses in a list as host:port.
+pub fn addresses(list: &[String]) -> Result<Vec<String>, Failure> {
+    let entries = list.iter().flat_map(|text| spelling::list(text)).flat_map(str::split_whitespace);
+    let addresses = entries.map(address).collect::<Result<Vec<_>, _>>()?;
+    if addresses.is_empty() {
+        // A shell variable may not be set, and the default may be another cluster.
+        return Err(Failure::Usage("the list of endpoints is empty: name a node as host:port".to_owned()));
+    }
+    Ok(addresses)
+}
+
+/// Returns an address as host:port.
+pub fn address(text: &str) -> Result<String, Failure> {
+    let wrong = |right| Failure::Usage(format!("{text:?} is not an address: {right}"));
+    spelling::address(text).map(str::to_owned).map_err(wrong)
+}
+
+/// Parses a path that may come from a variable or a setting, where no shell has expanded `~`.
+pub fn path() -> impl TypedValueParser<Value = PathBuf> {
+    OsStringValueParser::new().try_map(|given| {
+        let Some(text) = given.to_str().map(str::trim) else { return Ok(PathBuf::from(given)) };
+        match text.strip_prefix("~/").zip(std::env::home_dir()) {
+            Some((rest, home)) => Ok(home.join(rest)),
+            None if text.is_empty() => Err("name a file, or unset the variable of this flag"),
+            None => Ok(text.into()),
+        }
+    })
+}
+
+pub fn name(text: &str) -> Result<String, &'static str> {
+    match text.trim() {
+        "" => Err("give a name, or unset the variable of this flag"),
+        name => Ok(name.to_owned()),
+    }
+}
+
+pub fn switch(text: &str) -> Result<bool, &'static str> {
+    match text.trim().to_ascii_lowercase().as_str() {
+        "true" | "t" | "yes" | "y" | "on" | "1" => Ok(true),
+        "false" | "f" | "no" | "n" | "off" | "0" => Ok(false),
+        _ => Err("use true or false"),
+    }
+}
