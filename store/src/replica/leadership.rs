@@ -24,6 +24,8 @@ pub(super) struct Leadership {
     pub(super) term: Term,
     /// `None` until the first entry of the term is applied. No request is evaluated before.
     pub(super) overlay: Option<Overlay>,
+    /// Whether requests wait for the version of a new cluster.
+    pub(super) is_beginning: bool,
     pub(super) clock: MedianClock,
     /// When the clock was last updated.
     clock_at: Option<Time>,
@@ -73,6 +75,7 @@ impl Replica {
                 Some(overlay) if planted(Canary::OverlaySurvives) => Some(overlay.survive(term)),
                 _ => Overlay::begin(term, &self.state),
             },
+            is_beginning: self.is_new(host),
             clock: MedianClock::default(),
             clock_at: None,
             hand_over_due: Time::default(),

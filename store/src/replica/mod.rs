@@ -36,6 +36,7 @@ mod surveys;
 mod transactions;
 mod transfers;
 mod upkeep;
+mod version;
 mod write;
 
 pub(crate) use error::SHORT_MILLIS;
@@ -328,6 +329,7 @@ impl Replica {
         while out.applied_bytes - before < host.settings.raft.apply_bytes {
             self.follow_role(host, out);
             self.tell_installed(out);
+            self.begin_cluster(host)?;
             self.issue(host, out)?;
             self.describe(host, out)?;
             let Some(output) = self.raft.poll_output(host.now.time) else {

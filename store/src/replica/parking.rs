@@ -1,11 +1,12 @@
-//! Requests that arrive during a split or a merge, or while the leader of a child changes. These take a few round trips, so the
-//! requests wait here for a moment instead of making their clients back off.
+//! Requests that arrive during a split or a merge, while the leader of a child changes, or while a cluster begins. These
+//! take a few round trips, so the requests wait here for a moment instead of making their clients back off.
 
 use raft::Time;
 
 use super::Replica;
 use super::host::{Gathered, Host};
 use super::split::RESHAPING;
+use super::version::BEGINNING;
 use crate::canary::{Canary, planted};
 use crate::request::{Call, Request};
 
@@ -32,9 +33,10 @@ impl Parking {
 }
 
 impl Replica {
-    /// Returns whether it is about to change who serves the keys of this range.
+    /// Returns whether it is about to change who serves the keys of this range, or how.
     pub(super) fn is_unsettled(&self) -> bool {
         self.is_reshaping()
+            || self.is_beginning()
             || self.state.is_child()
                 && match &self.leadership {
                     Some(leadership) => leadership.overlay.is_none() || self.raft.is_transferring(),
@@ -73,6 +75,8 @@ impl Replica {
             self.parking.calls.push(call);
         } else if is_reshaping {
             out.refuse(call.token, RESHAPING);
+        } else if self.is_beginning() {
+            out.refuse(call.token, BEGINNING);
         } else {
             return Some(call);
         }

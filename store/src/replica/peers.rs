@@ -199,17 +199,12 @@ impl Peers {
         self.reports.get(&node).map_or(ClusterVersion::FIRST, |report| report.supported)
     }
 
-    /// Returns the members that have not reported support for `version` since this node started.
-    pub(crate) fn without_version(
-        &self,
-        now: Now,
-        configuration: &Configuration,
-        version: ClusterVersion,
-    ) -> Vec<NodeId> {
-        let understands = |node: &NodeId| {
-            self.report(now, configuration, *node).is_some_and(|report| report.supported >= version)
-        };
-        configuration.members.keys().filter(|node| !understands(node)).copied().collect()
+    /// Returns the newest version that this node and all members support. `None` unless each has reported since this node
+    /// started.
+    pub(crate) fn common_version(&self, now: Now, configuration: &Configuration) -> Option<ClusterVersion> {
+        configuration.members.keys().try_fold(self.supported, |common, node| {
+            Some(common.min(self.report(now, configuration, *node)?.supported))
+        })
     }
 }
 
@@ -293,11 +288,9 @@ mod tests {
     fn every_member_must_support_a_version() {
         let (mut peers, configuration) = three();
         peers.heard(NodeId(2), report(2, 0, 0));
-        let without = |peers: &Peers, version| peers.without_version(at(0), &configuration, version);
-        assert_eq!(without(&peers, ClusterVersion(2)), [NodeId(3)]);
+        assert_eq!(peers.common_version(at(0), &configuration), None);
         peers.heard(NodeId(3), report(3, 0, 0));
-        assert!(without(&peers, ClusterVersion(2)).is_empty());
-        assert_eq!(without(&peers, ClusterVersion(3)), [NodeId(2)]);
+        assert_eq!(peers.common_version(at(0), &configuration), Some(ClusterVersion(2)));
     }
 
     #[test]

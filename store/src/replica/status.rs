@@ -130,7 +130,7 @@ impl Replica {
             sessions: self.state.sessions().len(),
             locks: self.state.locks().iter().len(),
             commits: self.state.commits().len(),
-            serves_writes: self.leadership.as_ref().is_some_and(|leadership| leadership.overlay.is_some()),
+            serves_writes: self.is_ready_to_lead() && !self.is_beginning(),
             waiting_writes: self.awaited.len(),
             waiting_reads: self.reads.len(),
             staleness: self.reads.staleness(host.now.time),

@@ -10,7 +10,7 @@ use super::error::StoreFault;
 use super::host::{Gathered, Host, SnapshotEvent};
 use super::jobs::Job;
 use crate::canary::{Canary, planted};
-use crate::effects::{ClusterVersion, SessionUse};
+use crate::effects::SessionUse;
 use crate::engine::Engine;
 use crate::range::{Evaluator, Proposal, RangeError, flushed_applied};
 use crate::timestamp::Earliest;
@@ -198,19 +198,6 @@ impl Replica {
             return Ok(());
         };
         self.propose_unasked(host, |evaluator, clock| evaluator.expire_sessions(floor, clock))
-    }
-
-    /// Returns the cluster version of this program once all members support it, and the current one until then. A member
-    /// that does not understand the new effects would have to stop.
-    fn wanted_version<L, E>(&self, host: &Host<'_, L, E>) -> ClusterVersion {
-        if let Some(system) = host.system {
-            // A child may move to any node.
-            return system.state().cluster_version();
-        }
-        let (present, newest) = (self.state.cluster_version(), host.settings.supported);
-        let rises =
-            newest > present && host.peers.without_version(host.now, &self.configuration, newest).is_empty();
-        if rises { newest } else { present }
     }
 
     /// Cuts the log. Each replica cuts its own, and only the part that is durable in its data engine.

@@ -26,7 +26,8 @@ fn with_lagging_follower(seed: u64, bytes_per_second: u64) -> (World, [usize; 3]
     world.bootstrap(3);
     write(&mut world, 1);
     world.settle();
-    world.pass_millis(500);
+    // Until no follower counts as behind any more, for which the writes below would pay.
+    world.pass_millis(1_100);
     let leader = world.leader().unwrap();
     let followers: Vec<_> = (0..3).filter(|at| *at != leader).collect();
     isolate(&mut world, followers[1]);

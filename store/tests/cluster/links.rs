@@ -62,9 +62,8 @@ fn a_node_that_needs_a_snapshot_from_beyond_the_cut_gets_it_from_another_leader(
     world.cut.extend([(leader, far), (far, leader)]);
     world.start(far);
     world.until("the snapshot", |world| {
-        world.ranges(far).get(1).is_some_and(|of| of.applied.timestamp >= last)
+        world.installed > installed && world.ranges(far).get(1).is_some_and(|of| of.applied.timestamp >= last)
     });
-    assert!(world.installed > installed);
     assert_eq!(value(world.answer(far, get("z", Consistency::Snapshot(last)))).1, Some(bytes("last")));
 }
 

@@ -9,10 +9,11 @@ use raft::{
 };
 use store::effects::ClusterVersion;
 use store::log_store::{DiskIdentity, LogItem};
-use store::request::{Consistency, RequestError};
+use store::request::{Consistency, Reply, Request, RequestError};
 use store::store::{AdminError, AdminReply, AdminRequest, Alone, FIRST_RANGE, NodeEnvelope};
 
 use crate::node::disk;
+use crate::ranges::numbered;
 use crate::world::{self, World};
 use crate::{get, put, value, written};
 
@@ -172,4 +173,42 @@ fn the_cluster_version_is_raised_once_all_members_support_it() {
     }
     world.pass_millis(5_000);
     assert_eq!(versions(&world), [new; 3]);
+}
+
+#[test]
+fn a_new_cluster_begins_at_the_newest_version_that_all_first_voters_know() {
+    for (seed, oldest) in (0..10).zip([ClusterVersion::NEWEST, ClusterVersion::ACCESS].into_iter().cycle()) {
+        let mut world = World::of(seed, 3, ClusterVersion::NEWEST);
+        world.nodes[2].settings.supported = oldest;
+        for at in 0..3 {
+            world.crash(at);
+            world.nodes[at].settings.upkeep = Duration::from_secs(10);
+            world.start(at);
+        }
+        world.bootstrap(3);
+        // A client does not wait until the leader says that it serves writes.
+        let session = (0..10_000).find_map(|n| match world.answer(n % 3, Request::OpenSession) {
+            Ok(Reply::Session(session)) => Some(session),
+            _ => {
+                world.pass(100);
+                None
+            }
+        });
+        let (session, leader) = (session.unwrap(), world.leader().unwrap());
+        written(world.done(numbered(&["a"], session, 1)));
+        let second = world.answer(leader, numbered(&["b"], session, 1));
+        assert!(matches!(second, Err(RequestError::Invalid { .. })), "seed {seed}: {second:?}");
+        assert_eq!(world.status(leader).unwrap().cluster_version, oldest, "seed {seed}");
+    }
+}
+
+#[test]
+fn a_new_cluster_does_not_wait_for_ever_for_a_first_voter() {
+    let mut world = World::of(1, 3, ClusterVersion::NEWEST);
+    world.crash(2);
+    world.bootstrap(3);
+    written(world.done(put("k", "1")));
+    assert_eq!(world.status(0).unwrap().cluster_version, ClusterVersion::FIRST);
+    world.start(2);
+    world.until("the upgrade", |world| world.status(0).unwrap().cluster_version == ClusterVersion::NEWEST);
 }
