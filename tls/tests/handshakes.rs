@@ -288,7 +288,9 @@ fn errors_name_the_file_and_never_its_contents() {
     }
     fs::remove_file(files.path("server.key")).unwrap();
     assert!(refused(&files).contains("server.key cannot be read"));
-    fs::write(files.path("server.crt"), &key).unwrap();
+    for name in ["server.crt", "server.key"] {
+        fs::write(files.path(name), &key).unwrap();
+    }
     assert!(refused(&files).contains("server.crt has no valid certificate"));
 }
 

@@ -14,7 +14,7 @@ use tokio::time::sleep;
 use tonic::{Request, Response, Status};
 
 use super::{ask, errors};
-use crate::guard::{Call, unix_seconds};
+use crate::guard::Call;
 use crate::store_loop::{Handle, RequestSender, Summary};
 use crate::transport::AddressBook;
 
@@ -105,7 +105,7 @@ impl Security for SecurityService {
         if replaces != gate.rules.version() {
             return Err(errors::not_now(RequestError::PolicyChanged.to_string()));
         }
-        let policy = succeed(gate.rules.policy(), policy, unix_seconds());
+        let policy = succeed(gate.rules.policy(), policy, self.book.guard().now());
         check_policy(&policy).map_err(|error| errors::invalid(error.to_string()))?;
         if stage::wanted(&policy) == pb::MemberTls::Only && !gate.standing.is_certified {
             return Err(errors::impossible(

@@ -35,7 +35,7 @@ use tokio::sync::watch;
 use self::clock::Clock;
 use self::files::Files;
 use crate::config::{Config, TlsMode};
-use crate::store_loop::{self, Summary};
+use crate::store_loop::Summary;
 
 /// The security of one node; cheap to clone. The default has no certificates and no policy.
 #[derive(Clone, Debug, Default)]
@@ -59,11 +59,6 @@ struct Inner {
     /// Why this leader cannot move to the next stage of TLS.
     waiting_for: watch::Sender<String>,
     tally: Tally,
-}
-
-/// Returns the seconds since 1970.
-pub(crate) fn unix_seconds() -> i64 {
-    i64::try_from(store_loop::now().wall_millis / 1_000).unwrap_or(i64::MAX)
 }
 
 impl Guard {
