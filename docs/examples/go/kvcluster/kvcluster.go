@@ -3,14 +3,17 @@
 package kvcluster
 
 import (
+	"time"
+
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/resolver"
 	"google.golang.org/grpc/resolver/manual"
 )
 
 // Connect connects to nodes without encryption, each given as host:port. Calls go to the nodes in turn, except to those
-// that are unreachable.
+// that are unreachable. A node that hangs gets no more calls after 12 seconds.
 func Connect(nodes ...string) (*grpc.ClientConn, error) {
 	return ConnectWith(nodes, grpc.WithTransportCredentials(insecure.NewCredentials()))
 }
@@ -25,7 +28,10 @@ func ConnectWith(nodes []string, options ...grpc.DialOption) (*grpc.ClientConn, 
 	list := manual.NewBuilderWithScheme("nodes")
 	list.InitialState(state)
 	inTurn := grpc.WithDefaultServiceConfig(`{"loadBalancingConfig": [{"round_robin": {}}]}`)
-	return grpc.NewClient("nodes:///", append([]grpc.DialOption{grpc.WithResolvers(list), inTurn}, options...)...)
+	// A node that hangs keeps its connections open, so only a ping finds out. gRPC allows no shorter interval.
+	pings := keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 2 * time.Second, PermitWithoutStream: true}
+	defaults := []grpc.DialOption{grpc.WithResolvers(list), inTurn, grpc.WithKeepaliveParams(pings)}
+	return grpc.NewClient("nodes:///", append(defaults, options...)...)
 }
 
 // Put returns an operation that sets a key.

@@ -10,5 +10,5 @@ if [[ -z ${VIRTUAL_ENV:-} ]]; then
   if [[ ! -x $VIRTUAL_ENV/bin/pip ]]; then python3 -m venv "$VIRTUAL_ENV"; fi
 fi
 "$VIRTUAL_ENV/bin/pip" install --quiet grpcio-tools==1.85.1 grpcio-status==1.85.1
-"$VIRTUAL_ENV/bin/python" -m grpc_tools.protoc -I "$contract" --python_out="$here/.." --grpc_python_out="$here/.." \
-  kvcluster/v1/kv.proto kvcluster/v1/cluster.proto
+"$VIRTUAL_ENV/bin/python" -m grpc_tools.protoc -I "$contract" --python_out="$here/.." --pyi_out="$here/.." \
+  --grpc_python_out="$here/.." kvcluster/v1/kv.proto kvcluster/v1/cluster.proto
