@@ -55,14 +55,24 @@ async fn copy(
     progress: &ProgressBar,
 ) -> Result<u64, Failure> {
     let mut pages = client.pages(Scan::all());
-    let mut timestamp = 0;
-    while let Some(page) = pages.next().await? {
-        timestamp = page.timestamp;
-        hold.keep(client, timestamp).await?;
-        for row in &page.rows {
-            writer.add(&row.key, &row.value)?;
-        }
-        progress.set_position(writer.rows());
+    let mut next = pages.next().await?;
+    let timestamp = next.as_ref().map_or(0, |first| first.timestamp);
+    // Any further page may have to wait for longer than old versions are kept.
+    if next.as_ref().is_some_and(|first| first.resume.is_some()) {
+        hold.take(client, timestamp).await?;
     }
-    Ok(timestamp)
+    let copying = async {
+        while let Some(page) = next {
+            for row in &page.rows {
+                writer.add(&row.key, &row.value)?;
+            }
+            progress.set_position(writer.rows());
+            next = pages.next().await?;
+        }
+        Ok(timestamp)
+    };
+    tokio::select! {
+        copied = copying => copied,
+        error = hold.keep(client, timestamp) => Err(error.into()),
+    }
 }

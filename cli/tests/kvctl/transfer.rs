@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use client::Client;
+use client::{Client, Error};
 use testing::{Cluster, Options, wait_until};
 
 use crate::{begin, end, kvctl, kvctl_with};
@@ -91,4 +91,39 @@ async fn export_survives_an_outage_longer_than_the_timeout() {
     cluster.nodes[0].start();
     let exported = end(child);
     assert!(exported.success().starts_with("60 keys"), "{exported:?}");
+}
+
+#[tokio::test]
+async fn export_holds_its_snapshot_while_it_waits_for_a_range() {
+    let mut cluster = Cluster::start(3, Options::default()).await;
+    kvctl_with(&cluster.nodes, &["write"], b"put a 1\nput z 1").success();
+    cluster.split("h").await;
+    cluster.split("p").await;
+    cluster.set_replication(1).await;
+    cluster.wait_placed("a range on each node", 3, |shares| shares.values().all(|share| *share == 1)).await;
+    let ranges = cluster.node(cluster.leader().await.node).list_ranges().await.unwrap();
+    let away = ranges.iter().find(|range| range.start == "p").unwrap().voters[0];
+    let client = Client::connect([cluster.node(away % 3 + 1).client_address().to_string()]).await.unwrap();
+    let client = client.with_deadline(Duration::from_secs(20));
+    // There is room for 100 holds, so a refusal shows that the export has the last one.
+    let (timestamp, hour) = (client.put("b", "1").await.unwrap().timestamp, Duration::from_secs(3_600));
+    for _ in 0..99 {
+        client.hold(timestamp, hour).await.unwrap();
+    }
+    cluster.node_mut(away).kill();
+
+    let folder = tempfile::tempdir().unwrap();
+    let export = folder.path().join("export");
+    let child = begin(&cluster.nodes, &["export", export.to_str().unwrap()]);
+    wait_until("the export has begun", async || export.join("00001.rows").exists().then_some(())).await;
+    let hasty = client.with_deadline(Duration::from_millis(900));
+    let refused = wait_until("a hold is answered", async || match hasty.hold(timestamp, hour).await {
+        Ok(_) => Some(false),
+        Err(error) => matches!(error, Error::Busy { .. }).then_some(true),
+    })
+    .await;
+    cluster.node_mut(away).start();
+    assert!(end(child).success().starts_with("3 keys"));
+    assert!(refused, "the export should have had a hold");
+    client.hold(timestamp, hour).await.expect("the export should have released its hold");
 }
