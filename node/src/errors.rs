@@ -71,9 +71,13 @@ pub(crate) fn spans_hidden_split() -> ErrorDetail {
     ErrorDetail { spans_ranges: Some(Box::default()), ..invalid(message) }
 }
 
-/// The deadline of the request has passed.
-pub(crate) fn deadline() -> ErrorDetail {
-    let message = "the deadline has passed; a write may still take effect";
+/// The deadline of the request has passed. `changes` tells whether it is a write that is under way.
+pub(crate) fn deadline(changes: bool) -> ErrorDetail {
+    let message = if changes {
+        "the deadline has passed; the write may still take effect"
+    } else {
+        "the deadline has passed"
+    };
     of_kind(Kind::DeadlineExceeded(DeadlineExceeded {}), message)
 }
 

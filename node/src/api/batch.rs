@@ -18,6 +18,7 @@ use tonic::metadata::MetadataMap;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::executor::{Executor, refusal};
+use super::method::Method;
 use super::outgoing::Outgoing;
 use crate::guard::Call;
 use crate::net::stop_begins;
@@ -49,9 +50,16 @@ struct Shared {
 
 struct State {
     outgoing: Outgoing,
-    /// The requests in progress, by our own numbers: the client's id, and the deadline.
-    under_way: HashMap<u64, (u64, Instant)>,
+    /// The requests in progress, by our own numbers.
+    under_way: HashMap<u64, UnderWay>,
     last: u64,
+}
+
+struct UnderWay {
+    /// The id that the client gave the request.
+    id: u64,
+    deadline: Instant,
+    is_write: bool,
 }
 
 impl Shared {
@@ -120,11 +128,14 @@ impl Batches {
             0 => self.executor.default_deadline(),
             millis => Duration::from_millis(millis.into()),
         };
+        let is_write = item.request.as_ref().is_some_and(|request| Method::of(request).is_write());
         let number = {
             let mut state = self.shared.state();
             state.last += 1;
             let number = state.last;
-            state.under_way.insert(number, (item.id, Instant::now() + patience));
+            state
+                .under_way
+                .insert(number, UnderWay { id: item.id, deadline: Instant::now() + patience, is_write });
             number
         };
         let shared = Arc::clone(&self.shared);
@@ -153,8 +164,8 @@ impl Batches {
         let now = Instant::now();
         let mut state = self.shared.state();
         let State { under_way, outgoing, .. } = &mut *state;
-        let late = under_way.extract_if(|_, (_, deadline)| *deadline <= now);
-        late.for_each(|(_, (id, _))| outgoing.push(refusal(id, errors::deadline())));
+        let late = under_way.extract_if(|_, request| request.deadline <= now);
+        late.for_each(|(_, request)| outgoing.push(refusal(request.id, errors::deadline(request.is_write))));
     }
 
     fn has_ended(&self) -> bool {

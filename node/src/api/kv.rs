@@ -1,7 +1,5 @@
 //! The `Kv` service.
 
-use std::time::Duration;
-
 use proto::peer::v1::ForwardRequest;
 use proto::v1::batch_item::Request as ProtoRequest;
 use proto::v1::batch_result::Result as ProtoResult;
@@ -15,7 +13,7 @@ use proto::v1::{
     SettleResponse, WriteRequest, WriteResponse,
 };
 use tokio::sync::oneshot;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout_at};
 use tonic::{Request, Response, Status, Streaming};
 
 use super::batch::{Batches, check_cluster};
@@ -23,9 +21,7 @@ use super::executor::Executor;
 use super::method::Method;
 use crate::errors;
 use crate::guard::Call;
-
-/// The node gives up at most this much earlier than the client, so that its error still arrives in time.
-const WAY_BACK: Duration = Duration::from_millis(20);
+use crate::net::Deadline;
 
 /// Implements `kvcluster.v1.Kv`.
 pub struct KvService {
@@ -43,9 +39,10 @@ impl KvService {
     async fn call(
         &self,
         call: Call,
-        patience: Duration,
+        deadline: Instant,
         request: ProtoRequest,
     ) -> Result<ProtoResult, Status> {
+        let patience = deadline.saturating_duration_since(Instant::now());
         let deadline_millis = u32::try_from(patience.as_millis()).unwrap_or(u32::MAX).max(1);
         let is_write = Method::of(&request).is_write();
         let (responded, response) = oneshot::channel();
@@ -58,10 +55,10 @@ impl KvService {
                 let _ = responded.send(result);
             },
         );
-        let result = match timeout(patience, response).await {
+        let result = match timeout_at(deadline, response).await {
             Ok(Ok(result)) => result.result,
             Ok(Err(_)) => Some(ProtoResult::Error(errors::lost(is_write))),
-            Err(_) => Some(ProtoResult::Error(errors::deadline())),
+            Err(_) => Some(ProtoResult::Error(errors::deadline(is_write))),
         };
         match result {
             Some(ProtoResult::Error(detail)) => Err(errors::status(detail)),
@@ -70,32 +67,16 @@ impl KvService {
         }
     }
 
-    fn patience<T>(&self, request: &Request<T>) -> Duration {
-        let asked = request.metadata().get("grpc-timeout").and_then(|text| text.to_str().ok());
-        match asked.and_then(parse_timeout) {
-            Some(patience) => patience - WAY_BACK.min(patience / 10),
-            None => self.executor.default_deadline(),
+    fn deadline<T>(&self, request: &Request<T>) -> Instant {
+        match request.extensions().get() {
+            Some(Deadline(deadline)) => *deadline,
+            None => Instant::now() + self.executor.default_deadline(),
         }
     }
 }
 
 fn mismatch() -> Status {
     Status::internal("the answer does not fit the request: this is a bug, please report it")
-}
-
-/// Parses a timeout in the format of gRPC: digits and a unit.
-fn parse_timeout(text: &str) -> Option<Duration> {
-    let (digits, unit) = text.split_at_checked(text.len().checked_sub(1)?)?;
-    let count: u64 = digits.parse().ok()?;
-    match unit {
-        "H" => Some(Duration::from_secs(count.checked_mul(3_600)?)),
-        "M" => Some(Duration::from_secs(count.checked_mul(60)?)),
-        "S" => Some(Duration::from_secs(count)),
-        "m" => Some(Duration::from_millis(count)),
-        "u" => Some(Duration::from_micros(count)),
-        "n" => Some(Duration::from_nanos(count)),
-        _ => None,
-    }
 }
 
 /// Implements the whole service, because `async_trait` does not look into macros. All unary calls are alike.
@@ -115,10 +96,10 @@ macro_rules! serve {
             }
 
             $(async fn $name(&self, mut request: Request<$request>) -> Result<Response<$response>, Status> {
-                let patience = self.patience(&request);
+                let deadline = self.deadline(&request);
                 let answers = self.executor.answers(request.extensions());
                 let call = Call::of(request.extensions_mut())?;
-                match self.call(call, patience, ProtoRequest::$variant(request.into_inner())).await? {
+                match self.call(call, deadline, ProtoRequest::$variant(request.into_inner())).await? {
                     ProtoResult::$variant(response) => answers.answer(response),
                     _ => Err(mismatch()),
                 }
@@ -143,19 +124,4 @@ serve! {
     begin: BeginRequest -> BeginResponse as Begin;
     claim: ClaimRequest -> ClaimResponse as Claim;
     release_claims: ReleaseClaimsRequest -> ReleaseClaimsResponse as ReleaseClaims;
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn grpc_timeouts_are_parsed() {
-        assert_eq!(parse_timeout("5S"), Some(Duration::from_secs(5)));
-        assert_eq!(parse_timeout("250m"), Some(Duration::from_millis(250)));
-        assert_eq!(parse_timeout("1H"), Some(Duration::from_secs(3_600)));
-        for wrong in ["", "S", "5", "5x", "-1S", "é", "99999999999999999999H", "18446744073709551615H"] {
-            assert_eq!(parse_timeout(wrong), None, "{wrong}");
-        }
-    }
 }

@@ -1,6 +1,7 @@
 //! Connections, and limits on the memory that requests and answers use in transit.
 
 mod connection;
+mod deadline;
 mod drain;
 mod listener;
 mod log_throttle;
@@ -12,6 +13,7 @@ mod rooms;
 mod unpacked;
 
 pub use connection::{Connection, Remote};
+pub(crate) use deadline::Deadline;
 pub(crate) use drain::stop_begins;
 pub use listener::{Accepted, Listener};
 pub(crate) use log_throttle::LogThrottle;

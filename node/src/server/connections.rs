@@ -14,6 +14,10 @@ use super::front::{Front, Services};
 use crate::guard::GRACE;
 use crate::net::{Accepted, stop_begins};
 
+/// How many calls a client may have cancelled before the node has looked at them. Beyond that, HTTP/2 takes it for an
+/// attack and closes the connection. Calls that time out while the node is paused pile up like this.
+const CANCELLED_CALLS: usize = 4_096;
+
 /// Serves connections until `drained` becomes true, and then waits for the calls in progress.
 pub(super) async fn serve(
     server: Server,
@@ -21,6 +25,7 @@ pub(super) async fn serve(
     connections: impl Stream<Item = Accepted>,
     drained: watch::Receiver<bool>,
 ) {
+    let server = server.http2_max_pending_accept_reset_streams(Some(CANCELLED_CALLS));
     let mut served = JoinSet::new();
     // The port closes at the end of this block.
     {

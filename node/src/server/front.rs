@@ -9,6 +9,7 @@ use access::Audience;
 use futures_util::TryFutureExt;
 use futures_util::future::MapOk;
 use proto::v1::kv_server::KvServer;
+use tokio::time::timeout_at;
 use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::http::{Request, Response};
@@ -18,7 +19,7 @@ use tonic::service::Routes;
 use crate::api::KvService;
 use crate::errors;
 use crate::guard::{Call, Pass};
-use crate::net::{Remote, RequestMemory, Shape, counted};
+use crate::net::{Deadline, Remote, RequestMemory, Shape, counted};
 
 /// The services on one port.
 #[derive(Clone)]
@@ -76,9 +77,26 @@ impl Service<Request<Body>> for Front {
         Service::<Request<Body>>::poll_ready(&mut self.services.others, context)
     }
 
-    fn call(&mut self, request: Request<Body>) -> Self::Future {
-        let answer =
-            self.dispatch(request).unwrap_or_else(|refused| Box::pin(ready(Ok(refused.into_http()))));
+    fn call(&mut self, mut request: Request<Body>) -> Self::Future {
+        let deadline = Deadline::of(request.headers());
+        if let Some(deadline) = deadline {
+            request.extensions_mut().insert(deadline);
+        }
+        let answer = match (self.dispatch(request), deadline) {
+            (Ok(answer), Some(deadline)) => Box::pin(before(deadline, answer)),
+            (Ok(answer), None) => answer,
+            (Err(refused), _) => Box::pin(ready(Ok(refused.into_http()))),
+        };
         answer.map_ok(counted)
     }
+}
+
+/// Ends a call at its deadline, before tonic would report it as `CANCELLED`. A write that is under way gets its error
+/// from the `Kv` service, which has the same deadline and is polled first.
+async fn before(
+    Deadline(deadline): Deadline,
+    answer: BoxFuture<Response<Body>, Infallible>,
+) -> Result<Response<Body>, Infallible> {
+    let late = |_| Ok(errors::status(errors::deadline(false)).into_http());
+    timeout_at(deadline, answer).await.unwrap_or_else(late)
 }

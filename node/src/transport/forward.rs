@@ -246,7 +246,7 @@ impl Link {
         };
         for waiting in late {
             let message = match waiting.sent {
-                true => "the deadline has passed; a write may still take effect",
+                true => &errors::deadline(waiting.changes).message,
                 false => "the deadline has passed; the request was not sent to the leader",
             };
             waiting.end(Kind::DeadlineExceeded(DeadlineExceeded {}), message);

@@ -14,6 +14,7 @@ use proto::v1::{
     BatchItem, BatchRequest, Consistency, DeleteRangeRequest, HoldRequest, Operation, ScanRequest, TooLarge,
     WriteRequest,
 };
+use rustix::process::Signal;
 use testing::{Cluster, Options};
 use tokio::net::TcpStream;
 use tokio::task::JoinHandle;
@@ -153,8 +154,20 @@ impl Raw {
         sent: impl Into<Bytes>,
         ends: bool,
     ) -> (ResponseFuture, SendStream<Bytes>) {
+        self.call_within("1H", method, sent, ends)
+    }
+
+    /// Starts a call with a timeout that only the node enforces.
+    fn call_within(
+        &mut self,
+        timeout: &str,
+        method: &str,
+        sent: impl Into<Bytes>,
+        ends: bool,
+    ) -> (ResponseFuture, SendStream<Bytes>) {
         let head = http::Request::post(format!("http://node/kvcluster.v1.Kv/{method}"))
-            .header("content-type", "application/grpc");
+            .header("content-type", "application/grpc")
+            .header("grpc-timeout", timeout);
         let (answer, mut body) = self.sender.send_request(head.body(()).unwrap(), false).unwrap();
         body.send_data(sent.into(), ends).unwrap();
         (answer, body)
@@ -254,4 +267,51 @@ async fn idle_readers_take_no_memory_from_others() {
         page.contains("\nkvcluster_unread_answer_bytes{} 0.0\n").then_some(())
     })
     .await;
+}
+
+#[tokio::test]
+async fn calls_that_were_cancelled_during_a_pause_do_not_close_their_connection() {
+    let cluster = Cluster::start(1, Options::default()).await;
+    let mut raw = Raw::connect(&cluster).await;
+    answered(raw.call("Get", framed(&get("k")), true).0).await;
+    cluster.node(1).signal(Signal::STOP);
+    for _ in 0..1_000 {
+        let (_, mut call) = raw.call("Get", framed(&get("k")), true);
+        // Lets the connection send the call, and then the reset.
+        tokio::task::yield_now().await;
+        call.send_reset(h2::Reason::CANCEL);
+        tokio::task::yield_now().await;
+    }
+    let (answer, _) = raw.call("Put", framed(&put("k", "v")), true);
+    cluster.node(1).signal(Signal::CONT);
+    assert_eq!(answered(answer).await.headers().get("grpc-status"), None);
+}
+
+#[tokio::test]
+async fn an_expired_deadline_has_its_detail_and_warns_only_of_writes() {
+    let flags = ["--election-timeout", "3s", "--promise", "1s"].map(str::to_owned).to_vec();
+    let cluster = Cluster::start(2, Options { flags, ..Options::default() }).await;
+    testing::wait_until("a write succeeds", async || cluster.node(1).kv().put(put("k", "v")).await.ok())
+        .await;
+    let mut raw = Raw::connect(&cluster).await;
+    let mut expired = async |method, message, ends| {
+        let (answer, _open) = raw.call_within("100m", method, message, ends);
+        let status = Status::from_header_map(answered(answer).await.headers())?;
+        assert_eq!(status.code(), Code::DeadlineExceeded, "{status:?}");
+        assert!(matches!(kind(&status), Kind::DeadlineExceeded(_)), "{status:?}");
+        Some(status.message().contains("may still take effect"))
+    };
+    // The request never arrives in full.
+    assert_eq!(expired("Put", framed(&put("k", "v")).slice(..6), false).await, Some(false));
+
+    // Node 1 forwards the requests, or leads without a majority.
+    cluster.node(2).signal(Signal::STOP);
+    assert_eq!(expired("Put", framed(&put("k", "v")), true).await, Some(true));
+    let read = async || expired("Get", framed(&get("k")), true).await;
+    assert!(!testing::wait_until("the lease has ended", read).await);
+    let request = Some(ProtoRequest::Get(get("k")));
+    let item = BatchItem { id: 7, deadline_millis: 100, request };
+    let (answers, _) = batches(&mut cluster.node(1).kv(), vec![vec![item]]).await;
+    let Some(ProtoResult::Error(error)) = answers.get(&7) else { panic!("{answers:?}") };
+    assert!(!error.message.contains("write"), "{error:?}");
 }
