@@ -21,6 +21,9 @@ pub struct Status {
     pub vote: Option<NodeId>,
     /// The leader, if known.
     pub leader: Option<NodeId>,
+    /// Whether that leader has been silent for so long that a voter would have campaigned, and so forgotten it. This
+    /// proves nothing while the group rests.
+    pub leader_is_silent: bool,
     /// The last index known to be committed.
     pub commit: LogIndex,
     /// The last index reported as applied.
@@ -170,6 +173,7 @@ impl Raft {
             term: self.term(),
             vote: self.hard_state.vote,
             leader: self.known_leader(),
+            leader_is_silent: false,
             commit: self.commit,
             applied: self.applied,
             persisted: self.durability.persisted(),
@@ -187,7 +191,12 @@ impl Raft {
             behind: None,
         };
         match &self.role {
-            Role::Follower(follower) => status.behind = follower.behind,
+            Role::Follower(follower) => {
+                status.behind = follower.behind;
+                let longest_timeout = 2 * self.settings.election_timeout;
+                status.leader_is_silent =
+                    follower.heard_at.is_some_and(|at| now.since(at) >= longest_timeout);
+            }
             Role::PreCandidate(_) => status.role = RoleKind::PreCandidate,
             Role::Candidate(_) => status.role = RoleKind::Candidate,
             Role::LostDisk => status.role = RoleKind::LostDisk,

@@ -36,7 +36,7 @@ pub struct Summary {
     pub overruled: bool,
     /// The current term.
     pub term: Term,
-    /// The leader, if known.
+    /// The leader, if it is known and has not fallen silent.
     pub leader: Option<NodeId>,
     /// The configuration in force, if there is a replica.
     pub configuration: Option<Arc<Configuration>>,
@@ -103,7 +103,8 @@ impl Summary {
             summary.role = Some(raft.role);
             summary.overruled = raft.overruled;
             summary.term = raft.term;
-            summary.leader = raft.leader;
+            // A learner never campaigns, so it knows its last leader for ever.
+            summary.leader = raft.leader.filter(|_| !raft.leader_is_silent);
             summary.configuration = Some(raft.configuration);
             let (at, committed) = raft.committed_configuration;
             let nodes = committed.members.keys().chain(&committed.reserved).map(|node| node.0).collect();

@@ -100,3 +100,33 @@ async fn a_paused_cluster_keeps_its_leader() {
     let after = cluster.leader().await;
     assert_eq!((after.node, after.term), (before.node, before.term));
 }
+
+#[tokio::test]
+async fn a_learner_without_a_leader_is_not_ready() {
+    let mut cluster = Cluster::start(1, Options::default()).await;
+    let new = cluster.add_process().await;
+    let planned_on = cluster.leader().await.configuration_at;
+    let mut admin = cluster.node(1).admin();
+    let request = ReserveMemberRequest { planned_on, abandon: 0 };
+    let reserved = admin.reserve_member(request).await.unwrap().into_inner();
+    let request = AddLearnerRequest {
+        planned_on: reserved.configuration_at,
+        node: reserved.node,
+        disk_id: new.disk_id,
+        boot_counter: new.boot_counter,
+        peer_address: new.peer_address,
+    };
+    admin.add_learner(request).await.unwrap();
+    let is_ready = async |cluster: &Cluster, ready| {
+        wait_until("the readiness changes", async || {
+            cluster.node(2).status().await.filter(|of| of.ready == ready)
+        })
+        .await
+    };
+    is_ready(&cluster, true).await;
+    cluster.node_mut(1).kill();
+    let status = is_ready(&cluster, false).await;
+    assert!(status.not_ready_reason.contains("leader"), "{status:?}");
+    cluster.node_mut(1).start();
+    is_ready(&cluster, true).await;
+}

@@ -289,6 +289,7 @@ impl Stage {
             transfer_to: None,
             receiving_snapshot: false,
             overruled: false,
+            leader_is_silent: false,
             behind: None,
         }
     }
