@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::io::ErrorKind;
 use std::ops::Range;
-use std::os::unix::fs::MetadataExt;
+use std::os::unix::fs::{MetadataExt, symlink};
 use std::path::Path;
 
 use bytes::Bytes;
@@ -74,6 +74,31 @@ fn space(folder: &Path) -> u64 {
     let mut files = BTreeMap::new();
     add(folder, &mut files);
     files.values().sum()
+}
+
+/// No hard link leads to another file system, so this is like a volume that has none.
+#[test]
+fn adoption_copies_the_files_if_it_cannot_link_them() {
+    let folder = TempDir::new().expect("a temporary folder");
+    let device = |folder: &TempDir| fs::metadata(folder).expect("it should exist").dev();
+    let Some(other) = TempDir::new_in("/dev/shm").ok().filter(|other| device(other) != device(&folder))
+    else {
+        eprintln!("SKIPPED, this machine has no second file system at /dev/shm");
+        return;
+    };
+    drop(open(folder.path()));
+    let staged = folder.path().join("staged");
+    fs::remove_dir(&staged).and_then(|()| symlink(&other, &staged)).expect("it should be replaced");
+    let engine = open(folder.path());
+    let area = engine.staging("1").expect("it should open");
+    (0..PIECES).for_each(|piece| ingest(&area, piece..piece + 1));
+    engine.adopt(&span(0..PIECES), &area).expect("the adoption should succeed");
+    assert_eq!(fs::read_dir(folder.path().join("incoming")).expect("it should exist").count(), 0);
+    drop(area);
+    check(&engine.staging("1").expect("it should open"), |_| false);
+    engine.discard_staging("1").expect("the deletion should succeed");
+    drop(engine);
+    check(&open(folder.path()), |_| false);
 }
 
 #[test]

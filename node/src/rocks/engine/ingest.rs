@@ -1,4 +1,5 @@
-//! Ingestion: writes entries into separate files, then links all of them into the database at once.
+//! Ingestion: writes entries into separate files, then links all of them into the database at once. A volume
+//! without hard links gets copies.
 
 use std::fs;
 use std::io;
@@ -36,10 +37,32 @@ pub(super) fn refused(detail: &str) -> EngineError {
     EngineError::Refused { detail: detail.into() }
 }
 
-/// Files to ingest. They are deleted when this is dropped; ingested files have another link.
+/// Makes a hard link. Returns `false` if the file system cannot do that.
+fn try_link(file: &Path, link: &Path) -> io::Result<bool> {
+    use io::ErrorKind::{CrossesDevices, PermissionDenied, Unsupported};
+    match fs::hard_link(file, link) {
+        Err(error) if matches!(error.kind(), Unsupported | PermissionDenied | CrossesDevices) => Ok(false),
+        linked => linked.map(|()| true),
+    }
+}
+
+/// Returns whether an incoming file can have a second link.
+fn can_link(file: &Path) -> io::Result<bool> {
+    let link = file.with_extension("link");
+    let is_linked = try_link(file, &link)?;
+    if is_linked {
+        fs::remove_file(link)?;
+    }
+    Ok(is_linked)
+}
+
+/// Files to ingest.
 pub(super) struct Files<'a> {
     engine: &'a RocksEngine,
+    /// The files in the folder for incoming files. They are deleted at the end; the database has its own links or copies.
     paths: Vec<PathBuf>,
+    /// The files of another database that could not be linked.
+    unlinked: Vec<PathBuf>,
 }
 
 impl<'a> Files<'a> {
@@ -55,34 +78,48 @@ impl<'a> Files<'a> {
                 return Err(refused("a span to ingest into is not empty"));
             }
         }
-        Ok(Self { engine, paths: Vec::new() })
+        Ok(Self { engine, paths: Vec::new(), unlinked: Vec::new() })
     }
 
     /// Adds all files to the database at once, after making everything written before durable.
     pub(super) fn ingest(&mut self) -> Result<(), EngineError> {
         self.engine.change("ingest", |shared| {
             shared.flush()?;
-            if self.paths.is_empty() {
+            let files = [&self.paths[..], &self.unlinked].concat();
+            if files.is_empty() {
                 return Ok(());
             }
             let mut options = IngestExternalFileOptions::default();
-            options.set_move_files(true);
+            // RocksDB moves a file by linking it, and falls back to a copy only after some errors.
+            options.set_move_files(self.unlinked.is_empty() && can_link(&files[0])?);
             // The mark of a staging area has to cover the files, so they need sequence numbers, which RocksDB assigns
             // only while there is a view. In other databases, the next flush moves the mark, and a compaction would
             // soon rewrite all of the files to remove the numbers.
             let _view = (!shared.database.compacts()).then(|| self.engine.view());
-            shared.database.db.ingest_external_file_opts(&options, self.paths.clone())?;
+            shared.database.db.ingest_external_file_opts(&options, files)?;
             // Moves the mark. Other ranges may have written since the flush above, and that is not durable yet.
             shared.flush()
         })?;
-        self.paths.clear();
+        self.clear();
         Ok(())
     }
 
-    /// Adds a link to a file of another database, which must be as it was ingested there.
-    pub(super) fn link(&mut self, file: &Path) -> Result<(), EngineError> {
+    /// Adds a file of another database, which must be as it was ingested there.
+    pub(super) fn add(&mut self, file: &Path) -> Result<(), EngineError> {
         let path = self.next_path();
-        self.engine.change("link a file to ingest", |_| Ok(fs::hard_link(file, path)?))
+        if !self.engine.change("link a file to ingest", |_| Ok(try_link(file, &path)?))? {
+            self.paths.pop();
+            self.unlinked.push(file.to_owned());
+        }
+        Ok(())
+    }
+
+    fn clear(&mut self) {
+        self.unlinked.clear();
+        for path in self.paths.drain(..) {
+            // Moved files are already gone. If another one cannot be deleted, the next start deletes it.
+            let _ = fs::remove_file(path);
+        }
     }
 
     /// Writes the entries. Each span gets files of its own, so that no file contains data of several ranges.
@@ -150,9 +187,6 @@ impl<'a> Files<'a> {
 
 impl Drop for Files<'_> {
     fn drop(&mut self) {
-        for path in &self.paths {
-            // Ingested files are already gone. If another one cannot be deleted, the next start deletes it.
-            let _ = fs::remove_file(path);
-        }
+        self.clear();
     }
 }

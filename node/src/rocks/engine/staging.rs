@@ -1,4 +1,5 @@
-//! Staging areas, each with a database of its own in `staged/NAME`. The main database adopts its files by linking them.
+//! Staging areas, each with a database of its own in `staged/NAME`. The main database adopts its files by linking them,
+//! or else by copying them.
 //!
 //! RocksDB can only ingest a file that no database has written or rewritten itself, so a staging area never compacts.
 
@@ -116,7 +117,7 @@ pub(super) fn adopt(engine: &RocksEngine, spans: &[Span], staging: &RocksEngine)
     for step in tables.chunks(AT_ONCE) {
         make_room(engine, spans)?;
         engine.change("compact the tables above adopted files", |shared| clear_above(shared, step))?;
-        step.iter().try_for_each(|table| files.link(&db.path().join(&table.name)))?;
+        step.iter().try_for_each(|table| files.add(&db.path().join(&table.name)))?;
         files.ingest()?;
     }
     Ok(())
