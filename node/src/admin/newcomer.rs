@@ -47,12 +47,16 @@ impl Newcomer<'_> {
         match status_at(&address, book).await {
             Ok(status) if status.disk_id == self.disk_id => {
                 check_certificate(node.0, status.security.as_ref())?;
-                self.check_advertised(&status, &address, configured, book).await?;
+                if !configured && status.peer_address != address {
+                    self.check_advertised(&status.peer_address, book).await?;
+                }
                 Ok(Some(status))
             }
+            // If this node has a loopback address too, both are on one machine.
+            Ok(_) if is_elsewhere && is_loopback(&book.mine().peer) => Err(taken(node, &address)),
             _ if is_elsewhere => Ok(None),
             Ok(_) if configured => Err(misplaced(node.0, &address)),
-            Ok(_) => Err(Unfit::Wrong(format!("the disk at {address} is not that of node {node}"))),
+            Ok(_) => Err(taken(node, &address)),
             Err(why) => {
                 Err(Unfit::Silent(format!("node {node} does not answer this node at {address}: {why}")))
             }
@@ -61,25 +65,26 @@ impl Newcomer<'_> {
 
     /// Checks the address that the node advertises. Its peers will use it, and could never reach the node at the
     /// address of another one.
-    async fn check_advertised(
-        &self,
-        status: &NodeStatusResponse,
-        at: &str,
-        configured: bool,
-        book: &AddressBook,
-    ) -> Result<(), Unfit> {
-        let said = &status.peer_address;
-        if configured || said.is_empty() || said == at {
+    async fn check_advertised(&self, said: &str, book: &AddressBook) -> Result<(), Unfit> {
+        if said.is_empty() {
             return Ok(());
         }
         match status_at(said, book).await {
             Ok(other) if other.disk_id != self.disk_id => Err(Unfit::Wrong(format!(
-                "the node at {at} advertises {said}, but another node is there: correct its peer_advertise"
+                "node {} advertises {said}, but another node is there: correct its peer_advertise",
+                self.node
             ))),
             // Peers also reach it at the address that it connects from.
             _ => Ok(()),
         }
     }
+}
+
+fn taken(node: NodeId, address: &str) -> Unfit {
+    Unfit::Wrong(format!(
+        "the disk at {address} is not that of node {node}: if node {node} advertises this address, correct its \
+         peer_advertise"
+    ))
 }
 
 /// Checks that the other members would accept the certificate of a node under this id, if it has one.
@@ -201,6 +206,10 @@ pub(super) async fn check_first_voters(
     let my_id = voters.iter().find(|voter| voter.disk_id == mine).map(|voter| voter.node);
     if let Some(node) = my_id {
         check_certificate(node, Some(&book.guard().status(&book.guard().gate())))?;
+        if voters.len() > 1 && book.configured(NodeId(node)).is_none() {
+            let me = Newcomer { node: NodeId(node), disk_id: mine, peer_address: "" };
+            me.check_advertised(&book.mine().peer, book).await?;
+        }
     }
     let strangers =
         strangers.map(|(node, address)| ask_stranger(*node, address, my_id == Some(*node), mine, book));

@@ -101,6 +101,29 @@ async fn the_order_of_peer_addresses_matters() {
     }
 }
 
+#[tokio::test]
+async fn no_cluster_starts_if_a_node_advertises_the_address_of_another() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut nodes = empty_nodes(folder.path(), |_| Vec::new()).await;
+    let stranger = Cluster::start(1, Options::default()).await;
+    for taken in [nodes[0].peer_address(), stranger.node(1).peer_address()] {
+        nodes[2].kill();
+        nodes[2].options.flags = vec!["--peer-advertise".to_owned(), taken.to_string()];
+        nodes[2].start();
+        let mut voters = Vec::new();
+        for (id, node) in (1..).zip(&mut nodes) {
+            voters.push(voter(id, &node.wait_live().await));
+        }
+        // The call names the address that the node advertises, or the one at which it really is.
+        for address in [taken, nodes[2].peer_address()] {
+            voters[2].peer_address = address.to_string();
+            for node in &nodes {
+                refused(bootstrap(node, &"1".repeat(32), &voters).await, "correct its peer_advertise");
+            }
+        }
+    }
+}
+
 /// This happens if somebody runs the command on each of three machines.
 #[tokio::test]
 async fn configured_peers_start_only_one_cluster() {
