@@ -8,7 +8,7 @@ use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 
 use super::dev::Ports;
-use crate::config::{ConfigError, Effective, SETTINGS};
+use crate::config::{ConfigError, Effective, Origin, SETTINGS};
 
 /// The parsed command line.
 #[derive(Clone, PartialEq, Debug)]
@@ -147,7 +147,12 @@ pub fn read(
             let data = dev.get_one::<PathBuf>("data").cloned().unwrap_or_default();
             let ports = Ports(dev.get_one("first-port").copied().unwrap_or_default());
             let tls = dev.get_flag("tls");
-            Ok(Invocation::Dev { data, ports, tls, common: effective(dev, environment, is_common)? })
+            let mut common = effective(dev, environment, is_common)?;
+            if common.origin("log_level") == Origin::Default {
+                // The routine lines of three nodes would hide the instructions.
+                common.config.log_level = "warn".into();
+            }
+            Ok(Invocation::Dev { data, ports, tls, common })
         }
         Some(("config", config)) => match config.subcommand() {
             Some(("print", print)) => Ok(Invocation::PrintConfig(effective(print, environment, |_| true)?)),

@@ -170,8 +170,9 @@ async fn begin(ports: Ports, administrator: Option<&Folder>) -> Result<u64, Term
             tokio::time::sleep(LOOK_AGAIN).await;
         }
     };
-    let late =
-        |_| failed(format!("no leader was elected within {} s; see the log lines above", PATIENCE.as_secs()));
+    let late = |_| {
+        failed(format!("no leader was elected within {} s; --log-level info shows why", PATIENCE.as_secs()))
+    };
     tokio::time::timeout(PATIENCE, leader).await.map_err(late)?
 }
 
@@ -221,7 +222,7 @@ fn summary(data: &Path, ports: Ports, leader: u64, administrator: Option<&Folder
          \x20 kvctl get greeting\n\
          \x20 kvctl status\n\
          \x20 curl http://{}/readyz\n\n\
-         Ctrl-C stops the nodes. The next start continues with their data.\n\n",
+         Ctrl-C stops the nodes. The next start continues with their data. --log-level info shows what they do.\n\n",
         data.display(),
         endpoints.join(","),
         ports.address(1, 2),

@@ -1,5 +1,6 @@
 //! `kv-node dev`, the first command that a new user runs.
 
+use std::fs::File;
 use std::net::TcpListener;
 use std::path::Path;
 use std::process::Stdio;
@@ -29,7 +30,7 @@ fn start(data: &Path, first_port: u32) -> Child {
 
 /// Returns a port below those that the system assigns itself. No two tests get the same ports.
 fn first_port(test: u32) -> u32 {
-    20_000 + (std::process::id() % 100 * 3 + test) * 30
+    20_000 + (std::process::id() % 100 * 4 + test) * 30
 }
 
 async fn stop(mut nodes: Child) {
@@ -85,5 +86,18 @@ async fn closing_the_log_does_not_stop_the_nodes() {
     assert!(first.is_some(), "there should be a log line");
     let put = PutRequest { key: "greeting".into(), value: "hello".into(), ..PutRequest::default() };
     wait_until("a write succeeds", async || client(first_port).put(put.clone()).await.ok()).await;
+    stop(nodes).await;
+}
+
+#[tokio::test]
+async fn no_routine_log_lines_hide_the_instructions() {
+    let folder = tempfile::tempdir().unwrap();
+    let log = folder.path().join("log");
+    let mut command = command(&folder.path().join("kv-dev"), first_port(3));
+    let mut nodes = command.stdout(Stdio::piped()).stderr(File::create(&log).unwrap()).spawn().unwrap();
+    let mut lines = BufReader::new(nodes.stdout.take().unwrap()).lines();
+    while !lines.next_line().await.unwrap().unwrap().contains("kvctl put") {}
+    let log = std::fs::read_to_string(log).unwrap();
+    assert!(!log.contains("INFO"), "{log}");
     stop(nodes).await;
 }
