@@ -1,12 +1,14 @@
 //! Takes each request to the replica that has its keys.
 
-use raft::NodeId;
+use bytes::Bytes;
+use raft::{NodeId, RangeId};
 
 use super::{FIRST_RANGE, Store};
 use crate::engine::Engine;
 use crate::log_store::LogReader;
+use crate::range::RangeState;
 use crate::replica::{Now, Replica, SHORT_MILLIS};
-use crate::request::{Call, Place, Request, RequestError, Requester, Token};
+use crate::request::{Attempt, Call, Place, Request, RequestError, Requester, Token};
 
 impl<L: LogReader, E: Engine> Store<L, E> {
     /// Takes a client request. The reply carries the same `token`.
@@ -42,6 +44,11 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             let error = self.not_here(place);
             return self.gathered.refuse(token, error);
         };
+        if self.settles_in_wrong_range(&call, range) {
+            let what = "the write was done in another range than that of this key: set the key to the lowest one \
+                        that the write changes, or else to the lowest one that it tests";
+            return self.gathered.refuse(token, RequestError::Invalid { what: what.into() });
+        }
         if range != FIRST_RANGE
             && token < Token::FIRST_OWN
             && !self.admission.enter(token, range, call.request.size(), &self.settings)
@@ -53,6 +60,32 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             Some(result) => self.fail(result),
             None => self.gathered.refuse(token, RequestError::NotLeader { leader: None }),
         }
+    }
+
+    /// Returns whether a `Settle` has gone to `range` although its write was done in another one, so that the answer
+    /// would be "not done". Only the replicas on this node can show that mistake.
+    fn settles_in_wrong_range(&self, call: &Call, range: RangeId) -> bool {
+        let Request::Settle { attempt: Attempt { session, number, .. }, .. } = call.request else {
+            return false;
+        };
+        let Some((system, asked)) = self.replicas.system().zip(self.replicas.get(range)) else {
+            return false;
+        };
+        let is_own = system.state().sessions().get(&session).is_some_and(|of| of.owner == call.by.owner);
+        if range == FIRST_RANGE || call.by.confined && !is_own {
+            return false;
+        }
+        let view = self.engine.view();
+        let anchor_in = |replica: &Replica| {
+            let state = replica.state();
+            state.sessions().get(&session).filter(|of| of.writes.contains(&number))?;
+            // The record is missing while a snapshot replaces the data.
+            let recorded = RangeState::recorded_in(&view, state.range(), session, number).ok()?;
+            recorded.outcome.and(recorded.anchor)
+        };
+        let anchors: Vec<_> = self.replicas.children().filter_map(anchor_in).collect();
+        let is_asked = |anchor: &Bytes| asked.state().descriptor().contains(Place::at(anchor));
+        !anchors.is_empty() && !anchors.iter().any(is_asked)
     }
 
     /// Returns the error for keys that have no replica here. It names a node that knows more.

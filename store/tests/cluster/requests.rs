@@ -14,6 +14,7 @@ use store::request::{
 use store::timestamp::Timestamp;
 
 use crate::node;
+use crate::ranges::{bytes, numbered};
 use crate::world::World;
 use crate::{get, isolate, put, value, written};
 
@@ -233,4 +234,51 @@ fn a_node_knows_the_policy_after_a_crash_without_a_leader() {
         world.start(at);
         assert_eq!(world.nodes[at].store.as_ref().unwrap().policy().unwrap().content, content);
     }
+}
+
+#[test]
+fn settling_with_a_key_of_another_range_does_not_deny_a_write() {
+    let mut world = World::split_at(["h"]);
+    let session = world.open_session();
+    let settle = |number, key| Request::Settle {
+        attempt: Attempt { session, number, acknowledged_below: 0 },
+        key: bytes(key),
+    };
+    let Ok(Reply::Write(outcome)) = world.routed(numbered(&["z"], session, 1)) else { panic!("not written") };
+    assert!(matches!(world.routed(settle(1, "a")), Err(RequestError::Invalid { .. })));
+    for key in ["z", "y"] {
+        assert_eq!(world.routed(settle(1, key)), Ok(Reply::Settled(Some(outcome.clone()))));
+    }
+    for key in ["a", "z"] {
+        assert_eq!(world.routed(settle(2, key)), Ok(Reply::Settled(None)));
+    }
+}
+
+#[test]
+fn a_read_that_meets_one_lock_after_another_waits_only_once() {
+    let mut world = World::split_at(["h", "p", "x"]);
+    written(world.routed(put("z", "old")).unwrap());
+    let (session, other, old) = (world.open_session(), world.open_session(), world.leader().unwrap());
+    world.until("rest", World::rests);
+    let ranges: Vec<_> = world.ranges(old).iter().map(|of| of.range).collect();
+    // Two writes get stuck with locks on "q" and "r". Then the ranges of their anchors lose their leader.
+    world.mute(ranges[3]);
+    world.request(old, numbered(&["a", "q", "y"], session, 1));
+    world.request(old, numbered(&["k", "r", "z"], other, 1));
+    world.until("the locks", |world| (0..3).all(|at| world.ranges(at)[2].locks == 2));
+    world.mute(ranges[0]);
+    world.mute(ranges[1]);
+    world.crash(old);
+    let leads = |world: &World| (0..3).find(|at| *at != old && world.ranges(*at)[2].serves_writes);
+    world.until("new leaders", |world| leads(world).is_some() && world.leader().is_some());
+
+    let scan = Scan { start: bytes("q"), end: bytes("s"), reverse: false, limit: 0, keys_only: false };
+    let read = Read { query: Query::Scan(scan), consistency: Consistency::Linearizable };
+    let token = world.request(leads(&world).unwrap(), Request::Read(read));
+    world.pass_millis(100);
+    world.muted.retain(|(range, _)| *range != ranges[1]);
+    // The limit is three election timeouts of 200 ms.
+    world.pass_millis(560);
+    assert_eq!(world.ranges(leads(&world).unwrap())[2].locks, 1);
+    assert!(world.replies.iter().any(|(of, reply)| *of == token && reply.is_err()));
 }

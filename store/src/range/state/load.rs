@@ -80,7 +80,7 @@ impl RangeState {
     }
 
     /// Returns the record of a session's write.
-    pub(in crate::range) fn recorded_in<V: View>(
+    pub(crate) fn recorded_in<V: View>(
         view: &V,
         range: RangeId,
         session: Timestamp,
