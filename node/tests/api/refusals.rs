@@ -295,7 +295,7 @@ async fn an_expired_deadline_has_its_detail_and_warns_only_of_writes() {
         .await;
     let mut raw = Raw::connect(&cluster).await;
     let mut expired = async |method, message, ends| {
-        let (answer, _open) = raw.call_within("100m", method, message, ends);
+        let (answer, _open) = raw.call_within("400m", method, message, ends);
         let status = Status::from_header_map(answered(answer).await.headers())?;
         assert_eq!(status.code(), Code::DeadlineExceeded, "{status:?}");
         assert!(matches!(kind(&status), Kind::DeadlineExceeded(_)), "{status:?}");
