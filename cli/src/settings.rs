@@ -45,7 +45,9 @@ fn with_defaults(command: Command, path: &Path, content: &[u8]) -> Result<Comman
     let wrong = |problem: String| Failure::Usage(format!("{}: {problem}", path.display()));
     let content = charset::decode(content).map_err(|error| wrong(error.to_string()))?;
     let mut settings = BTreeMap::new();
-    let pairs = match serde_yaml::from_str(&content).map_err(|error| wrong(error.to_string()))? {
+    let pairs = match serde_yaml::from_str(&content)
+        .map_err(|error| wrong(spelling::explain_yaml(&content, error)))?
+    {
         Value::Null => Mapping::new(),
         Value::Mapping(pairs) => pairs,
         _ => return Err(wrong("use lines of the form name: value".to_owned())),
@@ -132,6 +134,7 @@ mod tests {
             ("tls-name: a\ntls_name: b", "set twice"),
             ("endpoints=a:1", "name: value"),
             ("tls_ca_file: ''", "single value"),
+            ("tls: on\ntimeout:\u{a0}5s\n", "line 2 has a no-break space"),
             ("timeout: 5", "followed by ms"),
         ] {
             let refusal = read(file).unwrap_err();

@@ -1,6 +1,7 @@
 //! Reads the values of options as people type them, in the same way for all programs. Spaces and line breaks around a
 //! value do not count: files of variables that were saved on Windows and values from Secrets end with them.
 
+use std::fmt::Display;
 use std::time::Duration;
 
 use jiff::SignedDuration;
@@ -86,6 +87,22 @@ pub fn log_filter(text: &str) -> Result<String, Misspelt> {
     let is_level =
         LEVELS.contains(&filter.as_str()) || filter.parse().is_ok_and(|at: usize| at < LEVELS.len());
     if is_word && !is_level { Err(Misspelt::Level(filter)) } else { Ok(filter) }
+}
+
+/// Returns the error of a YAML parser with its likely cause, if the text has a mistake that editors do not show or that
+/// comes with pasting.
+pub fn explain_yaml(text: &str, error: impl Display) -> String {
+    let cause = |line: &str| match line.trim_start_matches(' ') {
+        rest if rest.starts_with('#') => None,
+        rest if rest.starts_with('\t') => Some("is indented with a tab: use spaces"),
+        rest if rest.starts_with("```") => Some("is a fence from Markdown: remove it"),
+        rest if rest.contains('\u{a0}') => Some("has a no-break space: use an ordinary one"),
+        _ => None,
+    };
+    match text.lines().zip(1..).find_map(|(line, number): (_, usize)| Some((number, cause(line)?))) {
+        Some((number, cause)) => format!("{error}; line {number} {cause}"),
+        None => error.to_string(),
+    }
 }
 
 #[cfg(test)]

@@ -124,7 +124,7 @@ pub fn read(path: &Path) -> Result<Changes, Failure> {
     let content = contents(path)?;
     let wrong = |problem: String| Failure::Usage(format!("{}: {problem}", path.display()));
     let text = charset::decode(&content).map_err(|error| wrong(error.to_string()))?;
-    let changes = documents(&text).map_err(|error| wrong(error.to_string()))?;
+    let changes = documents(&text).map_err(|error| wrong(spelling::explain_yaml(&text, error)))?;
     changes.applied_to(Policy::default()).map_err(|error| wrong(error.to_string()))?;
     Ok(changes)
 }

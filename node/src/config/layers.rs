@@ -124,11 +124,12 @@ pub fn file(path: &Path) -> Result<Vec<(String, String)>, ConfigError> {
     }
     let contents = std::fs::read(path).map_err(|error| wrong(error.to_string()))?;
     let text = charset::decode(&contents).map_err(|error| wrong(error.to_string()))?;
-    let pairs = match serde_yaml::from_str(&text).map_err(|error| wrong(error.to_string()))? {
-        Yaml::Null => return Ok(Vec::new()),
-        Yaml::Mapping(pairs) => pairs,
-        _ => return Err(wrong("use lines of the form name: value".to_owned())),
-    };
+    let pairs =
+        match serde_yaml::from_str(&text).map_err(|error| wrong(spelling::explain_yaml(&text, error)))? {
+            Yaml::Null => return Ok(Vec::new()),
+            Yaml::Mapping(pairs) => pairs,
+            _ => return Err(wrong("use lines of the form name: value".to_owned())),
+        };
     let read = |(name, value): (Yaml, Yaml)| {
         let name = scalar(&name).ok_or_else(|| wrong("a name is not a string".to_owned()))?;
         let value = text_of(&value)
@@ -274,6 +275,8 @@ mod tests {
             (load("", &[("KV_NODE_NONSENSE", "1")], &[]), "KV_NODE_NONSENSE"),
             (load("HeartBeat: 1s", &[], &[]), "did you mean heartbeat?"),
             (load("heartbeat: [1]", &[], &[]), "heartbeat: use"),
+            (load("peer_addresses:\n\t1: a:1", &[], &[]), "line 2 is indented with a tab"),
+            (load("```yaml\nheartbeat: 1s\n```", &[], &[]), "line 1 is a fence"),
             (load("- heartbeat", &[], &[]), "name: value"),
             (load("heartbeat: 1s\nheartbeat: 2s", &[], &[]), "duplicate"),
         ] {
