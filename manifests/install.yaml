@@ -797,6 +797,13 @@ spec:
                   - name
                   type: object
                 type: array
+              maxTokenLifetime:
+                description: 'Refuses tokens of ServiceAccounts that were issued for longer than this, as in `2h`. Default: no limit.'
+                maxLength: 32
+                type: string
+                x-kubernetes-validations:
+                - message: 'maxTokenLifetime must be at least 10m, the shortest life of a token: a whole number followed by s, m or h, as in 2h'
+                  rule: self.matches('^[1-9][0-9]{0,5}(ms|s|m|h)$') && duration(self) >= duration('10m')
               paused:
                 description: |-
                   Stops the operator from changing the cluster; it still updates the status. It also renews certificates and
@@ -1212,7 +1219,7 @@ spec:
                       clientAuthority:
                         description: |-
                           Secret whose ca.crt has the authorities that sign certificates of clients. Default: the Secret `server`, if it has
-                          a ca.crt.
+                          a ca.crt. An authority that is replaced stays trusted for a third of `tls.certificateLifetime`.
                         maxLength: 253
                         type: string
                         x-kubernetes-validations:
@@ -1221,7 +1228,8 @@ spec:
                       server:
                         description: |-
                           Secret with the certificate that clients see (tls.crt), its key (tls.key), and optionally its authority (ca.crt).
-                          The certificate needs the names `NAME.NAMESPACE.svc` and `*.NAME-peers.NAMESPACE.svc`.
+                          The certificate needs the names `NAME.NAMESPACE.svc`, `NAME-peers.NAMESPACE.svc` and
+                          `*.NAME-peers.NAMESPACE.svc`.
                         maxLength: 253
                         type: string
                         x-kubernetes-validations:
@@ -1425,6 +1433,27 @@ spec:
                 - term
                 - voters
                 type: object
+              faultTolerance:
+                description: |-
+                  The failures that the cluster survives right now. Absent while there is no leader, or if it is older than version
+                  0.2.0.
+                properties:
+                  failures:
+                    description: How many more members can fail, whichever they are, without any range losing its majority.
+                    format: int64
+                    minimum: 0.0
+                    type: integer
+                  limitedBy:
+                    description: What keeps that number from being higher.
+                    type: string
+                  neededZones:
+                    description: The zones whose loss would leave a range without a majority. Empty if fewer than two zones are known.
+                    items:
+                      type: string
+                    type: array
+                required:
+                - failures
+                type: object
               first:
                 description: |-
                   The member that bootstraps the cluster. It is recorded before the bootstrap, so that no other disk can do it
@@ -1479,6 +1508,9 @@ spec:
                       default: false
                       description: Whether the member is the leader.
                       type: boolean
+                    needed:
+                      description: Whether the member must not go now, because some range has no majority without it.
+                      type: boolean
                     node:
                       description: Node id of the member. Every id is used for a single disk and never reused.
                       format: int64
@@ -1507,6 +1539,9 @@ spec:
                       type: string
                     version:
                       description: Version of kv-node that the member runs.
+                      type: string
+                    zone:
+                      description: Zone of the machine on which the member runs, if that is known.
                       type: string
                   required:
                   - node
@@ -1610,6 +1645,23 @@ spec:
                     description: When the first of the certificates that members use expires.
                     format: date-time
                     type: string
+                  formerClientAuthorities:
+                    description: Authorities of clients from `spec.tls.secrets` that were replaced, but are still trusted.
+                    items:
+                      description: An authority that was replaced.
+                      properties:
+                        fingerprint:
+                          description: Its SHA-256 fingerprint.
+                          type: string
+                        until:
+                          description: When members stop trusting it.
+                          format: date-time
+                          type: string
+                      required:
+                      - fingerprint
+                      - until
+                      type: object
+                    type: array
                   membersUseTls:
                     default: false
                     description: Whether members use TLS. The operator then connects only with TLS.
@@ -1939,11 +1991,12 @@ spec:
         "the volume of member " + variables.node + " is needed, because other members of KvCluster " + params.metadata.name +
         " are not ready: wait until the KvCluster is Ready. To delete all data, delete the KvCluster first"
     # Once the cluster has been split, any member may vote in a range, and any two may share one. The volume of a member
-    # that is down is not needed as long as every range has a majority without it.
+    # that is down is not needed as long as every range has a majority without it, which the leader knows best.
     - expression: >-
         size(variables.others) == 0 ||
         params.status.members.all(one,
           string(one.node) != variables.node || one.?replicas.orValue(0) == 0 ||
+          !one.?needed.orValue(false) &&
           params.status.?ranges.?unavailable.orValue(1) == 0 && params.status.?ranges.?replication.orValue(1) > 1 &&
           (!one.ready ||
             params.status.?ranges.?shortOfCopies.orValue(1) == 0 &&

@@ -19,6 +19,9 @@ replicas: 1
 # not coordinate, and both would be active.
 watchNamespace: ""
 
+# The DNS domain of the Kubernetes cluster, for the names in the certificates of members. Empty for cluster.local.
+clusterDomain: ""
+
 crd:
   # Installs and upgrades the custom resources with the chart. They stay when the chart is uninstalled. Set this to false
   # for a second release in the same Kubernetes cluster.

@@ -6,6 +6,7 @@ image:
 imagePullSecrets:
   - name: registry
 replicas: 2
+clusterDomain: k8s.example.org
 podAnnotations:
   example.org/team: storage
 podLabels:

@@ -1600,6 +1600,7 @@ spec:
           args:
             - run
             - --lease-name=kvcluster-operator
+            - --cluster-domain=k8s.example.org
           env:
             - name: POD_NAME
               valueFrom:
@@ -1907,6 +1908,14 @@ spec:
               KvCluster {{ $labels.namespace }}/{{ $labels.kvcluster }} has the condition {{ $labels.condition }}, see its
               status
             runbook_url: https://example.org/runbooks#kvclusterneedsattention
+        - alert: KvClusterZoneHoldsMajority
+          expr: max by (namespace, kvcluster) (kvcluster_operator_cluster_condition{condition="ZoneHoldsMajority"}) == 1
+          for: 1h
+          labels:
+            severity: warning
+          annotations:
+            summary: KvCluster {{ $labels.namespace }}/{{ $labels.kvcluster }} would not survive the loss of a zone
+            runbook_url: https://example.org/runbooks#kvclusterzoneholdsmajority
         - alert: KvClusterOperatorIdle
           expr: sum(kvcluster_operator_lease_held) < 1 or absent(kvcluster_operator_lease_held)
           for: 10m
@@ -1970,11 +1979,12 @@ spec:
         "the volume of member " + variables.node + " is needed, because other members of KvCluster " + params.metadata.name +
         " are not ready: wait until the KvCluster is Ready. To delete all data, delete the KvCluster first"
     # Once the cluster has been split, any member may vote in a range, and any two may share one. The volume of a member
-    # that is down is not needed as long as every range has a majority without it.
+    # that is down is not needed as long as every range has a majority without it, which the leader knows best.
     - expression: >-
         size(variables.others) == 0 ||
         params.status.members.all(one,
           string(one.node) != variables.node || one.?replicas.orValue(0) == 0 ||
+          !one.?needed.orValue(false) &&
           params.status.?ranges.?unavailable.orValue(1) == 0 && params.status.?ranges.?replication.orValue(1) > 1 &&
           (!one.ready ||
             params.status.?ranges.?shortOfCopies.orValue(1) == 0 &&

@@ -104,3 +104,6 @@ spec:
 
   # Logs administrative calls.
   audit: true
+
+  # Refuses tokens that were issued for longer. A token cannot be revoked.
+  maxTokenLifetime: 2h

@@ -8,7 +8,7 @@ use tokio::time::timeout;
 
 use crate::error::Error;
 use crate::lease::Claim;
-use crate::objects::Platform;
+use crate::objects::{Platform, names};
 
 /// Timeout of a call.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -36,6 +36,7 @@ pub struct Kube {
     claim: Claim,
     platform: Platform,
     home: String,
+    cluster_domain: String,
 }
 
 impl fmt::Debug for Kube {
@@ -48,13 +49,26 @@ impl Kube {
     /// Combines a client with a claim on the lease. `home` is the namespace of the operator.
     #[must_use]
     pub fn new(client: Client, claim: Claim, home: &str) -> Self {
-        Self { client, claim, platform: Platform::default(), home: home.to_owned() }
+        let (home, cluster_domain) = (home.to_owned(), names::CLUSTER_DOMAIN.to_owned());
+        Self { client, claim, platform: Platform::default(), home, cluster_domain }
     }
 
     /// Sets the platform, which determines some settings of pods.
     #[must_use]
     pub fn on(self, platform: Platform) -> Self {
         Self { platform, ..self }
+    }
+
+    /// Sets the DNS domain of the Kubernetes cluster.
+    #[must_use]
+    pub fn in_domain(self, cluster_domain: &str) -> Self {
+        Self { cluster_domain: cluster_domain.to_owned(), ..self }
+    }
+
+    /// Returns the DNS domain of the Kubernetes cluster.
+    #[must_use]
+    pub fn cluster_domain(&self) -> &str {
+        &self.cluster_domain
     }
 
     /// Returns the namespace of the operator.

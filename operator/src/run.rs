@@ -94,7 +94,8 @@ pub async fn run(options: RunOptions) -> Result<(), Ended> {
         };
         let caches = watching.start();
         let platform = find_platform(&client, options.pod_ip()).await;
-        let kube = Kube::new(client.clone(), claim, namespace).on(platform);
+        let kube =
+            Kube::new(client.clone(), claim, namespace).on(platform).in_domain(&options.cluster_domain);
         let events = Events::new(kube.clone(), identity.clone());
         let crash = CrashSwitch::new(options.exit_after.clone());
         let context = Context {

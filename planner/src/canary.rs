@@ -181,6 +181,8 @@ canaries::canaries! {
     EnforcedWithoutGrants,
     /// A member is replaced for a silence that certificates have caused.
     CertificateTroubleIsDeath,
+    /// An authority of clients that the user has only taken away stays trusted as if it had been replaced.
+    RevokedClientAuthorityStays,
     /// A member counts as caught up although it reports replicas that are behind.
     JudgedBySystemRange,
     /// The removal of a member that still has ranges is repeated in every pass, so that no volume is expanded.

@@ -630,6 +630,13 @@ spec:
                   - name
                   type: object
                 type: array
+              maxTokenLifetime:
+                description: 'Refuses tokens of ServiceAccounts that were issued for longer than this, as in `2h`. Default: no limit.'
+                maxLength: 32
+                type: string
+                x-kubernetes-validations:
+                - message: 'maxTokenLifetime must be at least 10m, the shortest life of a token: a whole number followed by s, m or h, as in 2h'
+                  rule: self.matches('^[1-9][0-9]{0,5}(ms|s|m|h)$') && duration(self) >= duration('10m')
               paused:
                 description: |-
                   Stops the operator from changing the cluster; it still updates the status. It also renews certificates and
@@ -1045,7 +1052,7 @@ spec:
                       clientAuthority:
                         description: |-
                           Secret whose ca.crt has the authorities that sign certificates of clients. Default: the Secret `server`, if it has
-                          a ca.crt.
+                          a ca.crt. An authority that is replaced stays trusted for a third of `tls.certificateLifetime`.
                         maxLength: 253
                         type: string
                         x-kubernetes-validations:
@@ -1054,7 +1061,8 @@ spec:
                       server:
                         description: |-
                           Secret with the certificate that clients see (tls.crt), its key (tls.key), and optionally its authority (ca.crt).
-                          The certificate needs the names `NAME.NAMESPACE.svc` and `*.NAME-peers.NAMESPACE.svc`.
+                          The certificate needs the names `NAME.NAMESPACE.svc`, `NAME-peers.NAMESPACE.svc` and
+                          `*.NAME-peers.NAMESPACE.svc`.
                         maxLength: 253
                         type: string
                         x-kubernetes-validations:
@@ -1258,6 +1266,27 @@ spec:
                 - term
                 - voters
                 type: object
+              faultTolerance:
+                description: |-
+                  The failures that the cluster survives right now. Absent while there is no leader, or if it is older than version
+                  0.2.0.
+                properties:
+                  failures:
+                    description: How many more members can fail, whichever they are, without any range losing its majority.
+                    format: int64
+                    minimum: 0.0
+                    type: integer
+                  limitedBy:
+                    description: What keeps that number from being higher.
+                    type: string
+                  neededZones:
+                    description: The zones whose loss would leave a range without a majority. Empty if fewer than two zones are known.
+                    items:
+                      type: string
+                    type: array
+                required:
+                - failures
+                type: object
               first:
                 description: |-
                   The member that bootstraps the cluster. It is recorded before the bootstrap, so that no other disk can do it
@@ -1312,6 +1341,9 @@ spec:
                       default: false
                       description: Whether the member is the leader.
                       type: boolean
+                    needed:
+                      description: Whether the member must not go now, because some range has no majority without it.
+                      type: boolean
                     node:
                       description: Node id of the member. Every id is used for a single disk and never reused.
                       format: int64
@@ -1340,6 +1372,9 @@ spec:
                       type: string
                     version:
                       description: Version of kv-node that the member runs.
+                      type: string
+                    zone:
+                      description: Zone of the machine on which the member runs, if that is known.
                       type: string
                   required:
                   - node
@@ -1443,6 +1478,23 @@ spec:
                     description: When the first of the certificates that members use expires.
                     format: date-time
                     type: string
+                  formerClientAuthorities:
+                    description: Authorities of clients from `spec.tls.secrets` that were replaced, but are still trusted.
+                    items:
+                      description: An authority that was replaced.
+                      properties:
+                        fingerprint:
+                          description: Its SHA-256 fingerprint.
+                          type: string
+                        until:
+                          description: When members stop trusting it.
+                          format: date-time
+                          type: string
+                      required:
+                      - fingerprint
+                      - until
+                      type: object
+                    type: array
                   membersUseTls:
                     default: false
                     description: Whether members use TLS. The operator then connects only with TLS.

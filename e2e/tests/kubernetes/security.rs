@@ -136,7 +136,8 @@ mod short {
 
             let pods = cluster.pods().await?;
             let company = Authority::new("company", Duration::DAY)?;
-            let names = ["kv", "*.kv-peers"].map(|host| format!("{host}.{}.svc", namespace.name()));
+            let names =
+                ["kv", "kv-peers", "*.kv-peers"].map(|host| format!("{host}.{}.svc", namespace.name()));
             issue(namespace, &company, "server", &Purpose::Server(names.into())).await?;
             issue(namespace, &company, "app", &Purpose::Client).await?;
             issue(namespace, &company, "boss", &Purpose::Administrator).await?;

@@ -83,14 +83,15 @@ pub enum TlsMode {
 #[serde(rename_all = "camelCase")]
 pub struct TlsSecrets {
     /// Secret with the certificate that clients see (tls.crt), its key (tls.key), and optionally its authority (ca.crt).
-    /// The certificate needs the names `NAME.NAMESPACE.svc` and `*.NAME-peers.NAMESPACE.svc`.
+    /// The certificate needs the names `NAME.NAMESPACE.svc`, `NAME-peers.NAMESPACE.svc` and
+    /// `*.NAME-peers.NAMESPACE.svc`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     #[x_kube(validation = secret_name("server"))]
     pub server: Option<String>,
 
     /// Secret whose ca.crt has the authorities that sign certificates of clients. Default: the Secret `server`, if it has
-    /// a ca.crt.
+    /// a ca.crt. An authority that is replaced stays trusted for a third of `tls.certificateLifetime`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     #[x_kube(validation = secret_name("clientAuthority"))]
@@ -141,4 +142,16 @@ pub struct SecurityStatus {
     /// When the first of the certificates that members use expires.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub certificates_expire: Option<Time>,
+    /// Authorities of clients from `spec.tls.secrets` that were replaced, but are still trusted.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub former_client_authorities: Vec<FormerAuthority>,
+}
+
+/// An authority that was replaced.
+#[derive(Serialize, Deserialize, JsonSchema, Clone, Debug, PartialEq)]
+pub struct FormerAuthority {
+    /// Its SHA-256 fingerprint.
+    pub fingerprint: String,
+    /// When members stop trusting it.
+    pub until: Time,
 }

@@ -304,9 +304,26 @@ pub struct KvClusterSpec {
     /// Makes members log administrative calls, with the name of the caller.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub audit: bool,
+
+    /// Refuses tokens of ServiceAccounts that were issued for longer than this, as in `2h`. Default: no limit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "raft::time")]
+    #[x_kube(
+        validation = raft::time_rule(
+            "duration(self) >= duration('10m')",
+            "maxTokenLifetime must be at least 10m, the shortest life of a token: a whole number followed by s, m or h, as in 2h"
+        )
+    )]
+    pub max_token_lifetime: Option<Duration>,
 }
 
 impl KvClusterSpec {
+    /// Whether it asks for a part of the policy other than modes and grants.
+    #[must_use]
+    pub fn refines_access(&self) -> bool {
+        self.audit || self.max_token_lifetime.is_some()
+    }
+
     /// Whether it asks for something that members cannot do without certificates.
     #[must_use]
     pub fn asks_for_tls(&self) -> bool {

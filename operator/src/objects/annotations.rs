@@ -20,7 +20,8 @@ pub const TLS_FOLDER: &str = "kvcluster.dev/tls-folder";
 pub const TLS_VERSION: &str = "kvcluster.dev/tls-version";
 /// On a KvCluster, set by a user: the fingerprint of an authority to replace.
 pub const REPLACE_AUTHORITY: &str = "kvcluster.dev/replace-authority";
-/// On a KvCluster, set by a user: the fingerprint of an authority to replace without waiting for clients.
+/// On a KvCluster, set by a user: the fingerprint of an authority to replace without waiting for clients, or of a
+/// former authority of clients to stop trusting.
 pub const RETIRE_AUTHORITY: &str = "kvcluster.dev/retire-authority";
 /// On a KvCluster, set by a user: the name of an administrator who needs a certificate.
 pub const ADMINISTRATOR: &str = "kvcluster.dev/administrator";

@@ -11,6 +11,9 @@ pub const PEER_PORT: u16 = 7401;
 /// The port for health checks and metrics.
 pub const HTTP_PORT: u16 = 7402;
 
+/// The DNS domain of most Kubernetes clusters.
+pub const CLUSTER_DOMAIN: &str = "cluster.local";
+
 /// Returns the name of the StatefulSet and the claim of a member.
 #[must_use]
 pub fn member(cluster: &KvCluster, node: u64) -> String {
@@ -96,20 +99,25 @@ pub fn service_host(cluster: &KvCluster) -> String {
     format!("{}.{}.svc", cluster.name_any(), cluster.namespace().unwrap_or_default())
 }
 
+/// Returns the host name of the headless Service, which resolves to all members.
+#[must_use]
+pub fn peers_host(cluster: &KvCluster) -> String {
+    format!("{}.{}.svc", peers(cluster), cluster.namespace().unwrap_or_default())
+}
+
 /// Returns the names for which the user's server certificate has to be valid. No member has the second one, so it takes
 /// the wildcard that future members need.
 #[must_use]
 pub fn dialled_hosts(cluster: &KvCluster) -> [String; 2] {
-    let namespace = cluster.namespace().unwrap_or_default();
-    [service_host(cluster), format!("any-member.{}.{namespace}.svc", peers(cluster))]
+    [service_host(cluster), format!("any-member.{}", peers_host(cluster))]
 }
 
 /// Returns the names in the certificate of a member: its own and those of both Services, in all forms.
 #[must_use]
-pub fn certified_hosts(cluster: &KvCluster, node: u64) -> Vec<String> {
+pub fn certified_hosts(cluster: &KvCluster, node: u64, cluster_domain: &str) -> Vec<String> {
     let namespace = cluster.namespace().unwrap_or_default();
     let forms = |host: String| {
-        ["", ".svc", ".svc.cluster.local"]
+        ["", ".svc", &format!(".svc.{cluster_domain}")]
             .map(|domain| format!("{host}.{namespace}{domain}"))
             .into_iter()
             .chain([host])

@@ -105,7 +105,7 @@ pub fn set(set: &StatefulSet, cluster: &KvCluster) -> planner::Set {
         template: if edits::are_in(set) { changed() } else { template(set) },
         template_millis: edits::template_millis(set, Timestamp::now()),
         orphaned: objects::set::is_orphaned(set),
-        replace: replace.is_some_and(|value| value == labels::TRUE),
+        replace: replace.is_some_and(|value| value.trim().eq_ignore_ascii_case(labels::TRUE)),
         deleting: is_deleting(set) || goes_with_another(set, cluster),
     }
 }
@@ -265,5 +265,19 @@ mod tests {
         let pod = a_pod(&json!({ "phase": "Failed", "podIP": "10.0.0.1" }));
         assert_eq!(pod_ip(&pod), None);
         assert_eq!(pod_ip(&a_pod(&json!({ "phase": "Running", "podIP": "10.0.0.1" }))), Some("10.0.0.1"));
+    }
+
+    #[test]
+    fn a_replacement_can_be_requested_in_any_letter_case() {
+        let spec = json!({ "image": "kv-node:1", "storage": { "size": "1Gi" } });
+        let cluster = KvCluster::new("kv", serde_json::from_value(spec).unwrap());
+        for (value, is_requested) in [("true", true), ("True\n", true), ("false", false)] {
+            let annotated = json!({ "metadata": { "annotations": { annotations::REPLACE: value } } });
+            assert_eq!(
+                set(&serde_json::from_value(annotated).unwrap(), &cluster).replace,
+                is_requested,
+                "{value}"
+            );
+        }
     }
 }

@@ -2,9 +2,10 @@
 
 use certificates::{About, Pair, files};
 use k8s_openapi::api::core::v1::Secret;
-use kube::ResourceExt;
-use planner::security::{Trouble, Validity};
+use kube::{Resource, ResourceExt};
+use planner::security::{Trouble, Trust, Validity};
 
+use super::client_authorities::ClientAuthorities;
 use super::secret::{self, PAIR, SERVER_PAIR};
 use super::{Outcome, Security, Stored};
 use crate::objects::names;
@@ -12,26 +13,18 @@ use crate::objects::names;
 /// Larger files could make a member's Secret too large to renew its certificate.
 const MOST_BYTES: usize = 256 << 10;
 
-/// The entry of a member's Secret that names the Secret from which the authorities of clients came.
-pub(super) const SOURCE: &str = "client-ca-source";
-
 /// What members use for the client port instead of the cluster's own certificates.
 #[derive(Default)]
 pub(super) struct Custom {
     pub server: Option<Pair>,
-    pub client_authorities: Option<String>,
-    /// The Secret that these come from.
-    pub source: Option<String>,
+    pub client_authorities: Option<ClientAuthorities>,
 }
 
 impl Security<'_> {
     /// Returns the user's certificates. In place of an invalid one, this is what members already have.
-    pub(super) async fn custom(self, stored: &Stored, now: i64, outcome: &mut Outcome) -> Custom {
+    pub(super) async fn custom(self, stored: &Stored, trust: &Trust, outcome: &mut Outcome) -> Custom {
         let cluster = self.live.cluster;
         let named = cluster.spec.tls.as_ref().and_then(|tls| tls.secrets.clone()).unwrap_or_default();
-        let earlier = |entry, default| {
-            stored.own(cluster).filter(move |own| secret::text(own, entry) != secret::text(own, default))
-        };
         let mut refuse = |name: &str, why: String| {
             let why = format!("Secret {name} of spec.tls.secrets is not used until it is corrected: {why}");
             if outcome.findings.waiting.contains(&why) {
@@ -40,34 +33,60 @@ impl Security<'_> {
             outcome.findings.waiting.push(why.clone());
             outcome.findings.trouble.push((Trouble::InvalidSecret, why));
         };
-        let mut custom =
-            Custom { source: named.client_authority.clone().or(named.server.clone()), ..Custom::default() };
+        let mut custom = Custom::default();
         if let Some(name) = &named.server {
-            let last_valid = || {
-                earlier(files::SERVER_CERTIFICATE, files::CERTIFICATE)
-                    .find_map(|own| secret::pair(own, SERVER_PAIR))
-            };
-            custom.server = self.server(name).await.map_err(|why| refuse(name, why)).ok().or_else(last_valid);
+            let last_valid = stored.own(cluster).find_map(|own| {
+                secret::pair(own, SERVER_PAIR)
+                    .filter(|pair| Some(pair.certificate.as_str()) != secret::text(own, files::CERTIFICATE))
+            });
+            let found = self.server(name).await.map_err(|why| refuse(name, why)).ok();
+            if let Some(found) = &found
+                && last_valid.as_ref().is_none_or(|last| last.certificate != found.certificate)
+            {
+                self.warn_of_missing_name(name, found).await;
+            }
+            custom.server = found.or(last_valid);
         }
         // Apart from the server's certificate, so that trouble with that keeps no revoked authority trusted.
-        if let Some(name) = &custom.source {
+        if let Some(name) = named.client_authority.as_ref().or(named.server.as_ref()) {
+            let held: Vec<_> = stored.own(cluster).filter_map(ClientAuthorities::read).collect();
             let found = self.client_authorities(name, named.client_authority.is_some()).await;
-            custom.client_authorities = found.unwrap_or_else(|why| {
+            let current = found.unwrap_or_else(|why| {
                 refuse(name, why);
-                let same = earlier(files::CLIENT_AUTHORITIES, files::AUTHORITIES)
-                    .find(|own| secret::text(own, SOURCE) == Some(name))?;
-                secret::text(same, files::CLIENT_AUTHORITIES).map(str::to_owned)
+                Some(held.iter().find(|one| one.source == *name)?.current.clone())
             });
+            custom.client_authorities =
+                current.map(|current| ClientAuthorities::succeeding(&held, name, current, trust));
+            self.warn_of_overlap(&held, custom.client_authorities.as_ref()).await;
         }
-        let about =
-            custom.server.as_ref().and_then(|pair| About::of_pem(&pair.certificate).into_iter().next());
-        if about
-            .is_some_and(|about| Validity { issued: about.begins, expires: about.expires }.expires_soon(now))
-        {
-            let why = "the certificate of spec.tls.secrets.server is near the end of its life: renew it";
+        let life = custom.server.as_ref().and_then(|pair| life(&pair.certificate, trust.now));
+        if life.is_some_and(|life| life.expires_soon(trust.now)) {
+            let why = "the certificate of spec.tls.secrets.server, or one in its chain, is near the end of its life: \
+                       renew it";
             outcome.findings.trouble.push((Trouble::ExpiresSoon, why.to_owned()));
         }
         custom
+    }
+
+    /// Only some clients dial the headless Service, so a certificate without its name is used nevertheless.
+    async fn warn_of_missing_name(self, name: &str, pair: &Pair) {
+        let (cluster, hosts) = (self.live.cluster, [names::peers_host(self.live.cluster)]);
+        if let Err(why @ tls::Unfit::Name(_)) = secret::identity(pair).check_server(None, &hosts) {
+            let note =
+                format!("Secret {name}: {why}, which clients dial to balance their load: add that name");
+            self.events.warning(&cluster.object_ref(&()), "MissingName", &note).await;
+        }
+    }
+
+    /// The user may have meant to revoke an authority that now stays trusted.
+    async fn warn_of_overlap(self, held: &[ClientAuthorities], wanted: Option<&ClientAuthorities>) {
+        let known: Vec<_> = held.iter().flat_map(|one| &one.former).map(|one| &one.fingerprint).collect();
+        let former = wanted.map(|wanted| wanted.former.as_slice()).unwrap_or_default();
+        if former.iter().any(|one| !known.contains(&&one.fingerprint)) {
+            let note = "an authority of clients was replaced, but stays trusted for a while: see \
+                        status.security.formerClientAuthorities";
+            self.events.warning(&self.live.cluster.object_ref(&()), "ReplaceClientAuthority", note).await;
+        }
     }
 
     async fn server(self, name: &str) -> Result<Pair, String> {
@@ -91,11 +110,25 @@ impl Security<'_> {
     async fn users_secret(self, name: &str) -> Result<Secret, String> {
         let found =
             secret::read(self.live.kube, &self.live.cluster.namespace().unwrap_or_default(), name).await;
-        let found = found.map_err(|error| error.to_string())?.ok_or("it does not exist")?;
-        let is_large = |entry: &&str| secret::text(&found, entry).is_some_and(|text| text.len() > MOST_BYTES);
-        match [files::CERTIFICATE, files::KEY, files::AUTHORITIES].into_iter().find(is_large) {
-            Some(entry) => Err(format!("{entry} is larger than {} KiB", MOST_BYTES >> 10)),
-            None => Ok(found),
+        let mut found = found.map_err(|error| error.to_string())?.ok_or("it does not exist")?;
+        for entry in [files::CERTIFICATE, files::KEY, files::AUTHORITIES] {
+            let Some(bytes) = found.data.as_mut().and_then(|data| data.get_mut(entry)) else { continue };
+            let text =
+                charset::decode(&bytes.0).map_err(|why| format!("{entry} is not in PEM format: {why}"))?;
+            if text.len() > MOST_BYTES {
+                return Err(format!("{entry} is larger than {} KiB", MOST_BYTES >> 10));
+            }
+            bytes.0 = text.into_owned().into_bytes();
         }
+        Ok(found)
     }
+}
+
+/// Returns the life of a certificate, which ends with the first one in its chain. Others that have already expired do not
+/// count: chains often carry one for old clients.
+fn life(chain: &str, now: i64) -> Option<Validity> {
+    let chain = About::of_pem(chain);
+    let (own, others) = chain.split_first()?;
+    let ends = others.iter().map(|about| about.expires).filter(|expires| now < *expires);
+    Some(Validity { issued: own.begins, expires: ends.fold(own.expires, i64::min) })
 }

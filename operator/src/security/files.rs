@@ -7,7 +7,8 @@ use planner::NodeId;
 use planner::security::Trust;
 use serde_json::json;
 
-use super::custom::{Custom, SOURCE};
+use super::client_authorities::ClientAuthorities;
+use super::custom::Custom;
 use super::keyring::{self, Keyring};
 use super::secret::{self, PAIR, SERVER_PAIR};
 use super::{Outcome, Security, Stored};
@@ -23,14 +24,14 @@ impl Security<'_> {
         stored: &Stored,
         keyring: &Keyring,
         trust: &Trust,
+        custom: &Custom,
         outcome: &mut Outcome,
     ) -> bool {
-        let custom = self.custom(stored, trust.now, outcome).await;
         let server = custom.server.as_ref().and_then(|pair| keyring::about(&pair.certificate));
         let mut is_kept = true;
         for (node, sight) in &self.seen.members {
             let Some(found) = stored.members.get(node).map(Option::as_ref) else { continue };
-            let moved = match self.write_files(*node, sight, found, keyring, trust, &custom).await {
+            let moved = match self.write_files(*node, sight, found, keyring, trust, custom).await {
                 // Only a pass later, so that the kubelet knows the new Secret by then.
                 Ok(false) => self.refresh(sight, found).await,
                 written => {
@@ -75,8 +76,8 @@ impl Security<'_> {
         let own = match found.and_then(|found| secret::pair(found, PAIR)) {
             Some(own) if !renews => own,
             _ => {
-                let purpose =
-                    Purpose::Member { node: node.0, names: names::certified_hosts(cluster, node.0) };
+                let names = names::certified_hosts(cluster, node.0, self.live.kube.cluster_domain());
+                let purpose = Purpose::Member { node: node.0, names };
                 keyring.sign(trust, "", &purpose, trust.lifetimes.certificate)?
             }
         };
@@ -84,11 +85,8 @@ impl Security<'_> {
         entries.extend(secret::entries(PAIR, &own));
         // A node looks for these only when it starts, so they always exist.
         entries.extend(secret::entries(SERVER_PAIR, custom.server.as_ref().unwrap_or(&own)));
-        entries.insert(
-            files::CLIENT_AUTHORITIES,
-            custom.client_authorities.clone().unwrap_or_else(|| keyring.bundle()),
-        );
-        entries.extend(custom.source.clone().map(|name| (SOURCE, name)));
+        entries.insert(files::CLIENT_AUTHORITIES, keyring.bundle());
+        entries.extend(custom.client_authorities.iter().flat_map(ClientAuthorities::entries));
         let mut metadata = metadata::free(cluster, names::member_secret(cluster, node.0), labels);
         // This way Kubernetes deletes it with the member.
         metadata.owner_references = set.owner_ref(&()).map(|owner| vec![owner]);

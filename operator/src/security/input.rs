@@ -24,7 +24,7 @@ pub(super) fn authorities(cluster: &KvCluster, keyring: &Keyring) -> Trust {
     };
     let (current, next) = (described(&keyring.current), described(&keyring.next));
     let is_former = |id: &&Fingerprint| current.iter().chain(&next).all(|own| own.id != **id);
-    let named = |key| cluster.annotations().get(key).cloned().map(Fingerprint);
+    let named = |key| cluster.annotations().get(key).map(|text| fingerprint(text));
     Trust {
         now: Timestamp::now().as_second(),
         lifetimes: lifetimes(cluster),
@@ -37,6 +37,12 @@ pub(super) fn authorities(cluster: &KvCluster, keyring: &Keyring) -> Trust {
         retire: named(annotations::RETIRE_AUTHORITY),
         holders: BTreeMap::new(),
     }
+}
+
+/// Reads a fingerprint as the status shows it, or as `openssl x509 -fingerprint -sha256` prints it.
+fn fingerprint(text: &str) -> Fingerprint {
+    let digits = text.rsplit('=').next().unwrap_or(text);
+    Fingerprint(digits.trim().replace(':', "").to_ascii_lowercase())
 }
 
 fn lifetimes(cluster: &KvCluster) -> Lifetimes {

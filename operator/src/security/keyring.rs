@@ -99,12 +99,17 @@ pub(super) fn trusted_in(secret: &Secret) -> BTreeMap<Fingerprint, String> {
     split(secret::text(secret, files::AUTHORITIES).unwrap_or_default())
 }
 
-/// Returns the usable certificates in a file of authorities.
+/// Returns the usable certificates in a file of the cluster's own authorities.
 pub(super) fn split(bundle: &str) -> BTreeMap<Fingerprint, String> {
-    let blocks = bundle.split_inclusive("-----END CERTIFICATE-----").take(MOST_AUTHORITIES);
+    certificates_in(bundle).take(MOST_AUTHORITIES).collect()
+}
+
+/// Returns the usable certificates in any file of authorities.
+pub(super) fn certificates_in(bundle: &str) -> impl Iterator<Item = (Fingerprint, String)> {
+    let blocks = bundle.split_inclusive("-----END CERTIFICATE-----");
     let blocks = blocks.filter_map(|block| Some(format!("{}\n", &block[block.rfind("-----BEGIN")?..])));
     let usable = blocks.filter(|block| tls::check_authorities(block).is_ok());
-    usable.filter_map(|block| Some((about(&block)?.0, block))).collect()
+    usable.filter_map(|block| Some((about(&block)?.0, block)))
 }
 
 /// Describes a certificate that the operator has made.

@@ -6,7 +6,7 @@
 //!   dial           how the operator connects to nodes
 //!   input          the input of the planner
 //!   rotation       replaces authorities, and publishes them for clients
-//!   files          the Secrets of members; custom adds the user's certificates
+//!   files          the Secrets of members; custom adds the user's certificates, and client_authorities their overlap
 //!   administrator  an administrator's certificate on request
 //!   policy         the policy of the cluster, with grants and the token issuer
 //!   report         the status
@@ -14,6 +14,7 @@
 
 mod administrator;
 pub mod cleanup;
+mod client_authorities;
 mod custom;
 mod dial;
 mod files;
@@ -91,7 +92,7 @@ impl Security<'_> {
             waiting.extend(situation.pending());
         }
         // A cluster that asks for nothing is ready without any of this.
-        if cluster.spec.tls.is_some() || cluster.spec.access.is_some() || cluster.spec.audit {
+        if cluster.spec.tls.is_some() || cluster.spec.access.is_some() || cluster.spec.refines_access() {
             outcome.findings.waiting.extend(waiting);
         }
         outcome
@@ -113,9 +114,10 @@ impl Security<'_> {
         };
         let rotated = self.rotate(stored, situation.keep(), outcome).await;
         let Some((keyring, trust)) = outcome.note(rotated) else { return false };
-        let is_kept = self.keep_files(stored, &keyring, &trust, outcome).await;
+        let custom = self.custom(stored, &trust, outcome).await;
+        let is_kept = self.keep_files(stored, &keyring, &trust, &custom, outcome).await;
         outcome.note(self.keep_administrator(&keyring, &trust).await);
-        report::add(self.seen, &keyring, &trust, outcome);
+        report::add(self.seen, &keyring, &trust, &custom, outcome);
         is_kept
     }
 }

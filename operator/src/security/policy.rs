@@ -1,8 +1,10 @@
 //! Keeps the policy in the replicated state equal to the spec, the KvAccess objects and the token issuer.
 
+use std::time::Duration;
+
 use kube::{Resource, ResourceExt};
 use planner::Uid;
-use planner::security::{Access, Modes, Situation, Tls};
+use planner::security::{Access, Modes, Situation, Tls, Trouble};
 use proto::admin::v1 as pb;
 
 use super::grants::Grants;
@@ -23,7 +25,7 @@ impl Security<'_> {
         let leader = self.leader().ok_or(None)?;
         if self.seen.leader_status().is_none_or(|status| status.security.is_none()) {
             let why = "this version of kv-node has neither TLS nor access control: upgrade spec.image";
-            return Err((spec.asks_for_tls() || spec.audit).then(|| why.to_owned()));
+            return Err((spec.asks_for_tls() || spec.refines_access()).then(|| why.to_owned()));
         }
         leader.policy().await.map_err(|error| Some(error.to_string()))
     }
@@ -45,14 +47,24 @@ impl Security<'_> {
         if !spec.paused {
             wanted.audit = spec.audit;
             wanted.grants = grants.as_ref().map_or(wanted.grants, Grants::valid);
+            let limit = spec.max_token_lifetime.map(|time| Duration::from(time).as_secs());
+            let limit = limit.map_or(0, |seconds| u32::try_from(seconds).unwrap_or(u32::MAX));
+            if limit > 0 && !found.limits_tokens {
+                waiting.push("this version of kv-node cannot limit tokens: upgrade spec.image".to_owned());
+            } else if limit != stored.max_token_seconds() {
+                wanted.max_token_seconds = Some(limit);
+            }
         }
         // Like certificates, keys are renewed even while the cluster is paused.
         wanted.token_issuer = issuer.clone().ok().or(wanted.token_issuer);
+        let mut stale_keys = issuer.clone().err();
         let lacking = match (&grants, issuer) {
             (Err(error), _) => Some(format!(
                 "the grants stay as they are, because KvAccess objects cannot be listed (is their CRD installed?): {error}"
             )),
-            (_, Err(why)) if lacks_issuer(&wanted) => Some(format!("the keys for tokens are unknown: {why}")),
+            (_, Err(why)) if wanted.token_issuer.is_none() && names_service_accounts(&wanted) => {
+                Some(format!("the keys for tokens are unknown: {why}"))
+            }
             _ => None,
         };
         // Grants must be revocable whatever happens to Secrets, so only the modes wait for these.
@@ -70,11 +82,23 @@ impl Security<'_> {
         waiting
             .extend(Some(status.waiting_for).filter(|why| !why.is_empty() && situation.pending().is_some()));
 
+        let needs_keys = needs_keys(&wanted);
         if wanted != stored || modes != input::modes(&stored) {
             match self.set_policy(wanted.clone(), request.modes, status.policy_version).await {
                 Ok(()) => (stored, outcome.is_moving) = (wanted, true),
-                Err(error) => waiting.push(error.to_string()),
+                Err(error) => {
+                    if wanted.token_issuer != stored.token_issuer && !error.is_race() {
+                        stale_keys = Some(error.to_string());
+                    }
+                    waiting.push(error.to_string());
+                }
             }
+        }
+        if let Some(why) = stale_keys.filter(|_| needs_keys) {
+            let why = format!(
+                "tokens will be refused once Kubernetes signs with a new key: cannot refresh the keys: {why}"
+            );
+            outcome.findings.trouble.push((Trouble::TokenKeysNotRefreshed, why));
         }
         if let Ok(grants) = grants {
             match grants.report(self.live, &stored.grants).await {
@@ -115,8 +139,13 @@ impl Security<'_> {
     }
 }
 
-/// Whether the policy names ServiceAccounts that nodes could not recognize.
-fn lacks_issuer(policy: &pb::Policy) -> bool {
+fn names_service_accounts(policy: &pb::Policy) -> bool {
     let mut subjects = policy.grants.iter().flat_map(|grant| &grant.subjects);
-    policy.token_issuer.is_none() && subjects.any(|subject| subject.starts_with("serviceaccount:"))
+    subjects.any(|subject| subject.starts_with("serviceaccount:"))
+}
+
+/// Whether callers may depend on tokens. In any access mode, one with an unknown key is refused even if it needs no grant.
+fn needs_keys(policy: &pb::Policy) -> bool {
+    names_service_accounts(policy)
+        || policy.token_issuer.is_some() && policy.access() != pb::AccessMode::Unspecified
 }

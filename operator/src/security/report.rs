@@ -5,11 +5,12 @@ use k8s_openapi::jiff::Timestamp;
 use planner::security::{Rotation, Trouble, Trust, Validity};
 
 use super::Outcome;
+use super::custom::Custom;
 use super::keyring::Keyring;
-use crate::api::SecurityStatus;
+use crate::api::{FormerAuthority, SecurityStatus};
 use crate::observe::Seen;
 
-pub(super) fn add(seen: &Seen, keyring: &Keyring, trust: &Trust, outcome: &mut Outcome) {
+pub(super) fn add(seen: &Seen, keyring: &Keyring, trust: &Trust, custom: &Custom, outcome: &mut Outcome) {
     let trouble = &mut outcome.findings.trouble;
     let reports = || seen.members.iter().filter_map(|(node, sight)| Some((node, sight.security()?)));
     for (node, report) in reports() {
@@ -47,6 +48,11 @@ pub(super) fn add(seen: &Seen, keyring: &Keyring, trust: &Trust, outcome: &mut O
     let used =
         reports().flat_map(|(_, report)| report.member_certificate.iter().chain(&report.server_certificate));
     let expires = used.map(|certificate| certificate.expires).min();
+    let time = |second| Timestamp::from_second(second).ok().map(Time);
+    let former = custom.client_authorities.iter().flat_map(|authorities| &authorities.former);
+    let former = former.filter_map(|one| {
+        Some(FormerAuthority { fingerprint: one.fingerprint.clone(), until: time(one.until)? })
+    });
     outcome.status = Some(SecurityStatus {
         members_use_tls: keyring.kept.uses_tls,
         tls_required: keyring.kept.tls_required,
@@ -54,6 +60,7 @@ pub(super) fn add(seen: &Seen, keyring: &Keyring, trust: &Trust, outcome: &mut O
         authority: trust.signer().map(|signer| signer.id.0.clone()),
         trusted_authorities: keyring.trusted.keys().map(|id| id.0.clone()).collect(),
         replacement,
-        certificates_expire: expires.and_then(|second| Timestamp::from_second(second).ok()).map(Time),
+        certificates_expire: expires.and_then(time),
+        former_client_authorities: former.collect(),
     });
 }

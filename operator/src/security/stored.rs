@@ -74,7 +74,8 @@ impl Stored {
         };
         let found = stored.authority.as_ref().filter(|secret| belongs(secret, cluster)).map(Keyring::read);
         stored.keyring = found.filter(is_in_use).unwrap_or(recovered);
-        let valid = |node: &NodeId| Some((*node, stored.certificate(*node)?));
+        let full_name = [format!("{}.{}", names::service_host(cluster), kube.cluster_domain())];
+        let valid = |node: &NodeId| Some((*node, stored.certificate(*node, &full_name)?));
         stored.certificates = stored.members.keys().filter_map(valid).collect();
         Ok(stored)
     }
@@ -110,14 +111,16 @@ impl Stored {
         keyring
     }
 
-    fn certificate(&self, node: NodeId) -> Option<Certificate> {
+    /// Returns the certificate of a member, if it is valid. It should have these `hosts`.
+    fn certificate(&self, node: NodeId, hosts: &[String]) -> Option<Certificate> {
         let pair = secret::pair(self.members.get(&node)?.as_ref()?, PAIR)?;
         let name = [certificates::member_name(node.0)];
         let has_signed =
             |authority: &str| secret::identity(&pair).check_server(Some(authority), &name).is_ok();
-        let (issuer, _) = self.keyring.trusted.iter().find(|(_, authority)| has_signed(authority))?;
+        let (issuer, authority) = self.keyring.trusted.iter().find(|(_, authority)| has_signed(authority))?;
         let (id, validity) = keyring::about(&pair.certificate)?;
-        Some(Certificate { id, issuer: issuer.clone(), validity })
+        let has_names = secret::identity(&pair).check_server(Some(authority), hosts).is_ok();
+        Some(Certificate { id, issuer: issuer.clone(), validity, has_names })
     }
 }
 

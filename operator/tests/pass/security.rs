@@ -2,10 +2,12 @@
 
 use certificates::{About, Authority, Purpose};
 use k8s_openapi::ByteString;
+use kube::core::DeserializeGuard;
 use operator::memory::Memory;
 use operator::metrics::ClusterKey;
 use operator::objects::annotations;
 use operator::observe::Seen;
+use operator::pass::Pass;
 use operator::security::cleanup;
 use proto::admin::v1 as pb;
 use serde_json::{Value, json};
@@ -17,6 +19,7 @@ use crate::world::{CLAIMS, CLUSTER, PODS, SETS, World, cluster, member};
 
 const KEYRING: &str = "/api/v1/namespaces/operator/secrets/kv.shop.authority";
 const FILES: &str = "/api/v1/namespaces/shop/secrets/kv-m1-tls";
+const USERS: &str = "/api/v1/namespaces/shop/secrets/mine";
 const GRANTS: &str = "/apis/kvcluster.dev/v1alpha1/namespaces/shop/kvaccesses";
 
 async fn one_member(mut spec: Value) -> (World, FakeNode) {
@@ -130,7 +133,7 @@ async fn members_keep_the_last_valid_certificate_of_the_user() {
         let [certificate, key, authority] = [&pair.certificate, &pair.key, &company.pair().certificate]
             .map(|text| ByteString(text.clone().into()));
         let data = json!({ "tls.crt": certificate, "tls.key": key, "ca.crt": authority });
-        world.api.put("/api/v1/namespaces/shop/secrets/mine", &json!({ "data": data }));
+        world.api.put(USERS, &json!({ "data": data }));
         pair.certificate
     };
     let valid = offer("*");
@@ -143,7 +146,7 @@ async fn members_keep_the_last_valid_certificate_of_the_user() {
     assert!(!file(&world, "ca.crt").contains(&company.pair().certificate));
 
     // The authority of clients outlasts its Secret, but not its removal from the spec.
-    world.api.remove("/api/v1/namespaces/shop/secrets/mine");
+    world.api.remove(USERS);
     pass(&world).await;
     assert_eq!(file(&world, "client-ca.crt"), company.pair().certificate);
     edit(&world, CLUSTER, |cluster| cluster["spec"]["tls"]["secrets"]["server"] = json!("missing"));
@@ -222,4 +225,101 @@ async fn a_member_may_be_cut_off_although_it_answers_and_its_secret_is_valid() {
         status.security.as_mut().unwrap().member_certificate = Some(pb::Certificate::default())
     });
     assert!(is_cut_off(true).await, "it uses a certificate that has expired");
+}
+
+#[tokio::test]
+async fn certificates_are_renewed_once_for_another_cluster_domain() {
+    let (world, _node) = one_member(json!({})).await;
+    pass(&world).await;
+    let certificate_in = async |domain| {
+        let mut context = world.context(world.caches());
+        context.kube = context.kube.in_domain(domain);
+        let cluster = DeserializeGuard(Ok(serde_json::from_value(world.api.get(CLUSTER).unwrap()).unwrap()));
+        let pass = Pass { context: &context, key: &ClusterKey::new("shop", "kv") };
+        pass.run(&cluster, &mut Memory::default()).await.unwrap();
+        file(&world, "tls.crt")
+    };
+    assert_eq!(file(&world, "tls.crt"), certificate_in("cluster.local").await);
+    let certificate = certificate_in("k8s.example.org").await;
+    let names = ["kv", "kv-peers", "kv-m1-0.kv-peers"].map(|host| format!("{host}.shop.svc.k8s.example.org"));
+    let identity = tls::PemIdentity { certificate: &certificate, key: &file(&world, "tls.key") };
+    identity.check_server(Some(&file(&world, "ca.crt")), &names).unwrap();
+    assert_eq!(certificate_in("k8s.example.org").await, certificate);
+}
+
+#[tokio::test]
+async fn a_server_certificate_without_the_headless_service_is_used_with_a_warning() {
+    let (world, _node) = one_member(json!({ "tls": { "secrets": { "server": "mine" } } })).await;
+    let company = Authority::new("company", Duration::DAY).unwrap();
+    let events_after = async |hosts: &[&str]| {
+        let names = hosts.iter().map(|host| format!("{host}.shop.svc")).collect();
+        let pair = company.sign("kv", &Purpose::Server(names), Duration::DAY).unwrap();
+        let [certificate, key] = [&pair.certificate, &pair.key].map(|text| ByteString(text.clone().into()));
+        world.api.put(USERS, &json!({ "data": { "tls.crt": certificate, "tls.key": key } }));
+        world.api.changes();
+        pass(&world).await;
+        pass(&world).await;
+        assert_eq!((trouble(&world), file(&world, "server.crt")), (json!("None"), pair.certificate));
+        world.api.changes().iter().filter(|change| change.ends_with("/events")).count()
+    };
+    let all = ["kv", "*.kv-peers", "kv-peers"];
+    events_after(&all).await;
+    assert_eq!([events_after(&all).await, events_after(&all[..2]).await], [0, 1]);
+}
+
+#[tokio::test]
+async fn a_replaced_authority_of_clients_stays_until_it_is_retired() {
+    let (world, _node) = one_member(json!({ "tls": { "secrets": { "clientAuthority": "mine" } } })).await;
+    let [old, new] = ["old", "new"].map(|name| Authority::new(name, Duration::days(99)).unwrap());
+    let [old, new] = [&old, &new].map(|authority| authority.pair().certificate.as_str());
+    let ids = |text: &str| Vec::from_iter(About::of_pem(text).into_iter().map(|about| about.fingerprint));
+    let trusted_after = async |offer: &[u8]| {
+        world.api.put(USERS, &json!({ "data": { "ca.crt": ByteString(offer.into()) } }));
+        pass(&world).await;
+        pass(&world).await;
+        ids(&file(&world, "client-ca.crt"))
+    };
+    let both = [new, old].concat();
+    assert_eq!(trusted_after(old.as_bytes()).await, ids(old));
+    // As PowerShell saves it.
+    let windows = format!("\u{feff}{}", new.trim_end().replace('\n', "\r\n"));
+    let windows: Vec<u8> = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    assert_eq!(trusted_after(&windows).await, ids(&both));
+    let status = world.api.get(CLUSTER).unwrap()["status"]["security"].take();
+    assert_eq!(status["formerClientAuthorities"][0]["fingerprint"], ids(old)[0]);
+    assert_eq!(trusted_after(b"damaged").await, ids(&both));
+
+    let printed = json!(format!("sha256 Fingerprint={}\n", ids(old)[0].to_uppercase()));
+    edit(&world, CLUSTER, |cluster| {
+        cluster["metadata"]["annotations"][annotations::RETIRE_AUTHORITY] = printed
+    });
+    assert_eq!(trusted_after(b"damaged").await, ids(new));
+
+    // The user has kept both for a while, and now revokes one.
+    trusted_after(both.as_bytes()).await;
+    assert_eq!(trusted_after(old.as_bytes()).await, ids(old));
+}
+
+#[tokio::test]
+async fn keys_for_tokens_that_cannot_be_refreshed_are_reported() {
+    let (world, node) = one_member(json!({ "access": "Report" })).await;
+    let key = json!({ "kid": "one", "kty": "RSA", "n": "AQAB", "e": "AQAB" });
+    world.api.put("/.well-known/openid-configuration", &json!({ "issuer": "https://issuer.test" }));
+    world.api.put("/openid/v1/jwks", &json!({ "keys": [key] }));
+    for (hidden, reason) in [(None, "None"), (Some("jwks"), "TokenKeysNotRefreshed"), (None, "None")] {
+        world.api.hide(hidden);
+        pass(&world).await;
+        assert_eq!(trouble(&world), reason);
+        assert!(node.policy.lock().unwrap().token_issuer.is_some());
+    }
+}
+
+#[tokio::test]
+async fn the_limit_on_tokens_follows_the_spec() {
+    let (world, node) = one_member(json!({ "maxTokenLifetime": "2h" })).await;
+    pass(&world).await;
+    assert_eq!(node.policy.lock().unwrap().max_token_seconds, Some(7_200));
+    edit(&world, CLUSTER, |cluster| cluster["spec"]["maxTokenLifetime"] = Value::Null);
+    pass(&world).await;
+    assert_eq!(node.policy.lock().unwrap().max_token_seconds, Some(0));
 }

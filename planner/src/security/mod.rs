@@ -1,5 +1,6 @@
 //! Decisions about certificates and modes. Their order keeps members, operator and clients able to talk to each other.
 
+mod clients;
 mod modes;
 mod trouble;
 mod trust;

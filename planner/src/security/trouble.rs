@@ -15,7 +15,7 @@ pub struct Findings {
     pub trouble: Vec<(Trouble, String)>,
 }
 
-/// What can be wrong with certificates.
+/// What can be wrong with certificates and the keys for tokens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Trouble {
     /// The operator cannot read or write them.
@@ -26,6 +26,8 @@ pub enum Trouble {
     FilesRefused,
     /// A certificate should have been renewed long ago.
     ExpiresSoon,
+    /// The cluster does not get the keys with which Kubernetes signs tokens.
+    TokenKeysNotRefreshed,
 }
 
 impl Trouble {
@@ -35,6 +37,7 @@ impl Trouble {
             Self::InvalidSecret => "InvalidSecret",
             Self::FilesRefused => "FilesRefused",
             Self::ExpiresSoon => "ExpiresSoon",
+            Self::TokenKeysNotRefreshed => "TokenKeysNotRefreshed",
         }
     }
 }

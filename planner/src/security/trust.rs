@@ -83,6 +83,8 @@ pub struct Certificate {
     pub issuer: Fingerprint,
     /// Its life.
     pub validity: Validity,
+    /// Whether it has the names that a new one would get.
+    pub has_names: bool,
 }
 
 /// The files that a node reports to use.
@@ -204,11 +206,11 @@ impl Trust {
     /// Whether a member gets a new certificate from the [signer](Self::signer).
     #[must_use]
     pub fn renews(&self, holder: &Holder) -> bool {
-        let Some(Certificate { issuer, validity, .. }) = &holder.certificate else { return true };
+        let Some(Certificate { issuer, validity, has_names, .. }) = &holder.certificate else { return true };
         match self.valid(&self.current) {
             Some(current) => {
                 let is_due = validity.is_due(self.now, self.lifetimes.certificate);
-                *issuer != current.id || (is_due && !planted(Canary::NeverRenewed))
+                *issuer != current.id || !has_names || (is_due && !planted(Canary::NeverRenewed))
             }
             // Not everybody may trust the next authority yet, but nobody accepts an expired certificate.
             None => validity.is_urgent(self.now) && !planted(Canary::ExpiresWithoutKey),

@@ -14,7 +14,7 @@ use crate::{
 const CASES: usize = 20_000;
 
 /// Bugs in the code around a plan, each with the rule that finds it.
-const BY_RULES: [(Canary, fn()); 76] = [
+const BY_RULES: [(Canary, fn()); 77] = [
     (Canary::AnyAnswerCounts, passes::an_answer_counts_for_the_member_that_gave_it),
     (Canary::MisaddressedLeaderIgnored, passes::a_leader_is_believed_at_whatever_address_it_answers),
     (Canary::DeposedLeaderBelieved, passes::the_leader_of_the_latest_term_of_this_cluster_is_believed),
@@ -59,6 +59,7 @@ const BY_RULES: [(Canary, fn()); 76] = [
     (Canary::LostAuthorityReplacedAtOnce, trust::everybody_accepts_everybody_while_authorities_change),
     (Canary::NeverRenewed, trust::everybody_accepts_everybody_while_authorities_change),
     (Canary::ExpiresWithoutKey, trust::everybody_accepts_everybody_while_authorities_change),
+    (Canary::RevokedClientAuthorityStays, trust::only_a_replaced_authority_of_clients_stays_for_a_while),
     (Canary::MarkedEarly, modes::nobody_is_locked_out_or_let_in_while_modes_change),
     (Canary::SilenceEndsTls, modes::nobody_is_locked_out_or_let_in_while_modes_change),
     (Canary::ClosedBeforeOperator, modes::nobody_is_locked_out_or_let_in_while_modes_change),

@@ -83,8 +83,12 @@ impl World {
             }
             if self.trust.renews(&holder) {
                 let Authority { id, validity } = self.make(LIFETIMES.certificate);
-                holder.certificate =
-                    Some(Certificate { id, validity, issuer: self.trust.signer().unwrap().id.clone() });
+                holder.certificate = Some(Certificate {
+                    id,
+                    validity,
+                    issuer: self.trust.signer().unwrap().id.clone(),
+                    has_names: true,
+                });
             }
             holder.trusts.clone_from(&self.trust.published);
             self.trust.holders.insert(node, holder);
@@ -194,4 +198,23 @@ fn retiring_the_successor_of_a_lost_authority_retires_both_at_once() {
     world.trust.retire = world.trust.signer().map(|signer| signer.id.clone());
     (0..LIFETIMES.notice() - 1).for_each(|_| world.tick());
     assert!(world.trust.published.iter().all(|id| !both.contains(id)));
+}
+
+#[test]
+pub fn only_a_replaced_authority_of_clients_stays_for_a_while() {
+    let mut trust = World::new(1).trust;
+    let id = |name: &str| Fingerprint(name.to_owned());
+    let former = |trust: &Trust, held: &[(&str, Option<i64>)], wanted: &[&str]| {
+        let held = held.iter().map(|(name, until)| (id(name), *until));
+        Vec::from_iter(trust.former_client_authorities(held, &wanted.iter().copied().map(id).collect()))
+    };
+    assert_eq!(former(&trust, &[("a", None)], &["b"]), [(id("a"), LIFETIMES.notice())]);
+    assert_eq!(former(&trust, &[("a", None), ("b", None)], &["b"]), [], "the user has revoked it");
+    let partly_written = [("a", Some(7)), ("b", None), ("a", None)];
+    assert_eq!(former(&trust, &partly_written, &["b"]), [(id("a"), 7)]);
+    assert_eq!(former(&trust, &partly_written, &["a"]), [(id("b"), LIFETIMES.notice())]);
+    assert_eq!(former(&trust, &partly_written, &[]), []);
+    assert_eq!(former(&Trust { now: 7, ..trust.clone() }, &partly_written, &["b"]), []);
+    trust.retire = Some(id("a"));
+    assert_eq!(former(&trust, &partly_written, &["b"]), []);
 }
