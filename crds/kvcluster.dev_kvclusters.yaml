@@ -47,6 +47,10 @@ spec:
       jsonPath: .status.ranges.total
       name: Ranges
       type: integer
+    - description: How many more members can fail, whichever they are
+      jsonPath: .status.faultTolerance.failures
+      name: Survives
+      type: integer
     - description: Ranges without a leader
       jsonPath: .status.ranges.leaderless
       name: Leaderless
@@ -1098,9 +1102,9 @@ spec:
                 type: array
               topologySpreadConstraints:
                 description: |-
-                  How pods are spread over the nodes. A constraint without labelSelector counts the pods of this cluster. Default:
-                  over zones, as evenly as possible. An empty list disables this, and also the default preference for different
-                  machines.
+                  How pods are spread over the nodes. A constraint without labelSelector counts the pods of this cluster. None counts
+                  members that are being replaced or removed. Default: over zones, as evenly as possible. An empty list disables
+                  this, and also the default preference for different machines.
                 items:
                   description: TopologySpreadConstraint specifies how to spread matching pods among the given topology.
                   properties:

@@ -166,3 +166,15 @@ tests:
           - { labels: '{alertname="KvClusterRangesShortOfCopies", kvcluster="full"}', value: 1 }
           - { labels: '{alertname="KvClusterRangesBlocked", kvcluster="full"}', value: 1 }
           - { labels: '{alertname="KvClusterMovesStalled", kvcluster="slow"}', value: 1 }
+
+  - name: a zone that keeps a majority, but not one that has it until the ranges are spread
+    interval: 1m
+    input_series:
+      - { series: 'kvcluster_operator_cluster_condition{namespace="data",kvcluster="two",condition="ZoneHoldsMajority"}', values: 1x90 }
+      - { series: 'kvcluster_operator_cluster_condition{namespace="data",kvcluster="kv",condition="ZoneHoldsMajority"}', values: 1x30 0x59 }
+      - { series: 'kvcluster_operator_lease_held{pod="operator-a"}', values: 1x90 }
+    promql_expr_test:
+      - expr: count by (alertname, kvcluster) (max_over_time(ALERTS{alertstate="firing"}[90m]))
+        eval_time: 90m
+        exp_samples:
+          - { labels: '{alertname="KvClusterZoneHoldsMajority", kvcluster="two"}', value: 1 }

@@ -172,6 +172,14 @@ groups:
             KvCluster {{ $labels.namespace }}/{{ $labels.kvcluster }} has the condition {{ $labels.condition }}, see its
             status
           runbook_url: RUNBOOK_URL#kvclusterneedsattention
+      - alert: KvClusterZoneHoldsMajority
+        expr: max by (namespace, kvcluster) (kvcluster_operator_cluster_condition{condition="ZoneHoldsMajority"}) == 1
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: KvCluster {{ $labels.namespace }}/{{ $labels.kvcluster }} would not survive the loss of a zone
+          runbook_url: RUNBOOK_URL#kvclusterzoneholdsmajority
       - alert: KvClusterOperatorIdle
         expr: sum(kvcluster_operator_lease_held) < 1 or absent(kvcluster_operator_lease_held)
         for: 10m

@@ -50,11 +50,12 @@ spec:
         "the volume of member " + variables.node + " is needed, because other members of KvCluster " + params.metadata.name +
         " are not ready: wait until the KvCluster is Ready. To delete all data, delete the KvCluster first"
     # Once the cluster has been split, any member may vote in a range, and any two may share one. The volume of a member
-    # that is down is not needed as long as every range has a majority without it.
+    # that is down is not needed as long as every range has a majority without it, which the leader knows best.
     - expression: >-
         size(variables.others) == 0 ||
         params.status.members.all(one,
           string(one.node) != variables.node || one.?replicas.orValue(0) == 0 ||
+          !one.?needed.orValue(false) &&
           params.status.?ranges.?unavailable.orValue(1) == 0 && params.status.?ranges.?replication.orValue(1) > 1 &&
           (!one.ready ||
             params.status.?ranges.?shortOfCopies.orValue(1) == 0 &&

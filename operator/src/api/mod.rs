@@ -16,5 +16,7 @@ pub use raft::{RaftTimings, ReadMode};
 pub use ranges::RangesStatus;
 pub use security::{AUTHORITY_HOURS, Access, CERTIFICATE_HOURS, FormerAuthority, SecurityStatus, TlsMode};
 pub use spec::{KvCluster, KvClusterSpec};
-pub use status::{Configuration, FirstMember, KvClusterStatus, MemberRole, MemberStatus, Phase};
+pub use status::{
+    Configuration, FaultTolerance, FirstMember, KvClusterStatus, MemberRole, MemberStatus, Phase,
+};
 pub use storage::{AccessMode, RetainedVolumes, Retention, Storage};

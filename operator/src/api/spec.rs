@@ -84,6 +84,12 @@ use super::storage::{RetainedVolumes, Storage};
         description = "Ranges that hold the keys"
     ),
     printcolumn(
+        name = "Survives",
+        type_ = "integer",
+        json_path = ".status.faultTolerance.failures",
+        description = "How many more members can fail, whichever they are"
+    ),
+    printcolumn(
         name = "Leaderless",
         type_ = "integer",
         json_path = ".status.ranges.leaderless",
@@ -214,9 +220,9 @@ pub struct KvClusterSpec {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tolerations: Vec<Toleration>,
 
-    /// How pods are spread over the nodes. A constraint without labelSelector counts the pods of this cluster. Default:
-    /// over zones, as evenly as possible. An empty list disables this, and also the default preference for different
-    /// machines.
+    /// How pods are spread over the nodes. A constraint without labelSelector counts the pods of this cluster. None counts
+    /// members that are being replaced or removed. Default: over zones, as evenly as possible. An empty list disables
+    /// this, and also the default preference for different machines.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub topology_spread_constraints: Option<Vec<TopologySpreadConstraint>>,
 

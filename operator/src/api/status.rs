@@ -2,6 +2,7 @@
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::KubeSchema;
+use proto::admin::v1 as pb;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -36,6 +37,11 @@ pub struct KvClusterStatus {
     /// places and moves only once it has been split.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ranges: Option<RangesStatus>,
+
+    /// The failures that the cluster survives right now. Absent while there is no leader, or if it is older than version
+    /// 0.2.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fault_tolerance: Option<FaultTolerance>,
 
     /// Feature version of the cluster, which all members support.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -108,6 +114,27 @@ pub enum Phase {
     Deleting,
 }
 
+/// The failures that a cluster survives, judged by the voters of all its ranges.
+#[derive(Serialize, Deserialize, JsonSchema, Clone, Debug, PartialEq, Eq)]
+#[serde(rename_all = "camelCase")]
+pub struct FaultTolerance {
+    /// How many more members can fail, whichever they are, without any range losing its majority.
+    pub failures: u32,
+    /// What keeps that number from being higher.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub limited_by: String,
+    /// The zones whose loss would leave a range without a majority. Empty if fewer than two zones are known.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub needed_zones: Vec<String>,
+}
+
+impl From<&pb::FaultTolerance> for FaultTolerance {
+    fn from(reported: &pb::FaultTolerance) -> Self {
+        let pb::FaultTolerance { failures, limited_by, needed_zones, .. } = reported.clone();
+        Self { failures, limited_by, needed_zones }
+    }
+}
+
 /// The member that bootstraps a cluster.
 #[derive(Serialize, Deserialize, JsonSchema, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
@@ -164,6 +191,12 @@ pub struct MemberStatus {
     /// Whether its ranges are moved to other members, because it is being removed or an administrator drains it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub draining: bool,
+    /// Whether the member must not go now, because some range has no majority without it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub needed: bool,
+    /// Zone of the machine on which the member runs, if that is known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub zone: Option<String>,
     /// Version of kv-node that the member runs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,

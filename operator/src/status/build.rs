@@ -45,6 +45,8 @@ pub fn build(source: Source<'_>, now: Timestamp) -> KvClusterStatus {
     }
     let placement = seen.leader_status().and_then(|leader| leader.placement.as_ref());
     status.ranges = ranges::figures(plan.ranges, placement, status.ranges.as_ref());
+    status.fault_tolerance =
+        seen.leader_status().and_then(|leader| leader.tolerance.as_ref()).map(Into::into);
     status.members = members::table(cluster, seen, &status.members);
     status.security = security.cloned().or(status.security);
     record(&mut status, recorded);

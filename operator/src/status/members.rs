@@ -62,6 +62,11 @@ fn row(
         replicas: old.and_then(|old| old.replicas),
         bytes: old.and_then(|old| old.bytes),
         draining: old.is_some_and(|old| old.draining),
+        needed: false,
+        zone: match &sight.site {
+            Some(site) => Some(site.zone.clone()).filter(|zone| !zone.is_empty()),
+            None => old.and_then(|old| old.zone.clone()),
+        },
     }
 }
 
@@ -69,6 +74,9 @@ fn row(
 fn with_share(mut row: MemberStatus, leader: Option<&NodeStatusResponse>) -> MemberStatus {
     if let Some(layout) = leader.and_then(|leader| leader.layout.as_ref()) {
         row.draining = layout.draining.contains(&row.node) || layout.leaving.contains(&row.node);
+    }
+    if let Some(tolerance) = leader.and_then(|leader| leader.tolerance.as_ref()) {
+        row.needed = tolerance.needed.iter().any(|needed| needed.node == row.node);
     }
     if let Some(placement) = leader.and_then(|leader| leader.placement.as_ref()) {
         let share = placement.nodes.iter().find(|share| share.node == row.node);

@@ -1,15 +1,17 @@
 //! A cluster that knows ranges: its status, its layout, and the removal of its members.
 
 use operator::memory::Memory;
+use operator::objects::{annotations, labels};
 use proto::admin::v1::range_move::Reason;
 use proto::admin::v1::set_layout_request::{Keys, Sites};
 use proto::admin::v1::{
-    DrainNodeRequest, Layout, NodeShare, NodeState, Placement, RangeCounts, RangeMove, SetLayoutRequest, Site,
+    DrainNodeRequest, FaultTolerance, Layout, NeededMember, NodeShare, NodeState, Placement, RangeCounts,
+    RangeMove, SetLayoutRequest, Site,
 };
 use serde_json::{Value, json};
 
 use crate::node::{FakeNode, follower, leader};
-use crate::world::{CLUSTER, PODS, World, cluster, member};
+use crate::world::{BUDGETS, CLUSTER, PODS, SETS, World, cluster, member};
 
 /// Returns three released members, of which the first leads.
 async fn running(spec: Value) -> (World, [FakeNode; 3]) {
@@ -111,5 +113,47 @@ async fn a_member_whose_disk_is_lost_is_removed_as_gone() {
     let (world, nodes) = running(json!({})).await;
     nodes[2].change(|status| status.set_state(NodeState::LostDisk));
     world.pass(&mut Memory::default()).await.unwrap_err();
-    assert!(nodes[0].changes.lock().unwrap().as_ref().unwrap().gone);
+    let request = nodes[0].changes.lock().unwrap().clone().unwrap();
+    assert!(request.gone && !request.accept_data_loss, "{request:?}");
+}
+
+#[tokio::test]
+async fn the_status_and_the_budget_follow_what_the_leader_needs() {
+    let (world, nodes) = running(json!({})).await;
+    let pass = async |tolerance| {
+        nodes[0].change(|status| status.tolerance = Some(tolerance));
+        world.pass(&mut Memory::default()).await.unwrap();
+        let budget = world.api.get(&format!("{BUDGETS}/kv")).unwrap();
+        (world.api.get(CLUSTER).unwrap()["status"].clone(), budget["spec"]["minAvailable"].clone())
+    };
+    let limited_by = "the cluster has 3 voters".to_owned();
+    let needed_zones = vec!["east".to_owned()];
+    let (status, min_available) =
+        pass(FaultTolerance { failures: 1, limited_by, needed_zones, ..FaultTolerance::default() }).await;
+    let expected = json!({ "failures": 1, "limitedBy": "the cluster has 3 voters", "neededZones": ["east"] });
+    assert_eq!((&status["faultTolerance"], min_available), (&expected, json!(2)));
+
+    let needed = vec![NeededMember { node: 2, ranges: None }];
+    let (status, min_available) = pass(FaultTolerance { needed, ..FaultTolerance::default() }).await;
+    assert_eq!((&status["faultTolerance"], min_available), (&json!({ "failures": 0 }), json!(3)));
+    assert_eq!(json!([0, 1].map(|at| &status["members"][at]["needed"])), json!([null, true]));
+}
+
+#[tokio::test]
+async fn the_pod_of_a_member_is_marked_while_it_is_being_replaced() {
+    let (world, _nodes) = running(json!({})).await;
+    let path = format!("{SETS}/kv-m2");
+    for (replace, marks) in [("true", json!([null, "true"])), ("false", json!([null, null]))] {
+        let mut set = world.api.get(&path).unwrap();
+        set["metadata"]["annotations"][annotations::REPLACE] = json!(replace);
+        world.api.put(&path, &set);
+        // The leader refuses to reserve an id.
+        let passed = world.pass(&mut Memory::default()).await;
+        assert_eq!(passed.is_err(), replace == "true");
+        let mark = |node| {
+            world.api.get(&format!("{PODS}/kv-m{node}-0")).unwrap()["metadata"]["labels"][labels::OUTGOING]
+                .clone()
+        };
+        assert_eq!(json!([1, 2].map(mark)), marks);
+    }
 }

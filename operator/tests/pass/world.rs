@@ -34,7 +34,7 @@ pub const CLAIMS: &str = "/api/v1/namespaces/shop/persistentvolumeclaims";
 pub const PODS: &str = "/api/v1/namespaces/shop/pods";
 pub const SETS: &str = "/apis/apps/v1/namespaces/shop/statefulsets";
 pub const SERVICES: &str = "/api/v1/namespaces/shop/services";
-const BUDGETS: &str = "/apis/policy/v1/namespaces/shop/poddisruptionbudgets";
+pub const BUDGETS: &str = "/apis/policy/v1/namespaces/shop/poddisruptionbudgets";
 /// The random id of the cluster.
 pub const ID: &str = "00ff00ff00ff00ff00ff00ff00ff00ff";
 
