@@ -1,5 +1,7 @@
 //! Tests of followers that need a snapshot.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use raft::FollowerState;
 use store::effects::ClusterVersion;
@@ -13,7 +15,10 @@ use crate::{get, isolate, put, value, written};
 /// Creates a cluster of three in which one node is disconnected during `writes` and then connected again. Also
 /// returns the leader and the lagging node.
 fn with_lagging_node(seed: u64, writes: impl IntoIterator<Item = Request>) -> (World, usize, usize) {
-    let mut world = World::of(seed, 3, ClusterVersion::NEWEST);
+    let_one_lag(World::of(seed, 3, ClusterVersion::NEWEST), writes)
+}
+
+fn let_one_lag(mut world: World, writes: impl IntoIterator<Item = Request>) -> (World, usize, usize) {
     world.bootstrap(3);
     world.done(put("k", "first"));
     let leader = world.leader().unwrap();
@@ -81,15 +86,28 @@ fn a_follower_whose_snapshots_are_repeatedly_outgrown_is_reported() {
 /// The leader keeps its log after the follower has installed a snapshot, until the follower has the entries after it.
 #[test]
 fn a_follower_needs_one_snapshot_despite_writes_while_it_catches_up() {
-    let (mut world, leader, lagging) = with_lagging_node(19, hundred_writes());
+    let mut world = World::of(19, 3, ClusterVersion::NEWEST);
+    for at in 0..3 {
+        world.crash(at);
+        Arc::make_mut(&mut world.nodes[at].settings.raft).transfer_log_bytes = 1 << 20;
+        world.start(at);
+    }
+    let (mut world, leader, lagging) = let_one_lag(world, hundred_writes());
     let state = |world: &World| {
         let followers = world.status(leader).unwrap().raft.followers;
         let follower = followers.into_iter().find(|of| of.node == World::node_id(lagging)).unwrap();
         (follower.state, follower.matched)
     };
-    while world.installed == 0 || state(&world).0 == FollowerState::Snapshot {
+    world.no_chunks = true;
+    world.until("the fetch", |world| {
+        world.status(lagging).is_some_and(|status| status.raft.receiving_snapshot)
+    });
+    // More than the tail that the log keeps anyway.
+    for _ in 0..10 {
         world.done(put("k", "meanwhile"));
     }
+    world.no_chunks = false;
+    world.until("the install", |world| world.installed > 0 && state(world).0 != FollowerState::Snapshot);
     let (_, matched) = state(&world);
     isolate(&mut world, lagging);
     let written = world.status(leader).unwrap().raft.last.index;
