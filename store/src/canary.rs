@@ -258,6 +258,8 @@ canaries::canaries! {
     MergeForgetsThreshold,
     /// After a merge, the lock for one part of a transaction counts for another part, too.
     PartsShareLock,
+    /// A single voter that lacks a committed entry counts as proof that disks were set back.
+    LagTakenForSetBack,
 }
 
 canaries::planting!();

@@ -91,6 +91,7 @@ impl Config {
             spread_ranges: self.spread_ranges,
             merge_after: self.merge_after,
             replace_after: self.replace_after,
+            serve_torn_restore: self.torn_restore == super::TornRestore::Serve,
             transfers: self.transfers,
             retention: self.retention,
             session_expiry: self.session_expiry,

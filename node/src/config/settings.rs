@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use raft::ReadMode;
 
-use super::value::{LogFormat, Size, TlsMode, Value};
+use super::value::{LogFormat, Size, TlsMode, TornRestore, Value};
 
 /// A setting, as the reference and the command line describe it.
 #[derive(Clone, Copy, Debug)]
@@ -170,6 +170,9 @@ settings! {
     /// Maximum number of ranges that move to or from one node at the same time. For balancing, a node sends a quarter
     /// of this, but at least one.
     transfers: usize = 4;
+    /// Whether a split cluster whose disks were restored from different moments refuses to start, or serves parts of
+    /// transactions.
+    torn_restore: TornRestore = TornRestore::Refuse;
 
     /// How long old versions can be read after they were replaced. At least 1m.
     retention: Duration = Duration::from_secs(600);

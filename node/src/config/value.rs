@@ -42,6 +42,15 @@ pub enum TlsMode {
     Required,
 }
 
+/// What a node does if the disks of its cluster were restored from different moments.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum TornRestore {
+    /// It serves one whole state, or nothing.
+    Refuse,
+    /// It serves whatever each range recovers.
+    Serve,
+}
+
 const SIZES: [(&str, usize); 3] = [("GiB", 1 << 30), ("MiB", 1 << 20), ("KiB", 1 << 10)];
 const TIMES: [(&str, u64); 4] = [("h", 3_600_000), ("m", 60_000), ("s", 1_000), ("ms", 1)];
 
@@ -191,6 +200,7 @@ either! {
     ReadMode: Lease "lease", ReadIndex "read_index";
     LogFormat: Text "text", Json "json";
     TlsMode: Permissive "permissive", Required "required";
+    TornRestore: Refuse "refuse", Serve "serve";
 }
 
 /// Addresses by node id: `1=host:port,2=host:port`. The file may also use a map or a list.

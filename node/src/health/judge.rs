@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use raft::{MemberRole, RoleKind};
 use serde::Serialize;
+use store::store::SetBack;
 
 use crate::store_loop::Summary;
 
@@ -13,6 +14,10 @@ const PATIENCE: Duration = Duration::from_secs(10);
 pub const OVERRULED: &str = "a majority of the members replaced writes that this node knows to be committed. \
     This happens when their disks are reset to older snapshots. The data folder of this node may hold the only copy of \
     these writes: back it up if they are needed, then replace this node";
+/// Why a cluster does not start from restored disks, and what to do about it.
+pub(super) const TORN: &str = "the disks of the members were restored from different moments, and none has the newest \
+    state of all ranges, so transactions would be torn. Restore copies of one moment, or import an export. To get at \
+    the data as they are, start all members with torn_restore set to serve";
 
 /// Whether a node is ready for traffic, and if not, why.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
@@ -96,6 +101,9 @@ impl Judge {
         }
         if role == RoleKind::LostDisk {
             return Readiness::not("lost_disk", "the disk lost acknowledged data: replace this node");
+        }
+        if summary.set_back == Some(SetBack::Torn) {
+            return Readiness::not("torn_restore", TORN);
         }
         if summary.removed {
             return Readiness::not(
@@ -272,6 +280,8 @@ mod tests {
         let voter = member(MemberRole::Voter);
         assert_eq!(reason(&Summary { role: None, configuration: None, ..voter.clone() }), "waiting");
         assert_eq!(reason(&Summary { removed: true, ..voter.clone() }), "removed");
+        assert_eq!(reason(&Summary { set_back: Some(SetBack::Torn), ..voter.clone() }), "torn_restore");
+        assert_eq!(reason(&Summary { set_back: Some(SetBack::NewestCounts), ..voter.clone() }), "ready");
         let lost = Summary { role: Some(RoleKind::LostDisk), ..voter.clone() };
         assert_eq!(reason(&lost), "lost_disk");
         assert_eq!(reason(&Summary { overruled: true, ..lost }), "overruled");

@@ -3,10 +3,11 @@
 use std::time::{Duration, Instant};
 
 use raft::RoleKind;
+use store::store::SetBack;
 use tokio::sync::watch;
 use tokio::time::{MissedTickBehavior, interval};
 
-use super::judge::Judge;
+use super::judge::{Judge, TORN};
 use super::{OVERRULED, Readiness};
 use crate::store_loop::Summary;
 
@@ -66,6 +67,16 @@ fn log_changes(before: &Summary, now: &Summary) {
         } else {
             tracing::error!(node, "the disk lost acknowledged data: this node takes no part, replace it");
         }
+    }
+    match now.set_back.filter(|_| before.set_back != now.set_back) {
+        Some(SetBack::Torn) => tracing::error!(node, "this node takes no part: {TORN}"),
+        Some(SetBack::NewestCounts) => {
+            tracing::warn!(
+                node,
+                "the disks of the members were restored from different moments: the newest one counts"
+            );
+        }
+        None => {}
     }
     if before.leader != now.leader || before.term != now.term {
         match now.leader {

@@ -10,7 +10,7 @@ use store::effects::ClusterVersion;
 use store::engine::Engine;
 use store::log_store::{DiskIdentity, LogReader};
 use store::replica::Now;
-use store::store::{NodeStatus, RangeCounts, Store, Tolerance};
+use store::store::{NodeStatus, RangeCounts, SetBack, Store, Tolerance};
 use store::timestamp::Timestamp;
 use tokio::sync::watch;
 
@@ -34,6 +34,8 @@ pub struct Summary {
     pub role: Option<RoleKind>,
     /// Whether the node takes no part because the others replaced entries that it knows to be committed.
     pub overruled: bool,
+    /// What follows if the disks were found to be copies from different moments.
+    pub set_back: Option<SetBack>,
     /// The current term.
     pub term: Term,
     /// The leader, if it is known and has not fallen silent.
@@ -74,6 +76,7 @@ impl Summary {
             boot,
             role: None,
             overruled: false,
+            set_back: None,
             term: Term(0),
             leader: None,
             configuration: None,
@@ -94,6 +97,7 @@ impl Summary {
     pub(crate) fn of(status: NodeStatus, caught_up_entries: u64) -> Self {
         let mut summary = Self::without_replica(status.identity, status.boot);
         summary.removed = status.removed;
+        summary.set_back = status.set_back;
         summary.ranges = status.ranges;
         summary.unavailable_ranges = status.placement.map_or(0, |placement| placement.plan.unavailable);
         summary.tolerance = status.tolerance;

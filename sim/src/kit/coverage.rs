@@ -40,6 +40,11 @@ impl<M: Counted> Counts<M> {
         self.add(mark, u64::from(condition));
     }
 
+    /// Returns how often `mark` was counted.
+    pub fn count(&self, mark: M) -> u64 {
+        self.counts[mark.number()]
+    }
+
     /// Returns the lines of the table.
     pub fn lines(&self) -> impl Iterator<Item = (&'static str, u64, bool)> {
         M::WORDS.iter().zip(&self.counts).map(|(words, count)| (*words, *count, true))

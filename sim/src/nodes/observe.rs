@@ -52,7 +52,20 @@ impl World {
             self.coverage.hit_if(!status.is_born && status.raft.vote.is_some(), Mark::UnbornVoted);
             self.coverage.hit_if(status.is_resting && self.healing.is_none(), Mark::Resting);
         }
+        self.check_not_set_back(host)?;
         self.note_lost(host, &replicas)
+    }
+
+    /// Checks that the comparison of the disks after a start finds nothing, unless a disk was rolled back.
+    fn check_not_set_back(&self, host: usize) -> Result<(), Violation> {
+        let rollbacks = self.coverage.count(Mark::Rollback) + self.coverage.count(Mark::ChildRollback);
+        match self.hosts[host].store.as_ref().and_then(NodeStore::set_back).filter(|_| rollbacks == 0) {
+            Some(found) => Err(Violation::new(
+                "only old copies of disks are called set back",
+                format!("h{host} finds {found:?}"),
+            )),
+            None => Ok(()),
+        }
     }
 
     /// Returns the replicas of a host that have applied something new, parents before their children.

@@ -29,6 +29,9 @@ const RELAYED: u8 = 14;
 /// Version 0.1.0 refuses a whole stream for a kind of note that it does not know, but ignores the bounds of a range that
 /// it does not have. So a [`Hearing`] is written as the start key of this range, which does not exist.
 const NO_RANGE: RangeId = RangeId(0);
+const ASK_INVENTORY: u8 = 15;
+const INVENTORY: u8 = 16;
+const LACKS_HALF: u8 = 17;
 
 const ADD: u8 = 1;
 const PROMOTE: u8 = 2;
@@ -134,6 +137,21 @@ impl Writer<'_, Vec<u8>> {
                 self.number(left.0);
                 self.number(*epoch);
             }
+            Note::AskInventory(id) => {
+                self.byte(ASK_INVENTORY);
+                self.question_id(*id);
+            }
+            Note::Inventory(id, inventory) => {
+                self.byte(INVENTORY);
+                self.question_id(*id);
+                self.flag(inventory.is_some());
+                inventory.iter().for_each(|inventory| self.inventory(inventory));
+            }
+            Note::LacksHalf { left, merge } => {
+                self.byte(LACKS_HALF);
+                self.number(left.0);
+                self.number(merge.0);
+            }
             Note::Transaction(message) => {
                 self.byte(TRANSACTION);
                 self.message(message);
@@ -215,6 +233,11 @@ impl Reader<'_> {
             DESCRIBED => Note::Described(self.list(Reader::description)?),
             ORDER => Note::Order(self.order()?),
             FROZEN => Note::Frozen { left: self.range()?, epoch: self.number()? },
+            ASK_INVENTORY => Note::AskInventory(self.question_id()?),
+            INVENTORY => {
+                Note::Inventory(self.question_id()?, self.flag()?.then(|| self.inventory()).transpose()?)
+            }
+            LACKS_HALF => Note::LacksHalf { left: self.range()?, merge: LogIndex(self.number()?) },
             TRANSACTION => Note::Transaction(Box::new(self.message()?)),
             RELAYED => Note::Relayed { to: NodeId(self.number()?), envelope: self.sized()? },
             found => return Err(Malformed::UnknownFlag { found }),

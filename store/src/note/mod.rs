@@ -1,8 +1,10 @@
 //! What the nodes of a split cluster tell each other outside of Raft. Notes may be lost, duplicated and delayed.
 
 mod codec;
+mod inventory;
 
 pub(crate) use codec::{decode, encode};
+pub use inventory::{Inventory, InventoryItem};
 
 use bytes::Bytes;
 use placement::Step;
@@ -57,6 +59,17 @@ pub enum Note {
         left: RangeId,
         /// Its epoch.
         epoch: u64,
+    },
+    /// Asks a node for its inventory. It comes from one that has known no leader since its start.
+    AskInventory(QuestionId),
+    /// The answer to that. `None` if the sender has known a leader, so that the cluster has already started.
+    Inventory(QuestionId, Option<Inventory>),
+    /// Tells the leader of a range that the sender cannot apply a merge, because it lacks the frozen right half.
+    LacksHalf {
+        /// The left half.
+        left: RangeId,
+        /// The entry that commits the merge.
+        merge: LogIndex,
     },
     /// A message for the leader of a range.
     Transaction(Box<Message>),
@@ -178,6 +191,7 @@ impl Note {
                 Note::Bounds(_, bounds) | Note::AskApplied(_, bounds) => {
                     bounds.start.len() + bounds.end.len()
                 }
+                Note::Inventory(_, Some(inventory)) => inventory.size(),
                 Note::Described(all) => all.iter().map(Description::size).sum(),
                 Note::Transaction(message) => {
                     size_of::<Message>() + message.from.len() + message.to.len() + message.step.size()

@@ -53,6 +53,8 @@ pub struct Settings {
     pub merge_after: Duration,
     /// How many replicas a node may receive at the same time.
     pub transfers: usize,
+    /// Whether the node starts without comparing the disks.
+    pub serve_torn_restore: bool,
 }
 
 /// When a log is compacted, and how much of it is kept.
@@ -103,6 +105,7 @@ impl Default for Settings {
             replace_after: Duration::from_secs(300),
             merge_after: Duration::from_secs(600),
             transfers: 4,
+            serve_torn_restore: false,
         }
     }
 }

@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
-use raft::{NodeId, RangeId, RoleKind};
+use raft::{LogPosition, NodeId, RangeId, ReplicaId, RoleKind};
 
 use super::Replica;
 use super::host::Host;
-use super::peers::MAX_SKEW;
+use super::peers::{MAX_SKEW, Now};
 use crate::effects::ClusterVersion;
+use crate::note::InventoryItem;
 use crate::range::{Applied, Descriptor, Merging};
 use crate::timestamp::Timestamp;
 
@@ -97,6 +98,23 @@ impl Replica {
             has_open_install: self.raft.is_installing(),
             is_leaderless: votes && self.leader.is_none(),
         }
+    }
+
+    pub(crate) fn last_position(&self) -> LogPosition {
+        self.raft.last_position()
+    }
+
+    /// Returns how far this replica has got, if it has data.
+    pub(crate) fn inventory_item(&self, now: Now, replica: ReplicaId) -> Option<InventoryItem> {
+        let (_, members) = self.raft.status(now.time).committed_configuration;
+        let voters = members.members.iter().filter(|(node, _)| members.is_voter(**node));
+        (self.state.is_born() && !self.has_open_install()).then(|| InventoryItem {
+            range: self.state.range(),
+            replica,
+            applied: self.state.applied().position,
+            last: self.last_position(),
+            voters: voters.map(|(node, member)| (*node, member.replica)).collect(),
+        })
     }
 
     /// Returns the visible state.

@@ -220,13 +220,20 @@ impl Replica {
         if let Some(error) = failed {
             return Err(error.into());
         }
-        if let Some(Ok(base)) = cut.map(|upto| self.raft.compact(upto))
+        if let Some(upto) = cut {
+            self.cut_log(host, upto, out);
+        }
+        Ok(())
+    }
+
+    /// Cuts the log up to an entry that is durable in the data engine.
+    pub(crate) fn cut_log<L, E>(&mut self, host: &Host<'_, L, E>, upto: LogIndex, out: &mut Gathered) {
+        if let Ok(base) = self.raft.compact(upto)
             && self.log_size.was_cut(base)
         {
             self.transfers.cut(base);
             let last = self.raft.status(host.now.time).last.index;
             out.snapshots.push(SnapshotEvent::LogCut { range: self.state.range(), base, last });
         }
-        Ok(())
     }
 }

@@ -122,7 +122,7 @@ fn size_of(message: &Message) -> usize {
 mod tests {
     use super::*;
     use crate::effects::SessionUse;
-    use crate::note::{Alive, Fence, Grant, Hearing, Order, Question, QuestionId};
+    use crate::note::{Alive, Fence, Grant, Hearing, Inventory, InventoryItem, Order, Question, QuestionId};
     use crate::timestamp::Timestamp;
     use crate::transaction::Bounds;
     use placement::Step;
@@ -155,6 +155,13 @@ mod tests {
         let (range, timestamp, boot) =
             (RangeId(300), Timestamp(1 << 50), raft::Boot { counter: 2, nonce: u64::MAX });
         let id = QuestionId { boot, number: 9 };
+        let item = InventoryItem {
+            range,
+            replica: ReplicaId(2),
+            applied: LogPosition::new(LogIndex(3), Term(4)),
+            last: LogPosition::new(LogIndex(5), Term(6)),
+            voters: vec![(NodeId(7), ReplicaId(8))],
+        };
         let notes = [
             Note::Alive(Alive {
                 leads: 1,
@@ -183,6 +190,10 @@ mod tests {
                 step: Step::Add(NodeId(5)),
             }),
             Note::Frozen { left: range, epoch: 3 },
+            Note::AskInventory(id),
+            Note::Inventory(id, None),
+            Note::Inventory(id, Some(Inventory { has_all_ranges: true, replicas: vec![item] })),
+            Note::LacksHalf { left: range, merge: LogIndex(6) },
             Note::Hearing(Hearing { hears_receiver: true, linked: vec![NodeId(2), NodeId(300)] }),
             Note::Relayed { to: NodeId(2), envelope: "inner".into() },
         ];

@@ -68,8 +68,11 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             self.counters.damaged_messages += 1;
             return;
         }
+        if !self.may_elect(&message) {
+            return;
+        }
         if message.range != FIRST_RANGE {
-            if !self.is_for_child(header, &message) {
+            if !self.is_for_child(header, &message) || self.declines_merge(header, &message) {
                 return;
             }
             let created = self.expect_child(now, &message);

@@ -37,6 +37,11 @@ struct Detour {
 }
 
 impl Links {
+    /// Returns whether a node is heard, and newer than version 0.1.0, which must not be sent the notes added since.
+    pub(super) fn is_current(&self, node: NodeId) -> bool {
+        self.heard.contains_key(&node)
+    }
+
     /// Returns the report of a node if the link to it works in both directions.
     fn report(&self, node: NodeId) -> Option<&Hearing> {
         let (hearing, _) = self.heard.get(&node)?;

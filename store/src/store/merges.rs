@@ -3,10 +3,11 @@
 
 use std::collections::BTreeSet;
 
-use raft::RangeId;
+use raft::{Body, Entry, Header, LogIndex, Message, Payload, RangeId, Target};
 
 use super::Store;
 use crate::canary::{Canary, planted};
+use crate::effects::{self, MergeStep};
 use crate::engine::Engine;
 use crate::log_store::LogReader;
 use crate::note::Note;
@@ -65,6 +66,47 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             || planted(Canary::MergesBeforeFlush))
     }
 
+    /// Returns whether a message brings a committed merge whose right half is not frozen here, and tells the leader so.
+    /// That happens on an old copy of a disk. The replica could never apply the entry, so it needs a snapshot instead.
+    pub(super) fn declines_merge(&mut self, header: &Header, message: &Message) -> bool {
+        let Body::Append(append) = &message.body else { return false };
+        let lacks_half = |entry: &&Entry| {
+            let Some((right, left)) =
+                right_half(entry).and_then(|right| Some((right, self.replicas.get(message.range)?.state())))
+            else {
+                return false;
+            };
+            left.is_born()
+                && self.holdings.lowest(message.range) == message.to
+                && (left.applied().position.index.next()..=append.commit).contains(&entry.index)
+                && !self.replicas.get(right).is_some_and(|right| right.state().is_frozen_for(left))
+        };
+        let Some(merge) = append.entries.iter().find(lacks_half) else { return false };
+        if self.links.is_current(header.from.node) {
+            let leader = Target { node: header.from.node, disk: header.from.disk };
+            self.gathered.notes.push((leader, Note::LacksHalf { left: message.range, merge: merge.index }));
+        }
+        true
+    }
+
+    /// Cuts the log of a range after a merge, so that followers that lack it get a snapshot. They ask until then.
+    pub(super) fn cut_off_merge(
+        &mut self,
+        now: Now,
+        left: RangeId,
+        merge: LogIndex,
+    ) -> Result<(), StoreFault> {
+        if !self.replicas.get(left).is_some_and(Replica::leads) {
+            return Ok(());
+        }
+        if flushed_applied(&self.engine, left)?.position.index < merge {
+            self.flushing.hurry();
+        } else {
+            self.with(now, left, |replica, host, out| replica.cut_log(host, merge, out));
+        }
+        Ok(())
+    }
+
     /// Removes the frozen replicas whose keys another one has taken over: by a snapshot, or just before a crash.
     pub(super) fn remove_absorbed(&mut self, now: Now) {
         let states = || self.replicas.children().map(Replica::state).filter(|state| state.is_born());
@@ -78,5 +120,18 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         for range in absorbed.collect::<Vec<_>>() {
             self.remove_replica(now, range);
         }
+    }
+}
+
+/// Returns the range that an entry takes over, if it commits a merge.
+fn right_half(entry: &Entry) -> Option<RangeId> {
+    match &entry.payload {
+        Payload::Command(command) if effects::stands_alone(command) => {
+            match effects::decode(command).ok()?.body {
+                effects::Body::Merge(MergeStep::Commit { right }) => Some(right),
+                _ => None,
+            }
+        }
+        _ => None,
     }
 }

@@ -22,6 +22,7 @@ mod asking;
 mod belonging;
 mod births;
 mod catching_up;
+mod comparing;
 mod deadlines;
 mod departure;
 mod envelope;
@@ -55,6 +56,7 @@ mod work;
 
 pub use admin::{AdminError, AdminReply, AdminRequest, FIRST_RANGE};
 pub use belonging::Roster;
+pub use comparing::SetBack;
 pub use deadlines::SLOT;
 pub use envelope::NodeEnvelope;
 pub(crate) use holdings::Holdings;
@@ -77,6 +79,7 @@ use self::admission::Admission;
 use self::asking::Asking;
 use self::belonging::Belonging;
 use self::catching_up::CatchingUp;
+use self::comparing::Comparing;
 use self::deadlines::Deadlines;
 use self::departure::Departure;
 use self::errands::Errands;
@@ -147,6 +150,7 @@ pub struct Store<L, E> {
     members_at: LogPosition,
     /// Whether a leader of the first range has accepted this boot. Until then, the disk may be an old copy.
     is_accepted: bool,
+    comparing: Comparing,
     /// Whether any replica has found that the disk lost data.
     has_lost_disk: bool,
     /// Received snapshots that wait until their replica has applied its own log.
@@ -210,6 +214,7 @@ impl<L, E> Store<L, E> {
             departure: None,
             members_at: LogPosition::default(),
             is_accepted: false,
+            comparing: Comparing::new(),
             has_lost_disk: false,
             received: BTreeMap::new(),
             peers,

@@ -58,6 +58,12 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             Note::Order(order) => {
                 self.with(now, order.range, |replica, host, out| replica.obey(host, order, out));
             }
+            Note::AskInventory(id) => self.tell_inventory(now, sender, id),
+            Note::Inventory(id, inventory) => self.told_inventory(from.node, id, inventory),
+            Note::LacksHalf { left, merge } => {
+                let cut = self.cut_off_merge(now, left, merge);
+                self.fail(cut);
+            }
             Note::Frozen { left, epoch } => {
                 self.with(now, left, |replica, host, out| replica.told_frozen(host, from.node, epoch, out));
             }

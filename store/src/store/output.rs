@@ -76,6 +76,9 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             && let Some(first) = self.replicas.first()
         {
             self.is_accepted |= first.leads();
+            if first.leader().is_some() {
+                self.comparing.end();
+            }
             self.follow_system(now);
         }
     }

@@ -51,6 +51,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         self.wake_some(now);
         self.look_at_question(now);
         self.look_at_departure(now);
+        self.compare_disks(now);
         if self.has_lost_disk || self.belonging.is_removed() {
             return;
         }

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use raft::{NodeId, RangeId};
 
-use super::{FIRST_RANGE, Store};
+use super::{FIRST_RANGE, SetBack, Store};
 use crate::engine::Engine;
 use crate::log_store::LogReader;
 use crate::range::RangeState;
@@ -35,6 +35,10 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         }
         if self.belonging.is_removed() {
             return self.gathered.refuse(token, RequestError::Removed);
+        }
+        if self.set_back() == Some(SetBack::Torn) {
+            let what = "the disks were restored from different moments, which would tear transactions; see the node's log";
+            return self.gathered.refuse(token, RequestError::Busy { what, delay_millis: 1_000 });
         }
         if matches!(call.request, Request::Begin) && self.replicas.system().is_some() {
             return self.begin(token);

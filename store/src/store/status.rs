@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use raft::{Boot, RangeId};
 
-use super::{FIRST_RANGE, PlacementStatus, RangeCounts, Store, Tolerance};
+use super::{FIRST_RANGE, PlacementStatus, RangeCounts, SetBack, Store, Tolerance};
 use crate::effects::ClusterVersion;
 use crate::engine::Engine;
 use crate::layout::Layout;
@@ -22,6 +22,8 @@ pub struct NodeStatus {
     pub first_voters: Option<FirstVoters>,
     /// The cluster has removed this node, which will never serve requests again.
     pub removed: bool,
+    /// Whether the disks were found to be copies from different moments at the start, and what follows from that.
+    pub set_back: Option<SetBack>,
     /// The current boot.
     pub boot: Boot,
     /// Free space on the disk.
@@ -86,6 +88,7 @@ impl<L, E: Engine> Store<L, E> {
             identity: self.identity,
             first_voters: self.belonging.first_voters().cloned(),
             removed: self.belonging.is_removed(),
+            set_back: self.set_back(),
             boot: self.boot,
             free_bytes: self.peers.free_bytes(),
             reserve_bytes: self.settings.reserve_bytes,
@@ -96,6 +99,12 @@ impl<L, E: Engine> Store<L, E> {
             layout: knows_ranges.map(|state| Arc::clone(state.layout())),
             placement: self.placing.status.clone().filter(|_| first.is_some_and(Replica::is_ready_to_lead)),
         }
+    }
+
+    /// Returns what follows if the disks were found to be copies from different moments.
+    #[must_use]
+    pub fn set_back(&self) -> Option<SetBack> {
+        self.comparing.verdict()
     }
 
     /// Returns the policy that this node has applied, if it has a replica.

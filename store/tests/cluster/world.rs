@@ -60,6 +60,8 @@ pub struct World {
     pub replies: Vec<(Token, request::Result<Reply>)>,
     pub admin: Vec<(Token, Result<AdminReply, AdminError>)>,
     tokens: u64,
+    /// Whether replicas may have different states at the same index.
+    pub may_diverge: bool,
     hashes: BTreeMap<LogIndex, [u8; 32]>,
 }
 
@@ -90,6 +92,7 @@ impl World {
             replies: Vec::new(),
             admin: Vec::new(),
             tokens: 0,
+            may_diverge: false,
             hashes: BTreeMap::new(),
         };
         for at in 0..nodes {
@@ -322,10 +325,17 @@ impl World {
 
     /// Checks that all replicas have the same state at the same index.
     fn compare(&mut self, at: usize) {
-        let Some(status) = self.status(at).filter(|status| !status.installing) else { return };
+        let Some(status) = self.status(at).filter(|status| !status.installing && !self.may_diverge) else {
+            return;
+        };
         let index = status.applied.position.index;
         let hash = state_hash(&self.nodes[at].engine.view(), FIRST_RANGE).unwrap();
         assert_eq!(*self.hashes.entry(index).or_insert(hash), hash, "node {at} at {index}");
+    }
+
+    /// Forgets which states the replicas have had, because all disks are set back.
+    pub fn forget_history(&mut self) {
+        self.hashes.clear();
     }
 
     /// Ends all faults, and waits until all nodes run and have applied the same log.

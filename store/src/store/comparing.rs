@@ -1,0 +1,193 @@
+//! Compares the disks of a split cluster before its first election after all nodes have started anew. They may be copies
+//! from different moments. Each range would then recover on its own, to its own moment, and tear transactions.
+//!
+//! A committed entry stays on a majority of its voters. So if one replica has applied an entry, and a majority is
+//! *afterwards* seen to lack it, disks were set back. No crash, partition or slow node can cause that. Each node
+//! therefore asks all members for their inventories, and asks again whenever it has learned of newer commits.
+//!
+//! Nothing is stored, and no election has changed the disks, so the verdict is the same after a restart.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use raft::{Body, LogPosition, Message, NodeId, RangeId, ReplicaId, Target, Time};
+
+use super::{FIRST_RANGE, Store};
+use crate::canary::{Canary, planted};
+use crate::engine::Engine;
+use crate::log_store::LogReader;
+use crate::note::{Inventory, InventoryItem, Note, QuestionId};
+use crate::replica::{Now, Replica};
+
+/// How many election timeouts a node waits for members that do not answer.
+const PATIENCE: u32 = 5;
+
+/// What becomes of a cluster whose disks were set back to different moments.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum SetBack {
+    /// The newest disk has all ranges, and the others catch up with it.
+    NewestCounts,
+    /// No disk has the newest state of all ranges, so nothing is served.
+    Torn,
+}
+
+/// What this boot knows about the disks.
+#[derive(Debug, Default)]
+pub(super) struct Comparing {
+    /// `None` once the cluster has had a leader.
+    survey: Option<Survey>,
+    /// For each range, the last committed entry that a majority of its voters lacks.
+    forgotten: BTreeMap<RangeId, LogPosition>,
+}
+
+#[derive(Debug, Default)]
+struct Survey {
+    /// When the first question was asked.
+    since: Option<Time>,
+    /// The number of the current question.
+    number: u64,
+    /// For each range, the replica that had applied most before that question was asked.
+    newest: BTreeMap<RangeId, InventoryItem>,
+    /// The last inventory of each member.
+    inventories: BTreeMap<NodeId, Inventory>,
+    /// The members whose inventory answers the current question.
+    answered: BTreeSet<NodeId>,
+    /// Whether one of them has not been looked at yet.
+    has_news: bool,
+    /// Whether all members are compared, or the patience is over.
+    is_done: bool,
+    is_torn: bool,
+}
+
+impl Comparing {
+    pub(super) fn new() -> Self {
+        Self { survey: Some(Survey::default()), ..Self::default() }
+    }
+
+    /// Notes that the first range has had a leader.
+    pub(super) fn end(&mut self) {
+        self.survey = None;
+    }
+
+    pub(super) fn verdict(&self) -> Option<SetBack> {
+        let is_torn = self.survey.as_ref().is_some_and(|survey| survey.is_torn);
+        (!self.forgotten.is_empty()).then_some(if is_torn { SetBack::Torn } else { SetBack::NewestCounts })
+    }
+}
+
+impl Survey {
+    /// Returns whether the answers prove that a majority lacks what this replica has applied.
+    fn is_forgotten(&self, newest: &InventoryItem) -> bool {
+        let lacks = |(node, replica): &&(NodeId, ReplicaId)| {
+            let item = self.inventories.get(node).and_then(|inventory| inventory.get(newest.range));
+            // Another replica on that node, or one without data, has promised nothing.
+            self.answered.contains(node)
+                && item.is_some_and(|item| item.replica == *replica && item.last < newest.applied)
+        };
+        let lacking = newest.voters.iter().filter(lacks).count();
+        2 * lacking > newest.voters.len() || lacking > 0 && planted(Canary::LagTakenForSetBack)
+    }
+
+    /// Judges the answers, and begins another question if they show newer commits.
+    fn judge(&mut self, forgotten: &mut BTreeMap<RangeId, LogPosition>) {
+        let found = self.newest.values().filter(|newest| self.is_forgotten(newest));
+        forgotten.extend(found.map(|newest| (newest.range, newest.applied)));
+        let is_whole = |inventory: &Inventory| {
+            inventory.has_all_ranges
+                && forgotten
+                    .iter()
+                    .all(|(range, at)| inventory.get(*range).is_some_and(|item| item.last >= *at))
+        };
+        self.is_torn = !forgotten.is_empty() && !self.inventories.values().any(is_whole);
+
+        let mut has_risen = false;
+        for item in self.inventories.values().flat_map(|inventory| &inventory.replicas) {
+            if self.newest.get(&item.range).is_none_or(|newest| newest.applied < item.applied) {
+                self.newest.insert(item.range, item.clone());
+                has_risen = true;
+            }
+        }
+        if has_risen {
+            self.number += 1;
+            self.answered.clear();
+        }
+    }
+}
+
+impl<L: LogReader, E: Engine> Store<L, E> {
+    /// Returns the system range if this node compares the disks.
+    fn compared_system(&self) -> Option<&Replica> {
+        let is_wanted =
+            self.comparing.survey.is_some() && !self.settings.serve_torn_restore && !self.has_lost_disk;
+        self.replicas.system().filter(|_| is_wanted)
+    }
+
+    /// Looks at the answers, and asks the members that still owe one.
+    pub(super) fn compare_disks(&mut self, now: Now) {
+        let Some(members) = self.compared_system().map(|system| system.members().1) else { return };
+        let members: Vec<_> =
+            members.members.iter().map(|(&node, of)| Target { node, disk: of.disk }).collect();
+        let Comparing { survey: Some(survey), forgotten } = &mut self.comparing else { return };
+        if std::mem::take(&mut survey.has_news) {
+            survey.judge(forgotten);
+        }
+        let owing: Vec<_> =
+            members.into_iter().filter(|member| !survey.answered.contains(&member.node)).collect();
+        let waited = now.time.since(*survey.since.get_or_insert(now.time));
+        survey.is_done = owing.is_empty() || waited >= PATIENCE * self.settings.raft.election_timeout;
+        let id = QuestionId { boot: self.boot, number: survey.number };
+        for member in owing {
+            if member == self.peers.me() || self.links.is_current(member.node) {
+                self.tell(now, member, Note::AskInventory(id));
+            }
+        }
+    }
+
+    pub(super) fn tell_inventory(&mut self, now: Now, to: Target, id: QuestionId) {
+        let inventory = self.comparing.survey.is_some().then(|| self.inventory(now));
+        self.tell(now, to, Note::Inventory(id, inventory));
+    }
+
+    fn inventory(&self, now: Now) -> Inventory {
+        if self.has_lost_disk {
+            return Inventory::default();
+        }
+        let item = |range| self.replicas.get(range)?.inventory_item(now, self.holdings.lowest(range));
+        let mut inventory =
+            Inventory { has_all_ranges: false, replicas: self.replicas.ids().filter_map(item).collect() };
+        let votes = |range| {
+            inventory.get(range).is_some_and(|item| item.voters.contains(&(self.peer().node, item.replica)))
+        };
+        inventory.has_all_ranges = self.directory().iter().map(|of| of.range).chain([FIRST_RANGE]).all(votes);
+        inventory
+    }
+
+    pub(super) fn told_inventory(&mut self, from: NodeId, id: QuestionId, inventory: Option<Inventory>) {
+        let is_member =
+            self.replicas.first().is_some_and(|first| first.members().1.members.contains_key(&from));
+        let Some(survey) = self.comparing.survey.as_mut().filter(|_| is_member) else { return };
+        match inventory {
+            _ if id != (QuestionId { boot: self.boot, number: survey.number }) => {}
+            Some(inventory) => {
+                survey.inventories.insert(from, inventory);
+                survey.has_news |= survey.answered.insert(from);
+            }
+            None => self.comparing.end(),
+        }
+    }
+
+    /// Returns whether the comparison lets a message through. It holds up the first election, on which all others
+    /// depend. Later it keeps the replicas from winning that lack a forgotten entry.
+    pub(super) fn may_elect(&self, message: &Message) -> bool {
+        let candidate = match &message.body {
+            Body::PreVote(request) | Body::Vote(request) => Some(request.last),
+            Body::PreVoteReply(_) | Body::VoteReply(_) => {
+                self.replicas.get(message.range).map(Replica::last_position)
+            }
+            _ => return true,
+        };
+        let is_undecided =
+            self.comparing.survey.as_ref().is_some_and(|survey| !survey.is_done || survey.is_torn);
+        !(is_undecided && message.range == FIRST_RANGE && self.compared_system().is_some())
+            && candidate >= self.comparing.forgotten.get(&message.range).copied()
+    }
+}
