@@ -42,10 +42,15 @@ async fn the_volume_of_a_voter_is_wiped() {
 /// Wipes the disk of a follower and restarts it. Returns its node id.
 pub async fn wipe_follower(cluster: &KvCluster<'_>) -> Result<u64, Box<dyn std::error::Error>> {
     let wiped = follower(cluster).await?;
-    std::fs::remove_dir_all(cluster.volume(wiped).await?.join("kv"))?;
-    // The process exits when it notices that its disk is empty, so there may be nothing to kill.
-    cluster.delete_pods(&[wiped]).await?;
+    wipe(cluster, wiped).await?;
     Ok(wiped)
+}
+
+/// Wipes the disk of a member and restarts it.
+pub async fn wipe(cluster: &KvCluster<'_>, node: u64) -> Ended {
+    std::fs::remove_dir_all(cluster.volume(node).await?.join("kv"))?;
+    // The process exits when it notices that its disk is empty, so there may be nothing to kill.
+    Ok(cluster.delete_pods(&[node]).await?)
 }
 
 /// Returns a member that is not the leader.

@@ -6,7 +6,7 @@ use e2e::kube::{KvCluster, LoadPod, Operator, image, repository, scene};
 use e2e::load::{SCANNED_KEYS, own_prefix, shared_key};
 use serde_json::json;
 
-use crate::faults::{is_replaced, wipe_follower};
+use crate::faults::{is_replaced, wipe, wipe_follower};
 use crate::{Ended, assert_correct};
 
 const RANGES: u32 = 50;
@@ -79,6 +79,43 @@ async fn a_released_cluster_is_upgraded_split_scaled_and_repaired_under_load() {
         assert_correct("upgraded, split, scaled and repaired", &report);
         assert_eq!((report.failed, report.unknown, report.unread), (0, 0, 0), "{report:?}");
         assert!(report.scans >= 50 && report.most_pages >= SCANNED_RANGES.into(), "{report:?}");
+        Ok(())
+    })
+    .await;
+}
+
+/// Each disk is wiped as soon as the cluster says that it is ready, until none of the first ones is left.
+#[tokio::test]
+async fn the_disks_of_a_split_cluster_are_replaced_in_turn() {
+    scene("in-turn", async |namespace| {
+        let keys =
+            (0..SCANNED_RANGES).map(|range| shared_key("load/", range * SCANNED_KEYS / SCANNED_RANGES));
+        let ranges = format!("ranges: {}", json!({ "splitAt": keys.collect::<Vec<_>>() }));
+        let cluster = KvCluster::apply(namespace, "kv", 3, &ranges).await?;
+        cluster.wait(&format!("jsonpath={{.status.ranges.total}}={}", SCANNED_RANGES + 1), 300).await?;
+        cluster.wait("condition=Ready", 300).await?;
+        let load = LoadPod::start_scanning(namespace, "load", &cluster.endpoint(), 100).await?;
+        load.more(300).await?;
+
+        let first = cluster.members().await?;
+        for node in &first {
+            wipe(&cluster, *node).await?;
+            // The status takes a moment to follow.
+            cluster.wait("condition=Ready=False", 60).await?;
+            cluster.wait("condition=Ready", 300).await?;
+            let members = cluster.members().await?;
+            assert!(!members.contains(node), "ready with the wiped member {node}: {members:?}");
+        }
+
+        cluster.wait("jsonpath={.status.faultTolerance.failures}=1", 60).await?;
+        let layout = cluster.kvctl(&["ranges", "layout"]).await?;
+        let pod = cluster.pod(cluster.leader().await?);
+        let machine = namespace.kubectl(&["get", "pod", &pod, "-o", "jsonpath={.spec.nodeName}"]).await?;
+        assert!(layout.contains(&machine), "the cluster was not told that {pod} runs on {machine}: {layout}");
+        load.more(300).await?;
+        let report = load.stop().await?;
+        assert_correct("disks replaced in turn", &report);
+        assert_eq!(report.unread, 0, "{report:?}");
         Ok(())
     })
     .await;
