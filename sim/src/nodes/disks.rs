@@ -338,7 +338,9 @@ impl World {
         let leader = self.address.get(&watch.leader).copied().unwrap_or(host);
         let connected = !self.net.is_cut(leader, host) && !self.net.is_cut(host, leader);
         let overdue = self.now >= watch.deadline;
-        if !connected && let Some(watch) = &mut self.watch {
+        // A pod that cannot start may keep the node down for longer than the deadline.
+        let is_away = !connected || self.hosts[host].held;
+        if is_away && let Some(watch) = &mut self.watch {
             watch.deadline = watch.deadline.max(self.now + self.plan.election * 8);
         } else if overdue && self.hosts[host].is_live() {
             let detail = format!("h{host} runs from an older disk, but h{leader} has not reported it");
