@@ -118,7 +118,8 @@ impl Security<'_> {
             if text.len() > MOST_BYTES {
                 return Err(format!("{entry} is larger than {} KiB", MOST_BYTES >> 10));
             }
-            bytes.0 = text.into_owned().into_bytes();
+            // Members of version 0.1.0 cannot read indented or joined lines.
+            bytes.0 = certificates::tidy(text.as_bytes()).into_bytes();
         }
         Ok(found)
     }

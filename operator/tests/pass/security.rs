@@ -285,6 +285,7 @@ async fn a_replaced_authority_of_clients_stays_until_it_is_retired() {
     let windows = format!("\u{feff}{}", new.trim_end().replace('\n', "\r\n"));
     let windows: Vec<u8> = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
     assert_eq!(trusted_after(&windows).await, ids(&both));
+    assert!(!file(&world, "client-ca.crt").contains('\r'), "members get tidy files");
     let status = world.api.get(CLUSTER).unwrap()["status"]["security"].take();
     assert_eq!(status["formerClientAuthorities"][0]["fingerprint"], ids(old)[0]);
     assert_eq!(trusted_after(b"damaged").await, ids(&both));
