@@ -28,7 +28,8 @@ impl LeaderView {
     /// block upgrades and the maintenance of machines.
     pub(crate) fn must_run(&self, node: NodeId) -> bool {
         let has_single_copies = self.placement.as_ref().is_some_and(|placement| placement.replication == 1);
-        self.needs(node) && self.voters() > 1 && !has_single_copies && !planted(Canary::NeededMemberStopped)
+        let is_ignored = planted(Canary::NeededMemberStopped) || planted(Canary::SecondVoterRestarted);
+        self.needs(node) && self.voters() > 1 && !has_single_copies && !is_ignored
     }
 }
 
