@@ -34,14 +34,31 @@ pub fn say(line: &str) {
     let _ = writeln!(std::io::stdout(), "{line}");
 }
 
-/// Returns the path of a program of the released version. If `dev/released` has not built it, prints that the test is
-/// skipped.
-#[must_use]
-pub fn released(program: &str) -> Option<PathBuf> {
-    let path = std::env::var_os("KVCLUSTER_CACHE").map(|cache| PathBuf::from(cache).join("released"));
-    let path = path.map(|folder| folder.join(program)).filter(|path| path.exists());
-    if path.is_none() {
-        say(&format!("released {program}: SKIPPED, run dev/released to build it"));
+/// A released version. Both call themselves 0.1.0.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Release {
+    /// The first, which writes format 1.
+    OneRange,
+    /// The second, which writes format 2: ranges, transactions and policies.
+    Ranges,
+}
+
+impl Release {
+    /// The oldest first.
+    pub const ALL: [Release; 2] = [Release::OneRange, Release::Ranges];
+
+    /// Returns the path of one of its programs. If `dev/released` has not built it, prints that the test is skipped.
+    #[must_use]
+    pub fn program(self, name: &str) -> Option<PathBuf> {
+        let commit = match self {
+            Release::OneRange => "cbc25bb",
+            Release::Ranges => "c61ad86",
+        };
+        let path = std::env::var_os("KVCLUSTER_CACHE").map(|cache| PathBuf::from(cache).join("released"));
+        let path = path.map(|folder| folder.join(commit).join(name)).filter(|path| path.exists());
+        if path.is_none() {
+            say(&format!("{name} of {commit}: SKIPPED, run dev/released to build it"));
+        }
+        path
     }
-    path
 }

@@ -11,7 +11,7 @@ use proto::v1::consistency::Level;
 use proto::v1::kv_client::KvClient;
 use proto::v1::{Consistency, ScanRequest};
 use rand::random_range;
-use testing::{Cluster, wait_until};
+use testing::{Cluster, NodeProcess, wait_until};
 use tokio::time::{sleep, timeout};
 use tonic::transport::Channel;
 
@@ -31,7 +31,7 @@ fn balance(value: Option<Bytes>) -> i64 {
 
 /// What the clients have been told.
 #[derive(Default)]
-struct Books {
+pub struct Books {
     balances: [Cell<i64>; ACCOUNTS],
     transfers: Cell<u64>,
     /// The snapshots that were checked on each node.
@@ -57,6 +57,20 @@ impl Books {
         self.transfers.update(|count| count + 1);
     }
 
+    /// Lets eight tellers make transfers until the books are closed.
+    pub async fn tell(&self, client: &Client) {
+        let teller = async |_| {
+            while !self.closed.get() {
+                self.transfer(client).await;
+            }
+        };
+        join_all((0..8).map(teller)).await;
+    }
+
+    pub fn close(&self) {
+        self.closed.set(true);
+    }
+
     /// Checks the totals on one node: at present, as of a stale read, and just before the last transfer.
     async fn audit(&self, mut kv: KvClient<Channel>, audits: &Cell<u64>) {
         let mut newest = 0;
@@ -77,7 +91,7 @@ impl Books {
     }
 
     /// Waits for more transfers, and for more audits on each of these nodes.
-    async fn more(&self, nodes: &[usize]) {
+    pub async fn more(&self, nodes: &[usize]) {
         let counts = nodes.iter().map(|node| &self.audits[node - 1]).chain([&self.transfers]);
         let goals: Vec<_> = counts.map(|count| (count, count.get() + 20)).collect();
         let look = async || goals.iter().all(|(count, goal)| count.get() >= *goal).then_some(());
@@ -85,7 +99,7 @@ impl Books {
     }
 
     /// Fails if a transfer was lost or made twice.
-    async fn check(&self, client: &Client) {
+    pub async fn check(&self, client: &Client) {
         assert_eq!(balances(client).await, self.balances.each_ref().map(Cell::get));
     }
 }
@@ -118,13 +132,21 @@ async fn balances(client: &Client) -> [i64; ACCOUNTS] {
     read.await.unwrap().value
 }
 
-async fn connect(cluster: &Cluster) -> Client {
+pub async fn connect(cluster: &Cluster) -> Client {
     let endpoints = cluster.nodes.iter().map(|node| node.client_address().to_string());
     Client::connect(endpoints).await.unwrap().with_deadline(DEADLINE)
 }
 
+/// Returns the number of locks on a node, if it answers.
+pub fn locks(node: &NodeProcess) -> Option<u64> {
+    let (_, page) = testing::get(node.http_address(), "/metrics").ok()?;
+    let count =
+        page.lines().find_map(|line| line.strip_prefix(r#"kvcluster_transaction_locks{range="user"} "#))?;
+    count.strip_suffix(".0")?.parse().ok()
+}
+
 /// Makes each node the leader of some accounts.
-async fn spread(cluster: &Cluster) {
+pub async fn spread(cluster: &Cluster) {
     cluster.split("account/3").await;
     cluster.split("account/6").await;
     for (start, node) in [("", 1), ("account/3", 2), ("account/6", 3)] {
@@ -139,11 +161,6 @@ async fn totals_hold_and_transfers_happen_once_despite_faults() {
     let proxies = Proxies::between(&mut cluster).await;
     spread(&cluster).await;
     let (client, books) = (connect(&cluster).await, Books::default());
-    let tellers = join_all((0..8).map(async |_| {
-        while !books.closed.get() {
-            books.transfer(&client).await;
-        }
-    }));
     let auditors = join_all(
         cluster.nodes.iter().zip(&books.audits).map(|(node, audits)| books.audit(node.kv(), audits)),
     );
@@ -162,19 +179,15 @@ async fn totals_hold_and_transfers_happen_once_despite_faults() {
             books.more(serving).await;
         }
         cluster.split("account/1").await;
-        cluster.nodes.iter_mut().for_each(testing::NodeProcess::kill);
-        cluster.nodes.iter_mut().for_each(testing::NodeProcess::start);
+        cluster.nodes.iter_mut().for_each(NodeProcess::kill);
+        cluster.nodes.iter_mut().for_each(NodeProcess::start);
         books.more(&[1, 2, 3]).await;
-        books.closed.set(true);
+        books.close();
     };
-    tokio::join!(tellers, auditors, faults);
+    tokio::join!(books.tell(&client), auditors, faults);
     books.check(&client).await;
     for node in &cluster.nodes {
-        wait_until("no lock is left", async || {
-            let (_, page) = testing::get(node.http_address(), "/metrics").ok()?;
-            page.contains(r#"kvcluster_transaction_locks{range="user"} 0.0"#).then_some(())
-        })
-        .await;
+        wait_until("no lock is left", async || locks(node).filter(|locks| *locks == 0)).await;
     }
     let audits: u64 = books.audits.iter().map(Cell::get).sum();
     say(&format!("bank: {} transfers and {audits} snapshots checked", books.transfers.get()));

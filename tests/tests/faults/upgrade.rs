@@ -1,17 +1,39 @@
-//! Compatibility with the released version: its data, its nodes in one cluster with current ones, and its kvctl.
+//! Compatibility with the releases: their data, their nodes in one cluster with current ones, and their kvctl.
 
+use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-use process_tests::{Load, refusal, released, verify};
-use proto::admin::v1::SplitRangeRequest;
+use process_tests::{Load, Release, refusal, verify};
+use proto::admin::v1::{
+    AccessMode, GetPolicyRequest, Grant, Policy, SetPolicyRequest, SplitRangeRequest, TlsMode, Verb,
+};
 use proto::v1::error_detail::Kind;
 use proto::v1::{
-    Condition, GetRequest, Operation, PutOperation, Unchanged, WriteRequest, condition, operation,
+    Condition, GetRequest, Operation, PutOperation, PutRequest, Unchanged, WriteRequest, condition, operation,
 };
 use testing::{Cluster, Options, wait_until};
 use tonic::Code;
 
+use crate::bank::{Books, connect, locks, spread};
 use crate::{alone, cluster_of, lead};
+
+/// Starts three nodes of a release that keep their whole logs.
+async fn cluster_running(program: PathBuf, authority: Option<PathBuf>) -> Cluster {
+    let flags = ["--log-entries", "10000000", "--log-bytes", "1GiB"].map(str::to_owned).to_vec();
+    Cluster::start(3, Options { flags, program: Some(program), authority, ..Options::default() }).await
+}
+
+/// Restarts a node with the current program.
+async fn upgrade(cluster: &mut Cluster, node: u64) {
+    let process = cluster.node_mut(node);
+    assert_eq!(process.stop().await.code(), Some(0));
+    process.options.program = None;
+    process.start();
+    wait_until("the new version is ready", async || {
+        cluster.node(node).status().await.filter(|status| status.ready)
+    })
+    .await;
+}
 
 /// Commits a transaction through each node. A node that ignored its condition would execute it.
 async fn transactions_are_refused(cluster: &Cluster) {
@@ -42,10 +64,8 @@ async fn transactions_are_refused(cluster: &Cluster) {
 #[tokio::test]
 async fn a_cluster_is_upgraded_node_by_node_under_load() {
     let _alone = alone().await;
-    let Some(program) = released("kv-node") else { return };
-    let flags = ["--log-entries", "10000000", "--log-bytes", "1GiB"].map(str::to_owned).to_vec();
-    let mut cluster =
-        Cluster::start(3, Options { flags, program: Some(program), ..Options::default() }).await;
+    let Some(program) = Release::OneRange.program("kv-node") else { return };
+    let mut cluster = cluster_running(program, None).await;
     let mut load = Load::start(&cluster, 0);
     load.bulk(&cluster, 20, 100_000).await;
     load.more(300).await;
@@ -63,33 +83,107 @@ async fn a_cluster_is_upgraded_node_by_node_under_load() {
             lead(&cluster, leader).await;
             transactions_are_refused(&cluster).await;
         }
-        let process = cluster.node_mut(node);
-        assert_eq!(process.stop().await.code(), Some(0));
-        process.options.program = None;
-        process.start();
-        wait_until("the new version is ready", async || {
-            cluster.node(node).status().await.filter(|status| status.ready)
-        })
-        .await;
+        upgrade(&mut cluster, node).await;
         load.more(300).await;
     }
     for key in ["key-12", "bulk-5", "key-20"] {
         cluster.split(key).await;
         load.more(100).await;
     }
-    let fault = "upgrade from the released version";
-    verify(fault, &mut cluster, &[1, 2, 3], load.stop().await).await;
+    verify("upgrade from format 1", &mut cluster, &[1, 2, 3], load.stop().await).await;
+}
+
+/// In between, nodes of both versions lead the cluster and its ranges, and split them.
+#[tokio::test]
+async fn a_split_cluster_is_upgraded_node_by_node_under_load() {
+    let _alone = alone().await;
+    let Some(program) = Release::Ranges.program("kv-node") else { return };
+    let mut cluster = cluster_running(program, None).await;
+    let load = Load::start(&cluster, 0);
+    cluster.split("key-2").await;
+    load.more(100).await;
+    for (node, key) in [(1, "key-12"), (2, "key-20"), (3, "key-5")] {
+        upgrade(&mut cluster, node).await;
+        for (leads_cluster, leads_range) in [(node, 3), (3, node)] {
+            lead(&cluster, leads_cluster).await;
+            cluster.lead_range("key-2", leads_range).await;
+            cluster.split(key).await;
+            load.more(100).await;
+        }
+    }
+    verify("upgrade from format 2", &mut cluster, &[1, 2, 3], load.stop().await).await;
+}
+
+/// Lets everybody use the accounts, and nothing else. Returns the policy.
+async fn close_all_but_the_accounts(cluster: &Cluster) -> Policy {
+    let grant = Grant {
+        name: "bank".into(),
+        subjects: vec!["anonymous".into()],
+        prefixes: vec!["account/".into()],
+        verbs: vec![Verb::Read.into(), Verb::Write.into()],
+    };
+    let (tls, access) = (TlsMode::Permissive.into(), AccessMode::Enforced.into());
+    let policy = Policy { tls, access, grants: vec![grant], ..Policy::default() };
+    wait_until("the policy is set", async || {
+        let leader = cluster.node(cluster.leader().await.node);
+        let replaces = leader.status().await?.security?.policy_version;
+        leader.security().set_policy(SetPolicyRequest { policy: Some(policy.clone()), replaces }).await.ok()
+    })
+    .await;
+    policy
+}
+
+#[tokio::test]
+async fn data_with_ranges_open_transactions_and_a_policy_are_opened_whole() {
+    let _alone = alone().await;
+    let Some(program) = Release::Ranges.program("kv-node") else { return };
+    let authority = tempfile::tempdir().unwrap();
+    let mut cluster = cluster_running(program, Some(authority.path().to_owned())).await;
+    spread(&cluster).await;
+    let policy = close_all_but_the_accounts(&cluster).await;
+    let (client, books) = (connect(&cluster).await, Books::default());
+    let upgrade = async {
+        // Without a majority, the locks on node 3 stay where they are.
+        loop {
+            books.more(&[]).await;
+            [1, 2].into_iter().for_each(|node| cluster.node_mut(node).kill());
+            if locks(cluster.node(3)).is_some_and(|locks| locks > 0) {
+                break;
+            }
+            [1, 2].into_iter().for_each(|node| cluster.node_mut(node).start());
+        }
+        assert_eq!(cluster.node_mut(3).stop().await.code(), Some(0));
+        cluster.nodes.iter_mut().for_each(|node| node.options.program = None);
+        cluster.node_mut(3).start();
+        wait_until("the locks are read", async || locks(cluster.node(3)).filter(|locks| *locks > 0)).await;
+        [1, 2].into_iter().for_each(|node| cluster.node_mut(node).start());
+        books.more(&[]).await;
+        books.close();
+    };
+    tokio::join!(books.tell(&client), upgrade);
+    books.check(&client).await;
+    for node in &cluster.nodes {
+        wait_until("no lock is left", async || locks(node).filter(|locks| *locks == 0)).await;
+        let found = node.security().get_policy(GetPolicyRequest {}).await.unwrap().into_inner();
+        assert_eq!(found.policy.as_ref(), Some(&policy));
+        let refused = node.kv().put(PutRequest { key: "other".into(), ..PutRequest::default() }).await;
+        assert_eq!(refused.unwrap_err().code(), Code::PermissionDenied);
+        assert_eq!(node.list_ranges().await.unwrap().len(), 3);
+    }
 }
 
 /// During an upgrade, a node that needs a snapshot may get it from a node of the other version.
 #[tokio::test]
-async fn snapshots_work_between_the_released_version_and_this_one() {
+async fn snapshots_work_between_the_releases_and_this_version() {
     let _alone = alone().await;
-    let Some(program) = released("kv-node") else { return };
-    for others_are_upgraded in [false, true] {
+    for (release, others_are_upgraded) in Release::ALL.into_iter().flat_map(|of| [(of, false), (of, true)]) {
+        let Some(program) = release.program("kv-node") else { return };
         let flags = ["--log-entries", "100", "--log-tail-bytes", "1KiB"].map(str::to_owned).to_vec();
-        let options = Options { flags, program: Some(program.clone()), ..Options::default() };
+        let options = Options { flags, program: Some(program), ..Options::default() };
         let mut cluster = Cluster::start(3, options).await;
+        if release == Release::Ranges {
+            cluster.split("key-2").await;
+        }
         let load = Load::start(&cluster, 100);
         load.more(300).await;
         let behind = cluster.leader().await.node % 3 + 1;
@@ -117,21 +211,28 @@ async fn snapshots_work_between_the_released_version_and_this_one() {
 }
 
 #[tokio::test]
-async fn the_released_kvctl_works_with_this_version() {
+async fn the_kvctl_of_each_release_works_with_this_version() {
     let _alone = alone().await;
-    let Some(kvctl) = released("kvctl") else { return };
+    for release in Release::ALL {
+        let Some(kvctl) = release.program("kvctl") else { return };
+        use_kvctl(release, &kvctl).await;
+    }
+}
+
+async fn use_kvctl(release: Release, kvctl: &Path) {
     let cluster = cluster_of(3).await;
     let folder = tempfile::tempdir().unwrap();
     let export = folder.path().join("export");
     let export = export.to_str().unwrap();
     let (client, peer) = (cluster.node(1).client_address(), cluster.node(1).peer_address());
-    let run = |arguments: &[&str]| -> Output {
-        // In the released version, `--endpoints` also sets the address for `admin` commands.
-        let endpoint = if arguments[0] == "admin" { peer } else { client };
-        let mut command = Command::new(&kvctl);
+    let run_with = |kvctl: &Path, arguments: &[&str]| -> Output {
+        // In the first release, `--endpoints` also sets the address for `admin` commands.
+        let endpoint = if release == Release::OneRange && arguments[0] == "admin" { peer } else { client };
+        let mut command = Command::new(kvctl);
         command.args(["--endpoints", &endpoint.to_string()]).env_remove("KVCTL_ENDPOINTS");
-        command.env_remove("KVCTL_ADMIN_ENDPOINT").args(arguments).output().unwrap()
+        command.env("KVCTL_ADMIN_ENDPOINT", peer.to_string()).args(arguments).output().unwrap()
     };
+    let run = |arguments: &[&str]| run_with(kvctl, arguments);
     let steps: &[(&[&str], i32, &str)] = &[
         (&["put", "greeting", "hello"], 0, ""),
         (&["get", "greeting"], 0, "hello"),
@@ -185,7 +286,20 @@ async fn the_released_kvctl_works_with_this_version() {
         (&["status"], 0, ""),
         (&["admin", "status"], 0, ""),
     ]);
-    // It does not repeat the call while the ranges leave the member.
+    check(&[(&["del-range", "--all"], 0, "")]);
+    let imported = run_with(&testing::kv_node().with_file_name("kvctl"), &["import", &export]);
+    assert!(imported.status.success(), "the current kvctl reads the export: {imported:?}");
+    check(&[(&["scan", "--all"], 0, "a\t1\ng\t2\nz\t3")]);
+    if release == Release::Ranges {
+        check(&[
+            (&["ranges", "split", "w"], 0, ""),
+            (&["ranges", "layout", "--merges", "off"], 0, "off"),
+            (&["ranges", "unpin", "w"], 0, "unpinned"),
+            (&["ranges"], 0, "\"w\""),
+            (&["admin", "drain", &follower, "--cancel"], 0, "was not draining"),
+        ]);
+    }
+    // The first release does not repeat the call while the ranges leave the member.
     let remove = async || run(&["admin", "remove", &follower]).status.success().then_some(());
     wait_until("the released kvctl removes a member", remove).await;
 }

@@ -146,7 +146,7 @@ async fn sessions_and_holds_belong_to_their_callers_on_every_node() {
 
 #[tokio::test]
 async fn the_released_client_takes_a_refusal_as_final() {
-    let Some(kvctl) = process_tests::released("kvctl") else { return };
+    let Some(kvctl) = process_tests::Release::OneRange.program("kvctl") else { return };
     let site = Site::enforced(1, &[]).await;
     let address = site.cluster.node(1).client_address().to_string();
     let released = Command::new(kvctl).args(["-e", &address, "put", "k", "v"]).output().unwrap();

@@ -228,7 +228,7 @@ async fn modes_wait_for_a_member_without_a_certificate() {
 
 #[tokio::test]
 async fn the_released_version_refuses_data_with_a_policy_and_leaves_it_usable() {
-    let Some(program) = process_tests::released("kv-node") else { return };
+    let Some(program) = process_tests::Release::OneRange.program("kv-node") else { return };
     let mut site = Site::enforced(1, &[]).await;
     let node = site.cluster.node_mut(1);
     node.stop().await;
