@@ -14,7 +14,7 @@ use crate::args::Connection;
 use crate::channel::Dialer;
 use crate::data::connect;
 use crate::failure::Failure;
-use crate::output::{Format, Object, copied, print, table};
+use crate::output::{Format, Object, copied, print, table, tell};
 use crate::tolerance::{self, JUDGING, counted};
 
 /// How long to wait for the answer of a member.
@@ -152,6 +152,9 @@ pub async fn status(connection: &Connection, format: Format) -> Result<ExitCode,
     }
     if !healthy {
         return Err(Failure::Unhealthy("some members are unhealthy, or there is no leader".to_owned()));
+    }
+    if leading.is_some_and(|leader| leader.split && leader.tolerance.is_none() && !leader.tolerance_pending) {
+        tell("the leader runs version 0.1.0, so missing copies are not counted here: see `kvctl ranges`");
     }
     let voters = cluster.members.iter().filter(|member| member.voter).count();
     leading

@@ -14,8 +14,11 @@ use crate::output::{Object, ids, tell};
 
 /// How long a leader may take to judge the cluster after an election or a change.
 pub const JUDGING: Duration = Duration::from_secs(3);
-/// The version whose leaders never do.
-const WITHOUT_TOLERANCE: &str = "0.1.0";
+
+/// Returns whether a leader runs a version that never does.
+pub fn is_too_old_to_judge(leader: &NodeStatusResponse) -> bool {
+    leader.version == "0.1.0"
+}
 
 fn summary(tolerance: &FaultTolerance) -> ToleranceSummary {
     ToleranceSummary {
@@ -84,7 +87,7 @@ pub async fn warn_of_risks(endpoints: &[String], dialer: &Dialer) {
     let judged = async {
         loop {
             match leader_now(endpoints, dialer).await {
-                Ok((_, leader)) if leader.tolerance.is_some() || leader.version == WITHOUT_TOLERANCE => {
+                Ok((_, leader)) if leader.tolerance.is_some() || is_too_old_to_judge(&leader) => {
                     return leader;
                 }
                 _ => sleep(PAUSE).await,

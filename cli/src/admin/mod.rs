@@ -206,9 +206,7 @@ async fn add(
     }
     wait::until_caught_up(endpoints, dialer, format, &mut member, node).await?;
     repairs::until_repaired(endpoints, dialer, format, node).await?;
-    changed(format, &answer, node, "has caught up")?;
-    warn_of_risks(endpoints, dialer).await;
-    Ok(())
+    changed(format, &answer, node, "has caught up")
 }
 
 /// Returns the error for a node whose disk belongs or belonged to a cluster. Such a disk can never join another one, so
@@ -227,7 +225,8 @@ fn belongs(endpoint: &str, new: &NodeStatusResponse, leader: &NodeStatusResponse
         ));
     }
     Failure::Refused(format!(
-        "{what}. To use it as a new node, stop it, delete its data folder, and start it. This erases its data"
+        "{what}. To use it as a new node, stop it, delete its data folder, and start it. This erases its data, so first \
+         check that no range of that cluster is unavailable"
     ))
 }
 

@@ -11,8 +11,9 @@ use super::display::{Display, Progress, Task};
 use super::wait::{PATIENCE, PERIOD};
 use crate::channel::Dialer;
 use crate::failure::Failure;
-use crate::output::Format;
+use crate::output::{Format, ids};
 use crate::placement::{drain_of, is_live, is_split};
+use crate::tolerance::warn_of_risks;
 
 /// Waits for all repairs that the members can make. `node` has been added already, so every error says so.
 pub async fn until_repaired(
@@ -34,6 +35,9 @@ pub async fn until_repaired(
         let knows_node = |plan: &&Placement| plan.nodes.iter().any(|share| share.node == node);
         if let Some(placement) = leader.placement.as_ref().filter(knows_node) {
             if !expects_repairs(&leader, placement) {
+                if placement.short_of_copies > 0 {
+                    warn_of_risks(endpoints, dialer).await;
+                }
                 return Ok(());
             }
             let left = placement.short_of_copies;
@@ -48,7 +52,7 @@ pub async fn until_repaired(
             });
         }
         if let Some(why) = copying.stall(patience, Instant::now()) {
-            return Err(unfinished(why));
+            return Err(unfinished(silent(&leader).unwrap_or(why)));
         }
         sleep(PERIOD).await;
     }
@@ -58,7 +62,41 @@ pub async fn until_repaired(
 fn expects_repairs(leader: &NodeStatusResponse, placement: &Placement) -> bool {
     let serves = |node: &u64| is_live(leader, *node) && drain_of(leader, *node).is_none();
     let nodes = leader.members.iter().map(|member| member.node).filter(serves).count();
-    // A member that has just joined looks full until it has reported its space.
-    let is_blocked = placement.blocked > 0 && nodes >= placement.replication as usize;
-    placement.short_of_copies > 0 && (placement.moving > 0 || is_blocked)
+    let Placement { short_of_copies, moving, unavailable, replication, .. } = *placement;
+    short_of_copies > 0 && (moving > 0 || unavailable > 0 || nodes >= replication as usize)
+}
+
+/// Says what to do about members that do not answer. They keep their copies for a while, so nothing is repaired.
+fn silent(leader: &NodeStatusResponse) -> Option<String> {
+    let nodes: Vec<_> =
+        leader.members.iter().map(|member| member.node).filter(|node| !is_live(leader, *node)).collect();
+    (!nodes.is_empty()).then(|| {
+        format!(
+            "node {} does not answer: bring it back, or remove it with --gone, and repeat the command",
+            ids(&nodes)
+        )
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use proto::admin::v1::{Member, MemberProgress};
+
+    use super::*;
+
+    #[test]
+    fn missing_copies_are_only_excused_by_missing_members() {
+        let expects = |live: u64, moving, unavailable| {
+            let member = |node| {
+                let progress = Some(MemberProgress { answers: node <= live, ..MemberProgress::default() });
+                Member { node, progress, ..Member::default() }
+            };
+            let leader = NodeStatusResponse { members: (1..=4).map(member).collect(), ..Default::default() };
+            let plan =
+                Placement { replication: 3, short_of_copies: 2, moving, unavailable, ..Default::default() };
+            expects_repairs(&leader, &plan)
+        };
+        assert!(!expects(2, 0, 0));
+        assert!(expects(3, 0, 0) && expects(2, 1, 0) && expects(2, 0, 1));
+    }
 }

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use testing::{Cluster, NodeProcess, Options, wait_until};
 
 use crate::ranges::{listed, ranges};
-use crate::{Printed, begin, end, kvctl};
+use crate::{Printed, begin, end, kvctl, kvctl_with};
 
 fn run(nodes: &[NodeProcess], line: &str) -> Printed {
     kvctl(nodes, &line.split(' ').collect::<Vec<_>>())
@@ -169,9 +169,19 @@ async fn a_range_without_members_makes_the_cluster_unhealthy() {
     cluster.node_mut(lost).kill();
     let nodes = std::slice::from_ref(cluster.node(leader));
     summary(nodes, |summary| summary["unavailable"] == 2).await;
-    run(nodes, &format!("admin remove {lost} --gone")).success();
+    let is_marked = async || ranges(nodes).iter().all(|range| range["unavailable"] == true).then_some(());
+    wait_until("each range is marked", is_marked).await;
+    let get = run(nodes, "get z --timeout 1s");
+    assert!(get.code == 3 && !get.errors.contains("bootstrap"), "{get:?}");
+    fails(nodes, &format!("admin remove {lost} --gone"), 6, "no majority in ranges 2, 3");
+    fails(nodes, &format!("admin remove {lost} --accept-data-loss"), 2, "--gone");
+    run(nodes, &format!("admin remove {lost} --gone --accept-data-loss")).success();
     let status = run(nodes, "status");
     assert!(status.code == 3 && status.text().contains("2 without a leader"), "{status:?}");
+
+    cluster.node_mut(lost).start();
+    let add = format!("admin add {}", cluster.node(lost).peer_address());
+    fails(std::slice::from_ref(cluster.node(leader)), &add, 6, "Keep its data folder");
 }
 
 #[tokio::test]
@@ -181,6 +191,66 @@ async fn a_demotion_that_costs_copies_says_so() {
     summary(&cluster.nodes, |summary| summary["replication"] == 3).await;
     let leader = cluster.leader().await.node;
     let demote = |node: u64| run(&cluster.nodes, &format!("admin demote {node}")).errors;
-    assert_eq!(demote(leader % 3 + 1), "");
+    let two = "kvctl: the cluster survives no failure: the system range has 2 voters\n";
+    assert_eq!(demote(leader % 3 + 1), two);
+    fails(&cluster.nodes, "ranges layout --replication 1", 0, "the loss of any disk loses data");
+    run(&cluster.nodes, "ranges layout --replication default").success();
+    summary(&cluster.nodes, |summary| summary["replication"] == 3).await;
     assert!(demote((leader + 1) % 3 + 1).contains("fall from 3 to 1"));
+}
+
+#[tokio::test]
+async fn a_replacement_is_not_done_until_every_range_has_its_copies() {
+    let slow = Options { flags: vec!["--snapshot-bytes-per-second=1MiB".into()], ..Options::default() };
+    let mut cluster = Cluster::start(3, slow).await;
+    run(&cluster.nodes, "ranges split m").success();
+    // Bytes that do not compress, so that the repair takes some seconds.
+    let mut state = 1_u64;
+    for key in ["a", "b", "y", "z"] {
+        let value = std::iter::repeat_with(|| {
+            state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+            state.to_be_bytes()[0]
+        });
+        kvctl_with(&cluster.nodes, &["put", key, "--file", "-"], &value.take(1_000_000).collect::<Vec<_>>())
+            .success();
+    }
+    let leader = cluster.leader().await.node;
+    let lost = leader % 3 + 1;
+    cluster.node_mut(lost).kill();
+    let new = cluster.add_process().await.peer_address;
+    let nodes = std::slice::from_ref(cluster.node(leader));
+    fails(nodes, &format!("admin remove {lost} --gone"), 0, "2 ranges short of copies");
+    let status = run(nodes, "status");
+    assert!(status.code == 3 && status.text().contains("survives no failure"), "{status:?}");
+
+    run(nodes, &format!("admin add {new} --wait")).success();
+    assert_eq!(run(nodes, "admin status -o json").json("tolerance")["short_of_copies"], 0);
+    fails(nodes, "status", 3, "promote a third");
+    let promoted = async || (run(nodes, "admin promote 4").code == 0).then_some(());
+    wait_until("the promotion", promoted).await;
+    let status =
+        wait_until("all is well", async || Some(run(nodes, "status")).filter(|of| of.code == 0)).await;
+    assert!(status.text().contains("survives 1 failure: the system range has 3 voters"), "{status:?}");
+
+    let other = lost % 3 + 1;
+    fails(
+        nodes,
+        &format!("ranges layout --site {leader}=a --site {other}=a --site 4=b"),
+        0,
+        "losing zone a ",
+    );
+}
+
+#[tokio::test]
+async fn a_stranger_at_the_address_of_a_member_is_not_taken_for_it() {
+    let mut cluster = Cluster::start(3, Options::default()).await;
+    let leader = cluster.leader().await.node;
+    wait_until("all is well", async || (run(&cluster.nodes, "status").code == 0).then_some(())).await;
+    let stranger = cluster.node_mut(leader % 3 + 1);
+    stranger.kill();
+    std::fs::remove_dir_all(stranger.data()).unwrap();
+    stranger.start();
+    run(std::slice::from_ref(stranger), "admin bootstrap").success();
+    let status = run(std::slice::from_ref(cluster.node(leader)), "status");
+    assert!(status.code == 3 && status.text().contains("a node of another cluster answers"), "{status:?}");
 }

@@ -70,16 +70,20 @@ impl Replica {
         host: &Host<'_, L, E>,
         out: &mut Gathered,
     ) -> Result<(), StoreFault> {
-        // Writes must stay atomic across the split. It does not wait for a snapshot that is on its way, although that has
-        // to start over: a slow or failing copy would let the range grow without limit.
+        // Writes must stay atomic across the split.
         let first = &host.system.unwrap_or(self).state;
         let (version, layout) = (first.cluster_version(), Arc::clone(first.layout()));
         let may_split =
             version >= ClusterVersion::TRANSACTIONS && !self.state.is_system() && host.ranges() < MAX_RANGES;
+        // A snapshot that is on its way has to start over. But a slow or failing one must not let the range grow for ever.
+        let spares_copy = self.is_sending_snapshot() && !self.is_far_too_large(host);
         let Some(leadership) = self.leadership.as_mut().filter(|_| may_split) else { return Ok(()) };
         let wanted = layout.split_keys_within(&self.state.descriptor().bounds());
         // Halving the list keeps the chains of parents short.
         out.splits.extend(wanted.get(wanted.len() / 2).cloned());
+        if spares_copy {
+            return Ok(());
+        }
         let (growth, now, settings) = (&mut leadership.growth, host.now.time, host.settings);
         // A single range needs no clock and has the largest batches, so load alone is no reason for the first split.
         let limit = if self.state.is_child() { settings.split_requests_per_second } else { 0 };

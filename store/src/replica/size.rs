@@ -97,6 +97,11 @@ impl Replica {
         Ok(*self.size.bytes.insert(bytes))
     }
 
+    /// Returns whether the range has twice the size at which it should be split.
+    pub(super) fn is_far_too_large<L, E>(&self, host: &Host<'_, L, E>) -> bool {
+        self.size.bytes.is_some_and(|bytes| bytes / 2 >= split_limit(host))
+    }
+
     /// Begins a weighing if there is no result to count from.
     pub(super) fn keep_count<L, E>(&mut self, host: &Host<'_, L, E>, out: &mut Gathered) {
         let (limit, size) = (split_limit(host), &self.size);

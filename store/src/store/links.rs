@@ -28,6 +28,8 @@ pub(super) struct Links {
     heard: BTreeMap<NodeId, (Hearing, Duration)>,
     /// By the node that they lead to.
     detours: BTreeMap<NodeId, Detour>,
+    /// One end of each link that is cut, and since when.
+    cut: BTreeMap<NodeId, Time>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -53,6 +55,13 @@ impl Links {
         self.heard.keys().copied().filter(|node| self.report(*node).is_some())
     }
 
+    /// Returns whether a node is at the far end of a detour, or has no link to a lower one that is linked with this node.
+    fn is_cut(&self, node: NodeId) -> bool {
+        let lacks_it = |other| self.report(other).is_some_and(|of| !of.linked.contains(&node));
+        self.detours.contains_key(&node)
+            || self.report(node).is_some() && self.linked().take_while(|other| *other < node).any(lacks_it)
+    }
+
     /// Returns the nodes that are linked both with this one and with `far`.
     fn between(&self, far: NodeId) -> impl Iterator<Item = NodeId> {
         self.linked().filter(move |node| self.report(*node).is_some_and(|of| of.linked.contains(&far)))
@@ -64,6 +73,12 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     #[must_use]
     pub fn detours(&self) -> BTreeMap<NodeId, NodeId> {
         self.links.detours.iter().map(|(far, detour)| (*far, detour.via.node)).collect()
+    }
+
+    /// Returns whether a node has long depended on a third one to reach some member. It fails together with that one.
+    pub(super) fn depends_on_detour(&self, now: Now, node: NodeId) -> bool {
+        let lasting = LASTING * self.settings.raft.election_timeout;
+        self.links.cut.get(&node).is_some_and(|since| now.time.since(*since) >= lasting)
     }
 
     /// Returns whether a node is known to be a member with this disk. Only those may pass on what others have sent.
@@ -101,6 +116,9 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             let since = before.get(&node).map_or(now.time, |detour| detour.since);
             self.links.detours.extend(via.map(|via| (node, Detour { via, since })));
         }
+        let cut = system.configuration().members.keys().filter(|node| self.links.is_cut(**node));
+        self.links.cut =
+            cut.map(|node| (*node, self.links.cut.get(node).copied().unwrap_or(now.time))).collect();
         for (far, Detour { since, .. }) in self.links.detours.clone() {
             if now.time.since(since) >= LASTING * timeout {
                 self.hand_over_snapshots(now, far);
@@ -135,6 +153,11 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             let target = self.links.report(to).and_then(|_| self.target(to));
             self.gathered.notes.extend(target.map(|target| (target, Note::Relayed { to, envelope })));
         } else if let Ok(mut opened) = NodeEnvelope::decode(envelope) {
+            // No certificate vouches for the first sender. Nobody may speak for a node that can speak for itself.
+            let sender = opened.envelope.header.from.node;
+            if sender == to || self.links.report(sender).is_some() {
+                return;
+            }
             opened.notes.retain(|note| !note.is_direct());
             self.receive(now, opened);
         }

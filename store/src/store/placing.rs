@@ -153,7 +153,8 @@ impl<L: LogReader, E: Engine> Store<L, E> {
 
     fn plan(&mut self, now: Now) {
         self.note_silence(now);
-        let quorums = self.replicas.system().map(|system| quorums(system, |node| self.is_alive(node)));
+        let counts = |node| self.is_alive(node) && !self.depends_on_detour(now, node);
+        let quorums = self.replicas.system().map(|system| quorums(system, counts));
         self.placing.tolerance = quorums.map(|quorums| Arc::new(quorums.tolerance()));
         let Some(cluster) = self.cluster(now) else { return };
         let mut plan = placement::plan(&cluster);

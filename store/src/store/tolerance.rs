@@ -3,10 +3,11 @@
 use std::sync::Arc;
 
 use placement::{Member, Quorums, Tolerance};
-use raft::{Change, NodeId};
+use raft::{Change, ChangeError, NodeId};
 
 use super::admin::AdminError;
 use super::{FIRST_RANGE, Store};
+use crate::directory::Description;
 use crate::engine::Engine;
 use crate::replica::{Replica, ReplicaStatus};
 
@@ -27,9 +28,19 @@ impl<L, E: Engine> Store<L, E> {
     /// save it, but not after their removal.
     pub(super) fn check_dispensable(&self, system: &Replica, changes: &[Change]) -> Result<(), AdminError> {
         let goes = |node| changes.contains(&Change::Remove { node });
-        let all = quorums(system, |node| self.is_alive(node) && !goes(node));
+        if !system.is_ready_to_lead() {
+            return Err(ChangeError::TermNotCommitted.into());
+        }
         // The core protects the system range, whose majority shrinks with the removal.
-        let needed = Quorums { system: None, ..all }.tolerance().needed;
+        let mut ranges =
+            Quorums { system: None, ..quorums(system, |node| self.is_alive(node) && !goes(node)) };
+        let mut needed = ranges.tolerance().needed;
+        if !needed.keys().copied().any(goes) {
+            // A range that lost its majority just after a promotion could not report that.
+            let seats = |of: &Description| (of.range, of.seats.iter().map(|seat| seat.node).collect());
+            ranges.ranges = self.directory().iter().map(seats).collect();
+            needed = ranges.tolerance().needed;
+        }
         match needed.into_iter().find(|(node, _)| goes(*node)) {
             Some((node, ranges)) => Err(AdminError::Needed { node, ranges }),
             None => Ok(()),

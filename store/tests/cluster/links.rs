@@ -74,3 +74,19 @@ fn there_is_no_detour_to_a_node_that_is_down() {
     world.pass_millis(A_WHILE);
     assert!(world.detours(0).is_empty() && world.detours(1).is_empty());
 }
+
+#[test]
+fn a_cluster_that_depends_on_a_detour_survives_no_failure() {
+    let mut world = World::split_at(["m"]);
+    let leader = world.leader().unwrap();
+    let tolerance =
+        |world: &World| world.nodes[leader].store.as_ref().unwrap().status(world.now(leader)).tolerance;
+    // The leader is at one end of the link, and then on the way around it.
+    for (one, other) in [(leader, (leader + 1) % 3), ((leader + 1) % 3, (leader + 2) % 3)] {
+        world.until("a whole cluster", |world| tolerance(world).is_some_and(|of| of.failures == 1));
+        world.cut.extend([(one, other), (other, one)]);
+        world.until("the verdict", |world| tolerance(world).is_some_and(|of| of.failures == 0));
+        assert!(tolerance(&world).unwrap().needed.contains_key(&id(3 - one - other)));
+        world.cut.clear();
+    }
+}

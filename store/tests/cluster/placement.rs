@@ -10,7 +10,7 @@ use store::layout::{Drain, LayoutChange, Site};
 use store::pace::Urgency;
 use store::replica::Settings;
 use store::request::{Consistency, Reply, Request, RequestError};
-use store::store::{AdminError, AdminReply, AdminRequest, FIRST_RANGE, Listed, PlacementStatus};
+use store::store::{AdminError, AdminReply, AdminRequest, FIRST_RANGE, Listed, PlacementStatus, Tolerance};
 
 use crate::node::{disk, id};
 use crate::ranges::{bytes, numbered, split};
@@ -79,6 +79,16 @@ impl World {
     fn placement(&self) -> Option<PlacementStatus> {
         let leader = self.leader()?;
         self.nodes[leader].store.as_ref()?.status(self.now(leader)).placement.as_deref().cloned()
+    }
+
+    fn tolerance(&self) -> Option<Tolerance> {
+        let leader = self.leader()?;
+        self.nodes[leader].store.as_ref()?.status(self.now(leader)).tolerance.as_deref().cloned()
+    }
+
+    fn set_replication(&mut self, copies: u32) {
+        let replication = Some(Some(copies));
+        self.lay_out(LayoutChange::Set { replication, merges: None, split_keys: None, sites: None });
     }
 
     fn come_to_rest(&mut self) {
@@ -167,7 +177,7 @@ fn a_range_splits_while_it_is_being_copied() {
             world.lay_out(LayoutChange::Set { replication: None, merges: None, split_keys, sites: None });
         },
         |world, key| {
-            (0..3).for_each(|at| drop(world.routed(put(&format!("{key}{at}"), &"v".repeat(1_000))).unwrap()));
+            (0..6).for_each(|at| drop(world.routed(put(&format!("{key}{at}"), &"v".repeat(1_000))).unwrap()));
         },
     ];
     for cause in causes {
@@ -412,4 +422,78 @@ fn a_node_gets_a_share_that_goes_by_its_capacity() {
     world.nodes[5].store.as_mut().unwrap().set_capacity_bytes(1 << 38);
     world.come_to_rest();
     assert!(world.replicas()[5] <= 2, "{:?}", world.replicas());
+}
+
+#[test]
+fn a_node_that_a_range_needs_is_not_given_up() {
+    let mut world = cluster(5, |_| {});
+    let leader = world.leader().unwrap();
+    let others =
+        |range: &Listed| (0..5).filter(|at| *at != leader && range.voters.contains(&id(*at))).collect();
+    // One of the two is a learner of the system range, which therefore keeps its majority.
+    let pair = world.listed().iter().map(others).find(|nodes: &Vec<_>| nodes[nodes.len() - 1] > 2).unwrap();
+    let down = &pair[pair.len() - 2..];
+    down.iter().for_each(|at| world.crash(*at));
+    world.until("the silence", |world| world.tolerance().is_some_and(|of| of.unavailable.count > 0));
+    world.pass_millis(500);
+    for node in down.iter().map(|at| id(*at)) {
+        let ranges = world.tolerance().unwrap().unavailable;
+        assert_eq!(
+            world.change(vec![Change::Remove { node }], true),
+            Err(AdminError::Needed { node, ranges })
+        );
+    }
+    down.iter().for_each(|at| world.start(*at));
+    world.come_to_rest();
+    world.assert_all_keys();
+}
+
+#[test]
+fn the_tolerance_is_never_that_of_an_earlier_layout() {
+    let mut world = cluster(5, |_| {});
+    assert_eq!(world.tolerance().map(|of| (of.failures, of.short_of_copies.count)), Some((1, 0)));
+    world.no_chunks = true;
+    world.set_replication(5);
+    world.until("the answer", |world| world.tolerance().is_some());
+    assert_eq!(world.tolerance().unwrap().short_of_copies.count, 12);
+    world.no_chunks = false;
+    world.come_to_rest();
+    let Tolerance { failures, limit, .. } = world.tolerance().unwrap();
+    assert_eq!((failures, limit.unwrap().to_string()), (1, "the system range has 3 voters".to_owned()));
+}
+
+#[test]
+fn fewer_copies_drop_those_on_nodes_that_have_just_failed() {
+    let mut world = cluster(5, |_| {});
+    world.set_replication(5);
+    world.come_to_rest();
+    let down = [(world.leader().unwrap() + 1) % 3, 3];
+    down.iter().for_each(|at| world.crash(*at));
+    world.set_replication(3);
+    let live: Vec<_> = (0..5).filter(|at| !down.contains(at)).map(id).collect();
+    world.until("the removals", |world| world.listed().iter().all(|range| range.voters == live));
+    world.assert_all_keys();
+}
+
+#[test]
+fn a_learner_that_may_have_been_promoted_is_not_given_up_with_a_voter() {
+    let mut world = cluster(4, |_| {});
+    world.lay_out(LayoutChange::Drain(id(3), Some(Drain::Draining)));
+    world.come_to_rest();
+    world.no_chunks = true;
+    world.lay_out(LayoutChange::Drain(id(3), None));
+    let moving = |world: &World| world.listed().into_iter().find(|range| !range.learners.is_empty());
+    world.until("a move", |world| moving(world).is_some());
+    world.pass_millis(300);
+    // The range reports nothing more, like one that has promoted the learner and then lost its majority.
+    let range = moving(&world).unwrap().range;
+    world.muted.extend((0..4).map(|at| (range, at)));
+    let voter = (world.leader().unwrap() + 1) % 3;
+    [voter, 3].into_iter().for_each(|at| world.crash(at));
+    world.pass_millis(1_000);
+    let refused = world.change(vec![Change::Remove { node: id(3) }], true);
+    assert!(
+        matches!(&refused, Err(AdminError::Needed { ranges, .. }) if ranges.first.contains(&range)),
+        "{refused:?}"
+    );
 }
