@@ -17,6 +17,11 @@ const MAX_SURVEYS: usize = 8;
 /// The maximum number of finished surveys whose writes wait for a timestamp.
 const MAX_FINISHED: usize = 128;
 
+/// A survey may pass this many times the keys that a write may look at. Only deleted keys get it that far.
+const MAX_PASSED: usize = 500;
+/// How long such a write should wait before it is tried again.
+const COLLECTION_MILLIS: u64 = 5_000;
+
 /// The surveys of a replica.
 #[derive(Debug, Default)]
 pub(super) struct Surveys {
@@ -31,6 +36,8 @@ pub(super) struct Surveys {
 pub(super) struct Surveyed {
     pub(super) call: Call,
     pub(super) survey: Survey,
+    /// About how many versions it has passed.
+    pub(super) passed: usize,
 }
 
 impl Surveys {
@@ -58,10 +65,16 @@ impl Replica {
         out: &mut Gathered,
     ) -> Result<Result<(), Refused>, StoreFault> {
         let (view, limits) = (host.engine.view().in_passing(), &host.settings.limits);
+        surveyed.passed = surveyed.passed.saturating_add(host.settings.sweep_versions);
         match surveyed.survey.step(&view, limits, host.settings.sweep_versions) {
             Ok(true) if self.surveys.finished.len() < MAX_FINISHED => {
                 self.surveys.finished.insert(surveyed.call.token, surveyed.survey);
                 self.schedule(host, surveyed.call, out).map(Ok)
+            }
+            // Not a final refusal: this may be the retry of a write that was done, and garbage goes away.
+            Ok(false) if surveyed.passed > limits.looked_at.saturating_mul(MAX_PASSED) => {
+                let what = "the write has to pass too many deleted keys: use narrower spans, or wait until they are collected";
+                Ok(Err(RequestError::Busy { what, delay_millis: COLLECTION_MILLIS }.into()))
             }
             Ok(false) if self.surveys.running.len() < MAX_SURVEYS => {
                 self.surveys.running.push_back(surveyed);

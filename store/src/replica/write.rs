@@ -89,7 +89,7 @@ impl Replica {
             ref request => {
                 let Some(write) = request.write() else { return self.schedule(host, call, out) };
                 match self.evaluate(host, |evaluator, _| Ok(evaluator.survey(write)))? {
-                    Ok(Some(survey)) => self.survey(host, Surveyed { call, survey }, out)?,
+                    Ok(Some(survey)) => self.survey(host, Surveyed { call, survey, passed: 0 }, out)?,
                     Ok(None) => return self.schedule(host, call, out),
                     Err(refused) => Err(refused),
                 }

@@ -185,6 +185,24 @@ fn deleted_keys_do_not_count_against_the_limits() {
 }
 
 #[test]
+fn a_commit_does_not_pass_deleted_keys_without_end() {
+    let mut world = World::split_with(LAYOUTS[0], |settings| {
+        (settings.limits.looked_at, settings.sweep_versions) = (1, 3)
+    });
+    let (own, mut now) = (world.begin(1), Timestamp::ZERO);
+    for job in (10..50).map(|number| format!("q{number}")) {
+        written(world.routed(put(&job, "job")).unwrap());
+        now = written(world.routed(delete(&job)).unwrap());
+    }
+    let leader = world.leader().unwrap();
+    let refused = world.answer(leader, commit(own, now, &["q..q5"; 20], &["r"]));
+    assert!(
+        matches!(refused, Err(RequestError::Busy { what, .. }) if what.contains("deleted keys")),
+        "{refused:?}"
+    );
+}
+
+#[test]
 fn a_commit_waits_for_the_upgrade() {
     let mut world = World::split_with(LAYOUTS[0], |settings| settings.supported = ClusterVersion::RANGES);
     let own = world.begin(1);
