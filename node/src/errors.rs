@@ -71,6 +71,12 @@ pub(crate) fn spans_hidden_split() -> ErrorDetail {
     ErrorDetail { spans_ranges: Some(Box::default()), ..invalid(message) }
 }
 
+/// A write waits for the lock on a key that the caller may not read.
+pub(crate) fn hidden_lock() -> ErrorDetail {
+    let message = "a key is locked by a transaction whose range is unavailable";
+    of_kind(Kind::Busy(Busy { retry_after_millis: RETRY_MILLIS }), message.to_owned())
+}
+
 /// The deadline of the request has passed. `changes` tells whether it is a write that is under way.
 pub(crate) fn deadline(changes: bool) -> ErrorDetail {
     let message = if changes {

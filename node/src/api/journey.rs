@@ -91,6 +91,9 @@ impl<F: FnOnce(BatchResult) + Send + 'static> Journey<F> {
             (Err(RequestError::SpansRanges { boundary }), _) if !self.may_read(&boundary) => {
                 self.refuse(errors::spans_hidden_split());
             }
+            (Err(RequestError::Locked { key, .. }), _) if !self.may_read(&key) => {
+                self.refuse(errors::hidden_lock());
+            }
             (Err(error), _) => {
                 let detail = self.executor.detail(&error);
                 self.refuse(detail);
