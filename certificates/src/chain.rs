@@ -111,6 +111,14 @@ impl Chain {
         })
     }
 
+    /// Leaves out the authorities above the holder's own. One of them may be a root that another has cross-signed, and a
+    /// verifier that trusts it looks no further.
+    #[must_use]
+    pub fn needed_by_all(mut self) -> Self {
+        self.issuers.truncate(1);
+        self
+    }
+
     fn links(&self) -> impl Iterator<Item = &Link> {
         [&self.own].into_iter().chain(&self.issuers)
     }
@@ -144,7 +152,11 @@ mod tests {
         assert_eq!(days(&[("low", "root", 30), ("other", "root", -1), ("root", "root", -1)]), 30);
         assert_eq!(days(&[("low", "high", 30), ("high", "low", 20)]), 20, "a circle ends");
 
-        let chain = chain(&[("low", "root", 2)]);
+        let crossed = chain(&[("low", "root", 30), ("root", "former root", -1)]);
+        assert!(crossed.flaw(Usage::Server, now).is_some());
+        assert_eq!(crossed.needed_by_all().flaw(Usage::Server, now), None);
+
+        let chain = chain(&[("low", "root", 2)]).needed_by_all();
         assert_eq!((chain.about().name.as_str(), chain.flaw(Usage::Server, now)), ("CN=kv", None));
         let late = chain.flaw(Usage::Server, now + 3 * 86_400);
         assert!(matches!(&late, Some(Flaw::Expired(name, _)) if name == "CN=low"), "{late:?}");

@@ -78,7 +78,7 @@ fn flaw(loaded: &Loaded, port: Port, now: i64) -> Option<String> {
         _ => Vec::new(),
     };
     let missing = names.into_iter().find(|name| !acceptor.has_name(name));
-    let flaw = chain.flaw(Usage::Server, now).map(|flaw| flaw.to_string());
+    let flaw = chain.needed_by_all().flaw(Usage::Server, now).map(|flaw| flaw.to_string());
     flaw.or(missing.map(|name| format!("it lacks the name {name}")))
 }
 
