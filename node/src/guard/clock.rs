@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::{PoisonError, RwLock};
 use std::time::Duration;
 
-use raft::{MAX_MEMBERS, NodeId};
+use raft::{MAX_MEMBERS, NodeId, Time};
 use store::replica::Now;
 use tls::{TimeProvider, UnixTime};
 
@@ -15,6 +15,8 @@ use crate::store_loop;
 const FRESH: Duration = Duration::from_secs(10);
 /// The wall clock is used while it is this close to the median, which lags when messages are late.
 const TOLERANCE: Duration = Duration::from_secs(10);
+/// How long a tie may go against the wall clock. The jump may have been its correction.
+const LONGEST_TIE: Duration = Duration::from_secs(300);
 
 #[derive(Debug, Default)]
 pub(super) struct Clock(RwLock<Readings>);
@@ -24,6 +26,8 @@ pub(super) struct Clock(RwLock<Readings>);
 struct Readings {
     members: BTreeMap<NodeId, Now>,
     median: Option<Now>,
+    /// Since when a tie has gone against the wall clock.
+    tied_since: Option<Time>,
 }
 
 /// Returns what a clock shows now, in milliseconds since 1970, unless its reading is too old.
@@ -42,8 +46,11 @@ impl Readings {
             self.members.values().filter_map(|reading| advanced(*reading, now)).collect();
         clocks.push(now.wall_millis);
         // A follower only hears its leader. The time so far breaks the tie, against the clock that has jumped.
-        if clocks.len().is_multiple_of(2) {
-            clocks.push(self.millis(now));
+        let (is_tie, so_far) = (clocks.len().is_multiple_of(2), self.millis(now));
+        self.tied_since = (is_tie && so_far != now.wall_millis).then(|| self.tied_since.unwrap_or(now.time));
+        if is_tie {
+            let is_over = self.tied_since.is_some_and(|since| now.time.since(since) >= LONGEST_TIE);
+            clocks.push(if is_over { now.wall_millis } else { so_far });
         }
         clocks.sort_unstable();
         self.median = Some(Now { wall_millis: clocks[clocks.len() / 2], ..now });
@@ -76,8 +83,6 @@ impl TimeProvider for Clock {
 
 #[cfg(test)]
 mod tests {
-    use raft::Time;
-
     use super::*;
 
     const TRUE: u64 = 1 << 40;
@@ -110,6 +115,14 @@ mod tests {
                 assert_eq!(judged(&mut readings, 30, wrong, &[wrong]), wrong);
             }
         }
+    }
+
+    #[test]
+    fn a_wrong_leader_does_not_undo_the_correction_of_a_follower_for_long() {
+        let mut readings = Readings::default();
+        judged(&mut readings, 0, WRONG[1], &[WRONG[1]]);
+        let times: Vec<_> = (1..400).map(|second| judged(&mut readings, second, TRUE, &[WRONG[1]])).collect();
+        assert!(times[0] == WRONG[1] && times[310..].iter().all(|time| *time == TRUE));
     }
 
     #[test]
