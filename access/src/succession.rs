@@ -5,7 +5,7 @@ use proto::admin::v1::{FormerTokenIssuer, Policy, TokenIssuer};
 
 use crate::canary::{Canary, planted};
 use crate::policy::MAX_BYTES;
-use crate::token::key_ids;
+use crate::token::public_keys;
 
 /// How long a replaced issuer stays trusted, in seconds. The kubelet renews every projected token within a day.
 const OVERLAP_SECONDS: i64 = 25 * 3_600;
@@ -38,12 +38,12 @@ fn former_issuers(
 ) -> Vec<FormerTokenIssuer> {
     let is_new = |one: &TokenIssuer| (&one.issuer, &one.audience) == (&new.issuer, &new.audience);
     // A key that an issuer gives up may have leaked, so it must not live on under an earlier name.
-    let mut withdrawn = if is_new(old) { key_ids(old) } else { Vec::new() };
-    let kept = key_ids(new);
-    withdrawn.retain(|id| !kept.contains(id) && !planted(Canary::WithdrawnKeyInherited));
+    let (mut withdrawn, kept) = (public_keys(old), public_keys(new));
+    let is_same_signer = old.issuer == new.issuer || withdrawn.iter().any(|key| kept.contains(key));
+    withdrawn.retain(|key| is_same_signer && !kept.contains(key) && !planted(Canary::WithdrawnKeyInherited));
     let stays = |former: &FormerTokenIssuer| {
         let is_sound =
-            |one: &TokenIssuer| !is_new(one) && !key_ids(one).iter().any(|id| withdrawn.contains(id));
+            |one: &TokenIssuer| !is_new(one) && !public_keys(one).iter().any(|key| withdrawn.contains(key));
         now < former.until && former.issuer.as_ref().is_some_and(is_sound)
     };
     let replaced =

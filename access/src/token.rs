@@ -189,9 +189,13 @@ impl Verifier {
     }
 }
 
-/// Returns the ids of an issuer's keys.
-pub(crate) fn key_ids(issuer: &TokenIssuer) -> Vec<String> {
-    Verifier::new(issuer).into_iter().flat_map(|verifier| verifier.keys).map(|(id, _)| id).collect()
+/// Returns the numbers that make up an issuer's keys. Their ids say nothing: another key may get the same one.
+pub(crate) fn public_keys(issuer: &TokenIssuer) -> Vec<Vec<u8>> {
+    let numbers = |(_, key)| match key {
+        Key::Rsa(key) => key.n,
+        Key::Curve(key) => key.as_ref().to_vec(),
+    };
+    Verifier::new(issuer).into_iter().flat_map(|verifier| verifier.keys).map(numbers).collect()
 }
 
 /// Verifies the tokens of all issuers of a policy.

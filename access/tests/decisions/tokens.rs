@@ -115,11 +115,15 @@ pub(crate) fn withdrawn_keys_and_removed_issuers_end_at_once() {
         vec![Some(new.public())],
         vec![renamed(&old, "new"), renamed(&new, "new")],
         vec![renamed(&new, "new"), None, renamed(&new, "new")],
+        vec![Some(TokenIssuer { audience: "other".into(), ..new.public() })],
     ] {
         let policy = after_issuers([Some(old.public())].into_iter().chain(successors));
         let refusal = identify(&gate(1, policy, MemberTls::Only), &TLS, &old.token(LATER, &[]));
         assert_eq!(refusal, Err(TokenError::UnknownKey.into()));
     }
+    let same_id =
+        after_issuers([Some(old.public()), renamed(&old, "new"), renamed(&Issuer::new("one"), "new")]);
+    assert!(identify(&gate(1, same_id, MemberTls::Only), &TLS, &old.token(LATER, &[])).is_err());
 }
 
 #[test]
