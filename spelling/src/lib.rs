@@ -21,9 +21,6 @@ pub enum Misspelt {
     /// It is a URL with this scheme.
     #[error("use host:port without {0}://; TLS has options of its own")]
     Scheme(String),
-    /// This word is not a level of the log.
-    #[error("{0:?} is not a level: use error, warn, info, debug or trace, or MODULE=LEVEL")]
-    Level(String),
 }
 
 /// Returns the entries of a list that are not blank. Commas, semicolons and line breaks separate them.
@@ -64,11 +61,10 @@ pub fn address(text: &str) -> Result<&str, Misspelt> {
     if is_host && is_port { Ok(address) } else { Err(Misspelt::Address) }
 }
 
-/// Returns a filter of the log in the syntax of `tracing`. A blank one is `info`.
-///
-/// # Errors
-/// It is a single word that is no level. `tracing` would take that for a module, and log nothing at all.
-pub fn log_filter(text: &str) -> Result<String, Misspelt> {
+/// Returns a filter of the log in the syntax of `tracing`. A blank one is `info`. A single word that is no level names a
+/// module. It may be a misspelt level, which must not silence the log, so the other modules get `info`.
+#[must_use]
+pub fn log_filter(text: &str) -> String {
     let level = |word: &str| {
         let word = word.trim();
         let name = if word.eq_ignore_ascii_case("warning") { "warn" } else { word };
@@ -80,13 +76,13 @@ pub fn log_filter(text: &str) -> Result<String, Misspelt> {
     };
     let filter = list(text).map(directive).collect::<Vec<_>>().join(",");
     if filter.is_empty() {
-        return Ok("info".to_owned());
+        return "info".to_owned();
     }
     let is_word = !filter.contains([',', '=', '[']) && !filter.contains("::");
     // The levels also have the numbers 0 to 5.
     let is_level =
         LEVELS.contains(&filter.as_str()) || filter.parse().is_ok_and(|at: usize| at < LEVELS.len());
-    if is_word && !is_level { Err(Misspelt::Level(filter)) } else { Ok(filter) }
+    if is_word && !is_level { format!("info,{filter}") } else { filter }
 }
 
 /// Returns the error of a YAML parser with its likely cause, if the text has a mistake that editors do not show or that
@@ -151,8 +147,8 @@ mod tests {
             ("node::transport", "node::transport"),
             ("warn,audit", "warn,audit"),
         ] {
-            assert_eq!(log_filter(text).as_deref(), Ok(filter));
+            assert_eq!(log_filter(text), filter);
         }
-        assert_eq!(log_filter("verbose"), Err(Misspelt::Level("verbose".into())));
+        assert_eq!(log_filter("verbose"), "info,verbose");
     }
 }

@@ -25,16 +25,14 @@ const MIN_SPLIT_BYTES: usize = 1 << 20;
 
 impl Effective {
     /// Brings the settings that are text into the form that the rest of the node expects.
-    pub(super) fn tidy(&mut self) -> Result<(), ConfigError> {
+    pub(super) fn tidy(&mut self) {
         let Config { client_advertise, peer_advertise, peer_address_template, .. } = &mut self.config;
         for address in [client_advertise, peer_advertise, peer_address_template].into_iter().flatten() {
             if let Ok(plain) = spelling::address(address) {
                 *address = plain.to_owned();
             }
         }
-        let filter = spelling::log_filter(&self.config.log_level);
-        self.config.log_level = filter.or_else(|right| self.wrong("log_level", right.to_string()))?;
-        Ok(())
+        self.config.log_level = spelling::log_filter(&self.config.log_level);
     }
 
     /// Checks all settings.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use raft::ReadMode;
@@ -141,8 +141,9 @@ impl Value for PathBuf {
     const KIND: &'static str = "path";
 
     fn parse(text: &str) -> Result<Self, String> {
-        // Neither is corrected silently: a node may already have its data in a folder of that very name.
         let right = match text {
+            // A node may already have its data in a folder of that very name. Correcting it would start an empty one.
+            _ if Path::new(text).exists() => return Ok(text.into()),
             _ if text.trim().is_empty() => "use a path",
             _ if text.trim() != text => "remove the space or line break around it",
             _ if text == "~" || text.starts_with("~/") => {
