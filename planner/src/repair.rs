@@ -2,6 +2,7 @@
 
 use crate::action::{Action, Change};
 use crate::canary::{Canary, planted};
+use crate::conditions::DEADLINE_MILLIS;
 use crate::ids::NodeId;
 use crate::members::{Members, voters_of};
 use crate::observed::{LeaderView, MemberView, Observed, Pod, Report, ReportedState, Role, Set};
@@ -152,6 +153,7 @@ fn replace(observed: &Observed, members: &Members<'_>, view: &LeaderView) -> Ste
 
 /// Returns the learner that can take the vote of `old` now: the one that is furthest from the other voters, once it has
 /// caught up. If that is closer to them than `old`, the extra member may be a better choice, and is waited for.
+/// That wait ends at the deadline: the better member may need the machine of `old`, or never catch up.
 fn heir(observed: &Observed, members: &Members<'_>, old: &MemberView, has_extra: bool) -> Option<NodeId> {
     let voters = members.staying_voters();
     let crowding = |member: &MemberView| {
@@ -161,10 +163,11 @@ fn heir(observed: &Observed, members: &Members<'_>, old: &MemberView, has_extra:
     // A member that has just been added does not answer its leader yet.
     let runs = |member: &MemberView| member.answers || observed.report(member.node).is_some();
     let learners = members.staying().filter(|member| member.role == Role::Learner && runs(member));
+    let is_overdue = observed.remembered.doing_millis >= DEADLINE_MILLIS;
     let best = learners
-        .filter(|member| !observed.is_leaving(member.node))
+        .filter(|member| !observed.is_leaving(member.node) && (is_able(member) || !is_overdue))
         .min_by_key(|member| (crowding(member), !is_able(member)))?;
-    let is_best_to_come = has_extra || !old.answers || crowding(best) <= crowding(old);
+    let is_best_to_come = has_extra || is_overdue || !old.answers || crowding(best) <= crowding(old);
     (is_able(best) && is_best_to_come).then_some(best.node)
 }
 

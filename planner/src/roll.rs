@@ -86,9 +86,17 @@ fn is_down(members: &Members<'_>, node: NodeId, objects: &MemberObjects) -> bool
 fn voters(observed: &Observed, members: &Members<'_>) -> Step {
     let Some(view) = members.changeable() else { return Step::Done };
     let mut order: Vec<&MemberView> = members.iter().filter(|member| votes(observed, member)).collect();
+    let is_overdue = observed.remembered.doing_millis >= DEADLINE_MILLIS;
     order.sort_by_key(|member| {
         let is_last = members.is_well(member) || planted(Canary::SickWait);
-        (is_last, member.node == view.leader, member.role == Role::Voter, Reverse(member.node))
+        // A range that is lost for good needs its last voter for ever, which must not hold up the other members.
+        (
+            is_last,
+            is_overdue && view.must_run(member.node),
+            member.node == view.leader,
+            member.role == Role::Voter,
+            Reverse(member.node),
+        )
     });
     let outdated = |member: &MemberView| {
         observed.objects.get(&member.node).filter(|objects| is_outdated(observed, objects))
@@ -104,7 +112,6 @@ fn voters(observed: &Observed, members: &Members<'_>) -> Step {
         order.iter().copied().filter(|other| other.node != node).filter(matters).collect();
     // An unhealthy member that has the template or does not answer is about to come back. Any other is cured by its own
     // restart. A learner that makes no progress may need the others to have the template, too.
-    let is_overdue = observed.remembered.doing_millis >= DEADLINE_MILLIS;
     let is_coming = |other: &MemberView| {
         let is_awaited = !members.is_well(other) && (other.role == Role::Voter || !is_overdue);
         !other.answers || (is_awaited && (outdated(other).is_none() || planted(Canary::SickWait)))

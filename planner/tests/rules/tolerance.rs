@@ -31,7 +31,7 @@ fn a_cluster_that_needs_a_member_is_not_ready_and_allows_no_eviction() {
 #[test]
 pub fn a_member_that_is_needed_is_never_restarted() {
     let planned = needing(&before_restart(3), &[]);
-    let mut observed = needing(&planned, &[3]);
+    let mut observed = needing(&planned, &[1, 2, 3]);
     assert!(restarts(&planned) && !restarts(&observed));
     assert!(!planned.still_leads(NodeId(3), observed.leader.as_ref()), "it has become needed since the plan");
     observed.remembered.doing_millis = 600_000;
@@ -94,4 +94,15 @@ fn a_range_whose_disks_are_lost_needs_a_person() {
     observed.objects.get_mut(&NodeId(4)).unwrap().claim = None;
     assert_eq!(condition(&observed, Kind::DataLost), Some((Truth::True, "RangeDisksGone")));
     assert_eq!(condition(&observed, Kind::Stalled), Some((Truth::True, "RangeDisksGone")));
+}
+
+#[test]
+fn a_member_that_is_needed_for_ever_does_not_hold_up_the_others() {
+    let mut observed = needing(&before_restart(5), &[5]);
+    assert_eq!(plan(&observed).action, None);
+    observed.remembered.doing_millis = 600_000;
+    assert_eq!(
+        plan(&observed).action.map(|action| matches!(action, Action::UpdateSet { node: NodeId(4), .. })),
+        Some(true)
+    );
 }

@@ -109,3 +109,13 @@ pub fn a_zone_that_holds_a_majority_is_reported() {
     silence(&mut observed, NodeId(3));
     assert_eq!(reported(&observed), Truth::Unknown);
 }
+
+#[test]
+fn a_better_heir_is_not_awaited_for_ever() {
+    let mut world = in_zones(4, "abca");
+    world.ask_to_replace(NodeId(3));
+    let mut observed = world.observe();
+    assert_eq!(changes(&observed), []);
+    observed.remembered.doing_millis = 600_000;
+    assert_eq!(changes(&observed), [Change::Promote(NodeId(4)), Change::Remove(NodeId(3))]);
+}
