@@ -157,6 +157,7 @@ where
         capacity,
         tick,
         tasks,
+        has_hard_links: crate::rocks::has_hard_links(&data),
         data,
         databases,
         reserve,

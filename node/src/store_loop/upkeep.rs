@@ -90,6 +90,8 @@ pub(super) struct Upkeep<E: Engine> {
     pub(super) tasks: Arc<Queue<Task>>,
     /// A folder on the disk whose free space is checked.
     pub(super) data: PathBuf,
+    /// Without them, a snapshot takes twice its size while it is installed.
+    pub(super) has_hard_links: bool,
     /// The databases on this disk.
     pub(super) databases: Databases,
     /// The free space that clients may not use.
@@ -188,7 +190,8 @@ impl<E: Engine> Upkeep<E> {
         self.waiting.retain(|(_, _, answered)| !answered.is_closed());
         let free_bytes = self.free_bytes()?;
         self.ballast.keep(free_bytes);
-        self.carrier.set_free_bytes(free_bytes);
+        let for_copies = if self.has_hard_links { 0 } else { free_bytes.saturating_sub(self.reserve) / 2 };
+        self.carrier.set_free_bytes(free_bytes - for_copies);
         self.shared.inbox.send_now(Input::FreeBytes(free_bytes));
         if self.capacity.is_due() {
             self.shared.inbox.send_now(Input::CapacityBytes(self.capacity.measure(&self.data)?));

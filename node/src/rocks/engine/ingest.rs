@@ -56,6 +56,16 @@ fn can_link(file: &Path) -> io::Result<bool> {
     Ok(is_linked)
 }
 
+/// Returns whether the volume of a folder has hard links. If that cannot be found out, it is taken to have them.
+#[must_use]
+pub fn has_hard_links(folder: &Path) -> bool {
+    let file = folder.join("link-test");
+    let can = fs::write(&file, b"").and_then(|()| can_link(&file));
+    // A crash may have left the link behind.
+    let _ = [fs::remove_file(file.with_extension("link")), fs::remove_file(file)];
+    can.unwrap_or(true)
+}
+
 /// Files to ingest.
 pub(super) struct Files<'a> {
     engine: &'a RocksEngine,

@@ -22,6 +22,7 @@ use super::failure::{Cause, Failed};
 use super::levels::Gauge;
 use super::space::free_bytes;
 
+pub use ingest::has_hard_links;
 pub use settings::EngineSettings;
 pub use view::{RocksCursor, RocksView};
 
