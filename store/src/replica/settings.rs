@@ -53,7 +53,7 @@ pub struct Settings {
     pub merge_after: Duration,
     /// How many replicas a node may receive at the same time.
     pub transfers: usize,
-    /// Whether the node starts without comparing the disks.
+    /// Whether each range serves its newest copy if the disks are from different moments, and none has all ranges.
     pub serve_torn_restore: bool,
 }
 

@@ -24,7 +24,7 @@ const PATIENCE: u32 = 5;
 /// What becomes of a cluster whose disks were set back to different moments.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum SetBack {
-    /// The newest disk has all ranges, and the others catch up with it.
+    /// The older disks catch up with the newest.
     NewestCounts,
     /// No disk has the newest state of all ranges, so nothing is served.
     Torn,
@@ -87,6 +87,16 @@ impl Survey {
         2 * lacking > newest.voters.len() || lacking > 0 && planted(Canary::LagTakenForSetBack)
     }
 
+    /// Lets each range go on from its newest voter, although they do not fit together.
+    fn tolerate(&mut self, forgotten: &mut BTreeMap<RangeId, LogPosition>) {
+        self.is_torn = false;
+        for (range, at) in forgotten {
+            let voters = self.newest.get(range).into_iter().flat_map(|newest| &newest.voters);
+            let lasts = voters.filter_map(|(node, _)| Some(self.inventories.get(node)?.get(*range)?.last));
+            *at = lasts.max().unwrap_or_default().min(*at);
+        }
+    }
+
     /// Judges the answers, and begins another question if they show newer commits.
     fn judge(&mut self, forgotten: &mut BTreeMap<RangeId, LogPosition>) {
         let found = self.newest.values().filter(|newest| self.is_forgotten(newest));
@@ -116,8 +126,7 @@ impl Survey {
 impl<L: LogReader, E: Engine> Store<L, E> {
     /// Returns the system range if this node compares the disks.
     fn compared_system(&self) -> Option<&Replica> {
-        let is_wanted =
-            self.comparing.survey.is_some() && !self.settings.serve_torn_restore && !self.has_lost_disk;
+        let is_wanted = self.comparing.survey.is_some() && !self.has_lost_disk;
         self.replicas.system().filter(|_| is_wanted)
     }
 
@@ -129,6 +138,9 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         let Comparing { survey: Some(survey), forgotten } = &mut self.comparing else { return };
         if std::mem::take(&mut survey.has_news) {
             survey.judge(forgotten);
+            if self.settings.serve_torn_restore {
+                survey.tolerate(forgotten);
+            }
         }
         let owing: Vec<_> =
             members.into_iter().filter(|member| !survey.answered.contains(&member.node)).collect();

@@ -37,8 +37,8 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             return self.gathered.refuse(token, RequestError::Removed);
         }
         if self.set_back() == Some(SetBack::Torn) {
-            let what = "the disks were restored from different moments, which would tear transactions; see the node's log";
-            return self.gathered.refuse(token, RequestError::Busy { what, delay_millis: 1_000 });
+            // Reads at a timestamp need no leader, but would be torn as well.
+            return self.gathered.refuse(token, RequestError::NoLeader);
         }
         if matches!(call.request, Request::Begin) && self.replicas.system().is_some() {
             return self.begin(token);

@@ -8,6 +8,7 @@ use store::effects::ClusterVersion;
 use store::layout::LayoutChange;
 use store::memory::{MemoryEngine, MemoryLogStore};
 use store::request::{Consistency, Operation, Reply, Request, RequestError, Write};
+use store::store::SetBack;
 
 use crate::ranges::{bytes, split};
 use crate::world::World;
@@ -125,8 +126,12 @@ fn disks_from_different_moments_serve_nothing_if_the_newest_lacks_a_range() {
         }
         assert_eq!(world.served_values(), BTreeSet::new(), "seed {seed}");
         for at in 0..5 {
-            let refusal = world.answer(at, put("a", "new")).unwrap_err().to_string();
-            assert!(refusal.contains("different moments"), "seed {seed}: {refusal}");
+            assert_eq!(world.answer(at, put("a", "new")), Err(RequestError::NoLeader));
+            assert_eq!(
+                world.nodes[at].store.as_ref().unwrap().set_back(),
+                Some(SetBack::Torn),
+                "seed {seed}"
+            );
         }
     }
 }
@@ -137,12 +142,16 @@ fn a_torn_restore_is_refused_at_every_start_unless_it_is_wanted() {
     let disks = world.copy_disks_in_turn();
     world.restore(disks);
     for is_wanted in [false, false, true] {
-        world.may_diverge = is_wanted;
         for at in 0..5 {
             world.nodes[at].settings.serve_torn_restore = is_wanted;
             world.start(at);
         }
         assert_eq!(world.served_values().is_empty(), !is_wanted);
+        if is_wanted {
+            for key in KEYS {
+                world.done_anywhere(&get(key, Consistency::Linearizable));
+            }
+        }
         (0..5).for_each(|at| world.crash(at));
     }
 }

@@ -60,8 +60,6 @@ pub struct World {
     pub replies: Vec<(Token, request::Result<Reply>)>,
     pub admin: Vec<(Token, Result<AdminReply, AdminError>)>,
     tokens: u64,
-    /// Whether replicas may have different states at the same index.
-    pub may_diverge: bool,
     hashes: BTreeMap<LogIndex, [u8; 32]>,
 }
 
@@ -92,7 +90,6 @@ impl World {
             replies: Vec::new(),
             admin: Vec::new(),
             tokens: 0,
-            may_diverge: false,
             hashes: BTreeMap::new(),
         };
         for at in 0..nodes {
@@ -325,7 +322,7 @@ impl World {
 
     /// Checks that all replicas have the same state at the same index.
     fn compare(&mut self, at: usize) {
-        let Some(status) = self.status(at).filter(|status| !status.installing && !self.may_diverge) else {
+        let Some(status) = self.status(at).filter(|status| !status.installing) else {
             return;
         };
         let index = status.applied.position.index;
