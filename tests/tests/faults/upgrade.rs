@@ -8,10 +8,11 @@ use proto::admin::v1::{
     AccessMode, GetPolicyRequest, Grant, Policy, SetPolicyRequest, SplitRangeRequest, TlsMode, Verb,
 };
 use proto::v1::error_detail::Kind;
+use proto::v1::kv_client::KvClient;
 use proto::v1::{
-    Condition, GetRequest, Operation, PutOperation, PutRequest, Unchanged, WriteRequest, condition, operation,
+    Condition, GetRequest, Operation, PutOperation, Unchanged, WriteRequest, condition, operation,
 };
-use testing::{Cluster, Options, wait_until};
+use testing::{Cluster, NodeProcess, Options, wait_until};
 use tonic::Code;
 
 use crate::bank::{Books, connect, locks, spread};
@@ -130,7 +131,20 @@ async fn close_all_but_the_accounts(cluster: &Cluster) -> Policy {
         leader.security().set_policy(SetPolicyRequest { policy: Some(policy.clone()), replaces }).await.ok()
     })
     .await;
+    // It takes effect once all members use TLS.
+    for node in &cluster.nodes {
+        wait_until("the policy is in effect", async || is_closed(node).await.then_some(())).await;
+    }
     policy
+}
+
+/// Returns whether a node refuses a caller without a credential.
+async fn is_closed(node: &NodeProcess) -> bool {
+    let Ok(mut anonymous) = KvClient::connect(format!("http://{}", node.client_address())).await else {
+        return false;
+    };
+    let answer = anonymous.get(GetRequest { key: "other".into(), ..GetRequest::default() }).await;
+    answer.is_err_and(|status| status.code() == Code::PermissionDenied)
 }
 
 #[tokio::test]
@@ -166,8 +180,7 @@ async fn data_with_ranges_open_transactions_and_a_policy_are_opened_whole() {
         wait_until("no lock is left", async || locks(node).filter(|locks| *locks == 0)).await;
         let found = node.security().get_policy(GetPolicyRequest {}).await.unwrap().into_inner();
         assert_eq!(found.policy.as_ref(), Some(&policy));
-        let refused = node.kv().put(PutRequest { key: "other".into(), ..PutRequest::default() }).await;
-        assert_eq!(refused.unwrap_err().code(), Code::PermissionDenied);
+        assert!(is_closed(node).await);
         assert_eq!(node.list_ranges().await.unwrap().len(), 3);
     }
 }
