@@ -70,6 +70,12 @@ fn log_changes(before: &Summary, now: &Summary) {
     }
     match now.set_back.filter(|_| before.set_back != now.set_back) {
         Some(SetBack::Torn) => tracing::error!(node, "this node takes no part: {TORN}"),
+        Some(SetBack::ServedTorn) => {
+            tracing::error!(
+                node,
+                "disks from different moments are being served: transactions may be half done"
+            );
+        }
         Some(SetBack::NewestCounts) => {
             tracing::warn!(
                 node,

@@ -28,6 +28,8 @@ pub enum SetBack {
     NewestCounts,
     /// No disk has the newest state of all ranges, so nothing is served.
     Torn,
+    /// The same, but the ranges are served anyway: that was asked for, or the other members have elected a leader.
+    ServedTorn,
 }
 
 /// What this boot knows about the disks.
@@ -37,6 +39,8 @@ pub(super) struct Comparing {
     survey: Option<Survey>,
     /// For each range, the last committed entry that a majority of its voters lacks.
     forgotten: BTreeMap<RangeId, LogPosition>,
+    /// The disk whose state is served, if some are forgotten. `None` if no disk has all of them.
+    whole: Option<Inventory>,
 }
 
 #[derive(Debug, Default)]
@@ -69,8 +73,19 @@ impl Comparing {
     }
 
     pub(super) fn verdict(&self) -> Option<SetBack> {
-        let is_torn = self.survey.as_ref().is_some_and(|survey| survey.is_torn);
-        (!self.forgotten.is_empty()).then_some(if is_torn { SetBack::Torn } else { SetBack::NewestCounts })
+        let is_refused = self.survey.as_ref().is_some_and(|survey| survey.is_torn);
+        (!self.forgotten.is_empty()).then_some(match (&self.whole, is_refused) {
+            (Some(_), _) => SetBack::NewestCounts,
+            (None, true) => SetBack::Torn,
+            (None, false) => SetBack::ServedTorn,
+        })
+    }
+
+    /// Returns how far the log of a range's next leader must go. The whole disk counts in every range, also where it had
+    /// not heard of a commit yet: that entry may be the other half of a transaction.
+    fn least_log(&self, range: RangeId) -> Option<LogPosition> {
+        let whole = self.whole.as_ref().and_then(|whole| whole.get(range)).map(|item| item.last);
+        whole.max(self.forgotten.get(&range).copied())
     }
 }
 
@@ -97,17 +112,21 @@ impl Survey {
         }
     }
 
-    /// Judges the answers, and begins another question if they show newer commits.
-    fn judge(&mut self, forgotten: &mut BTreeMap<RangeId, LogPosition>) {
+    /// Judges the answers, and begins another question if they show newer commits. If entries are forgotten, returns the
+    /// newest disk that has them all.
+    fn judge(&mut self, forgotten: &mut BTreeMap<RangeId, LogPosition>) -> Option<Inventory> {
         let found = self.newest.values().filter(|newest| self.is_forgotten(newest));
         forgotten.extend(found.map(|newest| (newest.range, newest.applied)));
-        let is_whole = |inventory: &Inventory| {
-            inventory.has_all_ranges
+        let is_whole = |inventory: &&Inventory| {
+            !forgotten.is_empty()
+                && inventory.has_all_ranges
                 && forgotten
                     .iter()
                     .all(|(range, at)| inventory.get(*range).is_some_and(|item| item.last >= *at))
         };
-        self.is_torn = !forgotten.is_empty() && !self.inventories.values().any(is_whole);
+        let age = |inventory: &&Inventory| inventory.get(FIRST_RANGE).map(|item| item.last);
+        let whole = self.inventories.values().filter(is_whole).max_by_key(age).cloned();
+        self.is_torn = !forgotten.is_empty() && whole.is_none();
 
         let mut has_risen = false;
         for item in self.inventories.values().flat_map(|inventory| &inventory.replicas) {
@@ -120,6 +139,7 @@ impl Survey {
             self.number += 1;
             self.answered.clear();
         }
+        whole
     }
 }
 
@@ -135,10 +155,10 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         let Some(members) = self.compared_system().map(|system| system.members().1) else { return };
         let members: Vec<_> =
             members.members.iter().map(|(&node, of)| Target { node, disk: of.disk }).collect();
-        let Comparing { survey: Some(survey), forgotten } = &mut self.comparing else { return };
+        let Comparing { survey: Some(survey), forgotten, whole } = &mut self.comparing else { return };
         if std::mem::take(&mut survey.has_news) {
-            survey.judge(forgotten);
-            if self.settings.serve_torn_restore {
+            *whole = survey.judge(forgotten);
+            if self.settings.serve_torn_restore && survey.is_torn {
                 survey.tolerate(forgotten);
             }
         }
@@ -200,6 +220,61 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         let is_undecided =
             self.comparing.survey.as_ref().is_some_and(|survey| !survey.is_done || survey.is_torn);
         !(is_undecided && message.range == FIRST_RANGE && self.compared_system().is_some())
-            && candidate >= self.comparing.forgotten.get(&message.range).copied()
+            && candidate >= self.comparing.least_log(message.range)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use raft::{LogIndex, Term};
+
+    use super::*;
+
+    fn at(index: u64) -> LogPosition {
+        LogPosition::new(LogIndex(index), Term(1))
+    }
+
+    /// Compares three disks. Each has two ranges, given as what it has applied and where its log ends.
+    fn compared(has_all_ranges: bool, disks: [[(u64, u64); 2]; 3]) -> Comparing {
+        let voters: Vec<_> = (1..=3).map(|id| (NodeId(id), ReplicaId(id))).collect();
+        let (mut survey, mut comparing) = (Survey::default(), Comparing::default());
+        for ((node, replica), disk) in voters.iter().copied().zip(disks) {
+            let item = |(range, (applied, last))| InventoryItem {
+                range: RangeId(range),
+                replica,
+                applied: at(applied),
+                last: at(last),
+                voters: voters.clone(),
+            };
+            survey
+                .inventories
+                .insert(node, Inventory { has_all_ranges, replicas: (2..).zip(disk).map(item).collect() });
+        }
+        for _question in 0..2 {
+            survey.answered = survey.inventories.keys().copied().collect();
+            comparing.whole = survey.judge(&mut comparing.forgotten);
+        }
+        Comparing { survey: Some(survey), ..comparing }
+    }
+
+    const OLD: [(u64, u64); 2] = [(5, 5); 2];
+
+    #[test]
+    fn the_newest_disk_counts_also_where_it_had_not_heard_of_the_commit() {
+        let restored = compared(true, [OLD, OLD, [(6, 6), (5, 6)]]);
+        assert_eq!(
+            (restored.verdict(), restored.least_log(RangeId(3))),
+            (Some(SetBack::NewestCounts), Some(at(6)))
+        );
+        let intact = compared(true, [OLD, OLD, [(5, 6), (5, 6)]]);
+        assert_eq!((intact.verdict(), intact.least_log(RangeId(3))), (None, None));
+    }
+
+    #[test]
+    fn an_election_by_the_others_does_not_make_torn_disks_whole() {
+        let mut torn = compared(false, [OLD, OLD, [(6, 6), (5, 5)]]);
+        assert_eq!(torn.verdict(), Some(SetBack::Torn));
+        torn.end();
+        assert_eq!(torn.verdict(), Some(SetBack::ServedTorn));
     }
 }
