@@ -22,7 +22,7 @@ impl Operator {
     /// Fails if Helm does, or if the operator is not ready within two minutes.
     pub async fn install(values: &[&str]) -> Result<(), CommandError> {
         // Cargo runs tests in the folder of their package.
-        Self::install_chart("../charts/kvcluster", values).await
+        Self::install_chart("../../charts/kvcluster", values).await
     }
 
     /// Installs the released version, which `dev/e2e full` has built.

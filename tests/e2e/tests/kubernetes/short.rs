@@ -97,10 +97,10 @@ async fn invalid_specs_are_rejected() {
 /// the pod security standard `restricted`, which only an API server evaluates.
 #[tokio::test]
 async fn the_api_server_accepts_the_manifests() {
-    const MANIFESTS: &str = "../manifests";
+    const MANIFESTS: &str = "../../manifests";
     scene("manifests", async |namespace| {
         let mut documented = 0;
-        for entry in std::fs::read_dir("../docs")? {
+        for entry in std::fs::read_dir("../../docs")? {
             let path = entry?.path();
             for manifest in std::fs::read_to_string(&path).iter().flat_map(|page| manifests(page)) {
                 let accepted = dry_run(namespace, manifest).await;

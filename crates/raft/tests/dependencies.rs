@@ -9,8 +9,9 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 
-/// The folders whose crates must stay deterministic.
-const GUARDED: [&str; 6] = ["canaries", "placement", "planner", "raft", "sim", "store"];
+/// The folders of the crates that must stay deterministic.
+const GUARDED: [&str; 6] =
+    ["crates/canaries", "crates/placement", "crates/planner", "crates/raft", "crates/store", "tests/sim"];
 
 /// The crates that they must not depend on, along with all crates whose names start with one of these and a
 /// hyphen.
@@ -25,15 +26,7 @@ fn deterministic_crates_have_no_forbidden_dependencies() {
     let root = workspace_root();
     let metadata = metadata(&root);
     let guarded: BTreeSet<_> = guarded(&metadata).into_values().collect();
-    for folder in GUARDED {
-        let exists = root.join(folder).join("Cargo.toml").exists();
-        assert_eq!(
-            guarded.contains(folder),
-            exists,
-            "{folder}/ should be a member of the workspace if and only if it exists"
-        );
-    }
-    assert!(guarded.contains("raft"));
+    assert_eq!(guarded, GUARDED.into(), "a crate has moved, and is no longer guarded");
     assert_eq!(forbidden_dependencies(&metadata), Vec::<String>::new());
 }
 
@@ -46,7 +39,7 @@ fn only_the_simulator_plants_bugs() {
 #[test]
 fn lints_are_not_silenced() {
     let root = workspace_root();
-    for folder in GUARDED.iter().map(|folder| root.join(folder)).filter(|folder| folder.exists()) {
+    for folder in GUARDED.iter().map(|folder| root.join(folder)) {
         let manifest = read(&folder.join("Cargo.toml"));
         assert!(
             manifest.contains("[lints]\nworkspace = true"),
@@ -73,8 +66,8 @@ fn guarded(metadata: &Value) -> BTreeMap<&str, &str> {
         .filter(|package| members.contains(text(&package["id"])))
         .filter_map(|package| {
             let folder = Path::new(text(&package["manifest_path"])).strip_prefix(root).ok()?;
-            let top = folder.components().next()?.as_os_str().to_str()?;
-            GUARDED.contains(&top).then_some((text(&package["id"]), top))
+            let folder = folder.parent()?.to_str()?;
+            GUARDED.contains(&folder).then_some((text(&package["id"]), folder))
         })
         .collect()
 }
@@ -86,9 +79,9 @@ fn forbidden_dependencies(metadata: &Value) -> Vec<String> {
         list(&metadata["packages"]).map(|p| (text(&p["id"]), text(&p["name"]))).collect();
     let nodes: BTreeMap<_, _> = list(&metadata["resolve"]["nodes"]).map(|n| (text(&n["id"]), n)).collect();
     let mut found = Vec::new();
-    for (start, folder) in guarded(metadata) {
+    for start in guarded(metadata).into_keys() {
         let mut seen = BTreeSet::from([start]);
-        let mut open = vec![(start, folder.to_owned())];
+        let mut open = vec![(start, names[start].to_owned())];
         while let Some((id, way)) = open.pop() {
             for dependency in list(&nodes[id]["deps"]) {
                 let dev_only = list(&dependency["dep_kinds"]).all(|kind| kind["kind"] == "dev");
@@ -142,7 +135,7 @@ fn canaries_switched_on(metadata: &Value) -> Vec<String> {
 
 fn workspace_root() -> PathBuf {
     // Tests run in the folder of their package.
-    Path::new("..").canonicalize().expect("the crate lies in the workspace")
+    Path::new("../..").canonicalize().expect("the crate lies in the workspace")
 }
 
 /// Returns the metadata with all features enabled, so that optional dependencies count as well.
@@ -186,7 +179,7 @@ fn text(value: &Value) -> &str {
 
 /// Returns the metadata of a workspace of `raft`, `sim` and `node` with these dependencies: from, to, kind.
 fn sample(edges: &[(&str, &str, Option<&str>)]) -> Value {
-    let folders = BTreeMap::from([("raft", "raft"), ("sim", "sim"), ("kv-node", "node")]);
+    let folders = BTreeMap::from([("raft", "crates/raft"), ("sim", "tests/sim"), ("kv-node", "node")]);
     let names: BTreeSet<_> =
         folders.keys().copied().chain(edges.iter().flat_map(|(from, to, _)| [*from, *to])).collect();
     let packages: Vec<_> = names

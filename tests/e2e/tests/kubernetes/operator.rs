@@ -129,7 +129,7 @@ async fn helm_test_passes_on_a_working_cluster_and_fails_on_a_broken_one() {
 /// kinds.
 #[tokio::test]
 async fn the_api_server_accepts_every_object_of_the_chart() {
-    const EVERYTHING: &str = include_str!("../../../charts/tests/everything.yaml");
+    const EVERYTHING: &str = include_str!("../../../../charts/tests/everything.yaml");
     scene("everything", async |namespace| {
         // On another cluster, these kinds may be in use, and deleting them would delete their objects.
         LocalKube::find()?;

@@ -34,7 +34,7 @@ pub fn paths() -> Vec<String> {
 fn every_method_has_a_decision_about_rights() {
     assert!(paths().len() > 30);
     for path in paths() {
-        assert!(access::Audience::of(&path).is_some(), "{path} is missing in access/src/method.rs");
+        assert!(access::Audience::of(&path).is_some(), "{path} is missing in crates/access/src/method.rs");
     }
 }
 
