@@ -46,6 +46,8 @@ struct Totals {
     operations: u64,
     checked: u64,
     injected: u64,
+    /// The sum of all trace hashes, which does not depend on the order in which the seeds finish.
+    traces: u64,
     coverage: Table,
     failed: Vec<(u64, Report)>,
 }
@@ -58,6 +60,7 @@ impl Totals {
         self.operations += report.operations;
         self.checked += report.checked;
         self.injected += report.injected;
+        self.traces = self.traces.wrapping_add(report.hash);
         self.coverage.add(std::mem::take(&mut report.coverage));
         if report.violation.is_some() {
             self.failed.push((seed, report));
@@ -139,6 +142,7 @@ fn print_totals(totals: &Totals, seconds: f64) {
         totals.injected as f64 / seeds
     );
     println!("violations                   {:>12}", totals.failed.len());
+    println!("hash of all traces       {:016x}", totals.traces);
 }
 
 fn print_coverage(coverage: &Table) {
