@@ -1,7 +1,5 @@
 //! The output of the Helm chart, which `dev/chart` stores in `charts/tests/` and `manifests/install.yaml`.
 
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test may fail")]
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 

@@ -1,5 +1,4 @@
 //! The custom resource definition and the files generated from it: manifest, reference and examples.
-#![allow(clippy::unwrap_used, reason = "a test")]
 
 use std::path::Path;
 use std::process::Command;

@@ -1,5 +1,4 @@
 //! The objects of a cluster.
-#![allow(clippy::unwrap_used, reason = "a test")]
 
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{Container, PersistentVolumeClaim, PodSpec};

@@ -1,7 +1,6 @@
 //! Checks that every pod in published manifests meets the pod security standard "restricted". For a template that
 //! violates it, an API server only prints a warning, and refuses the pods later. The tests on a real Kubernetes apply
 //! the manifests.
-#![allow(clippy::unwrap_used, reason = "a test")]
 
 use std::path::{Path, PathBuf};
 

@@ -1,7 +1,7 @@
 use std::path::PathBuf;
 use std::process::Command;
 
-use crate::three;
+use crate::cluster::three;
 
 /// Runs an example, which cargo has built next to the tests, and returns what it prints.
 fn example(name: &str, endpoint: &str) -> String {

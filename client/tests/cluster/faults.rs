@@ -5,7 +5,7 @@ use client::{Client, Test};
 use futures_util::future::{join, join_all};
 use rustix::process::Signal;
 
-use crate::three;
+use crate::cluster::three;
 
 const WRITERS: u64 = 50;
 

@@ -2,8 +2,8 @@ use client::{ConditionFailure, Consistency, Error, ReadFrom, Scan, Test, Unsettl
 use futures_util::TryStreamExt;
 use proto::v1::{Attempt, OpenSessionRequest, PutRequest};
 
-use crate::faults::under_load;
-use crate::three;
+use crate::cluster::faults::under_load;
+use crate::cluster::three;
 
 #[tokio::test]
 async fn reads_and_writes_cross_splits() {

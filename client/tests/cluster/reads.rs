@@ -5,7 +5,7 @@ use futures_util::TryStreamExt;
 use futures_util::future::join_all;
 use testing::{Cluster, Options};
 
-use crate::three;
+use crate::cluster::three;
 
 #[tokio::test]
 async fn reads_are_as_fresh_as_requested() {

@@ -8,7 +8,7 @@ use rand::random_range;
 use testing::{Cluster, Options};
 use tokio::task::JoinSet;
 
-use crate::three;
+use crate::cluster::three;
 
 /// Starts a node with short pages.
 async fn one() -> (Cluster, Client) {

@@ -1,6 +1,6 @@
 use client::{Error, Test, Write};
 
-use crate::three;
+use crate::cluster::three;
 
 #[tokio::test]
 async fn failed_conditions_return_the_current_value() {

@@ -11,7 +11,7 @@ use proto::v1::{
 };
 use testing::wait_until;
 
-use crate::node::{Act, Node, attempt, done, error};
+use crate::wire::node::{Act, Node, attempt, done, error};
 
 /// Returns the session, the number, `acknowledged_below` and `retry` of each attempt.
 fn numbers(attempts: &[Attempt]) -> Vec<(u64, u64, u64, bool)> {

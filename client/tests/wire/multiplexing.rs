@@ -4,7 +4,7 @@ use std::time::Duration;
 use client::Error;
 use futures_util::future::join_all;
 
-use crate::node::{Act, Node, attempt, done};
+use crate::wire::node::{Act, Node, attempt, done};
 
 #[tokio::test]
 async fn concurrent_writes_share_messages_and_sessions() {

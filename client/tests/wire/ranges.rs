@@ -8,7 +8,7 @@ use proto::v1::{ErrorDetail, GetResponse, Invalid, NoLeader, PutResponse, Settle
 use testing::wait_until;
 use tokio::task::JoinSet;
 
-use crate::node::{Act, Node, done, error};
+use crate::wire::node::{Act, Node, done, error};
 
 /// Starts nodes 1 and 2. They answer a put with their id as the timestamp, except that of the key `stuck`.
 async fn two(routes: &[(&'static str, u64)]) -> [Node; 2] {

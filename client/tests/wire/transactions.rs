@@ -9,7 +9,7 @@ use proto::v1::error_detail::Kind;
 use proto::v1::*;
 use testing::wait_until;
 
-use crate::node::{Act, Node, error};
+use crate::wire::node::{Act, Node, error};
 
 /// Answers with the position of the request as the timestamp, starting at 1.
 fn serve(before: usize, item: &Item) -> Act {

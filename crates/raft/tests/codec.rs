@@ -1,9 +1,6 @@
 //! Tests of the codec: round trips, refusals, limits, and an encoding that must never change.
 
-mod generate;
-
 use bytes::Bytes;
-use generate::{Draw, LIMIT, Scene};
 use proptest::prelude::*;
 use raft::codec::{
     DecodeError, FORMAT, MAX_ENTRIES, MAX_MESSAGES, decode_entry, decode_envelope, decode_hard_state,
@@ -20,6 +17,8 @@ use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::sync::Arc;
 use std::time::Duration;
+
+use crate::generate::{Draw, LIMIT, Scene};
 
 const SECOND: Duration = Duration::from_secs(1);
 

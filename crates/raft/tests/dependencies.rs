@@ -1,8 +1,6 @@
 //! Keeps the deterministic crates free of databases, async runtimes, Kubernetes and protobuf, and keeps
 //! planted bugs inside the simulator.
 
-#![expect(clippy::expect_used, reason = "clippy regards only the test functions themselves as tests")]
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::Command;

@@ -1,19 +1,10 @@
 //! Replays the fuzzer's corpus without a fuzzer.
 
-#[path = "generate/decode.rs"]
-mod decode;
-mod generate;
-#[path = "generate/host.rs"]
-mod host;
-#[path = "generate/step.rs"]
-mod step;
-#[path = "generate/world.rs"]
-mod world;
-
 use std::fs;
 use std::path::Path;
 
-#[allow(clippy::unwrap_used, reason = "part of a test")]
+use crate::{decode, step};
+
 fn replay(target: &str, run: fn(&[u8])) {
     let folder = Path::new("fuzz/corpus").join(target);
     let mut inputs: Vec<_> = fs::read_dir(&folder)

@@ -1,6 +1,6 @@
 //! Runs every scenario in `tests/scenarios`. Its `README.md` says how to read and write them.
 
-mod scenarios_runner;
+use crate::scenarios_runner;
 
 #[test]
 fn every_scenario_plays_out_as_written() {

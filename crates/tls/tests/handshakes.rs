@@ -1,5 +1,4 @@
 //! Handshakes over loopback.
-#![allow(clippy::unwrap_used, reason = "a test")]
 
 use std::fs;
 use std::io;

@@ -1,5 +1,4 @@
 //! A client finds out whether certificates are the reason why it cannot talk to a server.
-#![allow(clippy::unwrap_used, reason = "a test")]
 
 use std::fs;
 use std::net::Ipv4Addr;

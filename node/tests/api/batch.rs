@@ -8,7 +8,7 @@ use proto::v1::batch_result::Result as ProtoResult;
 use proto::v1::error_detail::Kind;
 use proto::v1::{BatchItem, ScanRequest};
 
-use crate::rig::{batches, get, item, one, put};
+use crate::api::rig::{batches, get, item, one, put};
 
 #[tokio::test]
 async fn thousands_of_items_are_each_answered_in_few_messages() {

@@ -10,7 +10,7 @@ use proto::v1::consistency::Level;
 use testing::{Cluster, Options, wait_until};
 use tonic::Code;
 
-use crate::rig::{get, get_at, put};
+use crate::api::rig::{get, get_at, put};
 
 #[tokio::test]
 async fn a_drained_node_is_ready_and_serves_all_keys() {

@@ -9,7 +9,7 @@ use proto::v1::*;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
-use crate::rig::{batches, get, one};
+use crate::api::rig::{batches, get, one};
 
 /// Generates requests of every kind, most of them invalid in some way.
 struct Maker(StdRng);

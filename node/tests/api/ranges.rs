@@ -7,7 +7,7 @@ use proto::v1::{Consistency, DeleteRangeRequest, GetRequest, ScanRequest};
 use testing::{Cluster, Options, wait_until};
 use tonic::Code;
 
-use crate::rig::{detail, get, put};
+use crate::api::rig::{detail, get, put};
 
 /// A key in each range.
 const KEYS: [&str; 3] = ["a", "k", "z"];

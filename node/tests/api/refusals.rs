@@ -20,7 +20,7 @@ use tokio::net::TcpStream;
 use tokio::task::JoinHandle;
 use tonic::{Code, Status};
 
-use crate::rig::{batches, deleting_range, detail, get, get_at, item, kind, one, put, putting};
+use crate::api::rig::{batches, deleting_range, detail, get, get_at, item, kind, one, put, putting};
 
 fn invalid(refused: &Status, what: &str) {
     assert_eq!(refused.code(), Code::InvalidArgument);

@@ -11,7 +11,7 @@ use proto::v1::{GetClusterRequest, OpenSessionRequest};
 use testing::{Cluster, Options, wait_until};
 use tokio_stream::once;
 
-use crate::rig::{batches, detail, get, get_at, item, put};
+use crate::api::rig::{batches, detail, get, get_at, item, put};
 
 #[tokio::test]
 async fn every_node_serves_every_request_and_names_the_leader() {

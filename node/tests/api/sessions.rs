@@ -10,7 +10,7 @@ use rustix::process::Signal;
 use testing::{Cluster, Options, wait_until};
 use tonic::transport::Channel;
 
-use crate::rig::{get, kind, one, put, put_if};
+use crate::api::rig::{get, kind, one, put, put_if};
 
 async fn open(kv: &mut KvClient<Channel>) -> u64 {
     kv.open_session(OpenSessionRequest::default()).await.unwrap().into_inner().session
@@ -130,7 +130,7 @@ async fn a_repeated_write_is_executed_once_and_gets_the_same_answer() {
     second.attempt = attempt(2, 2, false);
     let failed = kv.conditional_put(second.clone()).await.unwrap().into_inner();
     assert_eq!(failed.failure.as_ref().unwrap().index, 0);
-    kv.delete(crate::rig::delete("key")).await.unwrap();
+    kv.delete(crate::api::rig::delete("key")).await.unwrap();
     let again = kv.conditional_put(second).await.unwrap().into_inner();
     assert_eq!(again.failure.unwrap().index, 0);
 

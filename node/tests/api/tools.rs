@@ -13,7 +13,7 @@ use tonic_reflection::pb::v1::server_reflection_client::ServerReflectionClient;
 use tonic_reflection::pb::v1::server_reflection_request::MessageRequest;
 use tonic_reflection::pb::v1::server_reflection_response::MessageResponse;
 
-use crate::rig::one;
+use crate::api::rig::one;
 
 fn channel(node: &NodeProcess) -> Channel {
     Endpoint::from_shared(format!("http://{}", node.client_address())).unwrap().connect_lazy()

@@ -7,8 +7,8 @@ use proto::v1::consistency::Level;
 use proto::v1::*;
 use testing::{Cluster, wait_until};
 
-use crate::ranges::three_ranges;
-use crate::rig::{batches, condition, get, get_at, item, put, putting};
+use crate::api::ranges::three_ranges;
+use crate::api::rig::{batches, condition, get, get_at, item, put, putting};
 
 fn counted(cluster: &Cluster, event: &str) -> u64 {
     let name = format!("kvcluster_transaction_{event}_total");

@@ -4,7 +4,7 @@ use proto::v1::condition::Test;
 use proto::v1::consistency::Level;
 use proto::v1::{DeleteRangeRequest, ScanRequest, ScanResponse, WriteRequest};
 
-use crate::rig::{condition, delete, deleting, deleting_range, get, get_at, one, put, put_if, putting};
+use crate::api::rig::{condition, delete, deleting, deleting_range, get, get_at, one, put, put_if, putting};
 
 #[tokio::test]
 async fn put_get_and_delete_return_their_timestamps() {

@@ -12,7 +12,7 @@ use store::log_store::{LogBatch, LogStore, LogStoreError};
 use store::memory::Choose;
 use tempfile::TempDir;
 
-use crate::files::{self, ending, flip_bit};
+use crate::rocks::files::{self, ending, flip_bit};
 
 /// A folder on a disk. Closing a handle makes nothing durable, so dropping it is the same as a crash.
 struct OnDisk(TempDir);

@@ -10,7 +10,7 @@ use store::engine::{Batch, Cursor, Engine, EngineError, Span, View};
 use store::log_store::{LogBatch, LogItem, LogReader, LogStore, LogStoreError};
 use tempfile::TempDir;
 
-use crate::files::{RANGE, Rng, append, copy, ending, entry, flip_bit};
+use crate::rocks::files::{RANGE, Rng, append, copy, ending, entry, flip_bit};
 
 /// Damages a file in a random way, and returns a description.
 fn damage(file: &Path, rng: &mut Rng) -> String {

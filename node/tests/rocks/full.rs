@@ -13,7 +13,7 @@ use store::engine::{Batch, Engine, EngineError, Span, View};
 use store::log_store::{LogBatch, LogItem, LogReader, LogStore, LogStoreError};
 use tempfile::TempDir;
 
-use crate::files::{RANGE, append, entry};
+use crate::rocks::files::{RANGE, append, entry};
 
 /// Set on machines that cannot mount file systems, to skip these tests.
 const NO_MOUNT: &str = "KV_NODE_TEST_NO_MOUNT";
@@ -205,6 +205,6 @@ fn noise(seed: u64) -> Vec<u8> {
 }
 
 fn noise_of(bytes: usize, seed: u64) -> Vec<u8> {
-    let mut rng = crate::files::Rng(seed);
+    let mut rng = crate::rocks::files::Rng(seed);
     (0..bytes).map(|_| rng.below(256) as u8).collect()
 }

@@ -12,7 +12,7 @@ use store::engine::{Batch, Engine, View};
 use store::log_store::{LogBatch, LogItem, LogReader, LogStore};
 use tempfile::TempDir;
 
-use crate::files::{RANGE, Rng, append, entry};
+use crate::rocks::files::{RANGE, Rng, append, entry};
 
 const FOLDER: &str = "KV_NODE_TEST_FOLDER";
 const ROUNDS: usize = 6;
@@ -73,7 +73,7 @@ fn reported_writes_survive_a_kill() {
     let (mut in_log, mut in_engine) = (0, 0);
     for _ in 0..ROUNDS {
         let mut child = Command::new(std::env::current_exe().expect("this test"))
-            .args(["--exact", "kill::writes_until_it_is_killed", "--ignored", "--nocapture"])
+            .args(["--exact", "rocks::kill::writes_until_it_is_killed", "--ignored", "--nocapture"])
             .env(FOLDER, folder.path())
             .stdout(Stdio::piped())
             .spawn()

@@ -9,9 +9,9 @@ use bytes::Bytes;
 use node::rocks::{RocksEngine, free_bytes};
 use store::engine::{Batch, Engine, Span, View};
 
-use crate::files::Rng;
-use crate::full::Disk;
-use crate::small::{DISK, PATIENCE, open, reserve, value};
+use crate::rocks::files::Rng;
+use crate::rocks::full::Disk;
+use crate::rocks::small::{DISK, PATIENCE, open, reserve, value};
 
 const RANGES: u8 = 40;
 /// The number of ranges that the node holds when it is at its fullest.

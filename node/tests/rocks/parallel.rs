@@ -11,7 +11,7 @@ use store::engine::{Batch, Engine, IngestEntry, Span, View};
 use store::log_store::{LogBatch, LogItem, LogReader, LogStore};
 use tempfile::TempDir;
 
-use crate::files::{RANGE, entry, write};
+use crate::rocks::files::{RANGE, entry, write};
 
 const TIME: Duration = Duration::from_secs(3);
 /// The number of entries after the base.

@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 use node::rocks::{EngineSettings, Pieces, RocksEngine, free_bytes};
 use store::engine::{Batch, Engine, View};
 
-use crate::files::Rng;
-use crate::full::Disk;
+use crate::rocks::files::Rng;
+use crate::rocks::full::Disk;
 
 pub const DISK: u64 = 224 << 20;
 const MEMTABLE: usize = 2 << 20;

@@ -12,7 +12,7 @@ use node::rocks::{EngineSettings, RocksEngine};
 use store::engine::{Batch, Engine, IngestEntry, Span, View};
 use tempfile::TempDir;
 
-use crate::files::{Rng, ending};
+use crate::rocks::files::{Rng, ending};
 
 const PIECES: u8 = 6;
 /// The number of keys in a piece. Every 20th has a large value.

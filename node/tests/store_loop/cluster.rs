@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use raft::RoleKind;
 use store::request::RequestError;
 
-use crate::rig::{Cluster, block_on, put};
+use crate::store_loop::rig::{Cluster, block_on, put};
 
 #[test]
 fn every_node_reads_what_the_leader_wrote() {

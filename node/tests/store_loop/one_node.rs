@@ -16,7 +16,7 @@ use store::timestamp::Timestamp;
 use tempfile::TempDir;
 use tokio::task::{spawn_local, yield_now};
 
-use crate::rig::{Node, Nowhere, block_on, found, get, put};
+use crate::store_loop::rig::{Node, Nowhere, block_on, found, get, put};
 
 async fn one(data: &TempDir) -> Node {
     let node = Node::start(data.path(), Nowhere);

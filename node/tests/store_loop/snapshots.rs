@@ -1,6 +1,6 @@
 //! A node that was away for so long that the log no longer reaches back to its last entry.
 
-use crate::rig::{Cluster, block_on};
+use crate::store_loop::rig::{Cluster, block_on};
 
 #[test]
 fn it_installs_a_snapshot_and_keeps_it() {

@@ -6,8 +6,8 @@ use raft::NodeId;
 use tempfile::TempDir;
 use tokio::time::{sleep, timeout};
 
-use crate::member::Member;
-use crate::store_rig::{block_on, found, get, put};
+use crate::store_loop::rig::{block_on, found, get, put};
+use crate::transport::member::Member;
 
 struct Cluster {
     data: Vec<TempDir>,

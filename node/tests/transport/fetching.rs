@@ -19,9 +19,9 @@ use tokio::time::timeout;
 use tonic::service::Routes;
 use tonic::{Request, Response, Status};
 
-use crate::member::Member;
-use crate::server::Server;
-use crate::store_rig::block_on;
+use crate::store_loop::rig::block_on;
+use crate::transport::member::Member;
+use crate::transport::server::Server;
 
 /// Reports the requests that it receives, and only answers when it is allowed to.
 struct Slow {

@@ -16,9 +16,9 @@ use raft::NodeId;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::time::{Instant, timeout};
 
-use crate::leader::Leader;
-use crate::server::listen;
-use crate::store_rig::block_on;
+use crate::store_loop::rig::block_on;
+use crate::transport::leader::Leader;
+use crate::transport::server::listen;
 
 const LEADER: NodeId = NodeId(2);
 

@@ -11,7 +11,7 @@ use tokio_stream::wrappers::UnboundedReceiverStream;
 use tonic::service::Routes;
 use tonic::{Request, Response, Status, Streaming};
 
-use crate::server::Server;
+use crate::transport::server::Server;
 
 pub struct Leader {
     pub server: Server,

@@ -13,8 +13,8 @@ use raft::NodeId;
 use tokio::runtime::Handle as Runtime;
 use tonic::service::Routes;
 
-use crate::server::{Server, listen};
-use crate::store_rig::Node;
+use crate::store_loop::rig::Node;
+use crate::transport::server::{Server, listen};
 
 pub struct Member {
     pub node: Node,

@@ -13,8 +13,8 @@ use store::store::NodeEnvelope;
 use tempfile::TempDir;
 use tonic::Code;
 
-use crate::member::Member;
-use crate::store_rig::block_on;
+use crate::store_loop::rig::block_on;
+use crate::transport::member::Member;
 
 /// Starts node 1 of cluster 7, which is the only member.
 async fn member(data: &TempDir) -> Member {

@@ -8,7 +8,7 @@ use tokio::sync::watch;
 use tonic::service::Routes;
 use tonic::{Request, Response, Status, Streaming};
 
-use crate::server::{Server, listen};
+use crate::transport::server::{Server, listen};
 
 /// An event on one of the peer's streams.
 #[derive(Debug)]

@@ -15,8 +15,8 @@ use store::store::NodeEnvelope;
 use tokio::runtime::Handle as Runtime;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::recorder::{Event, Manner, Recorder};
-use crate::store_rig::block_on;
+use crate::store_loop::rig::block_on;
+use crate::transport::recorder::{Event, Manner, Recorder};
 
 const FRAME_BYTES: usize = 2 << 20;
 
@@ -197,7 +197,7 @@ fn the_earlier_address_is_used_if_the_new_one_does_not_answer() {
         let mut two = Recorder::start(Manner::Reads);
         let mut node = node_1(&[(2, &two)]);
         // Nothing listens there any more.
-        let nowhere = crate::server::listen().local_addr().unwrap().to_string();
+        let nowhere = crate::transport::server::listen().local_addr().unwrap().to_string();
         node.book.learn(NodeId(2), Some(nowhere), None);
         until_received(&mut node, &mut two).await;
     });

@@ -14,7 +14,7 @@ use tonic::transport::Server;
 use tonic::transport::server::TcpIncoming;
 use tonic::{Request, Response, Status};
 
-use crate::world::ID;
+use crate::pass::world::ID;
 
 #[derive(Clone)]
 pub struct FakeNode {

@@ -10,8 +10,8 @@ use proto::admin::v1::{
 };
 use serde_json::{Value, json};
 
-use crate::node::{FakeNode, follower, leader};
-use crate::world::{BUDGETS, CLUSTER, PODS, SETS, World, cluster, member};
+use crate::pass::node::{FakeNode, follower, leader};
+use crate::pass::world::{BUDGETS, CLUSTER, PODS, SETS, World, cluster, member};
 
 /// Returns three released members, of which the first leads.
 async fn running(spec: Value) -> (World, [FakeNode; 3]) {

@@ -13,9 +13,9 @@ use proto::admin::v1 as pb;
 use serde_json::{Value, json};
 use time::Duration;
 
-use crate::condition;
-use crate::node::{FakeNode, leader};
-use crate::world::{CLAIMS, CLUSTER, PODS, SETS, World, cluster, member};
+use crate::pass::condition;
+use crate::pass::node::{FakeNode, leader};
+use crate::pass::world::{CLAIMS, CLUSTER, PODS, SETS, World, cluster, member};
 
 const KEYRING: &str = "/api/v1/namespaces/operator/secrets/kv.shop.authority";
 const FILES: &str = "/api/v1/namespaces/shop/secrets/kv-m1-tls";

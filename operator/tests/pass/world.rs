@@ -26,8 +26,8 @@ use serde::de::DeserializeOwned;
 use serde_json::json;
 use tokio::sync::watch;
 
-use crate::api::FakeApi;
-use crate::node::FakeNode;
+use crate::pass::api::FakeApi;
+use crate::pass::node::FakeNode;
 
 pub const CLUSTER: &str = "/apis/kvcluster.dev/v1alpha1/namespaces/shop/kvclusters/kv";
 pub const CLAIMS: &str = "/api/v1/namespaces/shop/persistentvolumeclaims";

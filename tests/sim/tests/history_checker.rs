@@ -2,8 +2,6 @@
 //! atomic by construction, and on small arbitrary histories, where it must agree with a brute-force search of
 //! all orders.
 
-#![expect(clippy::expect_used, reason = "clippy treats only the test functions themselves as tests")]
-
 use std::collections::BTreeSet;
 use std::path::Path;
 

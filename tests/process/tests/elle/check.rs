@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use petgraph::algo::{astar, kosaraju_scc};
 use petgraph::graph::DiGraph;
 
-use crate::history::{History, Id, Outcome};
+use crate::elle::history::{History, Id, Outcome};
 
 /// Why one transaction comes before another.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

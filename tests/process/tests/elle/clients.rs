@@ -14,7 +14,7 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use tonic::transport::Channel;
 
-use crate::history::{History, Id, Outcome, Transaction};
+use crate::elle::history::{History, Id, Outcome, Transaction};
 
 const CLIENTS: usize = 9;
 /// The number of keys in use at a time. They begin with the digits below it.

@@ -15,7 +15,7 @@ use testing::{Cluster, NodeProcess, wait_until};
 use tokio::time::{sleep, timeout};
 use tonic::transport::Channel;
 
-use crate::{alone, three};
+use crate::faults::{alone, three};
 
 const ACCOUNTS: usize = 10;
 /// Outlasts every fault, so that the outcome of each transfer is known.

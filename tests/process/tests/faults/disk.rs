@@ -9,7 +9,7 @@ use proto::v1::consistency::Level;
 use proto::v1::{Consistency, GetRequest, Linearizable, PutRequest};
 use testing::{NodeProcess, wait_until};
 
-use crate::{alone, copy, follower, three};
+use crate::faults::{alone, copy, follower, three};
 
 /// How long to check that the node answers nothing.
 const WATCHED: Duration = Duration::from_secs(4);

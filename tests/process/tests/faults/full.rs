@@ -16,7 +16,7 @@ use testing::{Cluster, Options, wait_until, wait_within};
 use tokio::task::JoinSet;
 use tonic::transport::Channel;
 
-use crate::{SYNC_ERROR, alone, copy, follower, is_root, lead, three};
+use crate::faults::{SYNC_ERROR, alone, copy, follower, is_root, lead, three};
 
 /// A small file system mounted over the data folder of a node until this is dropped. It has to be larger than the disk
 /// reserve of the node: a node below its reserve is sent no entries.

@@ -8,7 +8,7 @@ use rand::rngs::StdRng;
 use rand::{RngCore, SeedableRng};
 use testing::{Cluster, Options, wait_until};
 
-use crate::alone;
+use crate::faults::alone;
 
 const BATCH_BYTES: usize = 512 << 10;
 /// Four times the limit for a range.

@@ -2,7 +2,7 @@
 
 use process_tests::{Load, verify};
 
-use crate::{alone, cluster_of, three};
+use crate::faults::{alone, cluster_of, three};
 
 /// Number of acknowledged writes between two faults.
 const BETWEEN: u64 = 200;

@@ -8,7 +8,7 @@ use proto::v1::{Operation, PutOperation, WriteRequest, operation};
 use testing::{Cluster, Options, wait_until};
 use tokio::time::timeout;
 
-use crate::{alone, three};
+use crate::faults::{alone, three};
 
 #[derive(Clone, Copy)]
 enum Cut {

@@ -6,7 +6,7 @@ use process_tests::{Load, verify};
 use rustix::process::Signal;
 use tokio::time::sleep;
 
-use crate::{alone, three};
+use crate::faults::{alone, three};
 
 /// Longer than the leader's lease, but shorter than the time limit of clients that only read.
 const STOPPED: Duration = Duration::from_secs(4);

@@ -11,7 +11,7 @@ use process_tests::say;
 use testing::{Cluster, Options, Shares, wait_until};
 use tokio::sync::watch;
 
-use crate::alone;
+use crate::faults::alone;
 
 const PREFIX: &str = "load/";
 const RANGES: u32 = 16;

@@ -3,7 +3,7 @@
 use process_tests::{Load, verify};
 use testing::{Cluster, wait_until};
 
-use crate::{alone, three};
+use crate::faults::{alone, three};
 
 /// Number of acknowledged writes between two faults.
 const BETWEEN: u64 = 60;

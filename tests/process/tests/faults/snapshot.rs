@@ -6,7 +6,7 @@ use std::time::Duration;
 use process_tests::{BadSyncs, Load, verify};
 use testing::{Cluster, NodeProcess, Options, wait_until};
 
-use crate::{alone, is_root, lead};
+use crate::faults::{alone, is_root, lead};
 
 /// The node that sends the snapshot.
 const SENDER: u64 = 1;

@@ -6,7 +6,7 @@ use process_tests::{BadSyncs, Load, verify};
 use testing::{Cluster, wait_until};
 use tokio::time::sleep;
 
-use crate::{SYNC_ERROR, alone, follower, is_root, three};
+use crate::faults::{SYNC_ERROR, alone, follower, is_root, three};
 
 /// Delay of each sync: longer than an election, but too short for a node to give up on its disk.
 const STALL: Duration = Duration::from_secs(6);

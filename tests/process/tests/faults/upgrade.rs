@@ -15,8 +15,8 @@ use proto::v1::{
 use testing::{Cluster, NodeProcess, Options, wait_until};
 use tonic::Code;
 
-use crate::bank::{Books, connect, locks, spread};
-use crate::{alone, cluster_of, lead};
+use crate::faults::bank::{Books, connect, locks, spread};
+use crate::faults::{alone, cluster_of, lead};
 
 /// Starts three nodes of a release that keep their whole logs.
 async fn cluster_running(program: PathBuf, authority: Option<PathBuf>) -> Cluster {
@@ -282,7 +282,7 @@ async fn use_kvctl(release: Release, kvctl: &Path) {
         cluster.lead_range(start, node).await;
     }
     let export = format!("{export}-of-ranges");
-    let follower = crate::follower(&cluster).await.to_string();
+    let follower = crate::faults::follower(&cluster).await.to_string();
     check(&[
         (&["put", "a", "1"], 0, ""),
         (&["put", "g", "2"], 0, ""),

@@ -16,7 +16,7 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::Channel;
 
-use crate::site::{HOUR, Site, after, channel, get, member, replace};
+use crate::security::site::{HOUR, Site, after, channel, get, member, replace};
 
 /// The pause between two writes of a client, which leaves processor time for the nodes.
 const PACE: Duration = Duration::from_millis(5);

@@ -13,7 +13,7 @@ use proto::v1::kv_client::KvClient;
 use testing::{Cluster, Options, wait_until};
 use time::Duration;
 
-use crate::site::{HOUR, Site, after, channel, get, member, replace};
+use crate::security::site::{HOUR, Site, after, channel, get, member, replace};
 
 async fn warnings(node: SocketAddr, tls: Option<&client::Tls>) -> String {
     let progress = ClusterClient::new(channel(node, tls)).get_progress(GetProgressRequest {}).await;

@@ -12,7 +12,7 @@ use rand::prelude::*;
 use tonic::transport::Channel;
 use tonic::{Code, Status};
 
-use crate::site::{Site, get};
+use crate::security::site::{Site, get};
 
 const INSIDE: [&[u8]; 5] = [b"app/", b"app/\0", b"app/a", b"app/b", b"app/\xff"];
 /// Includes the closest neighbours on both sides.

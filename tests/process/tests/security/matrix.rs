@@ -14,8 +14,8 @@ use time::Duration;
 use tonic::Code;
 use tonic::metadata::MetadataMap;
 
-use crate::methods::{call, paths};
-use crate::site::{HOUR, Site, after, channel, member};
+use crate::security::methods::{call, paths};
+use crate::security::site::{HOUR, Site, after, channel, member};
 
 /// A caller, and what it gets in each of the columns of [`column`].
 struct Row {

@@ -15,8 +15,8 @@ use testing::{NodeProcess, Options, wait_until};
 use tonic::Code;
 use tonic::metadata::MetadataMap;
 
-use crate::methods::call;
-use crate::site::{HOUR, Site, channel, get, member};
+use crate::security::methods::call;
+use crate::security::site::{HOUR, Site, channel, get, member};
 
 async fn accepts_plain(node: &NodeProcess) -> bool {
     AdminClient::new(channel(node.peer_address(), None)).node_status(NodeStatusRequest {}).await.is_ok()

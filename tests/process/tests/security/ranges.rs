@@ -11,7 +11,7 @@ use proto::v1::{ClaimRequest, Condition, GetRoutesRequest, Priority, Route, Unch
 use testing::wait_until;
 use tonic::Code;
 
-use crate::site::{HOUR, Site, channel, get, member};
+use crate::security::site::{HOUR, Site, channel, get, member};
 
 #[tokio::test]
 async fn callers_only_see_the_keys_and_splits_that_they_may_read() {

@@ -1,7 +1,5 @@
 //! Tests of the client against real nodes.
 
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test may fail")]
-
 mod examples;
 mod faults;
 mod holds;

@@ -1,8 +1,6 @@
 //! Schedules that once broke a guarantee of the core. Each test says what went wrong, and drives one or a few
 //! replicas by hand through the public interface.
 
-#![expect(clippy::unwrap_used, reason = "a test, its helpers included")]
-
 mod rig;
 
 use std::sync::Arc;
@@ -16,7 +14,7 @@ use raft::{
     Time, VoteReply, VoteRequest,
 };
 
-use crate::rig::{Group, Node, SECOND, at, entry, first_entry, hard_state, members, meta, peer};
+use crate::regressions::rig::{Group, Node, SECOND, at, entry, first_entry, hard_state, members, meta, peer};
 
 // ---- commit and reads ---------------------------------------------------------------------------------
 

@@ -1,7 +1,5 @@
 //! Tests of `kv-node` as a process: configuration, health, administration and failures.
 
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests")]
-
 mod belonging;
 mod clones;
 mod cluster;

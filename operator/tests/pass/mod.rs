@@ -1,5 +1,4 @@
 //! Passes over clusters, with a fake API server and fake nodes.
-#![allow(clippy::unwrap_used, reason = "a test")]
 
 mod api;
 mod node;

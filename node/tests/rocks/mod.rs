@@ -1,9 +1,6 @@
 //! Tests of the engine and the log on real files: the conformance suites of the store, and cases that
 //! only real files have.
 
-// clippy does not recognise helpers of tests as tests.
-#![allow(clippy::expect_used)]
-
 mod conformance;
 mod damage;
 mod files;

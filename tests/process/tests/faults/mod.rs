@@ -1,7 +1,5 @@
 //! Injects faults into real nodes under load. Only one test runs at a time, since each needs the whole machine.
 
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "tests")]
-
 mod bank;
 mod disk;
 mod full;

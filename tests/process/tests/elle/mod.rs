@@ -1,7 +1,5 @@
 //! Looks for anomalies in transactions on real nodes, by the method of Jepsen's Elle.
 
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "tests")]
-
 mod check;
 mod clients;
 mod history;
