@@ -5,14 +5,17 @@ FAULTS ?= 50
 FUZZ_SECONDS = $(or $(SECONDS),60)
 
 .DEFAULT_GOAL := help
-.PHONY: help demo test test-e2e test-elle soak bench bench-measures bench-full bench-core fuzz lint fmt clean-cache
+.PHONY: help demo check test test-e2e test-elle soak bench bench-measures bench-full bench-core fuzz lint fmt clean-cache
 
 help: ## show this help
 	@echo "KvCluster: a strongly consistent key-value store for Kubernetes"
 	@echo
 	@sed -n 's/^\([a-z0-9-]*\):.*## \(.*\)/  make \1|\2/p' Makefile | awk -F'|' '{ printf "%-22s %s\n", $$1, $$2 }'
 
-test: ## install missing tools, then run all checks and everyday tests
+check: ## for everyday work: lints, all but the slow tests, and short simulations
+	@dev/test --quick
+
+test: ## install missing tools, then run all checks and tests, as CI does (root)
 	@dev/test
 
 demo: ## try KvCluster on Kubernetes: the cluster of KUBECONFIG, or one started here (root)
@@ -22,8 +25,8 @@ test-e2e: ## run all tests on Kubernetes, on the same cluster as the demo
 	@dev/e2e full
 
 test-elle: ## look for anomalies in transactions on real processes, with FAULTS=50 kills and partitions
-	@dev/cargo test --workspace --locked --no-run
-	@KVCLUSTER_ELLE_FAULTS=$(FAULTS) dev/cargo test --workspace --locked --test elle -- --include-ignored
+	@dev/build
+	@KVCLUSTER_ELLE_FAULTS=$(FAULTS) dev/cargo test --workspace --locked --test integration elle:: -- --include-ignored
 
 soak: ## run SEEDS=100000 simulations; resumes where the last run stopped
 	@dev/soak $(SEEDS)

@@ -23,11 +23,16 @@ fi
 # Number of parallel simulations.
 JOBS=${JOBS:-$(nproc 2>/dev/null || echo 2)}
 
+# Cargo chooses the features of dependencies by the packages that a command selects, and compiles them again for each
+# choice. So all scripts select the same.
+# shellcheck disable=SC2034
+WORKSPACE=(--workspace --locked --features e2e-tests/kubernetes)
+
 # use_rocksdb SUBCOMMAND: if this cargo subcommand compiles, points it to a RocksDB that dev/rocksdb has built, which is
 # faster than letting the crate build it. Does nothing if ROCKSDB_LIB_DIR is already set.
 use_rocksdb() {
   case "${1:-}" in
-    build | check | clippy | doc | run | test) ;;
+    build | check | clippy | doc | nextest | run | test) ;;
     *) return ;;
   esac
   if [ -n "${ROCKSDB_LIB_DIR:-}" ]; then return; fi

@@ -1,14 +1,14 @@
 #!/usr/bin/env bash
-# Builds the programs of a single-node Kubernetes, and kubectl, helm and etcdctl, from their Go modules, unless they are
-# already built. Prints their folder in the project's cache. The first run takes about 12 minutes on two cores.
+# Puts the programs of a single-node Kubernetes, and kubectl, helm and etcdctl, into a folder of the project's cache, and
+# prints that folder. They come from conda-forge. Failing that, they are built from their Go modules, which takes about
+# 12 minutes on two cores.
 # Names select programs: dev/kube/build.sh helm
 set -euo pipefail
 programs=("$@")
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 . "$here/../env.sh"
-dev/setup go >&2
 
-inputs=$(cat "$here"/build.sh "$here"/modules/*/go.mod "$here"/modules/*/*.go | sha256sum | cut -c1-12)
+inputs=$(cat dev/tool "$here"/build.sh "$here"/modules/*/go.mod "$here"/modules/*/*.go | sha256sum | cut -c1-12)
 bin=$KVCLUSTER_CACHE/kubernetes/$inputs
 mkdir -p "$bin"
 exec 9>"$bin/.lock"
@@ -26,19 +26,25 @@ wants() {
   [ ${#programs[@]} -eq 0 ] || [[ " ${programs[*]} " == *" $1 "* ]]
 }
 
-# go_build MODULE LDFLAGS OUTPUT PACKAGE: builds a program, unless it is already built or not wanted.
-go_build() {
+# provide MODULE LDFLAGS OUTPUT PACKAGE: installs or builds a program, unless it is already there or not wanted.
+provide() {
+  local folder
   if [ -x "$bin/$3" ] || ! wants "$3"; then return; fi
+  if folder=$(dev/tool "$3"); then
+    ln -sf "$folder/$3" "$bin/$3"
+    return
+  fi
+  dev/setup go >&2
   echo "building $3" >&2
   (cd "$here/modules/$1" && go build -ldflags "$2" -o "$bin/$3.tmp" "$4")
   mv "$bin/$3.tmp" "$bin/$3"
 }
 
 for program in kube-apiserver kube-controller-manager kube-scheduler kube-proxy kubelet kubectl; do
-  go_build kubernetes "$kube_ld" "$program" "k8s.io/kubernetes/cmd/$program"
+  provide kubernetes "$kube_ld" "$program" "k8s.io/kubernetes/cmd/$program"
 done
-go_build etcd "-s -w" etcd go.etcd.io/etcd/server/v3
-go_build etcd "-s -w" etcdctl go.etcd.io/etcd/etcdctl/v3
-go_build coredns "-s -w" coredns .
-go_build helm "-s -w" helm helm.sh/helm/v3/cmd/helm
+provide etcd "-s -w" etcd go.etcd.io/etcd/server/v3
+provide etcd "-s -w" etcdctl go.etcd.io/etcd/etcdctl/v3
+provide coredns "-s -w" coredns .
+provide helm "-s -w" helm helm.sh/helm/v3/cmd/helm
 echo "$bin"
