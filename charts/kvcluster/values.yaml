@@ -1,7 +1,7 @@
 # Values of the KvCluster operator. values.schema.json validates them, so a misspelt value is an error.
 
 image:
-  # No registry publishes the image yet: docs/install.md says how to build and push it.
+  # No registry publishes the image yet: docs/operate/install.md says how to build and push it.
   repository: localhost/kv-operator
   # Defaults to the appVersion of the chart.
   tag: ""
@@ -76,7 +76,7 @@ monitoring:
     enabled: false
     labels: {}
     # URL of the runbooks. Alerts link to "<runbookUrl>#<name of the alert in lower case>".
-    runbookUrl: docs/runbooks.md
+    runbookUrl: docs/operate/runbooks.md
   dashboard:
     # Creates a ConfigMap that Grafana's sidecar loads.
     enabled: false

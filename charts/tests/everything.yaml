@@ -1734,8 +1734,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     release: prometheus
 spec:
-  # Alerting rules for Prometheus. docs/runbooks.md has a runbook for each alert, under its name. Tests compare the names
-  # of metrics with docs/metrics.md and with those that the operator exports.
+  # Alerting rules for Prometheus. docs/operate/runbooks.md has a runbook for each alert, under its name. Tests compare
+  # the names of metrics with docs/reference/metrics.md and with those that the operator exports.
   groups:
     - name: kvcluster
       rules:
