@@ -1,4 +1,4 @@
-# A cluster that accepts only TLS and refuses whatever is not granted. docs/connect.md shows the application's side.
+# A cluster that accepts only TLS and refuses whatever is not granted. docs/develop/connect.md shows the application's side.
 apiVersion: kvcluster.dev/v1alpha1
 kind: KvCluster
 metadata:

@@ -1,4 +1,4 @@
-//! Pods of applications, with the credentials that docs/connect.md describes.
+//! Pods of applications, with the credentials that docs/develop/connect.md describes.
 
 use serde_json::{Value, json};
 
