@@ -1,4 +1,4 @@
-//! Maintenance of healthy members as described in docs/operations.md: draining machines and replacing members.
+//! Maintenance of healthy members as described in docs/operate/scale.md: draining machines and replacing members.
 
 use e2e::kube::{CommandError, KvCluster, Namespace, Operator, kubectl_stdin, scene};
 

@@ -1,5 +1,6 @@
 //! The short set, which is part of `make test`.
 
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use e2e::kube::{CommandError, KvCluster, Namespace, kubectl, kubectl_stdin, scene};
@@ -100,9 +101,8 @@ async fn the_api_server_accepts_the_manifests() {
     const MANIFESTS: &str = "../../manifests";
     scene("manifests", async |namespace| {
         let mut documented = 0;
-        for entry in std::fs::read_dir("../../docs")? {
-            let path = entry?.path();
-            for manifest in std::fs::read_to_string(&path).iter().flat_map(|page| manifests(page)) {
+        for path in pages(Path::new("../../docs"))? {
+            for manifest in manifests(&std::fs::read_to_string(&path)?) {
                 let accepted = dry_run(namespace, manifest).await;
                 assert!(accepted.is_ok(), "{}: {accepted:?}\n{manifest}", path.display());
                 documented += 1;
@@ -120,6 +120,20 @@ async fn the_api_server_accepts_the_manifests() {
         Ok(())
     })
     .await;
+}
+
+/// Returns the pages in a folder and its subfolders.
+fn pages(folder: &Path) -> std::io::Result<Vec<PathBuf>> {
+    let mut found = Vec::new();
+    for entry in std::fs::read_dir(folder)? {
+        let path = entry?.path();
+        if path.is_dir() {
+            found.extend(pages(&path)?);
+        } else if path.extension().is_some_and(|extension| extension == "md") {
+            found.push(path);
+        }
+    }
+    Ok(found)
 }
 
 /// Returns the YAML blocks of a page that are whole objects.
