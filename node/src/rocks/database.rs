@@ -127,7 +127,8 @@ impl Database {
         Ok(self.db.property_int_value(name)?.unwrap_or_default())
     }
 
-    /// Fails if RocksDB has failed in the background.
+    /// Fails if RocksDB has failed in the background. RocksDB itself would recover from a full disk and accept writes
+    /// again, but after a failed write nobody knows what is on the disk.
     pub(super) fn check_background(&self) -> Result<(), Cause> {
         match self.property("rocksdb.background-errors")? {
             0 => Ok(()),

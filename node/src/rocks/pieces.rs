@@ -1,5 +1,5 @@
 //! The sizes of the pieces in which RocksDB writes and rewrites data. They determine how much free space a flush or a
-//! compaction can take in addition to the files that it replaces; `docs/disk.md` adds it up.
+//! compaction can take in addition to the files that it replaces; `Budget::reserve` adds it up.
 
 use rocksdb::Options;
 
