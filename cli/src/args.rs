@@ -388,6 +388,28 @@ mod tests {
         Args::command().debug_assert();
     }
 
+    /// Returns the full names of the commands that have no subcommands.
+    fn leaves(prefix: &str, command: &clap::Command) -> Vec<String> {
+        let name = format!("{prefix}{}", command.get_name());
+        if !command.has_subcommands() {
+            return vec![name];
+        }
+        command.get_subcommands().flat_map(|inner| leaves(&format!("{name} "), inner)).collect()
+    }
+
+    #[test]
+    fn the_reference_lists_every_command() {
+        let page = include_str!("../../docs/reference/kvctl.md");
+        let items = page.lines().filter_map(|line| line.strip_prefix("- `")?.split('`').next());
+        // Arguments are in capitals.
+        let mut listed: Vec<&str> =
+            items.filter_map(|item| item.split(char::is_uppercase).next()).map(str::trim_end).collect();
+        let mut commands = leaves("", &Args::command());
+        listed.sort_unstable();
+        commands.sort_unstable();
+        assert_eq!(listed, commands, "docs/reference/kvctl.md needs one item for each command");
+    }
+
     fn parsed(arguments: &[&str]) -> Result<Args, String> {
         let mut args =
             Args::try_parse_from(["kvctl"].iter().chain(arguments)).map_err(|error| error.to_string())?;

@@ -1,4 +1,4 @@
-# Every field of the spec, with values for production. docs/kvcluster.md describes the fields.
+# Every field of the spec, with values for production. docs/reference/kvcluster.md describes the fields.
 apiVersion: kvcluster.dev/v1alpha1
 kind: KvCluster
 metadata:

@@ -23,9 +23,10 @@ const EVERYTHING: &str = include_str!("../../charts/tests/everything.yaml");
 const INSTALL: &str = include_str!("../../manifests/install.yaml");
 const ALERTS: &str = include_str!("../../charts/kvcluster/files/alerts.yaml");
 const DASHBOARD: &str = include_str!("../../charts/kvcluster/files/dashboard.json");
-const METRICS: &str = include_str!("../../docs/metrics.md");
-const OPERATIONS: &str = include_str!("../../docs/operations.md");
-const RUNBOOKS: &str = include_str!("../../docs/runbooks.md");
+const SCHEMA: &str = include_str!("../../charts/kvcluster/values.schema.json");
+const VALUES: &str = include_str!("../../docs/reference/chart.md");
+const METRICS: &str = include_str!("../../docs/reference/metrics.md");
+const RUNBOOKS: &str = include_str!("../../docs/operate/runbooks.md");
 
 fn objects(rendered: &str) -> Vec<Value> {
     let documents = serde_yaml::Deserializer::from_str(rendered);
@@ -274,7 +275,10 @@ fn alerts() -> Vec<Alert> {
 fn every_alert_has_a_runbook() {
     for alert in alerts() {
         let name = &alert.alert;
-        assert!(RUNBOOKS.contains(&format!("\n### {name}\n")), "docs/runbooks.md has no heading {name}");
+        assert!(
+            RUNBOOKS.contains(&format!("\n### {name}\n")),
+            "docs/operate/runbooks.md has no heading {name}"
+        );
         assert_eq!(alert.annotations["runbook_url"], format!("RUNBOOK_URL#{}", name.to_lowercase()));
         assert!(["warning", "critical"].contains(&alert.labels["severity"].as_str()), "{name}");
         assert!(alert.pending.ends_with(['m', 'h']), "{name} fires immediately");
@@ -311,7 +315,10 @@ fn every_condition_has_a_runbook() {
     };
     for condition in planner::plan(&observed).conditions {
         let name = condition.kind.name();
-        assert!(RUNBOOKS.contains(&format!("\n### {name}\n")), "docs/runbooks.md has no heading {name}");
+        assert!(
+            RUNBOOKS.contains(&format!("\n### {name}\n")),
+            "docs/operate/runbooks.md has no heading {name}"
+        );
     }
 }
 
@@ -321,11 +328,9 @@ fn metrics_in(text: &str) -> BTreeSet<&str> {
     words.filter(|word| word.starts_with("kvcluster_")).collect()
 }
 
-/// Returns the names in the first column of the tables, for nodes and the operator.
+/// Returns the names of the listed metrics, for nodes and the operator.
 fn documented() -> BTreeSet<&'static str> {
-    let lines = METRICS.lines().chain(OPERATIONS.lines());
-    let names = lines.filter_map(|line| line.strip_prefix("| `")?.split('`').next());
-    names.filter(|name| name.starts_with("kvcluster_")).collect()
+    METRICS.lines().filter_map(|line| line.strip_prefix("- `")?.split(['`', '{']).next()).collect()
 }
 
 /// The metrics of nodes are checked in the tests with a node.
@@ -387,4 +392,26 @@ fn the_dashboard_asks_for_metrics_that_exist() {
         let query = variable["query"].as_str().unwrap();
         assert_eq!(unknown(query, &known), Vec::<&str>::new(), "{query}");
     }
+}
+
+/// Returns the dotted names of the values below `prefix`.
+fn values(prefix: &str, schema: &Value) -> Vec<String> {
+    let fields = schema["properties"].as_object().into_iter().flatten();
+    let names = fields.flat_map(|(name, field)| match field["properties"] {
+        Value::Null => vec![format!("{prefix}{name}")],
+        _ => values(&format!("{prefix}{name}."), field),
+    });
+    names.collect()
+}
+
+#[test]
+fn the_reference_lists_the_values_of_the_chart() {
+    let mut values = BTreeSet::from_iter(values("", &serde_json::from_str(SCHEMA).unwrap()));
+    // Helm passes this to every subchart.
+    values.remove("global");
+    let items = VALUES.lines().filter_map(|line| line.strip_prefix("- ")?.split(':').next());
+    let names = items.flat_map(|names| names.split(", ")).map(|name| name.trim_matches('`').to_owned());
+    let listed: BTreeSet<String> = names.collect();
+    let differing: Vec<_> = values.symmetric_difference(&listed).collect();
+    assert!(differing.is_empty(), "only in docs/reference/chart.md, or only in the schema: {differing:?}");
 }

@@ -40,9 +40,9 @@ fn walk(path: &str, value: &Value, see: &mut impl FnMut(&str, &Value)) {
 #[test]
 fn the_files_are_what_the_types_make() {
     hold("crds/kvcluster.dev_kvclusters.yaml", &["crd"]);
-    hold("docs/kvcluster.md", &["crd", "--reference"]);
+    hold("docs/reference/kvcluster.md", &["crd", "--reference"]);
     hold("crds/kvcluster.dev_kvaccesses.yaml", &["crd", "kvaccess"]);
-    hold("docs/kvaccess.md", &["crd", "kvaccess", "--reference"]);
+    hold("docs/reference/kvaccess.md", &["crd", "kvaccess", "--reference"]);
 }
 
 #[test]

@@ -28,7 +28,7 @@ pub enum Invocation {
     },
     /// Print the configuration in effect.
     PrintConfig(Effective),
-    /// Print the table of all settings.
+    /// Print the list of all settings.
     Reference,
 }
 
@@ -111,7 +111,7 @@ fn command() -> Command {
         .help("Make certificates in the data folder, and require TLS");
     let print =
         Command::new("print").about("Print the configuration in effect, and where each value comes from");
-    let reference = Command::new("reference").about("Print the table of all settings");
+    let reference = Command::new("reference").about("Print the list of all settings");
     Command::new("kv-node")
         .version(env!("CARGO_PKG_VERSION"))
         .about("A KvCluster node")

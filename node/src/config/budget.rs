@@ -1,4 +1,5 @@
-//! Divides the memory of a node, and computes its disk reserve: see `docs/configuration.md` and `docs/disk.md`.
+//! Divides the memory of a node (`docs/reference/configuration.md`), and computes its disk reserve
+//! (`docs/operate/sizing.md`).
 
 use super::{Config, Size};
 use crate::rocks::{MEMTABLES, Pieces};
@@ -128,7 +129,7 @@ mod tests {
         assert_eq!((budget.memory, budget.block_cache), (1 << 30, 8 << 20));
     }
 
-    /// `docs/disk.md` lists these numbers.
+    /// `docs/operate/sizing.md` lists these numbers.
     #[test]
     fn the_reserve_is_a_small_part_of_large_disks() {
         let mib = |memory: usize, disk| budget(memory << 20, disk * GIB).reserve() >> 20;

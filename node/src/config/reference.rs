@@ -1,28 +1,28 @@
-//! Generates the table of all settings in `docs/configuration.md`.
+//! Generates the list of all settings in `docs/reference/configuration.md`.
 
 use std::fmt::Write;
 
 use super::layers::variable;
-use super::settings::{Config, SETTINGS};
+use super::settings::{Config, SETTINGS, Setting};
 
-/// Returns the table in Markdown.
+const INTRODUCTION: &str = "\
+Each setting is followed by its format and its default. A time is a number with `ms`, `s`, `m` or `h`, as in `1.5s` or
+`1h30m`. A size is a whole number of bytes, or of `KiB`, `MiB` or `GiB`.
+
+";
+
+/// Returns the list in Markdown.
 #[must_use]
 pub fn reference() -> String {
     let config = Config::default();
-    let mut table = String::from("| setting | default | format | meaning |\n|---|---|---|---|\n");
-    for setting in SETTINGS {
-        let default = config.show(setting.name).filter(|value| !value.is_empty());
-        let default = default.map_or_else(|| "none".to_owned(), |value| format!("`{value}`"));
+    let mut list = String::from(INTRODUCTION);
+    for Setting { name, about, kind } in SETTINGS {
+        let default = config.show(name).filter(|value| !value.is_empty());
+        let default = default.map(|value| format!(", `{value}`")).unwrap_or_default();
         // Writing to a string does not fail.
-        let _ = writeln!(
-            table,
-            "| `{}` | {default} | {} | {} |",
-            setting.name,
-            setting.kind,
-            setting.about.trim().replace('|', "\\|"),
-        );
+        let _ = writeln!(list, "- `{name}` ({kind}{default}): {}", about.trim());
     }
-    table
+    list
 }
 
 /// Prints one line for each setting: its value, and where it comes from.

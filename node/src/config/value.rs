@@ -64,7 +64,7 @@ pub(super) fn folded(name: &str) -> String {
 }
 
 impl Value for Size {
-    const KIND: &'static str = "bytes, or KiB, MiB, GiB";
+    const KIND: &'static str = "size";
 
     fn parse(text: &str) -> Result<Self, String> {
         let what = "a whole number of bytes, or one followed by KiB, MiB or GiB, as in 64MiB";
@@ -88,7 +88,7 @@ impl Value for Size {
 }
 
 impl Value for Duration {
-    const KIND: &'static str = "time: ms, s, m or h";
+    const KIND: &'static str = "time";
 
     fn parse(text: &str) -> Result<Self, String> {
         spelling::duration(text).map_err(|right| right.to_string())
@@ -176,7 +176,7 @@ impl<T: Value> Value for Option<T> {
 macro_rules! either {
     ($($kind:ident: $first:ident $first_name:literal, $second:ident $second_name:literal;)+) => {
         $(impl Value for $kind {
-            const KIND: &'static str = concat!($first_name, ", ", $second_name);
+            const KIND: &'static str = concat!($first_name, " or ", $second_name);
 
             fn parse(text: &str) -> Result<Self, String> {
                 match folded(text) {

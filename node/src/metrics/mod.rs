@@ -1,4 +1,5 @@
-//! Metrics for Prometheus, in base units. All names begin with `kvcluster_`; `docs/metrics.md` lists them.
+//! Metrics for Prometheus, in base units. All names begin with `kvcluster_`, and
+//! `docs/reference/metrics.md` lists them.
 
 mod page;
 mod process;

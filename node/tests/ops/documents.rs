@@ -4,22 +4,22 @@ use std::collections::BTreeSet;
 
 use testing::{Cluster, Options, get, wait_until};
 
-const CONFIGURATION: &str = include_str!("../../../docs/configuration.md");
-const METRICS: &str = include_str!("../../../docs/metrics.md");
+const CONFIGURATION: &str = include_str!("../../../docs/reference/configuration.md");
+const METRICS: &str = include_str!("../../../docs/reference/metrics.md");
 
 #[test]
 fn every_setting_is_documented_with_its_default_and_unit() {
-    let table = node::config::reference();
+    let list = node::config::reference();
     assert!(
-        CONFIGURATION.contains(&table),
-        "docs/configuration.md: paste `kv-node config reference`:\n{table}"
+        CONFIGURATION.contains(&list),
+        "docs/reference/configuration.md: paste `kv-node config reference`:\n{list}"
     );
 }
 
-/// Returns the names in the first column of the tables.
+/// Returns the names of the listed metrics, without the operator's.
 fn documented() -> BTreeSet<String> {
-    let names = METRICS.lines().filter_map(|line| line.strip_prefix("| `")?.split('`').next());
-    names.filter(|name| name.starts_with("kvcluster_")).map(str::to_owned).collect()
+    let names = METRICS.lines().filter_map(|line| line.strip_prefix("- `")?.split(['`', '{']).next());
+    names.filter(|name| !name.starts_with("kvcluster_operator_")).map(str::to_owned).collect()
 }
 
 #[tokio::test]
@@ -50,7 +50,7 @@ async fn documented_metrics_match_the_served_ones() {
     .await;
     let documented = documented();
     let undocumented: Vec<_> = seen.difference(&documented).collect();
-    assert!(undocumented.is_empty(), "not in docs/metrics.md: {undocumented:#?}");
+    assert!(undocumented.is_empty(), "not in docs/reference/metrics.md: {undocumented:#?}");
     // These metrics only exist with followers or learners, or if there is a problem.
     let sometimes = [
         "follower",
@@ -65,5 +65,5 @@ async fn documented_metrics_match_the_served_ones() {
     let missing =
         documented.difference(&seen).filter(|name| !sometimes.iter().any(|part| name.contains(part)));
     let missing: Vec<_> = missing.collect();
-    assert!(missing.is_empty(), "in docs/metrics.md only: {missing:#?}");
+    assert!(missing.is_empty(), "in docs/reference/metrics.md only: {missing:#?}");
 }

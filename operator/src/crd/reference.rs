@@ -1,4 +1,4 @@
-//! Generates the reference of a resource's fields as Markdown tables.
+//! Generates the reference of a resource's fields in Markdown.
 
 use std::fmt::Write;
 
@@ -8,16 +8,15 @@ use super::{Kind, definition};
 
 const KV_CLUSTER: &str = "# Fields of KvCluster
 
-Generated from the custom resource definition. `kubectl explain kvcluster.spec` prints the same descriptions. Optional fields
-can be omitted. `manifests/examples/` has examples, including one with every field. Types of Kubernetes itself, such as
-`affinity`, are described in the Kubernetes API reference.
+This page is generated from the custom resource definition, which `kubectl explain kvcluster` also shows.
+[every-field.yaml](../../manifests/examples/every-field.yaml) is an example with all fields.
 ";
 
 const KV_ACCESS: &str = "# Fields of KvAccess
 
-Generated from the custom resource definition. A KvAccess gives each of its subjects each of its verbs on each of its
-prefixes. Grants add up, and count once `spec.access` of the KvCluster says so. [connect.md](connect.md#rights) has an
-example.
+This page is generated from the custom resource definition. A KvAccess gives each of its subjects each of its verbs on each
+of its prefixes. Grants add up, and count once `spec.access` of the KvCluster says so. [Connecting](../develop/connect.md)
+has an example.
 ";
 
 /// Fields with a Kubernetes type, whose nested fields are not listed.
@@ -41,44 +40,40 @@ pub fn reference(resource: Kind) -> String {
         Kind::KvAccess => KV_ACCESS,
     });
     let mut rules = Vec::new();
-    collect_rules("metadata.name", root, &mut rules);
-    for (section, about) in [("spec", "the desired state"), ("status", "the observed state")] {
-        let schema = &root["properties"][section];
-        let _ = write!(
-            out,
-            "\n## {section}: {about}\n\n| field | type | default | description |\n|---|---|---|---|\n"
-        );
-        rows(&mut out, &mut rules, section, "", schema);
+    collect_rules(root, &mut rules);
+    for (section, title) in [("spec", "Spec"), ("status", "Status")] {
+        let _ = write!(out, "\n## {title}\n\n");
+        list(&mut out, &mut rules, section, "", &root["properties"][section]);
     }
-    out.push_str("\n## Rules\n\n| field | error if violated |\n|---|---|\n");
-    for (field, message) in rules {
-        let _ = writeln!(out, "| `{field}` | {message} |");
+    out.push_str(
+        "\n## Rules\n\nThe API server refuses an object that breaks a rule, with one of these messages:\n\n",
+    );
+    for message in rules {
+        let _ = writeln!(out, "- {message}");
     }
     out
 }
 
-fn rows(out: &mut String, rules: &mut Vec<(String, String)>, section: &str, prefix: &str, schema: &Value) {
-    let path = if prefix.is_empty() { section.to_owned() } else { prefix.trim_end_matches('.').to_owned() };
-    collect_rules(&path, schema, rules);
+fn list(out: &mut String, rules: &mut Vec<String>, section: &str, prefix: &str, schema: &Value) {
+    collect_rules(schema, rules);
     let Some(fields) = schema["properties"].as_object() else { return };
     let required =
         |name: &str| schema["required"].as_array().is_some_and(|names| names.iter().any(|n| n == name));
     for (name, field) in fields {
         let default = match &field["default"] {
-            Value::Null if section == "spec" && required(name) => "required".to_owned(),
+            _ if section == "status" => String::new(),
+            Value::Null if required(name) => ", required".to_owned(),
             Value::Null => String::new(),
-            Value::String(text) => format!("`{text}`"),
-            other => format!("`{other}`"),
+            Value::String(text) => format!(", default `{text}`"),
+            other => format!(", default `{other}`"),
         };
-        let about = field["description"].as_str().unwrap_or_default().replace('\n', " ").replace('|', "\\|");
-        let kind = kind(field);
-        let _ = writeln!(out, "| `{prefix}{name}` | {kind} | {default} | {about} |");
+        let about = field["description"].as_str().unwrap_or_default().replace('\n', " ");
+        let _ = writeln!(out, "- `{prefix}{name}` ({}{default}): {about}", kind(field));
         let (inner, suffix) = if field["type"] == "array" { (&field["items"], "[]") } else { (field, "") };
-        let deeper = format!("{prefix}{name}{suffix}.");
         if OF_KUBERNETES.contains(&name.as_str()) {
-            collect_rules(&format!("{prefix}{name}"), field, rules);
+            collect_rules(field, rules);
         } else {
-            rows(out, rules, section, &deeper, inner);
+            list(out, rules, section, &format!("{prefix}{name}{suffix}."), inner);
         }
     }
 }
@@ -96,13 +91,13 @@ fn kind(field: &Value) -> String {
     }
 }
 
-fn collect_rules(path: &str, schema: &Value, rules: &mut Vec<(String, String)>) {
+/// Collects the messages of the rules. Each names its field.
+fn collect_rules(schema: &Value, rules: &mut Vec<String>) {
     for rule in schema["x-kubernetes-validations"].as_array().into_iter().flatten() {
-        let message = rule["message"].as_str().unwrap_or_default();
-        // Whether a field may be added or removed is a rule of its parent, but it belongs to the field.
-        match rules.iter_mut().find(|(_, known)| known == message) {
-            Some((field, _)) => path.clone_into(field),
-            None => rules.push((path.to_owned(), message.to_owned())),
+        let message = rule["message"].as_str().unwrap_or_default().to_owned();
+        // An immutable field has the same message twice: its parent forbids adding and removing it.
+        if !rules.contains(&message) {
+            rules.push(message);
         }
     }
 }

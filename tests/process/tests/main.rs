@@ -1,7 +1,8 @@
-//! Tests of whole clusters of real processes.
+//! Tests of whole clusters of real processes, and of the manual.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test may fail")]
 
 mod elle;
 mod faults;
+mod manual;
 mod security;
