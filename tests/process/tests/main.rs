@@ -6,3 +6,4 @@ mod elle;
 mod faults;
 mod manual;
 mod security;
+mod tutorial;

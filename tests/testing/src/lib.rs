@@ -15,6 +15,7 @@ mod tokens;
 pub use cluster::Cluster;
 pub use http::get;
 pub use placement::Shares;
+pub use ports::free_address;
 pub use process::{NodeProcess, Options, kv_node, wait_until, wait_within};
 pub use rustix::process::Signal;
 pub use tokens::Issuer;
