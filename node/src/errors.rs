@@ -87,6 +87,14 @@ pub(crate) fn deadline(changes: bool) -> ErrorDetail {
     of_kind(Kind::DeadlineExceeded(DeadlineExceeded {}), message)
 }
 
+/// The deadline of an administrative change has passed.
+pub(crate) fn deadline_of_change() -> ErrorDetail {
+    of_kind(
+        Kind::DeadlineExceeded(DeadlineExceeded {}),
+        "the deadline has passed; the change may still take effect",
+    )
+}
+
 /// The node is stopping and will not answer. `changes` tells whether the request was a write.
 pub(crate) fn lost(changes: bool) -> ErrorDetail {
     let error = if changes { RequestError::OutcomeUnknown } else { RequestError::NoLeader };

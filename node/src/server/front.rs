@@ -82,8 +82,9 @@ impl Service<Request<Body>> for Front {
         if let Some(deadline) = deadline {
             request.extensions_mut().insert(deadline);
         }
+        let changes = is_administrative_change(request.uri().path());
         let answer = match (self.dispatch(request), deadline) {
-            (Ok(answer), Some(deadline)) => Box::pin(before(deadline, answer)),
+            (Ok(answer), Some(deadline)) => Box::pin(before(deadline, changes, answer)),
             (Ok(answer), None) => answer,
             (Err(refused), _) => Box::pin(ready(Ok(refused.into_http()))),
         };
@@ -91,12 +92,27 @@ impl Service<Request<Body>> for Front {
     }
 }
 
+/// Returns whether the method at this path changes the cluster. A new one is taken to, until it is listed here.
+fn is_administrative_change(path: &str) -> bool {
+    path.strip_prefix("/kvcluster.admin.v1.").is_some_and(|method| {
+        !matches!(
+            method,
+            "Admin/NodeStatus" | "Ranges/ListRanges" | "Security/GetPolicy" | "Security/GetReport"
+        )
+    })
+}
+
 /// Ends a call at its deadline, before tonic would report it as `CANCELLED`. A write that is under way gets its error
 /// from the `Kv` service, which has the same deadline and is polled first.
 async fn before(
     Deadline(deadline): Deadline,
+    is_administrative_change: bool,
     answer: BoxFuture<Response<Body>, Infallible>,
 ) -> Result<Response<Body>, Infallible> {
-    let late = |_| Ok(errors::status(errors::deadline(false)).into_http());
+    let late = |_| {
+        let error =
+            if is_administrative_change { errors::deadline_of_change() } else { errors::deadline(false) };
+        Ok(errors::status(error).into_http())
+    };
     timeout_at(deadline, answer).await.unwrap_or_else(late)
 }

@@ -1,11 +1,13 @@
 //! Refused requests, and their errors.
 
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use bytes::Bytes;
 use h2::SendStream;
 use h2::client::{ResponseFuture, SendRequest};
 use prost::Message;
+use proto::admin::v1::ReserveMemberRequest;
 use proto::v1::batch_item::Request as ProtoRequest;
 use proto::v1::batch_result::Result as ProtoResult;
 use proto::v1::consistency::Level;
@@ -142,7 +144,11 @@ struct Raw {
 
 impl Raw {
     async fn connect(cluster: &Cluster) -> Self {
-        let socket = TcpStream::connect(cluster.node(1).client_address()).await.unwrap();
+        Self::connect_to(cluster.node(1).client_address()).await
+    }
+
+    async fn connect_to(address: SocketAddr) -> Self {
+        let socket = TcpStream::connect(address).await.unwrap();
         let (sender, connection) = h2::client::handshake(socket).await.unwrap();
         Self { connection: tokio::spawn(connection), sender: sender.ready().await.unwrap() }
     }
@@ -154,18 +160,18 @@ impl Raw {
         sent: impl Into<Bytes>,
         ends: bool,
     ) -> (ResponseFuture, SendStream<Bytes>) {
-        self.call_within("1H", method, sent, ends)
+        self.call_within("1H", &format!("kvcluster.v1.Kv/{method}"), sent, ends)
     }
 
     /// Starts a call with a timeout that only the node enforces.
     fn call_within(
         &mut self,
         timeout: &str,
-        method: &str,
+        path: &str,
         sent: impl Into<Bytes>,
         ends: bool,
     ) -> (ResponseFuture, SendStream<Bytes>) {
-        let head = http::Request::post(format!("http://node/kvcluster.v1.Kv/{method}"))
+        let head = http::Request::post(format!("http://node/{path}"))
             .header("content-type", "application/grpc")
             .header("grpc-timeout", timeout);
         let (answer, mut body) = self.sender.send_request(head.body(()).unwrap(), false).unwrap();
@@ -295,7 +301,7 @@ async fn an_expired_deadline_has_its_detail_and_warns_only_of_writes() {
         .await;
     let mut raw = Raw::connect(&cluster).await;
     let mut expired = async |method, message, ends| {
-        let (answer, _open) = raw.call_within("400m", method, message, ends);
+        let (answer, _open) = raw.call_within("400m", &format!("kvcluster.v1.Kv/{method}"), message, ends);
         let status = Status::from_header_map(answered(answer).await.headers())?;
         assert_eq!(status.code(), Code::DeadlineExceeded, "{status:?}");
         assert!(matches!(kind(&status), Kind::DeadlineExceeded(_)), "{status:?}");
@@ -314,4 +320,25 @@ async fn an_expired_deadline_has_its_detail_and_warns_only_of_writes() {
     let (answers, _) = batches(&mut cluster.node(1).kv(), vec![vec![item]]).await;
     let Some(ProtoResult::Error(error)) = answers.get(&7) else { panic!("{answers:?}") };
     assert!(!error.message.contains("write"), "{error:?}");
+}
+
+#[tokio::test]
+async fn an_expired_deadline_warns_of_administrative_changes() {
+    let flags = ["--election-timeout", "3s", "--promise", "1s"].map(str::to_owned).to_vec();
+    let cluster = Cluster::start(2, Options { flags, ..Options::default() }).await;
+    testing::wait_until("a write succeeds", async || cluster.node(1).kv().put(put("k", "v")).await.ok())
+        .await;
+    let leader = cluster.leader().await;
+    let mut raw = Raw::connect_to(cluster.node(leader.node).peer_address()).await;
+    let mut warns = async |method, message, ends| {
+        let (answer, _open) = raw.call_within("400m", &format!("kvcluster.admin.v1.{method}"), message, ends);
+        let status = Status::from_header_map(answered(answer).await.headers()).unwrap();
+        assert_eq!(status.code(), Code::DeadlineExceeded, "{status:?}");
+        status.message().contains("may still take effect")
+    };
+    let reserve = framed(&ReserveMemberRequest { planned_on: leader.configuration_at, abandon: 0 });
+    // The request never arrives in full.
+    assert!(!warns("Ranges/ListRanges", reserve.slice(..1), false).await);
+    cluster.node(3 - leader.node).signal(Signal::STOP);
+    assert!(warns("Admin/ReserveMember", reserve, true).await);
 }
