@@ -15,7 +15,7 @@ mod space;
 mod tables;
 mod tail;
 
-pub use engine::{EngineSettings, RocksCursor, RocksEngine, RocksView, has_hard_links};
+pub use engine::{EngineSettings, RocksCursor, RocksEngine, RocksView};
 pub use levels::{Gauge, Levels};
 pub use log::{LogSettings, RocksLogReader, RocksLogStore};
 pub use pieces::{MEMTABLES, Pieces};

@@ -7,6 +7,7 @@
 //!   answers ◄──┤ "store" ├──────────► "log":    one synced write for all batches that wait ──► inbox
 //!              │         ├──────────► "flush":  flushes of the data engine ──────────────────► inbox
 //!              └─────────┘ ◄────────► "upkeep": snapshots on their way, free space
+//!                                     "bulk":   the same at a low priority, while much is copied
 //!                                     "watch":  a disk that does not answer
 //! ```
 //!
@@ -29,6 +30,7 @@ mod inbox;
 mod load_meter;
 mod log_writer;
 mod pending;
+mod priority;
 mod probe;
 mod queue;
 mod released;

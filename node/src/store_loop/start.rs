@@ -26,7 +26,7 @@ use super::queue::{Owner, Queue};
 use super::released::ReleasedSnapshots;
 use super::run::{Outbound, StoreLoop};
 use super::summary::Publisher;
-use super::upkeep::{SnapshotSummary, Upkeep, free_bytes};
+use super::upkeep::{SnapshotSummary, Upkeep, free_bytes, free_for_snapshots};
 use super::waiting::Waiting;
 use super::watchdog::{Pulse, Watched, watch};
 use super::workers::{self, Sharing};
@@ -76,12 +76,14 @@ pub fn start(parts: Parts) -> Result<(Handle, Running), Fault> {
     folders.check_engine(!log.reader().replicas()?.is_empty())?;
     let engine = RocksEngine::open(&parts.data.join(folders::ENGINE), &parts.engine)?;
     let databases: Databases = Arc::new([(folders::LOG, log.gauge()), (folders::ENGINE, engine.gauge())]);
-    start_on(log, engine, databases, ballast, parts)
+    let has_hard_links = engine.has_hard_links();
+    start_on(log, engine, has_hard_links, databases, ballast, parts)
 }
 
 pub(super) fn start_on<S, E>(
     mut log: S,
     engine: E,
+    has_hard_links: bool,
     databases: Databases,
     ballast: Ballast,
     parts: Parts,
@@ -109,7 +111,12 @@ where
     let mut capacity = Capacity::new();
     store.set_capacity_bytes(capacity.measure(&data)?);
     let (tick, reserve) = (carrier.tick, carrier.reserve_bytes);
-    let carrier = Carrier::open(engine.clone(), carrier, free_bytes, boot)?;
+    let carrier = Carrier::open(
+        engine.clone(),
+        carrier,
+        free_for_snapshots(free_bytes, reserve, has_hard_links),
+        boot,
+    )?;
 
     let counters = Arc::new(Counters::default());
     let inbox = Arc::new(Inbox::new(inbox, Arc::clone(&counters)));
@@ -157,7 +164,7 @@ where
         capacity,
         tick,
         tasks,
-        has_hard_links: crate::rocks::has_hard_links(&data),
+        has_hard_links,
         data,
         databases,
         reserve,

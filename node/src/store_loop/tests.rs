@@ -71,7 +71,7 @@ fn start(data: &Path, mode: &Arc<AtomicU8>) -> (Handle, Running) {
     let log = RocksLogStore::open(&data.join("log"), &parts.log).unwrap();
     let engine = RocksEngine::open(&data.join("engine"), &parts.engine).unwrap();
     let ballast = Ballast::open(data, parts.carrier.reserve_bytes, 0).unwrap();
-    start_on(FailingLog { log, mode: Arc::clone(mode) }, engine, Arc::new([]), ballast, parts).unwrap()
+    start_on(FailingLog { log, mode: Arc::clone(mode) }, engine, true, Arc::new([]), ballast, parts).unwrap()
 }
 
 async fn put(requests: &RequestSender) -> Result<(), RequestError> {

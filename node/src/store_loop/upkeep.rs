@@ -19,6 +19,7 @@ use super::clock::monotonic_nanos;
 use super::fault::Fault;
 use super::inbox::{Errand, Input};
 use super::load_meter::LoadMeter;
+use super::priority::{Throughput, start_bulk_thread};
 use super::queue::Queue;
 use super::start::Shared;
 use crate::rocks;
@@ -33,9 +34,6 @@ const SHORT_SPACE_PERIOD: Duration = Duration::from_millis(100);
 const LITTLE: u64 = 2 << 30;
 /// The maximum number of peers' requests for pieces that wait for the carrier.
 const MAX_WAITING: usize = 256;
-
-/// Snapshots get the processor time that clients leave, but at least a tenth of a busy core.
-const NICENESS: i32 = 10;
 
 /// A task for the upkeep thread.
 pub(crate) enum Task {
@@ -90,7 +88,7 @@ pub(super) struct Upkeep<E: Engine> {
     pub(super) tasks: Arc<Queue<Task>>,
     /// A folder on the disk whose free space is checked.
     pub(super) data: PathBuf,
-    /// Without them, a snapshot takes twice its size while it is installed.
+    /// Whether that disk has hard links.
     pub(super) has_hard_links: bool,
     /// The databases on this disk.
     pub(super) databases: Databases,
@@ -102,44 +100,71 @@ pub(super) struct Upkeep<E: Engine> {
     pub(super) shared: Shared,
 }
 
-impl<E: Engine> Upkeep<E> {
+/// What lasts from one turn of the upkeep thread to the next.
+struct Turns {
+    tasks: Vec<Task>,
+    /// The time of the last turn, in nanoseconds.
+    last: u64,
+    /// The time since the last check of the free space, and the interval between two.
+    since_look: Duration,
+    period: Duration,
+    meter: LoadMeter,
+}
+
+impl<E: Engine<View: Send> + Send> Upkeep<E> {
     /// Runs until the queue is closed, or something fails.
     pub(super) fn run(mut self) {
-        // On Linux, this only concerns the current thread. Every thread may lower its own priority.
-        let _ = rustix::process::nice(NICENESS);
         if let Err(fault) = self.work() {
             self.shared.faults.raise(fault);
         }
     }
 
     fn work(&mut self) -> Result<(), Fault> {
-        let mut tasks = Vec::new();
-        let mut last = monotonic_nanos();
-        let (mut since_look, mut period) = (Duration::ZERO, FREE_SPACE_PERIOD);
-        let mut meter = LoadMeter::new(&self.shared.counters);
+        let (bulk, mut throughput) = (start_bulk_thread()?, Throughput::default());
+        let mut turns = Turns {
+            tasks: Vec::new(),
+            last: monotonic_nanos(),
+            since_look: Duration::ZERO,
+            period: FREE_SPACE_PERIOD,
+            meter: LoadMeter::new(&self.shared.counters),
+        };
         loop {
-            let more = self.carrier.work(BUDGET)?;
-            self.pass_on();
-            let patience = if more { Duration::ZERO } else { self.tick.min(period) };
-            if !self.tasks.take(&mut tasks, Some(patience)) {
+            let carrier::Counters { sent_bytes, received_bytes, .. } = *self.carrier.counters();
+            let is_open = if throughput.is_bulk(turns.last, sent_bytes + received_bytes) {
+                bulk.install(|| self.turn(&mut turns))?
+            } else {
+                self.turn(&mut turns)?
+            };
+            if !is_open {
                 return Ok(());
             }
-            for task in tasks.drain(..) {
-                self.task(task)?;
-            }
-            let now = monotonic_nanos();
-            let elapsed = Duration::from_nanos(now.saturating_sub(std::mem::replace(&mut last, now)));
-            self.carrier.tick(elapsed)?;
-            if let Some(load) = meter.read(now, &self.shared.counters) {
-                self.carrier.adapt_pace(load);
-            }
-            since_look += elapsed;
-            if since_look >= period {
-                since_look = Duration::ZERO;
-                let spare = self.look()?.saturating_sub(self.reserve);
-                period = if spare < LITTLE { SHORT_SPACE_PERIOD } else { FREE_SPACE_PERIOD };
-            }
         }
+    }
+
+    /// Does some work, and takes the tasks that are waiting. Returns false if the queue is closed.
+    fn turn(&mut self, Turns { tasks, last, since_look, period, meter }: &mut Turns) -> Result<bool, Fault> {
+        let more = self.carrier.work(BUDGET)?;
+        self.pass_on();
+        let patience = if more { Duration::ZERO } else { self.tick.min(*period) };
+        if !self.tasks.take(tasks, Some(patience)) {
+            return Ok(false);
+        }
+        for task in tasks.drain(..) {
+            self.task(task)?;
+        }
+        let now = monotonic_nanos();
+        let elapsed = Duration::from_nanos(now.saturating_sub(std::mem::replace(last, now)));
+        self.carrier.tick(elapsed)?;
+        if let Some(load) = meter.read(now, &self.shared.counters) {
+            self.carrier.adapt_pace(load);
+        }
+        *since_look += elapsed;
+        if since_look >= period {
+            *since_look = Duration::ZERO;
+            let spare = self.look()?.saturating_sub(self.reserve);
+            *period = if spare < LITTLE { SHORT_SPACE_PERIOD } else { FREE_SPACE_PERIOD };
+        }
+        Ok(true)
     }
 
     fn task(&mut self, task: Task) -> Result<(), Fault> {
@@ -190,8 +215,7 @@ impl<E: Engine> Upkeep<E> {
         self.waiting.retain(|(_, _, answered)| !answered.is_closed());
         let free_bytes = self.free_bytes()?;
         self.ballast.keep(free_bytes);
-        let for_copies = if self.has_hard_links { 0 } else { free_bytes.saturating_sub(self.reserve) / 2 };
-        self.carrier.set_free_bytes(free_bytes - for_copies);
+        self.carrier.set_free_bytes(free_for_snapshots(free_bytes, self.reserve, self.has_hard_links));
         self.shared.inbox.send_now(Input::FreeBytes(free_bytes));
         if self.capacity.is_due() {
             self.shared.inbox.send_now(Input::CapacityBytes(self.capacity.measure(&self.data)?));
@@ -217,4 +241,24 @@ impl<E: Engine> Upkeep<E> {
 /// Returns the number of bytes that can still be written.
 pub(super) fn free_bytes(folder: &Path) -> Result<u64, Fault> {
     rocks::free_bytes(folder).map_err(|error| Fault::NoFreeSpace { detail: error.to_string() })
+}
+
+/// Returns the free space that the carrier may count on, including the `reserve`. Without hard links, a snapshot takes
+/// twice its size while it is installed.
+pub(super) fn free_for_snapshots(free: u64, reserve: u64, has_hard_links: bool) -> u64 {
+    let for_copies = if has_hard_links { 0 } else { free.saturating_sub(reserve) / 2 };
+    free - for_copies
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_snapshot_that_cannot_be_linked_leaves_room_for_its_copy() {
+        let largest =
+            |free, has_hard_links| free_for_snapshots(free, 100, has_hard_links).saturating_sub(100);
+        assert_eq!((largest(1_100, true), largest(1_100, false)), (1_000, 500));
+        assert_eq!(free_for_snapshots(60, 100, false), 60, "the reserve is in use");
+    }
 }

@@ -1,6 +1,7 @@
 //! The startup and the shutdown of nodes.
 
 use std::net::TcpStream;
+use std::path::Path;
 use std::process::Command;
 
 use proto::admin::v1::NodeState;
@@ -133,4 +134,39 @@ async fn a_flood_of_connections_leaves_files_for_the_data() {
     }
     drop(flood);
     wait_until("new clients are served again", async || node.kv().put(put(0)).await.ok()).await;
+}
+
+#[test]
+fn a_path_with_a_tilde_is_used_as_it_is_if_it_exists() {
+    let folder = tempfile::tempdir().unwrap();
+    // The node stops at the wrong heartbeat, which it checks after it has read the path.
+    let refusal = || {
+        let mut node = Command::new(kv_node());
+        node.current_dir(&folder).args(["run", "--data-dir=~/kv", "--heartbeat=0s", "--termination-log=log"]);
+        assert_eq!(node.output().unwrap().status.code(), Some(64));
+        std::fs::read_to_string(folder.path().join("log")).unwrap()
+    };
+    assert!(refusal().contains("only a shell expands ~"), "{}", refusal());
+    std::fs::create_dir_all(folder.path().join("~/kv")).unwrap();
+    assert!(refusal().contains("heartbeat"), "{}", refusal());
+}
+
+#[tokio::test]
+async fn the_thread_that_repairs_wait_for_has_the_normal_priority() {
+    let cluster = Cluster::start(1, Options::default()).await;
+    let process = format!("/proc/{}", cluster.node(1).id());
+    let read = |folder: &Path| -> Option<(String, i32)> {
+        let stat = std::fs::read_to_string(folder.join("stat")).ok()?;
+        let (name, fields) = stat.split_once('(')?.1.rsplit_once(") ")?;
+        // The nice value is field 19 in proc(5), and these begin with field 3.
+        Some((name.to_owned(), fields.split(' ').nth(16)?.parse().ok()?))
+    };
+    let (_, normal) = read(process.as_ref()).unwrap();
+    let threads = wait_until("a thread has lowered its priority", async || {
+        let folders = std::fs::read_dir(format!("{process}/task")).unwrap().flatten();
+        let threads: Vec<_> = folders.filter_map(|folder| read(&folder.path())).collect();
+        threads.iter().any(|(_, nice)| *nice == (normal + 10).min(19)).then_some(threads)
+    })
+    .await;
+    assert!(threads.contains(&("upkeep".to_owned(), normal)), "{threads:?}");
 }

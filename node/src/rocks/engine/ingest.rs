@@ -46,24 +46,14 @@ fn try_link(file: &Path, link: &Path) -> io::Result<bool> {
     }
 }
 
-/// Returns whether an incoming file can have a second link.
-fn can_link(file: &Path) -> io::Result<bool> {
-    let link = file.with_extension("link");
-    let is_linked = try_link(file, &link)?;
-    if is_linked {
-        fs::remove_file(link)?;
-    }
-    Ok(is_linked)
-}
-
-/// Returns whether the volume of a folder has hard links. If that cannot be found out, it is taken to have them.
-#[must_use]
-pub fn has_hard_links(folder: &Path) -> bool {
-    let file = folder.join("link-test");
-    let can = fs::write(&file, b"").and_then(|()| can_link(&file));
-    // A crash may have left the link behind.
-    let _ = [fs::remove_file(file.with_extension("link")), fs::remove_file(file)];
-    can.unwrap_or(true)
+/// Returns whether the volume of the folder for incoming files has hard links. If that cannot be found out, as on a full
+/// disk, it is taken to have them.
+pub(super) fn has_hard_links(incoming: &Path) -> bool {
+    let (file, link) = (incoming.join("probe"), incoming.join("probe.link"));
+    let is_linked = fs::write(&file, b"").and_then(|()| try_link(&file, &link));
+    // If they cannot be deleted, the next start deletes them.
+    let _ = [link, file].map(fs::remove_file);
+    is_linked.unwrap_or(true)
 }
 
 /// Files to ingest.
@@ -101,7 +91,7 @@ impl<'a> Files<'a> {
             }
             let mut options = IngestExternalFileOptions::default();
             // RocksDB moves a file by linking it, and falls back to a copy only after some errors.
-            options.set_move_files(self.unlinked.is_empty() && can_link(&files[0])?);
+            options.set_move_files(self.unlinked.is_empty() && shared.has_hard_links);
             // The mark of a staging area has to cover the files, so they need sequence numbers, which RocksDB assigns
             // only while there is a view. In other databases, the next flush moves the mark, and a compaction would
             // soon rewrite all of the files to remove the numbers.

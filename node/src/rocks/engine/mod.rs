@@ -22,7 +22,6 @@ use super::failure::{Cause, Failed};
 use super::levels::Gauge;
 use super::space::free_bytes;
 
-pub use ingest::has_hard_links;
 pub use settings::EngineSettings;
 pub use view::{RocksCursor, RocksView};
 
@@ -45,6 +44,8 @@ struct Shared {
     files: AtomicU64,
     /// The folder for staging areas, on the same file system.
     staged: PathBuf,
+    /// Whether that file system has hard links.
+    has_hard_links: bool,
     collection: Collection,
     failed: Failed<EngineError>,
 }
@@ -57,17 +58,19 @@ impl RocksEngine {
     pub fn open(path: &Path, settings: &EngineSettings) -> Result<Self, EngineError> {
         let opened = settings.options().and_then(|options| {
             let database = Database::open(path, options.clone(), settings.pieces())?;
-            Self::new(path, settings, options, database)
+            Self::new(path, settings, options, database, ingest::has_hard_links)
         });
         opened.map_err(|cause| cause.of_engine("open"))
     }
 
-    /// Creates the engine of the open `database` in the folder `path`.
+    /// Creates the engine of the open `database` in the folder `path`. `has_hard_links` gets the folder for files to
+    /// ingest.
     fn new(
         path: &Path,
         settings: &EngineSettings,
         options: Options,
         database: Database,
+        has_hard_links: impl FnOnce(&Path) -> bool,
     ) -> Result<Self, Cause> {
         let (incoming, staged) = (path.join("incoming"), path.join("staged"));
         ingest::empty(&incoming)?;
@@ -79,6 +82,7 @@ impl RocksEngine {
             settings: settings.clone(),
             options,
             unlogged,
+            has_hard_links: has_hard_links(&incoming),
             incoming,
             files: AtomicU64::new(0),
             staged,
@@ -86,6 +90,12 @@ impl RocksEngine {
             failed: Failed::default(),
         };
         Ok(Self { shared: Arc::new(shared) })
+    }
+
+    /// Returns whether the volume has hard links. Without them, staged data are copied when they are adopted.
+    #[must_use]
+    pub fn has_hard_links(&self) -> bool {
+        self.shared.has_hard_links
     }
 
     /// Returns the metrics of the database.

@@ -56,8 +56,11 @@ pub(super) fn open(engine: &RocksEngine, name: &str) -> Result<RocksEngine, Engi
     let (folder, shared) = (folder(engine, name)?, &engine.shared);
     shared.failed.check()?;
     // A damaged area can be replaced, so the main database does not stop because of it.
-    let opened = Database::open_idle(&folder, options(&shared.options))
-        .and_then(|database| RocksEngine::new(&folder, &shared.settings, shared.options.clone(), database));
+    let opened = Database::open_idle(&folder, options(&shared.options)).and_then(|database| {
+        RocksEngine::new(&folder, &shared.settings, shared.options.clone(), database, |_| {
+            shared.has_hard_links
+        })
+    });
     opened.map_err(|cause| cause.of_engine("open a staging area"))
 }
 
