@@ -1,10 +1,12 @@
 //! Arguments shared by several commands.
 
 use std::convert::Infallible;
+use std::ffi::OsStr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::Args;
+use clap::builder::{EnumValueParser, PossibleValue, TypedValueParser};
+use clap::{Arg, Args, Command, ValueEnum};
 
 use crate::certificates::Certificates;
 use crate::cluster::{Setup, on_disk};
@@ -103,9 +105,38 @@ pub fn trimmed(text: &str) -> Result<String, Infallible> {
     Ok(text.trim().to_owned())
 }
 
+/// Parses an item of a comma-separated list of choices, ignoring spaces around it.
+pub fn listed<E: ValueEnum + Send + Sync + 'static>() -> impl TypedValueParser<Value = E> {
+    Trimming(EnumValueParser::<E>::new())
+}
+
+#[derive(Clone)]
+struct Trimming<P>(P);
+
+impl<P: TypedValueParser> TypedValueParser for Trimming<P> {
+    type Value = P::Value;
+
+    fn parse_ref(
+        &self,
+        command: &Command,
+        argument: Option<&Arg>,
+        value: &OsStr,
+    ) -> Result<P::Value, clap::Error> {
+        self.0.parse_ref(command, argument, value.to_str().map_or(value, |text| text.trim().as_ref()))
+    }
+
+    fn possible_values(&self) -> Option<Box<dyn Iterator<Item = PossibleValue> + '_>> {
+        self.0.possible_values()
+    }
+}
+
 /// Parses a whole number greater than 0.
 pub fn positive(text: &str) -> Result<usize, String> {
-    text.parse().ok().filter(|number| *number > 0).ok_or_else(|| "must be a whole number above 0".to_owned())
+    text.trim()
+        .parse()
+        .ok()
+        .filter(|number| *number > 0)
+        .ok_or_else(|| "must be a whole number above 0".to_owned())
 }
 
 /// Parses a number greater than 0.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand};
 
-use crate::arguments::{Common, Servers, Times, above_zero, positive, trimmed};
+use crate::arguments::{Common, Servers, Times, above_zero, listed, positive, trimmed};
 use crate::bank::BankOptions;
 use crate::catch_up::{CatchUp, Data, Part};
 use crate::certificates::trusting;
@@ -111,7 +111,7 @@ struct CompareOptions {
     #[arg(long)]
     only: Vec<String>,
     /// Sides to run; ratios are only computed if etcd is one of them.
-    #[arg(long, value_enum, value_delimiter = ',', default_value = "etcd,unary,batch")]
+    #[arg(long, value_delimiter = ',', default_value = "etcd,unary,batch", value_parser = listed::<Protocol>())]
     sides: Vec<Protocol>,
     /// Also measure 1 to 1,000 clients, and plot throughput against latency to this SVG file.
     #[arg(long)]
@@ -123,7 +123,7 @@ struct FailoverOptions {
     #[command(flatten)]
     servers: Servers,
     /// Systems to measure.
-    #[arg(long, value_enum, value_delimiter = ',', default_value = "etcd,ours")]
+    #[arg(long, value_delimiter = ',', default_value = "etcd,ours", value_parser = listed::<System>())]
     systems: Vec<System>,
     /// How many times to kill and how many times to stop the leader.
     #[arg(long, default_value_t = 10, value_parser = positive)]
@@ -135,7 +135,7 @@ struct OverloadOptions {
     #[command(flatten)]
     servers: Servers,
     /// Systems to measure.
-    #[arg(long, value_enum, value_delimiter = ',', default_value = "ours")]
+    #[arg(long, value_delimiter = ',', default_value = "ours", value_parser = listed::<System>())]
     systems: Vec<System>,
     /// Share of one core that each server may use.
     #[arg(long, default_value_t = 0.2, value_parser = above_zero)]
@@ -156,7 +156,7 @@ struct CatchUpOptions {
     #[arg(long, default_value_t = 4096, value_parser = positive)]
     value_bytes: usize,
     /// What to measure.
-    #[arg(long, value_enum, value_delimiter = ',', default_value = "idle,returning,load,killed")]
+    #[arg(long, value_delimiter = ',', default_value = "idle,returning,load,killed", value_parser = listed::<Part>())]
     only: Vec<Part>,
     /// Runs per program.
     #[arg(long, default_value_t = 1, value_parser = positive)]
@@ -174,7 +174,7 @@ struct MemoryOptions {
     #[command(flatten)]
     servers: Servers,
     /// Systems to measure.
-    #[arg(long, value_enum, value_delimiter = ',', default_value = "etcd,ours")]
+    #[arg(long, value_delimiter = ',', default_value = "etcd,ours", value_parser = listed::<System>())]
     systems: Vec<System>,
     /// Number of keys.
     #[arg(long, default_value_t = 1_000_000, value_parser = positive)]
@@ -298,6 +298,22 @@ mod tests {
     #[test]
     fn command_line_definition_is_valid() {
         Options::command().debug_assert();
+    }
+
+    #[test]
+    fn every_list_may_have_spaces_after_its_commas() {
+        for command in Options::command().get_subcommands() {
+            for list in command.get_arguments().filter(|argument| argument.get_value_delimiter().is_some()) {
+                let Some(default) = list.get_default_values().first() else { continue };
+                let typed = format!(
+                    "--{}= {}",
+                    list.get_long().unwrap(),
+                    default.to_str().unwrap().replace(',', ", ")
+                );
+                let parsed = Options::try_parse_from(["kvbench", command.get_name(), &typed]);
+                assert!(parsed.is_ok(), "{typed}: {}", parsed.err().unwrap());
+            }
+        }
     }
 
     #[test]

@@ -16,7 +16,7 @@ use choice::{Choice, Chooser};
 use table::Side;
 pub use transfer::{Balance, Transfer};
 
-use crate::arguments::{Servers, Times, positive};
+use crate::arguments::{Servers, Times, listed, positive};
 use crate::bed::{Bed, SETTLE};
 use crate::cluster::{Setup, System};
 use crate::error::BenchError;
@@ -37,13 +37,13 @@ pub struct BankOptions {
     #[arg(long, value_delimiter = ',', default_value = "1000,100000", value_parser = at_least_two)]
     accounts: Vec<usize>,
     /// How the accounts of a transfer are chosen.
-    #[arg(long, value_enum, value_delimiter = ',', default_value = "uniform,skewed")]
+    #[arg(long, value_delimiter = ',', default_value = "uniform,skewed", value_parser = listed::<Choice>())]
     choices: Vec<Choice>,
     /// Clusters to measure; ratios are only computed if etcd is one of them.
-    #[arg(long, value_enum, value_delimiter = ',', default_value = "etcd,one,many")]
+    #[arg(long, value_delimiter = ',', default_value = "etcd,one,many", value_parser = listed::<Kind>())]
     clusters: Vec<Kind>,
     /// Protocols with which KvCluster is measured.
-    #[arg(long, value_enum, value_delimiter = ',', default_value = "unary,batch")]
+    #[arg(long, value_delimiter = ',', default_value = "unary,batch", value_parser = listed::<Protocol>())]
     protocols: Vec<Protocol>,
     /// Number of concurrent transfers.
     #[arg(long, default_value_t = 64, value_parser = positive)]
@@ -67,7 +67,11 @@ enum Kind {
 }
 
 fn at_least_two(text: &str) -> Result<usize, String> {
-    text.parse().ok().filter(|number| *number > 1).ok_or_else(|| "must be a whole number above 1".to_owned())
+    text.trim()
+        .parse()
+        .ok()
+        .filter(|number| *number > 1)
+        .ok_or_else(|| "must be a whole number above 1".to_owned())
 }
 
 impl BankOptions {

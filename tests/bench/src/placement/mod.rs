@@ -11,7 +11,7 @@ use clap::{Args, ValueEnum};
 use futures_util::future::join_all;
 use serde::Serialize;
 
-use crate::arguments::{Servers, Times, above_zero, positive};
+use crate::arguments::{Servers, Times, above_zero, listed, positive};
 use crate::bed::Bed;
 use crate::cluster::{Server, Setup, System};
 use crate::compare::DEADLINE;
@@ -42,7 +42,7 @@ pub struct PlacementOptions {
     #[command(flatten)]
     times: Times,
     /// What to measure.
-    #[arg(long, value_enum, value_delimiter = ',', default_value = "restore,scaling,rebalance")]
+    #[arg(long, value_delimiter = ',', default_value = "restore,scaling,rebalance", value_parser = listed::<Part>())]
     only: Vec<Part>,
     /// Size of all values before a restore or a rebalance, in MiB.
     #[arg(long, default_value_t = 400, value_parser = positive)]

@@ -10,7 +10,7 @@ use std::time::Duration;
 use clap::{Args, ValueEnum};
 use serde::Serialize;
 
-use crate::arguments::{Servers, Times, above_zero, positive};
+use crate::arguments::{Servers, Times, above_zero, listed, positive};
 use crate::cluster::Setup;
 use crate::compare::DEADLINE;
 use crate::error::BenchError;
@@ -30,7 +30,7 @@ pub struct RangesOptions {
     #[command(flatten)]
     times: Times,
     /// What to measure.
-    #[arg(long, value_enum, value_delimiter = ',', default_value = "peak,changes,idle")]
+    #[arg(long, value_delimiter = ',', default_value = "peak,changes,idle", value_parser = listed::<Part>())]
     only: Vec<Part>,
     /// Path of another kv-node, whose peak with one range is compared, too.
     #[arg(long)]
@@ -39,7 +39,7 @@ pub struct RangesOptions {
     #[arg(long, default_value_t = 3, value_parser = positive)]
     runs: usize,
     /// Workloads whose peaks are measured.
-    #[arg(long, value_enum, value_delimiter = ',', default_value = "put,get")]
+    #[arg(long, value_delimiter = ',', default_value = "put,get", value_parser = listed::<Workload>())]
     workloads: Vec<Workload>,
     /// Numbers of clients with which the peaks are measured.
     #[arg(long, value_delimiter = ',', default_value = "64,1000", value_parser = positive)]
