@@ -7,8 +7,11 @@ use proto::admin::v1::set_layout_request::Keys;
 use proto::admin::v1::{AccessMode, NodeStatusRequest, SetLayoutRequest, TlsMode, Verb};
 use proto::v1::cluster_client::ClusterClient;
 use proto::v1::condition::Test;
-use proto::v1::{ClaimRequest, Condition, GetRoutesRequest, Priority, Route, Unchanged, WriteRequest};
-use testing::wait_until;
+use proto::v1::{
+    ClaimRequest, Condition, DeleteRangeRequest, GetRoutesRequest, Operation, Priority, PutOperation, Route,
+    Unchanged, WriteRequest, operation,
+};
+use testing::{Signal, wait_until};
 use tonic::Code;
 
 use crate::security::site::{HOUR, Site, channel, get, member};
@@ -87,4 +90,46 @@ async fn a_member_cannot_replace_the_split_keys_that_it_does_not_see() {
     let mut ranges = RangesClient::new(channel(site.cluster.node(1).peer_address(), Some(&tls)));
     let request = SetLayoutRequest { split_keys: Some(Keys::default()), ..SetLayoutRequest::default() };
     assert_eq!(ranges.set_layout(request).await.unwrap_err().code(), Code::PermissionDenied);
+}
+
+#[tokio::test]
+async fn a_stranded_lock_only_names_its_key_to_callers_who_may_read_it() {
+    let mut site = Site::start(3, &[]).await;
+    let mut policy = site.policy(TlsMode::Permissive, AccessMode::Enforced);
+    policy.grants[0].prefixes.push("bank/".into());
+    policy.grants[1].verbs = vec![Verb::Write.into()];
+    site.apply(policy).await;
+    for key in ["bank/h", "bank/x"] {
+        site.cluster.split(key).await;
+    }
+    site.cluster.set_replication(1).await;
+    site.cluster.wait_placed("each node has one range", 3, |shares| shares.values().all(|of| *of == 1)).await;
+    let ranges = site.cluster.node(site.cluster.leader().await.node).list_ranges().await.unwrap();
+    let [coordinator, locked, slow] = [0, 1, 2].map(|at| ranges[at].voters[0]);
+
+    // The commit waits for the vote of the third range, and loses its coordinator meanwhile.
+    site.cluster.node(slow).signal(Signal::STOP);
+    let put = |key: &'static str| operation::Kind::Put(PutOperation { key: key.into(), value: "v".into() });
+    let operations =
+        ["bank/a", "bank/secret", "bank/z"].map(|key| Operation { kind: Some(put(key)) }).to_vec();
+    let mut app = site.kv(coordinator, "app");
+    tokio::spawn(async move { app.write(WriteRequest { operations, ..Default::default() }).await });
+    let left = || site.cluster.node(locked).metric("kvcluster_transaction_locks_left_total");
+    wait_until("the lock is laid", async || left().filter(|count| *count > 0)).await;
+    site.cluster.node_mut(coordinator).kill();
+    site.cluster.node(slow).signal(Signal::CONT);
+
+    for (name, is_shown) in [("app", true), ("bank", false)] {
+        let mut kv = site.kv(locked, name);
+        let refused = wait_until("the lock is met", async || {
+            let delete =
+                DeleteRangeRequest { start: "bank/i".into(), end: "bank/w".into(), ..Default::default() };
+            kv.delete_range(delete).await.err().filter(|refused| refused.message().contains("is locked"))
+        })
+        .await;
+        assert_eq!(refused.code(), Code::ResourceExhausted);
+        for told in [refused.message(), &String::from_utf8_lossy(refused.details())] {
+            assert_eq!(told.contains("secret"), is_shown, "{name}: {told}");
+        }
+    }
 }
