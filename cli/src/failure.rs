@@ -86,6 +86,12 @@ impl Failure {
             ));
         }
         let advice = match self {
+            Failure::Call(Error::Unavailable { message, .. }) | Failure::Unavailable(message)
+                if tls::is_failed_handshake(message) =>
+            {
+                "the node answers, but the TLS handshake fails: --tls-ca-file and --tls-name say what kvctl expects of \
+                 the node, and --tls-cert-file says who you are"
+            }
             Failure::Call(Error::Unavailable { .. } | Error::DeadlineExceeded) | Failure::Unavailable(_) => {
                 "check that the node is running and that the address is right: --endpoints takes port 7400, \
                  --admin-endpoint port 7401. If the node requires TLS, use --tls-ca-file. To try KvCluster, start a local cluster with `kv-node dev`"

@@ -18,6 +18,7 @@ pub use channel::{channel, local_channel};
 pub use client::{Client, ClientSettings};
 pub use error::Error;
 pub use pem::{PemIdentity, Unfit, check_authorities};
+pub use refusal::is_failed_handshake;
 pub use rustls::pki_types::{CertificateDer, UnixTime};
 pub use rustls::time_provider::{DefaultTimeProvider, TimeProvider};
 pub use server::{Acceptor, Loaded, Member, MemberFiles, Server, ServerFiles};

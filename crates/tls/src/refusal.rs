@@ -6,6 +6,17 @@ use certificates::Date;
 use rustls::pki_types::UnixTime;
 use rustls::{AlertDescription, CertificateError};
 
+const NO_TLS: &str = "the server does not use TLS";
+const OF_SERVER: &str = "the certificate of the server";
+const REFUSES: &str = "refuses this client";
+
+/// Returns whether an error message says that the server was reached, but the handshake failed. HTTP/2 passes the error
+/// on only as text.
+#[must_use]
+pub fn is_failed_handshake(message: &str) -> bool {
+    [NO_TLS, OF_SERVER, REFUSES].iter().any(|words| message.contains(words))
+}
+
 /// Returns the error of TLS in that of a connection.
 pub(crate) fn cause(error: &io::Error) -> Option<&rustls::Error> {
     error.get_ref()?.downcast_ref()
@@ -14,12 +25,12 @@ pub(crate) fn cause(error: &io::Error) -> Option<&rustls::Error> {
 /// Says what the error of a client means.
 pub(crate) fn explained(error: io::Error) -> io::Error {
     io::Error::other(match cause(&error) {
-        Some(rustls::Error::InvalidMessage(_)) => "the server does not use TLS".to_owned(),
+        Some(rustls::Error::InvalidMessage(_)) => NO_TLS.to_owned(),
         Some(rustls::Error::InvalidCertificate(why)) => {
-            format!("the certificate of the server {}", fault(why))
+            format!("{OF_SERVER} {}", fault(why))
         }
         Some(rustls::Error::AlertReceived(alert)) => {
-            format!("the server refuses this client: {}", verdict(*alert))
+            format!("the server {REFUSES}: {}", verdict(*alert))
         }
         _ => return error,
     })
