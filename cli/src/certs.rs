@@ -5,11 +5,11 @@ use std::process::ExitCode;
 
 use certificates::{About, Date, Folder, FolderError, Purpose};
 use clap::Args;
-use clap::builder::NonEmptyStringValueParser;
 use time::{Duration, OffsetDateTime};
 
 use crate::failure::Failure;
 use crate::output::{Format, Object, print};
+use crate::values;
 
 #[derive(Args, Debug)]
 pub struct Certs {
@@ -23,18 +23,28 @@ pub struct Certs {
     #[arg(long, value_name = "NODE", group = "holder", value_parser = clap::value_parser!(u64).range(1..))]
     member: Option<u64>,
     /// Make the certificate of a client, which grants can name as certificate:CN=NAME
-    #[arg(long, value_name = "NAME", group = "holder", conflicts_with = "names", value_parser = NonEmptyStringValueParser::new())]
+    #[arg(long, value_name = "NAME", group = "holder", conflicts_with = "names", value_parser = holder)]
     client: Option<String>,
     /// Make the certificate of an administrator, who may do everything
-    #[arg(long, value_name = "NAME", group = "holder", conflicts_with = "names", value_parser = NonEmptyStringValueParser::new())]
+    #[arg(long, value_name = "NAME", group = "holder", conflicts_with = "names", value_parser = holder)]
     admin: Option<String>,
     /// Number of days that the certificate is valid, unless the authority expires earlier
     #[arg(long, default_value_t = 365, value_parser = clap::value_parser!(u16).range(1..=3_650))]
     days: u16,
 }
 
+fn holder(text: &str) -> Result<String, &'static str> {
+    Some(text.trim().to_owned()).filter(|name| !name.is_empty()).ok_or("give a name")
+}
+
 pub fn make(args: &Certs, format: Format) -> Result<ExitCode, Failure> {
     let Certs { folder, names, member, client, admin, days } = args;
+    let names: Vec<_> = values::entries(names).map(str::to_owned).collect();
+    if names.is_empty() {
+        return Err(Failure::Usage(
+            "the list of names is empty: give a DNS name or an IP address".to_owned(),
+        ));
+    }
     let life = Duration::days(i64::from(*days));
     let (name, purpose) = match (member, client, admin) {
         (Some(node), ..) => (None, Purpose::Member { node: *node, names: names.clone() }),

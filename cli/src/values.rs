@@ -6,10 +6,14 @@ use clap::builder::{OsStringValueParser, TypedValueParser};
 
 use crate::failure::Failure;
 
+/// Returns the entries of a list whose entries have no spaces, however they are separated.
+pub fn entries(list: &[String]) -> impl Iterator<Item = &str> {
+    list.iter().flat_map(|text| spelling::list(text)).flat_map(str::split_whitespace)
+}
+
 /// Returns the addresses in a list as host:port.
 pub fn addresses(list: &[String]) -> Result<Vec<String>, Failure> {
-    let entries = list.iter().flat_map(|text| spelling::list(text)).flat_map(str::split_whitespace);
-    let addresses = entries.map(address).collect::<Result<Vec<_>, _>>()?;
+    let addresses = entries(list).map(address).collect::<Result<Vec<_>, _>>()?;
     if addresses.is_empty() {
         // A shell variable may not be set, and the default may be another cluster.
         return Err(Failure::Usage("the list of endpoints is empty: name a node as host:port".to_owned()));

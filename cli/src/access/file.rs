@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::error::Error;
 use std::path::Path;
 
-use ::access::check_policy;
+use ::access::{check_policy, check_spaces};
 use proto::admin::v1::{AccessMode, Grant, Policy, TlsMode, TokenIssuer, Verb};
 use serde::Deserialize;
 use serde_yaml::{Deserializer, Value};
@@ -193,6 +193,9 @@ impl Changes {
 
 impl WrittenGrant {
     fn parse(&self) -> Result<Grant, Failure> {
+        for subject in &self.subjects {
+            check_spaces(subject).map_err(|error| Failure::Usage(error.to_string()))?;
+        }
         let blank = || {
             Failure::Usage(format!("grant {:?} has a blank prefix: write \"\" to cover all keys", self.name))
         };

@@ -6,7 +6,7 @@ mod show;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use ::access::{Caller, Missing, Need, Rules, check_subject, stage};
+use ::access::{Caller, Missing, Need, Rules, check_spaces, check_subject, stage};
 use clap::{Args, Subcommand};
 use proto::admin::v1::{
     GetPolicyRequest, GetPolicyResponse, MemberTls, Policy, SecurityStatus, SetPolicyRequest, StoredPolicy,
@@ -57,7 +57,9 @@ pub async fn run(args: AccessArgs, dialer: &Dialer, format: Format) -> Result<Ex
         AccessCommand::Show => show::show(endpoints, dialer, format).await?,
         AccessCommand::Apply { file } => apply(endpoints, dialer, format, &file).await?,
         AccessCommand::Explain { caller, verb, key } => {
-            check_subject(&caller).map_err(|error| Failure::Usage(error.to_string()))?;
+            check_subject(&caller)
+                .and(check_spaces(&caller))
+                .map_err(|error| Failure::Usage(error.to_string()))?;
             let key = key.map(|key| crate::bytes::parse(&key, format.hex)).transpose()?;
             let need = match (verb, &key) {
                 (Verb::Admin, _) => Need::ADMIN,

@@ -84,6 +84,9 @@ async fn mistakes_are_refused_with_their_cause() {
         ("access: open\n---\naccess: report", "only one"),
         (&GRANT.replace("[shop/]", "[~]"), "blank prefix"),
         (&GRANT.replace("certificate:CN=", ""), "not a subject"),
+        ("grants: [{name: a, subjects: ['certificate:CN=a '], verbs: [admin]}]", "stray space"),
+        ("grants: [{name: a, subjects: ['certificate:CN= a'], verbs: [admin]}]", "stray space"),
+        ("grants: [{name: a, subjects: ['serviceaccount: a/b'], verbs: [admin]}]", "stray space"),
         (&GRANT.replace("KvAccess", "KvCluster"), "KvAccess"),
         (&format!("{GRANT}---\n{}", GRANT.replace("cluster: kv", "cluster: test")), "different clusters"),
     ];

@@ -38,6 +38,35 @@ async fn clients_choose_tls_unless_it_is_required() {
         // The system does not trust this authority.
         let stranger = run(&["--timeout", "1s", "--tls", "get", "k"]);
         assert!(stranger.code == 3 && stranger.errors.contains("certificate"), "{stranger:?}");
+        assert!(!stranger.errors.contains("check that the node is running"), "{stranger:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_refused_certificate_is_not_taken_for_a_node_that_is_down() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = |name: &str| folder.path().join(name).to_str().unwrap().to_owned();
+    let options = Options { authority: Some(path("own").into()), ..Options::default() };
+    let cluster = Cluster::start(1, options).await;
+    let made = kvctl(&[], &["-o", "json", "certs", &path("other"), "--admin", "ann"]);
+    let [certificate, key] =
+        ["cert_file", "key_file"].map(|name| made.json(name).as_str().unwrap().to_owned());
+    let flags = ["--timeout", "1s", "--tls-cert-file", &certificate, "--tls-key-file", &key];
+    for (authority, cause) in
+        [("own/ca.crt", "refuses this client"), ("other/ca.crt", "certificate of the server")]
+    {
+        for command in [&["get", "k"][..], &["status"], &["admin", "status"], &["ranges"]] {
+            let run = || {
+                kvctl(&cluster.nodes, &[&flags, &["--tls-ca-file", &path(authority)][..], command].concat())
+            };
+            let refused =
+                wait_until("the cause is named", async || Some(run()).filter(|of| of.errors.contains(cause)))
+                    .await;
+            assert!(
+                refused.code == 3 && !refused.errors.contains("check that the node is running"),
+                "{refused:?}"
+            );
+        }
     }
 }
 
@@ -79,7 +108,12 @@ fn certificates_are_made_for_the_given_names() {
     let folder = folder.path().to_str().unwrap();
     let wrong = kvctl(&[], &["certs", folder, "http://a"]);
     assert!(wrong.code == 2 && wrong.errors.contains("http://a"), "{wrong:?}");
-    kvctl(&[], &["certs", folder]).success();
+    let listed = kvctl(&[], &["certs", folder, "a.example,b.example,", " c.example 10.0.0.1"]);
+    assert!(listed.success().contains("for a.example, b.example, c.example, 10.0.0.1."), "{listed:?}");
+    assert!(kvctl(&[], &["certs", folder, "--client", " app\r"]).success().contains("for CN=app."));
+    for blank in [&[" ,"][..], &["--admin", " "]] {
+        assert_eq!(kvctl(&[], &[&["certs", folder], blank].concat()).code, 2, "{blank:?}");
+    }
     std::fs::remove_file(format!("{folder}/ca.key")).unwrap();
     let incomplete = kvctl(&[], &["certs", folder]);
     assert!(incomplete.code == 5 && incomplete.errors.contains("ca.key is missing"), "{incomplete:?}");

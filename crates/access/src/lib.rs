@@ -27,7 +27,7 @@ pub use caller::Caller;
 pub use gate::{Gate, Origin, Port, Verdict, locks_out};
 pub use method::Audience;
 pub use need::{Need, verb_name};
-pub use policy::{InvalidPolicy, check_grant, check_issuer, check_policy, check_subject};
+pub use policy::{InvalidPolicy, check_grant, check_issuer, check_policy, check_spaces, check_subject};
 pub use refusal::{Missing, Refusal};
 pub use rules::Rules;
 pub use standing::{CONFIRMED_FOR, Presets, Roster, Standing};

@@ -29,6 +29,9 @@ pub enum InvalidPolicy {
          letter case and without wildcards"
     )]
     Subject(String),
+    /// A subject, or a part of it, begins or ends with a space.
+    #[error("the subject {0:?} has a stray space or line break: remove it")]
+    StraySpace(String),
     /// No token could be verified.
     #[error("the token issuer is invalid: {0}")]
     Issuer(&'static str),
@@ -105,7 +108,17 @@ pub fn check_subject(subject: &str) -> Result<(), InvalidPolicy> {
             .is_some_and(|(namespace, name)| is_object(namespace) && is_object(name))
         || parts(CERTIFICATE, '=')
             .is_some_and(|(kind, name)| matches!(kind, "CN" | "URI" | "DNS") && !matches!(name, "" | "*"));
-    if is_valid { Ok(()) } else { Err(InvalidPolicy::Subject(subject.to_owned())) }
+    if is_valid { Ok(()) } else { check_spaces(subject).and(Err(InvalidPolicy::Subject(subject.to_owned()))) }
+}
+
+/// Checks that no part of a subject begins or ends with a space. [`check_subject`] allows that in the name of a
+/// certificate, because stored policies may have such names, but they hardly ever match a caller.
+///
+/// # Errors
+/// A part does.
+pub fn check_spaces(subject: &str) -> Result<(), InvalidPolicy> {
+    let is_tidy = subject.splitn(3, [':', '=', '/']).all(|part| part.trim() == part);
+    if is_tidy { Ok(()) } else { Err(InvalidPolicy::StraySpace(subject.to_owned())) }
 }
 
 /// Checks that tokens of an issuer can be verified.

@@ -54,9 +54,7 @@ impl Grants {
         for (object, grant) in &self.0 {
             let (truth, reason, message) = match grant {
                 Err(why) => (Truth::False, "Invalid", format!("nothing is granted: {why}")),
-                Ok(grant) if applied.contains(grant) => {
-                    (Truth::True, "Granted", "the cluster has the grant".into())
-                }
+                Ok(grant) if applied.contains(grant) => (Truth::True, "Granted", granted(grant)),
                 Ok(_) => (
                     Truth::False,
                     "Pending",
@@ -84,6 +82,14 @@ impl Grants {
     }
 }
 
+/// Returns the message for a grant that the cluster has. A stray space does not take the other subjects' rights away.
+fn granted(grant: &pb::Grant) -> String {
+    match grant.subjects.iter().try_for_each(|subject| access::check_spaces(subject)) {
+        Ok(()) => "the cluster has the grant".to_owned(),
+        Err(why) => format!("the cluster has the grant, but {why}"),
+    }
+}
+
 fn grant(object: &KvAccess) -> pb::Grant {
     let verb = |verb: &Verb| match verb {
         Verb::Read => pb::Verb::Read,
@@ -95,5 +101,18 @@ fn grant(object: &KvAccess) -> pb::Grant {
         subjects: object.spec.subjects.clone(),
         prefixes: object.spec.prefixes.iter().cloned().map(Into::into).collect(),
         verbs: object.spec.verbs.iter().map(verb).map(Into::into).collect(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_status_names_a_subject_with_a_stray_space() {
+        let message =
+            |subject: &str| granted(&pb::Grant { subjects: vec![subject.to_owned()], ..Default::default() });
+        assert_eq!(message("certificate:CN=Ann Lee"), "the cluster has the grant");
+        assert!(message("certificate:CN=app ").contains("\"certificate:CN=app \" has a stray space"));
     }
 }
