@@ -203,18 +203,7 @@ async fn a_removed_node_serves_no_requests_and_says_how_to_reuse_its_machine() {
     refused(bootstrap(node, &status.cluster_id, &alone).await, "delete its data folder");
 
     // Its disk can never be added again.
-    let mut admin = cluster.node(leader.node).admin();
-    let planned_on = cluster.node(leader.node).status().await.unwrap().configuration_at;
-    let request = ReserveMemberRequest { planned_on, abandon: 0 };
-    let reserved = admin.reserve_member(request).await.unwrap().into_inner();
-    let request = AddLearnerRequest {
-        planned_on: reserved.configuration_at,
-        node: reserved.node,
-        disk_id: status.disk_id,
-        boot_counter: status.boot_counter,
-        peer_address: status.peer_address,
-    };
-    refused(admin.add_learner(request).await.map(drop), "delete its data folder");
+    refused(cluster.node(leader.node).add_learner(status).await.map(drop), "delete its data folder");
 }
 
 #[tokio::test]

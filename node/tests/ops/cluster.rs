@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use proto::admin::v1::{AddLearnerRequest, MemberRequest, NodeState, ReserveMemberRequest};
+use proto::admin::v1::{MemberRequest, NodeState};
 use proto::v1::{GetRequest, PutRequest};
 use rustix::process::Signal;
 use testing::{Cluster, Options, wait_until};
@@ -41,19 +41,9 @@ async fn a_cluster_grows_and_shrinks_with_its_data() {
     let mut cluster = Cluster::start(1, Options::default()).await;
     put(&cluster, 1, "before").await;
     let new = cluster.add_process().await;
-    let planned_on = cluster.leader().await.configuration_at;
+    let node = cluster.add_learner(new).await.unwrap();
     let mut admin = cluster.node(1).admin();
-    let request = ReserveMemberRequest { planned_on, abandon: 0 };
-    let reserved = admin.reserve_member(request).await.unwrap().into_inner();
-    let request = AddLearnerRequest {
-        planned_on: reserved.configuration_at,
-        node: reserved.node,
-        disk_id: new.disk_id,
-        boot_counter: new.boot_counter,
-        peer_address: new.peer_address,
-    };
-    let added = admin.add_learner(request).await.unwrap().into_inner();
-    let request = MemberRequest { planned_on: added.configuration_at, node: reserved.node };
+    let request = MemberRequest { planned_on: cluster.leader().await.configuration_at, node };
     let promoted = wait_until("the learner has caught up", async || admin.promote(request).await.ok()).await;
     assert_eq!(promoted.into_inner().committed, 1);
     has(&cluster, 2, "before").await;
@@ -105,18 +95,7 @@ async fn a_paused_cluster_keeps_its_leader() {
 async fn a_learner_without_a_leader_is_not_ready() {
     let mut cluster = Cluster::start(1, Options::default()).await;
     let new = cluster.add_process().await;
-    let planned_on = cluster.leader().await.configuration_at;
-    let mut admin = cluster.node(1).admin();
-    let request = ReserveMemberRequest { planned_on, abandon: 0 };
-    let reserved = admin.reserve_member(request).await.unwrap().into_inner();
-    let request = AddLearnerRequest {
-        planned_on: reserved.configuration_at,
-        node: reserved.node,
-        disk_id: new.disk_id,
-        boot_counter: new.boot_counter,
-        peer_address: new.peer_address,
-    };
-    admin.add_learner(request).await.unwrap();
+    cluster.add_learner(new).await.unwrap();
     let is_ready = async |cluster: &Cluster, ready| {
         wait_until("the readiness changes", async || {
             cluster.node(2).status().await.filter(|of| of.ready == ready)

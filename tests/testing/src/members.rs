@@ -4,11 +4,32 @@ use std::time::Instant;
 
 use proto::admin::v1::change::Kind;
 use proto::admin::v1::{
-    AddLearnerRequest, Change, ChangeMembersRequest, NodeStatusResponse, ReserveMemberRequest,
+    AddLearnerRequest, Change, ChangeMembersRequest, NodeStatusRequest, NodeStatusResponse,
+    ReserveMemberRequest,
 };
+use tonic::Status;
 
-use crate::Cluster;
 use crate::placement::{MOVES, POLL};
+use crate::{Cluster, NodeProcess};
+
+impl NodeProcess {
+    /// Like [`Cluster::add_learner`], on a node that is known to lead.
+    ///
+    /// # Errors
+    /// The leader refuses the node.
+    pub async fn add_learner(&self, new: NodeStatusResponse) -> Result<u64, Status> {
+        let NodeStatusResponse { disk_id, boot_counter, peer_address, .. } = new;
+        let mut admin = self.admin();
+        let planned_on = admin.node_status(NodeStatusRequest {}).await?.into_inner().configuration_at;
+        let reserved =
+            admin.reserve_member(ReserveMemberRequest { planned_on, abandon: 0 }).await?.into_inner();
+        let (planned_on, node) = (reserved.configuration_at, reserved.node);
+        admin
+            .add_learner(AddLearnerRequest { planned_on, node, disk_id, boot_counter, peer_address })
+            .await?;
+        Ok(node)
+    }
+}
 
 impl Cluster {
     /// Starts another node, and makes it a voter. Returns its id.
@@ -16,16 +37,18 @@ impl Cluster {
     /// # Panics
     /// Panics if the leader refuses the node.
     pub async fn add_voter(&mut self) -> u64 {
-        let NodeStatusResponse { disk_id, boot_counter, peer_address, .. } = self.add_process().await;
-        let leader = self.leader().await;
-        let mut admin = self.node(leader.node).admin();
-        let reserve = ReserveMemberRequest { planned_on: leader.configuration_at, abandon: 0 };
-        let reserved = admin.reserve_member(reserve).await.unwrap().into_inner();
-        let (planned_on, node) = (reserved.configuration_at, reserved.node);
-        let add = AddLearnerRequest { planned_on, node, disk_id, boot_counter, peer_address };
-        admin.add_learner(add).await.unwrap();
+        let new = self.add_process().await;
+        let node = self.add_learner(new).await.unwrap();
         self.change(Kind::Promote(node), false).await;
         node
+    }
+
+    /// Adds the node that has reported this status as a learner. Returns its id.
+    ///
+    /// # Errors
+    /// The leader refuses the node.
+    pub async fn add_learner(&self, new: NodeStatusResponse) -> Result<u64, Status> {
+        self.node(self.leader().await.node).add_learner(new).await
     }
 
     /// Removes a member, which first gives up its ranges.

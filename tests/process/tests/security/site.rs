@@ -150,17 +150,8 @@ impl Site {
     }
 
     /// Adds the process that was started last as a learner.
-    pub async fn add_learner(&self) -> Result<(), tonic::Status> {
-        let (leader, new) =
-            (self.cluster.leader().await, self.cluster.nodes.last().unwrap().status().await.unwrap());
-        let mut admin = self.cluster.node(leader.node).admin();
-        let reserve = ReserveMemberRequest { planned_on: leader.configuration_at, abandon: 0 };
-        let ReserveMemberResponse { node, configuration_at: planned_on } =
-            admin.reserve_member(reserve).await?.into_inner();
-        let NodeStatusResponse { disk_id, boot_counter, peer_address, .. } = new;
-        admin
-            .add_learner(AddLearnerRequest { planned_on, node, disk_id, boot_counter, peer_address })
-            .await
-            .map(drop)
+    pub async fn add_learner(&self) -> Result<u64, tonic::Status> {
+        let new = self.cluster.nodes.last().unwrap().status().await.unwrap();
+        self.cluster.add_learner(new).await
     }
 }
