@@ -20,15 +20,6 @@ pub fn is_too_old_to_judge(leader: &NodeStatusResponse) -> bool {
     leader.version == "0.1.0"
 }
 
-fn summary(tolerance: &FaultTolerance) -> ToleranceSummary {
-    ToleranceSummary {
-        failures: tolerance.failures,
-        limited_by: tolerance.limited_by.clone(),
-        needed_zones: tolerance.needed_zones.clone(),
-        short_of_copies: count(tolerance.short_of_copies.as_ref()),
-    }
-}
-
 fn count(ranges: Option<&RangeSample>) -> u32 {
     ranges.map_or(0, |ranges| ranges.count)
 }
@@ -56,7 +47,7 @@ pub fn needed_zones(summary: &ToleranceSummary) -> Option<String> {
 
 /// Returns the rows of a table for administrators.
 pub fn rows(tolerance: &FaultTolerance) -> Vec<[String; 2]> {
-    let summary = summary(tolerance);
+    let summary = tolerance.summary();
     let mut rows = vec![["survives".to_owned(), survives(&summary)]];
     if !tolerance.needed.is_empty() {
         let nodes: Vec<_> = tolerance.needed.iter().map(|member| member.node).collect();
@@ -77,7 +68,7 @@ pub fn summary_object(summary: &ToleranceSummary) -> Object {
 
 /// Returns the same with the details for administrators.
 pub fn object(tolerance: &FaultTolerance) -> Object {
-    summary_object(&summary(tolerance))
+    summary_object(&tolerance.summary())
         .with("unavailable", count(tolerance.unavailable.as_ref()))
         .with("needed_nodes", Value::from_iter(tolerance.needed.iter().map(|member| member.node)))
 }
@@ -101,7 +92,7 @@ pub async fn warn_of_risks(endpoints: &[String], dialer: &Dialer) {
 }
 
 fn risks(leader: &NodeStatusResponse) -> Vec<String> {
-    let Some(summary) = leader.tolerance.as_ref().map(summary) else { return Vec::new() };
+    let Some(summary) = leader.tolerance.as_ref().map(FaultTolerance::summary) else { return Vec::new() };
     let copies = leader.placement.as_ref().map_or(0, |placement| placement.replication);
     let mut risks = Vec::new();
     if summary.short_of_copies > 0 {

@@ -57,6 +57,18 @@ pub mod admin {
     /// Version 1.
     pub mod v1 {
         tonic::include_proto!("kvcluster.admin.v1");
+
+        impl FaultTolerance {
+            /// Returns the part that every client may know.
+            pub fn summary(&self) -> crate::v1::ToleranceSummary {
+                crate::v1::ToleranceSummary {
+                    failures: self.failures,
+                    limited_by: self.limited_by.clone(),
+                    needed_zones: self.needed_zones.clone(),
+                    short_of_copies: self.short_of_copies.as_ref().map_or(0, |ranges| ranges.count),
+                }
+            }
+        }
     }
 }
 

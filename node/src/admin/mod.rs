@@ -11,7 +11,7 @@ mod ranges;
 mod removal;
 mod security;
 mod status;
-mod tolerance;
+pub(crate) mod tolerance;
 mod transfer;
 
 use proto::admin::v1 as pb;

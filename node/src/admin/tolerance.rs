@@ -5,7 +5,7 @@ use store::store::{RangeSample, Tolerance};
 
 use super::placement::count;
 
-pub(super) fn describe(tolerance: &Tolerance) -> pb::FaultTolerance {
+pub(crate) fn describe(tolerance: &Tolerance) -> pb::FaultTolerance {
     let Tolerance { failures, limit, needed, needed_zones, unavailable, short_of_copies } = tolerance;
     let needed =
         needed.iter().map(|(node, ranges)| pb::NeededMember { node: node.0, ranges: Some(sample(ranges)) });

@@ -5,13 +5,14 @@ use bytes::Bytes;
 use proto::v1::cluster_server::Cluster;
 use proto::v1::{
     ClusterMember, GetClusterRequest, GetClusterResponse, GetProgressRequest, GetProgressResponse,
-    GetRoutesRequest, GetRoutesResponse, Route, ToleranceSummary,
+    GetRoutesRequest, GetRoutesResponse, Route,
 };
 use raft::{MemberRole, RoleKind};
 use store::request::RequestError;
 use tokio::sync::watch;
 use tonic::{Request, Response, Status};
 
+use crate::admin::tolerance;
 use crate::errors;
 use crate::guard::Call;
 use crate::hex;
@@ -92,12 +93,7 @@ impl Cluster for ClusterService {
             unavailable_ranges: count(summary.unavailable_ranges),
             certificate_warnings: self.book.guard().warnings(),
             tolerance_pending: summary.role == Some(RoleKind::Leader) && summary.tolerance.is_none(),
-            tolerance: summary.tolerance.map(|tolerance| ToleranceSummary {
-                failures: count(tolerance.failures),
-                limited_by: tolerance.limit.map(|limit| limit.to_string()).unwrap_or_default(),
-                needed_zones: tolerance.needed_zones.iter().cloned().collect(),
-                short_of_copies: count(tolerance.short_of_copies.count),
-            }),
+            tolerance: summary.tolerance.map(|of| tolerance::describe(&of).summary()),
         }))
     }
 

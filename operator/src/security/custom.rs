@@ -1,6 +1,6 @@
 //! The user's own certificates for the client port. Each version is checked before members get it.
 
-use certificates::{About, Pair, files};
+use certificates::{Chain, Pair, files};
 use k8s_openapi::api::core::v1::Secret;
 use kube::{Resource, ResourceExt};
 use planner::security::{Trouble, Trust, Validity};
@@ -125,11 +125,10 @@ impl Security<'_> {
     }
 }
 
-/// Returns the life of a certificate, which ends with the first one in its chain. Others that have already expired do not
-/// count: chains often carry one for old clients.
+/// Returns the life of the certificate that expires first in a chain. An expired one above the holder's own authority
+/// does not count: chains often carry one for old clients.
 fn life(chain: &str, now: i64) -> Option<Validity> {
-    let chain = About::of_pem(chain);
-    let (own, others) = chain.split_first()?;
-    let ends = others.iter().map(|about| about.expires).filter(|expires| now < *expires);
-    Some(Validity { issued: own.begins, expires: ends.fold(own.expires, i64::min) })
+    let chain = Chain::of_pem(chain)?;
+    let first = if now < chain.about().expires { chain.about() } else { chain.needed_by_all().about() };
+    Some(Validity { issued: first.begins, expires: first.expires })
 }
