@@ -1,6 +1,7 @@
 //! Converts keys and values from arguments and for output.
 
 use bytes::Bytes;
+use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use serde_json::{Map, Value};
 
 use crate::failure::Failure;
@@ -11,18 +12,12 @@ pub fn parse(text: &str, hex: bool) -> Result<Bytes, Failure> {
 }
 
 fn from_hex(text: &str) -> Result<Vec<u8>, Failure> {
-    let digits: Option<Vec<u8>> =
-        text.chars().map(|c| c.to_digit(16).and_then(|digit| u8::try_from(digit).ok())).collect();
-    match digits {
-        Some(digits) if digits.len() % 2 == 0 => {
-            Ok(digits.chunks_exact(2).map(|pair| pair[0] << 4 | pair[1]).collect())
-        }
-        _ => Err(Failure::Usage(format!("{text:?} is not an even number of hexadecimal digits"))),
-    }
+    let wrong = |_| Failure::Usage(format!("{text:?} is not an even number of hexadecimal digits"));
+    HEXLOWER_PERMISSIVE.decode(text.as_bytes()).map_err(wrong)
 }
 
 pub fn to_hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+    HEXLOWER.encode(bytes)
 }
 
 /// Formats bytes on one line. Printable text is unchanged; everything else is escaped, as `\n`, `\t`, `\\` or `\x00`.

@@ -4,6 +4,7 @@ use std::fmt::{self, Display, Formatter};
 use std::str::FromStr;
 
 use bytes::Bytes;
+use data_encoding::HEXLOWER_PERMISSIVE;
 use proto::v1::batch_item::Request;
 use proto::v1::batch_result::Result as Answer;
 use proto::v1::{ConditionalPutResponse, DeleteRangeResponse, DeleteResponse, PutResponse, WriteResponse};
@@ -54,9 +55,7 @@ impl FromStr for Unsettled {
 }
 
 fn from_hex(text: &str) -> Option<Bytes> {
-    let digit = |byte: &u8| char::from(*byte).to_digit(16);
-    let byte = |pair: &[u8]| u8::try_from(digit(pair.first()?)? << 4 | digit(pair.get(1)?)?).ok();
-    text.as_bytes().chunks(2).map(byte).collect::<Option<Bytes>>().filter(|key| !key.is_empty())
+    HEXLOWER_PERMISSIVE.decode(text.as_bytes()).ok().filter(|key| !key.is_empty()).map(Bytes::from)
 }
 
 /// Converts the answer of `Settle`, which is always a `WriteResponse`, into the answer to `request`.

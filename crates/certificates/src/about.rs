@@ -1,7 +1,6 @@
 //! What a certificate says about its holder.
 
-use std::fmt::Write;
-
+use data_encoding::HEXLOWER;
 use sha2::{Digest, Sha256};
 use x509_parser::extensions::GeneralName;
 use x509_parser::prelude::{FromDer, X509Certificate};
@@ -68,8 +67,7 @@ impl About {
             (Some(ADMINISTRATORS), _) => Role::Administrator,
             _ => Role::Client,
         };
-        let mut fingerprint = String::new();
-        Sha256::digest(der).iter().try_for_each(|byte| write!(fingerprint, "{byte:02x}")).ok()?;
+        let fingerprint = HEXLOWER.encode(&Sha256::digest(der));
         let validity = certificate.validity();
         let (begins, expires) = (validity.not_before.timestamp(), validity.not_after.timestamp());
         Some(Self { name, role, begins, expires, fingerprint })

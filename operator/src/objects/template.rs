@@ -6,6 +6,7 @@
 //!
 //! Quantities are hashed by value: `1000m` equals `1`.
 
+use data_encoding::HEXLOWER;
 use serde::Serialize;
 use serde_json::{Map, Value};
 use sha2::{Digest, Sha256};
@@ -38,7 +39,7 @@ pub fn renamed(spec: &KvClusterSpec, found: &str) -> Option<String> {
 
 fn hash(inputs: &Value) -> String {
     let digest = Sha256::digest(canonical(inputs));
-    digest[..8].iter().map(|byte| format!("{byte:02x}")).collect()
+    HEXLOWER.encode(&digest[..8])
 }
 
 /// Replaces every quantity with the canonical text for its value.
