@@ -11,6 +11,7 @@
 //!   carrier      transfers the snapshots of all ranges of a node on a thread of its own
 //!   pace         the rate of copies to members that lack data, so that clients hardly notice them
 //!   engine       storage for the data; log_store: storage for the logs
+//!   key_owners   which replica of a node owns which keys
 //!   replica      one range on one node: the Raft core, the range, and the waiting clients
 //!   store        all ranges of a node: takes envelopes and requests, returns envelopes, one log batch and replies
 //!   directory    where each range is; layout: where administrators want them
@@ -29,12 +30,14 @@ pub mod directory;
 pub mod effects;
 pub mod engine;
 pub mod key;
+mod key_owners;
 pub mod layout;
 pub mod log_store;
 pub mod memory;
 pub mod note;
 pub mod pace;
 pub mod range;
+mod range_id;
 pub mod replica;
 pub mod request;
 pub mod snapshot;

@@ -39,9 +39,10 @@ use crate::allowance::Allowance;
 use crate::effects::ClusterVersion;
 use crate::engine::{Engine, EngineError};
 use crate::pace::{Load, Pace, Urgency};
+use crate::range_id::FIRST_RANGE;
 use crate::replica::StoreFault;
 use crate::snapshot::{self, ChunkReply, ChunkRequest, Snapshots};
-use crate::store::{FIRST_RANGE, StoreCall};
+use crate::store::StoreCall;
 
 /// The settings of a carrier.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -15,12 +15,12 @@ use super::settings::Settings;
 use crate::directory::Description;
 use crate::effects::{ClusterVersion, SessionUse};
 use crate::engine::Span;
+use crate::key_owners::KeyOwners;
 use crate::log_store::LogItem;
 use crate::note::Note;
 use crate::pace::Urgency;
 use crate::range::RangeState;
 use crate::request::{self, Call, Reply, RequestError, Token};
-use crate::store::Holdings;
 use crate::timestamp::Timestamp;
 use crate::transaction::{Message, TransactionCounters};
 
@@ -46,7 +46,7 @@ pub struct Host<'a, L, E> {
     /// How many of them have had writes lately.
     pub busy: usize,
     /// The keys and the ids of the replicas on this node.
-    pub(crate) holdings: &'a Holdings,
+    pub(crate) holdings: &'a KeyOwners,
 }
 
 impl<L, E> Host<'_, L, E> {

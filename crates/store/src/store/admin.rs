@@ -6,9 +6,6 @@ use raft::{
 };
 use thiserror::Error;
 
-/// The range that every cluster starts with.
-pub const FIRST_RANGE: RangeId = RangeId(1);
-
 /// An administrative request.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum AdminRequest {

@@ -7,10 +7,11 @@ use std::collections::BTreeMap;
 use raft::{ClusterId, DiskId, Entry, LogPosition, NodeId, Payload, RangeId};
 
 use super::Store;
-use super::admin::{AdminError, FIRST_RANGE};
+use super::admin::AdminError;
 use crate::canary::{Canary, planted};
 use crate::engine::Engine;
 use crate::log_store::{FirstVoters, LogItem, LogReader, LogStoreError, StoredReplica};
+use crate::range_id::FIRST_RANGE;
 use crate::replica::Now;
 
 /// The members of a cluster, as reported by another node.

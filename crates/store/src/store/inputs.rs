@@ -5,7 +5,7 @@ use std::time::Duration;
 use raft::{Body, Header, Message, RangeId, Time};
 
 use super::Store;
-use super::admin::{AdminError, AdminReply, AdminRequest, FIRST_RANGE};
+use super::admin::{AdminError, AdminReply, AdminRequest};
 use super::departure::Removal;
 use super::envelope::NodeEnvelope;
 use super::log_writes::BatchSeq;
@@ -13,6 +13,7 @@ use crate::canary::{Canary, planted};
 use crate::engine::Engine;
 use crate::log_store::{self, LogReader};
 use crate::note::Note;
+use crate::range_id::FIRST_RANGE;
 use crate::replica::{Now, Report};
 use crate::request::Token;
 

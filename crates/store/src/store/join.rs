@@ -6,12 +6,13 @@ use raft::{
     NodeId, Raft, RangeId, ReplicaId, Restored, SnapshotMeta, Target, WriteSeq, bootstrap,
 };
 
-use super::admin::{AdminError, AdminReply, FIRST_RANGE};
+use super::admin::{AdminError, AdminReply};
 use super::log_writes::BatchSeq;
 use super::{Store, mirror};
 use crate::engine::Engine;
 use crate::log_store::{DiskIdentity, FirstVoters, LogItem, LogReader};
 use crate::range::RangeState;
+use crate::range_id::FIRST_RANGE;
 use crate::replica::{Now, Replica, StoreFault};
 use crate::request::Token;
 

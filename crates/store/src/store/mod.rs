@@ -28,7 +28,6 @@ mod departure;
 mod envelope;
 mod errands;
 mod flushing;
-mod holdings;
 mod inputs;
 mod join;
 mod links;
@@ -54,12 +53,11 @@ mod tolerance;
 mod waking;
 mod work;
 
-pub use admin::{AdminError, AdminReply, AdminRequest, FIRST_RANGE};
+pub use admin::{AdminError, AdminReply, AdminRequest};
 pub use belonging::Roster;
 pub use comparing::SetBack;
 pub use deadlines::SLOT;
 pub use envelope::NodeEnvelope;
-pub(crate) use holdings::Holdings;
 pub use listing::{Listed, Route};
 pub use log_writes::BatchSeq;
 pub use output::Output;
@@ -69,6 +67,8 @@ pub use replicas::RangeCounts;
 pub use snapshots::StoreCall;
 pub use status::{NodeCounters, NodeStatus};
 pub use work::{Alone, Work, Workers};
+
+pub use crate::range_id::FIRST_RANGE;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
@@ -96,6 +96,7 @@ use self::spread::Spread;
 use self::sweeps::Sweeps;
 use self::waking::Waking;
 use crate::directory::Directory;
+use crate::key_owners::KeyOwners;
 use crate::log_store::DiskIdentity;
 use crate::replica::{Gathered, History, Host, Now, Peers, Replica, Settings, StoreFault};
 use crate::request::Token;
@@ -128,7 +129,7 @@ pub struct Store<L, E> {
     boot: Boot,
     joining: Joining,
     replicas: Replicas,
-    holdings: Holdings,
+    holdings: KeyOwners,
     removals: Removals,
     /// Where keys may be left that no replica has.
     strays: BTreeSet<Bounds>,
@@ -197,7 +198,7 @@ impl<L, E> Store<L, E> {
             boot,
             joining: Joining::default(),
             replicas: Replicas::default(),
-            holdings: Holdings::default(),
+            holdings: KeyOwners::default(),
             removals: Removals::default(),
             strays: BTreeSet::new(),
             merges: Merges::default(),

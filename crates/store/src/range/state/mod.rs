@@ -15,8 +15,8 @@ use super::FIRST_CHILD;
 use crate::directory::Directory;
 use crate::effects::{Ceiling, ClusterVersion, Effects, Fingerprint};
 use crate::layout::Layout;
+use crate::range_id::FIRST_RANGE;
 use crate::request::{Owner, WriteOutcome};
-use crate::store::FIRST_RANGE;
 use crate::timestamp::Timestamp;
 use crate::transaction::{Commit, Locks};
 

@@ -14,7 +14,7 @@ use crate::request::{
 };
 use crate::timestamp::{MedianClock, Timestamp};
 
-pub(super) const RANGE: RangeId = crate::store::FIRST_RANGE;
+pub(super) const RANGE: RangeId = crate::range_id::FIRST_RANGE;
 pub(super) const SUPPORTED: ClusterVersion = ClusterVersion::NEWEST;
 
 pub(super) struct Leader {

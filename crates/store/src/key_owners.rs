@@ -14,7 +14,7 @@ use crate::transaction::Bounds;
 
 /// The keys and the ids of the replicas.
 #[derive(Debug, Default)]
-pub(crate) struct Holdings {
+pub(crate) struct KeyOwners {
     /// The replicas that are born, by their start, which never changes.
     by_start: BTreeMap<Bytes, (Bounds, RangeId)>,
     /// The keys that a snapshot is replacing, and those of replicas that a crash could bring back.
@@ -23,15 +23,15 @@ pub(crate) struct Holdings {
     lowest: BTreeMap<RangeId, ReplicaId>,
 }
 
-impl Holdings {
+impl KeyOwners {
     /// Notes the current bounds of a replica. Returns those that it had before.
-    pub(super) fn update(&mut self, state: &RangeState) -> Option<Bounds> {
+    pub(crate) fn update(&mut self, state: &RangeState) -> Option<Bounds> {
         let bounds = state.is_born().then(|| state.descriptor().bounds())?;
         self.by_start.insert(bounds.start.clone(), (bounds, state.range())).map(|(before, _)| before)
     }
 
     /// Takes a replica out of service. Its keys stay reserved.
-    pub(super) fn retire(&mut self, state: &RangeState) {
+    pub(crate) fn retire(&mut self, state: &RangeState) {
         let (range, bounds) = (state.range(), state.descriptor().bounds());
         if self.by_start.get(&bounds.start).is_some_and(|(_, holder)| *holder == range) {
             self.by_start.remove(&bounds.start);
@@ -41,24 +41,24 @@ impl Holdings {
         }
     }
 
-    pub(super) fn reserve(&mut self, range: RangeId, bounds: Bounds) {
+    pub(crate) fn reserve(&mut self, range: RangeId, bounds: Bounds) {
         self.reserved.insert(range, bounds);
     }
 
-    pub(super) fn release(&mut self, range: RangeId) -> Option<Bounds> {
+    pub(crate) fn release(&mut self, range: RangeId) -> Option<Bounds> {
         self.reserved.remove(&range)
     }
 
-    pub(super) fn is_reserved(&self, range: RangeId) -> bool {
+    pub(crate) fn is_reserved(&self, range: RangeId) -> bool {
         self.reserved.contains_key(&range)
     }
 
     /// Rules out the replicas of a range below `lowest`.
-    pub(super) fn raise(&mut self, range: RangeId, lowest: ReplicaId) {
+    pub(crate) fn raise(&mut self, range: RangeId, lowest: ReplicaId) {
         self.lowest.insert(range, lowest.max(self.lowest(range)));
     }
 
-    pub(super) fn lowest(&self, range: RangeId) -> ReplicaId {
+    pub(crate) fn lowest(&self, range: RangeId) -> ReplicaId {
         self.lowest.get(&range).copied().unwrap_or_default()
     }
 
@@ -72,23 +72,23 @@ impl Holdings {
         place.is_within(&entry.0.start, &entry.0.end).then_some(entry)
     }
 
-    pub(super) fn find(&self, place: Place<'_>) -> Option<RangeId> {
+    pub(crate) fn find(&self, place: Place<'_>) -> Option<RangeId> {
         self.entry(place).map(|(_, range)| *range)
     }
 
     /// Returns the replicas that have `key` or higher keys, in order.
-    pub(super) fn from(&self, key: &[u8]) -> impl Iterator<Item = &(Bounds, RangeId)> {
+    pub(crate) fn from(&self, key: &[u8]) -> impl Iterator<Item = &(Bounds, RangeId)> {
         let first = self.entry(Place::at(key)).map_or(key.max(LOWEST_KEY), |(bounds, _)| &bounds.start);
         self.by_start.range::<[u8], _>((Included(first), Unbounded)).map(|(_, entry)| entry)
     }
 
-    /// Returns the first of the [overlapping](Holdings::overlapping) ranges by key.
-    pub(super) fn first_overlapping(&self, bounds: &Bounds) -> Option<(&Bounds, RangeId)> {
+    /// Returns the first of the [overlapping](KeyOwners::overlapping) ranges by key.
+    pub(crate) fn first_overlapping(&self, bounds: &Bounds) -> Option<(&Bounds, RangeId)> {
         self.born_within(bounds).take(1).chain(self.reserved_within(bounds)).min_by_key(|(of, _)| &of.start)
     }
 
     /// Returns the ranges that have or reserve some of these keys, with their bounds.
-    pub(super) fn overlapping(&self, bounds: &Bounds) -> impl Iterator<Item = (&Bounds, RangeId)> {
+    pub(crate) fn overlapping(&self, bounds: &Bounds) -> impl Iterator<Item = (&Bounds, RangeId)> {
         self.born_within(bounds).chain(self.reserved_within(bounds))
     }
 
