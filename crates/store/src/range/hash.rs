@@ -22,7 +22,7 @@ pub fn state_hash<V: View>(view: &V, range: RangeId) -> Result<[u8; 32], StateEr
         None => Timestamp::ZERO,
     };
     let descriptor = match stored(Local::Descriptor)? {
-        Some(value) => codec::decode_descriptor(&value)?,
+        Some(value) => codec::decode_descriptor(range, &value)?,
         None => Descriptor::whole(),
     };
     let mut hash = Hasher::new();

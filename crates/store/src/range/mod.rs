@@ -18,6 +18,7 @@ mod evaluate;
 mod flushed;
 pub mod gc;
 mod hash;
+mod kind;
 mod merge;
 mod middle;
 mod overlay;
@@ -35,10 +36,9 @@ pub use evaluate::{Evaluated, Evaluator, Proposal, Survey, Tick};
 pub(crate) use evaluate::{LIMITED, Voted};
 pub use flushed::{applied_in, flushed_applied};
 pub use hash::state_hash;
+pub use kind::RangeKind;
 pub(crate) use middle::middle_key;
 pub use overlay::Overlay;
 pub use split::{FIRST_CHILD, runs};
-pub use state::{
-    Applied, Birth, Descriptor, Hold, Merging, Policy, RangeKind, RangeState, Recorded, Session,
-};
+pub use state::{Applied, Birth, Descriptor, Hold, Merging, Policy, RangeState, Recorded, Session};
 pub(crate) use weighing::Weighing;

@@ -36,7 +36,7 @@ impl RangeState {
         self.descriptor.epoch += 1;
         let mut child = Self {
             applied: Applied { position: at, timestamp, ..self.applied },
-            descriptor: Descriptor { start: key.clone(), ..self.descriptor.clone() },
+            descriptor: Descriptor { kind: RangeKind::User, start: key.clone(), ..self.descriptor.clone() },
             birth: Some(Birth { parent: self.range, at, configuration: split.configuration }),
             cluster_version: self.cluster_version,
             gc_threshold: self.gc_threshold,
@@ -53,9 +53,10 @@ impl RangeState {
         }
         self.descriptor.end = key;
         self.divide_transactions(&mut child, batch);
-        if !self.is_child() {
-            self.descriptor.kind = RangeKind::System;
-        }
+        self.descriptor.kind = match self.kind() {
+            RangeKind::Unsplit | RangeKind::System => RangeKind::System,
+            RangeKind::User => RangeKind::User,
+        };
         batch.put(local(self.range, Local::Descriptor), codec::encode_descriptor(&self.descriptor));
         child
     }

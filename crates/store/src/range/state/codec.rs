@@ -100,7 +100,7 @@ pub(crate) fn decode_applied(value: &Bytes) -> Result<Applied, StateError> {
 
 pub(crate) fn encode_descriptor(descriptor: &Descriptor) -> Bytes {
     let mut encoded = match descriptor.kind {
-        RangeKind::User => vec![FORMAT, USER],
+        RangeKind::Unsplit | RangeKind::User => vec![FORMAT, USER],
         RangeKind::System => vec![VERSION_FORMAT, SYSTEM],
     };
     let mut out = Writer::new(&mut encoded);
@@ -110,10 +110,10 @@ pub(crate) fn encode_descriptor(descriptor: &Descriptor) -> Bytes {
     encoded.into()
 }
 
-pub(crate) fn decode_descriptor(value: &Bytes) -> Result<Descriptor, StateError> {
+pub(crate) fn decode_descriptor(range: RangeId, value: &Bytes) -> Result<Descriptor, StateError> {
     decoded(Local::Descriptor, value, |from| {
         let kind = match from.byte()? {
-            USER => RangeKind::User,
+            USER => RangeKind::initial(range),
             SYSTEM => RangeKind::System,
             found => return Err(Malformed::UnknownFlag { found }),
         };

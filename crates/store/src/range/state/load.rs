@@ -44,7 +44,7 @@ impl RangeState {
         let value = &Bytes::copy_from_slice(value);
         match what {
             Local::Applied => self.applied = codec::decode_applied(value)?,
-            Local::Descriptor => self.descriptor = codec::decode_descriptor(value)?,
+            Local::Descriptor => self.descriptor = codec::decode_descriptor(self.range, value)?,
             Local::ClusterVersion => self.cluster_version = codec::decode_cluster_version(value)?,
             Local::GcThreshold => self.gc_threshold = codec::decode_timestamp(what, value)?,
             Local::SessionFloor => self.session_floor = codec::decode_timestamp(what, value)?,

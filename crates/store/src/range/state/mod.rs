@@ -11,7 +11,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use raft::{Configuration, LogIndex, LogPosition, RangeId, SnapshotMeta, Term};
 
-use super::FIRST_CHILD;
+use super::{FIRST_CHILD, RangeKind};
 use crate::directory::Directory;
 use crate::effects::{Ceiling, ClusterVersion, Effects, Fingerprint};
 use crate::layout::Layout;
@@ -31,15 +31,6 @@ pub struct Applied {
     pub last_write: Timestamp,
 }
 
-/// The purpose of a range.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum RangeKind {
-    /// The range holds user keys.
-    User,
-    /// The first range after it was split. It has no keys, only what concerns the whole cluster.
-    System,
-}
-
 /// The definition of a range.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Descriptor {
@@ -57,7 +48,7 @@ impl Descriptor {
     /// Returns the descriptor of the range that every cluster begins with, which contains all keys.
     #[must_use]
     pub fn whole() -> Self {
-        Self { kind: RangeKind::User, epoch: 1, start: Bytes::new(), end: Bytes::new() }
+        Self { kind: RangeKind::Unsplit, epoch: 1, start: Bytes::new(), end: Bytes::new() }
     }
 }
 
@@ -208,7 +199,7 @@ impl RangeState {
             range,
             supported,
             applied: Applied::default(),
-            descriptor: Descriptor::whole(),
+            descriptor: Descriptor { kind: RangeKind::initial(range), ..Descriptor::whole() },
             cluster_version: ClusterVersion::FIRST,
             gc_threshold: Timestamp::ZERO,
             session_floor: Timestamp::ZERO,
@@ -236,6 +227,12 @@ impl RangeState {
     #[must_use]
     pub fn range(&self) -> RangeId {
         self.range
+    }
+
+    /// Returns the kind of the range.
+    #[must_use]
+    pub fn kind(&self) -> RangeKind {
+        self.descriptor.kind
     }
 
     /// Returns whether a split created this range, as it did all but the first.
