@@ -84,17 +84,17 @@ canaries::canaries! {
     BeginsTwice,
     /// A removed node continues to serve requests.
     RemovedServes,
-    /// The clock issues timestamps without confirming its leadership.
+    /// The oracle issues timestamps without confirming its leadership.
     ClockUnconfirmed,
-    /// The clock issues timestamps before a ceiling above them is applied.
+    /// The oracle issues timestamps before a ceiling above them is applied.
     ClockAboveCeiling,
-    /// A new leader of the clock does not begin above the ceiling.
+    /// A new leader of the system range does not begin above the ceiling.
     ClockForgetsCeiling,
     /// A grant is used before the local copy of the system range has caught up with it.
     GrantBeforeSystemCopy,
     /// A request gets a timestamp that was asked for before it arrived.
     AskedBeforeArrival,
-    /// The grant for an earlier question is taken for the current one.
+    /// The grant for an earlier request is taken for the current one.
     LateGrantCounts,
     /// All ranges of a node take their timestamps from the beginning of a grant.
     GrantNotDivided,
@@ -104,7 +104,7 @@ canaries::canaries! {
     ReadMissesInFlight,
     /// A plain get does not wait for writes that have asked for a timestamp.
     GetMissesAsked,
-    /// A leader reads at a timestamp that it has not seen, without asking the clock.
+    /// A leader reads at a timestamp that it has not seen, without asking the oracle.
     SnapshotWithoutClock,
     /// A linearizable read names the applied timestamp of its range instead of a fresh one.
     ReadNotFresh,
@@ -138,7 +138,7 @@ canaries::canaries! {
     RangeIgnoresHolds,
     /// A range forgets outcomes that the client has not acknowledged.
     SessionForgottenEarly,
-    /// A replica keeps resting although the node of its leader is silent.
+    /// A replica stays quiesced although the node of its leader is silent.
     RestsWithoutLeader,
     /// Only the replica that finds a disk rolled back stops.
     LostDiskOfOneRange,
@@ -226,7 +226,7 @@ canaries::canaries! {
     HeldKeysCleared,
     /// A range takes a step that was planned on other bounds or members.
     OrderUnfenced,
-    /// A range changes its members before a majority of its child is born.
+    /// A range changes its members before a majority of its child is initialized.
     MovesBeforeChildIsBorn,
     /// A range is split again before the directory shows its last split or merge.
     SplitsBeforeDescribed,

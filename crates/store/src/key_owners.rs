@@ -15,7 +15,7 @@ use crate::transaction::Bounds;
 /// The keys and the ids of the replicas.
 #[derive(Debug, Default)]
 pub(crate) struct KeyOwners {
-    /// The replicas that are born, by their start, which never changes.
+    /// The replicas that are initialized, by their start, which never changes.
     by_start: BTreeMap<Bytes, (Bounds, RangeId)>,
     /// The keys that a snapshot is replacing, and those of replicas that a crash could bring back.
     reserved: BTreeMap<RangeId, Bounds>,
@@ -84,15 +84,15 @@ impl KeyOwners {
 
     /// Returns the first of the [overlapping](KeyOwners::overlapping) ranges by key.
     pub(crate) fn first_overlapping(&self, bounds: &Bounds) -> Option<(&Bounds, RangeId)> {
-        self.born_within(bounds).take(1).chain(self.reserved_within(bounds)).min_by_key(|(of, _)| &of.start)
+        self.owned_within(bounds).take(1).chain(self.reserved_within(bounds)).min_by_key(|(of, _)| &of.start)
     }
 
     /// Returns the ranges that have or reserve some of these keys, with their bounds.
     pub(crate) fn overlapping(&self, bounds: &Bounds) -> impl Iterator<Item = (&Bounds, RangeId)> {
-        self.born_within(bounds).chain(self.reserved_within(bounds))
+        self.owned_within(bounds).chain(self.reserved_within(bounds))
     }
 
-    fn born_within(&self, bounds: &Bounds) -> impl Iterator<Item = (&Bounds, RangeId)> {
+    fn owned_within(&self, bounds: &Bounds) -> impl Iterator<Item = (&Bounds, RangeId)> {
         self.from(&bounds.start).take_while(|(of, _)| of.overlap(bounds)).map(|(of, range)| (of, *range))
     }
 

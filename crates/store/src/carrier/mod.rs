@@ -39,6 +39,7 @@ use crate::allowance::Allowance;
 use crate::effects::ClusterVersion;
 use crate::engine::{Engine, EngineError};
 use crate::pace::{Load, Pace, Urgency};
+use crate::range::RangeKind;
 use crate::range_id::FIRST_RANGE;
 use crate::replica::StoreFault;
 use crate::snapshot::{self, ChunkReply, ChunkRequest, Snapshots};
@@ -191,11 +192,12 @@ impl<E: Engine> Carrier<E> {
         let Self { engine, settings, ranges, exporting, allowance, free_bytes, counters, output, .. } = self;
         let carried = ranges.entry(range).or_insert_with(|| Self::empty(engine, settings, self.boot, range));
         let before = usize::from(carried.is_exporting());
+        // All other ranges depend on the state of the cluster, so its export never waits in line.
+        let skips_queue = RangeKind::initial(range).holds_cluster_state();
         let mut surroundings = Surroundings {
             engine,
             settings,
-            // All other ranges depend on the first one.
-            may_export: range == FIRST_RANGE
+            may_export: skips_queue
                 || before > 0
                 || *exporting < settings.exports && (self.queued.is_empty() || range == self.next_export),
             free: free_bytes.saturating_sub(settings.reserve_bytes),
@@ -213,7 +215,7 @@ impl<E: Engine> Carrier<E> {
         self.has_moved |= moved > 0;
         *free_bytes = free_bytes.saturating_sub(written);
         carried.take_requests(&mut output.messages);
-        if before == 0 && carried.is_exporting() && range != FIRST_RANGE {
+        if before == 0 && carried.is_exporting() && !skips_queue {
             self.next_export = RangeId(range.0.saturating_add(1));
         }
         if carried.wants_to_export() {

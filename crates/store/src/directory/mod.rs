@@ -62,7 +62,7 @@ impl Directory {
         Some(Bounds { start: start.clone(), end: end.clone() }).filter(|bounds| bounds.contains(key))
     }
 
-    /// Returns whether the range after this one is described. If that is its child, a majority of the child is born.
+    /// Returns whether the range after this one is described. If that is its child, a majority of it is initialized.
     pub(crate) fn has_next(&self, of: &Description) -> bool {
         of.bounds.end.is_empty() || self.by_start.contains_key(&of.bounds.end)
     }

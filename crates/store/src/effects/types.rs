@@ -20,7 +20,7 @@ pub struct Effects {
     pub timestamp: Timestamp,
     /// The changes.
     pub body: Body,
-    /// In a child, the first key of a write with a record. The record goes where this key goes.
+    /// In a user range, the first key of a write with a record. The record goes where this key goes.
     pub anchor: Option<Bytes>,
 }
 
@@ -84,7 +84,7 @@ pub enum Body {
     },
     /// Gives the upper part of the keys to a new range.
     Split(Split),
-    /// Raises the ceiling of the clock. Only in the system range.
+    /// Raises the ceiling of the timestamp oracle. Only in the system range.
     Ceiling(Ceiling),
     /// Records that sessions have written to user ranges. Only in the system range.
     SessionsUsed(Vec<SessionUse>),
@@ -99,7 +99,7 @@ pub enum Body {
     Described(Vec<Description>),
     /// Replaces the layout. Only in the first range.
     SetLayout(Arc<Layout>),
-    /// Forbids or allows merging a child into the range before it.
+    /// Forbids or allows merging a user range into the range before it.
     Pin(bool),
     /// Takes a step of a merge. Only in user ranges.
     Merge(MergeStep),

@@ -44,7 +44,7 @@ pub enum Local {
     SessionFloor,
     /// The policy of the cluster.
     Policy,
-    /// The ceiling of the clock.
+    /// The ceiling of the timestamp oracle.
     Ceiling,
     /// The split that created the range.
     Birth,
@@ -109,7 +109,7 @@ impl fmt::Display for Local {
             Local::GcThreshold => f.write_str("the garbage collection threshold"),
             Local::SessionFloor => f.write_str("the session floor"),
             Local::Policy => f.write_str("the policy"),
-            Local::Ceiling => f.write_str("the ceiling of the clock"),
+            Local::Ceiling => f.write_str("the ceiling of the timestamp oracle"),
             Local::Birth => f.write_str("the split that created the range"),
             Local::Followed => f.write_str("an unused record"),
             Local::Layout => f.write_str("the layout"),

@@ -18,22 +18,22 @@ use crate::transaction::{Bounds, Message};
 /// A message from one store to another.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Note {
-    /// Sent to every member at the interval of heartbeats. It stands in for the heartbeats of resting ranges.
+    /// Sent to every member at the interval of heartbeats. It stands in for the heartbeats of quiesced ranges.
     Alive(Alive),
     /// Asks the leader of the system range for timestamps.
     Question(Question),
-    /// The answer to a question.
+    /// The answer to that.
     Grant(Grant),
     /// Tells the leader of the system range which sessions have written.
     SessionsUsed(Vec<SessionUse>),
-    /// The leader of a range stops sending heartbeats.
+    /// The leader of a range quiesces it: it stops sending heartbeats.
     Rest {
         /// The range.
         range: RangeId,
         /// The end of its log.
         last: LogPosition,
     },
-    /// Asks for the keys of a range whose replica on the sender is not born yet.
+    /// Asks for the keys of a range whose replica on the sender is not initialized yet.
     AskBounds {
         /// The range.
         range: RangeId,
@@ -118,7 +118,7 @@ pub struct Fence {
 pub struct Alive {
     /// How many user ranges it leads.
     pub leads: u32,
-    /// Whether it is fit to lead more: it is not stopping or draining, has disk space, and reaches the clock.
+    /// Whether it is fit to lead more: it is not stopping or draining, has disk space, and reaches the oracle.
     pub may_lead: bool,
     /// Whether all of its voting replicas are caught up.
     pub is_caught_up: bool,
@@ -132,16 +132,16 @@ pub struct Alive {
     pub accepts: Option<Boot>,
 }
 
-/// Identifies a question.
+/// Identifies a request.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct QuestionId {
     /// The boot that asks.
     pub boot: Boot,
-    /// Counts its questions.
+    /// Counts its requests.
     pub number: u64,
 }
 
-/// A question to the clock.
+/// A request to the timestamp oracle.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Question {
     /// Its id, which the grant repeats.
@@ -152,10 +152,10 @@ pub struct Question {
     pub ranges: u32,
 }
 
-/// As many consecutive timestamps and range ids as a question asked for.
+/// As many consecutive timestamps and range ids as were requested.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Grant {
-    /// The question.
+    /// The request.
     pub id: QuestionId,
     /// The first timestamp.
     pub timestamp: Timestamp,

@@ -32,7 +32,7 @@ pub enum Query {
 pub enum Consistency {
     /// The state at some moment between the request and its reply.
     Linearizable,
-    /// The same, for a caller that ignores the timestamp of the reply. A get then does not need the clock.
+    /// The same, for a caller that ignores the timestamp of the reply. A get then does not need the oracle.
     Latest,
     /// The state at this timestamp, which never changes.
     Snapshot(Timestamp),

@@ -6,13 +6,14 @@ use raft::{Body, Header, Message, RangeId, Time};
 
 use super::Store;
 use super::admin::{AdminError, AdminReply, AdminRequest};
-use super::departure::Removal;
-use super::envelope::NodeEnvelope;
-use super::log_writes::BatchSeq;
+use super::disk::BatchSeq;
+use super::membership::Removal;
+use super::network::NodeEnvelope;
 use crate::canary::{Canary, planted};
 use crate::engine::Engine;
 use crate::log_store::{self, LogReader};
 use crate::note::Note;
+use crate::range::{FIRST_CHILD, RangeKind};
 use crate::range_id::FIRST_RANGE;
 use crate::replica::{Now, Report};
 use crate::request::Token;
@@ -28,13 +29,13 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         self.advance(now);
         let NodeEnvelope { envelope, mut notes, clock_millis, spare_bytes, supported } = received;
         let header = envelope.header;
-        if self.fault.is_some() || !self.is_for_me(&header) {
+        if self.fault.is_some() || !self.membership.is_addressed(&header) {
             self.counters.identity_drops += 1;
             return;
         }
         let (disk, at) = (header.from.disk, now.time);
         self.peers.heard(header.from.node, Report { disk, at, clock_millis, spare_bytes, supported });
-        if !self.may_be_member(header.from) {
+        if !self.replicas.may_be_member(header.from) {
             notes.clear();
         }
         // It may allow this node to vote, whereas the other notes build on the messages.
@@ -51,7 +52,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         for note in notes {
             self.take_note(now, header.from, note);
         }
-        if self.belonging.is_removed() {
+        if self.membership.is_removed() {
             // The envelope may have come from a leader.
             self.judge_membership(now);
         }
@@ -72,42 +73,49 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         if !self.may_elect(&message) {
             return;
         }
-        if message.range != FIRST_RANGE {
-            if !self.is_for_child(header, &message) || self.declines_merge(header, &message) {
-                return;
+        match RangeKind::initial(message.range) {
+            RangeKind::Unsplit | RangeKind::System => {
+                if self.replicas.first().is_none() {
+                    return self.membership.admit(
+                        header,
+                        &message,
+                        self.disk.next_batch(),
+                        &mut self.gathered.items,
+                    );
+                }
             }
-            let created = self.expect_child(now, &message);
-            self.fail(created);
-        } else if self.replicas.first().is_none() {
-            return self.admit(header, &message);
+            RangeKind::User => {
+                if !self.is_for_user_range(header, &message) || self.declines_merge(header, &message) {
+                    return;
+                }
+                let created = self.create_if_addressed(now, &message);
+                self.fail(created);
+            }
         }
         self.with(now, message.range, |replica, host, out| replica.step(host, header, message, out));
     }
 
-    /// Returns whether a child may get a message. These checks concern the whole node, so the core cannot make them.
-    fn is_for_child(&self, header: &Header, message: &Message) -> bool {
+    /// Returns whether a user range may get a message. These checks concern the whole node, so the core cannot make them.
+    fn is_for_user_range(&self, header: &Header, message: &Message) -> bool {
         let may_take = match message.body {
             Body::PreVote(_)
             | Body::Vote(_)
             | Body::PreVoteReply(_)
             | Body::VoteReply(_)
-            | Body::TimeoutNow(_) => self.is_accepted || planted(Canary::VotesBeforeAccepted),
-            Body::Append(_) => self.writes.bytes() <= self.settings.raft.unpersisted_bytes,
+            | Body::TimeoutNow(_) => self.membership.is_accepted() || planted(Canary::VotesBeforeAccepted),
+            Body::Append(_) => self.disk.unpersisted_bytes() <= self.settings.raft.unpersisted_bytes,
             _ => true,
         };
-        may_take && message.range > FIRST_RANGE && !self.has_lost_disk && self.may_be_member(header.from)
-    }
-
-    /// Returns whether a message is addressed to exactly this disk, as far as the disk knows its own identity.
-    fn is_for_me(&self, header: &Header) -> bool {
-        header.to.disk == self.identity.disk
-            && self.identity.member.is_none_or(|member| member == (header.cluster, header.to.node))
+        may_take
+            && message.range >= FIRST_CHILD
+            && !self.membership.has_lost_disk()
+            && self.replicas.may_be_member(header.from)
     }
 
     /// Handles a new connection from a peer.
     pub fn connected(&mut self, now: Now, header: &Header) {
         self.advance(now);
-        if self.is_for_me(header) {
+        if self.membership.is_addressed(header) {
             self.each(now, |replica, _| replica.connected(now, header));
         }
     }
@@ -131,7 +139,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             }
             AdminRequest::Change { range, .. } => Some(Err(AdminError::Placed { range })),
             AdminRequest::Resign => {
-                self.spread.is_stopping = true;
+                self.leaders.resign();
                 self.yield_if_unfit(now);
                 Some(Ok(AdminReply::TransferStarted))
             }
@@ -154,12 +162,12 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         }
         self.do_round(now);
         self.sweep(now);
-        for ranges in self.deadlines.due(now.time).chunks(WARM) {
+        for ranges in self.scheduler.take_due(now.time).chunks(WARM) {
             ranges.iter().for_each(|range| self.warm(*range));
             for range in ranges {
                 let ticked = self.with(now, *range, |replica, host, out| replica.tick(host, out));
                 self.fail(ticked.unwrap_or(Ok(())));
-                if *range == FIRST_RANGE {
+                if RangeKind::initial(*range).holds_cluster_state() {
                     self.judge_membership(now);
                 }
             }
@@ -169,29 +177,25 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     /// Returns when [`Store::tick`] next has work to do.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Time> {
-        [self.deadlines.next(), self.catching_up.due(), self.round_due(), self.sweeps.due()]
-            .into_iter()
-            .flatten()
-            .min()
+        let scheduled = self.scheduler.next_deadline(self.replicas.is_split());
+        scheduled.into_iter().chain(self.catch_up.due()).min()
     }
 
     /// Reports that the log batches up to `seq` are durable.
     pub fn log_persisted(&mut self, now: Now, seq: BatchSeq) {
         self.advance(now);
-        for (range, write) in self.writes.completed(seq) {
+        for (range, write) in self.disk.log_persisted(seq) {
             self.with(now, range, |replica, _, _| replica.log_persisted(now, write));
         }
-        self.intents_persisted(seq);
-        self.marks_persisted(seq);
+        self.replicas.log_persisted(seq, self.membership.node(), &mut self.gathered.snapshots);
         let admitted = self.join_persisted(now, seq);
         self.fail(admitted);
     }
 
     /// Reports that the flush requested by an output is complete.
     pub fn flushed(&mut self) {
-        self.flushing.done();
-        self.mark_flushed();
-        self.merges.is_due = true;
+        self.disk.flushed();
+        self.replicas.flushed(self.disk.next_batch(), &mut self.gathered.items);
     }
 
     /// Updates the free space on the disk.

@@ -6,6 +6,7 @@ use bytes::Bytes;
 use raft::{NodeId, RangeId, Term};
 
 use super::Store;
+use super::network::is_alive;
 use crate::directory::Description;
 use crate::engine::Engine;
 use crate::replica::{Now, Replica, ReplicaStatus};
@@ -74,15 +75,20 @@ impl<L, E: Engine> Store<L, E> {
     /// Returns a number that changes with the routes of a split cluster.
     #[must_use]
     pub fn routes_version(&self) -> u64 {
-        self.routes_version
+        self.replicas.routes_version()
     }
 
     fn sources(&self, from: &[u8], limit: usize) -> impl Iterator<Item = Source<'_>> {
-        let (directory, more) = (self.directory(), limit.saturating_add(1));
+        let (directory, more) = (self.replicas.directory(), limit.saturating_add(1));
         let described =
             directory.from(from).take(more).map(|of| (&of.bounds.start[..], Source::Directory(of)));
         let mut by_start: BTreeMap<_, _> = described.collect();
-        let replicas = self.holdings.from(from).take(more).filter_map(|(_, range)| self.replicas.get(*range));
+        let replicas = self
+            .replicas
+            .key_owners()
+            .from(from)
+            .take(more)
+            .filter_map(|(_, range)| self.replicas.get(*range));
         for replica in replicas.filter(|of| !directory.is_merged(of.state().range())) {
             let descriptor = replica.state().descriptor();
             let is_older =
@@ -99,7 +105,7 @@ impl<L, E: Engine> Store<L, E> {
         let (range, bounds, leader) = match source {
             Source::Replica(of) => (of.state().range(), of.state().descriptor().bounds(), of.leader()),
             Source::Directory(of) => {
-                (of.range, of.bounds.clone(), Some(of.leader).filter(|node| self.is_alive(*node)))
+                (of.range, of.bounds.clone(), Some(of.leader).filter(|node| is_alive(&self.peers, *node)))
             }
         };
         Route { start: bounds.start, end: bounds.end, range, leader }
@@ -120,7 +126,8 @@ impl<L, E: Engine> Store<L, E> {
                 )
             }
         };
-        let (bytes, load) = self.directory().get(range).map_or((0, 0), |of| (of.stored_bytes, of.load));
+        let (bytes, load) =
+            self.replicas.directory().get(range).map_or((0, 0), |of| (of.stored_bytes, of.load));
         let replica = self.replica_status(now, range);
         Listed { range, start, end, leader, term, voters, learners, bytes, load, is_pinned, replica }
     }

@@ -9,21 +9,16 @@ use crate::note::Note;
 use crate::replica::{Now, Replica};
 
 impl<L: LogReader, E: Engine> Store<L, E> {
-    /// Returns whether a node is a member with this disk, or may have joined without this node knowing yet.
-    pub(super) fn may_be_member(&self, Peer { node, disk, .. }: Peer) -> bool {
-        let Some((_, members)) = self.replicas.first().map(|first| first.members()) else { return false };
-        let is_new = node >= members.next_node || members.reserved == Some(node);
-        members.members.get(&node).map_or(is_new, |member| member.disk == disk)
-    }
-
     pub(super) fn take_note(&mut self, now: Now, from: Peer, note: Note) {
         let sender = Target { node: from.node, disk: from.disk };
         match note {
             Note::Alive(alive) => {
-                self.is_accepted |= alive.accepts == Some(self.boot);
+                if alive.accepts == Some(self.membership.boot()) {
+                    self.membership.accept();
+                }
                 if self.peers.presence.heard(now.time, from, alive) {
                     // It may have missed entries, or forgotten who leads.
-                    self.wake_ranges(now, Some(from.node));
+                    self.unquiesce_ranges(now, Some(from.node));
                 }
             }
             Note::Hearing(hearing) => self.take_hearing(from, hearing),
@@ -32,7 +27,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
                 self.with(now, FIRST_RANGE, |system, host, out| system.question(host, sender, question, out));
             }
             Note::Transaction(message) => self.take_step(now, sender, message),
-            Note::Grant(grant) => self.asking.granted(grant),
+            Note::Grant(grant) => self.oracle.granted(grant),
             Note::SessionsUsed(uses) => {
                 let used =
                     self.with(now, FIRST_RANGE, |system, host, out| system.use_sessions(host, uses, out));
@@ -70,13 +65,9 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         }
     }
 
-    pub(super) fn system_leader(&self) -> Option<Target> {
-        self.replicas.system()?.leader_target()
-    }
-
     /// Sends a note to the leader of the system range, which may be this node. It is lost if there is none.
     pub(super) fn tell_system_leader(&mut self, now: Now, note: Note) {
-        if let Some(leader) = self.system_leader() {
+        if let Some(leader) = self.replicas.system_leader() {
             self.tell(now, leader, note);
         }
     }
@@ -84,7 +75,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     /// Sends a note to a node, which may be this one.
     pub(super) fn tell(&mut self, now: Now, to: Target, note: Note) {
         if to == self.peers.me() {
-            self.take_note(now, self.peer(), note);
+            self.take_note(now, self.membership.peer(), note);
         } else {
             self.gathered.notes.push((to, note));
         }
@@ -94,7 +85,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     pub(super) fn take_own_notes(&mut self, now: Now) {
         let me = self.peers.me();
         for (_, note) in self.gathered.notes.extract_if(.., |(to, _)| *to == me).collect::<Vec<_>>() {
-            self.take_note(now, self.peer(), note);
+            self.take_note(now, self.membership.peer(), note);
         }
     }
 }

@@ -2,24 +2,19 @@
 
 use std::time::Duration;
 
-use bytes::Bytes;
-use raft::{HardState, LogIndex, RangeId, ReplicaId, RestoreError, Restored};
+use raft::{HardState, LogIndex, RangeId, RestoreError, Restored};
 
-use super::belonging::{self, Belonging};
-use super::mirror::{self, Mirror};
-use super::{Start, Store, replay};
+use super::disk::mirror::{self, Mirror};
+use super::disk::{Disk, PAGE_BYTES, replay};
+use super::membership::{Membership, read_first_voters};
+use super::{Start, Store};
 use crate::engine::Engine;
 use crate::log_store::{
     self, DiskIdentity, LogBatch, LogItem, LogReader, LogStore, LogStoreError, StoredReplica, next_boot,
 };
 use crate::range::{RangeState, applied_in};
-use crate::replica::{Now, Peers, Replica, Settings, StoreFault};
-use crate::request::LOWEST_KEY;
+use crate::replica::{Now, Replica, Settings, StoreFault};
 use crate::snapshot;
-use crate::transaction::Bounds;
-
-/// The number of log bytes read at a time.
-pub(super) const PAGE_BYTES: usize = 4 << 20;
 
 impl<L: LogReader, E: Engine> Store<L, E> {
     /// Opens the store of a node, and starts a new boot, which is durable when this returns. Interrupted snapshot
@@ -49,7 +44,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         };
         let boot = next_boot(last_boot, start.nonce);
         let mut items = vec![LogItem::Identity(identity), LogItem::Boot(boot.counter)];
-        let first_voters = belonging::first_voters(&reader, &reader.replicas()?)?;
+        let first_voters = read_first_voters(&reader, &reader.replicas()?)?;
         // An earlier version did not record them.
         items.extend(first_voters.clone().map(LogItem::FirstVoters));
         log.write(&LogBatch { items })?;
@@ -61,21 +56,20 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         };
         // From here on, the applied state is also the durable state.
         engine.flush()?;
-        let peers = Peers::new(start.free_bytes, settings.reserve_bytes, settings.supported);
-        let identity = (identity, Belonging::new(first_voters));
-        let mut store = Self::empty(reader, engine, settings, start.seed, start.now, identity, boot, peers);
+        let disk = Disk::new(reader, engine, start.now.time);
+        let mut store = Self::empty(disk, Membership::new(identity, boot, first_voters), settings, &start);
         store.restore(&start, !has_all_logs)?;
         Ok(store)
     }
 
     fn restore(&mut self, start: &Start, mut lost: bool) -> Result<(), StoreFault> {
-        let Some(member) = self.identity.member else { return Ok(()) };
-        self.set_member(member);
-        let replicas = self.log.replicas()?;
+        let Some(member) = self.membership.identity().member else { return Ok(()) };
+        self.peers.set_me(self.membership.target());
+        let replicas = self.disk.log().replicas()?;
 
-        match mirror::look(&self.engine, Some(member))? {
+        match mirror::look(self.disk.engine(), Some(member))? {
             Mirror::Same => {}
-            Mirror::Missing if replicas.is_empty() => mirror::write(&self.engine, member)?,
+            Mirror::Missing if replicas.is_empty() => mirror::write(self.disk.engine(), member)?,
             Mirror::Missing | Mirror::Other => lost = true,
         }
         for (range, stored) in &replicas {
@@ -83,17 +77,19 @@ impl<L: LogReader, E: Engine> Store<L, E> {
                 return Err(StoreFault::OpenIntent { range: *range });
             }
             // Whichever range finds that the disk lost data, no replica on it takes part.
-            let applied = applied_in(&self.engine.view(), *range)?.position.index;
+            let applied = applied_in(&self.disk.engine().view(), *range)?.position.index;
             lost |= stored.hard_state.lost_disk || !(stored.base.last.index..=stored.last).contains(&applied);
         }
-        self.has_lost_disk = lost;
-        for (range, removed) in self.log.removed()? {
-            self.holdings.raise(range, ReplicaId(removed.0.saturating_add(1)));
+        if lost {
+            self.membership.lose_disk();
+        }
+        for (range, removed) in self.disk.log().removed()? {
+            self.replicas.rule_out(range, removed);
         }
         for (range, stored) in replicas {
             self.restore_replica(start, range, stored, lost)?;
         }
-        if self.replicas.system().is_some() && !lost {
+        if self.replicas.is_split() && !lost {
             self.resume_removals(start.now)?;
         }
         Ok(())
@@ -101,14 +97,11 @@ impl<L: LogReader, E: Engine> Store<L, E> {
 
     /// Goes on with the removals that a crash has interrupted.
     fn resume_removals(&mut self, now: Now) -> Result<(), StoreFault> {
-        let mut left_over = replay::children_in(&self.engine.view())?;
-        left_over.extend(snapshot::staged_ranges(&self.engine)?);
+        let mut left_over = replay::user_ranges_in(&self.disk.engine().view())?;
+        left_over.extend(snapshot::staged_ranges(self.disk.engine())?);
         left_over.retain(|range| self.replicas.get(*range).is_none());
-        self.strays.insert(Bounds { start: LOWEST_KEY.into(), end: Bytes::new() });
         self.remove_absorbed(now);
-        self.removals.resume(left_over);
-        self.clear_marked();
-        self.review_all();
+        self.replicas.resume_removals(left_over, self.membership.node(), &mut self.gathered.snapshots);
         Ok(())
     }
 
@@ -119,7 +112,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         mut stored: StoredReplica,
         lost: bool,
     ) -> Result<(), StoreFault> {
-        let state = RangeState::load(&self.engine.view(), range, self.settings.supported)?;
+        let state = RangeState::load(&self.disk.engine().view(), range, self.settings.supported)?;
         let applied = state.applied().position.index;
         let mut sizes = Vec::new();
         if lost {
@@ -130,13 +123,13 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         }
         // Such a replica no longer applies entries.
         let done = if lost { stored.last } else { applied };
-        let raft = scan(&self.log, range, &stored, done, &mut sizes)?
+        let raft = scan(self.disk.log(), range, &stored, done, &mut sizes)?
             .and_then(|restored| self.start_core(start.now, range, stored.replica, restored))
             .map_err(|cause| StoreFault::DamagedLog { range, cause })?;
         sizes.retain(|(index, _)| *index <= applied);
         let log = (stored.base.last.index, sizes);
         let replica = Replica::new(raft, state, &self.settings, start.now, log);
-        self.add(range, stored.replica, replica);
+        self.add_replica(stored.replica, replica);
         Ok(())
     }
 }

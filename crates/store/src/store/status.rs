@@ -68,7 +68,7 @@ pub struct NodeCounters {
     pub merges: u64,
     /// Replicas that were removed, because their range has moved or was merged.
     pub removed_replicas: u64,
-    /// Questions to the clock of a split cluster.
+    /// Requests to the timestamp oracle.
     pub clock_questions: u64,
     /// Those that got no answer in time.
     pub clock_timeouts: u64,
@@ -85,26 +85,26 @@ impl<L, E: Engine> Store<L, E> {
             first.map(Replica::state).filter(|of| of.cluster_version() >= ClusterVersion::RANGES);
         let first_status = self.replica_status(now, FIRST_RANGE);
         NodeStatus {
-            identity: self.identity,
-            first_voters: self.belonging.first_voters().cloned(),
-            removed: self.belonging.is_removed(),
+            identity: self.membership.identity(),
+            first_voters: self.membership.first_voters().cloned(),
+            removed: self.membership.is_removed(),
             set_back: self.set_back(),
-            boot: self.boot,
+            boot: self.membership.boot(),
             free_bytes: self.peers.free_bytes(),
             reserve_bytes: self.settings.reserve_bytes,
             counters: NodeCounters { transactions: self.gathered.transactions, ..self.counters },
             tolerance: first_status.as_ref().and_then(|status| self.tolerance(status)),
             first: first_status,
-            ranges: self.range_counts(),
+            ranges: self.replicas.counts(),
             layout: knows_ranges.map(|state| Arc::clone(state.layout())),
-            placement: self.placing.status.clone().filter(|_| first.is_some_and(Replica::is_ready_to_lead)),
+            placement: self.balancer.status().filter(|_| first.is_some_and(Replica::is_ready_to_lead)),
         }
     }
 
     /// Returns what follows if the disks were found to be copies from different moments.
     #[must_use]
     pub fn set_back(&self) -> Option<SetBack> {
-        self.comparing.verdict()
+        self.restore_check.verdict()
     }
 
     /// Returns the policy that this node has applied, if it has a replica.
@@ -119,12 +119,8 @@ impl<L, E: Engine> Store<L, E> {
         self.replicas.get(range).map(|replica| replica.status(&self.host(now, range)))
     }
 
-    pub(super) fn range_counts(&self) -> RangeCounts {
-        self.replicas.counts(self.removals.missing.len())
-    }
-
-    /// Returns the states of the replicas here, born or not, by range.
+    /// Returns the states of the replicas here, initialized or not, by range.
     pub fn states(&self) -> impl Iterator<Item = &RangeState> {
-        self.replicas.first().into_iter().chain(self.replicas.children()).map(Replica::state)
+        self.replicas.first().into_iter().chain(self.replicas.user_ranges()).map(Replica::state)
     }
 }

@@ -1,0 +1,253 @@
+//! The leader of the system range plans where replicas live, and orders the leaders of the ranges to take the next step.
+//! It plans from the directory alone, so a successor simply goes on.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use placement::{Cluster, Health, Move, Plan, Step, Tolerance};
+use raft::{LogPosition, NodeId, RangeId, Time};
+
+use super::view::ClusterView;
+use crate::layout::Layout;
+use crate::note::{Fence, Order};
+use crate::replica::Replica;
+use crate::store::network::is_alive;
+
+/// The least time between two plans, for each range. A plan takes about a fiftieth of that.
+const PAUSE_PER_RANGE: Duration = Duration::from_micros(50);
+/// The pause is this many times as long while there is nothing to do.
+const IDLE_FACTOR: u32 = 8;
+/// The most orders in a round. Each one unquiesces a range.
+const AT_ONCE: usize = 256;
+
+/// The last plan.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct PlacementStatus {
+    /// How many voters each range should have.
+    pub replication: usize,
+    /// What moves, and what is left.
+    pub plan: Plan,
+    /// How long that takes at the rate so far.
+    pub time_left: Option<Duration>,
+    /// What each member has.
+    pub nodes: BTreeMap<NodeId, NodeShare>,
+}
+
+/// The ranges on one node.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct NodeShare {
+    /// Its replicas, including those that it is still copying.
+    pub replicas: usize,
+    /// Those that lead.
+    pub led: usize,
+    /// Their size on the disk.
+    pub bytes: u64,
+}
+
+/// What this node remembers while it leads the system range.
+#[derive(Debug, Default)]
+pub(crate) struct Balancer {
+    status: Option<Arc<PlacementStatus>>,
+    tolerance: Option<Arc<Tolerance>>,
+    /// When the last plan was made, and from what.
+    planned: (Time, Basis),
+    orders: Vec<Order>,
+    /// The index of the next order to send.
+    turn: usize,
+    silent_since: BTreeMap<NodeId, Time>,
+    /// Since when each learner has had less room than its range takes. A part of that may be on its disk already.
+    cramped_since: BTreeMap<(RangeId, NodeId), Time>,
+    /// Since when each replica has been planned for removal.
+    surplus_since: BTreeMap<(RangeId, NodeId), Time>,
+    /// When the most bytes were left to copy since the cluster was balanced, and how many.
+    peak: (Time, u64),
+}
+
+/// What calls for a new plan when it changes.
+#[derive(PartialEq, Eq, Debug, Default)]
+struct Basis {
+    routes_version: u64,
+    members_at: LogPosition,
+    layout: Arc<Layout>,
+}
+
+impl Balancer {
+    /// Returns the last plan.
+    pub(crate) fn status(&self) -> Option<Arc<PlacementStatus>> {
+        self.status.clone()
+    }
+
+    /// Returns the failures that the cluster survives, unless its members or its layout have changed since the last plan.
+    pub(super) fn tolerance(&self, system: &Replica) -> Option<Arc<Tolerance>> {
+        let Basis { members_at, layout, .. } = &self.planned.1;
+        let is_current = *members_at == system.members().0 && layout == system.state().layout();
+        self.tolerance.clone().filter(|_| is_current)
+    }
+
+    /// Forgets everything, because this node does not lead the system range.
+    pub(super) fn step_down(&mut self) {
+        *self = Self::default();
+    }
+
+    /// Plans again if that is due, and returns the next orders. They are repeated until they are carried out.
+    pub(super) fn next_orders(&mut self, view: &ClusterView<'_>, routes_version: u64) -> Vec<Order> {
+        let (now, system) = (view.now.time, view.system);
+        let basis = Basis {
+            routes_version,
+            members_at: system.members().0,
+            layout: Arc::clone(system.state().layout()),
+        };
+        let pause = self.pause(view.directory().iter().len(), &basis, view.settings.upkeep);
+        if self.status.is_none() || now.since(self.planned.0) >= pause {
+            self.planned = (now, basis);
+            self.plan(view);
+        }
+        let mut orders = Vec::new();
+        for _ in 0..self.orders.len().min(AT_ONCE) {
+            let order = self.orders[self.turn % self.orders.len()];
+            self.turn = self.turn.wrapping_add(1);
+            if !self.is_premature(view, order) {
+                orders.push(order);
+            }
+        }
+        orders
+    }
+
+    /// Returns whether an order removes a live replica in favour of one that may have failed. A failure takes an election
+    /// timeout to show, so the voters that the plan takes for live must be heard once more after it.
+    fn is_premature(&self, view: &ClusterView<'_>, Order { range, step, .. }: Order) -> bool {
+        let (Step::Remove(node), Some(of)) = (step, view.directory().get(range)) else { return false };
+        let since = self.surplus_since.get(&(range, node)).copied();
+        let seems_live = |node: NodeId| {
+            view.system.configuration().members.contains_key(&node) && !self.silent_since.contains_key(&node)
+        };
+        let is_confirmed =
+            |voter: NodeId| voter == view.peers.me().node || view.peers.presence.heard_at(voter) > since;
+        seems_live(node) && of.nodes(true).any(|voter| seems_live(voter) && !is_confirmed(voter))
+    }
+
+    fn plan(&mut self, view: &ClusterView<'_>) {
+        let now = view.now.time;
+        self.note_silence(view);
+        self.tolerance = Some(Arc::new(view.tolerance()));
+        let cluster = view.cluster(|node| match self.silent_since.get(&node) {
+            None => Health::Live,
+            Some(since) if now.since(*since) < view.settings.replace_after => Health::Silent,
+            Some(_) => Health::Dead,
+        });
+        let mut plan = placement::plan(&cluster);
+        self.give_up_cramped(view, &cluster, &mut plan);
+        self.note_removals(now, &plan);
+        let orders = plan.moves.iter().filter_map(|next| {
+            let of = view.directory().get(next.range)?;
+            Some(Order {
+                range: of.range,
+                fence: Fence { epoch: of.epoch, members_at: of.members_at },
+                step: next.step,
+            })
+        });
+        self.orders = orders.collect();
+        let (nodes, time_left) = (shares(&cluster), self.time_left(now, plan.bytes_to_copy));
+        self.status =
+            Some(Arc::new(PlacementStatus { replication: cluster.replication, plan, time_left, nodes }));
+    }
+
+    /// Takes back the learners that have been without room for too long, so that other nodes get their ranges.
+    fn give_up_cramped(&mut self, view: &ClusterView<'_>, cluster: &Cluster, plan: &mut Plan) {
+        let now = view.now.time;
+        let before = std::mem::take(&mut self.cramped_since);
+        for Move { range, step, .. } in &mut plan.moves {
+            let Step::Promote(node) = *step else { continue };
+            let spare = cluster.nodes.iter().find(|of| of.id == node).map_or(0, |of| of.spare_bytes);
+            if view.directory().get(*range).is_some_and(|of| of.stored_bytes > spare) {
+                let since = before.get(&(*range, node)).copied().unwrap_or(now);
+                self.cramped_since.insert((*range, node), since);
+                if now.since(since) >= view.settings.replace_after {
+                    *step = Step::Remove(node);
+                }
+            }
+        }
+    }
+
+    fn note_removals(&mut self, now: Time, plan: &Plan) {
+        let before = std::mem::take(&mut self.surplus_since);
+        for Move { range, step, .. } in &plan.moves {
+            if let Step::Remove(node) = *step {
+                let since = before.get(&(*range, node)).copied().unwrap_or(now);
+                self.surplus_since.insert((*range, node), since);
+            }
+        }
+    }
+
+    fn note_silence(&mut self, view: &ClusterView<'_>) {
+        let (now, members) = (view.now.time, view.system.configuration().members.keys());
+        let before = std::mem::take(&mut self.silent_since);
+        let silent = members.filter(|node| !is_alive(view.peers, **node));
+        self.silent_since = silent.map(|node| (*node, before.get(node).copied().unwrap_or(now))).collect();
+    }
+
+    /// Returns the time from the last plan to the next.
+    fn pause(&self, ranges: usize, basis: &Basis, upkeep: Duration) -> Duration {
+        let least = PAUSE_PER_RANGE * u32::try_from(ranges).unwrap_or(u32::MAX);
+        if *basis != self.planned.1 {
+            least
+        } else if self.orders.is_empty() && self.silent_since.is_empty() {
+            upkeep.max(IDLE_FACTOR * least)
+        } else {
+            upkeep.max(least)
+        }
+    }
+
+    fn time_left(&mut self, now: Time, left: u64) -> Option<Duration> {
+        if left == 0 || left > self.peak.1 {
+            self.peak = (now, left);
+        }
+        let millis = (now.since(self.peak.0).as_millis() * u128::from(left))
+            .checked_div((self.peak.1 - left).into())?;
+        u64::try_from(millis).ok().map(Duration::from_millis)
+    }
+}
+
+fn shares(cluster: &Cluster) -> BTreeMap<NodeId, NodeShare> {
+    let mut shares: BTreeMap<_, _> =
+        cluster.nodes.iter().map(|node| (node.id, NodeShare::default())).collect();
+    for range in &cluster.ranges {
+        for node in range.voters.iter().chain(&range.learners) {
+            if let Some(share) = shares.get_mut(node) {
+                share.replicas += 1;
+                share.led += usize::from(*node == range.leader);
+                share.bytes = share.bytes.saturating_add(range.stored_bytes);
+            }
+        }
+    }
+    shares
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_large_cluster_is_planned_rarely_until_something_happens() {
+        let millis = |balancer: &Balancer, ranges, routes_version| {
+            balancer
+                .pause(ranges, &Basis { routes_version, ..Basis::default() }, Duration::from_secs(1))
+                .as_millis()
+        };
+        let mut balancer = Balancer::default();
+        assert_eq!([100, 10_000].map(|ranges| millis(&balancer, ranges, 0)), [1_000, 4_000]);
+        assert_eq!(millis(&balancer, 10_000, 1), 500);
+        balancer.silent_since.insert(NodeId(1), Time::ZERO);
+        assert_eq!(millis(&balancer, 10_000, 0), 1_000);
+    }
+
+    #[test]
+    fn the_time_left_follows_from_the_rate_so_far() {
+        let mut balancer = Balancer::default();
+        let mut left = |second, bytes| balancer.time_left(Time::ZERO + Duration::from_secs(second), bytes);
+        assert_eq!([left(10, 900), left(11, 900)], [None; 2], "nothing is copied yet");
+        assert_eq!(left(20, 600), Some(Duration::from_secs(20)));
+        assert_eq!([left(40, 0), left(90, 100)], [None; 2]);
+    }
+}

@@ -1,0 +1,74 @@
+//! The [`Disk`].
+
+use raft::{RangeId, Time, WriteSeq};
+
+use super::flushing::Flushing;
+use super::log_writes::{BatchSeq, LogWrites};
+use crate::log_store::{LogBatch, LogItem};
+use crate::replica::Settings;
+
+/// Both kinds of storage. The caller of the store writes the log and flushes the engine; this tracks how far it is.
+#[derive(Debug)]
+pub(crate) struct Disk<L, E> {
+    log: L,
+    engine: E,
+    writes: LogWrites,
+    flushing: Flushing,
+}
+
+impl<L, E> Disk<L, E> {
+    pub(crate) fn new(log: L, engine: E, now: Time) -> Self {
+        Self { log, engine, writes: LogWrites::new(), flushing: Flushing::new(now) }
+    }
+
+    pub(crate) fn log(&self) -> &L {
+        &self.log
+    }
+
+    pub(crate) fn engine(&self) -> &E {
+        &self.engine
+    }
+
+    /// Returns the log batch that will hold the items that are gathered now.
+    pub(crate) fn next_batch(&self) -> BatchSeq {
+        self.writes.next()
+    }
+
+    /// Returns the size of the entries that are handed out, but not durable yet.
+    pub(crate) fn unpersisted_bytes(&self) -> usize {
+        self.writes.bytes()
+    }
+
+    /// Returns the next log batch, unless there are no items. It completes `writes` once it is durable.
+    pub(crate) fn submit(
+        &mut self,
+        writes: Vec<(RangeId, WriteSeq)>,
+        items: Vec<LogItem>,
+    ) -> Option<(BatchSeq, LogBatch)> {
+        (!items.is_empty()).then(|| (self.writes.submit(writes, &items), LogBatch { items }))
+    }
+
+    /// Returns the writes that are complete now that the batches up to `seq` are durable.
+    pub(crate) fn log_persisted(&mut self, seq: BatchSeq) -> Vec<(RangeId, WriteSeq)> {
+        self.writes.completed(seq)
+    }
+
+    /// Counts what was applied to the engine.
+    pub(crate) fn applied(&mut self, entries: usize, bytes: usize) {
+        self.flushing.applied(entries, bytes);
+    }
+
+    /// Makes the next flush begin as soon as possible.
+    pub(crate) fn hurry_flush(&mut self) {
+        self.flushing.hurry();
+    }
+
+    /// Begins a flush if one is due, and returns whether it did. `is_short` means that the disk is short of space.
+    pub(crate) fn begin_flush(&mut self, now: Time, settings: &Settings, is_short: bool) -> bool {
+        self.flushing.is_due(now, settings, is_short)
+    }
+
+    pub(crate) fn flushed(&mut self) {
+        self.flushing.done();
+    }
+}

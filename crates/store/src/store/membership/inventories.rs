@@ -1,0 +1,76 @@
+//! Exchanges the inventories for the [check after a restore](super::restore_check), and enforces its verdict.
+
+use raft::{Body, Message, NodeId, Target};
+
+use crate::engine::Engine;
+use crate::log_store::LogReader;
+use crate::note::{Inventory, Note, QuestionId};
+use crate::replica::{Now, Replica};
+use crate::store::{FIRST_RANGE, Store};
+
+impl<L: LogReader, E: Engine> Store<L, E> {
+    /// Returns whether this node compares the disks.
+    fn compares_disks(&self) -> bool {
+        self.restore_check.is_running() && !self.membership.has_lost_disk() && self.replicas.is_split()
+    }
+
+    /// Looks at the answers, and asks the members that still owe one.
+    pub(crate) fn compare_disks(&mut self, now: Now) {
+        let Some(system) = self.replicas.system().filter(|_| self.compares_disks()) else { return };
+        let Some((number, owing)) = self.restore_check.poll(now.time, system.members().1, &self.settings)
+        else {
+            return;
+        };
+        let id = QuestionId { boot: self.membership.boot(), number };
+        for member in owing {
+            if member == self.peers.me() || self.links.is_current(member.node) {
+                self.tell(now, member, Note::AskInventory(id));
+            }
+        }
+    }
+
+    pub(crate) fn tell_inventory(&mut self, now: Now, to: Target, id: QuestionId) {
+        let inventory = self.restore_check.is_running().then(|| self.inventory(now));
+        self.tell(now, to, Note::Inventory(id, inventory));
+    }
+
+    fn inventory(&self, now: Now) -> Inventory {
+        if self.membership.has_lost_disk() {
+            return Inventory::default();
+        }
+        let item =
+            |range| self.replicas.get(range)?.inventory_item(now, self.replicas.key_owners().lowest(range));
+        let mut inventory =
+            Inventory { has_all_ranges: false, replicas: self.replicas.ids().filter_map(item).collect() };
+        let votes = |range| {
+            inventory
+                .get(range)
+                .is_some_and(|item| item.voters.contains(&(self.membership.node(), item.replica)))
+        };
+        inventory.has_all_ranges =
+            self.replicas.directory().iter().map(|of| of.range).chain([FIRST_RANGE]).all(votes);
+        inventory
+    }
+
+    pub(crate) fn told_inventory(&mut self, from: NodeId, id: QuestionId, inventory: Option<Inventory>) {
+        let is_member =
+            self.replicas.first().is_some_and(|first| first.members().1.members.contains_key(&from));
+        if is_member && id.boot == self.membership.boot() {
+            self.restore_check.answered(from, id.number, inventory);
+        }
+    }
+
+    /// Returns whether the comparison lets a message through. It holds up the first election, on which all others
+    /// depend. Later it keeps the replicas from winning that lack a forgotten entry.
+    pub(crate) fn may_elect(&self, message: &Message) -> bool {
+        let candidate = match &message.body {
+            Body::PreVote(request) | Body::Vote(request) => Some(request.last),
+            Body::PreVoteReply(_) | Body::VoteReply(_) => {
+                self.replicas.get(message.range).map(Replica::last_position)
+            }
+            _ => return true,
+        };
+        !(self.restore_check.is_undecided() && message.range == FIRST_RANGE && self.compares_disks())
+            && candidate >= self.restore_check.least_log(message.range)
+    }
+}

@@ -1,0 +1,127 @@
+//! Takes envelopes around a cut link, through a third node that reaches both ends.
+//!
+//! Raft only needs a majority. But a transaction needs the leaders of its ranges, every leader needs the oracle, and a
+//! merge needs all members. So the detour is made below all of them.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use raft::{Configuration, NodeId, Target, Time};
+
+use crate::canary::{Canary, planted};
+use crate::note::{Hearing, Note};
+use crate::replica::Settings;
+
+/// A link counts as cut for good after this many election timeouts. A node that starts needs less to open its own.
+const LASTING: u32 = 3;
+
+/// What this node knows about the links between the members. Nodes of version 0.1.0 report none, so they are neither
+/// the end of a detour nor on its way.
+#[derive(Debug, Default)]
+pub(crate) struct Links {
+    /// The last report of each member that is heard directly, and how long this node has listened in vain since.
+    heard: BTreeMap<NodeId, (Hearing, Duration)>,
+    /// By the node that they lead to.
+    detours: BTreeMap<NodeId, Detour>,
+    /// One end of each link that is cut, and since when.
+    cut: BTreeMap<NodeId, Time>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Detour {
+    via: Target,
+    since: Time,
+}
+
+impl Links {
+    /// Returns whether a node is heard, and newer than version 0.1.0, which must not be sent the notes added since.
+    pub(crate) fn is_current(&self, node: NodeId) -> bool {
+        self.heard.contains_key(&node)
+    }
+
+    /// Returns the report of a node if the link to it works in both directions.
+    fn report(&self, node: NodeId) -> Option<&Hearing> {
+        let (hearing, _) = self.heard.get(&node)?;
+        (hearing.hears_receiver || planted(Canary::OneWayLinkCounts)).then_some(hearing)
+    }
+
+    /// Returns the nodes whose links to this one work.
+    fn linked(&self) -> impl Iterator<Item = NodeId> {
+        self.heard.keys().copied().filter(|node| self.report(*node).is_some())
+    }
+
+    /// Returns whether a node is at the far end of a detour, or has no link to a lower one that is linked with this node.
+    fn is_cut(&self, node: NodeId) -> bool {
+        let lacks_it = |other| self.report(other).is_some_and(|of| !of.linked.contains(&node));
+        self.detours.contains_key(&node)
+            || self.report(node).is_some() && self.linked().take_while(|other| *other < node).any(lacks_it)
+    }
+
+    /// Returns the nodes that are linked both with this one and with `far`.
+    pub(super) fn between(&self, far: NodeId) -> impl Iterator<Item = NodeId> {
+        self.linked().filter(move |node| self.report(*node).is_some_and(|of| of.linked.contains(&far)))
+    }
+
+    /// Returns whether the link to a node works in both directions.
+    pub(super) fn is_linked(&self, node: NodeId) -> bool {
+        self.report(node).is_some()
+    }
+
+    /// Returns the members that this node only reaches through another one, each with that one.
+    pub(super) fn detours(&self) -> impl Iterator<Item = (NodeId, Target)> {
+        self.detours.iter().map(|(far, detour)| (*far, detour.via))
+    }
+
+    /// Returns the members that this node has long reached only through another one.
+    pub(super) fn lasting_detours(&self, now: Time, settings: &Settings) -> Vec<NodeId> {
+        let lasting = self.detours.iter().filter(|(_, detour)| has_lasted(now, detour.since, settings));
+        lasting.map(|(far, _)| *far).collect()
+    }
+
+    /// Returns whether a node has long depended on a third one to reach some member. It fails together with that one.
+    pub(crate) fn depends_on_detour(&self, now: Time, node: NodeId, settings: &Settings) -> bool {
+        self.cut.get(&node).is_some_and(|since| has_lasted(now, *since, settings))
+    }
+
+    /// Takes the report of a member.
+    pub(super) fn heard(&mut self, from: NodeId, hearing: Hearing) {
+        self.heard.insert(from, (hearing, Duration::ZERO));
+    }
+
+    /// Lets a heartbeat pass, chooses the detours, and tells every member which links work.
+    pub(super) fn heartbeat(
+        &mut self,
+        now: Time,
+        me: NodeId,
+        members: &Configuration,
+        settings: &Settings,
+        notes: &mut Vec<(Target, Note)>,
+    ) {
+        let (heartbeat, timeout) = (settings.raft.heartbeat, settings.raft.election_timeout);
+        // The detour should be there before anybody calls an election.
+        let patience = (timeout / 2).max(2 * heartbeat);
+        self.heard.retain(|_, (_, silence)| {
+            *silence += heartbeat;
+            *silence <= patience
+        });
+        let before = std::mem::take(&mut self.detours);
+        let target = |node| Some(Target { node, disk: members.members.get(&node)?.disk });
+        let linked: Vec<_> = self.linked().collect();
+        for (&node, member) in members.members.iter().filter(|(node, _)| **node != me) {
+            let hearing = Hearing { hears_receiver: self.heard.contains_key(&node), linked: linked.clone() };
+            notes.push((Target { node, disk: member.disk }, Note::Hearing(hearing)));
+            if linked.contains(&node) || planted(Canary::NoDetour) {
+                continue;
+            }
+            let via = self.between(node).find_map(target);
+            let since = before.get(&node).map_or(now, |detour| detour.since);
+            self.detours.extend(via.map(|via| (node, Detour { via, since })));
+        }
+        let cut = members.members.keys().filter(|node| self.is_cut(**node));
+        self.cut = cut.map(|node| (*node, self.cut.get(node).copied().unwrap_or(now))).collect();
+    }
+}
+
+fn has_lasted(now: Time, since: Time, settings: &Settings) -> bool {
+    now.since(since) >= LASTING * settings.raft.election_timeout
+}

@@ -1,0 +1,111 @@
+//! What travels between nodes, and by which way.
+
+mod envelope;
+mod links;
+
+pub use envelope::NodeEnvelope;
+pub(super) use links::Links;
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use raft::{FollowerState, NodeId, Outgoing, Peer, RangeId, Target};
+
+use super::Store;
+use crate::engine::Engine;
+use crate::log_store::LogReader;
+use crate::note::{Hearing, Note};
+use crate::replica::{Now, Peers};
+
+/// Returns whether a node is this one, or has been heard lately.
+pub(super) fn is_alive(peers: &Peers, node: NodeId) -> bool {
+    node == peers.me().node || peers.presence.is_alive(node)
+}
+
+impl<L: LogReader, E: Engine> Store<L, E> {
+    /// Returns the members that this node only reaches through another one, each with that one.
+    #[must_use]
+    pub fn detours(&self) -> BTreeMap<NodeId, NodeId> {
+        self.links.detours().map(|(far, via)| (far, via.node)).collect()
+    }
+
+    /// Returns whether a node is known to be a member with this disk. Only those may pass on what others have sent.
+    fn is_member(&self, Peer { node, disk, .. }: Peer) -> bool {
+        self.replicas.target(node) == Some(Target { node, disk })
+    }
+
+    pub(super) fn take_hearing(&mut self, from: Peer, hearing: Hearing) {
+        // Without rounds, the report would never expire.
+        if self.replicas.is_split() && self.is_member(from) {
+            self.links.heard(from.node, hearing);
+        }
+    }
+
+    /// Chooses the detours, once per heartbeat.
+    pub(super) fn check_links(&mut self, now: Now) {
+        let Some(system) = self.replicas.system() else { return };
+        let (me, notes) = (self.membership.node(), &mut self.gathered.notes);
+        self.links.heartbeat(now.time, me, system.configuration(), &self.settings, notes);
+        for far in self.links.lasting_detours(now.time, &self.settings) {
+            self.hand_over_snapshots(now, far);
+        }
+    }
+
+    /// Snapshots take no detour. A range that has to send one to `far` goes to a voter that can.
+    fn hand_over_snapshots(&mut self, now: Now, far: NodeId) {
+        let is_stuck = |range: &RangeId| {
+            self.replicas.get(*range).is_some_and(|replica| replica.is_sending_snapshot())
+                && self.replica_status(now, *range).is_some_and(|status| {
+                    status
+                        .raft
+                        .followers
+                        .iter()
+                        .any(|of| of.node == far && of.state == FollowerState::Snapshot)
+                })
+        };
+        let takers: Vec<_> = self.links.between(far).collect();
+        for range in self.replicas.ids().filter(is_stuck).collect::<Vec<_>>() {
+            self.with(now, range, |replica, host, _| takers.iter().any(|to| replica.hand_over(host, *to)));
+        }
+    }
+
+    /// Takes an envelope that is on a detour: opens it, or sends it on to its receiver.
+    pub(super) fn take_relayed(&mut self, now: Now, from: Peer, to: NodeId, envelope: Bytes) {
+        if !self.is_member(from) {
+            return;
+        }
+        if to != self.membership.node() {
+            let target = self.replicas.target(to).filter(|_| self.links.is_linked(to));
+            self.gathered.notes.extend(target.map(|target| (target, Note::Relayed { to, envelope })));
+        } else if let Ok(mut opened) = NodeEnvelope::decode(envelope) {
+            // No certificate vouches for the first sender. Nobody may speak for a node that can speak for itself.
+            let sender = opened.envelope.header.from.node;
+            if sender == to || self.links.is_linked(sender) {
+                return;
+            }
+            opened.notes.retain(|note| !note.is_direct());
+            self.receive(now, opened);
+        }
+    }
+
+    /// Groups messages and notes into envelopes. Those that take a detour go inside the ones for the nodes on their way.
+    pub(super) fn envelopes(
+        &self,
+        now: Now,
+        mut messages: Vec<Outgoing>,
+        mut notes: Vec<(Target, Note)>,
+    ) -> Vec<NodeEnvelope> {
+        let sender = (self.membership.cluster(), self.membership.peer());
+        let reported = (now.wall_millis, self.peers.spare_bytes(), self.settings.supported);
+        for (far, via) in self.links.detours() {
+            let far_messages = messages.extract_if(.., |message| message.to.node == far).collect();
+            let far_notes = notes.extract_if(.., |(to, note)| to.node == far && !note.is_direct()).collect();
+            for inner in envelope::close(far_messages, far_notes, sender, reported) {
+                let mut encoded = Vec::new();
+                inner.encode(&mut encoded);
+                notes.push((via, Note::Relayed { to: far, envelope: encoded.into() }));
+            }
+        }
+        envelope::close(messages, notes, sender, reported)
+    }
+}

@@ -1,0 +1,108 @@
+//! Brings the two halves of a merge together. They have the same members, so each node does that for its own replicas.
+//! [`merge`](crate::replica) has the rules of their leaders.
+
+use raft::{Body, Entry, Header, LogIndex, Message, Payload, RangeId, Target};
+
+use crate::canary::{Canary, planted};
+use crate::effects::{self, MergeStep};
+use crate::engine::Engine;
+use crate::log_store::LogReader;
+use crate::note::Note;
+use crate::range::{Merging, RangeState, flushed_applied};
+use crate::replica::{Now, Replica, StoreFault};
+use crate::store::Store;
+
+impl<L: LogReader, E: Engine> Store<L, E> {
+    pub(crate) fn advance_merges(&mut self, now: Now) {
+        if let Some(ranges) = self.replicas.take_due_merges()
+            && !self.membership.has_lost_disk()
+        {
+            for range in ranges {
+                let advanced = self.advance_merge(now, range);
+                self.fail(advanced);
+            }
+        }
+    }
+
+    fn advance_merge(&mut self, now: Now, range: RangeId) -> Result<(), StoreFault> {
+        let Some(left) = self.replicas.get(range) else { return Ok(()) };
+        let Some(Merging::Left { right: other, .. }) = left.state().merging() else { return Ok(()) };
+        let Some(right) = self.replicas.get(other).filter(|_| !self.replicas.key_owners().is_reserved(other))
+        else {
+            return Ok(());
+        };
+        let (epoch, leader) = (left.state().descriptor().epoch, left.leader_target());
+        if !right.state().is_frozen_for(left.state()) {
+            let members = left.members().1.members.keys().copied().collect::<Vec<_>>();
+            self.with(now, other, |right, host, out| right.freeze_for(host, range, epoch, &members, out));
+        } else if self.is_flushed(left.state())? && self.is_flushed(right.state())? {
+            leader.into_iter().for_each(|leader| self.tell(now, leader, Note::Frozen { left: range, epoch }));
+        } else {
+            self.disk.hurry_flush();
+        }
+        Ok(())
+    }
+
+    /// Returns whether a replica still takes part in its merge after a crash.
+    fn is_flushed(&self, state: &RangeState) -> Result<bool, StoreFault> {
+        let Some(Merging::Left { at, .. } | Merging::Right { at, .. }) = state.merging() else {
+            return Ok(false);
+        };
+        Ok(flushed_applied(self.disk.engine(), state.range())?.position.index >= at
+            || planted(Canary::MergesBeforeFlush))
+    }
+
+    /// Returns whether a message brings a committed merge whose right half is not frozen here, and tells the leader so.
+    /// That happens on an old copy of a disk. The replica could never apply the entry, so it needs a snapshot instead.
+    pub(crate) fn declines_merge(&mut self, header: &Header, message: &Message) -> bool {
+        let Body::Append(append) = &message.body else { return false };
+        let lacks_half = |entry: &&Entry| {
+            let Some((right, left)) =
+                right_half(entry).and_then(|right| Some((right, self.replicas.get(message.range)?.state())))
+            else {
+                return false;
+            };
+            left.is_born()
+                && self.replicas.key_owners().lowest(message.range) == message.to
+                && (left.applied().position.index.next()..=append.commit).contains(&entry.index)
+                && !self.replicas.get(right).is_some_and(|right| right.state().is_frozen_for(left))
+        };
+        let Some(merge) = append.entries.iter().find(lacks_half) else { return false };
+        if self.links.is_current(header.from.node) {
+            let leader = Target { node: header.from.node, disk: header.from.disk };
+            self.gathered.notes.push((leader, Note::LacksHalf { left: message.range, merge: merge.index }));
+        }
+        true
+    }
+
+    /// Cuts the log of a range after a merge, so that followers that lack it get a snapshot. They ask until then.
+    pub(crate) fn cut_off_merge(
+        &mut self,
+        now: Now,
+        left: RangeId,
+        merge: LogIndex,
+    ) -> Result<(), StoreFault> {
+        if !self.replicas.get(left).is_some_and(Replica::leads) {
+            return Ok(());
+        }
+        if flushed_applied(self.disk.engine(), left)?.position.index < merge {
+            self.disk.hurry_flush();
+        } else {
+            self.with(now, left, |replica, host, out| replica.cut_log(host, merge, out));
+        }
+        Ok(())
+    }
+}
+
+/// Returns the range that an entry takes over, if it commits a merge.
+fn right_half(entry: &Entry) -> Option<RangeId> {
+    match &entry.payload {
+        Payload::Command(command) if effects::stands_alone(command) => {
+            match effects::decode(command).ok()?.body {
+                effects::Body::Merge(MergeStep::Commit { right }) => Some(right),
+                _ => None,
+            }
+        }
+        _ => None,
+    }
+}

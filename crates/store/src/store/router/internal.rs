@@ -1,0 +1,94 @@
+//! Requests that no client has made: the steps of two-phase commit, splits, and changes of the layout.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use raft::{RangeId, Target};
+
+use super::admission::Admission;
+use crate::replica::Settings;
+use crate::request::{self, Reply, Token};
+use crate::timestamp::Timestamp;
+use crate::transaction::{Message, Step, Vote};
+
+/// The internal requests in progress. Only steps are remembered, because their replies go back to their senders.
+#[derive(Debug, Default)]
+pub(crate) struct InternalRequests {
+    count: u64,
+    by_token: BTreeMap<Token, OpenStep>,
+    /// The same, to recognise repeated messages.
+    open: BTreeSet<OpenStep>,
+    /// The budget for new locks. It is not that of clients, whose writes may use all of theirs while they wait for these.
+    admission: Admission,
+}
+
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+struct OpenStep {
+    transaction: Timestamp,
+    kind: Kind,
+    sender: Target,
+    from: Bytes,
+    to: Bytes,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+enum Kind {
+    Prepare,
+    Inquire { aborts: bool },
+    Resolve,
+}
+
+impl InternalRequests {
+    /// Returns a token that no client uses.
+    pub(super) fn token(&mut self) -> Token {
+        self.count += 1;
+        Token(Token::FIRST_OWN.0 + self.count)
+    }
+
+    /// Returns the token for a step in `range`, unless the step is already in progress or there is no room for it.
+    pub(super) fn admit(
+        &mut self,
+        sender: Target,
+        range: RangeId,
+        message: &Message,
+        settings: &Settings,
+    ) -> Option<Token> {
+        let kind = match message.step {
+            Step::Prepare(..) => Kind::Prepare,
+            Step::Inquire { aborts } => Kind::Inquire { aborts },
+            _ => Kind::Resolve,
+        };
+        let (from, to) = (message.from.clone(), message.to.clone());
+        let (token, step) =
+            (self.token(), OpenStep { transaction: message.transaction, kind, sender, from, to });
+        // New locks leave room for the steps that remove old ones.
+        let fits = !self.open.contains(&step)
+            && match kind {
+                Kind::Prepare => self.admission.enter(token, range, message.step.size(), settings),
+                _ => self.open.len() / 4 < settings.waiting,
+            };
+        fits.then(|| {
+            self.open.insert(step.clone());
+            self.by_token.insert(token, step);
+            token
+        })
+    }
+
+    /// Takes the reply to an internal request, and returns the message that its sender gets, if any.
+    pub(super) fn finish(
+        &mut self,
+        token: Token,
+        reply: request::Result<Reply>,
+    ) -> Option<(Target, Message)> {
+        let open = self.by_token.remove(&token)?;
+        self.open.remove(&open);
+        self.admission.leave(token);
+        let OpenStep { transaction, kind, sender, from, to } = open;
+        let step = match reply {
+            Ok(Reply::Step(step)) => *step,
+            Err(error) if kind == Kind::Prepare => Step::Vote(Vote::refusing(error)?),
+            _ => return None,
+        };
+        Some((sender, Message { transaction, from: to, to: from, step }))
+    }
+}

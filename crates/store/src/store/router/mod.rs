@@ -1,0 +1,128 @@
+//! Takes each request to the replica that has its keys.
+
+mod admission;
+mod internal;
+mod steps;
+
+pub(super) use admission::Admission;
+pub(super) use internal::InternalRequests;
+
+use bytes::Bytes;
+use raft::{NodeId, RangeId};
+
+use super::{FIRST_RANGE, SetBack, Store};
+use crate::engine::Engine;
+use crate::log_store::LogReader;
+use crate::range::{RangeKind, RangeState};
+use crate::replica::{Now, Replica, SHORT_MILLIS};
+use crate::request::{Attempt, Call, Place, Request, RequestError, Requester, Token};
+
+impl<L: LogReader, E: Engine> Store<L, E> {
+    /// Takes a client request. The reply carries the same `token`.
+    pub fn request(&mut self, now: Now, token: Token, request: Request) {
+        self.request_by(now, token, Requester::default(), request);
+    }
+
+    /// Like [`Store::request`], for a caller that may own sessions and holds.
+    pub fn request_by(&mut self, now: Now, token: Token, by: Requester, request: Request) {
+        self.advance(now);
+        self.route(now, Call { by, ..Call::new(token, request) });
+    }
+
+    pub(super) fn route_returned(&mut self, now: Now) {
+        for call in std::mem::take(&mut self.gathered.returned) {
+            self.route(now, call);
+        }
+    }
+
+    fn route(&mut self, now: Now, call: Call) {
+        let token = call.token;
+        if self.fault.is_some() {
+            return;
+        }
+        if self.membership.is_removed() {
+            return self.gathered.refuse(token, RequestError::Removed);
+        }
+        if self.set_back() == Some(SetBack::Torn) {
+            // Reads at a timestamp need no leader, but would be torn as well.
+            return self.gathered.refuse(token, RequestError::NoLeader);
+        }
+        if matches!(call.request, Request::Begin) && self.replicas.is_split() {
+            return self.begin(token);
+        }
+        let place = self.replicas.system().and_then(|_| call.request.place());
+        let Some(range) = place.map_or(Some(FIRST_RANGE), |place| self.replicas.key_owners().find(place))
+        else {
+            let error = self.not_here(place);
+            return self.gathered.refuse(token, error);
+        };
+        if self.settles_in_wrong_range(&call, range) {
+            let what = "the write was done in another range than that of this key: set the key to the lowest one \
+                        that the write changes, or else to the lowest one that it tests";
+            return self.gathered.refuse(token, RequestError::Invalid { what: what.into() });
+        }
+        let shares_budget = match RangeKind::initial(range) {
+            RangeKind::User => true,
+            RangeKind::Unsplit | RangeKind::System => false,
+        };
+        if shares_budget
+            && token < Token::FIRST_OWN
+            && !self.admission.enter(token, range, call.request.size(), &self.settings)
+        {
+            let what = "too many requests for this range are in progress";
+            return self.gathered.refuse(token, RequestError::Busy { what, delay_millis: SHORT_MILLIS });
+        }
+        match self.with(now, range, |replica, host, out| replica.request(host, call, out)) {
+            Some(result) => self.fail(result),
+            None => self.gathered.refuse(token, RequestError::NotLeader { leader: None }),
+        }
+    }
+
+    /// Returns whether a `Settle` has gone to `range` although its write was done in another one, so that the answer
+    /// would be "not done". Only the replicas on this node can show that mistake.
+    fn settles_in_wrong_range(&self, call: &Call, range: RangeId) -> bool {
+        let Request::Settle { attempt: Attempt { session, number, .. }, .. } = call.request else {
+            return false;
+        };
+        let Some((system, asked)) = self.replicas.system().zip(self.replicas.get(range)) else {
+            return false;
+        };
+        let is_own = system.state().sessions().get(&session).is_some_and(|of| of.owner == call.by.owner);
+        if asked.state().kind().holds_cluster_state() || call.by.confined && !is_own {
+            return false;
+        }
+        let view = self.disk.engine().view();
+        let anchor_in = |replica: &Replica| {
+            let state = replica.state();
+            state.sessions().get(&session).filter(|of| of.writes.contains(&number))?;
+            // The record is missing while a snapshot replaces the data.
+            let recorded = RangeState::recorded_in(&view, state.range(), session, number).ok()?;
+            recorded.outcome.and(recorded.anchor)
+        };
+        let anchors: Vec<_> = self.replicas.user_ranges().filter_map(anchor_in).collect();
+        let is_asked = |anchor: &Bytes| asked.state().descriptor().contains(Place::at(anchor));
+        !anchors.is_empty() && !anchors.iter().any(is_asked)
+    }
+
+    /// Returns the error for keys that have no replica here. It names a node that knows more.
+    fn not_here(&self, place: Option<Place<'_>>) -> RequestError {
+        let oracle = self
+            .replicas
+            .first()
+            .and_then(Replica::leader)
+            .filter(|leader| *leader != self.membership.node());
+        match place
+            .and_then(|place| self.holder_of(place))
+            .or(oracle.filter(|_| self.replicas.directory().iter().len() == 0))
+        {
+            Some(node) => RequestError::NotLeader { leader: Some(node) },
+            None => RequestError::NoLeader,
+        }
+    }
+
+    /// Returns another node that has a place according to the directory: the leader if it is alive, or else a voter.
+    fn holder_of(&self, place: Place<'_>) -> Option<NodeId> {
+        let of = self.replicas.directory().nearest(place)?;
+        [of.leader].into_iter().chain(of.nodes(true)).find(|node| self.peers.presence.is_alive(*node))
+    }
+}

@@ -1,0 +1,103 @@
+//! Carries [internal requests](super::internal) between ranges, on this node or to another one, and their replies back.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use raft::{RangeId, Target};
+
+use crate::engine::Engine;
+use crate::log_store::LogReader;
+use crate::note::Note;
+use crate::replica::Now;
+use crate::request::{Call, Place, Request, Token};
+use crate::store::Store;
+use crate::transaction::Message;
+
+impl<L: LogReader, E: Engine> Store<L, E> {
+    /// Passes on what the replicas have for each other, until nothing is left.
+    pub(crate) fn run_internal_requests(&mut self, now: Now) {
+        let mut seen = 0;
+        loop {
+            self.take_replies(now, seen);
+            seen = self.gathered.replies.len();
+            for key in std::mem::take(&mut self.gathered.splits) {
+                self.send_internal(Request::Split { key });
+            }
+            if self.gathered.returned.is_empty() && self.gathered.steps.is_empty() {
+                return;
+            }
+            for message in std::mem::take(&mut self.gathered.steps) {
+                self.send_step(now, self.leader_at(&message.to), message);
+            }
+            self.route_returned(now);
+        }
+    }
+
+    /// Makes a request whose reply nobody waits for.
+    pub(crate) fn send_internal(&mut self, request: Request) {
+        self.gathered.returned.push(Call::new(self.internal.token(), request));
+    }
+
+    /// Returns the leader for a key, or else this node, where a step waits a moment for a leader.
+    fn leader_at(&self, key: &[u8]) -> Target {
+        let leader = match self
+            .replicas
+            .key_owners()
+            .find(Place::at(key))
+            .and_then(|range| self.replicas.get(range))
+        {
+            Some(replica) => replica.leader_target(),
+            None => self.holder_of(Place::at(key)).and_then(|node| self.replicas.target(node)),
+        };
+        leader.unwrap_or(self.peers.me())
+    }
+
+    fn send_step(&mut self, now: Now, to: Target, message: Message) {
+        if to == self.peers.me() {
+            self.take_step(now, to, Box::new(message));
+        } else {
+            self.gathered.notes.push((to, Note::Transaction(Box::new(message))));
+        }
+    }
+
+    /// Takes a message for a range. If it cannot be served, it is dropped, and its sender repeats it.
+    pub(crate) fn take_step(&mut self, now: Now, sender: Target, message: Box<Message>) {
+        let Some(range) =
+            self.replicas.system().and_then(|_| self.replicas.key_owners().find(Place::at(&message.to)))
+        else {
+            return;
+        };
+        let Some(message) =
+            self.with(now, range, |replica, host, out| replica.hear(host, message, out)).flatten()
+        else {
+            return;
+        };
+        if let Some(token) = self.internal.admit(sender, range, &message, &self.settings) {
+            self.gathered.returned.push(Call::new(token, Request::Step(message)));
+        }
+    }
+
+    /// Acts on the replies from the index `first` on, and removes those that are not for clients.
+    fn take_replies(&mut self, now: Now, mut first: usize) {
+        while first < self.gathered.replies.len() {
+            let replies = &mut self.gathered.replies;
+            let own: Vec<_> = replies.extract_if(first.., |(token, _)| *token >= Token::FIRST_OWN).collect();
+            let mut refused = BTreeMap::<RangeId, BTreeSet<Token>>::new();
+            for (token, reply) in &replies[first..] {
+                if let Some(range) = self.admission.leave(*token).filter(|_| reply.is_err()) {
+                    refused.entry(range).or_default().insert(*token);
+                }
+            }
+            first = replies.len();
+            for (range, tokens) in refused {
+                self.with(now, range, |replica, _, out| {
+                    replica.abort_refused(|token| tokens.contains(&token), out)
+                });
+            }
+            for (token, reply) in own {
+                if let Some((sender, message)) = self.internal.finish(token, reply) {
+                    self.send_step(now, sender, message);
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,128 @@
+//! Does the paced work: [sweeps](super::sweeps), [unquiescing](super::unquiesce), and the reads for followers that
+//! [catch up](super::catch_up).
+
+use raft::{LogRead, NodeId, RangeId, Time};
+
+use super::unquiesce::Cause;
+use crate::engine::Engine;
+use crate::log_store::LogReader;
+use crate::pace::Load;
+use crate::replica::{Now, Replica};
+use crate::store::Store;
+
+/// An unquiesced range that has found a leader is waited for at most this many election timeouts.
+const PATIENCE: u32 = 5;
+
+impl<L: LogReader, E: Engine> Store<L, E> {
+    /// Takes the next step of a sweep, if one is due.
+    pub(crate) fn sweep(&mut self, now: Now) {
+        let Some(range) = self.scheduler.begin_sweep_step(now.time, self.settings.sweep_pause) else {
+            return;
+        };
+        let goes_on = self
+            .visit(now, range, |replica, host, out| Ok(replica.weigh(host)? | replica.sweep(host, out)?))
+            .unwrap_or(Ok(false));
+        if goes_on != Ok(true) {
+            self.scheduler.finish_sweep(range);
+        }
+        self.fail(goes_on.map(drop));
+    }
+
+    /// Unquiesces the ranges that have no live leader, and those that this node leads and a `returned` node is a member of.
+    pub(crate) fn unquiesce_ranges(&mut self, now: Now, returned: Option<NodeId>) {
+        self.replicas.liveness_changed();
+        for range in self.replicas.user_ranges().map(|replica| replica.state().range()).collect::<Vec<_>>() {
+            let found = self.with(now, range, |replica, host, out| {
+                replica.look_at_leader(host, out);
+                (
+                    replica.leader(),
+                    returned.is_some_and(|node| replica.configuration().members.contains_key(&node)),
+                )
+            });
+            let cause = match found {
+                Some((None, _)) => Cause::Leaderless,
+                Some((Some(leader), true)) if leader == self.membership.node() => Cause::MemberReturned,
+                _ => continue,
+            };
+            self.scheduler.unquiescing(cause).push(range);
+        }
+        self.unquiesce_some(now);
+    }
+
+    /// Unquiesces the next ranges. Before its boot is accepted, this node could not take part in their elections.
+    pub(super) fn unquiesce_some(&mut self, now: Now) {
+        if self.membership.is_accepted() {
+            let patience = PATIENCE * self.settings.raft.election_timeout;
+            self.unquiesce_next(now, Cause::Leaderless, |replica, since| {
+                replica.leader().is_some() && now.time.since(since) > patience
+            });
+            self.unquiesce_next(now, Cause::MemberReturned, |_, _| false);
+        }
+    }
+
+    /// Replaces the unquiesced ranges of a queue that have quiesced again or are `done`.
+    fn unquiesce_next(&mut self, now: Now, cause: Cause, done: impl Fn(&Replica, Time) -> bool) {
+        let room = self.scheduler.unquiescing(cause).room(|range, since| {
+            self.replicas.get(range).is_some_and(|replica| !replica.is_resting() && !done(replica, since))
+        });
+        // Ranges that stay awake must not keep the others waiting for ever.
+        let mut room = room.max(usize::from(self.replicas.system_leader().is_some()));
+        while room > 0
+            && let Some(range) = self.scheduler.unquiescing(cause).pop()
+        {
+            if self.with(now, range, |replica, host, _| replica.wake_unless_led(host)) == Some(true) {
+                self.scheduler.unquiescing(cause).woken(range, now.time);
+                room -= 1;
+            }
+        }
+    }
+
+    /// Adapts the rate at which followers catch up to what clients did since the last call. Call this about ten times a
+    /// second.
+    pub fn adapt_pace(&mut self, load: Load) {
+        self.catch_up.adapt(load);
+    }
+
+    /// Reads as much of the log for followers that are behind as the pace allows, and everything that has become urgent.
+    pub(crate) fn read_for_followers(&mut self, now: Now) {
+        let mut reads = std::mem::take(&mut self.gathered.patient_reads);
+        let room = self.catch_up.room();
+        for (range, read) in reads.split_off(room.min(reads.len())) {
+            self.read_log(now, range, read);
+        }
+        if !self.catch_up.update(now.time, reads, self.gathered.applied_bytes) {
+            return;
+        }
+        while let Some((range, read, is_owed)) = self.catch_up.next() {
+            let bytes = self.read_log(now, range, read);
+            self.catch_up.spend(bytes, is_owed);
+        }
+        self.read_urgent(now);
+    }
+
+    /// Does the reads that writes have come to depend on.
+    fn read_urgent(&mut self, now: Now) {
+        let Some(mut waiting) = self.catch_up.begin_check(now.time) else { return };
+        waiting.retain(|&(range, read)| {
+            let is_urgent =
+                self.visit(now, range, |replica, _, _| replica.is_urgent(now.time, &read)).unwrap_or(true);
+            if is_urgent {
+                self.read_log(now, range, read);
+            }
+            !is_urgent
+        });
+        self.catch_up.end_check(now.time, waiting);
+    }
+
+    /// Returns how many bytes were read.
+    fn read_log(&mut self, now: Now, range: RangeId, read: LogRead) -> u64 {
+        let done = self.with(now, range, |replica, host, _| replica.read_log(host, read));
+        match done.unwrap_or(Ok(0)) {
+            Ok(bytes) => bytes as u64,
+            Err(fault) => {
+                self.fail(Err(fault));
+                0
+            }
+        }
+    }
+}

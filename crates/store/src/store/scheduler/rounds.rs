@@ -1,0 +1,62 @@
+//! What a node of a split cluster does once per heartbeat, for all of its ranges together.
+
+use raft::Target;
+
+use crate::canary::{Canary, planted};
+use crate::engine::Engine;
+use crate::log_store::LogReader;
+use crate::note::{Alive, Note};
+use crate::replica::Now;
+use crate::store::Store;
+
+impl<L: LogReader, E: Engine> Store<L, E> {
+    /// Does a round if one is due.
+    pub(crate) fn do_round(&mut self, now: Now) {
+        let (heartbeat, timeout) = (self.settings.raft.heartbeat, self.settings.raft.election_timeout);
+        if !self.replicas.is_split() || !self.scheduler.begin_round(now.time, heartbeat) {
+            return;
+        }
+        if self.peers.presence.expire(heartbeat, timeout) && !planted(Canary::RestsWithoutLeader) {
+            self.unquiesce_ranges(now, None);
+        }
+        self.unquiesce_some(now);
+        self.check_timestamp_request(now);
+        self.advance_decommission(now);
+        self.compare_disks(now);
+        if self.membership.has_lost_disk() || self.membership.is_removed() {
+            return;
+        }
+        self.replicas.retry();
+        self.balance_replicas(now);
+        self.judge_load();
+        self.tell_alive(now);
+        self.check_links(now);
+        self.yield_if_unfit(now);
+        if let Some(uses) = self.scheduler.begin_upkeep(now.time, self.settings.upkeep) {
+            self.balance_leaders(now);
+            self.replicas.clear_unowned(self.membership.node(), &mut self.gathered.snapshots);
+            if !uses.is_empty() {
+                self.tell_system_leader(now, Note::SessionsUsed(uses));
+            }
+        }
+    }
+
+    fn tell_alive(&mut self, now: Now) {
+        let Some(system) = self.replicas.system() else { return };
+        let (counts, may_lead, me) = (self.replicas.counts(), self.may_lead(now), self.membership.node());
+        let (leads, is_caught_up) = (u32::try_from(counts.led).unwrap_or(u32::MAX), counts.is_caught_up());
+        let (cpu_percent, is_loaded) = (self.leaders.cpu_percent(), self.leaders.is_loaded());
+        for (&node, member) in system.configuration().members.iter().filter(|(node, _)| **node != me) {
+            let alive = Alive {
+                leads,
+                may_lead,
+                is_caught_up,
+                cpu_percent,
+                capacity_bytes: self.peers.capacity_bytes(me),
+                is_loaded,
+                accepts: system.accepted_boot(node),
+            };
+            self.gathered.notes.push((Target { node, disk: member.disk }, Note::Alive(alive)));
+        }
+    }
+}
