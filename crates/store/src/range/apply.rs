@@ -1,5 +1,6 @@
 //! Applies entries in order, and turns them into one batch. All decisions were made by the leader.
 
+use bytes::Bytes;
 use raft::{Entry, LogIndex, LogPosition, MOST_PAST_TERMS, Payload, RangeId};
 use thiserror::Error;
 
@@ -17,6 +18,8 @@ use crate::timestamp::Timestamp;
 pub struct AppliedEntries {
     /// The changes, to be written before any other change of this range.
     pub batch: Batch,
+    /// The new versions of user keys, in the order of the log.
+    pub changes: Vec<AppliedChange>,
     /// The results of all entries that hold a command.
     pub commands: Vec<AppliedCommand>,
     /// The new range, if the entry is a split. The caller must [finish](RangeState::finish_split) it.
@@ -25,6 +28,20 @@ pub struct AppliedEntries {
     pub merged: Option<RangeId>,
     /// The ranges about which the directory has news.
     pub described: Vec<RangeId>,
+}
+
+/// A new version of a user key.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct AppliedChange {
+    /// The user key. Like the value, it may share the memory of its whole entry, so copy what is kept for long.
+    pub key: Bytes,
+    /// Its value; `None` if the key was deleted.
+    pub value: Option<Bytes>,
+    /// The timestamp of the version. A resolved lock has that of its commit, which may be below earlier changes of
+    /// other keys.
+    pub version: Timestamp,
+    /// The size of its key and value in the engine.
+    pub stored_bytes: u64,
 }
 
 /// The result of one command, for the client that proposed it.
@@ -171,21 +188,22 @@ impl RangeState {
             | Body::ConditionFailed(_)
             | Body::Conflict(_)
             | Body::GivenUp(_) => {}
-            Body::Written(written) => self.change(&written.changes, timestamp, batch),
+            Body::Written(written) => self.change(written.changes, timestamp, applied),
             Body::Lock(lock) => {
                 batch.put(local(self.range, Local::Lock(lock.transaction)), codec::encode_lock(&lock));
                 self.locks.insert(lock);
             }
             Body::Commit(written, commit) => {
-                self.change(&written.changes, timestamp, batch);
-                batch
+                self.change(written.changes, timestamp, applied);
+                applied
+                    .batch
                     .put(local(self.range, Local::Commit(commit.transaction)), codec::encode_commit(&commit));
                 self.commits.insert(commit.transaction, commit.detached());
             }
             Body::Resolve { transaction, committed } => {
                 batch.delete(local(self.range, Local::Lock(transaction)));
                 if let Some((lock, committed)) = self.locks.remove(transaction).zip(committed) {
-                    self.change(&lock.changes, committed, batch);
+                    self.change(lock.changes.iter().cloned(), committed, applied);
                 }
             }
             Body::ForgetCommits(ids) => {
@@ -258,12 +276,18 @@ impl RangeState {
     }
 
     /// Writes versions with this timestamp. For a lock, it is below that of the entry.
-    fn change(&mut self, changes: &[Change], timestamp: Timestamp, batch: &mut Batch) {
-        if !changes.is_empty() {
+    fn change(
+        &mut self,
+        changes: impl IntoIterator<Item = Change>,
+        timestamp: Timestamp,
+        applied: &mut AppliedEntries,
+    ) {
+        for Change { key, value } in changes {
             self.applied.last_write = self.applied.timestamp;
-        }
-        for change in changes {
-            batch.put(version(&change.key, timestamp), encode_value(change.value.as_deref()));
+            let (stored_key, stored_value) = (version(&key, timestamp), encode_value(value.as_deref()));
+            let stored_bytes = (stored_key.len() + stored_value.len()) as u64;
+            applied.batch.put(stored_key, stored_value);
+            applied.changes.push(AppliedChange { key, value, version: timestamp, stored_bytes });
         }
     }
 
@@ -275,8 +299,10 @@ impl RangeState {
         batch: &mut Batch,
     ) -> Result<(), ApplyFault> {
         let Record { session: id, number, acknowledged_below, .. } = *record;
-        // A child learns of a session with its first write. The leader has checked it against the system range.
-        if (self.is_child() || planted(Canary::ExpiredSessionExecutes)) && !self.sessions.contains_key(&id) {
+        // A user range learns of a session with its first write. The leader has checked it against the system range.
+        if (!self.kind().holds_cluster_state() || planted(Canary::ExpiredSessionExecutes))
+            && !self.sessions.contains_key(&id)
+        {
             self.open_session(id, None, batch);
         }
         self.sessions.get_mut(&id).ok_or(ApplyFault::NoSession { session: id })?.writes.insert(number);

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! leader:   Write ─► evaluate ──(applied state + overlay)──► effects ─► log      or an immediate reply
-//! everyone: log ─► apply ─► one batch: changes and the applied position
+//! everyone: log ─► apply ─► one batch with the applied position, and the typed changes of keys
 //! readers:  view ─► read at a timestamp
 //! ```
 //!
@@ -12,33 +12,29 @@
 
 mod apply;
 mod bounds;
-mod effort;
 mod error;
 mod evaluate;
 mod flushed;
-pub mod gc;
-mod hash;
 mod kind;
 mod merge;
-mod middle;
+mod mvcc;
 mod overlay;
-pub mod read;
 mod split;
 mod state;
 #[cfg(test)]
 mod tests;
-mod weighing;
 
-pub use apply::{AppliedCommand, AppliedEntries, ApplyError, ApplyFault, apply};
-pub(crate) use effort::{ReadBudget, effort};
+pub use apply::{AppliedChange, AppliedCommand, AppliedEntries, ApplyError, ApplyFault, apply};
 pub use error::{RangeError, StateError};
-pub use evaluate::{Evaluated, Evaluator, Proposal, Survey, Tick};
+pub use evaluate::{Evaluated, Evaluator, Prescan, Proposal, Tick};
 pub(crate) use evaluate::{LIMITED, Voted};
 pub use flushed::{applied_in, flushed_applied};
-pub use hash::state_hash;
 pub use kind::RangeKind;
-pub(crate) use middle::middle_key;
+pub(crate) use mvcc::effort::{ReadBudget, effort};
+pub use mvcc::hash::state_hash;
+pub(crate) use mvcc::middle::middle_key;
+pub(crate) use mvcc::size_scan::SizeScan;
+pub use mvcc::{gc, read};
 pub use overlay::Overlay;
 pub use split::{FIRST_CHILD, runs};
 pub use state::{Applied, Birth, Descriptor, Hold, Merging, Policy, RangeState, Recorded, Session};
-pub(crate) use weighing::Weighing;

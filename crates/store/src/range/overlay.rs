@@ -341,7 +341,7 @@ impl Overlay {
         pending.fold(state.gc_threshold(), Timestamp::max)
     }
 
-    /// Returns the ceiling of the clock after the effects in flight.
+    /// Returns the ceiling of the oracle after the effects in flight.
     pub(crate) fn ceiling(&self, state: &RangeState) -> Ceiling {
         let pending = self.in_flight.iter().rev().find_map(|(_, effects)| match effects.body {
             Body::Ceiling(ceiling) => Some(ceiling),

@@ -88,8 +88,8 @@ impl RangeState {
         Some(self.birth.as_ref()?.configuration.members.get(&node)?.replica)
     }
 
-    /// Divides the outcomes between this range and the child of the split that it has just applied. `view` holds everything
-    /// before the split. Adds the changes of this range to `batch`, and returns those that create the child.
+    /// Divides the outcomes between this range and the child of the split that it has just applied. `view` holds
+    /// everything before the split. Adds the changes of this range to `batch`, and returns those that create the child.
     ///
     /// # Errors
     /// Every error is fatal: the replica must stop.

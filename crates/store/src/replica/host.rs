@@ -37,11 +37,11 @@ pub struct Host<'a, L, E> {
     pub settings: &'a Settings,
     /// Reports of other nodes.
     pub peers: &'a Peers,
-    /// For a child: this node's replica of the system range.
+    /// For a user range: this node's replica of the system range.
     pub system: Option<&'a Replica>,
     /// The last timestamp of the last grant. Every write that this node has yet to propose gets a higher one.
     pub issued: Timestamp,
-    /// How many children this node has. They share its budgets.
+    /// How many user ranges this node has. They share its budgets.
     pub children: usize,
     /// How many of them have had writes lately.
     pub busy: usize,
@@ -87,7 +87,7 @@ pub struct Gathered {
     pub(crate) returned: Vec<Call>,
     /// Ranges that need timestamps.
     pub(crate) asking: Vec<RangeId>,
-    /// Ranges that may have garbage to remove, or are being weighed.
+    /// Ranges that may have garbage to remove, or are being scanned for their size.
     pub(crate) sweeps: Vec<RangeId>,
     /// Those of them whose split waits for that.
     pub(crate) overgrown: Vec<RangeId>,

@@ -7,130 +7,78 @@
 //!
 //! A replica is deterministic and synchronous. Every input carries the current time, and outputs are collected. Entries
 //! are applied to the engine before anyone is told about them.
+//!
+//! Each part of a [`Replica`] keeps its state to itself and is told of events. The replica coordinates them.
+//!
+//! ```text
+//!   group       RaftGroup: the Raft core and its members; Quiescence; the size of the log
+//!   requests    Pending: the reads and writes of clients, and all that they wait for
+//!   leadership  Leadership: what a replica has only while it leads
+//!   oracle      Timestamps: the timestamp oracle, and the work that waits for it
+//!   txn         Transactions: two-phase commit and wound-wait
+//!   reshape     splits, merges, and the sizes and loads that lead to them
+//!   snapshots   Snapshots: those that are sent and received
+//!   gc          Gc: MVCC garbage collection, and the expiry of sessions and holds
+//!   tick        timers and periodic maintenance
+//! ```
 
-mod awaited;
-mod clock;
-mod describing;
 mod error;
-mod garbage;
-mod growth;
+mod gc;
+mod group;
 mod host;
-mod jobs;
-mod leader_read;
 mod leadership;
-mod log_size;
-mod members;
-mod merge;
-mod parking;
+mod oracle;
 mod peers;
 mod presence;
-mod read;
-mod rest;
+mod requests;
+mod reshape;
 mod settings;
-mod shares;
-mod size;
-mod snapshot;
-mod split;
+mod snapshots;
 mod status;
-mod surveys;
-mod transactions;
-mod transfers;
-mod upkeep;
+mod tick;
+mod txn;
 mod version;
-mod write;
 
 pub(crate) use error::SHORT_MILLIS;
 pub use error::{ExitCode, StoreFault};
 pub use host::{Gathered, Host, SnapshotEvent};
 pub(crate) use peers::Report;
 pub use peers::{MAX_SKEW, Now, Peers};
+pub use reshape::MAX_RANGES;
 pub use settings::{Compaction, Settings};
-pub use snapshot::History;
-pub use split::MAX_RANGES;
+pub use snapshots::History;
 pub use status::ReplicaStatus;
 pub(crate) use status::Standing;
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
-use std::time::Duration;
-
 use raft::{
-    Body, Boot, Change, ChangeError, Configuration, Entry, FollowerStatus, Header, LogIndex, LogPosition,
-    LogRead, Message, NodeId, Output, Raft, ReadPurpose, Time, TransferError, WriteSeq,
+    Body, Boot, Change, ChangeError, Entry, Header, LogIndex, LogPosition, LogRead, Message, NodeId, Output,
+    Raft, Time, TransferError, WriteSeq,
 };
 
-use self::awaited::Awaited;
-use self::garbage::{Held, Sweeping};
+use self::gc::Gc;
+use self::group::{LogSize, Quiescence, RaftGroup};
 use self::leadership::Leadership;
-use self::log_size::LogSize;
-use self::parking::Parking;
-use self::read::Reads;
-use self::size::Size;
-use self::surveys::Surveys;
-use self::transfers::Transfers;
+use self::requests::Pending;
+use self::reshape::Size;
+use self::snapshots::Snapshots;
 use crate::canary;
 use crate::engine::Engine;
 use crate::log_store::{LogItem, LogReader};
-use crate::range::gc::{Ages, LEAST_RETENTION};
 use crate::range::{self, RangeState};
-use crate::request::{RequestError, Token};
-
-/// Writes are stuck if nothing is committed for `1 / STUCK` of an election timeout.
-const STUCK: u32 = 10;
-/// The token for calls of the core whose result nobody waits for.
-const UNASKED: u64 = 0;
+use crate::request::Token;
 
 /// One range on one node.
 #[derive(Debug)]
 pub struct Replica {
-    raft: Raft,
+    group: RaftGroup,
     state: RangeState,
-    /// Whether the core may have changed its role since the last look.
-    role_may_differ: bool,
     leadership: Option<Leadership>,
-    surveys: Surveys,
-    awaited: Awaited,
-    reads: Reads,
-    /// The tokens of membership changes, by the token that the core knows.
-    changes: BTreeMap<u64, Token>,
-    last_change: u64,
-    /// The leader, if known, as of the last look at the core's role.
-    leader: Option<NodeId>,
-    /// Whether this disk has lost data, as of the last look at the core's role.
-    lost_disk: bool,
-    configuration: Arc<Configuration>,
-    /// The committed configuration and its position, as of the last look at the core's role.
-    members: (LogPosition, Arc<Configuration>),
-    /// Whether this replica is far behind, as a leader last said. It is assumed after a start.
-    lags: bool,
-    parking: Parking,
-    /// Whether the core gets no ticks, because the range is idle.
-    is_resting: bool,
-    /// When the range last had something to do.
-    active_at: Time,
-    /// When a write was last applied.
-    written_at: Option<Time>,
-    /// Whether a child that is not born will get its data from a snapshot, and not from its parent on this node.
-    is_orphan: bool,
-    /// Whether a snapshot is replacing the data. No reads are served meanwhile.
-    installing: bool,
-    /// How many completed installations of snapshots were reported.
-    installed: u64,
-    /// Snapshot transfers to followers.
-    transfers: Transfers,
-    log_size: LogSize,
-    /// The ages of timestamps, for the retention of versions.
-    versions: Ages,
-    /// The ages of timestamps, for the expiry of sessions.
-    activity: Ages,
-    held: Held,
-    sweeping: Sweeping,
+    pending: Pending,
+    quiescence: Quiescence,
+    snapshots: Snapshots,
+    gc: Gc,
     size: Size,
-    upkeep_due: Time,
-    /// The commit index when a read for a follower was last judged, and since when it has been the same.
-    committed: (LogIndex, Time),
-    /// How long clients wait for the outcome of a write after the leadership has ended.
-    outcome_timeout: Duration,
+    log_size: LogSize,
 }
 
 impl Replica {
@@ -138,52 +86,27 @@ impl Replica {
     /// after which it begins, and the size of each entry.
     #[must_use]
     pub fn new(
-        mut raft: Raft,
+        raft: Raft,
         state: RangeState,
         settings: &Settings,
         now: Now,
         log: (LogIndex, Vec<(LogIndex, usize)>),
     ) -> Self {
-        raft.remember_terms(state.terms());
-        let status = raft.status(now.time);
         let mut log_size = LogSize::new(settings.compaction, log.0);
         for (index, bytes) in log.1 {
             log_size.add(index, bytes);
         }
-        // After a start, the store wakes its children in turn.
-        let is_resting = state.birth().is_some();
         Self {
-            raft,
-            state,
-            role_may_differ: true,
+            group: RaftGroup::new(raft, state.terms(), now.time, settings.raft.election_timeout),
             leadership: None,
-            surveys: Surveys::default(),
-            awaited: Awaited::default(),
-            reads: Reads::default(),
-            changes: BTreeMap::new(),
-            last_change: 0,
-            leader: status.leader,
-            lost_disk: status.role == raft::RoleKind::LostDisk,
-            configuration: status.configuration,
-            members: status.committed_configuration,
-            lags: true,
-            parking: Parking::default(),
-            is_resting,
-            active_at: now.time,
-            written_at: None,
-            is_orphan: false,
-            installing: false,
-            installed: 0,
-            transfers: Transfers::default(),
-            log_size,
-            versions: Ages::new(settings.retention.max(LEAST_RETENTION)),
-            activity: Ages::new(settings.session_expiry),
-            held: Held::default(),
-            sweeping: Sweeping::default(),
+            pending: Pending::new(settings),
+            // After a start, the store wakes the user ranges in turn.
+            quiescence: Quiescence::new(state.kind().may_quiesce() && state.is_born(), now.time, settings),
+            snapshots: Snapshots::default(),
+            gc: Gc::new(settings),
             size: Size::default(),
-            upkeep_due: now.time + settings.upkeep,
-            committed: (LogIndex::ZERO, now.time),
-            outcome_timeout: settings.raft.election_timeout,
+            log_size,
+            state,
         }
     }
 
@@ -195,7 +118,7 @@ impl Replica {
 
     /// Prefetches the data that the next message or tick will use into the processor's cache.
     pub fn warm(&self) {
-        self.raft.warm();
+        self.group.raft().warm();
     }
 
     /// Handles a message.
@@ -207,7 +130,7 @@ impl Replica {
         out: &mut Gathered,
     ) {
         match message.body {
-            Body::HeartbeatAck(_) if self.is_resting => return,
+            Body::HeartbeatAck(_) if self.quiescence.is_quiescent() => return,
             Body::HeartbeatAck(_) => {}
             Body::Append(_) | Body::SnapshotOffer(_) if !self.may_be_fed() => {
                 return self.ask_bounds(header, out);
@@ -219,31 +142,28 @@ impl Replica {
             }
             _ => self.wake(host),
         }
-        self.role_may_differ = true;
-        self.raft.step(host.now.time, header, message);
+        self.group.step(host.now.time, header, message);
     }
 
     /// Stops this replica, because another one has found that the disk lost data.
     pub(crate) fn lose_disk(&mut self, overruled: bool) {
-        self.role_may_differ = true;
-        self.raft.lose_disk(overruled);
+        self.group.lose_disk(overruled);
     }
 
     /// Answers everybody who waits for this replica, which is about to be dropped.
     pub(crate) fn retire<L, E>(&mut self, host: &Host<'_, L, E>, out: &mut Gathered) {
-        self.leader = None;
-        self.end_leadership(host, out);
-        self.abandon_surveys(out);
-        self.awaited.overtaken(out);
-        self.return_reads(out);
-        self.parking.return_all(out);
+        self.group.retire();
+        if let Some(ended) = self.leadership.take() {
+            self.step_down(ended, host.now.time, out);
+        }
+        self.pending.retire(out);
     }
 
     /// Returns how many reads are waiting, and how many entries of the log are not applied yet.
     pub(crate) fn reads_and_writes(&self) -> (u64, u64) {
         let unapplied =
-            self.raft.last_position().index.0.saturating_sub(self.state.applied().position.index.0);
-        (self.reads.len() as u64, unapplied)
+            self.group.raft().last_position().index.0.saturating_sub(self.state.applied().position.index.0);
+        (self.pending.waiting_reads() as u64, unapplied)
     }
 
     pub(crate) fn leads(&self) -> bool {
@@ -251,29 +171,27 @@ impl Replica {
     }
 
     pub(crate) fn has_lost_disk(&self) -> bool {
-        self.lost_disk
+        self.group.has_lost_disk()
     }
 
     /// Returns the boot of a follower that this leader has accepted.
     pub(crate) fn accepted_boot(&self, node: NodeId) -> Option<Boot> {
-        self.raft.accepted_boot(node)
+        self.group.raft().accepted_boot(node)
     }
 
     /// Notes a new connection from a peer.
     pub fn connected(&mut self, now: Now, header: &Header) {
-        self.role_may_differ = true;
-        self.raft.connected(now.time, header);
+        self.group.connected(now.time, header);
     }
 
     /// Notes that the wall clock jumped relative to the monotonic clock.
     pub fn clock_jumped(&mut self, now: Now) {
-        self.raft.clock_jumped(now.time);
+        self.group.clock_jumped(now.time);
     }
 
     /// Notes that a write of the core is durable.
     pub fn log_persisted(&mut self, now: Now, seq: WriteSeq) {
-        self.role_may_differ = true;
-        self.raft.log_persisted(now.time, seq);
+        self.group.log_persisted(now.time, seq);
     }
 
     /// Changes the members. The result follows in [`Gathered::changes`].
@@ -287,17 +205,10 @@ impl Replica {
         planned_on: LogPosition,
         changes: Vec<Change>,
     ) -> Result<(), ChangeError> {
-        self.role_may_differ = true;
         if self.may_be_splitting() {
             return Err(ChangeError::InProgress);
         }
-        self.last_change += 1;
-        self.changes.insert(self.last_change, token);
-        let proposed = self.raft.propose_change(now.time, planned_on, changes, self.last_change);
-        if proposed.is_err() {
-            self.changes.remove(&self.last_change);
-        }
-        proposed
+        self.group.change(now.time, token, planned_on, changes)
     }
 
     /// Starts to transfer the leadership. The status shows the result.
@@ -310,8 +221,7 @@ impl Replica {
         to: NodeId,
     ) -> Result<(), TransferError> {
         self.wake(host);
-        self.role_may_differ = true;
-        self.raft.transfer_leadership(host.now.time, to)
+        self.group.transfer_leadership(host.now.time, to)
     }
 
     /// Carries out what the core requests from this replica, and collects the rest in `out`. Returns whether everything
@@ -328,15 +238,19 @@ impl Replica {
         let before = out.applied_bytes;
         while out.applied_bytes - before < host.settings.raft.apply_bytes {
             self.follow_role(host, out);
-            self.tell_installed(out);
+            self.snapshots.report_installed(
+                self.state.range(),
+                self.group.raft().counters().snapshots_installed,
+                out,
+            );
             self.begin_cluster(host)?;
             self.issue(host, out)?;
             self.describe(host, out)?;
-            let Some(output) = self.raft.poll_output(host.now.time) else {
+            let Some(output) = self.group.poll_output(host.now.time) else {
                 self.unpark(host, out);
                 self.wake_waiters(out);
                 self.share_cache(host);
-                return Ok(!self.reads.are_late());
+                return Ok(!self.pending.has_late_reads());
             };
             self.perform(host, *output, out)?;
         }
@@ -372,50 +286,23 @@ impl Replica {
             self.read_failed(id, error, out);
         }
         for result in output.changes {
-            if let Some(token) = self.changes.remove(&result.token) {
+            if let Some(token) = self.group.change_ended(&result) {
                 out.changes.push((token, result));
             }
         }
         if !output.snapshots_wanted.is_empty() {
-            let wanted = self.answering(now, output.snapshots_wanted);
-            self.transfers.wanted(&wanted, self.raft.counters().snapshots_overtaken);
-            let base = self.oldest_snapshot();
-            for to in wanted {
-                let supported = host.peers.supported_by(to);
-                let urgency = self.note_urgency(host, to);
-                out.snapshots.push(SnapshotEvent::Wanted { range, to, base, supported, urgency });
-            }
+            self.want_snapshots(host, output.snapshots_wanted, out);
         }
         out.snapshots.extend(output.fetch.map(|fetch| SnapshotEvent::Fetch { range, fetch }));
         if let Some(meta) = output.install {
-            self.installing = true;
-            out.snapshots.push(SnapshotEvent::Install { range, meta });
+            self.snapshots.install(range, meta, out);
         }
         Ok(())
     }
 
-    /// Returns whether somebody may be waiting for a read of the log. Nobody is if it is for a follower that lacks
-    /// committed entries, as long as the other voters commit without it.
+    /// Returns whether somebody may be waiting for a read of the log.
     pub(crate) fn is_urgent(&mut self, now: Time, read: &LogRead) -> bool {
-        let ReadPurpose::Send(to) = read.purpose else { return true };
-        let status = self.raft.status(now);
-        let (commit, voters) = (status.commit, self.configuration.voters().collect::<Vec<_>>());
-        if !voters.contains(&to) {
-            return false;
-        }
-        if self.committed.0 != commit {
-            self.committed = (commit, now);
-        }
-        // For example because the disk of a voter that seems to be ready does not answer.
-        let is_stuck =
-            status.last.index > commit && now.since(self.committed.1) >= self.outcome_timeout / STUCK;
-        if read.first > commit || is_stuck || status.transfer_to == Some(to) {
-            return true;
-        }
-        let is_ready =
-            |of: &&FollowerStatus| of.node != to && of.answers && !of.held_back && of.matched >= commit;
-        let ready = status.followers.iter().filter(is_ready).map(|of| of.node).chain([status.node]);
-        2 * ready.filter(|node| voters.contains(node)).count() <= voters.len()
+        self.group.is_urgent(now, read)
     }
 
     /// Carries out a read of the log. Returns the size of the entries.
@@ -426,7 +313,7 @@ impl Replica {
     ) -> Result<usize, StoreFault> {
         let entries = host.log.entries(self.state.range(), read.first, read.last, read.max_bytes)?;
         let bytes = entries.iter().map(Entry::size).sum();
-        self.raft.log_read(host.now.time, read, entries);
+        self.group.log_read(host.now.time, read, entries);
         Ok(bytes)
     }
 
@@ -442,7 +329,7 @@ impl Replica {
         let shape = (self.state.descriptor().epoch, self.state.is_frozen());
         let mut applied = range::apply(&mut self.state, entries)?;
         if let Some(child) = applied.child.take() {
-            self.give_birth(host, *child, &mut applied.batch, out)?;
+            self.create_child(host, *child, &mut applied.batch, out)?;
         }
         if let Some(right) = applied.merged {
             self.absorb(host, right, &mut applied.batch, out)?;
@@ -452,14 +339,14 @@ impl Replica {
         if self.state.applied().last_write > last_write
             || applied.commands.iter().any(|command| command.outcome.is_some())
         {
-            self.written_at = Some(host.now.time);
+            self.quiescence.wrote(host.now.time);
         }
         let changes_members = |entry: &Entry| matches!(entry.payload, raft::Payload::Configuration(_));
         out.access_changed |=
             self.state.policy().version != policy || policy.0 > 0 && entries.iter().any(changes_members);
         let (changes, before) = (applied.batch.changes.len(), out.applied_bytes);
-        self.surveys.applied(&applied.batch);
-        self.size.applied(&applied.batch);
+        self.pending.keys_changed(&applied.changes);
+        self.size.applied(&applied.changes);
         let (torn, batch) = canary::tear(applied.batch);
         torn.map(|torn| host.engine.write(torn)).transpose()?;
         host.engine.write(batch)?;
@@ -468,12 +355,12 @@ impl Replica {
             out.applied_bytes += entry.size();
         }
         out.applied_entries += entries.len();
-        self.sweeping.applied(changes, out.applied_bytes - before);
+        self.gc.applied(changes, out.applied_bytes - before);
         let index = self.state.applied().position.index;
-        self.raft.applied(host.now.time, index);
+        self.group.applied(host.now.time, index);
         self.overlay_applied(index);
         self.transactions_applied(was_reshaped, out);
-        self.awaited.settle(index, &applied.commands, self.leader, out);
+        self.pending.commands_applied(index, &applied.commands, self.group.leader(), out);
         self.reads_applied(host, out)
     }
 }

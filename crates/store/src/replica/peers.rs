@@ -199,8 +199,8 @@ impl Peers {
         self.reports.get(&node).map_or(ClusterVersion::FIRST, |report| report.supported)
     }
 
-    /// Returns the newest version that this node and all members support. `None` unless each has reported since this node
-    /// started.
+    /// Returns the newest version that this node and all members support. `None` unless each has reported since this
+    /// node started.
     pub(crate) fn common_version(&self, now: Now, configuration: &Configuration) -> Option<ClusterVersion> {
         configuration.members.keys().try_fold(self.supported, |common, node| {
             Some(common.min(self.report(now, configuration, *node)?.supported))

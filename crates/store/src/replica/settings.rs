@@ -31,21 +31,21 @@ pub struct Settings {
     pub waiting: usize,
     /// The limit of data that is read for one output. Further reads wait for the next output.
     pub answer_bytes: usize,
-    /// The rate at which followers that are behind are sent old entries, which rises with what clients write. If `None`,
-    /// it only adapts to the writes of the log.
+    /// The rate at which followers that are behind are sent old entries, which rises with what clients write. If
+    /// `None`, it only adapts to the writes of the log.
     pub catch_up_bytes_per_second: Option<u64>,
     /// The disk space to keep free. With less, the node reports that it is low on space.
     pub reserve_bytes: u64,
-    /// How many versions a step of a sweep examines, or a step of the survey before a large write. Large versions count
-    /// as several.
+    /// How many versions a step of a sweep examines, or a step of the prescan before a large write. Large versions
+    /// count as several.
     pub sweep_versions: usize,
     /// The minimum pause between two steps of a sweep.
     pub sweep_pause: Duration,
     /// A range is split when its keys and values, including old versions, are larger than this. 0: never.
     pub split_bytes: u64,
-    /// A child is split when its leader keeps getting this many requests. 0: never.
+    /// A user range is split when its leader keeps getting this many requests. 0: never.
     pub split_requests_per_second: u64,
-    /// From this many children on, their leaders are spread whatever the load.
+    /// From this many user ranges on, their leaders are spread whatever the load.
     pub spread_ranges: usize,
     /// The replicas on a node that has been silent for this long are replaced.
     pub replace_after: Duration,

@@ -9,7 +9,7 @@ use super::host::Host;
 use super::peers::{MAX_SKEW, Now};
 use crate::effects::ClusterVersion;
 use crate::note::InventoryItem;
-use crate::range::{Applied, Descriptor, Merging};
+use crate::range::{Applied, Descriptor, Merging, RangeKind};
 use crate::timestamp::Timestamp;
 
 /// The visible state of a replica.
@@ -17,9 +17,9 @@ use crate::timestamp::Timestamp;
 pub struct ReplicaStatus {
     /// The range.
     pub range: RangeId,
-    /// The kind, bounds and epoch of the range. Meaningless until the replica is born.
+    /// The kind, bounds and epoch of the range. Meaningless until the replica is initialized.
     pub descriptor: Descriptor,
-    /// Whether the replica has data. A child gets them from its split or from a snapshot.
+    /// Whether the replica has data. A user range gets them from its split or from a snapshot.
     pub is_born: bool,
     /// Whether the range is idle, and sends no heartbeats.
     pub is_resting: bool,
@@ -65,7 +65,7 @@ pub struct ReplicaStatus {
     pub catch_up_stalled: Vec<NodeId>,
 }
 
-/// What the store counts about a child.
+/// What the store counts about a user range.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Standing {
     pub(crate) leader: Option<NodeId>,
@@ -80,33 +80,36 @@ pub(crate) struct Standing {
 
 impl Replica {
     pub(crate) fn standing<L, E>(&self, host: &Host<'_, L, E>) -> Standing {
-        let unapplied = self.raft.commit_index().0.saturating_sub(self.state.applied().position.index.0);
+        let unapplied =
+            self.group.raft().commit_index().0.saturating_sub(self.state.applied().position.index.0);
         let me = host.peers.me().node;
         // A replica that is behind may not know of its promotion.
         let seat = || host.system?.state().directory().get(self.state.range())?.seat(me);
-        let votes = !self.state.is_child()
-            || self.configuration.is_voter(me)
+        let votes = !self.state.kind().is_placed()
+            || self.group.configuration().is_voter(me)
             || seat().is_some_and(|seat| seat.is_voter);
-        let lags = self.lags || self.installing || unapplied > host.settings.raft.caught_up_entries;
+        let lags = self.group.lags()
+            || self.snapshots.is_installing()
+            || unapplied > host.settings.raft.caught_up_entries;
         Standing {
-            leader: self.leader,
+            leader: self.group.leader(),
             leads: self.leads(),
-            is_resting: self.is_resting,
-            is_busy: self.is_busy(host),
+            is_resting: self.quiescence.is_quiescent(),
+            is_busy: self.quiescence.is_busy(host.now.time, host.settings),
             is_behind: votes && lags && self.state.is_born(),
             is_merging: self.state.merging().is_some(),
-            has_open_install: self.raft.is_installing(),
-            is_leaderless: votes && self.leader.is_none(),
+            has_open_install: self.group.raft().is_installing(),
+            is_leaderless: votes && self.group.leader().is_none(),
         }
     }
 
     pub(crate) fn last_position(&self) -> LogPosition {
-        self.raft.last_position()
+        self.group.raft().last_position()
     }
 
     /// Returns how far this replica has got, if it has data.
     pub(crate) fn inventory_item(&self, now: Now, replica: ReplicaId) -> Option<InventoryItem> {
-        let (_, members) = self.raft.status(now.time).committed_configuration;
+        let (_, members) = self.group.raft().status(now.time).committed_configuration;
         let voters = members.members.iter().filter(|(node, _)| members.is_voter(**node));
         (self.state.is_born() && !self.has_open_install()).then(|| InventoryItem {
             range: self.state.range(),
@@ -120,12 +123,15 @@ impl Replica {
     /// Returns the visible state.
     #[must_use]
     pub fn status<L, E>(&self, host: &Host<'_, L, E>) -> ReplicaStatus {
-        let mut raft = self.raft.status(host.now.time);
-        if self.state.is_system() {
+        let mut raft = self.group.raft().status(host.now.time);
+        match self.state.kind() {
             // Its followers stand for whole nodes.
-            raft.followers
-                .iter_mut()
-                .for_each(|of| of.caught_up &= host.peers.presence.is_caught_up(of.node));
+            RangeKind::System => {
+                for of in &mut raft.followers {
+                    of.caught_up &= host.peers.presence.is_caught_up(of.node);
+                }
+            }
+            RangeKind::Unsplit | RangeKind::User => {}
         }
         let clocks = offsets(host.peers.clocks(host.now, &raft.configuration));
         let is_skewed = |offset: &i64| Duration::from_millis(offset.unsigned_abs()) > MAX_SKEW;
@@ -138,10 +144,10 @@ impl Replica {
             range: self.state.range(),
             descriptor: self.state.descriptor().clone(),
             is_born: self.state.is_born(),
-            is_resting: self.is_resting,
+            is_resting: self.quiescence.is_quiescent(),
             merging: self.state.merging(),
-            is_changing: self.raft.is_changing(),
-            counters: *self.raft.counters(),
+            is_changing: self.group.raft().is_changing(),
+            counters: *self.group.raft().counters(),
             applied: self.state.applied(),
             gc_threshold: self.state.gc_threshold(),
             cluster_version: self.state.cluster_version(),
@@ -149,15 +155,15 @@ impl Replica {
             locks: self.state.locks().iter().len(),
             commits: self.state.commits().len(),
             serves_writes: self.is_ready_to_lead() && !self.is_beginning(),
-            waiting_writes: self.awaited.len(),
-            waiting_reads: self.reads.len(),
-            staleness: self.reads.staleness(host.now.time),
+            waiting_writes: self.pending.waiting_writes(),
+            waiting_reads: self.pending.waiting_reads(),
+            staleness: self.pending.staleness(host.now.time),
             log: self.log_size.size(),
             clocks,
             skewed,
             short_of_space: short.flatten().unwrap_or_default(),
-            installing: self.installing,
-            catch_up_stalled: self.transfers.stalled(),
+            installing: self.snapshots.is_installing(),
+            catch_up_stalled: self.snapshots.stalled(),
             raft,
         }
     }

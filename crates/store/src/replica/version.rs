@@ -1,11 +1,12 @@
-//! Raises the cluster version. A member that does not understand an entry would have to stop, so the leader goes by what
-//! all of them report. A new cluster serves no writes before that, because the first version checks less.
+//! Raises the cluster version. A member that does not understand an entry would have to stop, so the leader goes by
+//! what all of them report. A new cluster serves no writes before that, because the first version checks less.
 
 use super::Replica;
 use super::error::{SHORT_MILLIS, StoreFault};
 use super::host::Host;
 use crate::effects::ClusterVersion;
 use crate::engine::Engine;
+use crate::range::RangeKind;
 use crate::request::RequestError;
 use crate::timestamp::Timestamp;
 
@@ -17,10 +18,15 @@ pub(super) const BEGINNING: RequestError = RequestError::Busy {
 impl Replica {
     /// Returns the version that this range may be raised to.
     pub(super) fn wanted_version<L, E>(&self, host: &Host<'_, L, E>) -> ClusterVersion {
-        match host.system {
-            // A child may move to any node.
-            Some(system) => system.state().cluster_version(),
-            None => host.peers.common_version(host.now, &self.configuration).unwrap_or(ClusterVersion::FIRST),
+        match self.state.kind() {
+            // A user range may move to any node.
+            RangeKind::User => {
+                host.system.map_or(ClusterVersion::FIRST, |system| system.state().cluster_version())
+            }
+            RangeKind::Unsplit | RangeKind::System => host
+                .peers
+                .common_version(host.now, self.group.configuration())
+                .unwrap_or(ClusterVersion::FIRST),
         }
     }
 
@@ -37,14 +43,14 @@ impl Replica {
         self.leadership.as_ref().is_some_and(|leadership| leadership.is_beginning)
     }
 
-    /// Gives a new cluster its version. If a first voter stays silent for an election timeout, it may run an old program,
-    /// so the cluster begins at the first version.
+    /// Gives a new cluster its version. If a first voter stays silent for an election timeout, it may run an old
+    /// program, so the cluster begins at the first version.
     pub(super) fn begin_cluster<L, E: Engine>(&mut self, host: &Host<'_, L, E>) -> Result<(), StoreFault> {
         let (true, Some(overlay), Some(since)) = (self.is_beginning(), self.overlay(), self.leads_since())
         else {
             return Ok(());
         };
-        let common = host.peers.common_version(host.now, &self.configuration);
+        let common = host.peers.common_version(host.now, self.group.configuration());
         let is_patient = host.now.time.since(since) < host.settings.raft.election_timeout;
         let goes_on = self.is_new(host) && common.map_or(is_patient, |common| common > ClusterVersion::FIRST);
         if let Some(version) = common.filter(|_| goes_on && overlay.is_empty()) {

@@ -80,9 +80,9 @@ impl<E: Engine> Evaluator<'_, E> {
         since: Timestamp,
         lookup: &mut Lookup<'_, E>,
     ) -> Result<Option<(Bytes, Timestamp)>, RangeError> {
-        let applied = match lookup.survey().and_then(|survey| survey.first_change(index)) {
+        let applied = match lookup.prescan().and_then(|prescan| prescan.first_change(index)) {
             Some(changed) => changed.clone(),
-            // Only single keys come without a survey.
+            // Only single keys come without a prescan.
             None => {
                 let mut budget = ReadBudget::of_keys(self.limits.looked_at);
                 first_change(lookup.view(), keys, since, &mut budget, &mut 0)?

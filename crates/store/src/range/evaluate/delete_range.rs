@@ -27,7 +27,7 @@ impl<E: Engine> Evaluator<'_, E> {
         ranges: &[(Bytes, Bytes)],
         lookup: &Lookup<'_, E>,
     ) -> Result<Vec<Change>, RangeError> {
-        if let Some(error) = lookup.survey().and_then(|survey| survey.too_large()) {
+        if let Some(error) = lookup.prescan().and_then(|prescan| prescan.too_large()) {
             return Err(error.clone().into());
         }
         let mut removal = Removal { limits: self.limits, changes: Vec::new(), bytes: 0 };
@@ -60,10 +60,10 @@ impl<E: Engine> Evaluator<'_, E> {
             }
         };
         let (span, most) = (user_span(start, end), self.limits.looked_at);
-        let left = match lookup.survey() {
-            Some(survey) => {
+        let left = match lookup.prescan() {
+            Some(prescan) => {
                 // If this stops at a limit, the caller's check of the removal fails.
-                let _ = survey.keys(start, end).try_for_each(|key| found(key));
+                let _ = prescan.keys(start, end).try_for_each(|key| found(key));
                 Left::Nothing
             }
             None => {

@@ -12,7 +12,7 @@ use crate::engine::Engine;
 use crate::layout::LayoutChange;
 use crate::timestamp::TimestampSource;
 
-/// The limit for the descriptions in one entry, in bytes. The clock waits behind it.
+/// The limit for the descriptions in one entry, in bytes. The oracle waits behind it.
 const DESCRIBED_BYTES: usize = 64 << 10;
 
 impl<E: Engine> Evaluator<'_, E> {

@@ -4,7 +4,7 @@ use std::cell::OnceCell;
 
 use bytes::Bytes;
 
-use super::{LogIndex, Overlay, RangeState, StateError, Survey, Timestamp};
+use super::{LogIndex, Overlay, Prescan, RangeState, StateError, Timestamp};
 use crate::engine::Engine;
 use crate::range::read;
 use crate::request::{Depends, Versioned};
@@ -14,7 +14,7 @@ pub(super) struct Lookup<'a, E: Engine> {
     overlay: &'a Overlay,
     engine: &'a E,
     /// What was read in advance, if the write reads a lot.
-    survey: Option<&'a Survey>,
+    prescan: Option<&'a Prescan>,
     /// Created on demand, because many writes do not read the applied state.
     view: OnceCell<E::View>,
     seen: LogIndex,
@@ -26,24 +26,24 @@ impl<'a, E: Engine> Lookup<'a, E> {
         state: &RangeState,
         overlay: &'a Overlay,
         engine: &'a E,
-        survey: Option<&'a Survey>,
+        prescan: Option<&'a Prescan>,
     ) -> Self {
         let applied = state.applied();
         let (seen, seen_at) = (applied.position.index, applied.timestamp);
-        Self { overlay, engine, survey, view: OnceCell::new(), seen, seen_at }
+        Self { overlay, engine, prescan, view: OnceCell::new(), seen, seen_at }
     }
 
     pub(super) fn view(&self) -> &E::View {
         self.view.get_or_init(|| self.engine.view())
     }
 
-    pub(super) fn survey(&self) -> Option<&'a Survey> {
-        self.survey
+    pub(super) fn prescan(&self) -> Option<&'a Prescan> {
+        self.prescan
     }
 
     /// Returns whether the condition at `index` is known to hold, and no effect in flight can change that.
     pub(super) fn is_known_to_hold(&self, key: &Bytes, index: u32) -> bool {
-        self.survey.is_some_and(|survey| survey.holds(key, index)) && self.overlay.key(key).is_none()
+        self.prescan.is_some_and(|prescan| prescan.holds(key, index)) && self.overlay.key(key).is_none()
     }
 
     /// Notes that the effects of the entry at `index` with this timestamp were seen.
@@ -73,9 +73,9 @@ impl<'a, E: Engine> Lookup<'a, E> {
 
     /// Returns whether a key has a value. Only for writes that are proposed, because the lookup is not tracked.
     pub(super) fn exists(&self, key: &[u8]) -> Result<bool, StateError> {
-        match (self.overlay.key(key), self.survey) {
+        match (self.overlay.key(key), self.prescan) {
             (Some(pending), _) => Ok(pending.value.is_some()),
-            (None, Some(survey)) => Ok(survey.exists(key)),
+            (None, Some(prescan)) => Ok(prescan.exists(key)),
             (None, None) => Ok(read::size(self.view(), key)?.is_some()),
         }
     }

@@ -10,14 +10,14 @@ mod fingerprint;
 mod layout;
 mod lookup;
 mod operations;
+mod prescan;
 mod session;
 mod session_use;
 mod split;
-mod survey;
 mod system;
 mod transaction;
 
-pub use survey::Survey;
+pub use prescan::Prescan;
 pub use system::Tick;
 pub(crate) use transaction::Voted;
 
@@ -39,6 +39,7 @@ use crate::effects::{
     Body, Change, ClusterVersion, ConditionFailed, Conflict, Effects, Record, Written, encode,
 };
 use crate::engine::Engine;
+use crate::range::RangeKind;
 use crate::request::{Depends, Limits, RequestError, Write, WriteOutcome};
 use crate::timestamp::{Timestamp, TimestampSource};
 
@@ -100,16 +101,16 @@ pub struct Evaluator<'a, E> {
     pub engine: &'a E,
     /// The limits of requests.
     pub limits: &'a Limits,
-    /// For a child: this node's copy of the system range. Results count only if the copy holds everything that was
+    /// For a user range: this node's copy of the system range. Results count only if the copy holds everything that was
     /// committed when their timestamp was asked for.
     pub system: Option<&'a RangeState>,
 }
 
 impl<E: Engine> Evaluator<'_, E> {
-    /// Returns the survey that must precede the evaluation of a write. `None` if the write reads little.
+    /// Returns the prescan that must precede the evaluation of a write. `None` if the write reads little.
     #[must_use]
-    pub fn survey(&self, write: &Write) -> Option<Survey> {
-        if !Survey::is_worth_it(write) {
+    pub fn prescan(&self, write: &Write) -> Option<Prescan> {
+        if !Prescan::is_worth_it(write) {
             return None;
         }
         let descriptor = self.state.descriptor();
@@ -117,7 +118,7 @@ impl<E: Engine> Evaluator<'_, E> {
         let write = part.as_ref().map_or(write, |part| &part.write);
         // If the write is invalid, its evaluation reports that.
         let plan = self.plan(&write.conditions, write.operations.clone()).ok()?;
-        Some(Survey::of(&write.conditions, plan, descriptor.epoch))
+        Some(Prescan::of(&write.conditions, plan, descriptor.epoch))
     }
 
     /// Evaluates a write.
@@ -125,21 +126,21 @@ impl<E: Engine> Evaluator<'_, E> {
     /// # Errors
     /// The write is refused and this attempt has no effect, or the replica must stop.
     pub fn write(&self, write: Write, clock: &mut impl TimestampSource) -> Result<Evaluated, RangeError> {
-        self.surveyed_write(write, None, clock)
+        self.prescanned_write(write, None, clock)
     }
 
-    /// Evaluates a write with the result of its [`Survey`], if there was one.
+    /// Evaluates a write with the result of its [`Prescan`], if there was one.
     ///
     /// # Errors
     /// The same as for [`Evaluator::write`].
-    pub fn surveyed_write(
+    pub fn prescanned_write(
         &self,
         write: Write,
-        survey: Option<&Survey>,
+        prescan: Option<&Prescan>,
         clock: &mut impl TimestampSource,
     ) -> Result<Evaluated, RangeError> {
         let anchor = write.attempt.and_then(|_| self.anchor(write.first_key()));
-        let mut lookup = Lookup::new(self.state, self.overlay, self.engine, survey);
+        let mut lookup = Lookup::new(self.state, self.overlay, self.engine, prescan);
         let record = match self.new_record(&write, &lookup)? {
             ControlFlow::Break(repeated) => return Ok(repeated),
             ControlFlow::Continue(record) => record,
@@ -200,9 +201,12 @@ impl<E: Engine> Evaluator<'_, E> {
                 .propose_at(clock.next(self.overlay.timestamp()), body, anchor)
                 .map(Evaluated::Propose);
         }
-        // The timestamp may be used for a snapshot of other ranges, so a child names a fresh one.
-        let timestamp =
-            if self.state.is_child() { clock.next(self.overlay.timestamp()) } else { lookup.timestamp() };
+        // The timestamp may be used for a snapshot of other ranges, so a user range names a fresh one.
+        let timestamp = if self.state.kind().uses_oracle() {
+            clock.next(self.overlay.timestamp())
+        } else {
+            lookup.timestamp()
+        };
         let outcome = match found {
             Found::Value(value) => WriteOutcome::ConditionFailed { timestamp, index, version, value },
             Found::Conflict(key) => WriteOutcome::Conflict { timestamp, index, key, version },
@@ -210,7 +214,7 @@ impl<E: Engine> Evaluator<'_, E> {
         Ok(Evaluated::Reply { outcome, depends: lookup.depends() })
     }
 
-    /// Checks that all members support a version. An idle child may not have noted that in its own log yet.
+    /// Checks that all members support a version. An idle user range may not have noted that in its own log yet.
     fn check_version(&self, needed: ClusterVersion) -> Result<(), RequestError> {
         let present = self
             .system
@@ -221,7 +225,10 @@ impl<E: Engine> Evaluator<'_, E> {
     }
 
     fn anchor(&self, first_key: &[u8]) -> Option<Bytes> {
-        self.state.is_child().then(|| Bytes::copy_from_slice(first_key))
+        match self.state.kind() {
+            RangeKind::Unsplit | RangeKind::System => None,
+            RangeKind::User => Some(Bytes::copy_from_slice(first_key)),
+        }
     }
 
     fn check_bounds(&self, write: &Write) -> Result<(), RequestError> {

@@ -35,7 +35,7 @@ impl<E: Engine> Evaluator<'_, E> {
         first_key: &[u8],
         clock: &mut impl TimestampSource,
     ) -> Result<Evaluated<Option<WriteOutcome>>, RangeError> {
-        if self.state.is_system() {
+        if !self.state.kind().has_keys() {
             return Err(invalid(
                 "key is missing: this cluster has several ranges, so set it to the lowest key that the write \
                  changes, or else to the lowest one that it tests",

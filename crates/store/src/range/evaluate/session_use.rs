@@ -25,7 +25,7 @@ impl SessionUse {
 }
 
 impl RangeState {
-    /// Returns what this child knows about sessions and the system range does not.
+    /// Returns what this user range knows about sessions and the system range does not.
     pub(crate) fn unreported(&self, system: &RangeState) -> impl Iterator<Item = SessionUse> {
         self.sessions()
             .iter()
@@ -46,8 +46,8 @@ impl<E: Engine> Evaluator<'_, E> {
         (!uses.is_empty()).then(|| self.propose(Body::SessionsUsed(uses), clock)).transpose()
     }
 
-    /// Drops the records of a child whose writes would be refused by the system range alone. Returns `None` if there
-    /// are none.
+    /// Drops the records of a user range whose writes would be refused by the system range alone. Returns `None` if
+    /// there are none.
     pub(crate) fn forget_sessions(
         &self,
         clock: &mut impl TimestampSource,

@@ -8,12 +8,13 @@ use raft::{Configuration, RangeId};
 use super::{Evaluator, Proposal, RangeError};
 use crate::effects::{Body, Split};
 use crate::engine::Engine;
+use crate::range::RangeKind;
 use crate::request::LOWEST_KEY;
 use crate::timestamp::TimestampSource;
 
 impl<E: Engine> Evaluator<'_, E> {
-    /// Takes the next step to make `key`, which is in this range, the first key of a range. Returns `None` if it already
-    /// is. The first range gives all of its keys to its child, which then has to be split in turn.
+    /// Takes the next step to make `key`, which is in this range, the first key of a range. Returns `None` if it
+    /// already is. The first range gives all of its keys to its child, which then has to be split in turn.
     pub(crate) fn split(
         &self,
         key: &Bytes,
@@ -26,8 +27,10 @@ impl<E: Engine> Evaluator<'_, E> {
         if key == LOWEST_KEY || *key == self.state.descriptor().start {
             return if is_pinned { self.pin(key, true, clock) } else { Ok(None) };
         }
-        let is_pinned = is_pinned && self.state.is_child();
-        let key = if self.state.is_child() { key.clone() } else { Bytes::from_static(LOWEST_KEY) };
+        let (key, is_pinned) = match self.state.kind() {
+            RangeKind::Unsplit | RangeKind::System => (Bytes::from_static(LOWEST_KEY), false),
+            RangeKind::User => (key.clone(), is_pinned),
+        };
         let configuration = Arc::new(Configuration { reserved: None, ..members.clone() });
         self.propose(Body::Split(Split { key, child, configuration, is_pinned }), clock).map(Some)
     }

@@ -11,7 +11,8 @@ use crate::timestamp::{Timestamp, TimestampSource};
 
 /// The retry delay of a client that has to wait until other clients release something.
 const RETRY_MILLIS: u64 = 1_000;
-/// A session is in use for this long after it was opened or has written. Clients retry and settle a write for less time.
+/// A session is in use for this long after it was opened or has written. Clients retry and settle a write for less
+/// time.
 const IN_USE_MILLIS: u64 = 60_000;
 
 /// How a timestamp becomes applied.
@@ -127,7 +128,7 @@ impl<E: Engine> Evaluator<'_, E> {
         // Never above the applied timestamp, so that the current state stays readable.
         let wanted = wanted.min(self.state.applied().timestamp);
         let threshold = held.map_or(wanted, |held| wanted.min(held));
-        // The holds of a child are in the system range, whose threshold they stop.
+        // The holds of a user range are in the system range, whose threshold they stop.
         let system = self.system.filter(|_| !planted(Canary::RangeIgnoresHolds));
         let threshold = system.map_or(threshold, |system| threshold.min(system.gc_threshold()));
         let present = self.overlay.gc_threshold(self.state);
@@ -156,7 +157,7 @@ impl<E: Engine> Evaluator<'_, E> {
         // Effects in flight precede the hold, and a follower may already have returned them. The system range
         // also issues timestamps that are not in its log.
         let now = clock.next(self.overlay.timestamp());
-        let latest = if self.state.is_system() { now } else { self.overlay.timestamp() };
+        let latest = if self.state.kind().is_oracle() { now } else { self.overlay.timestamp() };
         if timestamp > latest {
             return Err(RequestError::InTheFuture { timestamp, latest }.into());
         }
@@ -218,12 +219,13 @@ impl<E: Engine> Evaluator<'_, E> {
     }
 }
 
-/// Chooses the session that makes room for another one. Each comes with its last activity, its number of writes and its id.
+/// Chooses the session that makes room for another one. Each comes with its last activity, its number of writes and its
+/// id.
 ///
 /// A program that floods the table should lose its own sessions, however fast it is and however often it uses each. So
-/// up to half of the table is kept for the sessions in use that were opened first. The newest quarter is kept, too, so that
-/// a session gets to its first writes. Of the others, the one with the fewest writes goes, compared by their power of two,
-/// and among equals the one that has been idle for longest.
+/// up to half of the table is kept for the sessions in use that were opened first. The newest quarter is kept, too, so
+/// that a session gets to its first writes. Of the others, the one with the fewest writes goes, compared by their power
+/// of two, and among equals the one that has been idle for longest.
 fn least_used(mut sessions: Vec<(Timestamp, u64, Timestamp)>, now: Timestamp) -> Option<Timestamp> {
     sessions.sort_by_key(|(.., id)| *id);
     let (mut places, newest) = (sessions.len() / 2, sessions.len() / 4);

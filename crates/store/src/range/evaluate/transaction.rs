@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::delete_range::DELETED;
-use super::{Evaluated, Evaluator, Lookup, Proposal, RangeError, Survey, deletions, within};
+use super::{Evaluated, Evaluator, Lookup, Prescan, Proposal, RangeError, deletions, within};
 use crate::canary::{Canary, planted};
 use crate::effects::{Body, Written};
 use crate::engine::Engine;
@@ -40,10 +40,10 @@ impl<E: Engine> Evaluator<'_, E> {
         &self,
         write: &Write,
         voted: Option<Voted>,
-        survey: Option<&Survey>,
+        prescan: Option<&Prescan>,
         clock: &mut impl TimestampSource,
     ) -> Result<Option<Evaluated>, RangeError> {
-        let mut lookup = Lookup::new(self.state, self.overlay, self.engine, survey);
+        let mut lookup = Lookup::new(self.state, self.overlay, self.engine, prescan);
         let record = match self.new_record(write, &lookup) {
             Err(_) if voted.is_some() && planted(Canary::DecidesWithoutOutcome) => {
                 ControlFlow::Continue(None)
@@ -59,7 +59,7 @@ impl<E: Engine> Evaluator<'_, E> {
         }
         let (anchor, own) =
             (Bytes::copy_from_slice(write.first_key()), Part::of(write, &self.state.descriptor().bounds()));
-        // A part may be larger than the whole. It has had no survey then, so its conditions must not be tested.
+        // A part may be larger than the whole. It has had no prescan then, so its conditions must not be tested.
         let plan = self.plan(&own.write.conditions, own.write.operations.clone())?;
         self.check_snapshots(&own.write, clock)?;
         let failure =
@@ -96,7 +96,7 @@ impl<E: Engine> Evaluator<'_, E> {
         message: &Message,
         priority: Priority,
         part: &Write,
-        survey: Option<&Survey>,
+        prescan: Option<&Prescan>,
         clock: &mut impl TimestampSource,
     ) -> Result<(Vote, Option<Proposal>), RangeError> {
         // After a merge, two parts may arrive in one range, which has room for only one lock of a transaction.
@@ -106,7 +106,7 @@ impl<E: Engine> Evaluator<'_, E> {
         self.check_bounds(part)?;
         self.check_snapshots(part, clock)?;
         let plan = self.plan(&part.conditions, part.operations.clone())?;
-        let mut lookup = Lookup::new(self.state, self.overlay, self.engine, survey);
+        let mut lookup = Lookup::new(self.state, self.overlay, self.engine, prescan);
         let failure = self.first_failure(&part.conditions, &mut lookup)?;
         let changes = if failure.is_none() { self.changes(plan, &lookup)? } else { Vec::new() };
         let needs_no_lock =

@@ -14,8 +14,9 @@ use raft::{Configuration, LogIndex, LogPosition, RangeId, SnapshotMeta, Term};
 use super::{FIRST_CHILD, RangeKind};
 use crate::directory::Directory;
 use crate::effects::{Ceiling, ClusterVersion, Effects, Fingerprint};
+use crate::engine::Span;
+use crate::key::user_span;
 use crate::layout::Layout;
-use crate::range_id::FIRST_RANGE;
 use crate::request::{Owner, WriteOutcome};
 use crate::timestamp::Timestamp;
 use crate::transaction::{Commit, Locks};
@@ -97,7 +98,7 @@ pub enum Merging {
     },
 }
 
-/// An open session, or what a child knows about one.
+/// An open session, or what a user range knows about one.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Session {
     /// The timestamp of its last recorded write, or of its opening.
@@ -235,22 +236,13 @@ impl RangeState {
         self.descriptor.kind
     }
 
-    /// Returns whether a split created this range, as it did all but the first.
-    #[must_use]
-    pub fn is_child(&self) -> bool {
-        self.range != FIRST_RANGE
-    }
-
-    /// Returns whether this is the system range.
-    #[must_use]
-    pub fn is_system(&self) -> bool {
-        self.descriptor.kind == RangeKind::System
-    }
-
-    /// Returns whether there is any state. A child gets it from the split or from a snapshot.
+    /// Returns whether there is any state. A user range gets it from the split or from a snapshot.
     #[must_use]
     pub fn is_born(&self) -> bool {
-        !self.is_child() || self.birth.is_some()
+        match self.kind() {
+            RangeKind::Unsplit | RangeKind::System => true,
+            RangeKind::User => self.birth.is_some(),
+        }
     }
 
     /// Returns the split that created this range.
@@ -259,7 +251,7 @@ impl RangeState {
         self.birth.as_ref()
     }
 
-    /// Returns the ceiling of the clock.
+    /// Returns the ceiling of the oracle.
     #[must_use]
     pub fn ceiling(&self) -> Ceiling {
         self.ceiling
@@ -306,6 +298,11 @@ impl RangeState {
     #[must_use]
     pub fn descriptor(&self) -> &Descriptor {
         &self.descriptor
+    }
+
+    /// Returns where the engine keeps the versions of the range.
+    pub(crate) fn span(&self) -> Span {
+        user_span(&self.descriptor.start, &self.descriptor.end)
     }
 
     /// Returns the cluster version, which determines the effects that may be proposed.

@@ -5,8 +5,9 @@ use super::fixture::{Leader, RANGE, SUPPORTED, bytes, load, operations, put};
 use crate::effects::{Body, Change, ClusterVersion, DecodeError, Effects, Record, Written, encode};
 use crate::engine::{Change as EngineChange, Engine};
 use crate::key::{Local, local};
-use crate::range::{ApplyFault, RangeState, apply};
+use crate::range::{AppliedChange, ApplyFault, RangeState, apply};
 use crate::timestamp::Timestamp;
+use crate::transaction::{Lock, Priority};
 
 fn entry(index: u64, payload: Payload) -> Entry {
     Entry { index: LogIndex(index), term: Term(1), payload }
@@ -30,6 +31,29 @@ fn fault(entry: Entry) -> ApplyFault {
     let error = apply(&mut empty(), &[command(1, 10, Body::Tick), entry]).unwrap_err();
     assert_eq!(error.at, LogPosition::new(LogIndex(2), Term(1)));
     error.fault
+}
+
+#[test]
+fn changes_are_returned_once_they_are_visible_and_with_their_version() {
+    let lock = |transaction, key: &str| {
+        let (transaction, changes) = (Timestamp(transaction), vec![Change { key: bytes(key), value: None }]);
+        let (anchor, priority) = (bytes("a"), Priority { age: transaction, id: 1 });
+        Body::Lock(
+            Lock { transaction, anchor, priority, laid: transaction, accesses: Vec::new(), changes }.into(),
+        )
+    };
+    let entries = [
+        command(1, 10, lock(10, "committed")),
+        command(2, 11, lock(11, "aborted")),
+        command(3, 30, written(None)),
+        command(4, 40, Body::Resolve { transaction: Timestamp(11), committed: None }),
+        command(5, 50, Body::Resolve { transaction: Timestamp(10), committed: Some(Timestamp(20)) }),
+    ];
+    let expected = [
+        AppliedChange { key: bytes("k"), value: Some(bytes("v")), version: Timestamp(30), stored_bytes: 14 },
+        AppliedChange { key: bytes("committed"), value: None, version: Timestamp(20), stored_bytes: 21 },
+    ];
+    assert_eq!(apply(&mut empty(), &entries).unwrap().changes, expected);
 }
 
 #[test]

@@ -1,0 +1,71 @@
+//! A hash of everything in a range that can still be read. It is equal on all replicas at the same applied position, no
+//! matter which garbage each of them has removed.
+
+use blake3::Hasher;
+use raft::RangeId;
+
+use crate::engine::{Cursor, Span, View};
+use crate::key::{Local, decode_value, local, local_span, split_version, user_span};
+use crate::range::StateError;
+use crate::range::state::{Descriptor, codec};
+use crate::timestamp::Timestamp;
+
+/// Returns the hash of a range in `view`. It covers all range-local state, and the user data that can be read at the GC
+/// threshold or above.
+///
+/// # Errors
+/// Every error is fatal: the replica must stop.
+pub fn state_hash<V: View>(view: &V, range: RangeId) -> Result<[u8; 32], StateError> {
+    let stored = |what| view.get(&local(range, what));
+    let threshold = match stored(Local::GcThreshold)? {
+        Some(value) => codec::decode_timestamp(Local::GcThreshold, &value)?,
+        None => Timestamp::ZERO,
+    };
+    let descriptor = match stored(Local::Descriptor)? {
+        Some(value) => codec::decode_descriptor(range, &value)?,
+        None => Descriptor::whole(),
+    };
+    let mut hash = Hasher::new();
+    each(view, &local_span(range), |key, value| {
+        add(&mut hash, key, value);
+        Ok(())
+    })?;
+    // The prefix of the last key, and whether its remaining versions are shadowed at the threshold.
+    let (mut last, mut shadowed) = (Vec::<u8>::new(), false);
+    each(view, &user_span(&descriptor.start, &descriptor.end), |key, value| {
+        let (prefix, version) = split_version(key)?;
+        if last != prefix {
+            last.clear();
+            last.extend(prefix);
+            shadowed = false;
+        }
+        // A tombstone at or below the threshold is equivalent to no version at all.
+        if !shadowed && (version > threshold || decode_value(value)?.is_some()) {
+            add(&mut hash, key, value);
+        }
+        shadowed |= version <= threshold;
+        Ok(())
+    })?;
+    Ok(hash.finalize().into())
+}
+
+fn each<V: View>(
+    view: &V,
+    span: &Span,
+    mut visit: impl FnMut(&[u8], &[u8]) -> Result<(), StateError>,
+) -> Result<(), StateError> {
+    let mut cursor = view.cursor(span);
+    cursor.seek(&span.start)?;
+    while let Some((key, value)) = cursor.entry() {
+        visit(key, value)?;
+        cursor.next()?;
+    }
+    Ok(())
+}
+
+fn add(hash: &mut Hasher, key: &[u8], value: &[u8]) {
+    for part in [key, value] {
+        hash.update(&(part.len() as u64).to_le_bytes());
+        hash.update(part);
+    }
+}

@@ -1,0 +1,16 @@
+//! Multi-version concurrency control (MVCC): everything that walks the versions of user keys.
+//!
+//! ```text
+//!   read       reads at a timestamp
+//!   gc         removes the versions that no read can see
+//!   hash       a hash of what replicas must agree on
+//!   size_scan  the size and the middle of a range; middle: an estimate from the engine
+//!   effort     the cost of reading, by which long work is cut into steps
+//! ```
+
+pub(super) mod effort;
+pub mod gc;
+pub(super) mod hash;
+pub(super) mod middle;
+pub mod read;
+pub(super) mod size_scan;

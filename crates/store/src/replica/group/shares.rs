@@ -1,0 +1,38 @@
+//! The share of a user range in the node's budgets for logs. Busy user ranges share one budget and the others a second
+//! one, so that many idle ranges take nothing from a busy one.
+
+use crate::range::RangeKind;
+use crate::replica::{Compaction, Host, Replica};
+
+impl Replica {
+    /// Returns how many ranges share a budget with this one, including itself.
+    fn sharers<L, E>(&self, host: &Host<'_, L, E>) -> usize {
+        match self.state.kind() {
+            RangeKind::Unsplit | RangeKind::System => 1,
+            RangeKind::User if self.quiescence.is_busy(host.now.time, host.settings) => host.busy.max(1),
+            RangeKind::User => host.children.max(1),
+        }
+    }
+
+    /// Keeps the entries in memory within the share of this range.
+    pub(in crate::replica) fn share_cache<L, E>(&mut self, host: &Host<'_, L, E>) {
+        match self.state.kind() {
+            RangeKind::Unsplit | RangeKind::System => {}
+            RangeKind::User => {
+                let share = host.settings.raft.cache_bytes / self.sharers(host);
+                self.group.limit_cache(if self.quiescence.is_quiescent() { 0 } else { share });
+            }
+        }
+    }
+
+    /// Returns the limits for the log on disk.
+    pub(in crate::replica) fn log_share<L, E>(&self, host: &Host<'_, L, E>) -> Compaction {
+        let (whole, parts) = (host.settings.compaction, self.sharers(host));
+        Compaction {
+            bytes: whole.bytes.div_ceil(parts),
+            entries: whole.entries.div_ceil(parts as u64),
+            tail_bytes: whole.tail_bytes.div_ceil(parts),
+            tail_entries: whole.tail_entries.div_ceil(parts as u64),
+        }
+    }
+}

@@ -1,0 +1,231 @@
+//! The work of a user range's leader that needs a timestamp from the oracle. Each job gets one that was asked for after
+//! the leadership began and after the job arrived. Jobs are done in the order of their timestamps, each at once: one
+//! that has to wait for something else starts over.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use raft::RangeId;
+
+use crate::canary::{Canary, planted};
+use crate::effects::MergeStep;
+use crate::engine::Engine;
+use crate::note::{Fence, Grant, Question};
+use crate::replica::{Gathered, Host, Replica, SHORT_MILLIS, StoreFault};
+use crate::request::{Call, Consistency, Operation, Place, Query, Request, RequestError, Token};
+use crate::timestamp::Timestamp;
+
+/// Something that needs a timestamp.
+#[derive(Debug)]
+pub(in crate::replica) enum Job {
+    Call(Call),
+    /// The next entry that no client has asked for.
+    Maintenance,
+    /// A step of a merge, with what it was decided on.
+    Merge(Fence, MergeStep),
+    /// Dropping the commits that have no locks left.
+    ForgetCommits,
+}
+
+impl Job {
+    fn is_split(&self) -> bool {
+        matches!(self, Job::Call(Call { request: Request::Split { .. }, .. }))
+    }
+}
+
+/// The jobs of one leadership.
+#[derive(Debug, Default)]
+pub(in crate::replica) struct Jobs {
+    /// Waiting for the next question.
+    queued: Vec<Job>,
+    /// Waiting for the grant.
+    asked: Vec<Job>,
+    /// The keys that these write. Collected when the first get needs them.
+    written: Option<Written>,
+    /// Gets of such keys.
+    gets: Vec<(Token, Query)>,
+    has_split: bool,
+    granted: Option<Timestamp>,
+}
+
+#[derive(Debug, Default)]
+struct Written {
+    keys: BTreeSet<Bytes>,
+    spans: Vec<(Bytes, Bytes)>,
+}
+
+impl Written {
+    fn by(jobs: &[Job]) -> Self {
+        let mut written = Self::default();
+        for job in jobs {
+            let Job::Call(Call { request: Request::Write(write), .. }) = job else { continue };
+            for operation in &write.operations {
+                match operation {
+                    Operation::Put { key, .. } | Operation::Delete { key } => {
+                        written.keys.insert(key.clone());
+                    }
+                    Operation::DeleteRange { start, end } => written.spans.push((start.clone(), end.clone())),
+                }
+            }
+        }
+        written
+    }
+}
+
+impl Jobs {
+    pub(super) fn is_empty(&self) -> bool {
+        self.queued.is_empty() && self.asked.is_empty()
+    }
+
+    pub(super) fn has_split(&self) -> bool {
+        self.has_split
+    }
+
+    /// Lets a get wait if a write to its key has asked for a timestamp. That timestamp may be below one that the client
+    /// has already seen in another range. Returns whether the get waits.
+    pub(super) fn hold_get(&mut self, token: Token, key: &Bytes) -> bool {
+        if self.asked.is_empty() || planted(Canary::GetMissesAsked) {
+            return false;
+        }
+        let Written { keys, spans } = self.written.get_or_insert_with(|| Written::by(&self.asked));
+        let waits =
+            keys.contains(key) || spans.iter().any(|(start, end)| Place::At(key).is_within(start, end));
+        if waits {
+            self.gets.push((token, Query::Get { key: key.clone() }));
+        }
+        waits
+    }
+
+    /// Returns the timestamp of the job that is being done.
+    pub(super) fn granted(&self) -> Option<Timestamp> {
+        self.granted
+    }
+
+    /// Queues a job for the next question. Returns whether it is the first.
+    fn push(&mut self, job: Job) -> bool {
+        self.has_split |= job.is_split();
+        self.queued.push(job);
+        self.queued.len() == 1
+    }
+
+    fn ask(&mut self, question: &mut Question) {
+        self.asked = std::mem::take(&mut self.queued);
+        for job in &self.asked {
+            question.timestamps += 1;
+            question.ranges += u32::from(job.is_split());
+        }
+    }
+
+    /// Removes the jobs of the last question, in the order in which to do them, and the gets that waited for them.
+    fn take_asked(&mut self) -> (Vec<Job>, Vec<(Token, Query)>) {
+        let (mut asked, gets) = (std::mem::take(&mut self.asked), std::mem::take(&mut self.gets));
+        if planted(Canary::AskedBeforeArrival) && !self.has_split {
+            asked.iter_mut().zip(&mut self.queued).for_each(|(early, late)| std::mem::swap(early, late));
+        }
+        if self.has_split {
+            // Whatever came after a split would have to wait for it.
+            asked.sort_by_key(Job::is_split);
+        }
+        self.written = None;
+        self.has_split = self.has_split && self.queued.iter().any(Job::is_split);
+        (asked, gets)
+    }
+
+    /// Returns all requests to the router at the end of the leadership.
+    pub(super) fn step_down(self, out: &mut Gathered) {
+        let Self { queued, asked, gets, .. } = self;
+        for job in asked.into_iter().chain(queued) {
+            if let Job::Call(call) = job {
+                out.returned.push(call);
+            }
+        }
+        out.returned
+            .extend(gets.into_iter().map(|(token, query)| Call::read(token, query, Consistency::Latest)));
+    }
+}
+
+impl Replica {
+    fn jobs(&mut self) -> Option<&mut Jobs> {
+        self.leadership.as_mut()?.timestamps.jobs_mut()
+    }
+
+    /// Queues a job for the next question, or refuses it if this replica is not ready to lead.
+    pub(in crate::replica) fn queue(&mut self, job: Job, out: &mut Gathered) {
+        let is_ready = self.is_ready_to_lead();
+        let Some(jobs) = self.jobs().filter(|_| is_ready) else {
+            return self.refuse_job(job, self.not_ready(), out);
+        };
+        if jobs.push(job) {
+            out.asking.push(self.state.range());
+        }
+    }
+
+    fn refuse_job(&mut self, job: Job, error: RequestError, out: &mut Gathered) {
+        if let Job::Call(call) = job {
+            self.pending.refuse(call.token, error, out);
+        }
+    }
+
+    /// Adds the queued jobs to a question that has not been sent yet.
+    pub(crate) fn ask(&mut self, question: &mut Question) {
+        if let Some(jobs) = self.jobs() {
+            jobs.ask(question);
+        }
+    }
+
+    /// Does the jobs of the last question with this range's part of the grant. Refuses them if there is none.
+    pub(crate) fn answered<L, E: Engine>(
+        &mut self,
+        host: &Host<'_, L, E>,
+        mut grant: Option<Grant>,
+        out: &mut Gathered,
+    ) -> Result<(), StoreFault> {
+        self.follow_role(host, out);
+        let Some(jobs) = self.jobs() else { return Ok(()) };
+        let (asked, gets) = jobs.take_asked();
+        for job in asked {
+            let Some(grant) = &mut grant else {
+                self.refuse_job(job, RequestError::NoLeader, out);
+                continue;
+            };
+            let own = *grant;
+            grant.timestamp = grant.timestamp.next();
+            grant.range = RangeId(grant.range.0.saturating_add(job.is_split().into()));
+            self.do_job(host, job, own, out)?;
+        }
+        gets.into_iter().try_for_each(|(token, query)| {
+            self.read_when_confirmed(host, token, query, Consistency::Latest, out)
+        })
+    }
+
+    fn do_job<L, E: Engine>(
+        &mut self,
+        host: &Host<'_, L, E>,
+        job: Job,
+        grant: Grant,
+        out: &mut Gathered,
+    ) -> Result<(), StoreFault> {
+        // A second guard, in case the oracle is broken: nothing is proposed below an earlier entry or read.
+        let is_fresh =
+            self.overlay().is_some_and(|overlay| grant.timestamp > overlay.timestamp().max(host.issued));
+        let Some(jobs) = self.jobs().filter(|_| is_fresh) else {
+            let what = "the clock of the cluster is behind this range";
+            self.refuse_job(job, RequestError::Busy { what, delay_millis: SHORT_MILLIS }, out);
+            return Ok(());
+        };
+        jobs.granted = Some(grant.timestamp);
+        match job {
+            Job::Call(call) => self.execute(host, call, Some(grant), out)?,
+            Job::Maintenance => {
+                let entry = self.next_maintenance(host)?;
+                self.propose_unasked(host, |_, _| Ok(entry))?;
+            }
+            Job::ForgetCommits => self.forget_commits(host)?,
+            Job::Merge(fence, step) => self.take_merge_step(host, fence, step)?,
+        }
+        if let Some(jobs) = self.jobs() {
+            jobs.granted = None;
+        }
+        Ok(())
+    }
+}

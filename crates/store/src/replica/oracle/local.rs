@@ -1,0 +1,177 @@
+//! The timestamps of a leader that makes its own. In a split cluster, the leader of the system range is the timestamp
+//! oracle: it hands out timestamps and range ids without a log entry for each. It stays below a ceiling in its log,
+//! above which the next leader begins.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use raft::{Configuration, RangeId, Target, Time};
+
+use crate::canary::{Canary, planted};
+use crate::effects::{Body, Ceiling};
+use crate::engine::Engine;
+use crate::note::{Grant, Note, Question};
+use crate::range::{RangeState, Tick};
+use crate::replica::leadership::Leadership;
+use crate::replica::requests::Waiting;
+use crate::replica::{Gathered, Host, Replica, StoreFault};
+use crate::timestamp::{Earliest, MedianClock, Timestamp, TimestampSource};
+
+/// How far a new ceiling is ahead of physical time, in election timeouts. It is raised again halfway there.
+const AHEAD: u32 = 3;
+/// How many timestamps a new ceiling leaves at least, if the clock is ahead of physical time.
+const SPARE: u64 = 1 << 22;
+
+/// The clock of one leadership, and what it has handed out.
+#[derive(Debug)]
+pub(in crate::replica) struct Oracle {
+    clock: MedianClock,
+    /// When the clock was last updated.
+    clock_at: Option<Time>,
+    used: Ceiling,
+    /// The last question of each node, once the leadership was confirmed after it had arrived.
+    confirmed: BTreeMap<Target, Question>,
+}
+
+impl Oracle {
+    /// Begins above everything that earlier leaders may have handed out.
+    pub(super) fn after(mut used: Ceiling) -> Self {
+        if planted(Canary::ClockForgetsCeiling) {
+            used.timestamp = Timestamp::ZERO;
+        }
+        Self { clock: MedianClock::default(), clock_at: None, used, confirmed: BTreeMap::new() }
+    }
+
+    /// Begins again above a later ceiling, with the same clock.
+    pub(super) fn restart_after(&mut self, used: Ceiling) {
+        *self = Self { clock: std::mem::take(&mut self.clock), clock_at: self.clock_at, ..Self::after(used) };
+    }
+
+    /// Returns the lowest timestamp that is neither in the past nor in use.
+    pub(super) fn earliest<L, E>(
+        &mut self,
+        host: &Host<'_, L, E>,
+        configuration: &Configuration,
+    ) -> Earliest {
+        if self.clock_at != Some(host.now.time) {
+            self.clock_at = Some(host.now.time);
+            let clocks = host.peers.clocks(host.now, configuration);
+            let mut millis: Vec<_> = clocks.into_iter().map(|(_, millis)| millis).collect();
+            self.clock.observe(&mut millis);
+        }
+        Earliest(self.clock.physical().max(self.used.timestamp.next()))
+    }
+
+    /// Answers the confirmed questions that fit below the applied ceiling. Returns the ceiling that all of them need.
+    fn grant(&mut self, earliest: Timestamp, state: &RangeState, out: &mut Gathered) -> Ceiling {
+        let (ceiling, applied) = (state.ceiling(), state.applied().position.index);
+        let mut needed = self.used;
+        for (to, question) in std::mem::take(&mut self.confirmed) {
+            let (timestamp, used) = self.with(&question, earliest);
+            needed = Ceiling {
+                timestamp: needed.timestamp.max(used.timestamp),
+                next_range: needed.next_range.max(used.next_range),
+            };
+            let has_timestamps = used.timestamp <= ceiling.timestamp || planted(Canary::ClockAboveCeiling);
+            if has_timestamps && used.next_range <= ceiling.next_range {
+                let range = std::mem::replace(&mut self.used, used).next_range;
+                out.notes.push((to, Note::Grant(Grant { id: question.id, timestamp, range, applied })));
+            } else {
+                self.confirmed.insert(to, question);
+            }
+        }
+        needed
+    }
+
+    /// Returns a higher ceiling, if the `proposed` one leaves too little room above what is `needed`.
+    fn raised(&self, proposed: Ceiling, needed: Ceiling, election_timeout: Duration) -> Option<Ceiling> {
+        let ahead = u64::try_from((AHEAD * election_timeout).as_millis()).unwrap_or(u64::MAX);
+        let physical = self.clock.physical().millis();
+        let room = |part: u64| {
+            Timestamp::from_millis(physical.saturating_add(ahead / part))
+                .max(Timestamp(needed.timestamp.0.saturating_add(SPARE / part)))
+        };
+        (proposed.timestamp < room(2) || proposed.next_range < needed.next_range).then(|| Ceiling {
+            timestamp: proposed.timestamp.max(room(1)),
+            next_range: proposed.next_range.max(needed.next_range),
+        })
+    }
+
+    /// Returns what is used once a question has got timestamps from `earliest` on.
+    fn with(&self, question: &Question, earliest: Timestamp) -> (Timestamp, Ceiling) {
+        let first = earliest.max(self.used.timestamp.next());
+        let timestamp = Timestamp(first.0.saturating_add(question.timestamps.into()) - 1);
+        (
+            first,
+            Ceiling {
+                timestamp,
+                next_range: RangeId(self.used.next_range.0.saturating_add(question.ranges.into())),
+            },
+        )
+    }
+}
+
+impl Replica {
+    /// Takes a question to the oracle. If this replica cannot answer it, the node that asks will repeat it.
+    pub(crate) fn question<L, E>(
+        &mut self,
+        host: &Host<'_, L, E>,
+        from: Target,
+        question: Question,
+        out: &mut Gathered,
+    ) {
+        self.follow_role(host, out);
+        if self.leadership.is_none() || !self.state.kind().is_oracle() {
+            return;
+        }
+        if planted(Canary::ClockUnconfirmed) {
+            return self.question_confirmed(from, question);
+        }
+        let _ = self.confirm(host, Waiting::Question(from, question));
+    }
+
+    pub(in crate::replica) fn question_confirmed(&mut self, from: Target, question: Question) {
+        if let Some(oracle) = self.leadership.as_mut().and_then(|of| of.timestamps.oracle_mut()) {
+            oracle.confirmed.insert(from, question);
+        }
+    }
+
+    /// Answers the confirmed questions that fit below the ceiling, and raises it in time for the next ones.
+    pub(in crate::replica) fn issue<L, E: Engine>(
+        &mut self,
+        host: &Host<'_, L, E>,
+        out: &mut Gathered,
+    ) -> Result<(), StoreFault> {
+        let Some(Leadership { overlay: Some(overlay), timestamps, .. }) = &mut self.leadership else {
+            return Ok(());
+        };
+        let Some(oracle) = timestamps.oracle_mut().filter(|oracle| !oracle.confirmed.is_empty()) else {
+            return Ok(());
+        };
+        let earliest = oracle.earliest(host, self.group.configuration()).next(overlay.timestamp());
+        let needed = oracle.grant(earliest, &self.state, out);
+        let Some(raised) =
+            oracle.raised(overlay.ceiling(&self.state), needed, host.settings.raft.election_timeout)
+        else {
+            return Ok(());
+        };
+        self.propose_unasked(host, |evaluator, clock| {
+            evaluator.propose(Body::Ceiling(raised), clock).map(Some)
+        })
+    }
+
+    /// Advances the log past the ceiling once the oracle is idle. The GC threshold follows the log, so the last writes
+    /// would otherwise never become garbage.
+    pub(in crate::replica) fn pass_ceiling<L, E: Engine>(
+        &mut self,
+        host: &Host<'_, L, E>,
+    ) -> Result<(), StoreFault> {
+        let ceiling = self.state.ceiling().timestamp;
+        self.propose_unasked(host, |evaluator, clock| {
+            Ok(match evaluator.tick(ceiling, clock)? {
+                Tick::Propose(proposal) if clock.0 > ceiling => Some(proposal),
+                Tick::Propose(_) | Tick::InFlight(_) => None,
+            })
+        })
+    }
+}

@@ -1,0 +1,103 @@
+//! Reads of a user range that only its leader can serve, because only it knows which writes have asked for a timestamp.
+//! They need no log entry.
+
+use raft::LogIndex;
+
+use super::read_queue::Waiting;
+use crate::canary::{Canary, planted};
+use crate::engine::Engine;
+use crate::replica::oracle::Job;
+use crate::replica::{Gathered, Host, Replica, StoreFault};
+use crate::request::{Call, Consistency, Query, Read, RequestError, Token};
+use crate::timestamp::Timestamp;
+
+impl Replica {
+    /// Returns whether this is such a read.
+    pub(super) fn is_for_leader<L, E>(
+        &self,
+        host: &Host<'_, L, E>,
+        query: &Query,
+        consistency: Consistency,
+    ) -> bool {
+        if !self.state.kind().uses_oracle() {
+            return false;
+        }
+        let applied = self.state.applied().timestamp;
+        match (query, consistency) {
+            (_, Consistency::Linearizable | Consistency::Latest) => true,
+            (_, Consistency::Snapshot(at)) => at > applied,
+            (Query::Get { .. }, Consistency::Stale(_)) => false,
+            // The applied timestamp of an idle range is too old for the pages of other ranges, and for a hold.
+            (Query::Scan(scan), Consistency::Stale(_)) => {
+                self.state.descriptor().left_by(scan).is_some()
+                    || host.system.is_some_and(|system| applied < system.state().gc_threshold())
+            }
+        }
+    }
+
+    pub(super) fn read_as_leader<L, E: Engine>(
+        &mut self,
+        host: &Host<'_, L, E>,
+        token: Token,
+        Read { query, consistency }: Read,
+        out: &mut Gathered,
+    ) -> Result<(), StoreFault> {
+        match (&query, consistency) {
+            (Query::Get { key }, Consistency::Latest) => {
+                if self.leadership.as_mut().is_some_and(|of| of.timestamps.hold_get(token, key)) {
+                    return Ok(());
+                }
+            }
+            (_, Consistency::Snapshot(at)) if at <= host.issued || planted(Canary::SnapshotWithoutClock) => {}
+            (_, Consistency::Linearizable) if planted(Canary::ReadNotFresh) => {}
+            _ => {
+                self.queue(Job::Call(Call::read(token, query, consistency)), out);
+                return Ok(());
+            }
+        }
+        self.read_when_confirmed(host, token, query, consistency, out)
+    }
+
+    /// Continues a read that has got a `fresh` timestamp.
+    pub(super) fn read_granted<L, E: Engine>(
+        &mut self,
+        host: &Host<'_, L, E>,
+        token: Token,
+        Read { query, consistency }: Read,
+        fresh: Timestamp,
+        out: &mut Gathered,
+    ) -> Result<(), StoreFault> {
+        let timestamp = if let Consistency::Snapshot(at) = consistency { at } else { fresh };
+        if timestamp > fresh {
+            out.refuse(token, RequestError::InTheFuture { timestamp, latest: fresh });
+            return Ok(());
+        }
+        self.read_when_confirmed(host, token, query, Consistency::Snapshot(timestamp), out)
+    }
+
+    /// Continues a read once every write that it must show has been proposed. It waits until those are applied, and
+    /// until the leadership is confirmed: a later leader then asks for higher timestamps.
+    pub(in crate::replica) fn read_when_confirmed<L, E: Engine>(
+        &mut self,
+        host: &Host<'_, L, E>,
+        token: Token,
+        query: Query,
+        consistency: Consistency,
+        out: &mut Gathered,
+    ) -> Result<(), StoreFault> {
+        let Some(overlay) = self.overlay() else {
+            out.refuse(token, self.not_ready());
+            return Ok(());
+        };
+        let on = if planted(Canary::ReadMissesInFlight) { LogIndex::ZERO } else { overlay.affecting(&query) };
+        if planted(Canary::ReadWithoutOffice) && on <= self.state.applied().position.index {
+            return self.serve_read(host, token, query, consistency, out);
+        }
+        if let Err(error) =
+            self.confirm(host, Waiting::LeaderRead { token, read: Read { query, consistency }, on })
+        {
+            out.refuse(token, error);
+        }
+        Ok(())
+    }
+}

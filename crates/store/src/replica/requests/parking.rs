@@ -1,0 +1,128 @@
+//! Requests that arrive during a split or a merge, while the leader of a user range changes, or while a cluster begins.
+//! These take a few round trips, so the requests wait here for a moment instead of making their clients back off.
+
+use raft::Time;
+
+use crate::canary::{Canary, planted};
+use crate::replica::reshape::RESHAPING;
+use crate::replica::version::BEGINNING;
+use crate::replica::{Gathered, Host, Replica, Settings};
+use crate::request::{Call, Request};
+
+/// How long requests wait, in heartbeats. After that they are refused at once until the range has settled.
+const PATIENCE: u32 = 3;
+
+/// The waiting requests.
+#[derive(Debug, Default)]
+pub(super) struct Parking {
+    calls: Vec<Call>,
+    /// When the patience ends, counted from the first request that had to wait.
+    until: Option<Time>,
+}
+
+impl Parking {
+    /// Returns when the waiting requests are given up, if there are any.
+    pub(super) fn deadline(&self) -> Option<Time> {
+        self.until.filter(|_| !self.calls.is_empty())
+    }
+
+    /// Parks a request. Gives it back if the patience is over, or too many are waiting.
+    fn park(&mut self, call: Call, now: Time, settings: &Settings) -> Option<Call> {
+        let until = *self.until.get_or_insert(now + PATIENCE * settings.raft.heartbeat);
+        if now >= until || self.calls.len() >= settings.waiting {
+            return Some(call);
+        }
+        self.calls.push(call);
+        None
+    }
+
+    /// Returns whether a request has had to wait since the range last settled.
+    fn is_in_use(&self) -> bool {
+        self.until.is_some()
+    }
+
+    /// Routes the requests again that need not or cannot wait any longer.
+    fn release(&mut self, now: Time, all_wait: bool, splits_wait: bool, out: &mut Gathered) {
+        let is_patient = self.until.is_some_and(|until| now < until);
+        if !all_wait && !splits_wait {
+            self.until = None;
+        }
+        let stays = |call: &Call| is_patient && (all_wait || splits_wait && is_split(call));
+        out.returned.extend(self.calls.extract_if(.., |call| !stays(call)));
+    }
+
+    pub(super) fn retire(&mut self, out: &mut Gathered) {
+        out.returned.append(&mut self.calls);
+    }
+}
+
+impl Replica {
+    /// Returns whether it is about to change who serves the keys of this range, or how.
+    pub(in crate::replica) fn is_unsettled(&self) -> bool {
+        self.is_reshaping()
+            || self.is_beginning()
+            || self.state.kind().is_placed()
+                && match &self.leadership {
+                    Some(leadership) => leadership.overlay.is_none() || self.group.raft().is_transferring(),
+                    None => self.group.leader().is_none() && !self.group.has_lost_disk(),
+                }
+    }
+
+    /// Returns the request if it can go on. Otherwise it is parked, routed again or refused.
+    pub(super) fn let_through<L, E>(
+        &mut self,
+        host: &Host<'_, L, E>,
+        call: Call,
+        out: &mut Gathered,
+    ) -> Option<Call> {
+        if call.request.place().is_some_and(|place| !self.state.descriptor().contains(place)) {
+            out.returned.push(call);
+            return None;
+        }
+        if self.group.leader().is_none() {
+            self.wake(host);
+        }
+        // Clients that split a range at several keys take turns, so that no range ids are wasted.
+        let is_next_split = is_split(&call) && (self.has_split_job() || self.split_waits(host));
+        let is_reshaping = self.is_reshaping() || self.is_frozen() || is_next_split;
+        let waits = match &call.request {
+            Request::CatchUp => false,
+            Request::Read(read) if !self.is_for_leader(host, &read.query, read.consistency) => is_reshaping,
+            _ => is_reshaping || self.is_unsettled(),
+        };
+        if !waits {
+            return Some(call);
+        }
+        let call = self.pending.parking.park(call, host.now.time, host.settings)?;
+        if is_reshaping {
+            out.refuse(call.token, RESHAPING);
+        } else if self.is_beginning() {
+            out.refuse(call.token, BEGINNING);
+        } else {
+            return Some(call);
+        }
+        None
+    }
+
+    pub(in crate::replica) fn is_frozen(&self) -> bool {
+        self.state.is_frozen() && !planted(Canary::FrozenServes)
+    }
+
+    fn has_split_job(&self) -> bool {
+        self.leadership.as_ref().is_some_and(|leadership| leadership.timestamps.has_split())
+    }
+
+    /// Routes the waiting requests again once the range has settled or the patience is over.
+    pub(in crate::replica) fn unpark<L, E>(&mut self, host: &Host<'_, L, E>, out: &mut Gathered) {
+        if !self.pending.parking.is_in_use() {
+            return;
+        }
+        let (all_wait, splits_wait) =
+            (self.is_unsettled() || self.is_frozen(), self.has_split_job() || self.split_waits(host));
+        self.pending.parking.release(host.now.time, all_wait, splits_wait, out);
+    }
+}
+
+fn is_split(call: &Call) -> bool {
+    matches!(call.request, Request::Split { .. })
+}

@@ -1,0 +1,318 @@
+//! Serves reads from the MVCC versions of a range, once their consistency allows it.
+
+use raft::ReadError;
+
+use super::read_queue::{HeldReply, Waiting};
+use crate::canary::{Canary, planted};
+use crate::engine::Engine;
+use crate::range::Tick;
+use crate::range::read::{Admission, Reader, admit};
+use crate::replica::error::{not_read, refusal};
+use crate::replica::{Gathered, Host, Replica, SHORT_MILLIS, StoreFault};
+use crate::request::{Call, Consistency, Limits, Query, Read, Reply, Request, RequestError, Scan, Token};
+use crate::timestamp::Timestamp;
+
+/// Examining a key delays other requests about as much as returning this many bytes.
+const LOOKED_AT_BYTES: usize = 64;
+
+impl Replica {
+    pub(in crate::replica) fn read<L, E: Engine>(
+        &mut self,
+        host: &Host<'_, L, E>,
+        token: Token,
+        Read { query, consistency }: Read,
+        out: &mut Gathered,
+    ) -> Result<(), StoreFault> {
+        if let Err(error) = self.check_read(host, &query) {
+            out.refuse(token, error);
+            return Ok(());
+        }
+        if self.is_for_leader(host, &query, consistency) {
+            return self.read_as_leader(host, token, Read { query, consistency }, out);
+        }
+        let applied = self.state.applied().timestamp;
+        let at_once = match consistency {
+            Consistency::Linearizable | Consistency::Latest => false,
+            Consistency::Snapshot(at) if at > applied && self.leads() => {
+                return self.read_after_tick(host, token, query, at, out);
+            }
+            Consistency::Snapshot(at) if at > applied && planted(Canary::FollowerTellsFuture) => {
+                out.refuse(token, RequestError::InTheFuture { timestamp: at, latest: applied });
+                return Ok(());
+            }
+            Consistency::Snapshot(at) => at <= applied || planted(Canary::FollowerReadsAhead),
+            Consistency::Stale(bound) => {
+                self.pending.reads.staleness(host.now.time).is_some_and(|staleness| staleness <= bound)
+            }
+        };
+        if at_once {
+            return self.serve_read(host, token, query, consistency, out);
+        }
+        if let Err(error) = self.confirm(host, Waiting::Read { token, query, consistency }) {
+            out.refuse(token, error);
+        }
+        Ok(())
+    }
+
+    fn check_read<L, E>(&self, host: &Host<'_, L, E>, query: &Query) -> Result<(), RequestError> {
+        if self.group.has_lost_disk() {
+            return Err(RequestError::NotLeader { leader: None });
+        }
+        if self.snapshots.is_installing() && !planted(Canary::ReadDuringInstall) {
+            let what = "this node is installing a snapshot";
+            return Err(RequestError::Busy { what, delay_millis: 1_000 });
+        }
+        if self.pending.reads.len() >= host.settings.waiting {
+            return Err(RequestError::Busy {
+                what: "too many reads are waiting",
+                delay_millis: SHORT_MILLIS,
+            });
+        }
+        let limit = host.settings.limits.key_bytes;
+        match query {
+            Query::Get { key } if key.is_empty() => {
+                Err(RequestError::Invalid { what: "a key is empty: keys have at least one byte".into() })
+            }
+            Query::Get { key } if key.len() > limit => {
+                Err(RequestError::TooLarge { what: "a key", size: key.len(), limit })
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Requests a confirmed read index.
+    pub(in crate::replica) fn confirm<L, E>(
+        &mut self,
+        host: &Host<'_, L, E>,
+        waiting: Waiting,
+    ) -> Result<(), RequestError> {
+        let id = self.pending.reads.admit(&waiting, host.settings)?;
+        self.wake(host);
+        self.group.read_index(host.now.time, id).map_err(|error| not_read(error, self.group.leader()))?;
+        self.pending.reads.await_index(id, host.now.time, waiting);
+        Ok(())
+    }
+
+    /// Serves a read on the leader at a timestamp that is not applied yet, once an entry at or above it is applied.
+    fn read_after_tick<L, E: Engine>(
+        &mut self,
+        host: &Host<'_, L, E>,
+        token: Token,
+        query: Query,
+        at: Timestamp,
+        out: &mut Gathered,
+    ) -> Result<(), StoreFault> {
+        let tick = self.evaluate(host, |evaluator, clock| {
+            // A follower with a faster disk may already have returned what is still in flight here.
+            Ok(match admit(at, evaluator.overlay.timestamp(), clock.0)? {
+                Admission::Now => None,
+                Admission::AfterTick if planted(Canary::ReadAhead) => None,
+                Admission::AfterTick => match evaluator.tick(at, clock)? {
+                    Tick::Propose(proposal) => Some(proposal),
+                    Tick::InFlight(_) => None,
+                },
+            })
+        })?;
+        match tick.and_then(|proposal| self.propose(host, proposal, None)) {
+            Ok(()) if planted(Canary::ReadAhead) => {
+                self.serve_read(host, token, query, Consistency::Snapshot(at), out)?;
+            }
+            Ok(()) => self.pending.reads.await_timestamp(at, token, query),
+            Err(refused) => self.refuse(host, token, refused, out),
+        }
+        Ok(())
+    }
+
+    /// Continues a read or reply whose read index is confirmed and applied.
+    pub(in crate::replica) fn read_ready<L, E: Engine>(
+        &mut self,
+        host: &Host<'_, L, E>,
+        id: u64,
+        out: &mut Gathered,
+    ) -> Result<(), StoreFault> {
+        let Some((asked, waiting)) = self.pending.reads.take_confirmed(id, host.now.time) else {
+            return Ok(());
+        };
+        let (token, query, consistency) = match waiting {
+            Waiting::Reply(reply) => {
+                self.pending.reads.hold_as(id, reply, self.state.applied().position.index, out);
+                return Ok(());
+            }
+            Waiting::LeaderRead { token, read, on } if on <= self.state.applied().position.index => {
+                return self.serve_read(host, token, read.query, read.consistency, out);
+            }
+            Waiting::LeaderRead { token, read, on } => {
+                self.pending.reads.await_entry(id, on, token, read);
+                return Ok(());
+            }
+            Waiting::CatchUp(token) => {
+                out.reply(token, Reply::Done);
+                return Ok(());
+            }
+            Waiting::Begin(token) => {
+                // After the first split, only the oracle knows the present.
+                if self.state.kind().is_oracle() {
+                    out.returned.push(Call::new(token, Request::Begin));
+                } else {
+                    out.reply(token, Reply::Begun(self.state.applied().timestamp));
+                }
+                return Ok(());
+            }
+            Waiting::Question(from, question) => {
+                self.question_confirmed(from, question);
+                return Ok(());
+            }
+            Waiting::Read { token, query, consistency } => (token, query, consistency),
+        };
+        let refused = match consistency {
+            Consistency::Linearizable | Consistency::Latest => None,
+            Consistency::Snapshot(at) if at > self.state.applied().timestamp => {
+                // Only a leader can tell whether the timestamp is too far ahead.
+                Some(RequestError::NotLeader { leader: self.group.leader() })
+            }
+            Consistency::Snapshot(_) => None,
+            Consistency::Stale(bound) => {
+                (host.now.time.since(asked) > bound).then_some(RequestError::TooStale)
+            }
+        };
+        match refused {
+            Some(error) => {
+                out.refuse(token, error);
+                Ok(())
+            }
+            None => self.serve_read(host, token, query, consistency, out),
+        }
+    }
+
+    /// Handles a read that the core gave up.
+    pub(in crate::replica) fn read_failed(&mut self, id: u64, error: ReadError, out: &mut Gathered) {
+        let Some((_, waiting)) = self.pending.reads.take(id) else { return };
+        match waiting {
+            Waiting::Reply(reply) => {
+                out.refuse(reply.token, RequestError::NotLeader { leader: self.group.leader() });
+            }
+            Waiting::Read { token, consistency: Consistency::Stale(_), .. } => {
+                out.refuse(token, RequestError::TooStale)
+            }
+            Waiting::Read { token, .. }
+            | Waiting::LeaderRead { token, .. }
+            | Waiting::CatchUp(token)
+            | Waiting::Begin(token) => out.refuse(token, not_read(error, self.group.leader())),
+            Waiting::Question(..) => {}
+        }
+    }
+
+    /// Releases the replies and reads that waited for the entries that are now applied.
+    pub(in crate::replica) fn reads_applied<L, E: Engine>(
+        &mut self,
+        host: &Host<'_, L, E>,
+        out: &mut Gathered,
+    ) -> Result<(), StoreFault> {
+        let applied = self.state.applied();
+        self.pending.reads.release_replies(applied.position.index, out);
+        while let Some((token, read)) = self.pending.reads.pop_applied(applied) {
+            self.serve_read(host, token, read.query, read.consistency, out)?;
+        }
+        Ok(())
+    }
+
+    /// Replies when the entries that the reply depends on are applied, without confirming the leadership.
+    pub(in crate::replica) fn reply_when_applied(&mut self, reply: HeldReply, out: &mut Gathered) {
+        self.pending.reads.hold(reply, self.state.applied().position.index, out);
+    }
+
+    /// Serves a read, or keeps it for the next output if this one is full.
+    pub(super) fn serve_read<L, E: Engine>(
+        &mut self,
+        host: &Host<'_, L, E>,
+        token: Token,
+        query: Query,
+        consistency: Consistency,
+        out: &mut Gathered,
+    ) -> Result<(), StoreFault> {
+        if self.pending.reads.are_late() || !out.reply_bytes.has_room(host.settings) {
+            self.pending.reads.push_late(token, query, consistency);
+            return Ok(());
+        }
+        self.answer_read(host, token, &query, consistency, out)
+    }
+
+    /// Serves the reads that did not fit into the last output, as far as they fit into this one.
+    pub(in crate::replica) fn serve_late_reads<L, E: Engine>(
+        &mut self,
+        host: &Host<'_, L, E>,
+        out: &mut Gathered,
+    ) -> Result<(), StoreFault> {
+        while out.reply_bytes.has_room(host.settings) {
+            let Some((token, query, consistency)) = self.pending.reads.pop_late() else { break };
+            // The confirmation is still valid, but the data may be gone by now, for example while a snapshot is
+            // installed.
+            match self.check_read(host, &query) {
+                Ok(()) => self.answer_read(host, token, &query, consistency, out)?,
+                Err(error) => out.refuse(token, error),
+            }
+        }
+        Ok(())
+    }
+
+    fn answer_read<L, E: Engine>(
+        &mut self,
+        host: &Host<'_, L, E>,
+        token: Token,
+        query: &Query,
+        consistency: Consistency,
+        out: &mut Gathered,
+    ) -> Result<(), StoreFault> {
+        // The range may have been split or frozen while the read waited.
+        let has_left = !self.state.descriptor().contains(query.place())
+            || self.is_frozen()
+            || matches!(consistency, Consistency::Stale(_)) && self.is_for_leader(host, query, consistency);
+        if has_left && !planted(Canary::BoundsOnlyOnArrival) {
+            out.returned.push(Call::read(token, query.clone(), consistency));
+            return Ok(());
+        }
+        let timestamp = match consistency {
+            Consistency::Snapshot(at) => at,
+            Consistency::Linearizable | Consistency::Latest | Consistency::Stale(_) => {
+                self.state.applied().timestamp
+            }
+        };
+        let mut looked_at = 0;
+        match self.read_at(host.engine, query, timestamp, &host.settings.limits, &mut looked_at) {
+            Ok(reply) => match &self.locks_over(query, consistency, &reply)[..] {
+                [] => out.reply(token, reply),
+                locks => self.read_after(host, locks, token, Read { query: query.clone(), consistency }, out),
+            },
+            Err(error) => out.refuse(token, refusal(error)?),
+        }
+        out.reply_bytes.add(looked_at * LOOKED_AT_BYTES);
+        Ok(())
+    }
+
+    fn read_at<E: Engine>(
+        &self,
+        engine: &E,
+        query: &Query,
+        timestamp: Timestamp,
+        limits: &Limits,
+        looked_at: &mut usize,
+    ) -> Result<Reply, crate::range::RangeError> {
+        let view = engine.view();
+        let reader = Reader::new(&view, timestamp, || self.state.gc_threshold());
+        match query {
+            Query::Get { key } => reader.get(key).map(|found| Reply::Value { timestamp, found }),
+            Query::Scan(scan) => {
+                let bound =
+                    self.state.descriptor().left_by(scan).filter(|_| !planted(Canary::PageBeyondRange));
+                let within = match bound.cloned() {
+                    Some(start) if scan.reverse => Scan { start, ..scan.clone() },
+                    Some(end) => Scan { end, ..scan.clone() },
+                    None => scan.clone(),
+                };
+                let mut page = reader.scan(&within, limits, looked_at)?;
+                page.resume = page.resume.or_else(|| bound.cloned());
+                Ok(Reply::Page { timestamp, page })
+            }
+        }
+    }
+}

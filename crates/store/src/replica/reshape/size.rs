@@ -1,0 +1,172 @@
+//! Counts the bytes of a range, and splits it when it has grown too large.
+//!
+//! The engine's estimates cannot tell which range its large values belong to. So a leader scans its range once, and
+//! counts what is written and removed from there on. It scans again whenever the writes may have taken the range over
+//! the limit.
+
+use bytes::Bytes;
+
+use crate::engine::{Engine, View};
+use crate::range::{AppliedChange, SizeScan, middle_key};
+use crate::replica::{Gathered, Host, Replica, StoreFault};
+
+/// At least one part in so many of the limit is written between two scans.
+const LEAST_PART: u64 = 8;
+
+/// What a replica knows about the size of its range: that of the keys and values of all versions, in bytes.
+#[derive(Debug, Default)]
+pub(in crate::replica) struct Size {
+    /// The current size. Until the first scan, it starts from a guess.
+    bytes: Option<u64>,
+    /// The result of the last scan, if there was one since the start.
+    scanned: Option<u64>,
+    /// What was written since then.
+    written: u64,
+    progress: Progress,
+}
+
+#[derive(Debug, Default)]
+enum Progress {
+    #[default]
+    Idle,
+    Scanning(Box<SizeScan>),
+    /// The split is requested until it is applied.
+    Splitting(Bytes),
+}
+
+impl Size {
+    /// Counts new versions.
+    pub(in crate::replica) fn applied(&mut self, changes: &[AppliedChange]) {
+        for change in changes {
+            self.written += change.stored_bytes;
+            self.bytes = self.bytes.map(|bytes| bytes.saturating_add(change.stored_bytes));
+            if let Progress::Scanning(scan) = &mut self.progress {
+                scan.written(&change.key, change.version, change.stored_bytes);
+            }
+        }
+    }
+
+    /// Counts the garbage that a step of a sweep has removed, from the engine key `from` on.
+    pub(in crate::replica) fn swept(&mut self, from: &[u8], removed: u64) {
+        self.bytes = self.bytes.map(|bytes| bytes.saturating_sub(removed));
+        if let Progress::Scanning(scan) = &mut self.progress {
+            scan.swept(from, removed);
+        }
+    }
+
+    /// Returns the current size, unless it goes back to a guess.
+    pub(super) fn counted(&self) -> Option<u64> {
+        self.scanned.and(self.bytes)
+    }
+
+    /// Forgets the work of a leadership that has ended.
+    pub(in crate::replica) fn step_down(&mut self) {
+        self.progress = Progress::Idle;
+    }
+}
+
+impl Replica {
+    /// Returns the size of a user range, if this replica has counted it.
+    pub(crate) fn counted_bytes(&self) -> Option<u64> {
+        self.size.counted().filter(|_| self.state.kind().is_placed())
+    }
+
+    /// Returns the size of the range. Until it has been scanned, this goes by what the last leader has `reported`, or
+    /// by the engine's estimate.
+    pub(super) fn bytes<L, E: Engine>(
+        &mut self,
+        host: &Host<'_, L, E>,
+        reported: Option<u64>,
+    ) -> Result<u64, StoreFault> {
+        let bytes = match self.size.bytes.or(reported) {
+            Some(bytes) => bytes,
+            None => host.engine.estimate(&[self.state.span()])?.content_bytes,
+        };
+        Ok(*self.size.bytes.insert(bytes))
+    }
+
+    /// Returns whether the range has twice the size at which it should be split.
+    pub(super) fn is_far_too_large<L, E>(&self, host: &Host<'_, L, E>) -> bool {
+        self.size.bytes.is_some_and(|bytes| bytes / 2 >= split_limit(host))
+    }
+
+    /// Begins a scan if there is no result to count from.
+    pub(super) fn keep_count<L, E>(&mut self, host: &Host<'_, L, E>, out: &mut Gathered) {
+        let (limit, size) = (split_limit(host), &self.size);
+        let has_shrunk = size.bytes.is_some_and(|bytes| bytes <= limit);
+        let is_due = match size.progress {
+            // A result above twice the limit only covers a part of the range.
+            Progress::Idle => size.scanned.is_none_or(|scanned| has_shrunk && scanned / 2 >= limit),
+            Progress::Splitting(_) => has_shrunk,
+            Progress::Scanning(_) => false,
+        };
+        if is_due {
+            self.begin_scan(host, out);
+        }
+    }
+
+    fn begin_scan<L, E>(&mut self, host: &Host<'_, L, E>, out: &mut Gathered) {
+        let scan = SizeScan::new(self.state.span(), split_limit(host).saturating_mul(2));
+        self.size.progress = Progress::Scanning(Box::new(scan));
+        out.sweeps.push(self.state.range());
+    }
+
+    /// Takes the next step towards a split by size, if one is due.
+    pub(super) fn look_at_size<L, E: Engine>(
+        &mut self,
+        host: &Host<'_, L, E>,
+        out: &mut Gathered,
+    ) -> Result<(), StoreFault> {
+        let (limit, Size { scanned, written, .. }) = (split_limit(host), &self.size);
+        match &self.size.progress {
+            Progress::Idle if limit < u64::MAX => {
+                // A range above the limit had no middle, which takes as many bytes again to change.
+                let room = scanned.map_or(0, |scanned| limit.checked_sub(scanned).unwrap_or(scanned));
+                // A user range is scanned in any case, for its description.
+                let is_unknown = scanned.is_none() && !self.state.kind().is_placed();
+                if *written > room.max(limit / LEAST_PART)
+                    || is_unknown && host.engine.estimate(&[self.state.span()])?.stored_bytes > limit
+                {
+                    self.begin_scan(host, out);
+                }
+            }
+            Progress::Scanning(_) if self.size.bytes.is_some_and(|bytes| bytes > limit) => {
+                out.overgrown.push(self.state.range());
+            }
+            Progress::Splitting(key) => out.splits.push(key.clone()),
+            Progress::Idle | Progress::Scanning(_) => {}
+        }
+        Ok(())
+    }
+
+    /// Takes the next step of a scan. Returns whether there was one to take.
+    pub(crate) fn weigh<L, E: Engine>(&mut self, host: &Host<'_, L, E>) -> Result<bool, StoreFault> {
+        let (span, size) = (self.state.span(), &mut self.size);
+        let Progress::Scanning(scan) = &mut size.progress else { return Ok(false) };
+        if !scan.step(&host.engine.view().in_passing(), host.settings.sweep_versions)? {
+            return Ok(true);
+        }
+        let mut middle = scan.middle().filter(|_| scan.bytes() > split_limit(host));
+        let mut bytes = scan.current_bytes();
+        if scan.is_partial() {
+            bytes = bytes.max(size.bytes.unwrap_or(0));
+            if middle.is_some() {
+                // Cutting one piece after the other off a huge range would make a long chain of parents.
+                middle = middle.max(middle_key(host.engine, &span)?);
+            }
+        }
+        size.bytes = Some(bytes);
+        match middle {
+            Some(key) => size.progress = Progress::Splitting(key),
+            None => {
+                let written = scan.current_bytes().saturating_sub(scan.bytes());
+                *size = Size { bytes: Some(bytes), scanned: Some(scan.bytes()), written, ..Size::default() };
+            }
+        }
+        Ok(true)
+    }
+}
+
+fn split_limit<L, E>(host: &Host<'_, L, E>) -> u64 {
+    if host.settings.split_bytes == 0 { u64::MAX } else { host.settings.split_bytes }
+}

@@ -1,0 +1,248 @@
+//! The timers of a replica, and its periodic maintenance: it ends sessions, cuts the log, hands over the leadership
+//! when space is low, and drives [garbage collection](super::gc).
+
+use raft::{FollowerStatus, LogIndex, Time};
+
+use super::Replica;
+use super::error::StoreFault;
+use super::host::{Gathered, Host, SnapshotEvent};
+use super::oracle::Job;
+use crate::canary::{Canary, planted};
+use crate::effects::SessionUse;
+use crate::engine::Engine;
+use crate::range::{Evaluator, Proposal, RangeError, RangeKind, flushed_applied};
+use crate::timestamp::Earliest;
+
+/// The pause between two attempts to hand over the leadership, in election timeouts.
+const HAND_OVER_PAUSE: u32 = 10;
+
+impl Replica {
+    /// Returns when [`Replica::tick`] has something to do.
+    #[must_use]
+    pub fn next_deadline(&self) -> Time {
+        let core = (!self.quiescence.is_quiescent()).then(|| self.group.raft().next_deadline());
+        let others = [core, self.pending.deadline(), self.transactions_due()];
+        others.into_iter().flatten().fold(self.quiescence.maintenance_due(), Time::min)
+    }
+
+    /// Does everything that is due at the current time.
+    ///
+    /// # Errors
+    /// Every error is fatal: the process must stop.
+    pub fn tick<L, E: Engine>(
+        &mut self,
+        host: &Host<'_, L, E>,
+        out: &mut Gathered,
+    ) -> Result<(), StoreFault> {
+        let now = host.now.time;
+        let due = self.group.raft().next_deadline();
+        if due <= now && !self.quiescence.is_quiescent() && self.state.kind().may_quiesce() {
+            self.follow_role(host, out);
+            self.look_at_description(host);
+            self.look_at_merge(host, out);
+            self.ask_applied(host, out);
+            // Other ranges may be waiting for their turn to send a snapshot.
+            self.look_at_transfers(host, out);
+            self.quiesce_if_idle(host, out);
+            self.nudge_leader(host);
+        }
+        if due <= now && !self.quiescence.is_quiescent() {
+            self.group.tick(now, due);
+        }
+        self.follow_role(host, out);
+        let term = self.leadership.as_ref().map(|leadership| leadership.term);
+        self.pending.expire(now, term, out);
+        self.tend_transactions(host, out);
+        if self.quiescence.maintenance_due() <= now {
+            self.quiescence.schedule_maintenance(now, host.children, host.settings);
+            self.maintain(host, out)?;
+        }
+        self.go_on_prescanning(host, out)
+    }
+
+    fn maintain<L, E: Engine>(
+        &mut self,
+        host: &Host<'_, L, E>,
+        out: &mut Gathered,
+    ) -> Result<(), StoreFault> {
+        if self.snapshots.is_installing() || self.group.has_lost_disk() || !self.state.is_born() {
+            return Ok(());
+        }
+        self.gc.observe(host.now.time, &self.state);
+        if self.leads() {
+            self.hold_back(host);
+            self.split_if_due(host, out)?;
+            match self.state.kind() {
+                RangeKind::Unsplit | RangeKind::System => self.maintain_cluster(host)?,
+                RangeKind::User => self.maintain_user_range(host, out)?,
+            }
+        }
+        self.look_at_transfers(host, out);
+        if self.gc.may_have_garbage(&self.state) {
+            out.sweeps.push(self.state.range());
+        }
+        self.compact(host, out)
+    }
+
+    /// Removes some garbage. Returns whether the sweep has more steps.
+    pub(crate) fn sweep<L, E: Engine>(
+        &mut self,
+        host: &Host<'_, L, E>,
+        out: &mut Gathered,
+    ) -> Result<bool, StoreFault> {
+        if self.snapshots.is_installing() || self.group.has_lost_disk() || self.state.is_frozen() {
+            return Ok(false);
+        }
+        self.gc.sweep(host, &self.state, &mut self.size, out)
+    }
+
+    /// Does the periodic work of a user range's leader.
+    fn maintain_user_range<L, E: Engine>(
+        &mut self,
+        host: &Host<'_, L, E>,
+        out: &mut Gathered,
+    ) -> Result<(), StoreFault> {
+        self.measure(host, out)?;
+        if let Some(system) = host.system {
+            out.session_uses.extend(self.state.unreported(system.state()));
+        }
+        if self.next_maintenance(host)?.is_some() {
+            self.queue(Job::Maintenance, out);
+        }
+        if self.resolved_commits().next().is_some() {
+            self.queue(Job::ForgetCommits, out);
+        }
+        Ok(())
+    }
+
+    /// Does the periodic work of the first range's leader.
+    fn maintain_cluster<L, E: Engine>(&mut self, host: &Host<'_, L, E>) -> Result<(), StoreFault> {
+        self.hand_over_if_short(host);
+        self.end_sessions(host)?;
+        for id in self.gc.expired_holds(host.now.time, self.state.holds()) {
+            self.propose_unasked(host, |evaluator, clock| evaluator.release_hold(id, clock))?;
+        }
+        self.pass_ceiling(host)?;
+        let (threshold, version) =
+            (self.gc.wanted_threshold(host, self.group.configuration()), self.wanted_version(host));
+        self.propose_unasked(host, |evaluator, clock| evaluator.raise_gc_threshold(threshold, clock))?;
+        self.propose_unasked(host, |evaluator, clock| evaluator.set_cluster_version(version, clock))
+    }
+
+    /// Returns the next entry that the leader of a user range should propose by itself. The rarest come first.
+    pub(super) fn next_maintenance<L, E: Engine>(
+        &mut self,
+        host: &Host<'_, L, E>,
+    ) -> Result<Option<Proposal>, StoreFault> {
+        let (threshold, version) =
+            (self.gc.wanted_threshold(host, self.group.configuration()), self.wanted_version(host));
+        let entry = self.evaluate(host, |evaluator, clock| {
+            let rare = evaluator
+                .set_cluster_version(version, clock)?
+                .or(evaluator.raise_gc_threshold(threshold, clock)?);
+            if rare.is_some() { Ok(rare) } else { evaluator.forget_sessions(clock) }
+        })?;
+        Ok(entry.unwrap_or_default())
+    }
+
+    /// Records in the system range what user ranges have reported about sessions. They repeat it until it is applied.
+    pub(crate) fn use_sessions<L, E: Engine>(
+        &mut self,
+        host: &Host<'_, L, E>,
+        uses: Vec<SessionUse>,
+        out: &mut Gathered,
+    ) -> Result<(), StoreFault> {
+        self.follow_role(host, out);
+        self.propose_unasked(host, |evaluator, clock| evaluator.use_sessions(uses, clock))
+    }
+
+    /// Sends no entries to followers that are low on disk space.
+    fn hold_back<L, E>(&mut self, host: &Host<'_, L, E>) {
+        let window = host.settings.raft.election_timeout;
+        let short = host.peers.nodes_to_hold_back(host.now, self.group.configuration(), window);
+        self.group.hold_back(&short.unwrap_or_default());
+    }
+
+    /// Hands over the leadership before this node's disk is full. Writes continue while a majority has space, but a
+    /// leader cannot be held back like a follower, so a voter with space must take over.
+    fn hand_over_if_short<L, E>(&mut self, host: &Host<'_, L, E>) {
+        let (now, window) = (host.now.time, host.settings.raft.election_timeout);
+        let Some(leadership) = &mut self.leadership else { return };
+        if host.peers.spare_bytes() > 0 || now < leadership.hand_over_due {
+            return;
+        }
+        let Some(short) = host.peers.nodes_to_hold_back(host.now, self.group.configuration(), window) else {
+            return;
+        };
+        let may_lead = |of: &FollowerStatus| {
+            of.caught_up
+                && self.group.configuration().voters().any(|voter| voter == of.node)
+                && !short.contains(&of.node)
+        };
+        let followers = self.group.raft().status(now).followers.into_iter();
+        if let Some(next) = followers.filter(may_lead).max_by_key(|of| of.matched) {
+            // Writes wait during an attempt, so a failed one is not repeated at once.
+            leadership.hand_over_due = now + HAND_OVER_PAUSE * window;
+            // This fails while a membership change is in progress, and is tried again later.
+            let _ = self.group.transfer_leadership(now, next.node);
+        }
+    }
+
+    /// Proposes an entry that no client waits for.
+    pub(super) fn propose_unasked<L, E: Engine>(
+        &mut self,
+        host: &Host<'_, L, E>,
+        call: impl FnOnce(&Evaluator<'_, E>, &mut Earliest) -> Result<Option<Proposal>, RangeError>,
+    ) -> Result<(), StoreFault> {
+        let proposal = self.evaluate(host, call)?;
+        // If it is refused now, it is tried again later.
+        let _ = proposal.and_then(|proposal| self.propose(host, proposal, None));
+        Ok(())
+    }
+
+    /// Ends idle sessions by elapsed time alone. Their new floor is the timestamp that was applied one session expiry
+    /// ago.
+    fn end_sessions<L, E: Engine>(&mut self, host: &Host<'_, L, E>) -> Result<(), StoreFault> {
+        let Some(floor) = self.gc.session_floor(host.now.time, host.settings) else {
+            return Ok(());
+        };
+        self.propose_unasked(host, |evaluator, clock| evaluator.expire_sessions(floor, clock))
+    }
+
+    /// Cuts the log. Each replica cuts its own, and only the part that is durable in its data engine.
+    fn compact<L, E: Engine>(&mut self, host: &Host<'_, L, E>, out: &mut Gathered) -> Result<(), StoreFault> {
+        self.log_size.set_policy(self.log_share(host));
+        let pinned = self.snapshots.pinned(&self.log_size, host.settings.raft.transfer_log_bytes);
+        let mut failed = None;
+        let cut = self.log_size.cut(|| {
+            if planted(Canary::LogCutBeyondFlushed) {
+                return self.state.applied().position.index;
+            }
+            flushed_applied(host.engine, self.state.range()).map_or_else(
+                |error| {
+                    failed = Some(error);
+                    LogIndex::ZERO
+                },
+                |applied| applied.position.index.min(pinned),
+            )
+        });
+        if let Some(error) = failed {
+            return Err(error.into());
+        }
+        if let Some(upto) = cut {
+            self.cut_log(host, upto, out);
+        }
+        Ok(())
+    }
+
+    /// Cuts the log up to an entry that is durable in the data engine.
+    pub(crate) fn cut_log<L, E>(&mut self, host: &Host<'_, L, E>, upto: LogIndex, out: &mut Gathered) {
+        if let Ok(base) = self.group.compact(upto)
+            && self.log_size.was_cut(base)
+        {
+            self.snapshots.log_cut(base);
+            let last = self.group.raft().status(host.now.time).last.index;
+            out.snapshots.push(SnapshotEvent::LogCut { range: self.state.range(), base, last });
+        }
+    }
+}

@@ -1,0 +1,186 @@
+//! Claims reserve keys for a transaction, so that it loses to no younger one. Safety does not depend on them.
+
+use std::collections::BTreeMap;
+
+use raft::{LogIndex, Time};
+
+use super::Transactions;
+use crate::engine::Engine;
+use crate::replica::requests::{HeldReply, Refused, Waiting};
+use crate::replica::{Gathered, Host, Replica, SHORT_MILLIS, StoreFault};
+use crate::request::{Operation, Place, Reply, Request, RequestError, Token, Write};
+use crate::transaction::{Access, AccessTable, Priority};
+
+/// The limit for the claims of a range, in bytes.
+const MAX_BYTES: usize = 8 << 20;
+
+/// The claims for the next try of a transaction.
+#[derive(Debug)]
+pub(in crate::replica) struct NextTry(Priority, Vec<Access>);
+
+/// Claims by transaction and by key. Those of several transactions may collide: they then form a queue by age.
+#[derive(Debug, Default)]
+pub(super) struct Claims {
+    by_owner: BTreeMap<Priority, Owned>,
+    table: AccessTable<Priority>,
+    bytes: usize,
+}
+
+/// The claims of one transaction.
+#[derive(Debug, Default)]
+struct Owned {
+    accesses: Vec<Access>,
+    expires: Time,
+    /// Whether they are those of a conflict. Nobody may be there to use or release them, so they expire early.
+    are_brief: bool,
+}
+
+impl Claims {
+    pub(super) fn is_empty(&self) -> bool {
+        self.by_owner.is_empty()
+    }
+
+    pub(super) fn has(&self, owner: Priority) -> bool {
+        self.by_owner.contains_key(&owner)
+    }
+
+    /// Adds claims. A new one renews the others of its owner. Returns whether there was room.
+    pub(super) fn add<L, E>(&mut self, host: &Host<'_, L, E>, owner: Priority, accesses: &[Access]) -> bool {
+        if accesses.is_empty() {
+            return true;
+        }
+        if self.bytes >= MAX_BYTES || self.table.is_full_for(accesses) {
+            return false;
+        }
+        let own = self.by_owner.entry(owner).or_default();
+        let mut renews = std::mem::take(&mut own.are_brief);
+        for access in accesses.iter().map(Access::detached) {
+            if self.table.insert(owner, &access) {
+                renews = true;
+                self.bytes += access.size();
+                own.accesses.push(access);
+            }
+        }
+        if renews {
+            own.expires = host.now.time + host.settings.raft.election_timeout;
+        }
+        true
+    }
+
+    pub(super) fn renew(&mut self, owner: Priority, until: Time) {
+        self.by_owner.entry(owner).and_modify(|own| own.expires = until);
+    }
+
+    fn release(&mut self, owner: Priority) {
+        if let Some(Owned { accesses, .. }) = self.by_owner.remove(&owner) {
+            self.table.remove(owner, &accesses);
+            self.bytes -= accesses.iter().map(Access::size).sum::<usize>();
+        }
+    }
+
+    /// Ends the claims that have expired, and returns the number of their owners.
+    pub(super) fn expire(&mut self, now: Time) -> u64 {
+        let expired = self.by_owner.iter().filter(|(_, own)| own.expires <= now);
+        let owners: Vec<_> = expired.map(|(owner, _)| *owner).collect();
+        owners.iter().for_each(|owner| self.release(*owner));
+        owners.len() as u64
+    }
+
+    /// Returns the transaction just ahead in the queue. By waiting for that one, each waiter is only woken in its turn.
+    pub(super) fn ahead_of(&self, priority: Priority, accesses: &[Access]) -> Option<Priority> {
+        accesses
+            .iter()
+            .flat_map(|access| self.table.colliding(access))
+            .filter(|owner| *owner < priority)
+            .max()
+    }
+}
+
+impl Transactions {
+    pub(super) fn release(&mut self, owner: Priority) {
+        self.claims.release(owner);
+        self.wanted.release(owner);
+    }
+}
+
+impl Replica {
+    /// Grants a claim whose turn has come.
+    pub(in crate::replica) fn claim<L, E: Engine>(
+        &mut self,
+        host: &Host<'_, L, E>,
+        token: Token,
+        priority: Priority,
+        access: &Access,
+    ) -> Result<Result<(), Refused>, StoreFault> {
+        let timestamp = self.evaluate(host, |evaluator, clock| {
+            Ok(if evaluator.state.kind().uses_oracle() { clock.0 } else { evaluator.overlay.timestamp() })
+        })?;
+        Ok(timestamp.and_then(|timestamp| {
+            let bounds = self.state.descriptor().bounds();
+            let here = access.within(&bounds);
+            if !self.transactions().is_some_and(|own| own.claims.add(host, priority, here.as_slice())) {
+                return Err(RequestError::Busy {
+                    what: "too many keys are claimed",
+                    delay_millis: SHORT_MILLIS,
+                }
+                .into());
+            }
+            // The first range takes the timestamp from an entry that may be in flight.
+            let on = if self.state.kind().uses_oracle() {
+                LogIndex::ZERO
+            } else {
+                self.group.raft().last_position().index
+            };
+            let reply = Ok(Reply::Claimed { timestamp, resume: access.keys.beyond(&bounds) });
+            Ok(self.confirm(host, Waiting::Reply(HeldReply { token, reply, on }))?)
+        }))
+    }
+
+    /// Ends the claims of a transaction whose write is being evaluated. Returns those that it wants after a conflict.
+    pub(in crate::replica) fn end_claims(
+        &mut self,
+        priority: Option<Priority>,
+        write: &Write,
+    ) -> Option<NextTry> {
+        let priority = priority?;
+        self.transactions()?.release(priority);
+        let operations = write.claims_on_conflict.then_some(&write.operations)?;
+        let keys = operations.iter().map(Operation::keys);
+        let keys = keys
+            .filter(|keys| keys.end.is_none() && self.state.descriptor().contains(Place::at(&keys.start)));
+        Some(NextTry(priority, keys.map(|keys| Access { keys, is_exclusive: true }).collect()))
+    }
+
+    /// Keeps the turn of a transaction that has had a conflict. The others then wait, instead of failing with it again.
+    pub(in crate::replica) fn claim_for<L, E>(&mut self, host: &Host<'_, L, E>, next_try: Option<NextTry>) {
+        if let Some((own, NextTry(priority, accesses))) = self.transactions().zip(next_try) {
+            own.claims.add(host, priority, &accesses);
+            if let Some(owned) = own.claims.by_owner.get_mut(&priority) {
+                (owned.expires, owned.are_brief) = (host.now.time + host.settings.raft.heartbeat, true);
+            }
+        }
+    }
+
+    /// Ends the claims of a transaction at the request of its client, including those that wait for their turn.
+    pub(in crate::replica) fn release_claims(&mut self, token: Token, owner: Priority, out: &mut Gathered) {
+        let Some(own) = self.transactions() else { return out.refuse(token, self.not_ready()) };
+        // A commit that its client has given up must not claim anything later.
+        let undecided = own.undecided.values_mut().filter_map(|coordination| coordination.call.as_mut());
+        for call in own.waiters.calls_mut().chain(undecided).filter(|call| call.priority() == Some(owner)) {
+            if let Some(write) = call.request.write_mut() {
+                write.claims_on_conflict = false;
+            }
+        }
+        if own.claims.has(owner) {
+            own.release(owner);
+            for call in own
+                .waiters
+                .remove(|call| matches!(call.request, Request::Claim { priority, .. } if priority == owner))
+            {
+                let what = "the claim was released while it waited";
+                out.refuse(call.token, RequestError::Busy { what, delay_millis: SHORT_MILLIS });
+            }
+        }
+        out.reply(token, Reply::Done);
+    }
+}

@@ -1,0 +1,49 @@
+//! Locks whose anchor does not answer. They stay until its range is available again, so requests do not wait for them.
+
+use bytes::Bytes;
+
+use super::Transactions;
+use super::participant::shown;
+use super::waiting::{Obstacle, PATIENCE};
+use crate::replica::{Gathered, Host};
+use crate::request::{Place, Request, RequestError};
+use crate::transaction::{Access, Lock, Locks};
+
+impl Transactions {
+    /// Refuses the requests that wait for such a lock, and tells them which key and which range it is about.
+    pub(super) fn refuse_stranded<L, E>(&mut self, host: &Host<'_, L, E>, locks: &Locks, out: &mut Gathered) {
+        let (Some(system), patience) = (host.system, PATIENCE * host.settings.raft.election_timeout) else {
+            return;
+        };
+        for lock in locks.iter() {
+            let probe = self.probes.get_mut(&lock.transaction);
+            if probe.is_none_or(|probe| probe.unanswered_for(host.now.time) < patience) {
+                continue;
+            }
+            let Some(anchor) = system.state().directory().nearest(Place::at(&lock.anchor)) else { continue };
+            for obstacle in [Obstacle::Outcome(lock.transaction), Obstacle::Lock(lock.transaction)] {
+                for call in self.waiters.take(obstacle) {
+                    let key = first_locked(&call.request, lock, locks).unwrap_or_default();
+                    let error = RequestError::Locked { key, range: anchor.range, readable_at: lock.laid };
+                    self.give_up(&call, error, out);
+                }
+            }
+        }
+    }
+}
+
+/// Returns the first key at which a request meets a lock.
+fn first_locked(request: &Request, lock: &Lock, locks: &Locks) -> Option<Bytes> {
+    let meets = |access: &Access| locks.colliding(access).any(|of| of.transaction == lock.transaction);
+    let own = match request {
+        Request::Read(read) => Access { keys: shown(&read.query, None), is_exclusive: false },
+        Request::Claim { access, .. } => access.clone(),
+        _ => request.write()?.accesses().find(meets)?,
+    };
+    let held = lock.accesses.iter().filter(|held| held.is_exclusive || own.is_exclusive);
+    let common = held.filter_map(|held| {
+        let first = (&held.keys.start).max(&own.keys.start);
+        (held.keys.contains(first) && own.keys.contains(first)).then_some(first)
+    });
+    common.min().cloned()
+}

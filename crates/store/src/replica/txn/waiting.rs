@@ -1,0 +1,240 @@
+//! Requests that wait for other transactions, by wound-wait: a younger one waits for an older one, and an older one has
+//! a younger one aborted, so nobody waits in a circle. A request that has waited starts over, and gets a new timestamp.
+
+use std::collections::BTreeMap;
+
+use raft::Time;
+
+use super::Transactions;
+use crate::canary::{Canary, planted};
+use crate::engine::Engine;
+use crate::range::Tick;
+use crate::replica::{Gathered, Host, Replica, SHORT_MILLIS, StoreFault};
+use crate::request::{Call, Request, RequestError};
+use crate::timestamp::Timestamp;
+use crate::transaction::{Priority, Step, merged};
+
+/// How long a request waits in all, in election timeouts. That is enough for another range to replace its leader.
+pub(super) const PATIENCE: u32 = 3;
+/// Waiters get one part in so many of the budget for requests. Those that they wait for need some of it, too.
+const SHARE: usize = 4;
+
+pub(super) const TIMED_OUT: RequestError = RequestError::Busy {
+    what: "the request has waited too long for other transactions, or for a range that does not answer",
+    delay_millis: SHORT_MILLIS,
+};
+
+/// What a request waits for.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(super) enum Obstacle {
+    /// The lock of this transaction, until its removal is proposed.
+    Lock(Timestamp),
+    /// For a read: the same lock, until its removal is applied or the anchor has answered.
+    Outcome(Timestamp),
+    /// The claims of this transaction.
+    Claim(Priority),
+    /// The next round, by which this node may have learned of a split, or decided another attempt at the write.
+    Round,
+}
+
+/// The waiting requests.
+#[derive(Debug, Default)]
+pub(super) struct Waiters {
+    by_obstacle: BTreeMap<Obstacle, Vec<Call>>,
+    count: usize,
+    bytes: usize,
+}
+
+impl Call {
+    /// Returns when the request stops waiting.
+    pub(super) fn deadline<L, E>(&mut self, host: &Host<'_, L, E>) -> Time {
+        *self.until.get_or_insert(host.now.time + PATIENCE * host.settings.raft.election_timeout)
+    }
+
+    pub(in crate::replica) fn priority(&self) -> Option<Priority> {
+        match &self.request {
+            Request::Write(write) => write.priority,
+            Request::Claim { priority, .. } => Some(*priority),
+            Request::Step(message) => match message.step {
+                Step::Prepare(priority, _) => Some(priority),
+                _ => None,
+            },
+            _ => None,
+        }
+    }
+
+    /// Returns the transaction that it is a step of.
+    pub(super) fn transaction(&self) -> Option<Timestamp> {
+        if let Request::Step(message) = &self.request { Some(message.transaction) } else { self.voted_in }
+    }
+}
+
+impl Waiters {
+    pub(super) fn is_empty(&self) -> bool {
+        self.count == 0
+    }
+
+    pub(super) fn priorities(&self) -> impl Iterator<Item = Priority> {
+        self.by_obstacle.values().flatten().filter_map(Call::priority)
+    }
+
+    pub(super) fn calls_mut(&mut self) -> impl Iterator<Item = &mut Call> {
+        self.by_obstacle.values_mut().flatten()
+    }
+
+    /// Routes the requests again whose obstacle is gone, the oldest first.
+    pub(super) fn wake(&mut self, is_gone: impl Fn(Obstacle) -> bool, out: &mut Gathered) {
+        for (_, mut calls) in self.by_obstacle.extract_if(.., |obstacle, _| is_gone(*obstacle)) {
+            self.count -= calls.len();
+            self.bytes -= calls.iter().map(|call| call.request.size()).sum::<usize>();
+            calls.sort_by_key(Call::priority);
+            out.returned.append(&mut calls);
+        }
+    }
+
+    /// Removes the requests that wait for an obstacle.
+    pub(super) fn take(&mut self, obstacle: Obstacle) -> Vec<Call> {
+        let calls = self.by_obstacle.remove(&obstacle).unwrap_or_default();
+        self.count -= calls.len();
+        self.bytes -= calls.iter().map(|call| call.request.size()).sum::<usize>();
+        calls
+    }
+
+    pub(super) fn remove(&mut self, is_meant: impl Fn(&Call) -> bool) -> Vec<Call> {
+        let mut removed = Vec::new();
+        self.by_obstacle.retain(|_, calls| {
+            removed.extend(calls.extract_if(.., |call| is_meant(call)));
+            !calls.is_empty()
+        });
+        self.count -= removed.len();
+        self.bytes -= removed.iter().map(|call| call.request.size()).sum::<usize>();
+        removed
+    }
+}
+
+impl Transactions {
+    pub(super) fn wait<L, E>(
+        &mut self,
+        host: &Host<'_, L, E>,
+        obstacle: Obstacle,
+        mut call: Call,
+        out: &mut Gathered,
+    ) {
+        if call.deadline(host) <= host.now.time {
+            return self.give_up(&call, TIMED_OUT, out);
+        }
+        let bytes = call.request.size();
+        if self.waiters.count * SHARE >= host.settings.waiting
+            || bytes > 0 && self.waiters.bytes * SHARE >= host.settings.raft.uncommitted_bytes
+        {
+            let what = "too many requests are waiting for other transactions";
+            return self.give_up(&call, RequestError::Busy { what, delay_millis: SHORT_MILLIS }, out);
+        }
+        out.transactions.waits += 1;
+        self.waiters.count += 1;
+        self.waiters.bytes += bytes;
+        self.waiters.by_obstacle.entry(obstacle).or_default().push(call);
+    }
+
+    /// Refuses a request, and frees the keys that were reserved for it.
+    pub(super) fn give_up(&mut self, call: &Call, error: RequestError, out: &mut Gathered) {
+        if let Some(priority) = call.priority() {
+            self.release(priority);
+        }
+        out.transactions.timeouts +=
+            u64::from(error == TIMED_OUT && !matches!(call.request, Request::Step(_)));
+        out.refuse(call.token, error);
+    }
+
+    pub(super) fn tend_waiters(&mut self, now: Time, out: &mut Gathered) {
+        for call in self.waiters.remove(|call| call.until <= Some(now)) {
+            self.give_up(&call, TIMED_OUT, out);
+        }
+        self.waiters.wake(|obstacle| obstacle == Obstacle::Round, out);
+    }
+}
+
+impl Replica {
+    /// Returns a write or a claim if no other transaction is in its way. Otherwise it waits.
+    pub(in crate::replica) fn take_turn<L, E>(
+        &mut self,
+        host: &Host<'_, L, E>,
+        mut call: Call,
+        out: &mut Gathered,
+    ) -> Option<Call> {
+        let Some(leadership) = &mut self.leadership else { return Some(call) };
+        let (Some(overlay), own) = (&leadership.overlay, &mut leadership.transactions) else {
+            return Some(call);
+        };
+        if overlay.locks().is_empty() && own.claims.is_empty() && own.wanted.is_empty() {
+            return Some(call);
+        }
+        let bounds = self.state.descriptor().bounds();
+        let accesses = match (&call.request, call.request.write()) {
+            (_, Some(write)) => merged(write.accesses().filter_map(|access| access.within(&bounds))),
+            (Request::Claim { access, .. }, _) => access.within(&bounds).into_iter().collect(),
+            _ => return Some(call),
+        };
+        let age = leadership.timestamps.granted().unwrap_or(overlay.timestamp().next());
+        let (priority, transaction) =
+            (call.priority().unwrap_or(Priority { age, id: call.token.0 }), call.transaction());
+
+        // A duplicate that has its lock must not wait for those who wait for that lock.
+        let has_lock = transaction.is_some_and(|id| overlay.locks().get(id).is_some());
+        let is_step = matches!(call.request, Request::Step(_));
+        let wanted = is_step.then(|| own.wanted.ahead_of(priority, &accesses)).flatten();
+        let mut obstacle =
+            own.claims.ahead_of(priority, &accesses).max(wanted).filter(|_| !has_lock).map(Obstacle::Claim);
+        if obstacle.is_none() && !planted(Canary::WriteIgnoresLocks) {
+            let locks = accesses.iter().flat_map(|access| overlay.locks().colliding(access));
+            for lock in locks.filter(|lock| Some(lock.transaction) != transaction) {
+                obstacle = Some(Obstacle::Lock(lock.transaction));
+                if (priority, transaction.unwrap_or(Timestamp::MAX)) < (lock.priority, lock.transaction) {
+                    own.inquire(&self.state, lock, true, out);
+                }
+            }
+        }
+        let Some(obstacle) = obstacle else { return Some(call) };
+
+        if let Request::Write(write) = &mut call.request {
+            write.priority = Some(priority);
+        }
+        if matches!(call.request, Request::Claim { .. }) {
+            own.claims.add(host, priority, &accesses);
+        } else if matches!(obstacle, Obstacle::Lock(_)) {
+            own.wanted.add(host, priority, &accesses);
+        }
+        own.wait(host, obstacle, call, out);
+        None
+    }
+
+    /// Advances the log of the first range past the age of a request that has begun to wait. Transactions begin at its
+    /// applied timestamp, so all that follow would otherwise be older.
+    pub(in crate::replica) fn pass_age<L, E: Engine>(
+        &mut self,
+        host: &Host<'_, L, E>,
+    ) -> Result<(), StoreFault> {
+        self.propose_unasked(host, |evaluator, clock| {
+            Ok(match evaluator.tick(evaluator.overlay.timestamp().next().next(), clock)? {
+                Tick::Propose(proposal) => Some(proposal),
+                Tick::InFlight(_) => None,
+            })
+        })
+    }
+
+    /// Routes the requests again whose obstacle is gone.
+    pub(in crate::replica) fn wake_waiters(&mut self, out: &mut Gathered) {
+        let Some(leadership) = self.leadership.as_mut().filter(|of| !of.transactions.waiters.is_empty())
+        else {
+            return;
+        };
+        let (Some(overlay), own) = (&leadership.overlay, &mut leadership.transactions) else { return };
+        let is_gone = |obstacle| match obstacle {
+            Obstacle::Lock(transaction) => overlay.locks().get(transaction).is_none(),
+            Obstacle::Outcome(transaction) => self.state.locks().get(transaction).is_none(),
+            Obstacle::Claim(owner) => !own.claims.has(owner) && !own.wanted.has(owner),
+            Obstacle::Round => false,
+        };
+        own.waiters.wake(is_gone, out);
+    }
+}
