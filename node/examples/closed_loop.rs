@@ -13,12 +13,12 @@ use node::rocks::{EngineSettings, LogSettings};
 use node::store_loop::{Handle, InboxLimits, Outbound, Parts, RequestSender, now, start};
 use raft::{ClusterId, NodeId};
 use rustix::time::{ClockId, clock_gettime};
-use store::carrier;
-use store::effects::ClusterVersion;
+use store::command::request::{Consistency, Operation, Query, Read, Request, RequestError, Scan, Write};
 use store::replica::Settings;
-use store::request::{Consistency, Operation, Query, Read, Request, RequestError, Scan, Write};
 use store::snapshot::ChunkRequest;
+use store::snapshot_worker;
 use store::store::{AdminRequest, NodeEnvelope};
+use store::types::ClusterVersion;
 use tokio::task::{LocalSet, spawn_local};
 
 /// The same as that of `kv-node`.
@@ -103,7 +103,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         engine: EngineSettings::default(),
         log: LogSettings::default(),
         settings: Settings { split_requests_per_second: 0, ..Settings::default() },
-        carrier: carrier::Settings::default(),
+        carrier: snapshot_worker::Settings::default(),
         inbox: InboxLimits::default(),
         threads: options.threads,
         outbound: Box::new(Nowhere),

@@ -9,7 +9,7 @@ use proto::v1::{
     TooLarge, TooOld, TooStale, WrongCluster,
 };
 use raft::NodeId;
-use store::request::RequestError;
+use store::command::request::RequestError;
 use tonic::{Code, Status};
 use tonic_types::pb::RetryInfo;
 
@@ -217,8 +217,7 @@ pub(crate) fn status(detail: ErrorDetail) -> Status {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use store::effects::ClusterVersion;
-    use store::timestamp::Timestamp;
+    use store::types::{ClusterVersion, Timestamp};
 
     #[test]
     fn every_error_has_its_kind_and_code() {

@@ -1,47 +1,27 @@
-//! The ranges of one node as deterministic state machines. The leader evaluates requests and replicates their effects
-//! through [`raft`], and every replica applies them to its [`Engine`](engine::Engine).
+//! The ranges of one node as deterministic state machines. A range, which TiKV calls a region, is a span of keys with a
+//! Raft group of its own. Its leader evaluates requests and replicates their effects through [`raft`], and every
+//! replica applies them to its [`Engine`](storage::engine::Engine).
+//!
+//! The modules are layers. None imports one above it, which `tests/layers.rs` checks.
 //!
 //! ```text
-//!   request      requests, replies and errors
-//!   range        one range: evaluation on the leader, application everywhere, reads, sessions, garbage collection
-//!   effects      the effects of a command, as stored in the log
-//!   key          keys of the engine: order-preserving, newest version first
-//!   table        runs of sorted entries, cut so that equal data have equal hashes
-//!   snapshot     a range on its way to another node: cut from a view, staged, installed
-//!   carrier      transfers the snapshots of all ranges of a node on a thread of its own
-//!   pace         the rate of copies to members that lack data, so that clients hardly notice them
-//!   engine       storage for the data; log_store: storage for the logs
-//!   key_owners   which replica of a node owns which keys
-//!   replica      one range on one node: the Raft core, the range, and the waiting clients
-//!   store        all ranges of a node: takes envelopes and requests, returns envelopes, one log batch and replies
-//!   directory    where each range is; layout: where administrators want them
-//!   note         what the nodes of a split cluster tell each other outside of Raft
-//!   transaction  locks, commits, and the messages of a write over several ranges
-//!   memory       in-memory models of both kinds of storage, which lose unsynced data in a crash
-//!   canary       planted bugs that the simulator must catch
-//!   conformance  the tests that every implementation of the storage traits must pass
+//!   snapshot_worker  transfers the snapshots of all ranges of a node, on a thread of its own
+//!   store            all ranges of a node: takes envelopes and requests, returns envelopes, one log batch and replies
+//!   replica          one range on one node: its Raft group, waiting clients, the timestamp oracle, two-phase commit
+//!   snapshot         a range on its way to another node: cut from a view, paced, staged, installed
+//!   range            one range without Raft: evaluation on the leader, application everywhere, MVCC, sessions
+//!   command          requests, their effects in the log, locks, the directory, control messages
+//!   canary           planted bugs that the simulator must catch
+//!   storage          the traits of the data engine and the log store, keys, in-memory models
+//!   types            timestamps, bounds, cluster versions, and the encoding of basic values
 //! ```
 
-mod allowance;
 pub mod canary;
-pub mod carrier;
-pub mod conformance;
-pub mod directory;
-pub mod effects;
-pub mod engine;
-pub mod key;
-mod key_owners;
-pub mod layout;
-pub mod log_store;
-pub mod memory;
-pub mod note;
-pub mod pace;
+pub mod command;
 pub mod range;
-mod range_id;
 pub mod replica;
-pub mod request;
 pub mod snapshot;
+pub mod snapshot_worker;
+pub mod storage;
 pub mod store;
-pub mod table;
-pub mod timestamp;
-pub mod transaction;
+pub mod types;

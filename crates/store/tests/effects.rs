@@ -5,16 +5,16 @@ use std::fmt::Write;
 use bytes::Bytes;
 use proptest::prelude::*;
 use raft::{Configuration, DiskId, LogIndex, NodeId, RangeId, ReplicaId, Term};
-use store::directory::{Description, Seat};
-use store::effects::{
-    Body, Ceiling, Change, ClusterVersion, ConditionFailed, Conflict, Damaged, DecodeError, Effects, FORMAT,
-    Fingerprint, Malformed, MergeStep, Record, SessionUse, Split, Written, decode, encode, verify,
+use store::command::directory::{Description, Seat};
+use store::command::effects::{
+    Body, Ceiling, Change, ConditionFailed, Conflict, Damaged, DecodeError, Effects, FORMAT, Fingerprint,
+    MergeStep, Record, SessionUse, Split, Written, decode, encode, verify,
 };
-use store::layout::{Drain, Layout, Site};
-use store::request::Owner;
-use store::request::WriteOutcome;
-use store::timestamp::Timestamp;
-use store::transaction::{Access, Bounds, Commit, Keys, Lock, Priority};
+use store::command::layout::{Drain, Layout, Site};
+use store::command::request::WriteOutcome;
+use store::command::transaction::{Access, Commit, Keys, Lock, Priority};
+use store::types::codec::Malformed;
+use store::types::{Bounds, ClusterVersion, Owner, Timestamp};
 
 /// Numbers of every encoded length.
 fn number() -> impl Strategy<Value = u64> {

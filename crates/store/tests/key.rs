@@ -6,13 +6,13 @@ use std::fmt::Debug;
 use bytes::Bytes;
 use proptest::prelude::*;
 use raft::{LogIndex, RangeId};
-use store::engine::Span;
-use store::key::{
+use store::storage::engine::Span;
+use store::storage::key::{
     DecodeError, Local, Tag, after_versions, decode_local, decode_value, decode_version, encode_value,
     holds_span, local, local_span, seek_version, session_writes_span, sessions_span, split_version, user_key,
     user_span, version, version_prefix, versions_span,
 };
-use store::timestamp::Timestamp;
+use store::types::Timestamp;
 
 /// User keys made of bytes that matter for escaping. One is often a prefix of another.
 fn user_key_bytes() -> impl Strategy<Value = Vec<u8>> {

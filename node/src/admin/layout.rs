@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use proto::admin::v1 as pb;
 use raft::NodeId;
-use store::layout::{Drain, Layout, LayoutChange, Site};
+use store::command::layout::{Drain, Layout, LayoutChange, Site};
 use tonic::Status;
 
 use super::{errors, member};

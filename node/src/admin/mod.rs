@@ -18,7 +18,8 @@ use proto::admin::v1 as pb;
 use proto::admin::v1::admin_server::Admin;
 use raft::{Change, DiskId, NodeId};
 use store::replica::ReplicaStatus;
-use store::store::{AdminReply, AdminRequest, FIRST_RANGE};
+use store::store::{AdminReply, AdminRequest};
+use store::types::FIRST_RANGE;
 use tokio::sync::watch;
 use tonic::{Request, Response, Status};
 

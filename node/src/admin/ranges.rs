@@ -3,10 +3,11 @@
 use proto::admin::v1 as pb;
 use proto::admin::v1::ranges_server::Ranges;
 use raft::{NodeId, RangeId};
-use store::key::user_span;
-use store::layout::{Drain, LayoutChange};
-use store::request::{self, RequestError};
-use store::store::{FIRST_RANGE, Listed};
+use store::command::layout::{Drain, LayoutChange};
+use store::command::request::{self, RequestError};
+use store::storage::key::user_span;
+use store::store::Listed;
+use store::types::FIRST_RANGE;
 use tokio::task::spawn_blocking;
 use tonic::{Request, Response, Status};
 

@@ -8,8 +8,8 @@ use prost::Message;
 use proto::admin::v1 as pb;
 use proto::admin::v1::security_server::Security;
 use raft::NodeId;
-use store::request::{self, RequestError};
-use store::timestamp::Timestamp;
+use store::command::request::{self, RequestError};
+use store::types::Timestamp;
 use tokio::time::sleep;
 use tonic::{Request, Response, Status};
 

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use raft::{NodeId, RangeId, RoleKind};
-use store::store::{AdminRequest, FIRST_RANGE};
+use store::store::AdminRequest;
+use store::types::FIRST_RANGE;
 use tonic::Status;
 
 use super::{errors, most_caught_up, stopping};

@@ -8,7 +8,7 @@ use proto::v1::{
     GetRoutesRequest, GetRoutesResponse, Route,
 };
 use raft::{MemberRole, RoleKind};
-use store::request::RequestError;
+use store::command::request::RequestError;
 use tokio::sync::watch;
 use tonic::{Request, Response, Status};
 

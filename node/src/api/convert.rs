@@ -8,12 +8,12 @@ use proto::v1::batch_result::Result as ProtoResult;
 use proto::v1::condition::Test as ProtoTest;
 use proto::v1::consistency::Level;
 use proto::v1::operation::Kind as ProtoOperation;
-use store::request::{
+use store::command::request::{
     Attempt, Condition, Consistency, Operation, Page, Query, Read, Reply, Request, RequestError, Scan, Test,
     Versioned, Write, WriteOutcome,
 };
-use store::timestamp::Timestamp;
-use store::transaction::{Access, Keys, Priority};
+use store::command::transaction::{Access, Keys, Priority};
+use store::types::Timestamp;
 
 use super::method::Method;
 use crate::errors::invalid;
@@ -291,7 +291,11 @@ fn versioned(found: Versioned) -> v1::VersionedValue {
 }
 
 fn page_of(timestamp: Timestamp, page: Page) -> v1::ScanResponse {
-    let row = |row: store::request::Row| v1::Row { key: row.key, value: row.value, version: row.version.0 };
+    let row = |row: store::command::request::Row| v1::Row {
+        key: row.key,
+        value: row.value,
+        version: row.version.0,
+    };
     let rows = page.rows.into_iter().map(row).collect();
     v1::ScanResponse { rows, resume: page.resume, timestamp: timestamp.0 }
 }

@@ -7,8 +7,8 @@ use access::Caller;
 use proto::v1::batch_result::Result as ProtoResult;
 use proto::v1::{BatchItem, BatchResult, ErrorDetail};
 use raft::{ClusterId, NodeId};
-use store::effects::ClusterVersion;
-use store::request::{Owner, RequestError, Requester};
+use store::command::request::{RequestError, Requester};
+use store::types::{ClusterVersion, Owner};
 use tokio::sync::watch;
 use tonic::Extensions;
 

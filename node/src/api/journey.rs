@@ -8,7 +8,7 @@ use proto::v1::batch_result::Result as ProtoResult;
 use proto::v1::error_detail::Kind;
 use proto::v1::{BatchItem, BatchResult, ErrorDetail};
 use raft::{NodeId, RangeId};
-use store::request::{self, Reply, RequestError, Requester};
+use store::command::request::{self, Reply, RequestError, Requester};
 
 use super::convert;
 use super::executor::{Executor, refusal};

@@ -6,8 +6,8 @@ use proto::v1::batch_result::Result as ProtoResult;
 use proto::v1::condition::Test;
 use proto::v1::error_detail::Kind;
 use proto::v1::{BatchResult, ErrorDetail};
-use store::effects::ClusterVersion;
-use store::request::RequestError;
+use store::command::request::RequestError;
+use store::types::ClusterVersion;
 
 use super::executor::{Executor, refusal};
 use crate::errors;

@@ -2,11 +2,10 @@
 
 use std::sync::Arc;
 
-use store::carrier;
-use store::effects::ClusterVersion;
+use store::command::request::Limits;
 use store::replica::{Compaction, Settings};
-use store::request::Limits;
-use store::snapshot;
+use store::types::ClusterVersion;
+use store::{snapshot, snapshot_worker};
 
 use super::settings::Config;
 use super::{Budget, cpu_limit};
@@ -108,15 +107,21 @@ impl Config {
 
     /// Returns the settings for snapshot transfers.
     #[must_use]
-    pub fn carrier(&self, budget: &Budget, reserve_bytes: u64) -> carrier::Settings {
-        let defaults = carrier::Settings::default();
+    pub fn carrier(&self, budget: &Budget, reserve_bytes: u64) -> snapshot_worker::Settings {
+        let defaults = snapshot_worker::Settings::default();
         // The tables of a snapshot are collected in memory like those that clients write.
         let snapshots =
             snapshot::Settings { staged_bytes: budget.data_memtable as u64, ..defaults.snapshots };
         let bytes_per_second = self.copy_rate();
         let gentle_bytes_per_second =
             bytes_per_second.unwrap_or_else(|| (cpu_limit().max(LEAST_CORES) * GENTLE_BYTES_PER_CORE) as u64);
-        carrier::Settings { snapshots, bytes_per_second, gentle_bytes_per_second, reserve_bytes, ..defaults }
+        snapshot_worker::Settings {
+            snapshots,
+            bytes_per_second,
+            gentle_bytes_per_second,
+            reserve_bytes,
+            ..defaults
+        }
     }
 }
 

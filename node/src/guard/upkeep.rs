@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use access::CONFIRMED_FOR;
 use proto::admin::v1::MemberTls;
-use store::request::Request;
+use store::command::request::Request;
 use tokio::runtime::Handle as Runtime;
 use tokio::time::{sleep, timeout};
 

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use store::transaction::TransactionCounters;
+use store::command::transaction::TransactionCounters;
 
 use super::page::{Labels, Page};
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use rocksdb::Range;
-use store::engine::{EngineError, Span};
+use store::storage::engine::{EngineError, Span};
 
 use super::database::Database;
 

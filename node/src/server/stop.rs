@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use futures_util::future::join;
 use raft::{NodeId, RoleKind};
-use store::store::{AdminRequest, FIRST_RANGE, NodeStatus};
+use store::store::{AdminRequest, NodeStatus};
+use store::types::FIRST_RANGE;
 use tokio::time::timeout;
 
 use super::Node;

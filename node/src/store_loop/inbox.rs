@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use raft::{Header, NodeId, RangeId};
+use store::command::request::{Request, RequestError, Requester};
 use store::replica::ReplicaStatus;
-use store::request::{Request, RequestError, Requester};
 use store::snapshot::ChunkRequest;
 use store::store::{AdminReply, AdminRequest, BatchSeq, Listed, NodeEnvelope, NodeStatus, Roster, StoreCall};
 use tokio::sync::{Notify, oneshot};
@@ -352,8 +352,8 @@ mod tests {
     use std::pin::pin;
 
     use raft::{Boot, DiskId, Envelope};
-    use store::effects::ClusterVersion;
-    use store::log_store::DiskIdentity;
+    use store::storage::log_store::DiskIdentity;
+    use store::types::ClusterVersion;
     use tokio::sync::watch;
 
     use super::*;

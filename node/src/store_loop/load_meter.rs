@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use store::pace::Load;
+use store::snapshot::pace::Load;
 
 use super::counters::Counters;
 

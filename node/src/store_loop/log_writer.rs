@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use store::log_store::{LogBatch, LogItem, LogStore, LogStoreError};
+use store::storage::log_store::{LogBatch, LogItem, LogStore, LogStoreError};
 use store::store::BatchSeq;
 
 use super::clock;

@@ -1,6 +1,6 @@
 //! Callers that wait for an answer of the store.
 
-use store::request::Token;
+use store::command::request::Token;
 
 /// Generations start over here, which keeps tokens below those of the store itself.
 const GENERATIONS: u32 = (Token::FIRST_OWN.0 >> 32) as u32;

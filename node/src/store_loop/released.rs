@@ -6,7 +6,7 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
-use store::engine::EngineError;
+use store::storage::engine::EngineError;
 
 /// The folder with the files.
 pub(super) struct ReleasedSnapshots {

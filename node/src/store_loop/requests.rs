@@ -4,7 +4,7 @@
 use std::sync::{Arc, Mutex};
 
 use raft::RangeId;
-use store::request::{self, Reply, Request, RequestError, Requester};
+use store::command::request::{self, Reply, Request, RequestError, Requester};
 use tokio::sync::{Notify, oneshot};
 
 use super::inbox::{ClientRequest, Inbox};

@@ -2,9 +2,9 @@
 
 use bytes::Bytes;
 use raft::{Body, Entry};
-use store::layout::LayoutChange;
-use store::note::Note;
-use store::request::{Operation, Query, Read, Request, Test, Write};
+use store::command::control::Note;
+use store::command::layout::LayoutChange;
+use store::command::request::{Operation, Query, Read, Request, Test, Write};
 use store::store::NodeEnvelope;
 
 use super::inbox::Input;

@@ -5,10 +5,10 @@ use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
 
 use raft::DiskId;
-use store::carrier::{self, Carrier, finish_open_intents};
-use store::engine::Engine;
-use store::log_store::{LogReader, LogStore};
 use store::replica::Settings;
+use store::snapshot_worker::{self, Carrier, finish_open_intents};
+use store::storage::engine::Engine;
+use store::storage::log_store::{LogReader, LogStore};
 use store::store::{Start, Store};
 use tokio::sync::watch;
 
@@ -45,7 +45,7 @@ pub struct Parts {
     /// The settings of the store.
     pub settings: Settings,
     /// The settings for snapshot transfers.
-    pub carrier: carrier::Settings,
+    pub carrier: snapshot_worker::Settings,
     /// The limits of the inbox.
     pub inbox: InboxLimits,
     /// The number of threads for the store. `None`: one for each core, as they are needed.

@@ -6,12 +6,11 @@ use std::time::Duration;
 
 use access::Roster;
 use raft::{Boot, Configuration, NodeId, RoleKind, Term, Time};
-use store::effects::ClusterVersion;
-use store::engine::Engine;
-use store::log_store::{DiskIdentity, LogReader};
 use store::replica::Now;
+use store::storage::engine::Engine;
+use store::storage::log_store::{DiskIdentity, LogReader};
 use store::store::{NodeStatus, RangeCounts, SetBack, Store, Tolerance};
-use store::timestamp::Timestamp;
+use store::types::{ClusterVersion, Timestamp};
 use tokio::sync::watch;
 
 use super::Routes;

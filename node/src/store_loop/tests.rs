@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use raft::{ClusterId, NodeId};
-use store::carrier;
-use store::log_store::{LogBatch, LogStore, LogStoreError};
+use store::command::request::{Operation, Request, RequestError, Write};
 use store::replica::{ExitCode, Settings, StoreFault};
-use store::request::{Operation, Request, RequestError, Write};
 use store::snapshot::ChunkRequest;
+use store::snapshot_worker;
+use store::storage::log_store::{LogBatch, LogStore, LogStoreError};
 use store::store::{AdminRequest, NodeEnvelope};
 use tempfile::TempDir;
 
@@ -63,7 +63,7 @@ fn start(data: &Path, mode: &Arc<AtomicU8>) -> (Handle, Running) {
         engine: EngineSettings::default(),
         log: LogSettings::default(),
         settings: Settings::default(),
-        carrier: carrier::Settings::default(),
+        carrier: snapshot_worker::Settings::default(),
         inbox: InboxLimits::default(),
         threads: None,
         outbound: Box::new(Nowhere),

@@ -5,11 +5,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use raft::NodeId;
-use store::carrier::{self, Carrier, ChunkMessage, RangeStatus};
-use store::engine::Engine;
 use store::replica::SnapshotEvent;
 use store::snapshot::{Arrived, ChunkContent, ChunkReply, ChunkRequest};
-use store::store::{FIRST_RANGE, RangeCounts};
+use store::snapshot_worker::{self, Carrier, ChunkMessage, RangeStatus};
+use store::storage::engine::Engine;
+use store::store::RangeCounts;
+use store::types::FIRST_RANGE;
 use tokio::sync::{oneshot, watch};
 
 use super::Databases;
@@ -49,7 +50,7 @@ pub(crate) enum Task {
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct SnapshotSummary {
     /// The number of events since startup.
-    pub counters: carrier::Counters,
+    pub counters: snapshot_worker::Counters,
     /// The transfers in progress, by range.
     pub ranges: Vec<RangeStatus>,
 }
@@ -129,7 +130,7 @@ impl<E: Engine<View: Send> + Send> Upkeep<E> {
             meter: LoadMeter::new(&self.shared.counters),
         };
         loop {
-            let carrier::Counters { sent_bytes, received_bytes, .. } = *self.carrier.counters();
+            let snapshot_worker::Counters { sent_bytes, received_bytes, .. } = *self.carrier.counters();
             let is_open = if throughput.is_bulk(turns.last, sent_bytes + received_bytes) {
                 bulk.install(|| self.turn(&mut turns))?
             } else {

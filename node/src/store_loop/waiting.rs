@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use raft::RangeId;
-use store::request::{self, Reply, Request, RequestError, Token};
+use store::command::request::{self, Reply, Request, RequestError, Token};
 use store::store::{AdminError, AdminReply};
 use tokio::sync::oneshot;
 

@@ -10,7 +10,7 @@ use proto::peer::v1::raft_client::RaftClient;
 use proto::peer::v1::{Hello, NodeAddress, RaftFrame};
 use raft::{Body, Entry, Header};
 use rand::Rng;
-use store::note::Note;
+use store::command::control::Note;
 use store::store::NodeEnvelope;
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, timeout};

@@ -6,10 +6,10 @@ use std::path::PathBuf;
 
 use node::rocks::{EngineSettings, LogSettings, RocksEngine, RocksLogStore};
 use raft::{LogIndex, RangeId};
-use store::conformance::{self, EngineHarness, LogHarness};
-use store::engine::EngineError;
-use store::log_store::{LogBatch, LogStore, LogStoreError};
-use store::memory::Choose;
+use store::storage::conformance::{self, EngineHarness, LogHarness};
+use store::storage::engine::EngineError;
+use store::storage::log_store::{LogBatch, LogStore, LogStoreError};
+use store::storage::memory::Choose;
 use tempfile::TempDir;
 
 use crate::rocks::files::{self, ending, flip_bit};
@@ -151,7 +151,7 @@ fn a_log_of_a_newer_version_is_refused() {
 fn a_record_under_the_wrong_key_is_damage() {
     let mut disk = OnDisk::new();
     let mut store = LogHarness::open(&mut disk).expect("an empty folder should open");
-    let create = store::log_store::LogItem::Create(files::RANGE, raft::ReplicaId(1));
+    let create = store::storage::log_store::LogItem::Create(files::RANGE, raft::ReplicaId(1));
     store.write(&LogBatch { items: vec![create] }).expect("it should be empty");
     store
         .write(&files::append((1..5).map(files::entry).collect()))

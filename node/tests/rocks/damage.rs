@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 
 use node::rocks::{EngineSettings, LogSettings, RocksEngine, RocksLogStore};
 use raft::{Entry, LogIndex, ReplicaId};
-use store::engine::{Batch, Cursor, Engine, EngineError, Span, View};
-use store::log_store::{LogBatch, LogItem, LogReader, LogStore, LogStoreError};
+use store::storage::engine::{Batch, Cursor, Engine, EngineError, Span, View};
+use store::storage::log_store::{LogBatch, LogItem, LogReader, LogStore, LogStoreError};
 use tempfile::TempDir;
 
 use crate::rocks::files::{RANGE, Rng, append, copy, ending, entry, flip_bit};

@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 
 use node::rocks::{EngineSettings, LogSettings, RocksEngine, RocksLogStore, free_bytes};
 use raft::{LogIndex, ReplicaId};
-use store::engine::{Batch, Engine, EngineError, Span, View};
-use store::log_store::{LogBatch, LogItem, LogReader, LogStore, LogStoreError};
+use store::storage::engine::{Batch, Engine, EngineError, Span, View};
+use store::storage::log_store::{LogBatch, LogItem, LogReader, LogStore, LogStoreError};
 use tempfile::TempDir;
 
 use crate::rocks::files::{RANGE, append, entry};

@@ -8,8 +8,8 @@ use std::process::{Command, Stdio};
 use bytes::Bytes;
 use node::rocks::{EngineSettings, LogSettings, RocksEngine, RocksLogStore};
 use raft::{LogIndex, ReplicaId};
-use store::engine::{Batch, Engine, View};
-use store::log_store::{LogBatch, LogItem, LogReader, LogStore};
+use store::storage::engine::{Batch, Engine, View};
+use store::storage::log_store::{LogBatch, LogItem, LogReader, LogStore};
 use tempfile::TempDir;
 
 use crate::rocks::files::{RANGE, Rng, append, entry};

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use node::rocks::{RocksEngine, free_bytes};
-use store::engine::{Batch, Engine, Span, View};
+use store::storage::engine::{Batch, Engine, Span, View};
 
 use crate::rocks::files::Rng;
 use crate::rocks::full::Disk;

@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use node::rocks::{EngineSettings, LogSettings, RocksEngine, RocksLogStore};
 use raft::{BaseWrite, HardState, LogIndex, LogPosition, ReplicaId, SnapshotMeta, Term};
-use store::engine::{Batch, Engine, IngestEntry, Span, View};
-use store::log_store::{LogBatch, LogItem, LogReader, LogStore};
+use store::storage::engine::{Batch, Engine, IngestEntry, Span, View};
+use store::storage::log_store::{LogBatch, LogItem, LogReader, LogStore};
 use tempfile::TempDir;
 
 use crate::rocks::files::{RANGE, entry, write};

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use node::rocks::{EngineSettings, RocksEngine};
-use store::engine::{Batch, Engine, View};
+use store::storage::engine::{Batch, Engine, View};
 use tempfile::TempDir;
 
 const KEYS: u32 = 20_000;

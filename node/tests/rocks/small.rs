@@ -6,7 +6,7 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use node::rocks::{EngineSettings, Pieces, RocksEngine, free_bytes};
-use store::engine::{Batch, Engine, View};
+use store::storage::engine::{Batch, Engine, View};
 
 use crate::rocks::files::Rng;
 use crate::rocks::full::Disk;

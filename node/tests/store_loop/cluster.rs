@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering;
 
 use raft::RoleKind;
-use store::request::RequestError;
+use store::command::request::RequestError;
 
 use crate::store_loop::rig::{Cluster, block_on, put};
 

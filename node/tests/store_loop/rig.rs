@@ -9,10 +9,12 @@ use bytes::Bytes;
 use node::rocks::{EngineSettings, LogSettings};
 use node::store_loop::{Handle, InboxLimits, Outbound, Parts, RequestSender, Running, Summary, start};
 use raft::{ClusterId, DiskId, NodeId};
-use store::carrier;
+use store::command::request::{
+    self, Consistency, Operation, Query, Read, Reply, Request, RequestError, Write,
+};
 use store::replica::{Compaction, Settings};
-use store::request::{self, Consistency, Operation, Query, Read, Reply, Request, RequestError, Write};
 use store::snapshot::{ChunkReply, ChunkRequest};
+use store::snapshot_worker;
 use store::store::{AdminRequest, NodeEnvelope};
 use tempfile::TempDir;
 use tokio::sync::mpsc::{Sender, channel};
@@ -63,7 +65,10 @@ impl Node {
     }
 
     pub fn start_with(data: &Path, outbound: impl Outbound + 'static, inbox: InboxLimits) -> Self {
-        let carrier = carrier::Settings { tick: Duration::from_millis(20), ..carrier::Settings::default() };
+        let carrier = snapshot_worker::Settings {
+            tick: Duration::from_millis(20),
+            ..snapshot_worker::Settings::default()
+        };
         let (handle, running) = start(Parts {
             data: data.to_owned(),
             engine: EngineSettings::default(),

@@ -8,8 +8,8 @@ use proto::peer::v1::{FetchRequest, Hello, NodeAddress, RaftFrame};
 use raft::{Boot, ClusterId, DiskId, Envelope, Header, NodeId, Peer, Target};
 use rand::rngs::StdRng;
 use rand::{Rng, RngCore, SeedableRng};
-use store::effects::ClusterVersion;
 use store::store::NodeEnvelope;
+use store::types::ClusterVersion;
 use tempfile::TempDir;
 use tonic::Code;
 

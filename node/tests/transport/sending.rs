@@ -10,8 +10,8 @@ use raft::{
     Append, Body, Boot, ClusterId, DiskId, Entry, Envelope, Header, LogIndex, LogPosition, Message, NodeId,
     Payload, Peer, RangeId, ReplicaId, Target, Term,
 };
-use store::effects::ClusterVersion;
 use store::store::NodeEnvelope;
+use store::types::ClusterVersion;
 use tokio::runtime::Handle as Runtime;
 use tokio::time::{Instant, sleep, timeout};
 

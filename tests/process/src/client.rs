@@ -11,11 +11,11 @@ use proto::v1::kv_client::KvClient;
 use rand::Rng;
 use rand::rngs::StdRng;
 use sim::nodes::history::{Done, Outcome, timestamp};
-use store::request::{
+use store::command::request::{
     Attempt, Condition, Consistency, Operation, Query, Read, Reply, Request, RequestError, Scan, Test, Write,
     WriteOutcome,
 };
-use store::timestamp::Timestamp;
+use store::types::Timestamp;
 use tokio::time::{sleep, timeout};
 use tonic::transport::Channel;
 

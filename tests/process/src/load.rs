@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use sim::nodes::history::Done;
-use store::request::{Operation, Request, Write};
+use store::command::request::{Operation, Request, Write};
 use testing::{Cluster, wait_until};
 use tokio::task::JoinSet;
 

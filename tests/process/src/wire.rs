@@ -7,11 +7,11 @@ use proto::v1::consistency::Level;
 use proto::v1::error_detail::Kind;
 use proto::v1::kv_client::KvClient;
 use proto::v1::operation::Kind as AskedOperation;
-use store::request::{
+use store::command::request::{
     Attempt, Condition, Consistency, Operation, Page, Query, Reply, Request, Row, Test, Versioned, Write,
     WriteOutcome,
 };
-use store::timestamp::Timestamp;
+use store::types::Timestamp;
 use tonic::transport::Channel;
 use tonic::{ConnectError, Status};
 

@@ -6,12 +6,12 @@ use thiserror::Error;
 
 use super::state::{Hold, Policy, RangeState, Recorded, Session, codec};
 use crate::canary::{Canary, planted};
-use crate::directory::Description;
-use crate::effects::{Body, Change, ClusterVersion, DecodeError, Effects, Record, SessionUse, decode};
-use crate::engine::Batch;
-use crate::key::{Local, encode_value, local, version};
-use crate::request::{Owner, WriteOutcome};
-use crate::timestamp::Timestamp;
+use crate::command::directory::Description;
+use crate::command::effects::{Body, Change, DecodeError, Effects, Record, SessionUse, decode};
+use crate::command::request::WriteOutcome;
+use crate::storage::engine::Batch;
+use crate::storage::key::{Local, encode_value, local, version};
+use crate::types::{ClusterVersion, Owner, Timestamp};
 
 /// The changes of entries to the engine, and the results of their commands.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]

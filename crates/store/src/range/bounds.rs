@@ -3,8 +3,8 @@
 use bytes::Bytes;
 
 use super::Descriptor;
-use crate::request::{LOWEST_KEY, Operation, Place, Scan, Test, Write};
-use crate::transaction::Bounds;
+use crate::command::request::{Operation, Scan, Test, Write};
+use crate::types::{Bounds, LOWEST_KEY, Place};
 
 impl Descriptor {
     pub(crate) fn bounds(&self) -> Bounds {

@@ -3,10 +3,11 @@
 use raft::RangeId;
 use thiserror::Error;
 
-use crate::effects::{ClusterVersion, Malformed};
-use crate::engine::EngineError;
-use crate::key::{DecodeError, Local};
-use crate::request::RequestError;
+use crate::command::request::RequestError;
+use crate::storage::engine::EngineError;
+use crate::storage::key::{DecodeError, Local};
+use crate::types::ClusterVersion;
+use crate::types::codec::Malformed;
 
 /// An error of a request to a range.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]

@@ -4,8 +4,8 @@ use raft::RangeId;
 
 use super::StateError;
 use super::state::{Applied, codec};
-use crate::engine::{Engine, View};
-use crate::key::{Local, local};
+use crate::storage::engine::{Engine, View};
+use crate::storage::key::{Local, local};
 
 /// Returns the durable applied position, which remains after a crash. This replica no longer needs the log before it.
 ///

@@ -5,7 +5,7 @@
 
 use raft::RangeId;
 
-use crate::range_id::FIRST_RANGE;
+use crate::types::FIRST_RANGE;
 
 /// The purpose of a range.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

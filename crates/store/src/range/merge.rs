@@ -5,9 +5,9 @@ use raft::{LogIndex, RangeId};
 use super::state::codec;
 use super::{Merging, RangeState, Session, StateError};
 use crate::canary::{Canary, planted};
-use crate::effects::MergeStep;
-use crate::engine::{Batch, View};
-use crate::key::{Local, local};
+use crate::command::effects::MergeStep;
+use crate::storage::engine::{Batch, View};
+use crate::storage::key::{Local, local};
 
 impl RangeState {
     /// Applies a step at index `at`. Returns the right half if this range has to [absorb](RangeState::absorb) it.

@@ -26,8 +26,8 @@ mod tests;
 
 pub use apply::{AppliedChange, AppliedCommand, AppliedEntries, ApplyError, ApplyFault, apply};
 pub use error::{RangeError, StateError};
+pub(crate) use evaluate::Voted;
 pub use evaluate::{Evaluated, Evaluator, Prescan, Proposal, Tick};
-pub(crate) use evaluate::{LIMITED, Voted};
 pub use flushed::{applied_in, flushed_applied};
 pub use kind::RangeKind;
 pub(crate) use mvcc::effort::{ReadBudget, effort};

@@ -10,11 +10,11 @@ use raft::{LogIndex, LogPosition, Term};
 
 use super::state::{Hold, RangeState, Recorded, Session};
 use crate::canary::{Canary, planted};
-use crate::effects::{Body, Ceiling, Change, Effects};
-use crate::layout::Layout;
-use crate::request::{Owner, Query};
-use crate::timestamp::Timestamp;
-use crate::transaction::{Bounds, Lock, Locks};
+use crate::command::effects::{Body, Ceiling, Change, Effects};
+use crate::command::layout::Layout;
+use crate::command::request::Query;
+use crate::command::transaction::{Lock, Locks};
+use crate::types::{Bounds, Owner, Timestamp};
 
 /// The effects in flight of one leadership. The overlay is dropped as a whole when the leadership ends.
 #[derive(Clone, Debug)]

@@ -5,11 +5,10 @@ use raft::{Entry, LogPosition, NodeId, Payload, RangeId, ReplicaId};
 use super::state::codec;
 use super::{Applied, Birth, Descriptor, RangeKind, RangeState, StateError};
 use crate::canary::{Canary, planted};
-use crate::effects::{Split, stands_alone};
-use crate::engine::{Batch, View};
-use crate::key::{Local, local};
-use crate::request::Place;
-use crate::timestamp::Timestamp;
+use crate::command::effects::{Split, stands_alone};
+use crate::storage::engine::{Batch, View};
+use crate::storage::key::{Local, local};
+use crate::types::{Place, Timestamp};
 
 /// The range that takes over all keys when the first range becomes the system range.
 pub const FIRST_CHILD: RangeId = RangeId(2);

@@ -3,13 +3,13 @@
 use raft::{NodeId, ProposeError, RangeId, ReadError, RestoreError, SettingsError};
 use thiserror::Error;
 
-use crate::effects::DecodeError;
-use crate::engine::EngineError;
-use crate::log_store::LogStoreError;
+use crate::command::effects::DecodeError;
+use crate::command::request::RequestError;
 use crate::range::{ApplyError, ApplyFault, RangeError, StateError};
-use crate::request::RequestError;
 use crate::snapshot::InstallError;
 use crate::snapshot::manifest::ManifestError;
+use crate::storage::engine::EngineError;
+use crate::storage::log_store::LogStoreError;
 
 /// An error after which the process must stop.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]

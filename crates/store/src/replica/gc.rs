@@ -10,10 +10,10 @@ use super::host::{Gathered, Host};
 use super::reshape::Size;
 use super::settings::Settings;
 use crate::canary::{Canary, planted};
-use crate::engine::{Engine, View};
 use crate::range::gc::{Ages, LEAST_RETENTION, flushed_threshold, gc_batch, wanted_threshold};
 use crate::range::{Hold, RangeState, effort};
-use crate::timestamp::Timestamp;
+use crate::storage::engine::{Engine, View};
+use crate::types::Timestamp;
 
 /// A sweep reads all data. The next one starts once one part in `CHANGED_PART` of the data may have changed.
 const CHANGED_PART: usize = 8;

@@ -9,20 +9,20 @@ use raft::{
     Target, WriteSeq,
 };
 
+use super::KeyOwners;
 use super::Replica;
 use super::peers::{Now, Peers};
 use super::settings::Settings;
-use crate::directory::Description;
-use crate::effects::{ClusterVersion, SessionUse};
-use crate::engine::Span;
-use crate::key_owners::KeyOwners;
-use crate::log_store::LogItem;
-use crate::note::Note;
-use crate::pace::Urgency;
+use crate::command::control::Note;
+use crate::command::directory::Description;
+use crate::command::effects::SessionUse;
+use crate::command::request::{self, Call, Reply, RequestError, Token};
+use crate::command::transaction::{Message, TransactionCounters};
 use crate::range::RangeState;
-use crate::request::{self, Call, Reply, RequestError, Token};
-use crate::timestamp::Timestamp;
-use crate::transaction::{Message, TransactionCounters};
+use crate::snapshot::pace::Urgency;
+use crate::storage::engine::Span;
+use crate::storage::log_store::LogItem;
+use crate::types::{ClusterVersion, Timestamp};
 
 /// The environment of a replica.
 #[derive(Debug)]
@@ -71,7 +71,7 @@ pub struct Gathered {
     pub(crate) reply_bytes: ReplyBytes,
     /// Results of membership changes.
     pub changes: Vec<(Token, ChangeResult)>,
-    /// Events for the [carrier](crate::carrier).
+    /// Events for the [carrier](crate::snapshot_worker).
     pub snapshots: Vec<SnapshotEvent>,
     /// Reads of the log for followers that are behind and that no write depends on.
     pub patient_reads: Vec<(RangeId, LogRead)>,
@@ -194,7 +194,7 @@ impl Gathered {
     }
 }
 
-/// An event for the [carrier](crate::carrier), which transfers snapshots.
+/// An event for the [carrier](crate::snapshot_worker), which transfers snapshots.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum SnapshotEvent {
     /// A follower needs a snapshot of this replica. Repeated until one is offered.

@@ -11,9 +11,9 @@ use super::reshape::{Describing, LoadSplitter, MergeAttempt};
 use super::settings::Settings;
 use super::txn::Transactions;
 use crate::canary::{Canary, planted};
+use crate::command::request::RequestError;
 use crate::range::Overlay;
-use crate::request::RequestError;
-use crate::timestamp::Earliest;
+use crate::types::Earliest;
 
 /// The state of one leadership.
 #[derive(Debug)]

@@ -26,6 +26,7 @@ mod error;
 mod gc;
 mod group;
 mod host;
+mod key_owners;
 mod leadership;
 mod oracle;
 mod peers;
@@ -42,6 +43,7 @@ mod version;
 pub(crate) use error::SHORT_MILLIS;
 pub use error::{ExitCode, StoreFault};
 pub use host::{Gathered, Host, SnapshotEvent};
+pub(crate) use key_owners::KeyOwners;
 pub(crate) use peers::Report;
 pub use peers::{MAX_SKEW, Now, Peers};
 pub use reshape::MAX_RANGES;
@@ -62,10 +64,10 @@ use self::requests::Pending;
 use self::reshape::Size;
 use self::snapshots::Snapshots;
 use crate::canary;
-use crate::engine::Engine;
-use crate::log_store::{LogItem, LogReader};
+use crate::command::request::Token;
 use crate::range::{self, RangeState};
-use crate::request::Token;
+use crate::storage::engine::Engine;
+use crate::storage::log_store::{LogItem, LogReader};
 
 /// One range on one node.
 #[derive(Debug)]

@@ -7,7 +7,7 @@ use raft::{Configuration, DiskId, NodeId, Target, Time};
 
 use super::presence::Presence;
 use crate::canary::{Canary, planted};
-use crate::effects::ClusterVersion;
+use crate::types::ClusterVersion;
 
 /// The time of an input. The store never reads a clock itself.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use raft::{Boot, MAX_MEMBERS, NodeId, Peer, Time};
 
-use crate::note::Alive;
+use crate::command::control::Alive;
 
 /// The nodes that are alive.
 #[derive(Clone, Debug, Default)]

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::effects::ClusterVersion;
-use crate::request::Limits;
+use crate::command::request::Limits;
+use crate::types::ClusterVersion;
 
 /// All settings of a store.
 #[derive(Clone, Debug)]

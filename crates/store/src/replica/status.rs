@@ -7,10 +7,9 @@ use raft::{LogPosition, NodeId, RangeId, ReplicaId, RoleKind};
 use super::Replica;
 use super::host::Host;
 use super::peers::{MAX_SKEW, Now};
-use crate::effects::ClusterVersion;
-use crate::note::InventoryItem;
+use crate::command::control::InventoryItem;
 use crate::range::{Applied, Descriptor, Merging, RangeKind};
-use crate::timestamp::Timestamp;
+use crate::types::{ClusterVersion, Timestamp};
 
 /// The visible state of a replica.
 #[derive(Clone, PartialEq, Eq, Debug)]

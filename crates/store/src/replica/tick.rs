@@ -8,10 +8,10 @@ use super::error::StoreFault;
 use super::host::{Gathered, Host, SnapshotEvent};
 use super::oracle::Job;
 use crate::canary::{Canary, planted};
-use crate::effects::SessionUse;
-use crate::engine::Engine;
+use crate::command::effects::SessionUse;
 use crate::range::{Evaluator, Proposal, RangeError, RangeKind, flushed_applied};
-use crate::timestamp::Earliest;
+use crate::storage::engine::Engine;
+use crate::types::Earliest;
 
 /// The pause between two attempts to hand over the leadership, in election timeouts.
 const HAND_OVER_PAUSE: u32 = 10;

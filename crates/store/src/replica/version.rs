@@ -4,11 +4,10 @@
 use super::Replica;
 use super::error::{SHORT_MILLIS, StoreFault};
 use super::host::Host;
-use crate::effects::ClusterVersion;
-use crate::engine::Engine;
+use crate::command::request::RequestError;
 use crate::range::RangeKind;
-use crate::request::RequestError;
-use crate::timestamp::Timestamp;
+use crate::storage::engine::Engine;
+use crate::types::{ClusterVersion, Timestamp};
 
 pub(super) const BEGINNING: RequestError = RequestError::Busy {
     what: "the new cluster is waiting for its first voters",

@@ -8,8 +8,8 @@ use bytes::Bytes;
 use super::listing::Listed;
 use super::message::Piece;
 use crate::canary::{Canary, planted};
-use crate::engine::Span;
-use crate::table::{Content, PartHash, part_hash};
+use crate::storage::engine::Span;
+use crate::storage::table::{Content, PartHash, part_hash};
 
 /// The transfer ends when a table has arrived completely with a wrong hash this many times.
 const MAX_DAMAGED: u32 = 2;

@@ -15,9 +15,9 @@ use thiserror::Error;
 use super::head::Head;
 use super::manifest::ManifestError;
 use crate::canary::{Canary, planted};
-use crate::effects::ClusterVersion;
-use crate::engine::{Engine, EngineError};
 use crate::range::{RangeState, StateError};
+use crate::storage::engine::{Engine, EngineError};
+use crate::types::ClusterVersion;
 
 /// The step that an install is waiting for, or will do next.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

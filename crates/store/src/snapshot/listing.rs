@@ -19,10 +19,8 @@ use raft::{RangeId, SnapshotFetch};
 use super::head::Head;
 use super::manifest::{self, Manifest, ManifestError, snapshot_id};
 use super::receipt::Failure;
-use crate::effects::Malformed;
-use crate::effects::reader::Reader;
-use crate::effects::writer::Writer;
-use crate::table::Hashing;
+use crate::storage::table::Hashing;
+use crate::types::codec::{Malformed, Reader, Writer};
 
 /// The longest frame in bytes.
 const MAX_FRAME: usize = 1 << 24;

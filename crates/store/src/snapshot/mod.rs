@@ -7,8 +7,8 @@
 //!
 //! # Protocol
 //!
-//! Each replica has a [`Snapshots`]. The [`Carrier`](crate::carrier::Carrier) drives all of those on a node and reports
-//! to the store. No call blocks or reads a clock; the caller decides how much work is done at a time.
+//! Each replica has a [`Snapshots`]. The [`Carrier`](crate::snapshot_worker::Carrier) drives all of those on a node and
+//! reports to the store. No call blocks or reads a clock; the caller decides how much work is done at a time.
 //!
 //! ```text
 //! start        convert_intent and finish_intent if the log has an intent, then Snapshots::new
@@ -28,6 +28,7 @@
 //! Version 0.1.0 expects the complete list of tables before it fetches the first one, and uses a slower hash. Snapshots
 //! for such a node, and those that it sends, have an [older format](Format::Manifest).
 
+pub(crate) mod allowance;
 mod fetching;
 pub mod head;
 mod install;
@@ -35,6 +36,7 @@ mod listing;
 pub mod manifest;
 mod message;
 mod outgoing;
+pub mod pace;
 mod receipt;
 mod released;
 mod replica;

@@ -7,7 +7,7 @@ use raft::{LogIndex, NodeId, SnapshotId, SnapshotMeta};
 use super::Settings;
 use super::message::{ChunkContent, Piece};
 use super::source::{Format, Served, Source};
-use crate::engine::{EngineError, View};
+use crate::storage::engine::{EngineError, View};
 
 /// Offers to at most this many nodes are tracked; a range never has that many members.
 const MAX_OFFERS: usize = 256;

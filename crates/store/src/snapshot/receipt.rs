@@ -15,8 +15,8 @@ use super::manifest::ManifestError;
 use super::message::{ChunkContent, ChunkReply, ChunkRequest, Piece};
 use super::staging::{Staged, Staging};
 use crate::canary::{Canary, planted};
-use crate::engine::{Engine, EngineError};
-use crate::table::{Content, Hashing};
+use crate::storage::engine::{Engine, EngineError};
+use crate::storage::table::{Content, Hashing};
 
 /// The largest number of blocks that a table may have.
 const MAX_BLOCKS: u64 = 4_096;

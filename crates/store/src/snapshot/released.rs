@@ -7,8 +7,8 @@ use raft::RangeId;
 use super::InstallError;
 use super::head::Head;
 use super::manifest::{self, Manifest, Table, snapshot_id};
-use crate::engine::{Engine, EngineError, Span};
-use crate::table::{Content, Hashing, behind};
+use crate::storage::engine::{Engine, EngineError, Span};
+use crate::storage::table::{Content, Hashing, behind};
 
 /// Reads a file by its name in the folder of snapshots, or returns no bytes if it does not exist.
 pub type ReadFile<'a> = &'a dyn Fn(&str) -> Result<Bytes, EngineError>;

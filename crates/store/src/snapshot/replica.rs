@@ -9,9 +9,9 @@ use super::outgoing::Outgoing;
 use super::receipt::{Arrived, Failure, Progress, Receipt};
 use super::source::{Format, Served, Source};
 use super::{Settings, staging};
-use crate::effects::ClusterVersion;
-use crate::engine::{Engine, EngineError};
 use crate::range::StateError;
+use crate::storage::engine::{Engine, EngineError};
+use crate::types::ClusterVersion;
 
 /// The state of a transfer after a step.
 #[derive(Clone, PartialEq, Eq, Debug)]

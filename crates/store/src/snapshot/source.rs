@@ -10,9 +10,9 @@ use super::head::Head;
 use super::listing::{self, Listed};
 use super::manifest::{SnapshotTable, Table, snapshot_id};
 use super::message::{ChunkContent, Piece};
-use crate::effects::ClusterVersion;
-use crate::engine::{EngineError, Span, View};
-use crate::table::{self, Content, Cut, Hashing, behind, part_hash};
+use crate::storage::engine::{EngineError, Span, View};
+use crate::storage::table::{self, Content, Cut, Hashing, behind, part_hash};
+use crate::types::ClusterVersion;
 
 /// How many tables are cut in advance, before a receiver has seen them in the list.
 const AHEAD: usize = 16;

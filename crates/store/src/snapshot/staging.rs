@@ -7,8 +7,8 @@ use raft::RangeId;
 use super::Settings;
 use super::head::{Head, staging_prefix};
 use crate::canary::{Canary, planted};
-use crate::engine::{Engine, EngineError, Span, View};
-use crate::table::{self, Content};
+use crate::storage::engine::{Engine, EngineError, Span, View};
+use crate::storage::table::{self, Content};
 
 /// The maximum amount of own data to compare with a table, as a multiple of the table's size. Between the same keys, an
 /// old copy of the range may have far more data.

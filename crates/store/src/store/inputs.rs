@@ -10,13 +10,14 @@ use super::disk::BatchSeq;
 use super::membership::Removal;
 use super::network::NodeEnvelope;
 use crate::canary::{Canary, planted};
-use crate::engine::Engine;
-use crate::log_store::{self, LogReader};
-use crate::note::Note;
+use crate::command::control::Note;
+use crate::command::effects;
+use crate::command::request::Token;
 use crate::range::{FIRST_CHILD, RangeKind};
-use crate::range_id::FIRST_RANGE;
 use crate::replica::{Now, Report};
-use crate::request::Token;
+use crate::storage::engine::Engine;
+use crate::storage::log_store::LogReader;
+use crate::types::FIRST_RANGE;
 
 /// The number of replicas that are prefetched into the CPU cache together.
 const WARM: usize = 8;
@@ -225,5 +226,5 @@ impl<L: LogReader, E: Engine> Store<L, E> {
 /// Returns whether the commands in a message are undamaged.
 fn is_intact(message: &Message) -> bool {
     let Body::Append(append) = &message.body else { return true };
-    append.entries.iter().all(log_store::is_intact)
+    append.entries.iter().all(effects::is_intact)
 }

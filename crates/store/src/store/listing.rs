@@ -7,10 +7,10 @@ use raft::{NodeId, RangeId, Term};
 
 use super::Store;
 use super::network::is_alive;
-use crate::directory::Description;
-use crate::engine::Engine;
+use crate::command::directory::Description;
 use crate::replica::{Now, Replica, ReplicaStatus};
-use crate::request::LOWEST_KEY;
+use crate::storage::engine::Engine;
+use crate::types::LOWEST_KEY;
 
 /// Where the requests for some keys should go.
 #[derive(Clone, PartialEq, Eq, Debug)]

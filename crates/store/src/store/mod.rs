@@ -15,7 +15,6 @@
 //! The caller passes in all pending input, then takes one output, which is how batches form. The store is
 //! deterministic: it has no clock, threads or source of randomness. A caller that has threads can lend them as
 //! [`Workers`].
-
 //!
 //! The state is in parts. Each keeps its fields private, is told of events, and does not know the [`Store`]. The store
 //! coordinates them, and is the only one to call the replicas. A folder has a part and the coordination around it:
@@ -59,8 +58,6 @@ pub use replicas::{RangeCounts, StoreCall};
 pub use scheduler::{Alone, SLOT, Work, Workers};
 pub use status::{NodeCounters, NodeStatus};
 
-pub use crate::range_id::FIRST_RANGE;
-
 use raft::{DiskId, RangeId};
 
 use self::balancer::{Balancer, LeaderBalancer};
@@ -71,8 +68,8 @@ use self::oracle::OracleClient;
 use self::replicas::Replicas;
 use self::router::{Admission, InternalRequests};
 use self::scheduler::{CatchUp, Scheduler};
+use crate::command::request::Token;
 use crate::replica::{Gathered, Host, Now, Peers, Replica, Settings, StoreFault};
-use crate::request::Token;
 
 /// The environment of a start.
 #[derive(Clone, Copy, Debug)]

@@ -1,12 +1,13 @@
-//! Handles [notes](crate::note).
+//! Handles [notes](crate::command::control).
 
 use raft::{Peer, Target};
 
-use super::{FIRST_RANGE, Store};
-use crate::engine::Engine;
-use crate::log_store::LogReader;
-use crate::note::Note;
+use super::Store;
+use crate::command::control::Note;
 use crate::replica::{Now, Replica};
+use crate::storage::engine::Engine;
+use crate::storage::log_store::LogReader;
+use crate::types::FIRST_RANGE;
 
 impl<L: LogReader, E: Engine> Store<L, E> {
     pub(super) fn take_note(&mut self, now: Now, from: Peer, note: Note) {

@@ -8,13 +8,14 @@ use super::disk::mirror::{self, Mirror};
 use super::disk::{Disk, PAGE_BYTES, replay};
 use super::membership::{Membership, read_first_voters};
 use super::{Start, Store};
-use crate::engine::Engine;
-use crate::log_store::{
-    self, DiskIdentity, LogBatch, LogItem, LogReader, LogStore, LogStoreError, StoredReplica, next_boot,
-};
+use crate::command::effects;
 use crate::range::{RangeState, applied_in};
 use crate::replica::{Now, Replica, Settings, StoreFault};
 use crate::snapshot;
+use crate::storage::engine::Engine;
+use crate::storage::log_store::{
+    DiskIdentity, LogBatch, LogItem, LogReader, LogStore, LogStoreError, StoredReplica, next_boot,
+};
 
 impl<L: LogReader, E: Engine> Store<L, E> {
     /// Opens the store of a node, and starts a new boot, which is durable when this returns. Interrupted snapshot
@@ -155,7 +156,7 @@ fn scan<L: LogReader>(
         let entry: raft::Entry = page.next()?;
         next = entry.index.next();
         if entry.index > applied
-            && let Err(error) = log_store::check_intact(range, &entry)
+            && let Err(error) = effects::check_intact(range, &entry)
         {
             // Peers would refuse it, so as a leader this node could never commit anything.
             failed = Some(error);

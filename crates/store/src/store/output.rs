@@ -2,17 +2,18 @@
 
 use raft::RangeId;
 
+use super::Store;
 use super::admin::{AdminError, AdminReply};
 use super::disk::BatchSeq;
 use super::network::NodeEnvelope;
 use super::scheduler::{Done, Duty, Workers};
-use super::{FIRST_RANGE, Store};
 use crate::canary::{Canary, planted};
-use crate::engine::Engine;
-use crate::log_store::{LogBatch, LogReader};
-use crate::note::Note;
+use crate::command::control::Note;
+use crate::command::request::{self, Reply, Token};
 use crate::replica::{Gathered, Now, SnapshotEvent, StoreFault};
-use crate::request::{self, Reply, Token};
+use crate::storage::engine::Engine;
+use crate::storage::log_store::{LogBatch, LogReader};
+use crate::types::FIRST_RANGE;
 
 /// The most descriptions in one note.
 const DESCRIPTIONS: usize = 256;

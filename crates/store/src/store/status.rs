@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use raft::{Boot, RangeId};
 
-use super::{FIRST_RANGE, PlacementStatus, RangeCounts, SetBack, Store, Tolerance};
-use crate::effects::ClusterVersion;
-use crate::engine::Engine;
-use crate::layout::Layout;
-use crate::log_store::{DiskIdentity, FirstVoters};
+use super::{PlacementStatus, RangeCounts, SetBack, Store, Tolerance};
+use crate::command::layout::Layout;
+use crate::command::transaction::TransactionCounters;
 use crate::range::{Policy, RangeState};
 use crate::replica::{Now, Replica, ReplicaStatus};
-use crate::transaction::TransactionCounters;
+use crate::storage::engine::Engine;
+use crate::storage::log_store::{DiskIdentity, FirstVoters};
+use crate::types::{ClusterVersion, FIRST_RANGE};
 
 /// A snapshot of the observable state of a node.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -2,15 +2,15 @@
 
 use bytes::Bytes;
 use raft::{Change, NodeId, RoleKind};
-use store::log_store::{LogBatch, LogItem, LogReader, LogStore};
-use store::memory::MemoryLogStore;
-use store::request::{Consistency, RequestError};
-use store::store::{AdminError, AdminReply, AdminRequest, FIRST_RANGE, Roster};
-use store::timestamp::Timestamp;
+use store::command::request::{Consistency, RequestError};
+use store::storage::log_store::{LogBatch, LogItem, LogReader, LogStore};
+use store::storage::memory::MemoryLogStore;
+use store::store::{AdminError, AdminReply, AdminRequest, Roster};
+use store::types::{FIRST_RANGE, Timestamp};
 
-use crate::node::{disk, id};
-use crate::world::{CLUSTER, World};
-use crate::{get, isolate, put, value};
+use crate::cluster::node::{disk, id};
+use crate::cluster::world::{CLUSTER, World};
+use crate::cluster::{get, isolate, put, value};
 
 fn bootstrap(disks: &[(u64, usize)]) -> AdminRequest {
     let voters = disks.iter().map(|(node, at)| (NodeId(*node), disk(*at))).collect();

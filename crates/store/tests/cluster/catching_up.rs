@@ -1,10 +1,10 @@
 //! Tests of followers that are behind, but can continue from the log.
 
-use store::effects::ClusterVersion;
 use store::replica::Compaction;
+use store::types::ClusterVersion;
 
-use crate::world::World;
-use crate::{isolate, put};
+use crate::cluster::world::World;
+use crate::cluster::{isolate, put};
 
 /// The size of each value. The leader does not keep that much of the log in memory.
 const VALUE_BYTES: usize = 10_000;

@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use store::engine::{Cursor, View};
-use store::key::{decode_value, split_version, user_key, user_span};
-use store::request::{
+use store::command::request::{
     Condition, Consistency, Operation, Page, Query, Reply, Request, Scan, Test, Write, WriteOutcome,
 };
-use store::timestamp::Timestamp;
+use store::storage::engine::{Cursor, View};
+use store::storage::key::{decode_value, split_version, user_key, user_span};
+use store::types::Timestamp;
 
-use crate::client::{Done, Outcome};
+use crate::cluster::client::{Done, Outcome};
 
 /// Every version that was ever written.
 #[derive(Default)]

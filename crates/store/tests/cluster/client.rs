@@ -4,14 +4,14 @@ use bytes::Bytes;
 use std::time::Duration;
 
 use raft::Time;
-use store::request::{
+use store::command::request::{
     self, Attempt, Condition, Consistency, Operation, Query, Read, Reply, Request, RequestError, Scan, Test,
     Token, Write, WriteOutcome,
 };
-use store::timestamp::Timestamp;
+use store::types::Timestamp;
 
-use crate::random::Random;
-use crate::world::World;
+use crate::cluster::random::Random;
+use crate::cluster::world::World;
 
 const KEYS: [&str; 6] = ["a", "b", "b\0", "c", "d", "e"];
 const PATIENCE: Duration = Duration::from_millis(450);

@@ -1,9 +1,9 @@
 //! Tests of wall clocks that are wrong or are set.
 
-use store::store::FIRST_RANGE;
+use store::types::FIRST_RANGE;
 
-use crate::world::World;
-use crate::{put, written};
+use crate::cluster::world::World;
+use crate::cluster::{put, written};
 
 #[test]
 fn a_skewed_clock_is_reported_and_does_not_move_timestamps() {

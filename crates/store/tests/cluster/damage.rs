@@ -1,18 +1,18 @@
 //! Tests of lost disks and damaged entries.
 
 use raft::RoleKind;
-use store::engine::Engine;
-use store::memory::{MemoryEngine, MemoryLogStore};
+use store::command::request::{Consistency, RequestError};
 use store::range::flushed_applied;
 use store::replica::ExitCode;
-use store::request::{Consistency, RequestError};
-use store::store::{FIRST_RANGE, Start};
-use store::timestamp::Timestamp;
+use store::storage::engine::Engine;
+use store::storage::memory::{MemoryEngine, MemoryLogStore};
+use store::store::Start;
+use store::types::{FIRST_RANGE, Timestamp};
 
-use crate::check::Versions;
-use crate::node::{self, MemoryStore, disk};
-use crate::world::World;
-use crate::{get, put, value};
+use crate::cluster::check::Versions;
+use crate::cluster::node::{self, MemoryStore, disk};
+use crate::cluster::world::World;
+use crate::cluster::{get, put, value};
 
 #[test]
 fn data_behind_the_log_count_as_a_lost_disk() {

@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use store::engine::Engine;
-use store::request::{Consistency, Operation, Request, RequestError, Write};
+use store::command::request::{Consistency, Operation, Request, RequestError, Write};
+use store::storage::engine::Engine;
 
-use crate::check::Versions;
-use crate::world::World;
-use crate::{delete, get, put, value, written};
+use crate::cluster::check::Versions;
+use crate::cluster::world::World;
+use crate::cluster::{delete, get, put, value, written};
 
 #[test]
 fn unreadable_versions_are_removed_without_further_writes() {

@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use store::effects::ClusterVersion;
-use store::engine::Engine;
-use store::request::{Consistency, Read, Reply, Request, RequestError, WriteOutcome};
-use store::store::{AdminRequest, FIRST_RANGE};
+use store::command::request::{Consistency, Read, Reply, Request, RequestError, WriteOutcome};
+use store::storage::engine::Engine;
+use store::store::AdminRequest;
+use store::types::{ClusterVersion, FIRST_RANGE};
 
-use crate::check::{Versions, check};
-use crate::client::{Client, Done, Outcome};
-use crate::world::{Faults, World};
+use crate::cluster::check::{Versions, check};
+use crate::cluster::client::{Client, Done, Outcome};
+use crate::cluster::world::{Faults, World};
 
 /// Runs a cluster with all kinds of faults.
 fn run(seed: u64, reached: &mut BTreeMap<&'static str, u64>) {

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use raft::RoleKind;
-use store::request::{Consistency, Operation, Request, Write};
+use store::command::request::{Consistency, Operation, Request, Write};
 
-use crate::node::id;
-use crate::ranges::{bytes, spread};
-use crate::world::World;
-use crate::{get, put, value, written};
+use crate::cluster::node::id;
+use crate::cluster::ranges::{bytes, spread};
+use crate::cluster::world::World;
+use crate::cluster::{get, put, value, written};
 
 /// Long enough for two election timeouts, in milliseconds.
 const A_WHILE: usize = 400;

@@ -7,15 +7,15 @@ use raft::{
     Body, Boot, CampaignId, Change, DiskId, Envelope, Header, Heartbeat, LogIndex, LogPosition, Message,
     NodeId, Peer, ReplicaId, Round, Target, Term, VoteRequest,
 };
-use store::effects::ClusterVersion;
-use store::log_store::{DiskIdentity, LogItem};
-use store::request::{Consistency, Reply, Request, RequestError};
-use store::store::{AdminError, AdminReply, AdminRequest, Alone, FIRST_RANGE, NodeEnvelope};
+use store::command::request::{Consistency, Reply, Request, RequestError};
+use store::storage::log_store::{DiskIdentity, LogItem};
+use store::store::{AdminError, AdminReply, AdminRequest, Alone, NodeEnvelope};
+use store::types::{ClusterVersion, FIRST_RANGE};
 
-use crate::node::disk;
-use crate::ranges::numbered;
-use crate::world::{self, World};
-use crate::{get, put, value, written};
+use crate::cluster::node::disk;
+use crate::cluster::ranges::numbered;
+use crate::cluster::world::{self, World};
+use crate::cluster::{get, put, value, written};
 
 #[test]
 fn an_empty_disk_waits_for_a_leader_to_name_it() {

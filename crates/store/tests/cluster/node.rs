@@ -4,17 +4,17 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use raft::{DiskId, NodeId};
-use store::carrier::{self, Carrier, finish_open_intents};
-use store::effects::ClusterVersion;
-use store::engine::{Engine, Span};
-use store::key::{local_span, user_span};
-use store::log_store::{LogReader, LogStore};
-use store::memory::{MemoryEngine, MemoryLogReader, MemoryLogStore};
 use store::replica::{Compaction, Now, Settings, SnapshotEvent};
 use store::snapshot;
-use store::store::{BatchSeq, FIRST_RANGE, Start, Store, StoreCall};
+use store::snapshot_worker::{self, Carrier, finish_open_intents};
+use store::storage::engine::{Engine, Span};
+use store::storage::key::{local_span, user_span};
+use store::storage::log_store::{LogReader, LogStore};
+use store::storage::memory::{MemoryEngine, MemoryLogReader, MemoryLogStore};
+use store::store::{BatchSeq, Start, Store, StoreCall};
+use store::types::{ClusterVersion, FIRST_RANGE};
 
-use crate::random::Random;
+use crate::cluster::random::Random;
 
 pub type MemoryStore = Store<MemoryLogReader, MemoryEngine>;
 
@@ -24,7 +24,7 @@ pub struct Node {
     pub free_bytes: u64,
     /// The settings from the next start on.
     pub settings: Settings,
-    pub carrier_settings: carrier::Settings,
+    pub carrier_settings: snapshot_worker::Settings,
     /// `None` while the node is down.
     pub store: Option<MemoryStore>,
     pub carrier: Option<Carrier<MemoryEngine>>,
@@ -36,7 +36,7 @@ pub struct Node {
     /// The number of installs that were finished by a start.
     pub finished: u64,
     /// The counters of the carriers that have stopped.
-    pub carried: carrier::Counters,
+    pub carried: snapshot_worker::Counters,
     /// The error of the wall clock, in milliseconds.
     pub offset: i64,
 }
@@ -74,8 +74,8 @@ pub fn settings() -> Settings {
 }
 
 /// Settings with many small tables and blocks.
-pub fn carrier_settings() -> carrier::Settings {
-    carrier::Settings {
+pub fn carrier_settings() -> snapshot_worker::Settings {
+    snapshot_worker::Settings {
         snapshots: snapshot::Settings {
             table_bytes: 3_000,
             block_bytes: 400,
@@ -91,7 +91,7 @@ pub fn carrier_settings() -> carrier::Settings {
         bytes_per_second: Some(2_000_000),
         tick: Duration::from_millis(10),
         retry_ticks: 5,
-        ..carrier::Settings::default()
+        ..snapshot_worker::Settings::default()
     }
 }
 
@@ -109,7 +109,7 @@ impl Node {
             calls: VecDeque::new(),
             begun: VecDeque::new(),
             finished: 0,
-            carried: carrier::Counters::default(),
+            carried: snapshot_worker::Counters::default(),
             offset,
         }
     }
@@ -132,9 +132,9 @@ impl Node {
     }
 
     /// Returns the total counters of all carriers that this node has had.
-    pub fn carried(&self) -> carrier::Counters {
+    pub fn carried(&self) -> snapshot_worker::Counters {
         let now = self.carrier.as_ref().map(|carrier| *carrier.counters()).unwrap_or_default();
-        carrier::Counters {
+        snapshot_worker::Counters {
             exported: self.carried.exported + now.exported,
             sent_bytes: self.carried.sent_bytes + now.sent_bytes,
             received_bytes: self.carried.received_bytes + now.received_bytes,
@@ -153,8 +153,8 @@ impl Node {
         finish_open_intents(&mut self.log, &self.engine, self.settings.supported, &no_files).unwrap();
     }
 
-    fn carrier_settings(&self) -> carrier::Settings {
-        carrier::Settings { supported: self.settings.supported, ..self.carrier_settings }
+    fn carrier_settings(&self) -> snapshot_worker::Settings {
+        snapshot_worker::Settings { supported: self.settings.supported, ..self.carrier_settings }
     }
 
     pub fn remove(&self) {

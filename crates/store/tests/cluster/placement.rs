@@ -3,19 +3,19 @@
 use std::time::Duration;
 
 use raft::Change;
-use store::effects::ClusterVersion;
-use store::engine::{Cursor, Engine, View};
-use store::key::user_span;
-use store::layout::{Drain, LayoutChange, Site};
-use store::pace::Urgency;
+use store::command::layout::{Drain, LayoutChange, Site};
+use store::command::request::{Consistency, Reply, Request, RequestError};
 use store::replica::Settings;
-use store::request::{Consistency, Reply, Request, RequestError};
-use store::store::{AdminError, AdminReply, AdminRequest, FIRST_RANGE, Listed, PlacementStatus, Tolerance};
+use store::snapshot::pace::Urgency;
+use store::storage::engine::{Cursor, Engine, View};
+use store::storage::key::user_span;
+use store::store::{AdminError, AdminReply, AdminRequest, Listed, PlacementStatus, Tolerance};
+use store::types::{ClusterVersion, FIRST_RANGE};
 
-use crate::node::{disk, id};
-use crate::ranges::{bytes, numbered, split};
-use crate::world::World;
-use crate::{get, put, value};
+use crate::cluster::node::{disk, id};
+use crate::cluster::ranges::{bytes, numbered, split};
+use crate::cluster::world::World;
+use crate::cluster::{get, put, value};
 
 const KEYS: [&str; 12] = ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j", "k", "l"];
 
@@ -64,7 +64,7 @@ impl World {
 
     /// Restarts all nodes with the default timeouts of snapshots, in proportion to the election timeout.
     fn use_default_timeouts_of_snapshots(&mut self) {
-        let default = store::carrier::Settings::default();
+        let default = store::snapshot_worker::Settings::default();
         for at in 0..self.nodes.len() {
             self.crash(at);
             let node = &mut self.nodes[at];

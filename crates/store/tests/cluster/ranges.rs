@@ -4,17 +4,16 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use raft::{Body, Change, Envelope, Header, LostDisk, Message, Peer, RangeId, RoleKind, Target};
-use store::effects::ClusterVersion;
-use store::replica::{ReplicaStatus, Settings};
-use store::request::{
+use store::command::request::{
     self, Attempt, Consistency, Operation, Query, Read, Reply, Request, RequestError, Scan, Token, Write,
 };
-use store::store::{AdminError, AdminReply, AdminRequest, FIRST_RANGE, NodeEnvelope, RangeCounts};
-use store::timestamp::Timestamp;
+use store::replica::{ReplicaStatus, Settings};
+use store::store::{AdminError, AdminReply, AdminRequest, NodeEnvelope, RangeCounts};
+use store::types::{ClusterVersion, FIRST_RANGE, Timestamp};
 
-use crate::node::id;
-use crate::world::World;
-use crate::{get, put, value, written};
+use crate::cluster::node::id;
+use crate::cluster::world::World;
+use crate::cluster::{get, put, value, written};
 
 pub fn bytes(text: &str) -> Bytes {
     Bytes::copy_from_slice(text.as_bytes())

@@ -3,20 +3,20 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use store::effects::ClusterVersion;
 use store::store::Alone;
+use store::types::ClusterVersion;
 
-use store::request::{
+use store::command::request::{
     Attempt, Condition, Consistency, Operation, Query, Read, Reply, Request, RequestError, Scan, Test, Token,
     Write, WriteOutcome,
 };
 
-use store::timestamp::Timestamp;
+use store::types::Timestamp;
 
-use crate::node;
-use crate::ranges::{bytes, numbered};
-use crate::world::World;
-use crate::{get, isolate, put, value, written};
+use crate::cluster::node;
+use crate::cluster::ranges::{bytes, numbered};
+use crate::cluster::world::World;
+use crate::cluster::{get, isolate, put, value, written};
 
 #[test]
 fn three_nodes_write_and_read() {

@@ -4,15 +4,15 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use bytes::Bytes;
-use store::effects::ClusterVersion;
-use store::layout::LayoutChange;
-use store::memory::{MemoryEngine, MemoryLogStore};
-use store::request::{Consistency, Operation, Reply, Request, RequestError, Write};
+use store::command::layout::LayoutChange;
+use store::command::request::{Consistency, Operation, Reply, Request, RequestError, Write};
+use store::storage::memory::{MemoryEngine, MemoryLogStore};
 use store::store::SetBack;
+use store::types::ClusterVersion;
 
-use crate::ranges::{bytes, split};
-use crate::world::World;
-use crate::{get, isolate, put, written};
+use crate::cluster::ranges::{bytes, split};
+use crate::cluster::world::World;
+use crate::cluster::{get, isolate, put, written};
 
 const KEYS: [&str; 8] = ["a", "b", "c", "d", "e", "f", "g", "h"];
 

@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use raft::FollowerState;
-use store::effects::ClusterVersion;
-use store::engine::Engine;
-use store::request::{Consistency, Request, RequestError};
+use store::command::request::{Consistency, Request, RequestError};
+use store::storage::engine::Engine;
+use store::types::ClusterVersion;
 
-use crate::node;
-use crate::world::World;
-use crate::{get, isolate, put, value, written};
+use crate::cluster::node;
+use crate::cluster::world::World;
+use crate::cluster::{get, isolate, put, value, written};
 
 /// Creates a cluster of three in which one node is disconnected during `writes` and then connected again. Also
 /// returns the leader and the lagging node.

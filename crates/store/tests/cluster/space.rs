@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use raft::Term;
-use store::request::{Consistency, RequestError};
+use store::command::request::{Consistency, RequestError};
 
-use crate::world::World;
-use crate::{delete, get, put, value, written};
+use crate::cluster::world::World;
+use crate::cluster::{delete, get, put, value, written};
 
 #[test]
 fn writes_are_refused_without_a_quorum_that_has_space() {

@@ -3,17 +3,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use store::effects::ClusterVersion;
-use store::request::{
+use store::command::request::{
     self, Condition, Consistency, Operation, Query, Read, Reply, Request, RequestError, Scan, Test, Token,
     Write, WriteOutcome,
 };
-use store::timestamp::Timestamp;
-use store::transaction::{Access, Keys, Priority};
+use store::command::transaction::{Access, Keys, Priority};
+use store::types::{ClusterVersion, Timestamp};
 
-use crate::ranges::{bytes, numbered, split};
-use crate::world::World;
-use crate::{delete, get, put, value, written};
+use crate::cluster::ranges::{bytes, numbered, split};
+use crate::cluster::world::World;
+use crate::cluster::{delete, get, put, value, written};
 
 /// One range, and one for each of the keys that the tests use.
 const LAYOUTS: [&[&str]; 2] = [&[], &["h", "p"]];

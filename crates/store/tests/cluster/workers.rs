@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use store::engine::Engine;
-use store::log_store::LogReader;
-use store::request::{Consistency, Token};
+use store::command::request::{Consistency, Token};
+use store::storage::engine::Engine;
+use store::storage::log_store::LogReader;
 use store::store::{Work, Workers};
 
-use crate::world::World;
-use crate::{get, put, value};
+use crate::cluster::world::World;
+use crate::cluster::{get, put, value};
 
 const KEYS: [&str; 8] = ["a", "b", "c", "d", "e", "f", "g", "h"];
 /// The size of the values, and how many of them fit into an output.

@@ -4,17 +4,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use raft::{Body, ClusterId, LogIndex, Message, NodeId, Payload, RangeId, RoleKind, Time};
-use store::carrier::ChunkMessage;
-use store::effects::ClusterVersion;
-use store::engine::Engine;
-use store::pace::Urgency;
+use store::command::request::{self, Reply, Request, RequestError, Token};
 use store::range::{flushed_applied, state_hash};
 use store::replica::{Now, ReplicaStatus, SnapshotEvent};
-use store::request::{self, Reply, Request, RequestError, Token};
-use store::store::{AdminError, AdminReply, AdminRequest, Alone, FIRST_RANGE, NodeEnvelope};
+use store::snapshot::pace::Urgency;
+use store::snapshot_worker::ChunkMessage;
+use store::storage::engine::Engine;
+use store::store::{AdminError, AdminReply, AdminRequest, Alone, NodeEnvelope};
+use store::types::{ClusterVersion, FIRST_RANGE};
 
-use crate::node::{Node, disk, id};
-use crate::random::Random;
+use crate::cluster::node::{Node, disk, id};
+use crate::cluster::random::Random;
 
 pub const CLUSTER: ClusterId = ClusterId(0xc1);
 

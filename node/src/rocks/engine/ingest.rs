@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 
 use rocksdb::{IngestExternalFileOptions, SstFileWriter};
-use store::engine::{Engine, EngineError, IngestEntry, Span};
+use store::storage::engine::{Engine, EngineError, IngestEntry, Span};
 
 use super::{RocksEngine, is_empty};
 use crate::rocks::database;

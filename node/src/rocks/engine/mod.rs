@@ -14,7 +14,7 @@ use std::sync::atomic::AtomicU64;
 
 use bytes::Bytes;
 use rocksdb::{CompactOptions, FlushOptions, Options, ReadOptions, ReadTier, WriteBatch, WriteOptions};
-use store::engine::{Batch, Change, Cursor, Engine, EngineError, Estimate, IngestEntry, Span, View};
+use store::storage::engine::{Batch, Change, Cursor, Engine, EngineError, Estimate, IngestEntry, Span, View};
 
 use self::garbage::Collection;
 use super::database::Database;

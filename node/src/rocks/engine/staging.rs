@@ -9,7 +9,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use rocksdb::Options;
-use store::engine::{Engine, EngineError, Span};
+use store::storage::engine::{Engine, EngineError, Span};
 
 use super::ingest::{Files, refused};
 use super::{RocksEngine, RocksView, Shared, is_empty};

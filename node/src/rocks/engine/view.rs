@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use rocksdb::{DBRawIterator, ReadOptions, Snapshot};
 use self_cell::self_cell;
-use store::engine::{Cursor, EngineError, Span, View};
+use store::storage::engine::{Cursor, EngineError, Span, View};
 
 use crate::rocks::database::Database;
 use crate::rocks::failure::Cause;

@@ -9,7 +9,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use rocksdb::{BlockBasedOptions, Cache, DBRecoveryMode, Options, WriteBatch, WriteOptions};
-use store::log_store::{LogBatch, LogReader, LogShape, LogStore, LogStoreError};
+use store::storage::log_store::{LogBatch, LogReader, LogShape, LogStore, LogStoreError};
 
 use super::database::{self, Database};
 use super::failure::{Cause, Failed};

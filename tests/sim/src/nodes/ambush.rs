@@ -1,9 +1,9 @@
 //! Faults that strike in the middle of a commit over several ranges.
 
 use bytes::Bytes;
-use store::note::Note;
+use store::command::control::Note;
+use store::command::transaction::Step;
 use store::store::NodeEnvelope;
-use store::transaction::Step;
 
 use super::coverage::Mark;
 use super::event::{Content, Event, Packet};

@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use raft::{NodeId, RangeId};
-use store::effects::MergeStep;
-use store::layout::{Drain, LayoutChange, Site};
-use store::note::Note;
+use store::command::control::Note;
+use store::command::effects::MergeStep;
+use store::command::layout::{Drain, LayoutChange, Site};
+use store::command::request::Request;
 use store::range::FIRST_CHILD;
-use store::request::Request;
-use store::store::{FIRST_RANGE, NodeEnvelope};
+use store::store::NodeEnvelope;
+use store::types::FIRST_RANGE;
 
 use super::ambush::Ambush;
 use super::coverage::Mark;

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use raft::RangeId;
-use store::effects::{Body, Effects};
-use store::engine::Engine;
+use store::command::effects::{Body, Effects};
+use store::command::transaction::{Failure, Found, Message, Step, Vote};
 use store::range::read::Reader;
-use store::timestamp::Timestamp;
-use store::transaction::{Failure, Found, Message, Step, Vote};
+use store::storage::engine::Engine;
+use store::types::Timestamp;
 
 use super::check::ensure;
 use super::model::within;

@@ -3,12 +3,11 @@
 
 use bytes::Bytes;
 use raft::{NodeId, RoleKind};
-use store::effects::{ClusterVersion, Effects, Record};
-use store::request::{
+use store::command::effects::{Effects, Record};
+use store::command::request::{
     Consistency, Operation, Query, Read, Reply, Request, RequestError, Scan, Write, WriteOutcome,
 };
-use store::store::FIRST_RANGE;
-use store::timestamp::Timestamp;
+use store::types::{ClusterVersion, FIRST_RANGE, Timestamp};
 
 use super::coverage::Mark;
 use super::event::Event;

@@ -1,11 +1,14 @@
 //! What was injected into whole nodes, and which rare paths the nodes and their clients reached.
 
 use raft::Counters;
-use store::carrier;
-use store::effects::Body;
+use store::command::effects::Body;
+use store::command::request::{
+    Consistency, Operation, Read, Reply, Request, RequestError, Write, WriteOutcome,
+};
 use store::replica::ReplicaStatus;
-use store::request::{Consistency, Operation, Read, Reply, Request, RequestError, Write, WriteOutcome};
-use store::store::{FIRST_RANGE, NodeStatus};
+use store::snapshot_worker;
+use store::store::NodeStatus;
+use store::types::FIRST_RANGE;
 
 use super::history::{Done, Outcome};
 use super::model::Model;
@@ -188,7 +191,7 @@ impl Coverage {
     }
 
     /// Adds what a carrier that stops has counted.
-    pub fn add_carrier(&mut self, counters: &carrier::Counters) {
+    pub fn add_carrier(&mut self, counters: &snapshot_worker::Counters) {
         self.add(Mark::Exported, counters.exported);
         self.add(Mark::Received, counters.received);
         self.add(Mark::TransferFailed, counters.failed);

@@ -1,7 +1,7 @@
 //! Checks progress during a fault: a cluster that has recovered loses one link between two leaders, and must go on.
 
 use bytes::Bytes;
-use store::request::{Operation, Reply, Request, Write, WriteOutcome};
+use store::command::request::{Operation, Reply, Request, Write, WriteOutcome};
 
 use super::coverage::Mark;
 use super::event::Event;

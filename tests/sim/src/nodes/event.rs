@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 use raft::NodeId;
-use store::carrier::ChunkMessage;
-use store::request::{Reply, Request, RequestError};
+use store::command::request::{Reply, Request, RequestError};
+use store::snapshot_worker::ChunkMessage;
 use store::store::{BatchSeq, NodeEnvelope};
 
 use super::ambush::Ambush;

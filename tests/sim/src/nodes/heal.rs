@@ -1,7 +1,7 @@
 //! The end of a run: all faults end, and the nodes must recover on their own.
 
 use raft::{RangeId, Status};
-use store::store::FIRST_RANGE;
+use store::types::FIRST_RANGE;
 
 use super::client::Client;
 use super::cut_link::CutLink;

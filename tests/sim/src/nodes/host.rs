@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use raft::{DiskId, LogIndex, NodeId, RangeId};
-use store::carrier::Carrier;
-use store::log_store::{LogReader, LogStore};
-use store::memory::{MemoryEngine, MemoryLogReader, MemoryLogStore};
 use store::replica::{Now, SnapshotEvent};
+use store::snapshot_worker::Carrier;
+use store::storage::log_store::{LogReader, LogStore};
+use store::storage::memory::{MemoryEngine, MemoryLogReader, MemoryLogStore};
 use store::store::{BatchSeq, Store, StoreCall};
 
 use super::event::Event;

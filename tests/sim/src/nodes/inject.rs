@@ -1,8 +1,9 @@
 //! Injects the faults of the schedule into whole nodes, without exceeding the fault model.
 
 use raft::{NodeId, RangeId};
-use store::memory::DiskFault;
-use store::store::{AdminRequest, FIRST_RANGE};
+use store::storage::memory::DiskFault;
+use store::store::AdminRequest;
+use store::types::FIRST_RANGE;
 
 use super::coverage::Mark;
 use super::event::Event;

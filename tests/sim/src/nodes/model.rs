@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use store::effects::{Body, Effects};
-use store::request::{Condition, Operation, Test, Write};
-use store::timestamp::Timestamp;
-use store::transaction::{Commit, Lock};
+use store::command::effects::{Body, Effects};
+use store::command::request::{Condition, Operation, Test, Write};
+use store::command::transaction::{Commit, Lock};
+use store::types::Timestamp;
 
 /// New values by key; `None` for a removed key.
 pub type Changes = BTreeMap<Bytes, Option<Bytes>>;

@@ -6,14 +6,13 @@ use std::sync::Arc;
 
 use raft::{Configuration, Entry, LogIndex, LogPosition, NodeId, Payload, RangeId, Term};
 use store::canary;
-use store::effects::{Body, Effects, decode};
-use store::engine::Engine;
-use store::memory::{MemoryEngine, MemoryView};
+use store::command::effects::{Body, Effects, decode};
+use store::command::transaction::Lock;
 use store::range::{Descriptor, RangeState, apply, state_hash};
 use store::replica::Settings;
-use store::request::Place;
-use store::store::FIRST_RANGE;
-use store::transaction::Lock;
+use store::storage::engine::Engine;
+use store::storage::memory::{MemoryEngine, MemoryView};
+use store::types::{FIRST_RANGE, Place};
 
 use super::arranger::Turn;
 use super::atomicity::Promises;

@@ -1,8 +1,8 @@
 //! Rules of moves and merges that the logs must show.
 
 use raft::RangeId;
-use store::effects::{Body, Effects, MergeStep};
-use store::store::FIRST_RANGE;
+use store::command::effects::{Body, Effects, MergeStep};
+use store::types::FIRST_RANGE;
 
 use super::arranger::Turn;
 use super::check::ensure;

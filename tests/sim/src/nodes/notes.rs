@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use raft::{Body, Message, NodeId, RoleKind, Term};
-use store::note::Note;
-use store::store::{FIRST_RANGE, NodeEnvelope};
-use store::timestamp::Timestamp;
+use store::command::control::Note;
+use store::store::NodeEnvelope;
+use store::types::{FIRST_RANGE, Timestamp};
 
 use super::world::World;
 use crate::kit::Violation;

@@ -1,10 +1,10 @@
 //! Checks the replicas of a host after it has done something, and reports what they applied to the monitor.
 
 use raft::{LogIndex, LogPosition, RangeId, RoleKind};
-use store::engine::Engine;
-use store::log_store::{LogReader, LogStore};
 use store::range::{Applied, state_hash};
 use store::replica::ReplicaStatus;
+use store::storage::engine::Engine;
+use store::storage::log_store::{LogReader, LogStore};
 
 use super::coverage::Mark;
 use super::host::NodeStore;

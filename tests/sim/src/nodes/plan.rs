@@ -3,11 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use store::carrier;
-use store::effects::ClusterVersion;
+use store::command::request::Limits;
 use store::replica::{Compaction, Settings};
-use store::request::Limits;
-use store::snapshot;
+use store::types::ClusterVersion;
+use store::{snapshot, snapshot_worker};
 
 use crate::kit::fault::{self, Blow, Fault, FaultKind, RangeFault};
 use crate::kit::{Rng, Weather, core_settings};
@@ -32,7 +31,7 @@ pub struct Plan {
     /// The settings of every node.
     pub settings: Settings,
     /// The settings of the snapshot carriers.
-    pub carrier: carrier::Settings,
+    pub carrier: snapshot_worker::Settings,
     /// The election timeout, which all other durations scale with.
     pub election: u64,
     /// The network conditions outside of storms.
@@ -355,8 +354,8 @@ fn settings(rng: &mut Rng, election: u64) -> Settings {
 }
 
 /// Draws settings that produce many small tables and blocks.
-fn carrier_settings(rng: &mut Rng, election: u64) -> carrier::Settings {
-    carrier::Settings {
+fn carrier_settings(rng: &mut Rng, election: u64) -> snapshot_worker::Settings {
+    snapshot_worker::Settings {
         snapshots: snapshot::Settings {
             table_bytes: rng.pick(&[300, 3_000]),
             block_bytes: rng.pick(&[100, 400]),
@@ -373,7 +372,7 @@ fn carrier_settings(rng: &mut Rng, election: u64) -> carrier::Settings {
         reserve_bytes: 1 << 20,
         tick: Duration::from_nanos(election / 10),
         retry_ticks: 5,
-        ..carrier::Settings::default()
+        ..snapshot_worker::Settings::default()
     }
 }
 

@@ -5,14 +5,12 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use raft::{LogIndex, RangeId, Term};
-use store::note::{Note, Question, QuestionId};
-use store::request::{
-    Condition, Consistency, Operation, Place, Query, Read, Reply, Request, RequestError, Test, Write,
-    WriteOutcome,
+use store::command::control::{Note, Question, QuestionId};
+use store::command::request::{
+    Condition, Consistency, Operation, Query, Read, Reply, Request, RequestError, Test, Write, WriteOutcome,
 };
-use store::store::FIRST_RANGE;
-use store::timestamp::Timestamp;
-use store::transaction::{Lock, Message, Step};
+use store::command::transaction::{Lock, Message, Step};
+use store::types::{FIRST_RANGE, Place, Timestamp};
 
 use super::check::ensure;
 use super::coverage::Mark;

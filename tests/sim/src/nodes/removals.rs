@@ -1,11 +1,11 @@
 //! Rules for the coming and going of replicas on a host.
 
 use raft::{NodeId, RangeId, ReplicaId, SnapshotMeta};
-use store::engine::{Cursor, Engine, Span, View};
-use store::key::{local_span, user_span};
-use store::log_store::{LogBatch, LogItem, LogReader, LogStore};
 use store::range::RangeState;
-use store::store::FIRST_RANGE;
+use store::storage::engine::{Cursor, Engine, Span, View};
+use store::storage::key::{local_span, user_span};
+use store::storage::log_store::{LogBatch, LogItem, LogReader, LogStore};
+use store::types::FIRST_RANGE;
 
 use super::check::ensure;
 use super::coverage::Mark;

@@ -5,12 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use raft::RangeId;
-use store::effects::{Body, Effects, Record};
+use store::command::effects::{Body, Effects, Record};
+use store::command::request::{Attempt, Limits};
 use store::range::Hold;
 use store::range::gc::LEAST_RETENTION;
-use store::request::{Attempt, Limits};
-use store::store::FIRST_RANGE;
-use store::timestamp::Timestamp;
+use store::types::{FIRST_RANGE, Timestamp};
 
 use crate::kit::Violation;
 

@@ -1,9 +1,9 @@
 //! The shell around the store of a host: handles its output and reports completions.
 
 use raft::{Body, Message, Payload};
-use store::engine::Engine;
-use store::note::Note;
-use store::request::{Request, Token};
+use store::command::control::Note;
+use store::command::request::{Request, Token};
+use store::storage::engine::Engine;
 use store::store::{BatchSeq, NodeEnvelope, Output};
 
 use super::coverage::Mark;

@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use raft::RangeId;
-use store::request::{LOWEST_KEY, Reply, Request, RequestError};
+use store::command::request::{Reply, Request, RequestError};
+use store::types::LOWEST_KEY;
 
 use super::ambush::Ambush;
 use super::coverage::Mark;

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use raft::{Change, ClusterId, LogIndex, NodeId, RangeId, RoleKind, Status, Term};
+use store::command::request::Token;
 use store::replica::ReplicaStatus;
-use store::request::Token;
-use store::store::{AdminRequest, FIRST_RANGE};
-use store::timestamp::Timestamp;
+use store::store::AdminRequest;
+use store::types::{FIRST_RANGE, Timestamp};
 
 use super::arranger::Echoes;
 use super::check::Check;

@@ -8,7 +8,7 @@ use planner::{
     Report, ReportedState, Role, Site,
 };
 use raft::{MemberRole, RoleKind};
-use store::layout::{Drain, Layout};
+use store::command::layout::{Drain, Layout};
 use store::replica::ReplicaStatus;
 use store::store::{NodeStatus, PlacementStatus, Tolerance};
 

@@ -2,9 +2,10 @@
 
 use planner::{Action, Change, Failure, NodeId, Position, Uid, Volume};
 use raft::{ChangeError, LogIndex, LogPosition, Term, TransferError};
-use store::layout::{LayoutChange, Site};
-use store::request::{Request, Token};
-use store::store::{AdminError, AdminReply, AdminRequest, FIRST_RANGE};
+use store::command::layout::{LayoutChange, Site};
+use store::command::request::{Request, Token};
+use store::store::{AdminError, AdminReply, AdminRequest};
+use store::types::FIRST_RANGE;
 
 use super::coverage::Mark;
 use super::event::{Call, Event, NodeRequest, Process, Seen, Write};

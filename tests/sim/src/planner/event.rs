@@ -1,7 +1,7 @@
 //! The events of the simulation around the nodes.
 
 use planner::{Failure, NodeId, Template};
-use store::layout::LayoutChange;
+use store::command::layout::LayoutChange;
 use store::store::AdminRequest;
 
 use super::objects::{Claim, Status};

@@ -3,10 +3,10 @@
 use bytes::Bytes;
 
 use super::{Evaluator, Proposal, RangeError};
-use crate::effects::{Body, ClusterVersion};
-use crate::engine::Engine;
-use crate::request::{Owner, Request, RequestError};
-use crate::timestamp::{Timestamp, TimestampSource};
+use crate::command::effects::Body;
+use crate::command::request::{Request, RequestError};
+use crate::storage::engine::Engine;
+use crate::types::{ClusterVersion, Owner, Timestamp, TimestampSource};
 
 impl<E: Engine> Evaluator<'_, E> {
     /// Replaces the policy whose version is `replaces`.

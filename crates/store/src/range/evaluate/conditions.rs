@@ -4,15 +4,13 @@ use bytes::Bytes;
 
 use super::{Evaluator, Lookup, RangeError};
 use crate::canary::{Canary, planted};
-use crate::effects::ClusterVersion;
-use crate::engine::Engine;
+use crate::command::request::limited::READ_KEYS;
+use crate::command::request::{Condition, Limits, RequestError, Test, Versioned, Write};
+use crate::command::transaction::{Failure, Found, Keys};
 use crate::range::ReadBudget;
 use crate::range::read::{Changed, first_change};
-use crate::request::{Condition, Limits, RequestError, Test, Versioned, Write};
-use crate::timestamp::{Timestamp, TimestampSource};
-use crate::transaction::{Failure, Found, Keys};
-
-pub(super) const READ_KEYS: &str = "the number of keys in the spans that were read";
+use crate::storage::engine::Engine;
+use crate::types::{ClusterVersion, Timestamp, TimestampSource};
 
 pub(super) fn too_many_read(limits: &Limits) -> RequestError {
     RequestError::TooLarge {

@@ -7,18 +7,14 @@ use bytes::Bytes;
 use super::lookup::Lookup;
 use super::{Evaluator, RangeError, within};
 use crate::canary::{Canary, planted};
-use crate::effects::Change;
-use crate::engine::Engine;
-use crate::key::user_span;
+use crate::command::effects::Change;
+use crate::command::request::Limits;
+use crate::command::request::limited::{DELETED, PASSED, REMOVAL_BYTES};
 use crate::range::ReadBudget;
 use crate::range::read::{self, FoundRow, Left};
-use crate::request::Limits;
-use crate::timestamp::Timestamp;
-
-/// What [`RequestError::TooLarge`](crate::request::RequestError::TooLarge) names, where several places check a limit.
-pub(super) const PASSED: &str = "the number of keys in a DeleteRange, counted up to the limit,";
-pub(super) const DELETED: &str = "the number of keys that a DeleteRange deletes, counted up to the limit,";
-pub(super) const REMOVAL_BYTES: &str = "the log entry of a DeleteRange, counted up to the limit,";
+use crate::storage::engine::Engine;
+use crate::storage::key::user_span;
+use crate::types::Timestamp;
 
 impl<E: Engine> Evaluator<'_, E> {
     /// Returns the tombstones for all ranges of a write, in the order of the ranges.

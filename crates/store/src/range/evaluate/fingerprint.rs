@@ -3,8 +3,8 @@
 
 use crc32fast::Hasher;
 
-use crate::effects::Fingerprint;
-use crate::request::{Condition, Operation, Test};
+use crate::command::effects::Fingerprint;
+use crate::command::request::{Condition, Operation, Test};
 
 /// Returns the fingerprint of the conditions and operations of a write. It does not depend on their order, because some
 /// clients build the request anew for each attempt from an unordered map.
@@ -45,7 +45,7 @@ mod tests {
     use bytes::Bytes;
 
     use super::*;
-    use crate::timestamp::Timestamp;
+    use crate::types::Timestamp;
 
     fn put(key: &'static str, value: &'static str) -> Operation {
         Operation::Put { key: key.into(), value: value.into() }

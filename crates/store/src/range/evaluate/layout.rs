@@ -6,11 +6,11 @@ use std::sync::Arc;
 use raft::{Configuration, RangeId};
 
 use super::{Evaluator, Proposal, RangeError};
-use crate::directory::Description;
-use crate::effects::{Body, ClusterVersion};
-use crate::engine::Engine;
-use crate::layout::LayoutChange;
-use crate::timestamp::TimestampSource;
+use crate::command::directory::Description;
+use crate::command::effects::Body;
+use crate::command::layout::LayoutChange;
+use crate::storage::engine::Engine;
+use crate::types::{ClusterVersion, TimestampSource};
 
 /// The limit for the descriptions in one entry, in bytes. The oracle waits behind it.
 const DESCRIBED_BYTES: usize = 64 << 10;

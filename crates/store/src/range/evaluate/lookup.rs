@@ -5,9 +5,9 @@ use std::cell::OnceCell;
 use bytes::Bytes;
 
 use super::{LogIndex, Overlay, Prescan, RangeState, StateError, Timestamp};
-use crate::engine::Engine;
+use crate::command::request::{Depends, Versioned};
 use crate::range::read;
-use crate::request::{Depends, Versioned};
+use crate::storage::engine::Engine;
 
 /// The applied state with the overlay on top.
 pub(super) struct Lookup<'a, E: Engine> {

@@ -26,7 +26,7 @@ use std::ops::ControlFlow;
 use bytes::Bytes;
 use raft::LogIndex;
 
-use crate::transaction::{Failure, Found, Part};
+use crate::command::transaction::{Failure, Found, Part};
 
 use self::fingerprint::fingerprint;
 use self::lookup::Lookup;
@@ -35,25 +35,12 @@ use super::overlay::Overlay;
 use super::state::RangeState;
 use super::{RangeError, StateError};
 use crate::canary::{Canary, planted};
-use crate::effects::{
-    Body, Change, ClusterVersion, ConditionFailed, Conflict, Effects, Record, Written, encode,
-};
-use crate::engine::Engine;
+use crate::command::effects::{Body, Change, ConditionFailed, Conflict, Effects, Record, Written, encode};
+use crate::command::request::limited::ENTRY;
+use crate::command::request::{Depends, Limits, RequestError, Write, WriteOutcome};
 use crate::range::RangeKind;
-use crate::request::{Depends, Limits, RequestError, Write, WriteOutcome};
-use crate::timestamp::{Timestamp, TimestampSource};
-
-const ENTRY: &str = "the log entry of the request";
-
-/// What a range may find too large about its part of a write. Votes contain the index, so the order must not change.
-pub(crate) const LIMITED: [&str; 6] = [
-    "a part of the request",
-    ENTRY,
-    conditions::READ_KEYS,
-    delete_range::PASSED,
-    delete_range::DELETED,
-    delete_range::REMOVAL_BYTES,
-];
+use crate::storage::engine::Engine;
+use crate::types::{ClusterVersion, Timestamp, TimestampSource};
 
 /// The result of evaluating a request.
 #[derive(Clone, PartialEq, Eq, Debug)]

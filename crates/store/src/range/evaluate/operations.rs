@@ -5,10 +5,10 @@ use bytes::Bytes;
 use super::lookup::Lookup;
 use super::{Evaluator, RangeError, invalid, within};
 use crate::canary::{Canary, planted};
-use crate::effects::Change;
-use crate::engine::Engine;
-use crate::request::{Condition, Operation, Test};
-use crate::transaction::Keys;
+use crate::command::effects::Change;
+use crate::command::request::{Condition, Operation, Test};
+use crate::command::transaction::Keys;
+use crate::storage::engine::Engine;
 
 /// Validated operations, sorted by key and without overlaps.
 pub(super) struct Plan {

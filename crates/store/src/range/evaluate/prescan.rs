@@ -13,18 +13,17 @@ use std::ops::{Bound, ControlFlow};
 
 use bytes::Bytes;
 
-use super::delete_range::{PASSED, REMOVAL_BYTES};
 use super::operations::Plan;
 use super::{RangeError, conditions, within};
 use crate::canary::{Canary, planted};
-use crate::engine::View;
-use crate::key::user_span;
-use crate::range::AppliedChange;
+use crate::command::request::limited::{PASSED, REMOVAL_BYTES};
+use crate::command::request::{Condition, Limits, Operation, RequestError, Test, Write};
+use crate::command::transaction::Keys;
 use crate::range::read::{self, Changed, Left};
-use crate::range::{ReadBudget, effort};
-use crate::request::{Condition, Limits, Operation, RequestError, Test, Write};
-use crate::timestamp::Timestamp;
-use crate::transaction::Keys;
+use crate::range::{AppliedChange, ReadBudget, effort};
+use crate::storage::engine::View;
+use crate::storage::key::user_span;
+use crate::types::Timestamp;
 
 /// A write that reads at most this many keys is evaluated without a prescan.
 const FEW: usize = 4;

@@ -5,11 +5,11 @@ use raft::LogIndex;
 use super::lookup::Lookup;
 use super::{Evaluated, Evaluator, RangeError, invalid, within};
 use crate::canary::{Canary, planted};
-use crate::effects::{Body, Fingerprint, Record};
-use crate::engine::Engine;
+use crate::command::effects::{Body, Fingerprint, Record};
+use crate::command::request::{Attempt, Depends, RequestError, WriteOutcome};
 use crate::range::{RangeState, Recorded};
-use crate::request::{Attempt, Depends, RequestError, WriteOutcome};
-use crate::timestamp::TimestampSource;
+use crate::storage::engine::Engine;
+use crate::types::TimestampSource;
 
 /// What is known about a session's write.
 pub(super) enum Known {

@@ -3,10 +3,10 @@
 
 use super::{Evaluator, Proposal, RangeError};
 use crate::canary::{Canary, planted};
-use crate::effects::{Body, SessionUse};
-use crate::engine::Engine;
+use crate::command::effects::{Body, SessionUse};
 use crate::range::{RangeState, Session};
-use crate::timestamp::{Timestamp, TimestampSource};
+use crate::storage::engine::Engine;
+use crate::types::{Timestamp, TimestampSource};
 
 /// More than the size of a session in an entry, in bytes.
 const SESSION_BYTES: usize = 64;

@@ -6,11 +6,10 @@ use bytes::Bytes;
 use raft::{Configuration, RangeId};
 
 use super::{Evaluator, Proposal, RangeError};
-use crate::effects::{Body, Split};
-use crate::engine::Engine;
+use crate::command::effects::{Body, Split};
 use crate::range::RangeKind;
-use crate::request::LOWEST_KEY;
-use crate::timestamp::TimestampSource;
+use crate::storage::engine::Engine;
+use crate::types::{LOWEST_KEY, TimestampSource};
 
 impl<E: Engine> Evaluator<'_, E> {
     /// Takes the next step to make `key`, which is in this range, the first key of a range. Returns `None` if it

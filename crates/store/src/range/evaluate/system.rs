@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use super::{Evaluator, Proposal, RangeError, invalid, within};
 use crate::canary::{Canary, planted};
-use crate::effects::{Body, ClusterVersion};
-use crate::engine::Engine;
-use crate::request::{Depends, Owner, RequestError};
-use crate::timestamp::{Timestamp, TimestampSource};
+use crate::command::effects::Body;
+use crate::command::request::{Depends, RequestError};
+use crate::storage::engine::Engine;
+use crate::types::{ClusterVersion, Owner, Timestamp, TimestampSource};
 
 /// The retry delay of a client that has to wait until other clients release something.
 const RETRY_MILLIS: u64 = 1_000;

@@ -5,14 +5,14 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::delete_range::DELETED;
 use super::{Evaluated, Evaluator, Lookup, Prescan, Proposal, RangeError, deletions, within};
 use crate::canary::{Canary, planted};
-use crate::effects::{Body, Written};
-use crate::engine::Engine;
-use crate::request::{Limits, Operation, RequestError, Write};
-use crate::timestamp::{Timestamp, TimestampSource};
-use crate::transaction::{Bounds, Commit, Failure, Lock, Message, Part, Priority, Vote, merged};
+use crate::command::effects::{Body, Written};
+use crate::command::request::limited::DELETED;
+use crate::command::request::{Limits, Operation, RequestError, Write};
+use crate::command::transaction::{Commit, Failure, Lock, Message, Part, Priority, Vote, merged};
+use crate::storage::engine::Engine;
+use crate::types::{Bounds, Timestamp, TimestampSource};
 
 /// What the other ranges have said about a write.
 #[derive(Clone, Debug)]

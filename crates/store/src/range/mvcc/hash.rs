@@ -4,11 +4,11 @@
 use blake3::Hasher;
 use raft::RangeId;
 
-use crate::engine::{Cursor, Span, View};
-use crate::key::{Local, decode_value, local, local_span, split_version, user_span};
 use crate::range::StateError;
 use crate::range::state::{Descriptor, codec};
-use crate::timestamp::Timestamp;
+use crate::storage::engine::{Cursor, Span, View};
+use crate::storage::key::{Local, decode_value, local, local_span, split_version, user_span};
+use crate::types::Timestamp;
 
 /// Returns the hash of a range in `view`. It covers all range-local state, and the user data that can be read at the GC
 /// threshold or above.

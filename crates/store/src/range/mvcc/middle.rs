@@ -2,9 +2,9 @@
 
 use bytes::Bytes;
 
-use crate::engine::{Cursor, Engine, Span, View};
-use crate::key::{decode_version, version_prefix};
 use crate::range::StateError;
+use crate::storage::engine::{Cursor, Engine, Span, View};
+use crate::storage::key::{decode_version, version_prefix};
 
 /// The maximum number of keys that are tried.
 const TRIES: usize = 24;

@@ -5,10 +5,10 @@ use std::cmp::Reverse;
 
 use bytes::Bytes;
 
-use crate::engine::{Cursor, Span, View};
-use crate::key::{decode_version, versions_span};
 use crate::range::{StateError, effort};
-use crate::timestamp::Timestamp;
+use crate::storage::engine::{Cursor, Span, View};
+use crate::storage::key::{decode_version, versions_span};
+use crate::types::Timestamp;
 
 /// About this many keys are noted as places for a split.
 const MARKS: u64 = 64;
@@ -110,10 +110,9 @@ impl SizeScan {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::engine::Batch;
-    use crate::engine::Engine;
-    use crate::key::{user_span, version};
-    use crate::memory::MemoryEngine;
+    use crate::storage::engine::{Batch, Engine};
+    use crate::storage::key::{user_span, version};
+    use crate::storage::memory::MemoryEngine;
 
     /// Scans keys that have this many versions of 100 bytes each.
     fn measure(keys: &[(&str, u64)], enough: u64) -> (u64, Option<Bytes>) {

@@ -19,22 +19,21 @@
 //! mark       =                                    of a pin, or of a merged range
 //! ```
 //!
-//! Numbers, timestamps and byte strings are encoded as in [`effects`](crate::effects).
+//! Numbers, timestamps and byte strings are encoded as in [`effects`](crate::command::effects).
 
 use bytes::Bytes;
 use raft::{LogIndex, RangeId, Term};
 
 use super::{Applied, Birth, Descriptor, Hold, Merging, Policy, RangeKind, Recorded, Session};
-use crate::directory::Description;
-use crate::effects::reader::Reader;
-use crate::effects::writer::Writer;
-use crate::effects::{Ceiling, ClusterVersion, Fingerprint, Malformed};
-use crate::key::Local;
-use crate::layout::Layout;
+use crate::command::directory::Description;
+use crate::command::effects::{Ceiling, Fingerprint};
+use crate::command::layout::Layout;
+use crate::command::request::WriteOutcome;
+use crate::command::transaction::{Commit, Lock};
 use crate::range::StateError;
-use crate::request::{Owner, WriteOutcome};
-use crate::timestamp::Timestamp;
-use crate::transaction::{Commit, Lock};
+use crate::storage::key::Local;
+use crate::types::codec::{Malformed, Reader, Writer};
+use crate::types::{ClusterVersion, Owner, Timestamp};
 
 /// The first byte of every value.
 const FORMAT: u8 = 1;

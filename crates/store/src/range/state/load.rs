@@ -4,11 +4,11 @@ use bytes::Bytes;
 use raft::RangeId;
 
 use super::{RangeState, Recorded, codec};
-use crate::effects::{ClusterVersion, Malformed};
-use crate::engine::{Cursor, View};
-use crate::key::{Local, decode_local, local, local_span};
 use crate::range::StateError;
-use crate::timestamp::Timestamp;
+use crate::storage::engine::{Cursor, View};
+use crate::storage::key::{Local, decode_local, local, local_span};
+use crate::types::codec::Malformed;
+use crate::types::{ClusterVersion, Timestamp};
 
 impl RangeState {
     /// Loads the state of a range from `view`. An empty view gives the state before the first entry. `supported` is the

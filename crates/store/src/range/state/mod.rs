@@ -12,14 +12,14 @@ use bytes::Bytes;
 use raft::{Configuration, LogIndex, LogPosition, RangeId, SnapshotMeta, Term};
 
 use super::{FIRST_CHILD, RangeKind};
-use crate::directory::Directory;
-use crate::effects::{Ceiling, ClusterVersion, Effects, Fingerprint};
-use crate::engine::Span;
-use crate::key::user_span;
-use crate::layout::Layout;
-use crate::request::{Owner, WriteOutcome};
-use crate::timestamp::Timestamp;
-use crate::transaction::{Commit, Locks};
+use crate::command::directory::Directory;
+use crate::command::effects::{Ceiling, Effects, Fingerprint};
+use crate::command::layout::Layout;
+use crate::command::request::WriteOutcome;
+use crate::command::transaction::{Commit, Locks};
+use crate::storage::engine::Span;
+use crate::storage::key::user_span;
+use crate::types::{ClusterVersion, Owner, Timestamp};
 
 /// The applied position of a replica.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]

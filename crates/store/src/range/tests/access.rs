@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use super::fixture::*;
+use crate::command::request::{Attempt, Request, RequestError};
 use crate::range::RangeError;
-use crate::request::{Attempt, Owner, Request, RequestError};
-use crate::timestamp::Timestamp;
+use crate::types::{Owner, Timestamp};
 
 /// Proposes a policy, and returns its version.
 pub(super) fn set_policy(leader: &mut Leader, replaces: Timestamp) -> Result<Timestamp, RangeError> {

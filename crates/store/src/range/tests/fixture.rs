@@ -3,18 +3,18 @@
 use bytes::Bytes;
 use raft::{Entry, LogIndex, LogPosition, Payload, RangeId, Term};
 
-use crate::effects::{Body, ClusterVersion, Effects, encode};
-use crate::engine::Engine;
-use crate::memory::MemoryEngine;
+use crate::command::effects::{Body, Effects, encode};
+use crate::command::request::{
+    Attempt, Condition, Limits, Operation, RequestError, Test, Versioned, Write, WriteOutcome,
+};
 use crate::range::{
     AppliedCommand, Evaluated, Evaluator, Overlay, Proposal, RangeError, RangeState, StateError, apply, read,
 };
-use crate::request::{
-    Attempt, Condition, Limits, Operation, RequestError, Test, Versioned, Write, WriteOutcome,
-};
-use crate::timestamp::{MedianClock, Timestamp};
+use crate::storage::engine::Engine;
+use crate::storage::memory::MemoryEngine;
+use crate::types::{ClusterVersion, MedianClock, Timestamp};
 
-pub(super) const RANGE: RangeId = crate::range_id::FIRST_RANGE;
+pub(super) const RANGE: RangeId = crate::types::FIRST_RANGE;
 pub(super) const SUPPORTED: ClusterVersion = ClusterVersion::NEWEST;
 
 pub(super) struct Leader {

@@ -3,14 +3,14 @@ use std::time::Duration;
 use raft::Time;
 
 use super::fixture::{Leader, RANGE, bytes, delete, load, operations, put};
-use crate::effects::Body;
-use crate::engine::{Cursor, Engine, View};
-use crate::key::{split_version, user_span};
-use crate::memory::MemoryEngine;
+use crate::command::effects::Body;
+use crate::command::request::RequestError;
 use crate::range::gc::{Ages, flushed_threshold, gc_batch, is_garbage, wanted_threshold};
 use crate::range::{RangeError, state_hash};
-use crate::request::RequestError;
-use crate::timestamp::Timestamp;
+use crate::storage::engine::{Cursor, Engine, View};
+use crate::storage::key::{split_version, user_span};
+use crate::storage::memory::MemoryEngine;
+use crate::types::Timestamp;
 
 #[test]
 fn shadowed_versions_and_useless_tombstones_are_garbage() {

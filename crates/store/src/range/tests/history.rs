@@ -9,17 +9,17 @@ use raft::{Entry, LogIndex, LogPosition, Payload, Term};
 use super::fixture::{RANGE, load};
 use super::model::{Expected, Kept, Model, ModelSession, Refusal, Unmet, check_page};
 use super::random::Random;
-use crate::effects::{Body, ClusterVersion, decode};
-use crate::engine::{Cursor, Engine, View};
-use crate::key::{decode_value, split_version, user_span};
-use crate::memory::MemoryEngine;
+use crate::command::effects::{Body, decode};
+use crate::command::request::{Limits, RequestError, Write, WriteOutcome};
 use crate::range::gc::{flushed_threshold, gc_batch};
 use crate::range::read::Reader;
 use crate::range::{
     Evaluated, Evaluator, Overlay, Proposal, RangeError, RangeState, Tick, apply, state_hash,
 };
-use crate::request::{Limits, RequestError, Write, WriteOutcome};
-use crate::timestamp::{MedianClock, Timestamp};
+use crate::storage::engine::{Cursor, Engine, View};
+use crate::storage::key::{decode_value, split_version, user_span};
+use crate::storage::memory::MemoryEngine;
+use crate::types::{ClusterVersion, MedianClock, Timestamp};
 
 struct Replica {
     engine: MemoryEngine,

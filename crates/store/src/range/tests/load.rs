@@ -6,16 +6,15 @@ use raft::LogIndex;
 
 use super::access::{own, set_policy};
 use super::fixture::{Leader, RANGE, bytes, condition, load, numbered, operations, put, put_if};
-use crate::effects::{Body, Change, Written};
-use crate::effects::{Ceiling, ClusterVersion, Malformed};
-use crate::engine::{Batch, Cursor, Engine, Span, View};
-use crate::key::{Local, local, local_span};
-use crate::memory::MemoryEngine;
+use crate::command::effects::{Body, Ceiling, Change, Written};
+use crate::command::request::Test;
+use crate::command::transaction::{Commit, Lock, Priority};
 use crate::range::{Descriptor, FIRST_CHILD, RangeState, StateError, apply};
-use crate::request::Owner;
-use crate::request::Test;
-use crate::timestamp::Timestamp;
-use crate::transaction::{Bounds, Commit, Lock, Priority};
+use crate::storage::engine::{Batch, Cursor, Engine, Span, View};
+use crate::storage::key::{Local, local, local_span};
+use crate::storage::memory::MemoryEngine;
+use crate::types::codec::Malformed;
+use crate::types::{Bounds, ClusterVersion, Owner, Timestamp};
 
 /// Returns a leader whose range has every kind of local state.
 fn full() -> Leader {

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-use crate::request::{
+use crate::command::request::{
     Attempt, Condition, Limits, Operation, Page, RequestError, Row, Scan, Test, Versioned, Write,
     WriteOutcome,
 };
-use crate::timestamp::Timestamp;
+use crate::types::Timestamp;
 
 /// The state after an entry.
 #[derive(Clone, Debug, Default)]

@@ -1,12 +1,13 @@
 use super::fixture::{Leader, bytes, condition, delete, delete_range, operations, put, put_if};
-use crate::effects::{Body, Change, ClusterVersion};
+use crate::command::effects::{Body, Change};
+use crate::command::request::{Limits, Operation, RequestError, Test, Write, WriteOutcome};
 use crate::range::Evaluated;
-use crate::request::{Limits, Operation, RequestError, Test, Write, WriteOutcome};
+use crate::types::ClusterVersion;
 
 fn changes(leader: &mut Leader, write: Write) -> (Vec<Change>, u64) {
     match leader.try_write(write).unwrap() {
         Evaluated::Propose(proposal) => {
-            assert_eq!(crate::effects::decode(&proposal.entry).as_ref(), Ok(&proposal.effects));
+            assert_eq!(crate::command::effects::decode(&proposal.entry).as_ref(), Ok(&proposal.effects));
             let Body::Written(written) = proposal.effects.body else { panic!("no write") };
             (written.changes, written.deleted)
         }

@@ -3,9 +3,9 @@
 use super::fixture::{Leader, delete_range, operations};
 use super::model::Model;
 use super::random::Random;
-use crate::engine::Engine;
+use crate::command::request::{Condition, Limits, Operation, RequestError, Test, Write, WriteOutcome};
 use crate::range::{Evaluated, Prescan, apply};
-use crate::request::{Condition, Limits, Operation, RequestError, Test, Write, WriteOutcome};
+use crate::storage::engine::Engine;
 
 /// Applies the whole log, and updates the prescan.
 fn commit(leader: &mut Leader, prescan: &mut Prescan) {

@@ -3,8 +3,8 @@
 use bytes::Bytes;
 
 use super::model::Model;
-use crate::request::{Attempt, Condition, Operation, Scan, Test, Write};
-use crate::timestamp::Timestamp;
+use crate::command::request::{Attempt, Condition, Operation, Scan, Test, Write};
+use crate::types::Timestamp;
 
 pub(super) const KEYS: [&[u8]; 8] = [b"\0", b"\0\0", b"a", b"a\0", b"a\0\0", b"a\0b", b"b", b"\xff"];
 

@@ -1,11 +1,11 @@
 use raft::Term;
 
 use super::fixture::{Leader, bytes, condition, load, numbered, operations, put, put_if, timestamp};
-use crate::effects::{Body, ClusterVersion};
-use crate::engine::Engine;
+use crate::command::effects::Body;
+use crate::command::request::{RequestError, Test, Write};
 use crate::range::{Evaluated, Overlay, RangeError};
-use crate::request::{RequestError, Test, Write};
-use crate::timestamp::Timestamp;
+use crate::storage::engine::Engine;
+use crate::types::{ClusterVersion, Timestamp};
 
 fn write(session: Timestamp, number: u64, acknowledged_below: u64) -> Write {
     numbered(operations([put("k", &number.to_string())]), session, number, acknowledged_below)

@@ -4,8 +4,8 @@ use placement::Step;
 use raft::{Body, Change, Configuration, LogPosition, NodeId, Outgoing};
 
 use crate::canary::{Canary, planted};
-use crate::effects::MergeStep;
-use crate::note::{Fence, Order};
+use crate::command::control::{Fence, Order};
+use crate::command::effects::MergeStep;
 use crate::replica::leadership::is_near;
 use crate::replica::oracle::Job;
 use crate::replica::{Gathered, Host, Replica};

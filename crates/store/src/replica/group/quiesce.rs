@@ -3,7 +3,7 @@
 
 use raft::{LogPosition, NodeId, Target};
 
-use crate::note::Note;
+use crate::command::control::Note;
 use crate::replica::{Gathered, Host, Replica};
 
 impl Replica {

@@ -14,7 +14,7 @@ use raft::{
     SnapshotId, SnapshotMeta, Target, Term, Time, TransferError, WriteSeq,
 };
 
-use crate::request::Token;
+use crate::command::request::Token;
 
 /// Writes are stuck if nothing is committed for `1 / STUCK` of an election timeout.
 const STUCK: u32 = 10;

@@ -8,12 +8,12 @@ use bytes::Bytes;
 use raft::RangeId;
 
 use crate::canary::{Canary, planted};
-use crate::effects::MergeStep;
-use crate::engine::Engine;
-use crate::note::{Fence, Grant, Question};
+use crate::command::control::{Fence, Grant, Question};
+use crate::command::effects::MergeStep;
+use crate::command::request::{Call, Consistency, Operation, Query, Request, RequestError, Token};
 use crate::replica::{Gathered, Host, Replica, SHORT_MILLIS, StoreFault};
-use crate::request::{Call, Consistency, Operation, Place, Query, Request, RequestError, Token};
-use crate::timestamp::Timestamp;
+use crate::storage::engine::Engine;
+use crate::types::{Place, Timestamp};
 
 /// Something that needs a timestamp.
 #[derive(Debug)]

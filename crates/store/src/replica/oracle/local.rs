@@ -8,14 +8,14 @@ use std::time::Duration;
 use raft::{Configuration, RangeId, Target, Time};
 
 use crate::canary::{Canary, planted};
-use crate::effects::{Body, Ceiling};
-use crate::engine::Engine;
-use crate::note::{Grant, Note, Question};
+use crate::command::control::{Grant, Note, Question};
+use crate::command::effects::{Body, Ceiling};
 use crate::range::{RangeState, Tick};
 use crate::replica::leadership::Leadership;
 use crate::replica::requests::Waiting;
 use crate::replica::{Gathered, Host, Replica, StoreFault};
-use crate::timestamp::{Earliest, MedianClock, Timestamp, TimestampSource};
+use crate::storage::engine::Engine;
+use crate::types::{Earliest, MedianClock, Timestamp, TimestampSource};
 
 /// How far a new ceiling is ahead of physical time, in election timeouts. It is raised again halfway there.
 const AHEAD: u32 = 3;

@@ -15,10 +15,10 @@ pub(super) use self::jobs::Job;
 use self::jobs::Jobs;
 use self::local::Oracle;
 use super::{Gathered, Host};
-use crate::effects::Ceiling;
+use crate::command::effects::Ceiling;
+use crate::command::request::Token;
 use crate::range::{RangeKind, RangeState};
-use crate::request::Token;
-use crate::timestamp::{Earliest, Timestamp};
+use crate::types::{Earliest, Timestamp};
 
 /// The source of the timestamps of one leadership.
 #[derive(Debug)]

@@ -5,11 +5,11 @@ use raft::LogIndex;
 
 use super::read_queue::Waiting;
 use crate::canary::{Canary, planted};
-use crate::engine::Engine;
+use crate::command::request::{Call, Consistency, Query, Read, RequestError, Token};
 use crate::replica::oracle::Job;
 use crate::replica::{Gathered, Host, Replica, StoreFault};
-use crate::request::{Call, Consistency, Query, Read, RequestError, Token};
-use crate::timestamp::Timestamp;
+use crate::storage::engine::Engine;
+use crate::types::Timestamp;
 
 impl Replica {
     /// Returns whether this is such a read.

@@ -28,8 +28,8 @@ use self::read_queue::ReadQueue;
 pub(super) use self::read_queue::{HeldReply, Waiting};
 pub(super) use self::write::Refused;
 use super::{Gathered, Settings};
+use crate::command::request::{RequestError, Token};
 use crate::range::{AppliedChange, AppliedCommand};
-use crate::request::{RequestError, Token};
 
 /// Everything that waits in a replica, whether it leads or not. What waits only in a leader is in its
 /// [`Leadership`](super::leadership::Leadership).

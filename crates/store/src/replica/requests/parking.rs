@@ -4,10 +4,10 @@
 use raft::Time;
 
 use crate::canary::{Canary, planted};
+use crate::command::request::{Call, Request};
 use crate::replica::reshape::RESHAPING;
 use crate::replica::version::BEGINNING;
 use crate::replica::{Gathered, Host, Replica, Settings};
-use crate::request::{Call, Request};
 
 /// How long requests wait, in heartbeats. After that they are refused at once until the range has settled.
 const PATIENCE: u32 = 3;

@@ -6,10 +6,10 @@ use std::collections::{BTreeMap, VecDeque};
 use raft::Time;
 
 use super::write::{Refused, refused};
-use crate::engine::{Engine, View};
+use crate::command::request::{Call, RequestError, Token};
 use crate::range::{AppliedChange, Prescan};
 use crate::replica::{Gathered, Host, Replica, SHORT_MILLIS, StoreFault};
-use crate::request::{Call, RequestError, Token};
+use crate::storage::engine::{Engine, View};
 
 /// The maximum number of concurrent prescans. Each one holds the keys that its write deletes.
 const MAX_PRESCANS: usize = 8;

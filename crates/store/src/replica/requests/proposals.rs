@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use raft::{LogIndex, LogPosition, NodeId, Term, Time};
 
+use crate::command::request::{self, Reply, RequestError, Token};
 use crate::range;
 use crate::replica::Gathered;
-use crate::request::{self, Reply, RequestError, Token};
 
 /// What a client waits for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -127,7 +127,7 @@ impl Proposals {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::timestamp::Timestamp;
+    use crate::types::Timestamp;
 
     const TIMEOUT: Duration = Duration::from_secs(1);
 

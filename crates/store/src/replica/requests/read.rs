@@ -4,13 +4,15 @@ use raft::ReadError;
 
 use super::read_queue::{HeldReply, Waiting};
 use crate::canary::{Canary, planted};
-use crate::engine::Engine;
+use crate::command::request::{
+    Call, Consistency, Limits, Query, Read, Reply, Request, RequestError, Scan, Token,
+};
 use crate::range::Tick;
 use crate::range::read::{Admission, Reader, admit};
 use crate::replica::error::{not_read, refusal};
 use crate::replica::{Gathered, Host, Replica, SHORT_MILLIS, StoreFault};
-use crate::request::{Call, Consistency, Limits, Query, Read, Reply, Request, RequestError, Scan, Token};
-use crate::timestamp::Timestamp;
+use crate::storage::engine::Engine;
+use crate::types::Timestamp;
 
 /// Examining a key delays other requests about as much as returning this many bytes.
 const LOOKED_AT_BYTES: usize = 64;

@@ -7,11 +7,11 @@ use std::time::Duration;
 use raft::{LogIndex, NodeId, Target, Time};
 
 use crate::canary::{Canary, planted};
-use crate::note::Question;
+use crate::command::control::Question;
+use crate::command::request::{self, Call, Consistency, Query, Read, Reply, RequestError, Token};
 use crate::range::Applied;
 use crate::replica::{Gathered, SHORT_MILLIS, Settings};
-use crate::request::{self, Call, Consistency, Query, Read, Reply, RequestError, Token};
-use crate::timestamp::Timestamp;
+use crate::types::Timestamp;
 
 /// The limit for the keys and values in waiting replies, as a multiple of [`Settings::answer_bytes`].
 const HELD_REPLIES: usize = 8;

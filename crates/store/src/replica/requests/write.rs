@@ -9,16 +9,18 @@ use super::prescans::Prescanning;
 use super::proposals::Awaits;
 use super::read_queue::{HeldReply, Waiting};
 use crate::canary::{Canary, planted};
-use crate::effects::{Body, Effects};
-use crate::engine::Engine;
-use crate::note::Grant;
+use crate::command::control::Grant;
+use crate::command::effects::{Body, Effects};
+use crate::command::request::{
+    Attempt, Call, Reply, Request, RequestError, Requester, Token, Write, WriteOutcome,
+};
 use crate::range::{Evaluated, Evaluator, FIRST_CHILD, Prescan, Proposal, RangeError};
 use crate::replica::error::{not_proposed, refusal};
 use crate::replica::oracle::Job;
 use crate::replica::reshape::RESHAPING;
 use crate::replica::{Gathered, Host, Replica, SHORT_MILLIS, StoreFault};
-use crate::request::{Attempt, Call, Reply, Request, RequestError, Requester, Token, Write, WriteOutcome};
-use crate::timestamp::Earliest;
+use crate::storage::engine::Engine;
+use crate::types::Earliest;
 
 /// Why nothing was proposed.
 #[derive(Debug)]

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 
 use raft::{RangeId, Time};
 
-use crate::directory::{Description, Seat};
-use crate::engine::Engine;
-use crate::note::Fence;
+use crate::command::control::Fence;
+use crate::command::directory::{Description, Seat};
 use crate::range::RangeKind;
 use crate::replica::{Gathered, Host, MAX_RANGES, Replica, StoreFault};
+use crate::storage::engine::Engine;
 
 /// A size or a load is reported again once it has changed by one part in so many, and by at least these amounts.
 const BYTES_DRIFT: (u64, u64) = (16, 256 << 10);

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use bytes::Bytes;
 use raft::Time;
 
-use crate::effects::ClusterVersion;
-use crate::engine::Engine;
+use crate::command::request::{Limits, Request};
 use crate::range::RangeKind;
 use crate::replica::{Gathered, Host, MAX_RANGES, Replica, StoreFault};
-use crate::request::{Limits, Place, Request};
+use crate::storage::engine::Engine;
+use crate::types::{ClusterVersion, Place};
 
 /// How many keys are sampled between two rounds of maintenance.
 const SAMPLES: usize = 8;

@@ -15,13 +15,13 @@ use raft::{NodeId, RangeId, Time};
 
 use super::size::Size;
 use crate::canary::{Canary, planted};
-use crate::effects::{Body, MergeStep};
-use crate::engine::{Batch, Engine};
-use crate::note::Fence;
+use crate::command::control::Fence;
+use crate::command::effects::{Body, MergeStep};
 use crate::range::Merging;
 use crate::replica::oracle::Job;
 use crate::replica::{Gathered, Host, Replica, SnapshotEvent, StoreFault};
-use crate::request::Place;
+use crate::storage::engine::{Batch, Engine};
+use crate::types::Place;
 
 /// A merge is given up after this many election timeouts.
 const PATIENCE: u32 = 3;

@@ -6,9 +6,9 @@
 
 use bytes::Bytes;
 
-use crate::engine::{Engine, View};
 use crate::range::{AppliedChange, SizeScan, middle_key};
 use crate::replica::{Gathered, Host, Replica, StoreFault};
+use crate::storage::engine::{Engine, View};
 
 /// At least one part in so many of the limit is written between two scans.
 const LEAST_PART: u64 = 8;

@@ -8,14 +8,14 @@ use raft::{Header, LogPosition, RangeId, Target};
 
 use super::size::Size;
 use crate::canary::{Canary, planted};
-use crate::effects::ClusterVersion;
-use crate::engine::{Batch, Engine};
-use crate::note::Note;
+use crate::command::control::Note;
+use crate::command::request::{Call, Request, RequestError, Token};
 use crate::range::{Applied, Overlay, RangeKind, RangeState, applied_in};
 use crate::replica::group::LogSize;
 use crate::replica::requests::Refused;
 use crate::replica::{Gathered, Host, Replica, SHORT_MILLIS, SnapshotEvent, StoreFault};
-use crate::request::{Call, Request, RequestError, Token};
+use crate::storage::engine::{Batch, Engine};
+use crate::types::ClusterVersion;
 
 /// The maximum number of user ranges.
 pub const MAX_RANGES: usize = 16_384;

@@ -1,5 +1,5 @@
-//! The interface to the [carrier](crate::carrier), which creates, transfers and installs snapshots at the request of a
-//! replica, and reports the results.
+//! The interface to the [carrier](crate::snapshot_worker), which creates, transfers and installs snapshots at the
+//! request of a replica, and reports the results.
 //!
 //! ```text
 //!   send       the leader's side

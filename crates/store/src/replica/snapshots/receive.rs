@@ -3,12 +3,12 @@
 use raft::{LogIndex, LogPosition, Message, SnapshotId, SnapshotMeta};
 
 use crate::canary::{Canary, planted};
-use crate::engine::Engine;
 use crate::range::RangeState;
 use crate::replica::group::LogSize;
 use crate::replica::reshape::Size;
 use crate::replica::{Gathered, Host, Replica, SnapshotEvent, StoreFault};
-use crate::transaction::Bounds;
+use crate::storage::engine::Engine;
+use crate::types::Bounds;
 
 /// The entries and the keys that a snapshot covers.
 #[derive(Clone, PartialEq, Eq, Debug)]

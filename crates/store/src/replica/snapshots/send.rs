@@ -4,8 +4,8 @@ use raft::{LogIndex, NodeId, SnapshotId, SnapshotMeta, Time};
 
 use super::takes_turns;
 use crate::canary::{Canary, planted};
-use crate::pace::Urgency;
 use crate::replica::{Gathered, Host, Replica, SnapshotEvent};
+use crate::snapshot::pace::Urgency;
 
 impl Replica {
     /// Asks the carrier for the snapshots that the core wants for these followers.

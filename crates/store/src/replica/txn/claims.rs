@@ -5,11 +5,12 @@ use std::collections::BTreeMap;
 use raft::{LogIndex, Time};
 
 use super::Transactions;
-use crate::engine::Engine;
+use crate::command::request::{Operation, Reply, Request, RequestError, Token, Write};
+use crate::command::transaction::{Access, AccessTable, Priority};
 use crate::replica::requests::{HeldReply, Refused, Waiting};
 use crate::replica::{Gathered, Host, Replica, SHORT_MILLIS, StoreFault};
-use crate::request::{Operation, Place, Reply, Request, RequestError, Token, Write};
-use crate::transaction::{Access, AccessTable, Priority};
+use crate::storage::engine::Engine;
+use crate::types::Place;
 
 /// The limit for the claims of a range, in bytes.
 const MAX_BYTES: usize = 8 << 20;

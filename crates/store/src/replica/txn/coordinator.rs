@@ -10,14 +10,14 @@ use raft::Time;
 use super::waiting::{Obstacle, TIMED_OUT};
 use super::{AT_ONCE, Silence, Transactions};
 use crate::canary::{Canary, planted};
-use crate::effects::{Body, ClusterVersion};
-use crate::engine::Engine;
+use crate::command::effects::Body;
+use crate::command::request::{Call, Request, RequestError, Token};
+use crate::command::transaction::{Message, Part, Priority, Step, Vote};
 use crate::range::{Evaluated, Prescan, RangeError, Voted};
 use crate::replica::requests::Refused;
 use crate::replica::{Gathered, Host, Replica, SHORT_MILLIS, StoreFault};
-use crate::request::{Call, Request, RequestError, Token};
-use crate::timestamp::Timestamp;
-use crate::transaction::{Bounds, Message, Part, Priority, Step, Vote};
+use crate::storage::engine::Engine;
+use crate::types::{Bounds, ClusterVersion, Timestamp};
 
 /// The limit for the parts that are sent again in one round, in bytes. They share their way with heartbeats.
 const REPEATED_BYTES: usize = 2 << 20;

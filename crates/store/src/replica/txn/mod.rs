@@ -1,5 +1,5 @@
-//! What a leader does for [transactions](crate::transaction), which span ranges by two-phase commit. All of it is in
-//! memory, and ends with the leadership.
+//! What a leader does for [transactions](crate::command::transaction), which span ranges by two-phase commit. All of it
+//! is in memory, and ends with the leadership.
 //!
 //! ```text
 //!   waiting      requests that wait for the locks and claims of others, by wound-wait
@@ -29,11 +29,11 @@ use self::waiting::Waiters;
 use super::requests::{HeldReply, Refused};
 use super::{Gathered, Host, Replica, StoreFault};
 use crate::canary::{Canary, planted};
-use crate::engine::Engine;
+use crate::command::request::{Reply, Token};
+use crate::command::transaction::{Message, Step};
 use crate::range::Prescan;
-use crate::request::{Reply, Token};
-use crate::timestamp::Timestamp;
-use crate::transaction::{Message, Step};
+use crate::storage::engine::Engine;
+use crate::types::Timestamp;
 
 /// How many ranges get a message about one transaction before the first ones have answered.
 const AT_ONCE: usize = 64;

@@ -9,15 +9,15 @@ use raft::Time;
 use super::waiting::Obstacle;
 use super::{Silence, Transactions};
 use crate::canary::{Canary, planted};
-use crate::effects::Body;
-use crate::engine::Engine;
+use crate::command::effects::Body;
+use crate::command::request::{Call, Consistency, Query, Read, Reply, RequestError, Scan, Token, Write};
+use crate::command::transaction::{Access, Keys, Lock, Message, Priority, Step, Vote};
 use crate::range::{Overlay, Prescan, RangeState};
 use crate::replica::leadership::Leadership;
 use crate::replica::requests::Refused;
 use crate::replica::{Gathered, Host, Replica, SHORT_MILLIS, StoreFault};
-use crate::request::{Call, Consistency, Query, Read, Reply, RequestError, Scan, Token, Write};
-use crate::timestamp::Timestamp;
-use crate::transaction::{Access, Keys, Lock, Message, Priority, Step, Vote};
+use crate::storage::engine::Engine;
+use crate::types::Timestamp;
 
 /// What is known about a lock.
 #[derive(Debug, Default)]

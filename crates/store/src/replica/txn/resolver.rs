@@ -7,12 +7,12 @@ use bytes::Bytes;
 
 use super::{AT_ONCE, Silence, Transactions};
 use crate::canary::{Canary, planted};
-use crate::effects::Body;
-use crate::engine::Engine;
+use crate::command::effects::Body;
+use crate::command::transaction::{Commit, Message, Step};
 use crate::range::RangeState;
 use crate::replica::{Gathered, Host, Replica, StoreFault};
-use crate::timestamp::Timestamp;
-use crate::transaction::{Bounds, Commit, Message, Step};
+use crate::storage::engine::Engine;
+use crate::types::{Bounds, Timestamp};
 
 /// More than the size of a transaction's id in an entry, in bytes.
 const ID_BYTES: usize = 16;

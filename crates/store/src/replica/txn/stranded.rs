@@ -5,9 +5,10 @@ use bytes::Bytes;
 use super::Transactions;
 use super::participant::shown;
 use super::waiting::{Obstacle, PATIENCE};
+use crate::command::request::{Request, RequestError};
+use crate::command::transaction::{Access, Lock, Locks};
 use crate::replica::{Gathered, Host};
-use crate::request::{Place, Request, RequestError};
-use crate::transaction::{Access, Lock, Locks};
+use crate::types::Place;
 
 impl Transactions {
     /// Refuses the requests that wait for such a lock, and tells them which key and which range it is about.

@@ -7,12 +7,12 @@ use raft::Time;
 
 use super::Transactions;
 use crate::canary::{Canary, planted};
-use crate::engine::Engine;
+use crate::command::request::{Call, Request, RequestError};
+use crate::command::transaction::{Priority, Step, merged};
 use crate::range::Tick;
 use crate::replica::{Gathered, Host, Replica, SHORT_MILLIS, StoreFault};
-use crate::request::{Call, Request, RequestError};
-use crate::timestamp::Timestamp;
-use crate::transaction::{Priority, Step, merged};
+use crate::storage::engine::Engine;
+use crate::types::Timestamp;
 
 /// How long a request waits in all, in election timeouts. That is enough for another range to replace its leader.
 pub(super) const PATIENCE: u32 = 3;

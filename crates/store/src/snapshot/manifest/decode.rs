@@ -5,9 +5,8 @@ use raft::RangeId;
 use raft::codec::decode_snapshot_meta;
 
 use super::{FORMAT, Manifest, ManifestError, SnapshotTable, Table};
-use crate::effects::Malformed;
-use crate::effects::reader::Reader;
-use crate::engine::Span;
+use crate::storage::engine::Span;
+use crate::types::codec::{Malformed, Reader};
 
 /// The smallest encoding of a table: two keys of one byte each, its numbers, its hash, and one block.
 const LEAST_TABLE: usize = 2 + 2 + 1 + 1 + 33 + 5;

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use raft::codec::encode_snapshot_meta;
 
 use super::{FORMAT, Manifest, SnapshotTable};
-use crate::effects::writer::{Sink, Writer};
+use crate::types::codec::{Sink, Writer};
 
 /// Appends the checksum.
 pub(crate) fn seal(mut content: Vec<u8>) -> Bytes {

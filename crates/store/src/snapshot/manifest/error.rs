@@ -2,7 +2,7 @@
 
 use thiserror::Error;
 
-use crate::effects::Malformed;
+use crate::types::codec::Malformed;
 
 /// The reason why a manifest is rejected.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Error)]

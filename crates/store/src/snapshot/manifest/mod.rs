@@ -25,9 +25,9 @@ use bytes::Bytes;
 use raft::{RangeId, SnapshotId, SnapshotMeta};
 use sha2::{Digest, Sha256};
 
-use crate::engine::Span;
-use crate::key::{local_span, user_span};
-use crate::timestamp::Timestamp;
+use crate::storage::engine::Span;
+use crate::storage::key::{local_span, user_span};
+use crate::types::Timestamp;
 
 /// The first byte of every encoding.
 pub const FORMAT: u8 = 1;

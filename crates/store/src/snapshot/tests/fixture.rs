@@ -8,15 +8,15 @@ use raft::{
     SnapshotId, SnapshotMeta, Target, Term,
 };
 
-use crate::effects::{Body, Change, ClusterVersion, Effects, Record, Written, encode};
-use crate::engine::Engine;
-use crate::key::{Local, local};
-use crate::memory::MemoryEngine;
+use crate::command::effects::{Body, Change, Effects, Record, Written, encode};
 use crate::range::{RangeState, apply, state_hash};
 use crate::snapshot::{
     ChunkContent, ChunkReply, ChunkRequest, Format, Piece, Receiving, Settings, Snapshots,
 };
-use crate::timestamp::Timestamp;
+use crate::storage::engine::Engine;
+use crate::storage::key::{Local, local};
+use crate::storage::memory::MemoryEngine;
+use crate::types::{ClusterVersion, Timestamp};
 
 pub(crate) const RANGE: RangeId = RangeId(7);
 pub(crate) const SUPPORTED: ClusterVersion = ClusterVersion(2);

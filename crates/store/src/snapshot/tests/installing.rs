@@ -4,13 +4,12 @@ use bytes::Bytes;
 use raft::LogIndex;
 
 use super::fixture::{Log, Node, RANGE, Random, SUPPORTED, applied_value, carry, fetch_of};
-use crate::effects::ClusterVersion;
-use crate::engine::{Batch, Engine, EngineError};
-use crate::key::{Local, local, version};
 use crate::range::StateError;
 use crate::snapshot::manifest::ManifestError;
 use crate::snapshot::{InstallError, Receiving, Stage, finish_intent};
-use crate::timestamp::Timestamp;
+use crate::storage::engine::{Batch, Engine, EngineError};
+use crate::storage::key::{Local, local, version};
+use crate::types::{ClusterVersion, Timestamp};
 
 /// Creates a sender, and a receiver that has fetched its snapshot and has other data in its engine.
 fn received(seed: u64) -> (Node, Node) {

@@ -7,14 +7,14 @@ use bytes::Bytes;
 use raft::{LogIndex, NodeId};
 
 use super::fixture::{ENOUGH, Log, Node, RANGE, Random, SUPPORTED, fetch_of, meta};
-use crate::engine::{Engine, Span};
-use crate::key::user_span;
 use crate::range::gc::{flushed_threshold, gc_batch};
 use crate::range::{RangeState, state_hash};
 use crate::snapshot::{
     ChunkContent, ChunkReply, ChunkRequest, Failure, Format, Install, Piece, Receiving, Stage, finish_intent,
 };
-use crate::table;
+use crate::storage::engine::{Engine, Span};
+use crate::storage::key::user_span;
+use crate::storage::table;
 
 /// The cases that the runs must cover.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use raft::NodeId;
 
-use crate::note::Alive;
+use crate::command::control::Alive;
 use crate::replica::{Peers, Replica, Settings};
 use crate::store::RangeCounts;
 

@@ -18,12 +18,13 @@ use raft::RangeId;
 use self::leaders::{Transfers, takers};
 use self::tolerance::quorums;
 use self::view::ClusterView;
-use super::{FIRST_RANGE, Store};
-use crate::engine::Engine;
-use crate::log_store::LogReader;
-use crate::note::Note;
+use super::Store;
+use crate::command::control::Note;
 use crate::range::RangeKind;
 use crate::replica::{Now, Replica, ReplicaStatus};
+use crate::storage::engine::Engine;
+use crate::storage::log_store::LogReader;
+use crate::types::FIRST_RANGE;
 
 /// The maximum number of leadership transfers that start together.
 const AT_ONCE: usize = 128;

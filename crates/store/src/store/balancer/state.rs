@@ -9,8 +9,8 @@ use placement::{Cluster, Health, Move, Plan, Step, Tolerance};
 use raft::{LogPosition, NodeId, RangeId, Time};
 
 use super::view::ClusterView;
-use crate::layout::Layout;
-use crate::note::{Fence, Order};
+use crate::command::control::{Fence, Order};
+use crate::command::layout::Layout;
 use crate::replica::Replica;
 use crate::store::network::is_alive;
 

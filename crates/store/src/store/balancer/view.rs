@@ -5,11 +5,11 @@ use raft::NodeId;
 
 use super::tolerance::quorums;
 use crate::canary::{Canary, planted};
-use crate::directory::{Description, Directory};
-use crate::effects::ClusterVersion;
-use crate::layout::Drain;
+use crate::command::directory::{Description, Directory};
+use crate::command::layout::Drain;
 use crate::replica::{Now, Peers, Replica, Settings};
 use crate::store::network::{Links, is_alive};
+use crate::types::ClusterVersion;
 
 /// What an empty range counts for, in bytes.
 const LEAST_BYTES: u64 = 1 << 20;

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use raft::{ClusterId, NodeId, RangeId, ReplicaId};
 
-use crate::engine::{Batch, Engine, EngineError, View};
-use crate::key::{Tag, local_span};
+use crate::storage::engine::{Batch, Engine, EngineError, View};
+use crate::storage::key::{Tag, local_span};
 
 /// Shorter than every key of a range, and outside all of their spans.
 fn key() -> Vec<u8> {

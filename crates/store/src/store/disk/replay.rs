@@ -10,13 +10,13 @@ use raft::{
 
 use super::{PAGE_BYTES, mirror};
 use crate::canary::{Canary, planted};
-use crate::effects::{self, Body, ClusterVersion};
-use crate::engine::{Cursor, Engine, Span, View};
-use crate::key::{decode_local, local_span};
-use crate::log_store::{LogBatch, LogItem, LogReader, LogStore, StoredReplica, check_intact};
+use crate::command::effects::{self, Body, check_intact};
 use crate::range::{self, FIRST_CHILD, RangeState, StateError};
-use crate::range_id::FIRST_RANGE;
 use crate::replica::StoreFault;
+use crate::storage::engine::{Cursor, Engine, Span, View};
+use crate::storage::key::{decode_local, local_span};
+use crate::storage::log_store::{LogBatch, LogItem, LogReader, LogStore, StoredReplica};
+use crate::types::{ClusterVersion, FIRST_RANGE};
 
 /// Gives every child both its state and its log. Returns false if the data engine and the logs do not belong together.
 pub(crate) fn finish_splits<S: LogStore, E: Engine>(

@@ -4,8 +4,8 @@ use raft::{RangeId, Time, WriteSeq};
 
 use super::flushing::Flushing;
 use super::log_writes::{BatchSeq, LogWrites};
-use crate::log_store::{LogBatch, LogItem};
 use crate::replica::Settings;
+use crate::storage::log_store::{LogBatch, LogItem};
 
 /// Both kinds of storage. The caller of the store writes the log and flushes the engine; this tracks how far it is.
 #[derive(Debug)]

@@ -2,9 +2,9 @@
 
 use raft::{ClusterId, Configuration, DiskId, Entry, NodeId, Payload, RangeId};
 
-use crate::log_store::{FirstVoters, LogReader, LogStoreError, StoredReplica};
-use crate::range_id::FIRST_RANGE;
+use crate::storage::log_store::{FirstVoters, LogReader, LogStoreError, StoredReplica};
 use crate::store::AdminError;
+use crate::types::FIRST_RANGE;
 
 /// Checks the voters in a bootstrap request, and returns the node that `disk` is among them.
 pub(super) fn check_voters(voters: &[(NodeId, DiskId)], disk: DiskId) -> Result<NodeId, AdminError> {

@@ -5,13 +5,14 @@ use raft::{Change, ChangeError, ChangeResult, LogPosition};
 
 use super::decommission::Action;
 use crate::canary::{Canary, planted};
-use crate::engine::Engine;
-use crate::layout::{Drain, LayoutChange};
-use crate::log_store::LogReader;
+use crate::command::layout::{Drain, LayoutChange};
+use crate::command::request::{Request, Token};
 use crate::replica::Now;
-use crate::request::{Request, Token};
+use crate::storage::engine::Engine;
+use crate::storage::log_store::LogReader;
 use crate::store::balancer::check_dispensable;
-use crate::store::{AdminError, AdminReply, FIRST_RANGE, Store};
+use crate::store::{AdminError, AdminReply, Store};
+use crate::types::FIRST_RANGE;
 
 /// How long a call waits for the user ranges, in election timeouts.
 const PATIENCE: u32 = 3;

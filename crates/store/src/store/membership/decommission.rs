@@ -4,9 +4,9 @@
 use raft::{Change, ChangeError, ChangeResult, LogPosition, NodeId, Time};
 
 use crate::canary::{Canary, planted};
-use crate::layout::Drain;
+use crate::command::layout::Drain;
+use crate::command::request::Token;
 use crate::replica::Replica;
-use crate::request::Token;
 use crate::store::AdminError;
 
 /// The call that decommissions nodes, if there is one. Only one runs at a time.

@@ -2,11 +2,12 @@
 
 use raft::{Body, Message, NodeId, Target};
 
-use crate::engine::Engine;
-use crate::log_store::LogReader;
-use crate::note::{Inventory, Note, QuestionId};
+use crate::command::control::{Inventory, Note, QuestionId};
 use crate::replica::{Now, Replica};
-use crate::store::{FIRST_RANGE, Store};
+use crate::storage::engine::Engine;
+use crate::storage::log_store::LogReader;
+use crate::store::Store;
+use crate::types::FIRST_RANGE;
 
 impl<L: LogReader, E: Engine> Store<L, E> {
     /// Returns whether this node compares the disks.

@@ -12,9 +12,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use raft::{Configuration, LogPosition, NodeId, RangeId, ReplicaId, Target, Time};
 
 use crate::canary::{Canary, planted};
-use crate::note::{Inventory, InventoryItem};
-use crate::range_id::FIRST_RANGE;
+use crate::command::control::{Inventory, InventoryItem};
 use crate::replica::Settings;
+use crate::types::FIRST_RANGE;
 
 /// How many election timeouts a node waits for members that do not answer.
 const PATIENCE: u32 = 5;

@@ -11,10 +11,10 @@ use raft::{
 
 use super::bootstrap::{check_repeated, check_voters, voters_of_first};
 use crate::canary::{Canary, planted};
-use crate::log_store::{DiskIdentity, FirstVoters, LogItem};
-use crate::range_id::FIRST_RANGE;
-use crate::request::Token;
+use crate::command::request::Token;
+use crate::storage::log_store::{DiskIdentity, FirstVoters, LogItem};
 use crate::store::{AdminError, BatchSeq};
+use crate::types::FIRST_RANGE;
 
 /// The members of a cluster, as reported by another node.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -6,9 +6,9 @@ use bytes::{Buf, BufMut, Bytes};
 use raft::codec::{DecodeError, MAX_MESSAGES, decode_envelope, encode_envelope};
 use raft::{Body, ClusterId, Entry, Envelope, Header, Message, Outgoing, Peer, Target};
 
-use crate::effects::ClusterVersion;
-use crate::effects::reader::Reader;
-use crate::note::{self, Note};
+use crate::command::control::{self, Note};
+use crate::types::ClusterVersion;
+use crate::types::codec::Reader;
 
 /// Limits for one envelope, far below what a receiver accepts. A single message may exceed the size.
 const ENVELOPE_MESSAGES: usize = 16 * 1024;
@@ -44,7 +44,7 @@ impl NodeEnvelope {
         out.put_u64_le(self.spare_bytes);
         out.put_u32_le(self.supported.0);
         if !self.notes.is_empty() {
-            note::encode(&self.notes, out);
+            control::encode(&self.notes, out);
         }
         encode_envelope(&self.envelope, out);
     }
@@ -62,7 +62,7 @@ impl NodeEnvelope {
         let (mut rest, mut notes) = (bytes.split_off(REPORT), Vec::new());
         if bytes.get_u8() == WITH_NOTES {
             let mut reader = Reader::new(&rest, &rest);
-            notes = note::decode(&mut reader)
+            notes = control::decode(&mut reader)
                 .map_err(|_| DecodeError::NotCanonical { what: "malformed notes" })?;
             rest = rest.slice(rest.len() - reader.remaining()..);
         }
@@ -121,10 +121,11 @@ fn size_of(message: &Message) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::effects::SessionUse;
-    use crate::note::{Alive, Fence, Grant, Hearing, Inventory, InventoryItem, Order, Question, QuestionId};
-    use crate::timestamp::Timestamp;
-    use crate::transaction::Bounds;
+    use crate::command::control::{
+        Alive, Fence, Grant, Hearing, Inventory, InventoryItem, Order, Question, QuestionId,
+    };
+    use crate::command::effects::SessionUse;
+    use crate::types::{Bounds, Timestamp};
     use placement::Step;
     use raft::{Append, LogIndex, LogPosition, NodeId, Payload, RangeId, ReplicaId, Term};
 
@@ -213,7 +214,7 @@ mod tests {
     fn version_0_1_0_reads_a_hearing_as_the_bounds_of_no_range() {
         let encoded = |note| {
             let mut bytes = Vec::new();
-            note::encode(&[note], &mut bytes);
+            control::encode(&[note], &mut bytes);
             bytes
         };
         let hearing = Hearing { hears_receiver: true, linked: vec![NodeId(7)] };

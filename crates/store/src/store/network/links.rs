@@ -9,7 +9,7 @@ use std::time::Duration;
 use raft::{Configuration, NodeId, Target, Time};
 
 use crate::canary::{Canary, planted};
-use crate::note::{Hearing, Note};
+use crate::command::control::{Hearing, Note};
 use crate::replica::Settings;
 
 /// A link counts as cut for good after this many election timeouts. A node that starts needs less to open its own.

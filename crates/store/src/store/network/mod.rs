@@ -12,10 +12,10 @@ use bytes::Bytes;
 use raft::{FollowerState, NodeId, Outgoing, Peer, RangeId, Target};
 
 use super::Store;
-use crate::engine::Engine;
-use crate::log_store::LogReader;
-use crate::note::{Hearing, Note};
+use crate::command::control::{Hearing, Note};
 use crate::replica::{Now, Peers};
+use crate::storage::engine::Engine;
+use crate::storage::log_store::LogReader;
 
 /// Returns whether a node is this one, or has been heard lately.
 pub(super) fn is_alive(peers: &Peers, node: NodeId) -> bool {

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use raft::{Boot, RangeId, Target, Time};
 
 use crate::canary::{Canary, planted};
-use crate::note::{Grant, Question, QuestionId};
+use crate::command::control::{Grant, Question, QuestionId};
+use crate::command::request::{self, Reply, RequestError, Token};
 use crate::replica::Settings;
-use crate::request::{self, Reply, RequestError, Token};
-use crate::timestamp::Timestamp;
+use crate::types::Timestamp;
 
 /// The requests of this boot.
 #[derive(Debug, Default)]

@@ -7,14 +7,14 @@ pub(super) use client::OracleClient;
 use super::Store;
 use super::scheduler::{Alone, Duty, Workers};
 use crate::canary::{Canary, planted};
-use crate::engine::Engine;
-use crate::log_store::LogReader;
-use crate::note::{Grant, Note};
+use crate::command::control::{Grant, Note};
+use crate::command::request::{Reply, RequestError, Token};
 use crate::replica::{Now, SHORT_MILLIS};
-use crate::request::{Reply, RequestError, Token};
+use crate::storage::engine::Engine;
+use crate::storage::log_store::LogReader;
 
 impl<L: LogReader, E: Engine> Store<L, E> {
-    /// Answers [`Request::Begin`](crate::request::Request::Begin) with a timestamp from the next request.
+    /// Answers [`Request::Begin`](crate::command::request::Request::Begin) with a timestamp from the next request.
     pub(super) fn begin(&mut self, token: Token) {
         if planted(Canary::BeginsInThePast) {
             self.gathered.reply(token, Reply::Begun(self.oracle.issued()));

@@ -8,13 +8,13 @@ use raft::{
     Target,
 };
 
-use crate::engine::Engine;
-use crate::log_store::{LogItem, LogReader};
-use crate::note::Note;
+use crate::command::control::Note;
 use crate::range::RangeState;
 use crate::replica::{Now, Replica, StoreFault};
-use crate::store::{FIRST_RANGE, Store};
-use crate::transaction::Bounds;
+use crate::storage::engine::Engine;
+use crate::storage::log_store::{LogItem, LogReader};
+use crate::store::Store;
+use crate::types::{Bounds, FIRST_RANGE};
 
 impl<L: LogReader, E: Engine> Store<L, E> {
     /// Puts a replica into service.

@@ -4,12 +4,12 @@
 use raft::{Body, Entry, Header, LogIndex, Message, Payload, RangeId, Target};
 
 use crate::canary::{Canary, planted};
-use crate::effects::{self, MergeStep};
-use crate::engine::Engine;
-use crate::log_store::LogReader;
-use crate::note::Note;
+use crate::command::control::Note;
+use crate::command::effects::{self, MergeStep};
 use crate::range::{Merging, RangeState, flushed_applied};
 use crate::replica::{Now, Replica, StoreFault};
+use crate::storage::engine::Engine;
+use crate::storage::log_store::LogReader;
 use crate::store::Store;
 
 impl<L: LogReader, E: Engine> Store<L, E> {

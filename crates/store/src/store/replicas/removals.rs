@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use raft::{RangeId, ReplicaId};
 
-use crate::log_store::LogItem;
+use crate::storage::log_store::LogItem;
 use crate::store::BatchSeq;
 
 /// How many replicas the carrier clears at a time. It moves no snapshots meanwhile.

@@ -4,10 +4,10 @@ use raft::RangeId;
 
 use super::state::Verdict;
 use crate::canary::{Canary, planted};
-use crate::engine::Engine;
-use crate::log_store::LogReader;
 use crate::range::RangeKind;
 use crate::replica::Now;
+use crate::storage::engine::Engine;
+use crate::storage::log_store::LogReader;
 use crate::store::Store;
 use crate::store::disk::mirror;
 

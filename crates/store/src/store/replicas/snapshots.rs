@@ -1,14 +1,14 @@
-//! The interface to the [`Carrier`](crate::carrier::Carrier), which exports, transfers and installs snapshots on its
-//! own thread. The store sends it [`SnapshotEvent`]s, and the carrier answers with [`StoreCall`]s.
+//! The interface to the [`Carrier`](crate::snapshot_worker::Carrier), which exports, transfers and installs snapshots
+//! on its own thread. The store sends it [`SnapshotEvent`]s, and the carrier answers with [`StoreCall`]s.
 
 use bytes::Bytes;
 use raft::{LogIndex, NodeId, RangeId, SnapshotId, SnapshotMeta};
 
 use crate::canary::{Canary, planted};
-use crate::engine::Engine;
-use crate::log_store::{LogItem, LogReader};
 use crate::range::RangeKind;
 use crate::replica::{History, Now, SnapshotEvent};
+use crate::storage::engine::Engine;
+use crate::storage::log_store::{LogItem, LogReader};
 use crate::store::Store;
 
 /// A message from the snapshot carrier to the store.

@@ -10,16 +10,13 @@ use super::counts::RangeCounts;
 use super::removals::Removals;
 use super::unowned::UnownedSpans;
 use crate::canary::{Canary, planted};
-use crate::directory::Directory;
-use crate::engine::Span;
-use crate::key_owners::KeyOwners;
-use crate::log_store::LogItem;
+use crate::command::directory::Directory;
 use crate::range::{Merging, RangeKind, RangeState};
-use crate::range_id::FIRST_RANGE;
-use crate::replica::{History, MAX_RANGES, Replica, SnapshotEvent, Standing};
-use crate::request::{LOWEST_KEY, Place};
+use crate::replica::{History, KeyOwners, MAX_RANGES, Replica, SnapshotEvent, Standing};
+use crate::storage::engine::Span;
+use crate::storage::log_store::LogItem;
 use crate::store::BatchSeq;
-use crate::transaction::Bounds;
+use crate::types::{Bounds, FIRST_RANGE, LOWEST_KEY, Place};
 
 /// The replicas by range.
 #[derive(Debug, Default)]

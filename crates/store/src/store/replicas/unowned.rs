@@ -7,11 +7,11 @@ use bytes::Bytes;
 use raft::NodeId;
 
 use crate::canary::{Canary, planted};
-use crate::directory::Directory;
-use crate::engine::Span;
-use crate::key::user_span;
-use crate::key_owners::KeyOwners;
-use crate::transaction::Bounds;
+use crate::command::directory::Directory;
+use crate::replica::KeyOwners;
+use crate::storage::engine::Span;
+use crate::storage::key::user_span;
+use crate::types::Bounds;
 
 /// Where such keys may be left.
 #[derive(Debug, Default)]

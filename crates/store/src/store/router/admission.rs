@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use raft::RangeId;
 
+use crate::command::request::Token;
 use crate::replica::Settings;
-use crate::request::Token;
 
 /// The requests in progress, in bytes.
 #[derive(Debug, Default)]

@@ -6,10 +6,10 @@ use bytes::Bytes;
 use raft::{RangeId, Target};
 
 use super::admission::Admission;
+use crate::command::request::{self, Reply, Token};
+use crate::command::transaction::{Message, Step, Vote};
 use crate::replica::Settings;
-use crate::request::{self, Reply, Token};
-use crate::timestamp::Timestamp;
-use crate::transaction::{Message, Step, Vote};
+use crate::types::Timestamp;
 
 /// The internal requests in progress. Only steps are remembered, because their replies go back to their senders.
 #[derive(Debug, Default)]

@@ -10,12 +10,13 @@ pub(super) use internal::InternalRequests;
 use bytes::Bytes;
 use raft::{NodeId, RangeId};
 
-use super::{FIRST_RANGE, SetBack, Store};
-use crate::engine::Engine;
-use crate::log_store::LogReader;
+use super::{SetBack, Store};
+use crate::command::request::{Attempt, Call, Request, RequestError, Requester, Token};
 use crate::range::{RangeKind, RangeState};
 use crate::replica::{Now, Replica, SHORT_MILLIS};
-use crate::request::{Attempt, Call, Place, Request, RequestError, Requester, Token};
+use crate::storage::engine::Engine;
+use crate::storage::log_store::LogReader;
+use crate::types::{FIRST_RANGE, Place};
 
 impl<L: LogReader, E: Engine> Store<L, E> {
     /// Takes a client request. The reply carries the same `token`.

@@ -4,13 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use raft::{RangeId, Target};
 
-use crate::engine::Engine;
-use crate::log_store::LogReader;
-use crate::note::Note;
+use crate::command::control::Note;
+use crate::command::request::{Call, Request, Token};
+use crate::command::transaction::Message;
 use crate::replica::Now;
-use crate::request::{Call, Place, Request, Token};
+use crate::storage::engine::Engine;
+use crate::storage::log_store::LogReader;
 use crate::store::Store;
-use crate::transaction::Message;
+use crate::types::Place;
 
 impl<L: LogReader, E: Engine> Store<L, E> {
     /// Passes on what the replicas have for each other, until nothing is left.

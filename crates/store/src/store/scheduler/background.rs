@@ -4,10 +4,10 @@
 use raft::{LogRead, NodeId, RangeId, Time};
 
 use super::unquiesce::Cause;
-use crate::engine::Engine;
-use crate::log_store::LogReader;
-use crate::pace::Load;
 use crate::replica::{Now, Replica};
+use crate::snapshot::pace::Load;
+use crate::storage::engine::Engine;
+use crate::storage::log_store::LogReader;
 use crate::store::Store;
 
 /// An unquiesced range that has found a leader is waited for at most this many election timeouts.

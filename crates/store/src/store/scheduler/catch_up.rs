@@ -7,8 +7,8 @@ use std::time::Duration;
 use raft::{LogRead, NodeId, RangeId, ReadPurpose, Time};
 
 use super::deadlines::SLOT;
-use crate::allowance::Allowance;
-use crate::pace::{Load, Pace};
+use crate::snapshot::allowance::Allowance;
+use crate::snapshot::pace::{Load, Pace};
 
 /// For each byte that is applied, this many may be read for each follower that is behind, whatever the pace. Otherwise, it
 /// would never catch up with clients that write faster than that.

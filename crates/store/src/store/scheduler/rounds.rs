@@ -3,10 +3,10 @@
 use raft::Target;
 
 use crate::canary::{Canary, planted};
-use crate::engine::Engine;
-use crate::log_store::LogReader;
-use crate::note::{Alive, Note};
+use crate::command::control::{Alive, Note};
 use crate::replica::Now;
+use crate::storage::engine::Engine;
+use crate::storage::log_store::LogReader;
 use crate::store::Store;
 
 impl<L: LogReader, E: Engine> Store<L, E> {

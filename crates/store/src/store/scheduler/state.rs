@@ -8,10 +8,9 @@ use raft::{RangeId, Time};
 use super::deadlines::Deadlines;
 use super::sweeps::Sweeps;
 use super::unquiesce::{Cause, Queue};
-use crate::effects::SessionUse;
+use crate::command::effects::SessionUse;
 use crate::range::FIRST_CHILD;
-use crate::range_id::FIRST_RANGE;
-use crate::timestamp::Timestamp;
+use crate::types::{FIRST_RANGE, Timestamp};
 
 /// What is due, and when.
 #[derive(Debug, Default)]

@@ -14,10 +14,10 @@
 
 use raft::RangeId;
 
-use crate::engine::Engine;
-use crate::log_store::LogReader;
-use crate::note::Grant;
+use crate::command::control::Grant;
 use crate::replica::{Gathered, Host, Now, Replica, StoreFault};
+use crate::storage::engine::Engine;
+use crate::storage::log_store::LogReader;
 use crate::store::Store;
 use crate::store::replicas::Lent;
 

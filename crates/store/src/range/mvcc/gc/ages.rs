@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use raft::Time;
 
-use crate::timestamp::Timestamp;
+use crate::types::Timestamp;
 
 /// The number of samples for the longest age.
 const SAMPLES: u32 = 32;

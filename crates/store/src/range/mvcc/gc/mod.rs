@@ -16,11 +16,11 @@ use std::time::Duration;
 use raft::{RangeId, Time};
 
 use crate::canary::{Canary, planted};
-use crate::engine::Engine;
-use crate::key::{Local, local};
 use crate::range::StateError;
 use crate::range::state::codec;
-use crate::timestamp::Timestamp;
+use crate::storage::engine::Engine;
+use crate::storage::key::{Local, local};
+use crate::types::Timestamp;
 
 /// The shortest retention time, whatever is configured and however low the disk space is.
 pub const LEAST_RETENTION: Duration = Duration::from_secs(60);

@@ -2,11 +2,10 @@
 //! tombstones.
 
 use crate::canary::{Canary, planted};
-use crate::engine::{Batch, Cursor, Span, View};
-use crate::key::{decode_value, seek_version, split_version};
-use crate::range::StateError;
-use crate::range::effort;
-use crate::timestamp::Timestamp;
+use crate::range::{StateError, effort};
+use crate::storage::engine::{Batch, Cursor, Span, View};
+use crate::storage::key::{decode_value, seek_version, split_version};
+use crate::types::Timestamp;
 
 /// How many versions above the threshold are skipped one by one before the cursor seeks past the rest.
 const STEPS: usize = 8;

@@ -14,10 +14,10 @@ pub(in crate::range) use point::{newest, size};
 pub use read_timestamp::{Admission, admit};
 pub(in crate::range) use rows::{Changed, FoundRow, Left, first_change, forward};
 
-use crate::engine::View;
+use crate::command::request::{Limits, Page, RequestError, Scan, Versioned};
 use crate::range::RangeError;
-use crate::request::{Limits, Page, RequestError, Scan, Versioned};
-use crate::timestamp::Timestamp;
+use crate::storage::engine::View;
+use crate::types::Timestamp;
 
 /// Reads a view at a timestamp that the view has applied.
 pub struct Reader<'a, V, T> {

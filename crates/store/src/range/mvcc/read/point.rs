@@ -2,11 +2,11 @@
 
 use bytes::Bytes;
 
-use crate::engine::{Cursor, Span, View};
-use crate::key::{after_versions, decode_value, split_version, version, version_prefix};
+use crate::command::request::Versioned;
 use crate::range::{RangeError, StateError};
-use crate::request::Versioned;
-use crate::timestamp::Timestamp;
+use crate::storage::engine::{Cursor, Span, View};
+use crate::storage::key::{after_versions, decode_value, split_version, version, version_prefix};
+use crate::types::Timestamp;
 
 /// Passes the newest version at or below `at` to `found`, unless it is a tombstone. Calls `opened` once the cursor is
 /// open.

@@ -1,7 +1,7 @@
 //! The timestamps at which a leader may read.
 
-use crate::request::RequestError;
-use crate::timestamp::Timestamp;
+use crate::command::request::RequestError;
+use crate::types::Timestamp;
 
 /// How far ahead of physical time a read may be.
 const AHEAD_MILLIS: u64 = 5_000;

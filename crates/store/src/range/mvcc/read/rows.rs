@@ -8,14 +8,13 @@ use std::ops::ControlFlow;
 use bytes::Bytes;
 
 use crate::canary::{Canary, planted};
-use crate::engine::{Cursor, Span, View};
-use crate::key::{
+use crate::command::transaction::Keys;
+use crate::range::{ReadBudget, StateError};
+use crate::storage::engine::{Cursor, Span, View};
+use crate::storage::key::{
     after_versions, decode_value, seek_version, split_version, user_key, user_span, versions_span,
 };
-use crate::range::ReadBudget;
-use crate::range::StateError;
-use crate::timestamp::Timestamp;
-use crate::transaction::Keys;
+use crate::types::Timestamp;
 
 /// How many versions are skipped one by one before the cursor seeks past the rest.
 const STEPS: usize = 8;

@@ -5,11 +5,11 @@ use std::ops::ControlFlow;
 use bytes::Bytes;
 
 use super::rows::{FoundRow, Left, forward, reverse};
-use crate::engine::View;
-use crate::key::user_span;
+use crate::command::request::{Limits, Page, RequestError, Row, Scan};
 use crate::range::{RangeError, ReadBudget};
-use crate::request::{Limits, Page, RequestError, Row, Scan};
-use crate::timestamp::Timestamp;
+use crate::storage::engine::View;
+use crate::storage::key::user_span;
+use crate::types::Timestamp;
 
 pub(super) fn page<V: View>(
     view: &V,

@@ -1,0 +1,270 @@
+//! Encoding of notes: their number, then the kind and the fields of each, as in [`effects`](crate::command::effects).
+
+use bytes::Bytes;
+use placement::Step;
+use raft::codec::MAX_MESSAGES;
+use raft::{Boot, LogIndex, MAX_MEMBERS, NodeId, RangeId};
+
+use super::{Alive, Fence, Grant, Hearing, Note, Order, Question, QuestionId};
+use crate::types::Bounds;
+use crate::types::codec::{Malformed, Reader, Writer};
+
+const ALIVE: u8 = 1;
+const QUESTION: u8 = 2;
+const GRANT: u8 = 3;
+const SESSIONS_USED: u8 = 4;
+const REST: u8 = 5;
+const ASK_BOUNDS: u8 = 6;
+const BOUNDS: u8 = 7;
+const TRANSACTION: u8 = 8;
+const DESCRIBED: u8 = 9;
+const ORDER: u8 = 10;
+const FROZEN: u8 = 11;
+const ASK_APPLIED: u8 = 12;
+const APPLIED: u8 = 13;
+const RELAYED: u8 = 14;
+
+/// Version 0.1.0 refuses a whole stream for a kind of note that it does not know, but ignores the bounds of a range that
+/// it does not have. So a [`Hearing`] is written as the start key of this range, which does not exist.
+const NO_RANGE: RangeId = RangeId(0);
+const ASK_INVENTORY: u8 = 15;
+const INVENTORY: u8 = 16;
+const LACKS_HALF: u8 = 17;
+
+const ADD: u8 = 1;
+const PROMOTE: u8 = 2;
+const REMOVE: u8 = 3;
+const MERGE: u8 = 4;
+
+pub(crate) fn encode(notes: &[Note], out: &mut Vec<u8>) {
+    let mut writer = Writer::new(out);
+    writer.count(notes.len());
+    notes.iter().for_each(|note| writer.note(note));
+}
+
+pub(crate) fn decode(reader: &mut Reader<'_>) -> Result<Vec<Note>, Malformed> {
+    match reader.count(1)? {
+        count @ 1..=MAX_MESSAGES => (0..count).map(|_| reader.note()).collect(),
+        _ => Err(Malformed::NotCanonical { what: "no notes, or too many" }),
+    }
+}
+
+impl Hearing {
+    fn to_bounds(&self) -> Bounds {
+        let mut start = Vec::new();
+        let mut writer = Writer::new(&mut start);
+        writer.flag(self.hears_receiver);
+        writer.list(&self.linked, |writer, node| writer.number(node.0));
+        Bounds { start: start.into(), end: Bytes::new() }
+    }
+
+    fn from_bounds(Bounds { start, end }: &Bounds) -> Result<Self, Malformed> {
+        let mut reader = Reader::new(start, start);
+        let (hears_receiver, linked) = (reader.flag()?, reader.list(|reader| reader.number().map(NodeId))?);
+        reader.end()?;
+        if linked.len() > 2 * MAX_MEMBERS || !end.is_empty() {
+            return Err(Malformed::NotCanonical { what: "too many links, or bytes after them" });
+        }
+        Ok(Self { hears_receiver, linked })
+    }
+}
+
+impl Writer<'_, Vec<u8>> {
+    fn note(&mut self, note: &Note) {
+        match note {
+            Note::Alive(alive) => {
+                self.byte(ALIVE);
+                self.number(alive.leads.into());
+                self.flag(alive.may_lead);
+                self.flag(alive.is_caught_up);
+                self.number(alive.cpu_percent.into());
+                self.number(alive.capacity_bytes);
+                self.flag(alive.is_loaded);
+                self.flag(alive.accepts.is_some());
+                alive.accepts.into_iter().for_each(|boot| self.boot(boot));
+            }
+            Note::Question(question) => {
+                self.byte(QUESTION);
+                self.question_id(question.id);
+                self.number(question.timestamps.into());
+                self.number(question.ranges.into());
+            }
+            Note::Grant(grant) => {
+                self.byte(GRANT);
+                self.question_id(grant.id);
+                self.timestamp(grant.timestamp);
+                self.number(grant.range.0);
+                self.number(grant.applied.0);
+            }
+            Note::SessionsUsed(uses) => {
+                self.byte(SESSIONS_USED);
+                self.session_uses(uses);
+            }
+            Note::Rest { range, last } => {
+                self.byte(REST);
+                self.number(range.0);
+                self.position(*last);
+            }
+            Note::AskBounds { range } => {
+                self.byte(ASK_BOUNDS);
+                self.number(range.0);
+            }
+            Note::Bounds(range, bounds) => {
+                self.byte(BOUNDS);
+                self.range_with(*range, bounds);
+            }
+            Note::AskApplied(range, bounds) => {
+                self.byte(ASK_APPLIED);
+                self.range_with(*range, bounds);
+            }
+            Note::Applied { range, position } => {
+                self.byte(APPLIED);
+                self.number(range.0);
+                self.position(*position);
+            }
+            Note::Described(all) => {
+                self.byte(DESCRIBED);
+                self.list(all, Writer::description);
+            }
+            Note::Order(order) => {
+                self.byte(ORDER);
+                self.order(order);
+            }
+            Note::Frozen { left, epoch } => {
+                self.byte(FROZEN);
+                self.number(left.0);
+                self.number(*epoch);
+            }
+            Note::AskInventory(id) => {
+                self.byte(ASK_INVENTORY);
+                self.question_id(*id);
+            }
+            Note::Inventory(id, inventory) => {
+                self.byte(INVENTORY);
+                self.question_id(*id);
+                self.flag(inventory.is_some());
+                inventory.iter().for_each(|inventory| self.inventory(inventory));
+            }
+            Note::LacksHalf { left, merge } => {
+                self.byte(LACKS_HALF);
+                self.number(left.0);
+                self.number(merge.0);
+            }
+            Note::Transaction(message) => {
+                self.byte(TRANSACTION);
+                self.message(message);
+            }
+            Note::Hearing(hearing) => {
+                self.byte(BOUNDS);
+                self.range_with(NO_RANGE, &hearing.to_bounds());
+            }
+            Note::Relayed { to, envelope } => {
+                self.byte(RELAYED);
+                self.number(to.0);
+                self.sized(envelope);
+            }
+        }
+    }
+
+    fn range_with(&mut self, range: RangeId, bounds: &Bounds) {
+        self.number(range.0);
+        self.sized(&bounds.start);
+        self.sized(&bounds.end);
+    }
+
+    fn order(&mut self, Order { range, fence, step }: &Order) {
+        let (kind, id) = match step {
+            Step::Add(node) => (ADD, node.0),
+            Step::Promote(node) => (PROMOTE, node.0),
+            Step::Remove(node) => (REMOVE, node.0),
+            Step::Merge(right) => (MERGE, right.0),
+        };
+        [range.0, fence.epoch, fence.members_at.0, id].into_iter().for_each(|number| self.number(number));
+        self.byte(kind);
+    }
+
+    fn question_id(&mut self, id: QuestionId) {
+        self.boot(id.boot);
+        self.number(id.number);
+    }
+
+    fn boot(&mut self, boot: Boot) {
+        self.number(boot.counter);
+        self.number(boot.nonce);
+    }
+}
+
+impl Reader<'_> {
+    fn note(&mut self) -> Result<Note, Malformed> {
+        Ok(match self.byte()? {
+            ALIVE => Note::Alive(Alive {
+                leads: self.small_number()?,
+                may_lead: self.flag()?,
+                is_caught_up: self.flag()?,
+                cpu_percent: self.small_number()?,
+                capacity_bytes: self.number()?,
+                is_loaded: self.flag()?,
+                accepts: self.flag()?.then(|| self.boot()).transpose()?,
+            }),
+            QUESTION => Note::Question(Question {
+                id: self.question_id()?,
+                timestamps: self.small_number()?,
+                ranges: self.small_number()?,
+            }),
+            GRANT => Note::Grant(Grant {
+                id: self.question_id()?,
+                timestamp: self.timestamp()?,
+                range: self.range()?,
+                applied: LogIndex(self.number()?),
+            }),
+            SESSIONS_USED => Note::SessionsUsed(self.session_uses()?),
+            REST => Note::Rest { range: self.range()?, last: self.position()? },
+            ASK_BOUNDS => Note::AskBounds { range: self.range()? },
+            BOUNDS => match (self.range()?, Bounds { start: self.sized()?, end: self.sized()? }) {
+                (NO_RANGE, bounds) => Note::Hearing(Hearing::from_bounds(&bounds)?),
+                (range, bounds) => Note::Bounds(range, bounds),
+            },
+            ASK_APPLIED => {
+                Note::AskApplied(self.range()?, Bounds { start: self.sized()?, end: self.sized()? })
+            }
+            APPLIED => Note::Applied { range: self.range()?, position: self.position()? },
+            DESCRIBED => Note::Described(self.list(Reader::description)?),
+            ORDER => Note::Order(self.order()?),
+            FROZEN => Note::Frozen { left: self.range()?, epoch: self.number()? },
+            ASK_INVENTORY => Note::AskInventory(self.question_id()?),
+            INVENTORY => {
+                Note::Inventory(self.question_id()?, self.flag()?.then(|| self.inventory()).transpose()?)
+            }
+            LACKS_HALF => Note::LacksHalf { left: self.range()?, merge: LogIndex(self.number()?) },
+            TRANSACTION => Note::Transaction(Box::new(self.message()?)),
+            RELAYED => Note::Relayed { to: NodeId(self.number()?), envelope: self.sized()? },
+            found => return Err(Malformed::UnknownFlag { found }),
+        })
+    }
+
+    fn order(&mut self) -> Result<Order, Malformed> {
+        let range = self.range()?;
+        let (fence, id) =
+            (Fence { epoch: self.number()?, members_at: LogIndex(self.number()?) }, self.number()?);
+        let step = match self.byte()? {
+            ADD => Step::Add(NodeId(id)),
+            PROMOTE => Step::Promote(NodeId(id)),
+            REMOVE => Step::Remove(NodeId(id)),
+            MERGE => Step::Merge(RangeId(id)),
+            found => return Err(Malformed::UnknownFlag { found }),
+        };
+        Ok(Order { range, fence, step })
+    }
+
+    fn range(&mut self) -> Result<RangeId, Malformed> {
+        self.number().map(RangeId)
+    }
+
+    fn question_id(&mut self) -> Result<QuestionId, Malformed> {
+        Ok(QuestionId { boot: self.boot()?, number: self.number()? })
+    }
+
+    fn boot(&mut self) -> Result<Boot, Malformed> {
+        Ok(Boot { counter: self.number()?, nonce: self.number()? })
+    }
+}

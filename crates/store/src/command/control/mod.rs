@@ -1,0 +1,204 @@
+//! What the nodes of a split cluster tell each other outside of Raft. Notes may be lost, duplicated and delayed.
+
+mod codec;
+mod inventory;
+
+pub(crate) use codec::{decode, encode};
+pub use inventory::{Inventory, InventoryItem};
+
+use bytes::Bytes;
+use placement::Step;
+use raft::{Boot, LogIndex, LogPosition, NodeId, RangeId};
+
+use crate::command::directory::Description;
+use crate::command::effects::SessionUse;
+use crate::command::transaction::Message;
+use crate::types::{Bounds, Timestamp};
+
+/// A message from one store to another.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Note {
+    /// Sent to every member at the interval of heartbeats. It stands in for the heartbeats of quiesced ranges.
+    Alive(Alive),
+    /// Asks the leader of the system range for timestamps.
+    Question(Question),
+    /// The answer to that.
+    Grant(Grant),
+    /// Tells the leader of the system range which sessions have written.
+    SessionsUsed(Vec<SessionUse>),
+    /// The leader of a range quiesces it: it stops sending heartbeats.
+    Rest {
+        /// The range.
+        range: RangeId,
+        /// The end of its log.
+        last: LogPosition,
+    },
+    /// Asks for the keys of a range whose replica on the sender is not initialized yet.
+    AskBounds {
+        /// The range.
+        range: RangeId,
+    },
+    /// The answer to that.
+    Bounds(RangeId, Bounds),
+    /// Asks how far a range with these bounds was applied. It comes from a leader that cannot commit.
+    AskApplied(RangeId, Bounds),
+    /// The answer to that, from a node that has the range or one of its children.
+    Applied {
+        /// The range.
+        range: RangeId,
+        /// An entry that some replica has applied.
+        position: LogPosition,
+    },
+    /// Asks the leader of the system range to update the directory.
+    Described(Vec<Description>),
+    /// Tells the leader of a range to take a step.
+    Order(Order),
+    /// Tells the leader of a range that the sender has durably frozen the one after it.
+    Frozen {
+        /// The range that began the merge.
+        left: RangeId,
+        /// Its epoch.
+        epoch: u64,
+    },
+    /// Asks a node for its inventory. It comes from one that has known no leader since its start.
+    AskInventory(QuestionId),
+    /// The answer to that. `None` if the sender has known a leader, so that the cluster has already started.
+    Inventory(QuestionId, Option<Inventory>),
+    /// Tells the leader of a range that the sender cannot apply a merge, because it lacks the frozen right half.
+    LacksHalf {
+        /// The left half.
+        left: RangeId,
+        /// The entry that commits the merge.
+        merge: LogIndex,
+    },
+    /// A message for the leader of a range.
+    Transaction(Box<Message>),
+    /// Sent to every member at the interval of heartbeats, to find out which links work.
+    Hearing(Hearing),
+    /// An envelope on its way around a cut link. It is only sent to nodes that send [`Note::Hearing`].
+    Relayed {
+        /// The receiver of that envelope.
+        to: NodeId,
+        /// Its encoding.
+        envelope: Bytes,
+    },
+}
+
+/// Whom the sender hears without a detour.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Hearing {
+    /// Whether it hears the receiver.
+    pub hears_receiver: bool,
+    /// The nodes that it hears, and that hear it.
+    pub linked: Vec<NodeId>,
+}
+
+/// The next step of a range towards its place.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Order {
+    /// The range.
+    pub range: RangeId,
+    /// What the step was planned on.
+    pub fence: Fence,
+    /// The step.
+    pub step: Step,
+}
+
+/// Identifies the bounds and the members of a range.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Fence {
+    /// The epoch of its descriptor.
+    pub epoch: u64,
+    /// The index of its committed configuration.
+    pub members_at: LogIndex,
+}
+
+/// The state of the sender.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Alive {
+    /// How many user ranges it leads.
+    pub leads: u32,
+    /// Whether it is fit to lead more: it is not stopping or draining, has disk space, and reaches the oracle.
+    pub may_lead: bool,
+    /// Whether all of its voting replicas are caught up.
+    pub is_caught_up: bool,
+    /// How much of its processor time it has used lately, in percent.
+    pub cpu_percent: u32,
+    /// The disk space above its reserve that it would have without data.
+    pub capacity_bytes: u64,
+    /// From the leader of the system range: whether the load is too high for one node to lead all ranges.
+    pub is_loaded: bool,
+    /// From the leader of the system range: the boot of the receiver that it has accepted.
+    pub accepts: Option<Boot>,
+}
+
+/// Identifies a request.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct QuestionId {
+    /// The boot that asks.
+    pub boot: Boot,
+    /// Counts its requests.
+    pub number: u64,
+}
+
+/// A request to the timestamp oracle.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Question {
+    /// Its id, which the grant repeats.
+    pub id: QuestionId,
+    /// How many timestamps are needed.
+    pub timestamps: u32,
+    /// How many ids for new ranges are needed.
+    pub ranges: u32,
+}
+
+/// As many consecutive timestamps and range ids as were requested.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Grant {
+    /// The request.
+    pub id: QuestionId,
+    /// The first timestamp.
+    pub timestamp: Timestamp,
+    /// The first range id.
+    pub range: RangeId,
+    /// The receiver must apply the system range up to here before it uses the grant.
+    pub applied: LogIndex,
+}
+
+impl Grant {
+    /// Returns what is left when `used` has had its timestamps and ids.
+    pub(crate) fn after(self, used: &Question) -> Self {
+        Self {
+            timestamp: Timestamp(self.timestamp.0.saturating_add(used.timestamps.into())),
+            range: RangeId(self.range.0.saturating_add(used.ranges.into())),
+            ..self
+        }
+    }
+}
+
+impl Note {
+    /// Returns whether the note never takes a detour.
+    pub(crate) fn is_direct(&self) -> bool {
+        matches!(self, Note::Hearing(_) | Note::Relayed { .. })
+    }
+
+    /// Returns about how many bytes the note takes in memory.
+    #[must_use]
+    pub fn size(&self) -> usize {
+        size_of::<Self>()
+            + match self {
+                Note::SessionsUsed(uses) => size_of_val(&uses[..]),
+                Note::Bounds(_, bounds) | Note::AskApplied(_, bounds) => {
+                    bounds.start.len() + bounds.end.len()
+                }
+                Note::Inventory(_, Some(inventory)) => inventory.size(),
+                Note::Described(all) => all.iter().map(Description::size).sum(),
+                Note::Transaction(message) => {
+                    size_of::<Message>() + message.from.len() + message.to.len() + message.step.size()
+                }
+                Note::Hearing(hearing) => size_of_val(&hearing.linked[..]),
+                Note::Relayed { envelope, .. } => envelope.len(),
+                _ => 0,
+            }
+    }
+}

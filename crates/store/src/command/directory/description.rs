@@ -1,0 +1,70 @@
+//! What the leader of a range says about it.
+
+use raft::{LogIndex, NodeId, RangeId, ReplicaId, Term};
+
+use crate::types::Bounds;
+
+/// A range, as its leader has described it.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Description {
+    /// The range.
+    pub range: RangeId,
+    /// The epoch of its descriptor.
+    pub epoch: u64,
+    /// Its keys.
+    pub bounds: Bounds,
+    /// The term of the leader.
+    pub term: Term,
+    /// The leader.
+    pub leader: NodeId,
+    /// The index of its committed configuration.
+    pub members_at: LogIndex,
+    /// The members of that configuration.
+    pub seats: Vec<Seat>,
+    /// The id that its next replica gets.
+    pub next_replica: ReplicaId,
+    /// Whether a command has cut it at its start.
+    pub is_pinned: bool,
+    /// Whether it has been small and quiet for a while.
+    pub may_merge: bool,
+    /// About the size of its versions, before compression.
+    pub bytes: u64,
+    /// Roughly how much space a copy takes on a disk. This depends on the leader's engine.
+    pub stored_bytes: u64,
+    /// About how many requests it gets per second.
+    pub load: u64,
+}
+
+/// A member of a range.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Seat {
+    /// The node.
+    pub node: NodeId,
+    /// Its replica. A node that returns to a range gets a new one.
+    pub replica: ReplicaId,
+    /// Whether it votes.
+    pub is_voter: bool,
+}
+
+impl Description {
+    /// Returns the seat of a node.
+    #[must_use]
+    pub fn seat(&self, node: NodeId) -> Option<Seat> {
+        self.seats.iter().copied().find(|seat| seat.node == node)
+    }
+
+    /// Returns the voters, or else the learners.
+    pub(crate) fn nodes(&self, are_voters: bool) -> impl Iterator<Item = NodeId> {
+        self.seats.iter().filter(move |seat| seat.is_voter == are_voters).map(|seat| seat.node)
+    }
+
+    /// Orders the descriptions of one range. A leader writes none before it has applied all entries of earlier terms.
+    pub(crate) fn age(&self) -> (Term, u64, LogIndex) {
+        (self.term, self.epoch, self.members_at)
+    }
+
+    /// Returns more than its encoded size, in bytes.
+    pub(crate) fn size(&self) -> usize {
+        110 + self.bounds.start.len() + self.bounds.end.len() + 20 * self.seats.len()
+    }
+}

@@ -1,0 +1,17 @@
+//! What clients ask for, what the log holds, and what nodes tell each other, with the encodings.
+//!
+//! ```text
+//!   request      requests, replies and errors
+//!   effects      the effects of a command, as stored in the log
+//!   transaction  locks, commits, and the messages of two-phase commit
+//!   directory    where each range is
+//!   layout       where administrators want ranges to be
+//!   control      control messages: what nodes tell each other outside of Raft
+//! ```
+
+pub mod control;
+pub mod directory;
+pub mod effects;
+pub mod layout;
+pub mod request;
+pub mod transaction;

@@ -1,0 +1,11 @@
+//! What [`RequestError::TooLarge`](super::RequestError::TooLarge) names, where several places check or encode a limit.
+
+pub(crate) const ENTRY: &str = "the log entry of the request";
+pub(crate) const READ_KEYS: &str = "the number of keys in the spans that were read";
+pub(crate) const PASSED: &str = "the number of keys in a DeleteRange, counted up to the limit,";
+pub(crate) const DELETED: &str = "the number of keys that a DeleteRange deletes, counted up to the limit,";
+pub(crate) const REMOVAL_BYTES: &str = "the log entry of a DeleteRange, counted up to the limit,";
+
+/// What a range may find too large about its part of a write. Votes contain the index, so the order must not change.
+pub(crate) const LIMITED: [&str; 6] =
+    ["a part of the request", ENTRY, READ_KEYS, PASSED, DELETED, REMOVAL_BYTES];

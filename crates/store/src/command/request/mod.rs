@@ -1,0 +1,242 @@
+//! Requests to a range, and the replies to them. `node` converts them from and to protobuf.
+
+mod error;
+pub(crate) mod limited;
+mod limits;
+mod place;
+mod read;
+mod requester;
+mod write;
+
+pub use error::RequestError;
+pub use limits::Limits;
+pub use read::{Consistency, Page, Query, Read, Row, Scan, Versioned};
+pub use requester::Requester;
+pub use write::{Attempt, Condition, Operation, Test, Write, WriteOutcome};
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use raft::{LogIndex, Time};
+
+use crate::command::layout::LayoutChange;
+use crate::command::transaction::{Access, Message, Priority, Step};
+use crate::types::Timestamp;
+
+/// The caller's name for a request; it comes back with the reply.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub struct Token(pub u64);
+
+impl Token {
+    /// The store keeps the tokens from here on for its own requests.
+    pub const FIRST_OWN: Token = Token(1 << 63);
+}
+
+/// A request. The store routes it to the range of its [`Place`], or else to the first range.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Request {
+    /// Change keys.
+    Write(Write),
+    /// Read keys.
+    Read(Read),
+    /// Return a timestamp at which every acknowledged write is visible.
+    Begin,
+    /// Make younger transactions and other writes wait for some keys, until this transaction has tried to commit. A claim
+    /// only makes conflicts unlikely: it lives in the memory of the leader, for an election timeout.
+    Claim {
+        /// The transaction.
+        priority: Priority,
+        /// The keys.
+        access: Access,
+    },
+    /// End all claims of a transaction in one range.
+    ReleaseClaims {
+        /// The transaction.
+        priority: Priority,
+        /// A key of the range.
+        key: Bytes,
+    },
+    /// Take a step for a transaction. Only stores send this to each other.
+    Step(Box<Message>),
+    /// Report the outcome of a write of a session. If the write did not take effect, it never will.
+    Settle {
+        /// The write.
+        attempt: Attempt,
+        /// Its [first key](Write::first_key). May be empty until the cluster is split.
+        key: Bytes,
+    },
+    /// Make a key the first one of a range, and pin it there.
+    Split {
+        /// The key.
+        key: Bytes,
+    },
+    /// Allow the range that starts at a key to be merged into the one before it.
+    Unpin {
+        /// The key.
+        key: Bytes,
+    },
+    /// Change the layout of the cluster.
+    ChangeLayout(LayoutChange),
+    /// Wait until this node has applied everything that the first range has committed.
+    CatchUp,
+    /// Open a session.
+    OpenSession,
+    /// Close a session.
+    CloseSession {
+        /// The session.
+        session: Timestamp,
+    },
+    /// Keep what can be read at a timestamp from being garbage collected.
+    Hold {
+        /// The timestamp.
+        timestamp: Timestamp,
+        /// How long the hold lasts, unless it is released earlier.
+        duration: Duration,
+    },
+    /// Release a hold.
+    ReleaseHold {
+        /// The hold.
+        id: u64,
+    },
+    /// Replace the policy of the cluster.
+    SetPolicy {
+        /// The version of the current policy.
+        replaces: Timestamp,
+        /// The new policy, which the store does not interpret.
+        content: Bytes,
+    },
+}
+
+impl Request {
+    /// Whether only the leader can serve it, because it may change something.
+    #[must_use]
+    pub fn is_write(&self) -> bool {
+        !matches!(self, Request::Read(_) | Request::Begin | Request::CatchUp)
+    }
+
+    /// Returns about how many bytes it takes in memory, if it may be large.
+    pub(crate) fn size(&self) -> usize {
+        self.write().map_or(0, Write::size)
+    }
+
+    /// Returns the write that it asks for, or the part of one.
+    pub(crate) fn write(&self) -> Option<&Write> {
+        match self {
+            Request::Write(write) => Some(write),
+            Request::Step(message) => match &message.step {
+                Step::Prepare(_, write) => Some(write),
+                _ => None,
+            },
+            _ => None,
+        }
+    }
+
+    pub(crate) fn write_mut(&mut self) -> Option<&mut Write> {
+        match self {
+            Request::Write(write) => Some(write),
+            Request::Step(message) => match &mut message.step {
+                Step::Prepare(_, write) => Some(write),
+                _ => None,
+            },
+            _ => None,
+        }
+    }
+}
+
+/// A request on its way through the store. Nothing has been done for it yet.
+#[derive(Debug)]
+pub(crate) struct Call {
+    pub(crate) token: Token,
+    pub(crate) by: Requester,
+    pub(crate) request: Request,
+    /// When it stops waiting for other transactions and ranges. Set when it first has to.
+    pub(crate) until: Option<Time>,
+    /// For a write over several ranges: the transaction in which the other ranges have voted on it.
+    pub(crate) voted_in: Option<Timestamp>,
+}
+
+impl Call {
+    pub(crate) fn new(token: Token, request: Request) -> Self {
+        Self { token, by: Requester::default(), request, until: None, voted_in: None }
+    }
+
+    pub(crate) fn read(token: Token, query: Query, consistency: Consistency) -> Self {
+        Self::new(token, Request::Read(Read { query, consistency }))
+    }
+}
+
+/// The reply to a request that was not refused.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Reply {
+    /// The outcome of a write.
+    Write(WriteOutcome),
+    /// The outcome of a write that was asked about. None: it did not take effect, and never will.
+    Settled(Option<WriteOutcome>),
+    /// A key was read.
+    Value {
+        /// The timestamp of the state that was read.
+        timestamp: Timestamp,
+        /// The value of the key, if it has one.
+        found: Option<Versioned>,
+    },
+    /// A page was read.
+    Page {
+        /// The timestamp of the state that was read.
+        timestamp: Timestamp,
+        /// The page.
+        page: Page,
+    },
+    /// The timestamp at which a transaction can read.
+    Begun(Timestamp),
+    /// Keys were claimed.
+    Claimed {
+        /// As for [`Reply::Begun`]. While the claim lasts, only older transactions change the keys after it.
+        timestamp: Timestamp,
+        /// Where the span goes on in another range, which needs a claim of its own.
+        resume: Option<Bytes>,
+    },
+    /// The answer to [`Request::Step`].
+    Step(Box<Step>),
+    /// A session was opened. Its id is its timestamp.
+    Session(Timestamp),
+    /// A hold was placed.
+    Hold {
+        /// The id that releases it.
+        id: u64,
+    },
+    /// The request took effect, and there is nothing to report.
+    Done,
+}
+
+impl Reply {
+    /// The bytes of keys and values in it.
+    pub(crate) fn size(&self) -> usize {
+        match self {
+            Reply::Value { found, .. } => found.as_ref().map_or(0, |found| found.value.len()),
+            Reply::Page { page, .. } => page.rows.iter().map(|row| row.key.len() + row.value.len()).sum(),
+            Reply::Write(WriteOutcome::ConditionFailed { value, .. })
+            | Reply::Settled(Some(WriteOutcome::ConditionFailed { value, .. })) => {
+                value.as_ref().map_or(0, Bytes::len)
+            }
+            Reply::Step(step) => step.size(),
+            Reply::Write(_)
+            | Reply::Settled(_)
+            | Reply::Begun(_)
+            | Reply::Claimed { .. }
+            | Reply::Session(_)
+            | Reply::Hold { .. }
+            | Reply::Done => 0,
+        }
+    }
+}
+
+/// A result whose error is a refusal.
+pub type Result<T> = std::result::Result<T, RequestError>;
+
+/// What a reply depends on: entries that were still in flight when the request was evaluated. The reply waits until
+/// they are applied.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Depends {
+    /// Every entry up to here must be applied first.
+    pub on: LogIndex,
+}

@@ -1,0 +1,362 @@
+//! Encoding of locks, commits and messages, in the terms of [`effects`](crate::command::effects).
+//!
+//! ```text
+//! lock    = transaction anchor age id laid count access* count change*
+//! access  = start [end] is-exclusive
+//! commit  = transaction anchor timestamp count (start end)*
+//! message = transaction from to kind fields
+//! ```
+
+use raft::NodeId;
+
+use super::{Access, Commit, Failure, Found, Keys, Lock, Message, Priority, Step, Vote};
+use crate::command::request::limited::LIMITED;
+use crate::command::request::{Condition, Operation, RequestError, Test, Write};
+use crate::types::Bounds;
+use crate::types::codec::{Malformed, Reader, Sink, Writer};
+
+const PREPARE: u8 = 1;
+const INQUIRE: u8 = 2;
+const UNDECIDED: u8 = 3;
+const RESOLVE: u8 = 4;
+const RESOLVED: u8 = 5;
+// Votes.
+const READY: u8 = 6;
+const FAILED: u8 = 7;
+const CONFLICT: u8 = 8;
+const TOO_LARGE: u8 = 9;
+const TOO_OLD: u8 = 10;
+const IN_THE_FUTURE: u8 = 11;
+const DISK_RESERVE: u8 = 12;
+const SPANS_RANGES: u8 = 13;
+const UNAVAILABLE: u8 = 14;
+
+// Tests.
+const EXISTS: u8 = 1;
+const ABSENT: u8 = 2;
+const VALUE_IS: u8 = 3;
+const VERSION_IS: u8 = 4;
+const UNCHANGED: u8 = 5;
+
+// Operations.
+const PUT: u8 = 1;
+const DELETE: u8 = 2;
+const DELETE_RANGE: u8 = 3;
+
+impl<S: Sink> Writer<'_, S> {
+    pub(crate) fn lock(&mut self, lock: &Lock) {
+        self.timestamp(lock.transaction);
+        self.sized(&lock.anchor);
+        self.priority(lock.priority);
+        self.timestamp(lock.laid);
+        self.list(&lock.accesses, |out, access| {
+            out.sized(&access.keys.start);
+            out.optional(access.keys.end.as_deref());
+            out.flag(access.is_exclusive);
+        });
+        self.changes(&lock.changes);
+    }
+
+    pub(crate) fn commit(&mut self, commit: &Commit) {
+        self.timestamp(commit.transaction);
+        self.sized(&commit.anchor);
+        self.timestamp(commit.timestamp);
+        self.list(&commit.parts, |out, bounds| {
+            out.sized(&bounds.start);
+            out.sized(&bounds.end);
+        });
+    }
+
+    pub(crate) fn message(&mut self, message: &Message) {
+        self.timestamp(message.transaction);
+        self.sized(&message.from);
+        self.sized(&message.to);
+        match &message.step {
+            Step::Prepare(priority, write) => {
+                self.byte(PREPARE);
+                self.priority(*priority);
+                self.list(&write.conditions, Self::condition);
+                self.list(&write.operations, Self::operation);
+                self.flag(write.claims_on_conflict);
+            }
+            Step::Inquire { aborts } => {
+                self.byte(INQUIRE);
+                self.flag(*aborts);
+            }
+            Step::Undecided(timestamp) => {
+                self.byte(UNDECIDED);
+                self.timestamp(*timestamp);
+            }
+            Step::Resolve(committed) => {
+                self.byte(RESOLVE);
+                self.optional_timestamp(*committed);
+            }
+            Step::Resolved(end) => {
+                self.byte(RESOLVED);
+                self.sized(end);
+            }
+            Step::Vote(Vote::Ready { deleted }) => {
+                self.byte(READY);
+                self.number(*deleted);
+            }
+            Step::Vote(Vote::Failed(failure)) => {
+                self.byte(if failure.is_conflict() { CONFLICT } else { FAILED });
+                self.number(failure.index.into());
+                self.timestamp(failure.version);
+                match &failure.found {
+                    Found::Value(value) => self.optional(value.as_deref()),
+                    Found::Conflict(key) => self.sized(key),
+                }
+            }
+            Step::Vote(Vote::Refused(error)) => self.refusal(error),
+        }
+    }
+
+    fn priority(&mut self, priority: Priority) {
+        self.timestamp(priority.age);
+        self.number(priority.id);
+    }
+
+    fn condition(&mut self, condition: &Condition) {
+        self.sized(&condition.key);
+        match &condition.test {
+            Test::Exists => self.byte(EXISTS),
+            Test::Absent => self.byte(ABSENT),
+            Test::ValueIs(value) => {
+                self.byte(VALUE_IS);
+                self.sized(value);
+            }
+            Test::VersionIs(version) => {
+                self.byte(VERSION_IS);
+                self.timestamp(*version);
+            }
+            Test::Unchanged { since, end } => {
+                self.byte(UNCHANGED);
+                self.timestamp(*since);
+                self.optional(end.as_deref());
+            }
+        }
+    }
+
+    fn operation(&mut self, operation: &Operation) {
+        self.sized(operation.key());
+        match operation {
+            Operation::Put { value, .. } => {
+                self.byte(PUT);
+                self.sized(value);
+            }
+            Operation::Delete { .. } => self.byte(DELETE),
+            Operation::DeleteRange { end, .. } => {
+                self.byte(DELETE_RANGE);
+                self.sized(end);
+            }
+        }
+    }
+
+    fn refusal(&mut self, error: &RequestError) {
+        match error {
+            RequestError::TooLarge { what, size, limit } => {
+                self.byte(TOO_LARGE);
+                self.count(LIMITED.iter().position(|known| known == what).unwrap_or_default());
+                self.count(*size);
+                self.count(*limit);
+            }
+            RequestError::TooOld { timestamp, oldest } => {
+                self.byte(TOO_OLD);
+                self.timestamp(*timestamp);
+                self.timestamp(*oldest);
+            }
+            RequestError::InTheFuture { timestamp, latest } => {
+                self.byte(IN_THE_FUTURE);
+                self.timestamp(*timestamp);
+                self.timestamp(*latest);
+            }
+            RequestError::DiskReserve { nodes } => {
+                self.byte(DISK_RESERVE);
+                self.list(nodes, |out, node| out.number(node.0));
+            }
+            RequestError::SpansRanges { boundary } => {
+                self.byte(SPANS_RANGES);
+                self.sized(boundary);
+            }
+            _ => self.byte(UNAVAILABLE),
+        }
+    }
+}
+
+impl Reader<'_> {
+    pub(crate) fn lock(&mut self) -> Result<Lock, Malformed> {
+        Ok(Lock {
+            transaction: self.timestamp()?,
+            anchor: self.sized()?,
+            priority: self.priority()?,
+            laid: self.timestamp()?,
+            accesses: self.list(|from| {
+                Ok(Access {
+                    keys: Keys { start: from.sized()?, end: from.optional()? },
+                    is_exclusive: from.flag()?,
+                })
+            })?,
+            changes: self.changes()?,
+        })
+    }
+
+    pub(crate) fn commit(&mut self) -> Result<Commit, Malformed> {
+        Ok(Commit {
+            transaction: self.timestamp()?,
+            anchor: self.sized()?,
+            timestamp: self.timestamp()?,
+            parts: self.list(|from| Ok(Bounds { start: from.sized()?, end: from.sized()? }))?,
+        })
+    }
+
+    pub(crate) fn message(&mut self) -> Result<Message, Malformed> {
+        let (transaction, from, to) = (self.timestamp()?, self.sized()?, self.sized()?);
+        let step = match self.byte()? {
+            PREPARE => {
+                let priority = self.priority()?;
+                let (conditions, operations) = (self.list(Self::condition)?, self.list(Self::operation)?);
+                let claims_on_conflict = self.flag()?;
+                Step::Prepare(
+                    priority,
+                    Write { conditions, operations, claims_on_conflict, ..Write::default() },
+                )
+            }
+            INQUIRE => Step::Inquire { aborts: self.flag()? },
+            UNDECIDED => Step::Undecided(self.timestamp()?),
+            RESOLVE => Step::Resolve(self.optional_timestamp()?),
+            RESOLVED => Step::Resolved(self.sized()?),
+            READY => Step::Vote(Vote::Ready { deleted: self.number()? }),
+            kind @ (FAILED | CONFLICT) => Step::Vote(Vote::Failed(Failure {
+                index: self.small_number()?,
+                version: self.timestamp()?,
+                found: if kind == FAILED {
+                    Found::Value(self.optional()?)
+                } else {
+                    Found::Conflict(self.sized()?)
+                },
+            })),
+            kind => Step::Vote(Vote::Refused(self.refusal(kind)?)),
+        };
+        Ok(Message { transaction, from, to, step })
+    }
+
+    fn priority(&mut self) -> Result<Priority, Malformed> {
+        Ok(Priority { age: self.timestamp()?, id: self.number()? })
+    }
+
+    fn condition(&mut self) -> Result<Condition, Malformed> {
+        let key = self.sized()?;
+        let test = match self.byte()? {
+            EXISTS => Test::Exists,
+            ABSENT => Test::Absent,
+            VALUE_IS => Test::ValueIs(self.sized()?),
+            VERSION_IS => Test::VersionIs(self.timestamp()?),
+            UNCHANGED => Test::Unchanged { since: self.timestamp()?, end: self.optional()? },
+            found => return Err(Malformed::UnknownFlag { found }),
+        };
+        Ok(Condition { key, test })
+    }
+
+    fn operation(&mut self) -> Result<Operation, Malformed> {
+        let key = self.sized()?;
+        match self.byte()? {
+            PUT => Ok(Operation::Put { key, value: self.sized()? }),
+            DELETE => Ok(Operation::Delete { key }),
+            DELETE_RANGE => Ok(Operation::DeleteRange { start: key, end: self.sized()? }),
+            found => Err(Malformed::UnknownFlag { found }),
+        }
+    }
+
+    fn refusal(&mut self, kind: u8) -> Result<RequestError, Malformed> {
+        Ok(match kind {
+            TOO_LARGE => {
+                let found = self.byte()?;
+                let what = LIMITED.get(usize::from(found)).ok_or(Malformed::UnknownFlag { found })?;
+                RequestError::TooLarge {
+                    what,
+                    size: self.small_number()? as usize,
+                    limit: self.small_number()? as usize,
+                }
+            }
+            TOO_OLD => RequestError::TooOld { timestamp: self.timestamp()?, oldest: self.timestamp()? },
+            IN_THE_FUTURE => {
+                RequestError::InTheFuture { timestamp: self.timestamp()?, latest: self.timestamp()? }
+            }
+            DISK_RESERVE => RequestError::DiskReserve { nodes: self.list(|from| from.number().map(NodeId))? },
+            SPANS_RANGES => RequestError::SpansRanges { boundary: self.sized()? },
+            UNAVAILABLE => RequestError::NoLeader,
+            found => return Err(Malformed::UnknownFlag { found }),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+
+    use super::*;
+    use crate::types::Timestamp;
+
+    fn steps() -> Vec<Step> {
+        let (key, timestamp, other) = (|| Bytes::from("key"), Timestamp(3), Timestamp(1 << 60));
+        let tests = [
+            Test::Exists,
+            Test::Absent,
+            Test::ValueIs("v".into()),
+            Test::VersionIs(other),
+            Test::Unchanged { since: other, end: None },
+            Test::Unchanged { since: other, end: Some(Bytes::new()) },
+        ];
+        let conditions = tests.map(|test| Condition { key: key(), test }).to_vec();
+        let operations = vec![
+            Operation::Put { key: key(), value: "v".into() },
+            Operation::Delete { key: key() },
+            Operation::DeleteRange { start: key(), end: "z".into() },
+        ];
+        let failures = [Found::Value(None), Found::Conflict(key())]
+            .map(|found| Vote::Failed(Failure { index: 300, version: other, found }));
+        let refusals = [
+            RequestError::TooLarge { what: LIMITED[2], size: 9, limit: 8 },
+            RequestError::TooOld { timestamp, oldest: other },
+            RequestError::InTheFuture { timestamp, latest: other },
+            RequestError::DiskReserve { nodes: vec![NodeId(2)] },
+            RequestError::SpansRanges { boundary: key() },
+        ];
+        let votes =
+            failures.into_iter().chain(refusals.map(Vote::Refused)).chain([Vote::Ready { deleted: 4 }]);
+        let prepare = Step::Prepare(
+            Priority { age: other, id: u64::MAX },
+            Write { conditions, operations, claims_on_conflict: true, ..Write::default() },
+        );
+        let others = [
+            prepare,
+            Step::Inquire { aborts: true },
+            Step::Undecided(other),
+            Step::Resolve(None),
+            Step::Resolve(Some(other)),
+            Step::Resolved(key()),
+        ];
+        votes.map(Step::Vote).chain(others).collect()
+    }
+
+    #[test]
+    fn messages_survive_encoding_and_damage_causes_no_panic() {
+        let decode = |bytes: &[u8]| {
+            let bytes = Bytes::copy_from_slice(bytes);
+            Reader::new(&bytes, &bytes).message()
+        };
+        for step in steps() {
+            let message = Message { transaction: Timestamp(7), from: "a".into(), to: "m".into(), step };
+            let mut bytes = Vec::new();
+            Writer::new(&mut bytes).message(&message);
+            assert_eq!(decode(&bytes).as_ref(), Ok(&message));
+            for at in 0..bytes.len() {
+                assert!(decode(&bytes[..at]).is_err());
+                let mut damaged = bytes.clone();
+                damaged[at] ^= 0xff;
+                assert_ne!(decode(&damaged).as_ref(), Ok(&message));
+            }
+        }
+    }
+}

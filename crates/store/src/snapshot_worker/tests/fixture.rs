@@ -1,0 +1,116 @@
+//! Carriers that exchange messages. The tests stand in for their stores.
+
+use std::time::Duration;
+
+use raft::{LogIndex, NodeId, RangeId};
+
+use crate::replica::SnapshotEvent;
+use crate::snapshot::pace::Urgency;
+use crate::snapshot::tests::fixture::{self, Log, Node, RANGE, SUPPORTED, fetch_of, meta};
+use crate::snapshot_worker::{Carrier, ChunkMessage, Output, Settings};
+use crate::storage::memory::MemoryEngine;
+use crate::store::StoreCall;
+
+pub(super) const TICK: Duration = Duration::from_millis(10);
+
+pub(super) fn settings() -> Settings {
+    Settings {
+        snapshots: fixture::SETTINGS,
+        supported: SUPPORTED,
+        tick: TICK,
+        retry_ticks: 4,
+        reserve_bytes: 1_000,
+        ..Settings::default()
+    }
+}
+
+pub(super) struct Side {
+    pub(super) node: Node,
+    pub(super) carrier: Carrier<MemoryEngine>,
+}
+
+impl Side {
+    /// Creates a node that has applied this many entries.
+    pub(super) fn new(id: u64, entries: usize, settings: Settings, free_bytes: u64) -> Self {
+        let node = Node::at(id, &Log::with(entries, 1));
+        let carrier = Carrier::open(node.engine.clone(), settings, free_bytes, 1).unwrap();
+        Self { node, carrier }
+    }
+
+    /// Restarts the carrier on the same disk.
+    pub(super) fn restart(&mut self, settings: Settings, free_bytes: u64) {
+        self.carrier = Carrier::open(self.node.engine.clone(), settings, free_bytes, 2).unwrap();
+    }
+
+    pub(super) fn event(&mut self, event: SnapshotEvent) {
+        self.carrier.event(event).unwrap();
+    }
+
+    /// Does all work that is possible right now.
+    pub(super) fn run(&mut self) -> Output {
+        while self.carrier.work(200).unwrap() {}
+        self.carrier.take_output()
+    }
+
+    pub(super) fn calls(&mut self) -> Vec<StoreCall> {
+        self.run().calls
+    }
+
+    /// Makes a snapshot and offers it to `to`.
+    pub(super) fn offer(&mut self, to: NodeId) -> StoreCall {
+        self.offer_with(to, Urgency::Needed)
+    }
+
+    pub(super) fn offer_with(&mut self, to: NodeId, urgency: Urgency) -> StoreCall {
+        let index = self.node.applied();
+        self.event(wanted_of(RANGE, to, urgency));
+        assert_eq!(self.calls(), [StoreCall::Cover { range: RANGE, index }]);
+        self.event(SnapshotEvent::Covers { range: RANGE, index, meta: Some(meta(index)), bytes: None });
+        let [offer] = <[_; 1]>::try_from(self.calls()).unwrap();
+        offer
+    }
+
+    /// Starts to fetch an offered snapshot.
+    pub(super) fn fetch(&mut self, from: NodeId, offer: &StoreCall) {
+        let StoreCall::Offer { id, meta, .. } = offer else { panic!("{offer:?}") };
+        self.event(SnapshotEvent::Fetch { range: RANGE, fetch: fetch_of(from, *id, meta.clone()) });
+    }
+}
+
+pub(super) fn wanted(to: NodeId, base: LogIndex) -> SnapshotEvent {
+    SnapshotEvent::Wanted { range: RANGE, to, base, supported: SUPPORTED, urgency: Urgency::Needed }
+}
+
+pub(super) fn wanted_of(range: RangeId, to: NodeId, urgency: Urgency) -> SnapshotEvent {
+    SnapshotEvent::Wanted { range, to, base: LogIndex::ZERO, supported: SUPPORTED, urgency }
+}
+
+/// Delivers messages until the receiver calls its store. Returns that call, and the ticks that passed.
+pub(super) fn carry(from: &mut Side, to: &mut Side) -> (StoreCall, u32) {
+    for ticks in 0..10_000 {
+        for _ in 0..20 {
+            let [_, calls] = round(from, to);
+            if let Some(call) = calls.into_iter().next() {
+                return (call, ticks);
+            }
+        }
+        from.carrier.tick(TICK).unwrap();
+        to.carrier.tick(TICK).unwrap();
+    }
+    panic!("the transfer never ends");
+}
+
+/// Delivers all pending requests and the replies to them. Returns the calls of the sender and of the receiver to
+/// their stores.
+pub(super) fn round(from: &mut Side, to: &mut Side) -> [Vec<StoreCall>; 2] {
+    let asked = to.run();
+    for (_, message) in asked.messages {
+        assert!(matches!(message, ChunkMessage::Request(_)));
+        from.carrier.receive(to.node.id, message).unwrap();
+    }
+    let answered = from.run();
+    for (_, message) in answered.messages {
+        to.carrier.receive(from.node.id, message).unwrap();
+    }
+    [answered.calls, asked.calls]
+}

@@ -1,0 +1,21 @@
+//! Cluster versions, which decide what may be proposed while nodes run different programs.
+
+/// A version that all members of a cluster support. It only rises.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub struct ClusterVersion(pub u32);
+
+impl ClusterVersion {
+    /// The version of every new cluster.
+    pub const FIRST: ClusterVersion = ClusterVersion(1);
+    /// Writes can be given up, sessions can be closed, records contain a fingerprint of their request, and a range
+    /// remembers the terms of its log.
+    pub const SETTLES: ClusterVersion = ClusterVersion(2);
+    /// There is a policy, and sessions and holds have owners.
+    pub const ACCESS: ClusterVersion = ClusterVersion(3);
+    /// Ranges can be split.
+    pub const RANGES: ClusterVersion = ClusterVersion(4);
+    /// Writes can depend on reads and span ranges, and ranges split by themselves.
+    pub const TRANSACTIONS: ClusterVersion = ClusterVersion(5);
+    /// The newest version that this program supports.
+    pub const NEWEST: ClusterVersion = Self::TRANSACTIONS;
+}

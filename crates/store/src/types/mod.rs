@@ -1,0 +1,16 @@
+//! The basic values that all layers use, and their encoding.
+
+mod bounds;
+mod cluster_version;
+pub mod codec;
+mod owner;
+mod place;
+mod range_id;
+mod timestamp;
+
+pub use bounds::Bounds;
+pub use cluster_version::ClusterVersion;
+pub use owner::Owner;
+pub use place::{LOWEST_KEY, Place};
+pub use range_id::FIRST_RANGE;
+pub use timestamp::{Earliest, MedianClock, Timestamp, TimestampSource};

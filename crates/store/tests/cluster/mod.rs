@@ -1,0 +1,67 @@
+//! Tests of whole nodes in one process, with in-memory engines and logs.
+
+mod belonging;
+mod catching_up;
+mod check;
+mod client;
+mod clocks;
+mod damage;
+mod garbage;
+mod histories;
+mod links;
+mod members;
+mod node;
+mod placement;
+mod random;
+mod ranges;
+mod requests;
+mod restores;
+mod snapshots;
+mod space;
+mod transactions;
+mod workers;
+mod world;
+
+use bytes::Bytes;
+use store::command::request::{
+    self, Consistency, Operation, Query, Read, Reply, Request, Write, WriteOutcome,
+};
+use store::types::Timestamp;
+
+use world::World;
+
+fn put(key: &str, value: &str) -> Request {
+    let (key, value) = (Bytes::copy_from_slice(key.as_bytes()), Bytes::copy_from_slice(value.as_bytes()));
+    Request::Write(Write { operations: vec![Operation::Put { key, value }], ..Write::default() })
+}
+
+fn delete(key: &str) -> Request {
+    let key = Bytes::copy_from_slice(key.as_bytes());
+    Request::Write(Write { operations: vec![Operation::Delete { key }], ..Write::default() })
+}
+
+fn get(key: &str, consistency: Consistency) -> Request {
+    let query = Query::Get { key: Bytes::copy_from_slice(key.as_bytes()) };
+    Request::Read(Read { query, consistency })
+}
+
+fn written(reply: Reply) -> Timestamp {
+    match reply {
+        Reply::Write(WriteOutcome::Written { timestamp, .. }) => timestamp,
+        reply => panic!("{reply:?}"),
+    }
+}
+
+fn value(reply: request::Result<Reply>) -> (Timestamp, Option<Bytes>) {
+    match reply {
+        Ok(Reply::Value { timestamp, found }) => (timestamp, found.map(|found| found.value)),
+        reply => panic!("{reply:?}"),
+    }
+}
+
+/// Disconnects a node from all others.
+fn isolate(world: &mut World, node: usize) {
+    for other in (0..world.nodes.len()).filter(|other| *other != node) {
+        world.cut.extend([(node, other), (other, node)]);
+    }
+}
