@@ -25,7 +25,7 @@ mod targets;
 mod tolerance;
 
 pub use cluster::{Cluster, Duty, Health, Node, Range};
-pub use plan::{Move, Plan, Reason, Step};
+pub use plan::{Move, MoveStep, Plan, Reason};
 pub use tolerance::{Limit, Member, Quorums, RangeSample, Tolerance, Weakest};
 
 use gauge::Measure;

@@ -5,7 +5,7 @@ use crate::leavers::badness;
 use crate::planner::Planner;
 use crate::sites::Sites;
 use crate::spread::Crowding;
-use crate::{Reason, Step};
+use crate::{MoveStep, Reason};
 
 /// The most merges at a time. Each one has its nodes flush, while its right half serves nothing.
 const MERGES: usize = 16;
@@ -34,7 +34,7 @@ impl Planner<'_> {
                 && left.homes.iter().all(|home| right.homes.contains(home) && self.sites[*home].is_live);
             if is_ready && room > 0 {
                 room -= 1;
-                self.take_step(at - 1, Step::Merge(right.range.id), Reason::Merge);
+                self.take_step(at - 1, MoveStep::Merge(right.range.id), Reason::Merge);
             } else if is_ready {
                 self.groups[at - 1].is_moving = true;
             }

@@ -25,14 +25,14 @@ pub struct Move {
     /// The range.
     pub range: RangeId,
     /// What it should do.
-    pub step: Step,
+    pub step: MoveStep,
     /// Why.
     pub reason: Reason,
 }
 
 /// A single change.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Step {
+pub enum MoveStep {
     /// Add a learner on this node.
     Add(NodeId),
     /// Make this learner a voter, once it has caught up.

@@ -5,7 +5,7 @@ use crate::goal::Goal;
 use crate::group::Group;
 use crate::sites::{Sites, Standing};
 use crate::targets::Targets;
-use crate::{Cluster, Move, Plan, Reason, Step, leavers};
+use crate::{Cluster, Move, MoveStep, Plan, Reason, leavers};
 
 /// The cluster as it will be once all moves that have been decided so far have ended.
 pub(crate) struct Planner<'a> {
@@ -39,7 +39,7 @@ impl<'a> Planner<'a> {
     }
 
     /// Hands out a step, unless the range is held.
-    pub fn take_step(&mut self, at: usize, step: Step, reason: Reason) {
+    pub fn take_step(&mut self, at: usize, step: MoveStep, reason: Reason) {
         let group = &mut self.groups[at];
         group.is_moving = true;
         if !group.range.is_held {
@@ -60,7 +60,7 @@ impl<'a> Planner<'a> {
         let has_turn = reason.is_urgent() || self.waiting.is_none_or(|waiting| waiting >= reason);
         if has_slots && has_turn && !group.is_moving {
             self.sites.book_transfer(group, target);
-            self.take_step(at, Step::Add(self.sites[target].id), reason);
+            self.take_step(at, MoveStep::Add(self.sites[target].id), reason);
         } else {
             self.waiting = Some(self.waiting.map_or(reason, |waiting| waiting.min(reason)));
         }

@@ -8,7 +8,7 @@ use crate::group::Group;
 use crate::planner::Planner;
 use crate::sites::{Sites, Standing};
 use crate::spread::Crowding;
-use crate::{Reason, Step};
+use crate::{MoveStep, Reason};
 
 impl Planner<'_> {
     /// Takes each range a step towards the members that were chosen for it.
@@ -32,18 +32,18 @@ impl Planner<'_> {
 }
 
 /// Such a voter is not live, so the majority only gains by its removal.
-fn remove_lost(group: &Group) -> Option<(Step, Reason)> {
+fn remove_lost(group: &Group) -> Option<(MoveStep, Reason)> {
     let &(standing, id) = group.unfit.first().filter(|(standing, _)| *standing >= Standing::Left)?;
-    Some((Step::Remove(id), reason_to_leave(standing)))
+    Some((MoveStep::Remove(id), reason_to_leave(standing)))
 }
 
-fn remove_learner(group: &Group, sites: &Sites) -> Option<(Step, Reason)> {
+fn remove_learner(group: &Group, sites: &Sites) -> Option<(MoveStep, Reason)> {
     let id = group.learners().find(|&id| group.homes.iter().all(|&home| sites[home].id != id))?;
     let standing = sites.find(id).map_or(Standing::Gone, |index| sites[index].standing);
-    Some((Step::Remove(id), reason_to_leave(standing)))
+    Some((MoveStep::Remove(id), reason_to_leave(standing)))
 }
 
-fn remove_surplus(group: &Group, sites: &Sites, goal: Goal) -> Option<(Step, Reason)> {
+fn remove_surplus(group: &Group, sites: &Sites, goal: Goal) -> Option<(MoveStep, Reason)> {
     if group.voters <= group.goal {
         return None;
     }
@@ -56,10 +56,10 @@ fn remove_surplus(group: &Group, sites: &Sites, goal: Goal) -> Option<(Step, Rea
     let unfit = unfit.map(|&(standing, id)| (id, reason_to_leave(standing)));
     let fit = group.leavers.iter().map(|&leaver| (sites[leaver].id, explain(group, leaver, None, sites)));
     let (id, reason) = unfit.chain(fit).find(|&(id, _)| keeps_majority(id))?;
-    Some((Step::Remove(id), reason))
+    Some((MoveStep::Remove(id), reason))
 }
 
-fn promote(group: &Group, sites: &Sites) -> Option<(Step, Reason)> {
+fn promote(group: &Group, sites: &Sites) -> Option<(MoveStep, Reason)> {
     let id = group.learners().next()?;
     let reason = match group.leavers.first() {
         Some(&leaver) if group.unfit.is_empty() && group.voters >= group.goal => {
@@ -67,7 +67,7 @@ fn promote(group: &Group, sites: &Sites) -> Option<(Step, Reason)> {
         }
         _ => reason_to_copy(group),
     };
-    Some((Step::Promote(id), reason))
+    Some((MoveStep::Promote(id), reason))
 }
 
 /// Returns why a range lacks a voter on a fit node.

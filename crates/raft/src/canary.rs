@@ -3,7 +3,7 @@
 
 canaries::canaries! {
     /// A candidate becomes leader before its own term and vote are durable.
-    OfficeBeforeDurability,
+    LeadsBeforeDurability,
     /// A vote is granted before it is durable.
     VoteBeforeSync,
     /// A heartbeat is acked before its term is durable.

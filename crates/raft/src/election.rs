@@ -98,7 +98,7 @@ impl Raft {
         let old = std::mem::replace(&mut self.role, Role::Candidate(campaign));
         self.end_role(old);
         self.ask_voters(self.term(), Body::Vote(request));
-        self.take_office_if_elected();
+        self.become_leader_if_elected();
     }
 
     /// Returns the term for the next campaign, which skips a random number of terms. If disks were rolled
@@ -227,21 +227,20 @@ impl Raft {
             return;
         }
         campaign.answers.insert(from.target.node, reply.granted);
-        self.take_office_if_elected();
+        self.become_leader_if_elected();
     }
 
     /// Becomes leader if elected, but only once its own term and vote are durable. Otherwise it could vote
     /// for another candidate in the same term after a crash, however many others had voted for it.
-    pub(crate) fn take_office_if_elected(&mut self) {
+    pub(crate) fn become_leader_if_elected(&mut self) {
         let Role::Candidate(campaign) = &self.role else { return };
-        let durable =
-            self.durability.is_done(Gate::HardState) || self.planted(Canary::OfficeBeforeDurability);
+        let durable = self.durability.is_done(Gate::HardState) || self.planted(Canary::LeadsBeforeDurability);
         if durable && self.has_majority(campaign) && self.may_lead() {
-            self.take_office();
+            self.become_leader();
         }
     }
 
-    fn take_office(&mut self) {
+    fn become_leader(&mut self) {
         self.counters.elections_won += 1;
         // A snapshot transfer in progress continues until the caller reports its end. Ids are unique only to
         // their sender, so the next transfer may have the same id.

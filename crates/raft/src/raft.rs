@@ -554,7 +554,7 @@ impl Raft {
             self.out.add().messages.push(reply);
         }
         self.finish_install();
-        self.take_office_if_elected();
+        self.become_leader_if_elected();
         self.try_commit();
     }
 

@@ -22,7 +22,7 @@ pub struct Status {
     /// The leader, if known.
     pub leader: Option<NodeId>,
     /// Whether that leader has been silent for so long that a voter would have campaigned, and so forgotten it. This
-    /// proves nothing while the group rests.
+    /// proves nothing while the group is quiescent.
     pub leader_is_silent: bool,
     /// The last index known to be committed.
     pub commit: LogIndex,

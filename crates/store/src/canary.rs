@@ -18,8 +18,8 @@ canaries::canaries! {
     EvaluatesBeforeNoop,
     /// A DeleteRange misses effects in flight.
     DeleteRangeMissesInFlight,
-    /// A survey misses changes that are applied between its steps.
-    SurveyMissesApplied,
+    /// A prescan misses changes that are applied between its steps.
+    PrescanMissesApplied,
     /// A write may delete a range and set a key in it.
     ContradictionExecuted,
     /// The applied position is written separately from the changes.
@@ -85,27 +85,27 @@ canaries::canaries! {
     /// A removed node continues to serve requests.
     RemovedServes,
     /// The oracle issues timestamps without confirming its leadership.
-    ClockUnconfirmed,
+    OracleUnconfirmed,
     /// The oracle issues timestamps before a ceiling above them is applied.
-    ClockAboveCeiling,
+    OracleAboveCeiling,
     /// A new leader of the system range does not begin above the ceiling.
-    ClockForgetsCeiling,
-    /// A grant is used before the local copy of the system range has caught up with it.
-    GrantBeforeSystemCopy,
+    OracleForgetsCeiling,
+    /// A block of timestamps is used before the local copy of the system range has caught up with it.
+    BlockBeforeSystemCopy,
     /// A request gets a timestamp that was asked for before it arrived.
     AskedBeforeArrival,
-    /// The grant for an earlier request is taken for the current one.
-    LateGrantCounts,
-    /// All ranges of a node take their timestamps from the beginning of a grant.
-    GrantNotDivided,
+    /// The block of timestamps for an earlier request is taken for the current one.
+    LateBlockCounts,
+    /// All ranges of a node take their timestamps from the beginning of a block.
+    BlockNotDivided,
     /// The leader of a user range reads without confirming its leadership.
-    ReadWithoutOffice,
+    ReadWithoutLeadership,
     /// A read does not wait for effects in flight on its keys.
     ReadMissesInFlight,
     /// A plain get does not wait for writes that have asked for a timestamp.
     GetMissesAsked,
     /// A leader reads at a timestamp that it has not seen, without asking the oracle.
-    SnapshotWithoutClock,
+    SnapshotWithoutOracle,
     /// A linearizable read names the applied timestamp of its range instead of a fresh one.
     ReadNotFresh,
     /// A leader goes on proposing while its split is in flight.
@@ -123,7 +123,7 @@ canaries::canaries! {
     /// A start does not apply a split again that the data engine lost.
     SplitNotReplayed,
     /// A start does not create the log of a child that only the data engine has.
-    BirthNotLogged,
+    ChildNotLogged,
     /// A child takes a snapshot before its parent on this node is past the split.
     FedBeforeParent,
     /// An install begins before the children of the range are flushed.
@@ -139,7 +139,7 @@ canaries::canaries! {
     /// A range forgets outcomes that the client has not acknowledged.
     SessionForgottenEarly,
     /// A replica stays quiesced although the node of its leader is silent.
-    RestsWithoutLeader,
+    QuiescentWithoutLeader,
     /// Only the replica that finds a disk rolled back stops.
     LostDiskOfOneRange,
     /// A node votes in user ranges before the system range has accepted its boot.
@@ -149,7 +149,7 @@ canaries::canaries! {
     /// A commit misses that a key which was read has been deleted.
     DeletionIsNoChange,
     /// A commit misses a change to a span that is applied while the span is examined.
-    SurveyMissesPhantom,
+    PrescanMissesPhantom,
     /// Reads from below the GC threshold count as unchanged.
     OldSnapshotCommits,
     /// A transaction begins at the last timestamp that its node knows.
@@ -190,7 +190,7 @@ canaries::canaries! {
     ResolveMissedInFlight,
     /// The changes of a lock get its own timestamp instead of that of the commit.
     ResolvedAtLock,
-    /// A lock that a duplicate lays after the commit is committed, too.
+    /// A lock that a duplicate writes after the commit is committed, too.
     LateLockCommits,
     /// A commit is forgotten before all of its locks are resolved.
     CommitForgottenEarly,
@@ -227,7 +227,7 @@ canaries::canaries! {
     /// A range takes a step that was planned on other bounds or members.
     OrderUnfenced,
     /// A range changes its members before a majority of its child is initialized.
-    MovesBeforeChildIsBorn,
+    MovesBeforeChildIsInitialized,
     /// A range is split again before the directory shows its last split or merge.
     SplitsBeforeDescribed,
     /// A node leaves the cluster while the directory has holes.

@@ -124,7 +124,7 @@ fn of_transactions(
         transaction,
         anchor: "anchor".into(),
         priority,
-        laid: at,
+        written_at: at,
         accesses,
         changes: written.changes.clone(),
     };

@@ -35,7 +35,7 @@ fn some_local() -> impl Strategy<Value = Local> {
         Just(Local::SessionFloor),
         Just(Local::Policy),
         Just(Local::Ceiling),
-        Just(Local::Birth),
+        Just(Local::SplitOrigin),
         Just(Local::Followed),
         Just(Local::Layout),
         Just(Local::Pinned),
@@ -267,7 +267,7 @@ fn the_bytes_never_change() {
     assert_eq!(of(Local::SessionFloor), [0x05]);
     assert_eq!(of(Local::Policy), [0x06]);
     assert_eq!(of(Local::Ceiling), [0x07]);
-    assert_eq!(of(Local::Birth), [0x08]);
+    assert_eq!(of(Local::SplitOrigin), [0x08]);
     assert_eq!(of(Local::Followed), [0x09]);
     assert_eq!([Local::Layout, Local::Pinned, Local::Merging].map(of), [[0x0a], [0x0b], [0x0c]]);
     assert_eq!(of(Local::Description(RangeId(3))), b"\x40\0\0\0\0\0\0\0\x03");

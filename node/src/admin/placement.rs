@@ -2,7 +2,7 @@
 
 use proto::admin::v1 as pb;
 use proto::admin::v1::range_move;
-use store::store::{Move, PlacementStatus, RangeCounts, Reason, Step};
+use store::store::{Move, MoveStep, PlacementStatus, RangeCounts, Reason};
 
 /// The maximum number of moves in a status.
 const MAX_MOVES: usize = 256;
@@ -17,7 +17,7 @@ pub(super) fn counts(ranges: RangeCounts) -> pb::RangeCounts {
         total: count(ranges.total),
         replicas: count(ranges.replicas),
         led: count(ranges.led),
-        resting: count(ranges.resting),
+        resting: count(ranges.quiescent),
         leaderless: count(ranges.leaderless),
         behind: count(ranges.behind),
     }
@@ -46,10 +46,10 @@ pub(super) fn describe(placement: &PlacementStatus) -> pb::Placement {
 
 fn range_move(next: &Move) -> pb::RangeMove {
     let (step, node) = match next.step {
-        Step::Add(node) => (range_move::Step::Add, node.0),
-        Step::Promote(node) => (range_move::Step::Promote, node.0),
-        Step::Remove(node) => (range_move::Step::Remove, node.0),
-        Step::Merge(_) => (range_move::Step::Merge, 0),
+        MoveStep::Add(node) => (range_move::Step::Add, node.0),
+        MoveStep::Promote(node) => (range_move::Step::Promote, node.0),
+        MoveStep::Remove(node) => (range_move::Step::Remove, node.0),
+        MoveStep::Merge(_) => (range_move::Step::Merge, 0),
     };
     let reason = match next.reason {
         Reason::Repair => range_move::Reason::Repair,

@@ -148,7 +148,7 @@ fn describe(listed: &Listed) -> pb::Range {
         leader: listed.leader.map_or(0, |leader| leader.0),
         voters: ids(&listed.voters),
         learners: ids(&listed.learners),
-        resting: replica.is_some_and(|replica| replica.is_resting),
+        resting: replica.is_some_and(|replica| replica.is_quiescent),
         approximate_bytes: listed.bytes,
         term: listed.term.0,
         applied_index: replica.map_or(0, |replica| replica.applied.position.index.0),

@@ -12,7 +12,7 @@ pub(super) fn write(page: &mut Page<'_>, status: &NodeStatus) -> fmt::Result {
         ("cluster_ranges", "Ranges with keys in the cluster", ranges.total),
         ("ranges", "Ranges with keys that this node has a replica of", ranges.replicas),
         ("ranges_led", "Ranges that this node leads, 0 until the first split", ranges.led),
-        ("ranges_resting", "Replicas here that are idle and send no heartbeats", ranges.resting),
+        ("ranges_resting", "Replicas here that are idle and send no heartbeats", ranges.quiescent),
         (
             "ranges_leaderless",
             "Ranges in which this node votes and knows no leader, 0 until the first split",
@@ -34,9 +34,9 @@ pub(super) fn write(page: &mut Page<'_>, status: &NodeStatus) -> fmt::Result {
         (
             "clock_questions",
             "Requests for timestamps to the leader of the system range",
-            counters.clock_questions,
+            counters.timestamp_requests,
         ),
-        ("clock_timeouts", "Requests for timestamps that got no answer in time", counters.clock_timeouts),
+        ("clock_timeouts", "Requests for timestamps that got no answer in time", counters.timestamp_timeouts),
     ];
     events
         .into_iter()

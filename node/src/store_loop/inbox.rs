@@ -367,7 +367,7 @@ mod tests {
             clock_millis: 0,
             spare_bytes: 0,
             supported,
-            notes: Vec::new(),
+            control_messages: Vec::new(),
         })
     }
 

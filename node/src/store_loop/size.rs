@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use raft::{Body, Entry};
-use store::command::control::Note;
+use store::command::control::ControlMessage;
 use store::command::layout::LayoutChange;
 use store::command::request::{Operation, Query, Read, Request, Test, Write};
 use store::store::NodeEnvelope;
@@ -28,7 +28,7 @@ pub(super) fn of_request(request: &Request) -> usize {
                 access.keys.start.len() + access.keys.end.as_ref().map_or(0, Bytes::len)
             }
             // Steps arrive in notes, which count with their envelope.
-            Request::Step(_)
+            Request::TxnStep(_)
             | Request::Begin
             | Request::CatchUp
             | Request::OpenSession
@@ -81,5 +81,5 @@ fn of_envelope(envelope: &NodeEnvelope) -> usize {
                 _ => 0,
             }
     });
-    OVERHEAD + messages.chain(envelope.notes.iter().map(Note::size)).sum::<usize>()
+    OVERHEAD + messages.chain(envelope.control_messages.iter().map(ControlMessage::size)).sum::<usize>()
 }

@@ -6,7 +6,7 @@ use std::thread::JoinHandle;
 
 use raft::DiskId;
 use store::replica::Settings;
-use store::snapshot_worker::{self, Carrier, finish_open_intents};
+use store::snapshot_worker::{self, SnapshotWorker, finish_open_intents};
 use store::storage::engine::Engine;
 use store::storage::log_store::{LogReader, LogStore};
 use store::store::{Start, Store};
@@ -111,7 +111,7 @@ where
     let mut capacity = Capacity::new();
     store.set_capacity_bytes(capacity.measure(&data)?);
     let (tick, reserve) = (carrier.tick, carrier.reserve_bytes);
-    let carrier = Carrier::open(
+    let carrier = SnapshotWorker::open(
         engine.clone(),
         carrier,
         free_for_snapshots(free_bytes, reserve, has_hard_links),

@@ -7,7 +7,7 @@ use std::time::Duration;
 use raft::NodeId;
 use store::replica::SnapshotEvent;
 use store::snapshot::{Arrived, ChunkContent, ChunkReply, ChunkRequest};
-use store::snapshot_worker::{self, Carrier, ChunkMessage, RangeStatus};
+use store::snapshot_worker::{self, ChunkMessage, RangeStatus, SnapshotWorker};
 use store::storage::engine::Engine;
 use store::store::RangeCounts;
 use store::types::FIRST_RANGE;
@@ -81,7 +81,7 @@ impl SnapshotSummary {
 
 /// The state of the upkeep thread.
 pub(super) struct Upkeep<E: Engine> {
-    pub(super) carrier: Carrier<E>,
+    pub(super) carrier: SnapshotWorker<E>,
     pub(super) ballast: Ballast,
     pub(super) capacity: Capacity,
     /// How often the carrier checks for overdue transfers.

@@ -10,7 +10,7 @@ use proto::peer::v1::raft_client::RaftClient;
 use proto::peer::v1::{Hello, NodeAddress, RaftFrame};
 use raft::{Body, Entry, Header};
 use rand::Rng;
-use store::command::control::Note;
+use store::command::control::ControlMessage;
 use store::store::NodeEnvelope;
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, timeout};
@@ -127,8 +127,8 @@ fn size_of(envelope: &NodeEnvelope) -> usize {
         Body::Append(append) => append.entries.iter().map(Entry::size).sum::<usize>(),
         _ => 64,
     };
-    let notes = envelope.notes.iter().map(Note::size);
-    64 + envelope.envelope.messages.iter().map(of_message).chain(notes).sum::<usize>()
+    let control_messages = envelope.control_messages.iter().map(ControlMessage::size);
+    64 + envelope.envelope.messages.iter().map(of_message).chain(control_messages).sum::<usize>()
 }
 
 /// Sends the messages in the queue, over one connection after the other, until there have been none for a long time.

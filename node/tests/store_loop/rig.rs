@@ -40,8 +40,8 @@ pub fn settings() -> Settings {
         ..(*settings.raft).clone()
     };
     let compaction = Compaction { bytes: 1 << 20, entries: 100, tail_bytes: 1 << 16, tail_entries: 10 };
-    let upkeep = Duration::from_millis(100);
-    Settings { raft: Arc::new(raft), compaction, flush_entries: 50, upkeep, ..settings }
+    let maintenance_interval = Duration::from_millis(100);
+    Settings { raft: Arc::new(raft), compaction, flush_entries: 50, maintenance_interval, ..settings }
 }
 
 /// Drops everything.

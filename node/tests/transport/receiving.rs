@@ -57,7 +57,7 @@ fn envelope(header: Header) -> Bytes {
         clock_millis: 0,
         spare_bytes: 0,
         supported: ClusterVersion::FIRST,
-        notes: Vec::new(),
+        control_messages: Vec::new(),
     }
     .encode(&mut bytes);
     bytes.into()

@@ -37,7 +37,7 @@ fn envelope(to: u64, number: u64, command: &Bytes) -> NodeEnvelope {
         clock_millis: number,
         spare_bytes: 0,
         supported: ClusterVersion::FIRST,
-        notes: Vec::new(),
+        control_messages: Vec::new(),
     }
 }
 

@@ -29,7 +29,7 @@ fn seeds_differ() {
 
 #[test]
 fn a_planted_bug_fails_and_its_run_is_shrunk() {
-    let planted = |seed| Job { canary: Some(Canary::OfficeBeforeDurability), ..Job::of(seed) };
+    let planted = |seed| Job { canary: Some(Canary::LeadsBeforeDurability), ..Job::of(seed) };
     let failing = |job: &Job<Groups>| Groups::run(job).violation.map(|violation| violation.invariant);
     let job = (0..100).map(planted).find(|job| failing(job).is_some()).expect("the bug is found");
     let small = shrink(&job);

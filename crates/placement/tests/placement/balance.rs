@@ -1,6 +1,6 @@
 //! Space and load.
 
-use placement::{Duty, Health, Plan, Reason, Step};
+use placement::{Duty, Health, MoveStep, Plan, Reason};
 use raft::NodeId;
 
 use crate::model::{Model, SIZE};
@@ -142,7 +142,7 @@ fn a_blocked_drain_does_not_stop_balancing() {
     model.range(12).bytes = 100 * SIZE;
     model.node(5).duty = Duty::Drains;
     assert_eq!(model.plan().blocked, 1);
-    assert!(matches!(model.steps()[0], (Step::Add(_), Reason::Space)));
+    assert!(matches!(model.steps()[0], (MoveStep::Add(_), Reason::Space)));
 }
 
 fn hot_half(ranges: usize, load: u64) -> Model {

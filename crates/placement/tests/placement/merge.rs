@@ -1,6 +1,6 @@
 //! Neighbours that become one range.
 
-use placement::{Duty, Health, Move, Plan, Reason, Step};
+use placement::{Duty, Health, Move, MoveStep, Plan, Reason};
 use raft::RangeId;
 
 use crate::model::Model;
@@ -13,7 +13,7 @@ fn pair(nodes: u64, right: &[u64]) -> Model {
 
 #[test]
 fn the_left_range_takes_over_the_right_one() {
-    let merge = Move { range: RangeId(1), step: Step::Merge(RangeId(2)), reason: Reason::Merge };
+    let merge = Move { range: RangeId(1), step: MoveStep::Merge(RangeId(2)), reason: Reason::Merge };
     assert_eq!(pair(6, &[3, 2, 1]).settle(), [merge]);
 }
 

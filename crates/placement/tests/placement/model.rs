@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use placement::{Cluster, Duty, Health, Move, Node, Plan, Range, Reason, Step, plan};
+use placement::{Cluster, Duty, Health, Move, MoveStep, Node, Plan, Range, Reason, plan};
 use raft::{NodeId, RangeId};
 
 pub const MIB: u64 = 1 << 20;
@@ -127,7 +127,7 @@ impl Model {
         plan(&self.cluster)
     }
 
-    pub fn steps(&mut self) -> Vec<(Step, Reason)> {
+    pub fn steps(&mut self) -> Vec<(MoveStep, Reason)> {
         self.plan().moves.iter().map(|next| (next.step, next.reason)).collect()
     }
 
@@ -139,17 +139,17 @@ impl Model {
         let at = self.position(next.range).expect("the range exists");
         let range = &mut self.cluster.ranges[at];
         match next.step {
-            Step::Add(id) => {
+            MoveStep::Add(id) => {
                 assert!(!range.voters.contains(&id) && !range.learners.contains(&id), "{next:?}");
                 range.learners.push(id);
                 self.copies += 1;
             }
-            Step::Promote(id) => {
+            MoveStep::Promote(id) => {
                 assert!(range.learners.contains(&id), "{next:?}");
                 range.learners.retain(|&learner| learner != id);
                 range.voters.push(id);
             }
-            Step::Remove(id) => {
+            MoveStep::Remove(id) => {
                 assert!(range.voters.contains(&id) || range.learners.contains(&id), "{next:?}");
                 range.learners.retain(|&learner| learner != id);
                 range.voters.retain(|&voter| voter != id);
@@ -157,7 +157,7 @@ impl Model {
                     range.leader = range.voters[at % range.voters.len()];
                 }
             }
-            Step::Merge(id) => {
+            MoveStep::Merge(id) => {
                 assert_eq!(self.voters(at), self.voters(at + 1));
                 let right = self.cluster.ranges.remove(at + 1);
                 assert_eq!(right.id, id);
@@ -182,24 +182,24 @@ impl Model {
         panic!("it does not come to rest: {:?}", self.plan());
     }
 
-    pub fn settle_steps(&mut self) -> Vec<(Step, Reason)> {
+    pub fn settle_steps(&mut self) -> Vec<(MoveStep, Reason)> {
         self.settle().iter().map(|next| (next.step, next.reason)).collect()
     }
 }
 
-pub fn add(id: u64) -> Step {
-    Step::Add(NodeId(id))
+pub fn add(id: u64) -> MoveStep {
+    MoveStep::Add(NodeId(id))
 }
 
-pub fn promote(id: u64) -> Step {
-    Step::Promote(NodeId(id))
+pub fn promote(id: u64) -> MoveStep {
+    MoveStep::Promote(NodeId(id))
 }
 
-pub fn remove(id: u64) -> Step {
-    Step::Remove(NodeId(id))
+pub fn remove(id: u64) -> MoveStep {
+    MoveStep::Remove(NodeId(id))
 }
 
 /// Returns the three steps that move a replica.
-pub fn replace(old: u64, new: u64, reason: Reason) -> [(Step, Reason); 3] {
+pub fn replace(old: u64, new: u64, reason: Reason) -> [(MoveStep, Reason); 3] {
     [(add(new), reason), (promote(new), reason), (remove(old), reason)]
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use placement::{Cluster, Duty, Health, Move, Node, Plan, Range, Step, plan};
+use placement::{Cluster, Duty, Health, Move, MoveStep, Node, Plan, Range, plan};
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::{select, subsequence};
@@ -100,7 +100,7 @@ fn check_steps(model: &Model, plan: &Plan) {
             "{next:?}"
         );
         match next.step {
-            Step::Add(id) => {
+            MoveStep::Add(id) => {
                 assert!(
                     find(cluster, id).is_some_and(|node| is_sound(node) && node.spare_bytes > range.bytes)
                 );
@@ -109,8 +109,10 @@ fn check_steps(model: &Model, plan: &Plan) {
                 assert!(received[&id] <= 4 * cluster.transfers);
                 assert!(sent[&range.leader] <= 4 * cluster.transfers || !is_live(cluster, range.leader));
             }
-            Step::Promote(id) => assert!(find(cluster, id).is_some_and(|n| is_sound(n) && n.spare_bytes > 0)),
-            Step::Remove(id) if range.voters.contains(&id) => {
+            MoveStep::Promote(id) => {
+                assert!(find(cluster, id).is_some_and(|n| is_sound(n) && n.spare_bytes > 0))
+            }
+            MoveStep::Remove(id) if range.voters.contains(&id) => {
                 let rest: Vec<_> = range.voters.iter().copied().filter(|&voter| voter != id).collect();
                 assert!(has_majority(cluster, &rest), "{next:?} takes the majority");
                 let needed = match find(cluster, id) {
@@ -122,7 +124,7 @@ fn check_steps(model: &Model, plan: &Plan) {
                 };
                 assert!(rest.len() >= needed, "{next:?} leaves too few voters");
             }
-            Step::Remove(_) | Step::Merge(_) => {}
+            MoveStep::Remove(_) | MoveStep::Merge(_) => {}
         }
     }
     assert!(plan.moves.is_sorted_by_key(|next| next.reason));
@@ -156,7 +158,7 @@ fn run(mut model: Model, mut rng: TestRng) {
     // Each move with the range that it was planned on, and the one after it.
     let mut pending: Vec<(Move, Vec<Range>)> = Vec::new();
     let fence = |model: &Model, next: Move| {
-        let count = if matches!(next.step, Step::Merge(_)) { 2 } else { 1 };
+        let count = if matches!(next.step, MoveStep::Merge(_)) { 2 } else { 1 };
         let from = model.position(next.range).unwrap_or(usize::MAX);
         model.cluster.ranges.iter().skip(from).take(count).cloned().collect::<Vec<_>>()
     };

@@ -1,7 +1,7 @@
 //! Lost, dead and draining nodes, the number of voters, and the limits on transfers.
 
 use placement::Reason::{Drain, Repair, Surplus};
-use placement::{Duty, Health, Plan, Step};
+use placement::{Duty, Health, MoveStep, Plan};
 use raft::{NodeId, RangeId};
 
 use crate::model::{MIB, Model, SIZE, add, promote, remove, replace};
@@ -166,7 +166,7 @@ fn small_ranges_count_a_quarter() {
         let plan = model.plan();
         assert_eq!(plan.moves.len(), copies);
         plan.moves.iter().for_each(|&next| model.apply(next));
-        assert!(model.steps().iter().all(|(step, _)| matches!(step, Step::Promote(_))));
+        assert!(model.steps().iter().all(|(step, _)| matches!(step, MoveStep::Promote(_))));
     }
 }
 

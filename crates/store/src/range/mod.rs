@@ -36,5 +36,5 @@ pub(crate) use mvcc::middle::middle_key;
 pub(crate) use mvcc::size_scan::SizeScan;
 pub use mvcc::{gc, read};
 pub use overlay::Overlay;
-pub use split::{FIRST_CHILD, runs};
-pub use state::{Applied, Birth, Descriptor, Hold, Merging, Policy, RangeState, Recorded, Session};
+pub use split::{FIRST_USER_RANGE, runs};
+pub use state::{Applied, Descriptor, Hold, Merging, Policy, RangeState, Recorded, Session, SplitOrigin};

@@ -3,7 +3,7 @@
 use raft::{Entry, LogPosition, NodeId, Payload, RangeId, ReplicaId};
 
 use super::state::codec;
-use super::{Applied, Birth, Descriptor, RangeKind, RangeState, StateError};
+use super::{Applied, Descriptor, RangeKind, RangeState, SplitOrigin, StateError};
 use crate::canary::{Canary, planted};
 use crate::command::effects::{Split, stands_alone};
 use crate::storage::engine::{Batch, View};
@@ -11,7 +11,7 @@ use crate::storage::key::{Local, local};
 use crate::types::{Place, Timestamp};
 
 /// The range that takes over all keys when the first range becomes the system range.
-pub const FIRST_CHILD: RangeId = RangeId(2);
+pub const FIRST_USER_RANGE: RangeId = RangeId(2);
 
 /// Cuts entries into the runs that can be [applied](super::apply) together. A split or a step of a merge is a run of
 /// its own.
@@ -36,7 +36,7 @@ impl RangeState {
         let mut child = Self {
             applied: Applied { position: at, timestamp, ..self.applied },
             descriptor: Descriptor { kind: RangeKind::User, start: key.clone(), ..self.descriptor.clone() },
-            birth: Some(Birth { parent: self.range, at, configuration: split.configuration }),
+            origin: Some(SplitOrigin { parent: self.range, at, configuration: split.configuration }),
             cluster_version: self.cluster_version,
             gc_threshold: self.gc_threshold,
             is_pinned: split.is_pinned,
@@ -84,7 +84,7 @@ impl RangeState {
 
     /// Returns the replica that the split gave to a node, if it was a member then.
     pub(crate) fn first_replica_on(&self, node: NodeId) -> Option<ReplicaId> {
-        Some(self.birth.as_ref()?.configuration.members.get(&node)?.replica)
+        Some(self.origin.as_ref()?.configuration.members.get(&node)?.replica)
     }
 
     /// Divides the outcomes between this range and the child of the split that it has just applied. `view` holds
@@ -133,9 +133,9 @@ impl RangeState {
         if self.is_pinned {
             put(Local::Pinned, codec::encode_mark());
         }
-        if let Some(birth) = &self.birth {
-            put(Local::Birth, codec::encode_birth(birth));
-            put(Local::Term(birth.at.index), codec::encode_term(birth.at.term));
+        if let Some(origin) = &self.origin {
+            put(Local::SplitOrigin, codec::encode_origin(origin));
+            put(Local::Term(origin.at.index), codec::encode_term(origin.at.term));
         }
         self.locks.iter().for_each(|lock| put(Local::Lock(lock.transaction), codec::encode_lock(lock)));
         self.commits.iter().for_each(|(id, commit)| put(Local::Commit(*id), codec::encode_commit(commit)));

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use raft::{Configuration, Time};
 
+use super::context::{Context, Outbox};
 use super::error::StoreFault;
-use super::host::{Gathered, Host};
 use super::reshape::Size;
 use super::settings::Settings;
 use crate::canary::{Canary, planted};
@@ -68,15 +68,15 @@ impl Gc {
     /// Returns the GC threshold that the retention time allows. That is the minimum while disk space is low.
     pub(super) fn wanted_threshold<L, E>(
         &self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         configuration: &Configuration,
     ) -> Timestamp {
-        let window = host.settings.raft.election_timeout;
-        let retention = match host.peers.short_of_space(host.now, configuration, window) {
+        let window = context.settings.raft.election_timeout;
+        let retention = match context.peers.short_of_space(context.now, configuration, window) {
             Some(_) => LEAST_RETENTION,
-            None => host.settings.retention,
+            None => context.settings.retention,
         };
-        wanted_threshold(&self.versions, host.now.time, retention).unwrap_or_default()
+        wanted_threshold(&self.versions, context.now.time, retention).unwrap_or_default()
     }
 
     /// Returns the timestamp that was applied one session expiry ago.
@@ -92,27 +92,27 @@ impl Gc {
     /// Removes some garbage below the flushed threshold. Returns whether the sweep has more steps.
     pub(super) fn sweep<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         state: &RangeState,
         size: &mut Size,
-        out: &mut Gathered,
+        out: &mut Outbox,
     ) -> Result<bool, StoreFault> {
-        let (now, span) = (host.now.time, state.span());
+        let (now, span) = (context.now.time, state.span());
         if self.sweeping.from.is_none() {
-            let threshold = flushed_threshold(host.engine, state.range())?;
-            let is_short = host.peers.spare_bytes() == 0;
+            let threshold = flushed_threshold(context.engine, state.range())?;
+            let is_short = context.peers.spare_bytes() == 0;
             if threshold <= self.sweeping.done || !is_short && !self.sweeping.is_worth_it(now) {
                 return Ok(false);
             }
             self.sweeping.begin(now, threshold, span.start.clone());
         }
         let Some(from) = self.sweeping.from.take() else { return Ok(false) };
-        let (threshold, budget) = (self.sweeping.threshold, host.settings.sweep_versions);
-        let step = gc_batch(&host.engine.view().in_passing(), &span, &from, threshold, budget)?;
+        let (threshold, budget) = (self.sweeping.threshold, context.settings.sweep_versions);
+        let step = gc_batch(&context.engine.view().in_passing(), &span, &from, threshold, budget)?;
         self.sweeping.effort += step.effort;
         if !step.batch.is_empty() {
             out.applied_bytes += step.batch.changes.len() * REMOVAL_BYTES;
-            host.engine.write(step.batch)?;
+            context.engine.write(step.batch)?;
             size.swept(&from, step.bytes);
         }
         self.sweeping.from = step.next;

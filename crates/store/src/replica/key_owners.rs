@@ -25,7 +25,7 @@ pub(crate) struct KeyOwners {
 impl KeyOwners {
     /// Notes the current bounds of a replica. Returns those that it had before.
     pub(crate) fn update(&mut self, state: &RangeState) -> Option<Bounds> {
-        let bounds = state.is_born().then(|| state.descriptor().bounds())?;
+        let bounds = state.is_initialized().then(|| state.descriptor().bounds())?;
         self.by_start.insert(bounds.start.clone(), (bounds, state.range())).map(|(before, _)| before)
     }
 
@@ -35,7 +35,7 @@ impl KeyOwners {
         if self.by_start.get(&bounds.start).is_some_and(|(_, holder)| *holder == range) {
             self.by_start.remove(&bounds.start);
         }
-        if state.is_born() {
+        if state.is_initialized() {
             self.reserve(range, bounds);
         }
     }

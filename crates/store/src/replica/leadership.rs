@@ -3,8 +3,8 @@
 use raft::{Configuration, FollowerState, LogIndex, NodeId, Status, Target, Term, Time};
 
 use super::Replica;
+use super::context::{Context, Outbox};
 use super::error::SHORT_MILLIS;
-use super::host::{Gathered, Host};
 use super::oracle::Timestamps;
 use super::peers::Now;
 use super::reshape::{Describing, LoadSplitter, MergeAttempt};
@@ -41,19 +41,19 @@ impl Leadership {
     /// the first entry of the term is applied.
     pub(super) fn ready<L, E>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         configuration: &Configuration,
     ) -> Option<(&Overlay, Earliest)> {
-        Some((self.overlay.as_ref()?, self.timestamps.earliest(host, configuration)))
+        Some((self.overlay.as_ref()?, self.timestamps.earliest(context, configuration)))
     }
 }
 
 impl Replica {
     /// Starts or ends a leadership after the role of the core has changed.
-    pub(super) fn follow_role<L, E>(&mut self, host: &Host<'_, L, E>, out: &mut Gathered) {
+    pub(super) fn follow_role<L, E>(&mut self, context: &Context<'_, L, E>, out: &mut Outbox) {
         // A quiescent range does not miss the heartbeats of a dead leader.
-        let is_alive = |node| !self.state.kind().may_quiesce() || host.peers.presence.is_alive(node);
-        if !self.group.refresh(host.now.time, is_alive) {
+        let is_alive = |node| !self.state.kind().may_quiesce() || context.peers.liveness.is_alive(node);
+        if !self.group.refresh(context.now.time, is_alive) {
             return;
         }
         let leads = self.group.leading_term();
@@ -70,10 +70,10 @@ impl Replica {
                 Some(overlay) if planted(Canary::OverlaySurvives) => Some(overlay.survive(term)),
                 _ => Overlay::begin(term, &self.state),
             },
-            is_beginning: self.is_new(host),
+            is_beginning: self.is_new(context),
             hand_over_due: Time::default(),
-            since: host.now.time,
-            asked_at: host.now.time,
+            since: context.now.time,
+            asked_at: context.now.time,
             timestamps: Timestamps::new(&self.state),
             transactions: Transactions::default(),
             load_splitter: LoadSplitter::default(),
@@ -81,12 +81,12 @@ impl Replica {
             merge: None,
         });
         if let Some(ended) = ended {
-            self.step_down(ended, host.now.time, out);
+            self.step_down(ended, context.now.time, out);
         }
     }
 
     /// Tells every part that a leadership has ended.
-    pub(super) fn step_down(&mut self, mut ended: Leadership, now: Time, out: &mut Gathered) {
+    pub(super) fn step_down(&mut self, mut ended: Leadership, now: Time, out: &mut Outbox) {
         ended.timestamps.step_down(out);
         ended.transactions.start_over(out);
         self.snapshots.step_down(&self.state, out);
@@ -121,9 +121,9 @@ impl Replica {
     }
 
     /// Notes that a node has fallen silent or returned.
-    pub(crate) fn look_at_leader<L, E>(&mut self, host: &Host<'_, L, E>, out: &mut Gathered) {
+    pub(crate) fn look_at_leader<L, E>(&mut self, context: &Context<'_, L, E>, out: &mut Outbox) {
         self.group.liveness_changed();
-        self.follow_role(host, out);
+        self.follow_role(context, out);
     }
 
     pub(crate) fn leader(&self) -> Option<NodeId> {
@@ -141,11 +141,11 @@ impl Replica {
     }
 
     /// Starts to transfer the leadership if that will be quick. Returns whether it did.
-    pub(crate) fn hand_over<L, E>(&mut self, host: &Host<'_, L, E>, to: NodeId) -> bool {
+    pub(crate) fn hand_over<L, E>(&mut self, context: &Context<'_, L, E>, to: NodeId) -> bool {
         self.group.configuration().is_voter(to)
             && !self.is_unsettled()
-            && is_near(&self.group.raft().status(host.now.time), to, host.settings)
-            && self.transfer_leadership(host, to).is_ok()
+            && is_near(&self.group.raft().status(context.now.time), to, context.settings)
+            && self.transfer_leadership(context, to).is_ok()
     }
 
     /// Returns the reason why this replica cannot evaluate requests.

@@ -1,4 +1,5 @@
 //! One range on one node: the Raft core, the state machine of the range, and the waiting clients.
+//! TiKV calls this a peer.
 //!
 //! ```text
 //! request ─► evaluate ─► Raft::propose ─► (log, network) ─► apply ─► reply
@@ -22,15 +23,15 @@
 //!   tick        timers and periodic maintenance
 //! ```
 
+mod context;
 mod error;
 mod gc;
 mod group;
-mod host;
 mod key_owners;
 mod leadership;
+mod liveness;
 mod oracle;
 mod peers;
-mod presence;
 mod requests;
 mod reshape;
 mod settings;
@@ -40,9 +41,9 @@ mod tick;
 mod txn;
 mod version;
 
+pub use context::{Context, Outbox, SnapshotEvent};
 pub(crate) use error::SHORT_MILLIS;
 pub use error::{ExitCode, StoreFault};
-pub use host::{Gathered, Host, SnapshotEvent};
 pub(crate) use key_owners::KeyOwners;
 pub(crate) use peers::Report;
 pub use peers::{MAX_SKEW, Now, Peers};
@@ -103,7 +104,11 @@ impl Replica {
             leadership: None,
             pending: Pending::new(settings),
             // After a start, the store wakes the user ranges in turn.
-            quiescence: Quiescence::new(state.kind().may_quiesce() && state.is_born(), now.time, settings),
+            quiescence: Quiescence::new(
+                state.kind().may_quiesce() && state.is_initialized(),
+                now.time,
+                settings,
+            ),
             snapshots: Snapshots::default(),
             gc: Gc::new(settings),
             size: Size::default(),
@@ -126,10 +131,10 @@ impl Replica {
     /// Handles a message.
     pub fn step<L, E>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         header: &Header,
         message: Message,
-        out: &mut Gathered,
+        out: &mut Outbox,
     ) {
         match message.body {
             Body::HeartbeatAck(_) if self.quiescence.is_quiescent() => return,
@@ -137,14 +142,14 @@ impl Replica {
             Body::Append(_) | Body::SnapshotOffer(_) if !self.may_be_fed() => {
                 return self.ask_bounds(header, out);
             }
-            Body::SnapshotOffer(ref offer) if self.is_before_me(host, &offer.meta, &message) => return,
+            Body::SnapshotOffer(ref offer) if self.is_before_me(context, &offer.meta, &message) => return,
             Body::SnapshotOffer(ref offer) => {
                 out.snapshots.push(SnapshotEvent::Offered { range: self.state.range(), id: offer.id });
-                self.wake(host);
+                self.wake(context);
             }
-            _ => self.wake(host),
+            _ => self.wake(context),
         }
-        self.group.step(host.now.time, header, message);
+        self.group.step(context.now.time, header, message);
     }
 
     /// Stops this replica, because another one has found that the disk lost data.
@@ -153,10 +158,10 @@ impl Replica {
     }
 
     /// Answers everybody who waits for this replica, which is about to be dropped.
-    pub(crate) fn retire<L, E>(&mut self, host: &Host<'_, L, E>, out: &mut Gathered) {
+    pub(crate) fn retire<L, E>(&mut self, context: &Context<'_, L, E>, out: &mut Outbox) {
         self.group.retire();
         if let Some(ended) = self.leadership.take() {
-            self.step_down(ended, host.now.time, out);
+            self.step_down(ended, context.now.time, out);
         }
         self.pending.retire(out);
     }
@@ -196,7 +201,7 @@ impl Replica {
         self.group.log_persisted(now.time, seq);
     }
 
-    /// Changes the members. The result follows in [`Gathered::changes`].
+    /// Changes the members. The result follows in [`Outbox::changes`].
     ///
     /// # Errors
     /// The change was refused, and nothing was done.
@@ -219,11 +224,11 @@ impl Replica {
     /// The transfer was refused, and nothing was done.
     pub fn transfer_leadership<L, E>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         to: NodeId,
     ) -> Result<(), TransferError> {
-        self.wake(host);
-        self.group.transfer_leadership(host.now.time, to)
+        self.wake(context);
+        self.group.transfer_leadership(context.now.time, to)
     }
 
     /// Carries out what the core requests from this replica, and collects the rest in `out`. Returns whether everything
@@ -233,56 +238,56 @@ impl Replica {
     /// Every error is fatal: the process must stop.
     pub fn serve<L: LogReader, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
-        out: &mut Gathered,
+        context: &Context<'_, L, E>,
+        out: &mut Outbox,
     ) -> Result<bool, StoreFault> {
-        self.serve_late_reads(host, out)?;
+        self.serve_late_reads(context, out)?;
         let before = out.applied_bytes;
-        while out.applied_bytes - before < host.settings.raft.apply_bytes {
-            self.follow_role(host, out);
+        while out.applied_bytes - before < context.settings.raft.apply_bytes {
+            self.follow_role(context, out);
             self.snapshots.report_installed(
                 self.state.range(),
                 self.group.raft().counters().snapshots_installed,
                 out,
             );
-            self.begin_cluster(host)?;
-            self.issue(host, out)?;
-            self.describe(host, out)?;
-            let Some(output) = self.group.poll_output(host.now.time) else {
-                self.unpark(host, out);
+            self.begin_cluster(context)?;
+            self.issue(context, out)?;
+            self.describe(context, out)?;
+            let Some(output) = self.group.poll_output(context.now.time) else {
+                self.unpark(context, out);
                 self.wake_waiters(out);
-                self.share_cache(host);
+                self.share_cache(context);
                 return Ok(!self.pending.has_late_reads());
             };
-            self.perform(host, *output, out)?;
+            self.perform(context, *output, out)?;
         }
         Ok(false)
     }
 
     fn perform<L: LogReader, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         output: Output,
-        out: &mut Gathered,
+        out: &mut Outbox,
     ) -> Result<(), StoreFault> {
-        let (now, range) = (host.now.time, self.state.range());
+        let (now, range) = (context.now.time, self.state.range());
         out.messages.extend(output.messages.into_iter().filter(|message| !self.is_premature(message)));
         if let Some(write) = output.write {
             out.writes.push((range, write.seq));
             out.items.push(LogItem::Write(range, write));
         }
         for run in range::runs(&output.apply) {
-            self.apply(host, run, out)?;
+            self.apply(context, run, out)?;
         }
         for read in output.log_reads {
             if self.is_urgent(now, &read) {
-                self.read_log(host, read)?;
+                self.read_log(context, read)?;
             } else {
                 out.patient_reads.push((range, read));
             }
         }
         for read in output.reads {
-            self.read_ready(host, read.token, out)?;
+            self.read_ready(context, read.token, out)?;
         }
         for (id, error) in output.failed_reads {
             self.read_failed(id, error, out);
@@ -293,7 +298,7 @@ impl Replica {
             }
         }
         if !output.snapshots_wanted.is_empty() {
-            self.want_snapshots(host, output.snapshots_wanted, out);
+            self.want_snapshots(context, output.snapshots_wanted, out);
         }
         out.snapshots.extend(output.fetch.map(|fetch| SnapshotEvent::Fetch { range, fetch }));
         if let Some(meta) = output.install {
@@ -310,38 +315,38 @@ impl Replica {
     /// Carries out a read of the log. Returns the size of the entries.
     pub(crate) fn read_log<L: LogReader, E>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         read: LogRead,
     ) -> Result<usize, StoreFault> {
-        let entries = host.log.entries(self.state.range(), read.first, read.last, read.max_bytes)?;
+        let entries = context.log.entries(self.state.range(), read.first, read.last, read.max_bytes)?;
         let bytes = entries.iter().map(Entry::size).sum();
-        self.group.log_read(host.now.time, read, entries);
+        self.group.log_read(context.now.time, read, entries);
         Ok(bytes)
     }
 
     /// Applies entries in one batch that includes the applied position, then replies to the waiting clients.
     fn apply<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         entries: &[Entry],
-        out: &mut Gathered,
+        out: &mut Outbox,
     ) -> Result<(), StoreFault> {
         let policy = self.state.policy().version;
         let last_write = self.state.applied().last_write;
         let shape = (self.state.descriptor().epoch, self.state.is_frozen());
         let mut applied = range::apply(&mut self.state, entries)?;
         if let Some(child) = applied.child.take() {
-            self.create_child(host, *child, &mut applied.batch, out)?;
+            self.create_child(context, *child, &mut applied.batch, out)?;
         }
         if let Some(right) = applied.merged {
-            self.absorb(host, right, &mut applied.batch, out)?;
+            self.absorb(context, right, &mut applied.batch, out)?;
         }
         let was_reshaped = shape != (self.state.descriptor().epoch, self.state.is_frozen());
         out.described.append(&mut applied.described);
         if self.state.applied().last_write > last_write
             || applied.commands.iter().any(|command| command.outcome.is_some())
         {
-            self.quiescence.wrote(host.now.time);
+            self.quiescence.wrote(context.now.time);
         }
         let changes_members = |entry: &Entry| matches!(entry.payload, raft::Payload::Configuration(_));
         out.access_changed |=
@@ -350,8 +355,8 @@ impl Replica {
         self.pending.keys_changed(&applied.changes);
         self.size.applied(&applied.changes);
         let (torn, batch) = canary::tear(applied.batch);
-        torn.map(|torn| host.engine.write(torn)).transpose()?;
-        host.engine.write(batch)?;
+        torn.map(|torn| context.engine.write(torn)).transpose()?;
+        context.engine.write(batch)?;
         for entry in entries {
             self.log_size.add(entry.index, entry.size());
             out.applied_bytes += entry.size();
@@ -359,10 +364,10 @@ impl Replica {
         out.applied_entries += entries.len();
         self.gc.applied(changes, out.applied_bytes - before);
         let index = self.state.applied().position.index;
-        self.group.applied(host.now.time, index);
+        self.group.applied(context.now.time, index);
         self.overlay_applied(index);
         self.transactions_applied(was_reshaped, out);
         self.pending.commands_applied(index, &applied.commands, self.group.leader(), out);
-        self.reads_applied(host, out)
+        self.reads_applied(context, out)
     }
 }

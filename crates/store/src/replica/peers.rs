@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use raft::{Configuration, DiskId, NodeId, Target, Time};
 
-use super::presence::Presence;
+use super::liveness::Liveness;
 use crate::canary::{Canary, planted};
 use crate::types::ClusterVersion;
 
@@ -26,7 +26,7 @@ pub const MAX_SKEW: Duration = Duration::from_secs(1);
 pub struct Peers {
     reports: BTreeMap<NodeId, Report>,
     /// The nodes that are alive. Only known in a split cluster.
-    pub(crate) presence: Presence,
+    pub(crate) liveness: Liveness,
     me: Option<Target>,
     free_bytes: u64,
     /// The free space, and that of this node's own files.
@@ -52,7 +52,7 @@ impl Peers {
     pub(crate) fn new(free_bytes: u64, reserve_bytes: u64, supported: ClusterVersion) -> Self {
         Self {
             reports: BTreeMap::new(),
-            presence: Presence::default(),
+            liveness: Liveness::default(),
             me: None,
             free_bytes,
             capacity_bytes: free_bytes,
@@ -82,7 +82,7 @@ impl Peers {
         if node == self.me().node {
             return self.capacity_bytes.saturating_sub(self.reserve_bytes);
         }
-        self.presence.get(node).map_or(0, |alive| alive.capacity_bytes)
+        self.liveness.get(node).map_or(0, |alive| alive.capacity_bytes)
     }
 
     pub(crate) fn free_bytes(&self) -> u64 {

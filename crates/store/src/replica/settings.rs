@@ -26,7 +26,7 @@ pub struct Settings {
     /// How long a session lives after its last write.
     pub session_expiry: Duration,
     /// The interval between checks for expired sessions, garbage and other periodic work.
-    pub upkeep: Duration,
+    pub maintenance_interval: Duration,
     /// The limit of waiting requests of one range, for each kind of request.
     pub waiting: usize,
     /// The limit of data that is read for one output. Further reads wait for the next output.
@@ -91,7 +91,7 @@ impl Default for Settings {
             flush_entries: 50_000,
             retention: Duration::from_secs(600),
             session_expiry: Duration::from_secs(3_600),
-            upkeep: Duration::from_secs(1),
+            maintenance_interval: Duration::from_secs(1),
             waiting: 65_536,
             answer_bytes: 4 << 20,
             catch_up_bytes_per_second: None,

@@ -5,7 +5,7 @@ use std::time::Duration;
 use raft::{LogPosition, NodeId, RangeId, ReplicaId, RoleKind};
 
 use super::Replica;
-use super::host::Host;
+use super::context::Context;
 use super::peers::{MAX_SKEW, Now};
 use crate::command::control::InventoryItem;
 use crate::range::{Applied, Descriptor, Merging, RangeKind};
@@ -19,9 +19,9 @@ pub struct ReplicaStatus {
     /// The kind, bounds and epoch of the range. Meaningless until the replica is initialized.
     pub descriptor: Descriptor,
     /// Whether the replica has data. A user range gets them from its split or from a snapshot.
-    pub is_born: bool,
+    pub is_initialized: bool,
     /// Whether the range is idle, and sends no heartbeats.
-    pub is_resting: bool,
+    pub is_quiescent: bool,
     /// The merge that it takes part in.
     pub merging: Option<Merging>,
     /// Whether this leader is changing the members.
@@ -69,7 +69,7 @@ pub struct ReplicaStatus {
 pub(crate) struct Standing {
     pub(crate) leader: Option<NodeId>,
     pub(crate) leads: bool,
-    pub(crate) is_resting: bool,
+    pub(crate) is_quiescent: bool,
     pub(crate) is_busy: bool,
     pub(crate) is_behind: bool,
     pub(crate) is_leaderless: bool,
@@ -78,24 +78,24 @@ pub(crate) struct Standing {
 }
 
 impl Replica {
-    pub(crate) fn standing<L, E>(&self, host: &Host<'_, L, E>) -> Standing {
+    pub(crate) fn standing<L, E>(&self, context: &Context<'_, L, E>) -> Standing {
         let unapplied =
             self.group.raft().commit_index().0.saturating_sub(self.state.applied().position.index.0);
-        let me = host.peers.me().node;
+        let me = context.peers.me().node;
         // A replica that is behind may not know of its promotion.
-        let seat = || host.system?.state().directory().get(self.state.range())?.seat(me);
+        let seat = || context.system?.state().directory().get(self.state.range())?.seat(me);
         let votes = !self.state.kind().is_placed()
             || self.group.configuration().is_voter(me)
             || seat().is_some_and(|seat| seat.is_voter);
         let lags = self.group.lags()
             || self.snapshots.is_installing()
-            || unapplied > host.settings.raft.caught_up_entries;
+            || unapplied > context.settings.raft.caught_up_entries;
         Standing {
             leader: self.group.leader(),
             leads: self.leads(),
-            is_resting: self.quiescence.is_quiescent(),
-            is_busy: self.quiescence.is_busy(host.now.time, host.settings),
-            is_behind: votes && lags && self.state.is_born(),
+            is_quiescent: self.quiescence.is_quiescent(),
+            is_busy: self.quiescence.is_busy(context.now.time, context.settings),
+            is_behind: votes && lags && self.state.is_initialized(),
             is_merging: self.state.merging().is_some(),
             has_open_install: self.group.raft().is_installing(),
             is_leaderless: votes && self.group.leader().is_none(),
@@ -110,7 +110,7 @@ impl Replica {
     pub(crate) fn inventory_item(&self, now: Now, replica: ReplicaId) -> Option<InventoryItem> {
         let (_, members) = self.group.raft().status(now.time).committed_configuration;
         let voters = members.members.iter().filter(|(node, _)| members.is_voter(**node));
-        (self.state.is_born() && !self.has_open_install()).then(|| InventoryItem {
+        (self.state.is_initialized() && !self.has_open_install()).then(|| InventoryItem {
             range: self.state.range(),
             replica,
             applied: self.state.applied().position,
@@ -121,29 +121,29 @@ impl Replica {
 
     /// Returns the visible state.
     #[must_use]
-    pub fn status<L, E>(&self, host: &Host<'_, L, E>) -> ReplicaStatus {
-        let mut raft = self.group.raft().status(host.now.time);
+    pub fn status<L, E>(&self, context: &Context<'_, L, E>) -> ReplicaStatus {
+        let mut raft = self.group.raft().status(context.now.time);
         match self.state.kind() {
             // Its followers stand for whole nodes.
             RangeKind::System => {
                 for of in &mut raft.followers {
-                    of.caught_up &= host.peers.presence.is_caught_up(of.node);
+                    of.caught_up &= context.peers.liveness.is_caught_up(of.node);
                 }
             }
             RangeKind::Unsplit | RangeKind::User => {}
         }
-        let clocks = offsets(host.peers.clocks(host.now, &raft.configuration));
+        let clocks = offsets(context.peers.clocks(context.now, &raft.configuration));
         let is_skewed = |offset: &i64| Duration::from_millis(offset.unsigned_abs()) > MAX_SKEW;
         let skewed = clocks.iter().filter(|(_, offset)| is_skewed(offset)).map(|(node, _)| *node).collect();
-        let window = host.settings.raft.election_timeout;
+        let window = context.settings.raft.election_timeout;
         // Only the leader hears from all voters.
         let leads = raft.role == RoleKind::Leader;
-        let short = leads.then(|| host.peers.short_of_space(host.now, &raft.configuration, window));
+        let short = leads.then(|| context.peers.short_of_space(context.now, &raft.configuration, window));
         ReplicaStatus {
             range: self.state.range(),
             descriptor: self.state.descriptor().clone(),
-            is_born: self.state.is_born(),
-            is_resting: self.quiescence.is_quiescent(),
+            is_initialized: self.state.is_initialized(),
+            is_quiescent: self.quiescence.is_quiescent(),
             merging: self.state.merging(),
             is_changing: self.group.raft().is_changing(),
             counters: *self.group.raft().counters(),
@@ -156,7 +156,7 @@ impl Replica {
             serves_writes: self.is_ready_to_lead() && !self.is_beginning(),
             waiting_writes: self.pending.waiting_writes(),
             waiting_reads: self.pending.waiting_reads(),
-            staleness: self.pending.staleness(host.now.time),
+            staleness: self.pending.staleness(context.now.time),
             log: self.log_size.size(),
             clocks,
             skewed,

@@ -4,8 +4,8 @@
 use raft::{FollowerStatus, LogIndex, Time};
 
 use super::Replica;
+use super::context::{Context, Outbox, SnapshotEvent};
 use super::error::StoreFault;
-use super::host::{Gathered, Host, SnapshotEvent};
 use super::oracle::Job;
 use crate::canary::{Canary, planted};
 use crate::command::effects::SessionUse;
@@ -31,82 +31,82 @@ impl Replica {
     /// Every error is fatal: the process must stop.
     pub fn tick<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
-        out: &mut Gathered,
+        context: &Context<'_, L, E>,
+        out: &mut Outbox,
     ) -> Result<(), StoreFault> {
-        let now = host.now.time;
+        let now = context.now.time;
         let due = self.group.raft().next_deadline();
         if due <= now && !self.quiescence.is_quiescent() && self.state.kind().may_quiesce() {
-            self.follow_role(host, out);
-            self.look_at_description(host);
-            self.look_at_merge(host, out);
-            self.ask_applied(host, out);
+            self.follow_role(context, out);
+            self.look_at_description(context);
+            self.look_at_merge(context, out);
+            self.ask_applied(context, out);
             // Other ranges may be waiting for their turn to send a snapshot.
-            self.look_at_transfers(host, out);
-            self.quiesce_if_idle(host, out);
-            self.nudge_leader(host);
+            self.look_at_transfers(context, out);
+            self.quiesce_if_idle(context, out);
+            self.nudge_leader(context);
         }
         if due <= now && !self.quiescence.is_quiescent() {
             self.group.tick(now, due);
         }
-        self.follow_role(host, out);
+        self.follow_role(context, out);
         let term = self.leadership.as_ref().map(|leadership| leadership.term);
         self.pending.expire(now, term, out);
-        self.tend_transactions(host, out);
+        self.tend_transactions(context, out);
         if self.quiescence.maintenance_due() <= now {
-            self.quiescence.schedule_maintenance(now, host.children, host.settings);
-            self.maintain(host, out)?;
+            self.quiescence.schedule_maintenance(now, context.user_ranges, context.settings);
+            self.maintain(context, out)?;
         }
-        self.go_on_prescanning(host, out)
+        self.go_on_prescanning(context, out)
     }
 
     fn maintain<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
-        out: &mut Gathered,
+        context: &Context<'_, L, E>,
+        out: &mut Outbox,
     ) -> Result<(), StoreFault> {
-        if self.snapshots.is_installing() || self.group.has_lost_disk() || !self.state.is_born() {
+        if self.snapshots.is_installing() || self.group.has_lost_disk() || !self.state.is_initialized() {
             return Ok(());
         }
-        self.gc.observe(host.now.time, &self.state);
+        self.gc.observe(context.now.time, &self.state);
         if self.leads() {
-            self.hold_back(host);
-            self.split_if_due(host, out)?;
+            self.hold_back(context);
+            self.split_if_due(context, out)?;
             match self.state.kind() {
-                RangeKind::Unsplit | RangeKind::System => self.maintain_cluster(host)?,
-                RangeKind::User => self.maintain_user_range(host, out)?,
+                RangeKind::Unsplit | RangeKind::System => self.maintain_cluster(context)?,
+                RangeKind::User => self.maintain_user_range(context, out)?,
             }
         }
-        self.look_at_transfers(host, out);
+        self.look_at_transfers(context, out);
         if self.gc.may_have_garbage(&self.state) {
             out.sweeps.push(self.state.range());
         }
-        self.compact(host, out)
+        self.compact(context, out)
     }
 
     /// Removes some garbage. Returns whether the sweep has more steps.
     pub(crate) fn sweep<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
-        out: &mut Gathered,
+        context: &Context<'_, L, E>,
+        out: &mut Outbox,
     ) -> Result<bool, StoreFault> {
         if self.snapshots.is_installing() || self.group.has_lost_disk() || self.state.is_frozen() {
             return Ok(false);
         }
-        self.gc.sweep(host, &self.state, &mut self.size, out)
+        self.gc.sweep(context, &self.state, &mut self.size, out)
     }
 
     /// Does the periodic work of a user range's leader.
     fn maintain_user_range<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
-        out: &mut Gathered,
+        context: &Context<'_, L, E>,
+        out: &mut Outbox,
     ) -> Result<(), StoreFault> {
-        self.measure(host, out)?;
-        if let Some(system) = host.system {
+        self.measure(context, out)?;
+        if let Some(system) = context.system {
             out.session_uses.extend(self.state.unreported(system.state()));
         }
-        if self.next_maintenance(host)?.is_some() {
+        if self.next_maintenance(context)?.is_some() {
             self.queue(Job::Maintenance, out);
         }
         if self.resolved_commits().next().is_some() {
@@ -116,27 +116,27 @@ impl Replica {
     }
 
     /// Does the periodic work of the first range's leader.
-    fn maintain_cluster<L, E: Engine>(&mut self, host: &Host<'_, L, E>) -> Result<(), StoreFault> {
-        self.hand_over_if_short(host);
-        self.end_sessions(host)?;
-        for id in self.gc.expired_holds(host.now.time, self.state.holds()) {
-            self.propose_unasked(host, |evaluator, clock| evaluator.release_hold(id, clock))?;
+    fn maintain_cluster<L, E: Engine>(&mut self, context: &Context<'_, L, E>) -> Result<(), StoreFault> {
+        self.hand_over_if_short(context);
+        self.end_sessions(context)?;
+        for id in self.gc.expired_holds(context.now.time, self.state.holds()) {
+            self.propose_unasked(context, |evaluator, clock| evaluator.release_hold(id, clock))?;
         }
-        self.pass_ceiling(host)?;
+        self.pass_ceiling(context)?;
         let (threshold, version) =
-            (self.gc.wanted_threshold(host, self.group.configuration()), self.wanted_version(host));
-        self.propose_unasked(host, |evaluator, clock| evaluator.raise_gc_threshold(threshold, clock))?;
-        self.propose_unasked(host, |evaluator, clock| evaluator.set_cluster_version(version, clock))
+            (self.gc.wanted_threshold(context, self.group.configuration()), self.wanted_version(context));
+        self.propose_unasked(context, |evaluator, clock| evaluator.raise_gc_threshold(threshold, clock))?;
+        self.propose_unasked(context, |evaluator, clock| evaluator.set_cluster_version(version, clock))
     }
 
     /// Returns the next entry that the leader of a user range should propose by itself. The rarest come first.
     pub(super) fn next_maintenance<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
     ) -> Result<Option<Proposal>, StoreFault> {
         let (threshold, version) =
-            (self.gc.wanted_threshold(host, self.group.configuration()), self.wanted_version(host));
-        let entry = self.evaluate(host, |evaluator, clock| {
+            (self.gc.wanted_threshold(context, self.group.configuration()), self.wanted_version(context));
+        let entry = self.evaluate(context, |evaluator, clock| {
             let rare = evaluator
                 .set_cluster_version(version, clock)?
                 .or(evaluator.raise_gc_threshold(threshold, clock)?);
@@ -148,30 +148,31 @@ impl Replica {
     /// Records in the system range what user ranges have reported about sessions. They repeat it until it is applied.
     pub(crate) fn use_sessions<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         uses: Vec<SessionUse>,
-        out: &mut Gathered,
+        out: &mut Outbox,
     ) -> Result<(), StoreFault> {
-        self.follow_role(host, out);
-        self.propose_unasked(host, |evaluator, clock| evaluator.use_sessions(uses, clock))
+        self.follow_role(context, out);
+        self.propose_unasked(context, |evaluator, clock| evaluator.use_sessions(uses, clock))
     }
 
     /// Sends no entries to followers that are low on disk space.
-    fn hold_back<L, E>(&mut self, host: &Host<'_, L, E>) {
-        let window = host.settings.raft.election_timeout;
-        let short = host.peers.nodes_to_hold_back(host.now, self.group.configuration(), window);
+    fn hold_back<L, E>(&mut self, context: &Context<'_, L, E>) {
+        let window = context.settings.raft.election_timeout;
+        let short = context.peers.nodes_to_hold_back(context.now, self.group.configuration(), window);
         self.group.hold_back(&short.unwrap_or_default());
     }
 
     /// Hands over the leadership before this node's disk is full. Writes continue while a majority has space, but a
     /// leader cannot be held back like a follower, so a voter with space must take over.
-    fn hand_over_if_short<L, E>(&mut self, host: &Host<'_, L, E>) {
-        let (now, window) = (host.now.time, host.settings.raft.election_timeout);
+    fn hand_over_if_short<L, E>(&mut self, context: &Context<'_, L, E>) {
+        let (now, window) = (context.now.time, context.settings.raft.election_timeout);
         let Some(leadership) = &mut self.leadership else { return };
-        if host.peers.spare_bytes() > 0 || now < leadership.hand_over_due {
+        if context.peers.spare_bytes() > 0 || now < leadership.hand_over_due {
             return;
         }
-        let Some(short) = host.peers.nodes_to_hold_back(host.now, self.group.configuration(), window) else {
+        let Some(short) = context.peers.nodes_to_hold_back(context.now, self.group.configuration(), window)
+        else {
             return;
         };
         let may_lead = |of: &FollowerStatus| {
@@ -191,34 +192,38 @@ impl Replica {
     /// Proposes an entry that no client waits for.
     pub(super) fn propose_unasked<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         call: impl FnOnce(&Evaluator<'_, E>, &mut Earliest) -> Result<Option<Proposal>, RangeError>,
     ) -> Result<(), StoreFault> {
-        let proposal = self.evaluate(host, call)?;
+        let proposal = self.evaluate(context, call)?;
         // If it is refused now, it is tried again later.
-        let _ = proposal.and_then(|proposal| self.propose(host, proposal, None));
+        let _ = proposal.and_then(|proposal| self.propose(context, proposal, None));
         Ok(())
     }
 
     /// Ends idle sessions by elapsed time alone. Their new floor is the timestamp that was applied one session expiry
     /// ago.
-    fn end_sessions<L, E: Engine>(&mut self, host: &Host<'_, L, E>) -> Result<(), StoreFault> {
-        let Some(floor) = self.gc.session_floor(host.now.time, host.settings) else {
+    fn end_sessions<L, E: Engine>(&mut self, context: &Context<'_, L, E>) -> Result<(), StoreFault> {
+        let Some(floor) = self.gc.session_floor(context.now.time, context.settings) else {
             return Ok(());
         };
-        self.propose_unasked(host, |evaluator, clock| evaluator.expire_sessions(floor, clock))
+        self.propose_unasked(context, |evaluator, clock| evaluator.expire_sessions(floor, clock))
     }
 
     /// Cuts the log. Each replica cuts its own, and only the part that is durable in its data engine.
-    fn compact<L, E: Engine>(&mut self, host: &Host<'_, L, E>, out: &mut Gathered) -> Result<(), StoreFault> {
-        self.log_size.set_policy(self.log_share(host));
-        let pinned = self.snapshots.pinned(&self.log_size, host.settings.raft.transfer_log_bytes);
+    fn compact<L, E: Engine>(
+        &mut self,
+        context: &Context<'_, L, E>,
+        out: &mut Outbox,
+    ) -> Result<(), StoreFault> {
+        self.log_size.set_policy(self.log_share(context));
+        let pinned = self.snapshots.pinned(&self.log_size, context.settings.raft.transfer_log_bytes);
         let mut failed = None;
         let cut = self.log_size.cut(|| {
             if planted(Canary::LogCutBeyondFlushed) {
                 return self.state.applied().position.index;
             }
-            flushed_applied(host.engine, self.state.range()).map_or_else(
+            flushed_applied(context.engine, self.state.range()).map_or_else(
                 |error| {
                     failed = Some(error);
                     LogIndex::ZERO
@@ -230,18 +235,18 @@ impl Replica {
             return Err(error.into());
         }
         if let Some(upto) = cut {
-            self.cut_log(host, upto, out);
+            self.cut_log(context, upto, out);
         }
         Ok(())
     }
 
     /// Cuts the log up to an entry that is durable in the data engine.
-    pub(crate) fn cut_log<L, E>(&mut self, host: &Host<'_, L, E>, upto: LogIndex, out: &mut Gathered) {
+    pub(crate) fn cut_log<L, E>(&mut self, context: &Context<'_, L, E>, upto: LogIndex, out: &mut Outbox) {
         if let Ok(base) = self.group.compact(upto)
             && self.log_size.was_cut(base)
         {
             self.snapshots.log_cut(base);
-            let last = self.group.raft().status(host.now.time).last.index;
+            let last = self.group.raft().status(context.now.time).last.index;
             out.snapshots.push(SnapshotEvent::LogCut { range: self.state.range(), base, last });
         }
     }

@@ -2,8 +2,8 @@
 //! what all of them report. A new cluster serves no writes before that, because the first version checks less.
 
 use super::Replica;
+use super::context::Context;
 use super::error::{SHORT_MILLIS, StoreFault};
-use super::host::Host;
 use crate::command::request::RequestError;
 use crate::range::RangeKind;
 use crate::storage::engine::Engine;
@@ -16,23 +16,23 @@ pub(super) const BEGINNING: RequestError = RequestError::Busy {
 
 impl Replica {
     /// Returns the version that this range may be raised to.
-    pub(super) fn wanted_version<L, E>(&self, host: &Host<'_, L, E>) -> ClusterVersion {
+    pub(super) fn wanted_version<L, E>(&self, context: &Context<'_, L, E>) -> ClusterVersion {
         match self.state.kind() {
             // A user range may move to any node.
             RangeKind::User => {
-                host.system.map_or(ClusterVersion::FIRST, |system| system.state().cluster_version())
+                context.system.map_or(ClusterVersion::FIRST, |system| system.state().cluster_version())
             }
-            RangeKind::Unsplit | RangeKind::System => host
+            RangeKind::Unsplit | RangeKind::System => context
                 .peers
-                .common_version(host.now, self.group.configuration())
+                .common_version(context.now, self.group.configuration())
                 .unwrap_or(ClusterVersion::FIRST),
         }
     }
 
     /// Returns whether no client has used the cluster yet, and it could begin at a newer version.
-    pub(super) fn is_new<L, E>(&self, host: &Host<'_, L, E>) -> bool {
+    pub(super) fn is_new<L, E>(&self, context: &Context<'_, L, E>) -> bool {
         self.state.cluster_version() == ClusterVersion::FIRST
-            && host.settings.supported > ClusterVersion::FIRST
+            && context.settings.supported > ClusterVersion::FIRST
             && self.state.applied().last_write == Timestamp::ZERO
             && self.state.sessions().is_empty()
     }
@@ -44,16 +44,20 @@ impl Replica {
 
     /// Gives a new cluster its version. If a first voter stays silent for an election timeout, it may run an old
     /// program, so the cluster begins at the first version.
-    pub(super) fn begin_cluster<L, E: Engine>(&mut self, host: &Host<'_, L, E>) -> Result<(), StoreFault> {
+    pub(super) fn begin_cluster<L, E: Engine>(
+        &mut self,
+        context: &Context<'_, L, E>,
+    ) -> Result<(), StoreFault> {
         let (true, Some(overlay), Some(since)) = (self.is_beginning(), self.overlay(), self.leads_since())
         else {
             return Ok(());
         };
-        let common = host.peers.common_version(host.now, self.group.configuration());
-        let is_patient = host.now.time.since(since) < host.settings.raft.election_timeout;
-        let goes_on = self.is_new(host) && common.map_or(is_patient, |common| common > ClusterVersion::FIRST);
+        let common = context.peers.common_version(context.now, self.group.configuration());
+        let is_patient = context.now.time.since(since) < context.settings.raft.election_timeout;
+        let goes_on =
+            self.is_new(context) && common.map_or(is_patient, |common| common > ClusterVersion::FIRST);
         if let Some(version) = common.filter(|_| goes_on && overlay.is_empty()) {
-            self.propose_unasked(host, |evaluator, clock| evaluator.set_cluster_version(version, clock))?;
+            self.propose_unasked(context, |evaluator, clock| evaluator.set_cluster_version(version, clock))?;
         }
         self.leadership.iter_mut().for_each(|leadership| leadership.is_beginning = goes_on);
         Ok(())

@@ -7,8 +7,9 @@
 //!
 //! # Protocol
 //!
-//! Each replica has a [`Snapshots`]. The [`Carrier`](crate::snapshot_worker::Carrier) drives all of those on a node and
-//! reports to the store. No call blocks or reads a clock; the caller decides how much work is done at a time.
+//! Each replica has a [`Snapshots`]. The [`SnapshotWorker`](crate::snapshot_worker::SnapshotWorker) drives all of those
+//! on a node and reports to the store. No call blocks or reads a clock; the caller decides how much work is done at a
+//! time.
 //!
 //! ```text
 //! start        convert_intent and finish_intent if the log has an intent, then Snapshots::new

@@ -261,10 +261,10 @@ impl<E: Engine> Receipt<E> {
                 break Progress::Busy;
             }
             match begun.step(engine, settings, &mut self.listing, free)? {
-                Step::Did(bytes) => used += bytes,
-                Step::Waits => break Progress::Waiting,
-                Step::Completed => return Ok(Progress::Complete),
-                Step::Failed(failure) => return Ok(Progress::Failed(failure)),
+                ReceiveStep::Did(bytes) => used += bytes,
+                ReceiveStep::Waits => break Progress::Waiting,
+                ReceiveStep::Completed => return Ok(Progress::Complete),
+                ReceiveStep::Failed(failure) => return Ok(Progress::Failed(failure)),
             }
         };
         let mut in_flight: usize = begun.tables.iter().map(Fetching::in_flight).sum();
@@ -284,7 +284,7 @@ impl<E: Engine> Receipt<E> {
 }
 
 /// The result of one step.
-enum Step {
+enum ReceiveStep {
     /// Something was done that read or wrote this many bytes.
     Did(u64),
     Waits,
@@ -306,41 +306,43 @@ impl<E: Engine> Begun<E> {
         settings: &Settings,
         listing: &mut Listing,
         free: u64,
-    ) -> Result<Step, EngineError> {
+    ) -> Result<ReceiveStep, EngineError> {
         let (hashing, &Head { block_bytes, part_bytes, .. }) = (self.hashing, &self.head);
         self.tables.iter_mut().for_each(|table| table.compare(block_bytes, part_bytes));
         if let Some(first) = self.tables.front_mut() {
             let hash = first.of.hash;
             match first.assemble(block_bytes, |content| hashing.hash(content.bytes()) == hash) {
                 Assembled::Whole(content) => return self.stage(content, settings, free),
-                Assembled::Again => return Ok(Step::Did(first.of.bytes)),
-                Assembled::Damaged => return Ok(Step::Failed(Failure::Damaged { table: first.index })),
+                Assembled::Again => return Ok(ReceiveStep::Did(first.of.bytes)),
+                Assembled::Damaged => {
+                    return Ok(ReceiveStep::Failed(Failure::Damaged { table: first.index }));
+                }
                 Assembled::Missing => {}
             }
         }
         let bytes: u64 = self.tables.iter().map(Fetching::held_bytes).sum();
         if self.tables.len() >= settings.window.max(1) || bytes >= settings.held_bytes {
-            return Ok(Step::Waits);
+            return Ok(ReceiveStep::Waits);
         }
         match listing.take_table() {
             Some(table) => self.begin(engine, table),
             None if listing.is_done() && self.tables.is_empty() => {
                 self.written += self.staging.flush()?;
-                Ok(Step::Completed)
+                Ok(ReceiveStep::Completed)
             }
-            None => Ok(Step::Waits),
+            None => Ok(ReceiveStep::Waits),
         }
     }
 
     /// Begins with the next table, unless it is staged already.
-    fn begin(&mut self, engine: &E, of: Listed) -> Result<Step, EngineError> {
+    fn begin(&mut self, engine: &E, of: Listed) -> Result<ReceiveStep, EngineError> {
         let [local, user] = self.head.spans();
         let section = if of.is_local { local } else { user };
         let is_possible = section.contains(&of.last)
             && self.last.as_ref().is_none_or(|last| *last < of.last)
             && of.bytes.div_ceil(u64::from(self.head.block_bytes)) <= MAX_BLOCKS;
         if !is_possible {
-            return Ok(Step::Failed(Failure::NotAsOffered));
+            return Ok(ReceiveStep::Failed(Failure::NotAsOffered));
         }
         let span = self.head.span_of_table(self.last.as_deref(), &of.last);
         self.last = Some(of.last.clone());
@@ -351,9 +353,9 @@ impl<E: Engine> Begun<E> {
             Staged::Nothing => {}
             Staged::Whole => {
                 self.arrived.bytes += of.bytes;
-                return Ok(Step::Did(of.bytes));
+                return Ok(ReceiveStep::Did(of.bytes));
             }
-            Staged::Other => return Ok(Step::Failed(Failure::Staging)),
+            Staged::Other => return Ok(ReceiveStep::Failed(Failure::Staging)),
         }
         let has_parts = hashing == Hashing::Blake3 && of.bytes <= MAX_BYTES_IN_PARTS;
         let mut own = self.staging.own(engine, &span, of.bytes)?;
@@ -365,19 +367,24 @@ impl<E: Engine> Begun<E> {
             None if has_parts && !own.is_empty() => Fetching::similar(index, of, span, own),
             None => Fetching::whole(index, of, span, self.head.block_bytes),
         });
-        Ok(Step::Did(read))
+        Ok(ReceiveStep::Did(read))
     }
 
     /// Stages the first table.
-    fn stage(&mut self, content: Content, settings: &Settings, free: u64) -> Result<Step, EngineError> {
-        let Some(Fetching { of, span, .. }) = self.tables.pop_front() else { return Ok(Step::Waits) };
+    fn stage(
+        &mut self,
+        content: Content,
+        settings: &Settings,
+        free: u64,
+    ) -> Result<ReceiveStep, EngineError> {
+        let Some(Fetching { of, span, .. }) = self.tables.pop_front() else { return Ok(ReceiveStep::Waits) };
         let needed = self.staging.pending_bytes + content.size();
         if needed > free {
-            return Ok(Step::Failed(Failure::NoSpace { needed, free }));
+            return Ok(ReceiveStep::Failed(Failure::NoSpace { needed, free }));
         }
         self.arrived.bytes += of.bytes;
         let written = self.staging.add(content, span, of.is_local, settings)?;
         self.written += written;
-        Ok(Step::Did(written.max(1)))
+        Ok(ReceiveStep::Did(written.max(1)))
     }
 }

@@ -2,8 +2,8 @@
 
 use raft::{LogIndex, NodeId, RangeId, SnapshotMeta};
 
-use super::Carrier;
-use super::range::{Carried, Follower, Surroundings};
+use super::SnapshotWorker;
+use super::range::{Follower, RangeSnapshots, Surroundings};
 use crate::canary::{Canary, planted};
 use crate::replica::{SnapshotEvent, StoreFault};
 use crate::snapshot::pace::Urgency;
@@ -12,7 +12,7 @@ use crate::storage::engine::{Cursor, Engine, EngineError, Span, View};
 use crate::storage::key::local_span;
 use crate::store::StoreCall;
 
-impl<E: Engine> Carrier<E> {
+impl<E: Engine> SnapshotWorker<E> {
     /// Takes an event from the store. Each event must be delivered exactly once and in order.
     ///
     /// # Errors
@@ -21,51 +21,51 @@ impl<E: Engine> Carrier<E> {
         match event {
             SnapshotEvent::Wanted { range, to, base, supported, urgency } => {
                 let follower = Follower { format: Format::for_node(supported), waits: true, urgency };
-                self.with(range, |carried, around| carried.wanted(to, base, follower, around))
+                self.with(range, |of_range, around| of_range.wanted(to, base, follower, around))
             }
-            SnapshotEvent::Needed { range, to } => self.with(range, |carried, _| {
-                carried.followers.entry(to).and_modify(|follower| follower.urgency = Urgency::Needed);
+            SnapshotEvent::Needed { range, to } => self.with(range, |of_range, _| {
+                of_range.followers.entry(to).and_modify(|follower| follower.urgency = Urgency::Needed);
                 Ok(())
             }),
-            SnapshotEvent::Unwanted { range, to } => self.with(range, |carried, _| {
-                carried.followers.remove(&to);
-                carried.snapshots.withdraw(to);
+            SnapshotEvent::Unwanted { range, to } => self.with(range, |of_range, _| {
+                of_range.followers.remove(&to);
+                of_range.snapshots.withdraw(to);
                 Ok(())
             }),
-            SnapshotEvent::Obsolete { range } => self.with(range, |carried, around| {
-                carried.abandon_exports();
-                carried.offer_or_make(around)
+            SnapshotEvent::Obsolete { range } => self.with(range, |of_range, around| {
+                of_range.abandon_exports();
+                of_range.offer_or_make(around)
             }),
             SnapshotEvent::Covers { range, index, meta, bytes } => {
-                self.with(range, |carried, around| carried.covers(index, meta, bytes, around))
+                self.with(range, |of_range, around| of_range.covers(index, meta, bytes, around))
             }
-            SnapshotEvent::Fetch { range, fetch } => self.with(range, |carried, _| {
-                carried.without_fetch = None;
-                carried.snapshots.fetch(fetch);
+            SnapshotEvent::Fetch { range, fetch } => self.with(range, |of_range, _| {
+                of_range.without_fetch = None;
+                of_range.snapshots.fetch(fetch);
                 Ok(())
             }),
             SnapshotEvent::Offered { range, id } => {
-                if let Some(carried) = self.ranges.get_mut(&range) {
-                    carried.snapshots.on_offer(id);
+                if let Some(of_range) = self.ranges.get_mut(&range) {
+                    of_range.snapshots.on_offer(id);
                 }
                 Ok(())
             }
             SnapshotEvent::Install { range, meta } => {
-                self.with(range, |carried, around| carried.install(&meta, around))
+                self.with(range, |of_range, around| of_range.install(&meta, around))
             }
-            SnapshotEvent::IntentDurable { range } => self.with(range, |carried, _| {
-                if let Some(install) = carried.snapshots.install() {
+            SnapshotEvent::IntentDurable { range } => self.with(range, |of_range, _| {
+                if let Some(install) = of_range.snapshots.install() {
                     install.intent_persisted();
                 }
                 Ok(())
             }),
             SnapshotEvent::Installed { range } => {
-                self.with(range, |carried, around| carried.installed(around))
+                self.with(range, |of_range, around| of_range.installed(around))
             }
-            SnapshotEvent::Unneeded { range } => self.with(range, |carried, _| carried.unneeded()),
-            SnapshotEvent::LogCut { range, base, last } => self.with(range, |carried, around| {
-                carried.log_cut(base, last)?;
-                carried.offer_or_make(around)
+            SnapshotEvent::Unneeded { range } => self.with(range, |of_range, _| of_range.unneeded()),
+            SnapshotEvent::LogCut { range, base, last } => self.with(range, |of_range, around| {
+                of_range.log_cut(base, last)?;
+                of_range.offer_or_make(around)
             }),
             SnapshotEvent::Clear { ranges, keys } => self.clear(ranges, keys),
         }
@@ -75,7 +75,7 @@ impl<E: Engine> Carrier<E> {
         for &range in &ranges {
             // A new one has nothing in progress, and finds what the old one has left.
             self.exporting -= self.ranges.remove(&range).map_or(0, |old| old.is_exporting().into());
-            self.with(range, |carried, _| Ok(carried.snapshots.clear_leftovers()?))?;
+            self.with(range, |of_range, _| Ok(of_range.snapshots.clear_leftovers()?))?;
             self.ranges.remove(&range);
             spans.push(local_span(range));
         }
@@ -94,7 +94,7 @@ impl<E: Engine> Carrier<E> {
     }
 }
 
-impl<E: Engine> Carried<E> {
+impl<E: Engine> RangeSnapshots<E> {
     fn wanted(
         &mut self,
         to: NodeId,

@@ -1,10 +1,10 @@
 //! The snapshots of all ranges of a node. Sending, receiving and installing them takes long, so it all happens on a
-//! separate thread. The store and the carrier exchange messages, and neither waits for the other.
+//! separate thread. The store and the worker exchange messages, and neither waits for the other.
 //!
 //! ```text
 //!           SnapshotEvent                   ChunkMessage
-//! Store ───────────────────► ┌─────────┐ ◄────────────────► carriers of other nodes
-//!       ◄─────────────────── │ Carrier │
+//! Store ───────────────────► ┌─────────┐ ◄────────────────► workers of other nodes
+//!       ◄─────────────────── │ worker  │
 //!            StoreCall       └────┬────┘ ◄── tick, free space, log writes
 //!                               engine
 //!
@@ -14,10 +14,10 @@
 //! removal   Clear ─► Cleared
 //! ```
 //!
-//! The caller passes in events, messages and ticks, calls [`Carrier::work`] while there is work to do, and delivers
-//! what [`Carrier::take_output`] returns, in order and each call exactly once. Messages between carriers may be lost,
-//! duplicated or delayed. The carrier is deterministic: it has no clock, threads or source of randomness. On a start,
-//! call [`finish_open_intents`] before `Store::open`, and then [`Carrier::new`].
+//! The caller passes in events, messages and ticks, calls [`SnapshotWorker::work`] while there is work to do, and
+//! delivers what [`SnapshotWorker::take_output`] returns, in order and each call exactly once. Messages between workers
+//! may be lost, duplicated or delayed. The worker is deterministic: it has no clock, threads or source of randomness.
+//! On a start, call [`finish_open_intents`] before `Store::open`, and then [`SnapshotWorker::new`].
 
 mod events;
 mod intents;
@@ -34,7 +34,7 @@ use std::time::Duration;
 
 use raft::{NodeId, RangeId};
 
-use self::range::{Carried, Surroundings};
+use self::range::{RangeSnapshots, Surroundings};
 use crate::range::RangeKind;
 use crate::replica::StoreFault;
 use crate::snapshot::allowance::Allowance;
@@ -44,7 +44,7 @@ use crate::storage::engine::{Engine, EngineError};
 use crate::store::StoreCall;
 use crate::types::{ClusterVersion, FIRST_RANGE};
 
-/// The settings of a carrier.
+/// The settings of a snapshot worker.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Settings {
     /// Settings for the snapshots of each range. Their ticks are those of `tick`.
@@ -86,7 +86,7 @@ impl Default for Settings {
     }
 }
 
-/// A message between carriers.
+/// A message between workers.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum ChunkMessage {
     /// A request for a piece of a snapshot.
@@ -113,12 +113,12 @@ impl Output {
 }
 
 /// The snapshots of a node.
-pub struct Carrier<E: Engine> {
+pub struct SnapshotWorker<E: Engine> {
     engine: E,
     settings: Settings,
     /// The nonce of this boot.
     boot: u64,
-    ranges: BTreeMap<RangeId, Carried<E>>,
+    ranges: BTreeMap<RangeId, RangeSnapshots<E>>,
     /// The ranges that are not idle.
     busy: BTreeSet<RangeId>,
     /// The ranges that wait until they may export.
@@ -130,7 +130,7 @@ pub struct Carrier<E: Engine> {
     allowance: Allowance,
     /// How much of `allowance` may go to copies that nobody waits for.
     optional: Allowance,
-    /// Whether there were transfers since the last call of [`Carrier::adapt_pace`].
+    /// Whether there were transfers since the last call of [`SnapshotWorker::adapt_pace`].
     has_moved: bool,
     pace: Pace,
     /// The time since the ranges last ticked.
@@ -142,14 +142,14 @@ pub struct Carrier<E: Engine> {
     output: Output,
 }
 
-impl<E: Engine> Carrier<E> {
-    /// Creates the carrier. `boot` is a number that differs between any two starts of a node.
+impl<E: Engine> SnapshotWorker<E> {
+    /// Creates the worker. `boot` is a number that differs between any two starts of a node.
     ///
     /// # Errors
     /// Any error is fatal: the process must stop.
     pub fn open(engine: E, settings: Settings, free_bytes: u64, boot: u64) -> Result<Self, EngineError> {
         let pace = Pace::new(settings.bytes_per_second);
-        let mut carrier = Self {
+        let mut worker = Self {
             engine,
             settings,
             boot,
@@ -169,28 +169,28 @@ impl<E: Engine> Carrier<E> {
             output: Output::default(),
         };
         // What is left of transfers is cleared by their ranges.
-        for range in snapshot::staged_ranges(&carrier.engine)? {
-            carrier.ranges.insert(range, Self::empty(&carrier.engine, &settings, boot, range));
+        for range in snapshot::staged_ranges(&worker.engine)? {
+            worker.ranges.insert(range, Self::empty(&worker.engine, &settings, boot, range));
         }
-        Ok(carrier)
+        Ok(worker)
     }
 
     /// Returns the state for a range that has had no snapshots here yet.
-    fn empty(engine: &E, settings: &Settings, boot: u64, range: RangeId) -> Carried<E> {
-        Carried::new(range, Snapshots::new(range, engine.clone(), settings.snapshots, boot))
+    fn empty(engine: &E, settings: &Settings, boot: u64, range: RangeId) -> RangeSnapshots<E> {
+        RangeSnapshots::new(range, Snapshots::new(range, engine.clone(), settings.snapshots, boot))
     }
 
     /// Calls a range with everything it needs.
     fn with<T>(
         &mut self,
         range: RangeId,
-        call: impl FnOnce(&mut Carried<E>, &mut Surroundings<'_, E>) -> Result<T, StoreFault>,
+        call: impl FnOnce(&mut RangeSnapshots<E>, &mut Surroundings<'_, E>) -> Result<T, StoreFault>,
     ) -> Result<T, StoreFault> {
         let arriving = self.busy.iter().filter_map(|range| self.ranges.get(range)?.snapshots.fetching());
         let promised = arriving.map(|of| of.expected.saturating_sub(of.bytes)).fold(0, u64::saturating_add);
         let Self { engine, settings, ranges, exporting, allowance, free_bytes, counters, output, .. } = self;
-        let carried = ranges.entry(range).or_insert_with(|| Self::empty(engine, settings, self.boot, range));
-        let before = usize::from(carried.is_exporting());
+        let of_range = ranges.entry(range).or_insert_with(|| Self::empty(engine, settings, self.boot, range));
+        let before = usize::from(of_range.is_exporting());
         // All other ranges depend on the state of the cluster, so its export never waits in line.
         let skips_queue = RangeKind::initial(range).holds_cluster_state();
         let mut surroundings = Surroundings {
@@ -204,25 +204,25 @@ impl<E: Engine> Carrier<E> {
             counters,
             output,
         };
-        let result = call(carried, &mut surroundings)?;
-        *exporting = *exporting - before + usize::from(carried.is_exporting());
-        let (moved, written) = carried.take_used();
+        let result = call(of_range, &mut surroundings)?;
+        *exporting = *exporting - before + usize::from(of_range.is_exporting());
+        let (moved, written) = of_range.take_used();
         allowance.spend(moved);
-        if carried.urgency() == Urgency::Optional {
+        if of_range.urgency() == Urgency::Optional {
             self.optional.spend(moved);
         }
         self.has_moved |= moved > 0;
         *free_bytes = free_bytes.saturating_sub(written);
-        carried.take_requests(&mut output.messages);
-        if before == 0 && carried.is_exporting() && !skips_queue {
+        of_range.take_requests(&mut output.messages);
+        if before == 0 && of_range.is_exporting() && !skips_queue {
             self.next_export = RangeId(range.0.saturating_add(1));
         }
-        if carried.wants_to_export() {
+        if of_range.wants_to_export() {
             self.queued.insert(range);
         } else {
             self.queued.remove(&range);
         }
-        if carried.is_idle() {
+        if of_range.is_idle() {
             self.busy.remove(&range);
         } else {
             self.busy.insert(range);
@@ -230,15 +230,15 @@ impl<E: Engine> Carrier<E> {
         Ok(result)
     }
 
-    /// Takes a message from the carrier of another node.
+    /// Takes a message from the worker of another node.
     ///
     /// # Errors
     /// Any error is fatal: the process must stop.
     pub fn receive(&mut self, from: NodeId, message: ChunkMessage) -> Result<(), StoreFault> {
         match message {
             ChunkMessage::Request(request) if self.ranges.contains_key(&request.range) => {
-                self.with(request.range, |carried, around| {
-                    carried.request(from, request, around);
+                self.with(request.range, |of_range, around| {
+                    of_range.request(from, request, around);
                     Ok(())
                 })
             }
@@ -247,8 +247,8 @@ impl<E: Engine> Carrier<E> {
                 Ok(())
             }
             ChunkMessage::Reply(reply) if self.ranges.contains_key(&reply.range) => {
-                self.with(reply.range, |carried, around| {
-                    carried.reply(from, reply, around);
+                self.with(reply.range, |of_range, around| {
+                    of_range.reply(from, reply, around);
                     Ok(())
                 })
             }
@@ -277,13 +277,13 @@ impl<E: Engine> Carrier<E> {
         }
         let is_contended = !self.queued.is_empty();
         for range in ranges {
-            self.with(range, |carried, around| {
-                carried.tick(around)?;
+            self.with(range, |of_range, around| {
+                of_range.tick(around)?;
                 if is_contended
-                    && carried.is_exporting()
-                    && carried.unused_ticks > around.settings.snapshots.give_up_ticks
+                    && of_range.is_exporting()
+                    && of_range.unused_ticks > around.settings.snapshots.give_up_ticks
                 {
-                    carried.abandon_exports();
+                    of_range.abandon_exports();
                 }
                 Ok(())
             })?;
@@ -298,7 +298,7 @@ impl<E: Engine> Carrier<E> {
                 break;
             };
             self.next_export = range;
-            self.with(range, |carried, around| carried.offer_or_make(around))?;
+            self.with(range, |of_range, around| of_range.offer_or_make(around))?;
             self.next_export = RangeId(range.0.saturating_add(1));
         }
         Ok(())
@@ -322,12 +322,12 @@ impl<E: Engine> Carrier<E> {
 
     fn most_urgent(&self, ranges: &BTreeSet<RangeId>) -> Urgency {
         let ranges = ranges.iter().filter_map(|range| self.ranges.get(range));
-        ranges.map(Carried::urgency).max().unwrap_or(Urgency::Optional)
+        ranges.map(RangeSnapshots::urgency).max().unwrap_or(Urgency::Optional)
     }
 
     /// Returns how many bytes a range may move now.
     fn allowed(&self, range: RangeId) -> u64 {
-        match self.ranges.get(&range).map(Carried::urgency) {
+        match self.ranges.get(&range).map(RangeSnapshots::urgency) {
             Some(Urgency::Optional) => self.allowance.left().min(self.optional.left()),
             _ => self.allowance.left(),
         }
@@ -350,12 +350,12 @@ impl<E: Engine> Carrier<E> {
         for range in ranges[next..].iter().chain(&ranges[..next]) {
             let following = RangeId(range.0.saturating_add(1));
             // The range serves nothing until the install is done, so it is not throttled.
-            if self.with(*range, |carried, around| carried.step_install(around))? {
+            if self.with(*range, |of_range, around| of_range.step_install(around))? {
                 self.turn = following;
                 return Ok(true);
             }
             let budget = self.allowed(*range).min(budget);
-            if budget > 0 && self.with(*range, |carried, around| carried.work(budget, around))? {
+            if budget > 0 && self.with(*range, |of_range, around| of_range.work(budget, around))? {
                 unfinished.push(*range);
             }
             // Otherwise the same range would use up every refill.
@@ -383,6 +383,6 @@ impl<E: Engine> Carrier<E> {
         let is_shown = |status: &RangeStatus| {
             status.range == FIRST_RANGE || self.busy.contains(&status.range) || status.last_failure.is_some()
         };
-        self.ranges.values().map(Carried::status).filter(is_shown).collect()
+        self.ranges.values().map(RangeSnapshots::status).filter(is_shown).collect()
     }
 }

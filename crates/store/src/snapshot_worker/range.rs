@@ -1,4 +1,5 @@
-//! The carrier's state for one range: the followers that need a snapshot, and what to serve, fetch and install.
+//! The state of the snapshot worker for one range: the followers that need a snapshot, and what to serve, fetch and
+//! install.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -29,7 +30,7 @@ pub(super) struct Surroundings<'a, E> {
 }
 
 /// The snapshots of one range.
-pub(super) struct Carried<E: Engine> {
+pub(super) struct RangeSnapshots<E: Engine> {
     pub(super) range: RangeId,
     pub(super) snapshots: Snapshots<E>,
     /// The index that the log begins after, as last reported by the store.
@@ -63,7 +64,7 @@ pub(super) struct Follower {
     pub(super) urgency: Urgency,
 }
 
-impl<E: Engine> Carried<E> {
+impl<E: Engine> RangeSnapshots<E> {
     pub(super) fn new(range: RangeId, snapshots: Snapshots<E>) -> Self {
         Self {
             range,

@@ -1,4 +1,4 @@
-//! The status of a carrier.
+//! The status of a snapshot worker.
 
 use raft::RangeId;
 

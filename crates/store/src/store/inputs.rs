@@ -10,10 +10,10 @@ use super::disk::BatchSeq;
 use super::membership::Removal;
 use super::network::NodeEnvelope;
 use crate::canary::{Canary, planted};
-use crate::command::control::Note;
+use crate::command::control::ControlMessage;
 use crate::command::effects;
 use crate::command::request::Token;
-use crate::range::{FIRST_CHILD, RangeKind};
+use crate::range::{FIRST_USER_RANGE, RangeKind};
 use crate::replica::{Now, Report};
 use crate::storage::engine::Engine;
 use crate::storage::log_store::LogReader;
@@ -28,7 +28,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     /// Takes an envelope from a peer.
     pub fn receive(&mut self, now: Now, received: NodeEnvelope) {
         self.advance(now);
-        let NodeEnvelope { envelope, mut notes, clock_millis, spare_bytes, supported } = received;
+        let NodeEnvelope { envelope, mut control_messages, clock_millis, spare_bytes, supported } = received;
         let header = envelope.header;
         if self.fault.is_some() || !self.membership.is_addressed(&header) {
             self.counters.identity_drops += 1;
@@ -37,11 +37,11 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         let (disk, at) = (header.from.disk, now.time);
         self.peers.heard(header.from.node, Report { disk, at, clock_millis, spare_bytes, supported });
         if !self.replicas.may_be_member(header.from) {
-            notes.clear();
+            control_messages.clear();
         }
-        // It may allow this node to vote, whereas the other notes build on the messages.
-        for alive in notes.extract_if(.., |note| matches!(note, Note::Alive(_))) {
-            self.take_note(now, header.from, alive);
+        // It may allow this node to vote, whereas the other control messages build on the Raft messages.
+        for alive in control_messages.extract_if(.., |control| matches!(control, ControlMessage::Alive(_))) {
+            self.take_control_message(now, header.from, alive);
         }
         let mut messages = envelope.messages.into_iter();
         while messages.len() > 0 {
@@ -50,8 +50,8 @@ impl<L: LogReader, E: Engine> Store<L, E> {
                 self.step(now, &header, message);
             }
         }
-        for note in notes {
-            self.take_note(now, header.from, note);
+        for control in control_messages {
+            self.take_control_message(now, header.from, control);
         }
         if self.membership.is_removed() {
             // The envelope may have come from a leader.
@@ -81,7 +81,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
                         header,
                         &message,
                         self.disk.next_batch(),
-                        &mut self.gathered.items,
+                        &mut self.outbox.items,
                     );
                 }
             }
@@ -93,7 +93,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
                 self.fail(created);
             }
         }
-        self.with(now, message.range, |replica, host, out| replica.step(host, header, message, out));
+        self.with(now, message.range, |replica, context, out| replica.step(context, header, message, out));
     }
 
     /// Returns whether a user range may get a message. These checks concern the whole node, so the core cannot make them.
@@ -108,7 +108,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             _ => true,
         };
         may_take
-            && message.range >= FIRST_CHILD
+            && message.range >= FIRST_USER_RANGE
             && !self.membership.has_lost_disk()
             && self.replicas.may_be_member(header.from)
     }
@@ -144,13 +144,13 @@ impl<L: LogReader, E: Engine> Store<L, E> {
                 self.yield_if_unfit(now);
                 Some(Ok(AdminReply::TransferStarted))
             }
-            AdminRequest::Transfer { range, to } => {
-                Some(match self.with(now, range, |replica, host, _| replica.transfer_leadership(host, to)) {
+            AdminRequest::Transfer { range, to } => Some(
+                match self.with(now, range, |replica, context, _| replica.transfer_leadership(context, to)) {
                     Some(Ok(())) => Ok(AdminReply::TransferStarted),
                     Some(Err(error)) => Err(error.into()),
                     None => Err(AdminError::NoReplica { range }),
-                })
-            }
+                },
+            ),
         };
         self.admin_replies.extend(answer.map(|answer| (token, answer)));
     }
@@ -166,7 +166,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         for ranges in self.scheduler.take_due(now.time).chunks(WARM) {
             ranges.iter().for_each(|range| self.warm(*range));
             for range in ranges {
-                let ticked = self.with(now, *range, |replica, host, out| replica.tick(host, out));
+                let ticked = self.with(now, *range, |replica, context, out| replica.tick(context, out));
                 self.fail(ticked.unwrap_or(Ok(())));
                 if RangeKind::initial(*range).holds_cluster_state() {
                     self.judge_membership(now);
@@ -188,7 +188,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         for (range, write) in self.disk.log_persisted(seq) {
             self.with(now, range, |replica, _, _| replica.log_persisted(now, write));
         }
-        self.replicas.log_persisted(seq, self.membership.node(), &mut self.gathered.snapshots);
+        self.replicas.log_persisted(seq, self.membership.node(), &mut self.outbox.snapshots);
         let admitted = self.join_persisted(now, seq);
         self.fail(admitted);
     }
@@ -196,7 +196,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     /// Reports that the flush requested by an output is complete.
     pub fn flushed(&mut self) {
         self.disk.flushed();
-        self.replicas.flushed(self.disk.next_batch(), &mut self.gathered.items);
+        self.replicas.flushed(self.disk.next_batch(), &mut self.outbox.items);
     }
 
     /// Updates the free space on the disk.

@@ -8,7 +8,7 @@
 //!            │ Store ├─────────────►├─ log:       one synced batch ──► log_persisted
 //!            └───────┘              ├─ replies:   to clients and administrators
 //!                                   ├─ flush:     the data engine ──► flushed
-//!                                   ├─ snapshots: for the carrier ──► snapshot_call
+//!                                   ├─ snapshots: for the snapshot worker ──► snapshot_call
 //!                                   └─ fault:     stop the process
 //! ```
 //!
@@ -32,12 +32,12 @@
 
 mod admin;
 mod balancer;
+mod control;
 mod disk;
 mod inputs;
 mod listing;
 mod membership;
 mod network;
-mod notes;
 mod open;
 mod oracle;
 mod output;
@@ -53,7 +53,7 @@ pub use listing::{Listed, Route};
 pub use membership::{Roster, SetBack};
 pub use network::NodeEnvelope;
 pub use output::Output;
-pub use placement::{Move, Plan, RangeSample, Reason, Step, Tolerance};
+pub use placement::{Move, MoveStep, Plan, RangeSample, Reason, Tolerance};
 pub use replicas::{RangeCounts, StoreCall};
 pub use scheduler::{Alone, SLOT, Work, Workers};
 pub use status::{NodeCounters, NodeStatus};
@@ -69,7 +69,7 @@ use self::replicas::Replicas;
 use self::router::{Admission, InternalRequests};
 use self::scheduler::{CatchUp, Scheduler};
 use crate::command::request::Token;
-use crate::replica::{Gathered, Host, Now, Peers, Replica, Settings, StoreFault};
+use crate::replica::{Context, Now, Outbox, Peers, Replica, Settings, StoreFault};
 
 /// The environment of a start.
 #[derive(Clone, Copy, Debug)]
@@ -108,7 +108,7 @@ pub struct Store<L, E> {
     balancer: Balancer,
     leaders: LeaderBalancer,
 
-    gathered: Gathered,
+    outbox: Outbox,
     admin_replies: Vec<(Token, Result<AdminReply, AdminError>)>,
     counters: NodeCounters,
     fault: Option<StoreFault>,
@@ -133,7 +133,7 @@ impl<L, E> Store<L, E> {
             links: Links::default(),
             balancer: Balancer::default(),
             leaders: LeaderBalancer::default(),
-            gathered: Gathered::default(),
+            outbox: Outbox::default(),
             admin_replies: Vec::new(),
             counters: NodeCounters::default(),
             fault: None,
@@ -147,7 +147,7 @@ impl<L, E> Store<L, E> {
         &mut self,
         now: Now,
         range: RangeId,
-        call: impl FnOnce(&mut Replica, &Host<'_, L, E>, &mut Gathered) -> T,
+        call: impl FnOnce(&mut Replica, &Context<'_, L, E>, &mut Outbox) -> T,
     ) -> Option<T> {
         let result = self.visit(now, range, call)?;
         self.scheduler.mark(range);
@@ -159,32 +159,32 @@ impl<L, E> Store<L, E> {
         &mut self,
         now: Now,
         range: RangeId,
-        call: impl FnOnce(&mut Replica, &Host<'_, L, E>, &mut Gathered) -> T,
+        call: impl FnOnce(&mut Replica, &Context<'_, L, E>, &mut Outbox) -> T,
     ) -> Option<T> {
-        let Self { disk, settings, peers, gathered, replicas, .. } = self;
+        let Self { disk, settings, peers, outbox, replicas, .. } = self;
         let (log, engine) = (disk.log(), disk.engine());
-        let (issued, (children, busy)) = (self.oracle.issued(), replicas.sharing());
-        let (replica, system, holdings) = replicas.enter(range)?;
+        let (issued, (user_ranges, busy)) = (self.oracle.issued(), replicas.sharing());
+        let (replica, system, key_owners) = replicas.enter(range)?;
         Some(call(
             replica,
-            &Host { now, log, engine, settings, peers, system, issued, children, busy, holdings },
-            gathered,
+            &Context { now, log, engine, settings, peers, system, issued, user_ranges, busy, key_owners },
+            outbox,
         ))
     }
 
     /// Returns the environment of a replica.
-    fn host(&self, now: Now, range: RangeId) -> Host<'_, L, E> {
+    fn context(&self, now: Now, range: RangeId) -> Context<'_, L, E> {
         let Self { disk, settings, peers, replicas, .. } = self;
         let (log, engine) = (disk.log(), disk.engine());
-        let (issued, (children, busy)) = (self.oracle.issued(), replicas.sharing());
-        let (system, holdings) = (replicas.system_for(range), replicas.key_owners());
-        Host { now, log, engine, settings, peers, system, issued, children, busy, holdings }
+        let (issued, (user_ranges, busy)) = (self.oracle.issued(), replicas.sharing());
+        let (system, key_owners) = (replicas.system_for(range), replicas.key_owners());
+        Context { now, log, engine, settings, peers, system, issued, user_ranges, busy, key_owners }
     }
 
     /// Calls every replica.
-    fn each(&mut self, now: Now, call: impl Fn(&mut Replica, &Host<'_, L, E>)) {
+    fn each(&mut self, now: Now, call: impl Fn(&mut Replica, &Context<'_, L, E>)) {
         for range in self.replicas.ids().collect::<Vec<_>>() {
-            self.with(now, range, |replica, host, _| call(replica, host));
+            self.with(now, range, |replica, context, _| call(replica, context));
         }
     }
 

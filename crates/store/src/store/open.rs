@@ -102,7 +102,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         left_over.extend(snapshot::staged_ranges(self.disk.engine())?);
         left_over.retain(|range| self.replicas.get(*range).is_none());
         self.remove_absorbed(now);
-        self.replicas.resume_removals(left_over, self.membership.node(), &mut self.gathered.snapshots);
+        self.replicas.resume_removals(left_over, self.membership.node(), &mut self.outbox.snapshots);
         Ok(())
     }
 

@@ -8,14 +8,14 @@ use super::disk::BatchSeq;
 use super::network::NodeEnvelope;
 use super::scheduler::{Done, Duty, Workers};
 use crate::canary::{Canary, planted};
-use crate::command::control::Note;
+use crate::command::control::ControlMessage;
 use crate::command::request::{self, Reply, Token};
-use crate::replica::{Gathered, Now, SnapshotEvent, StoreFault};
+use crate::replica::{Now, Outbox, SnapshotEvent, StoreFault};
 use crate::storage::engine::Engine;
 use crate::storage::log_store::{LogBatch, LogReader};
 use crate::types::FIRST_RANGE;
 
-/// The most descriptions in one note.
+/// The most descriptions in one control message.
 const DESCRIPTIONS: usize = 256;
 
 /// Work for the caller. All parts may run in parallel; a caller that runs them one by one should keep this order.
@@ -29,7 +29,7 @@ pub struct Output {
     pub replies: Vec<(Token, request::Result<Reply>)>,
     /// Replies to administrators.
     pub admin: Vec<(Token, Result<AdminReply, AdminError>)>,
-    /// Events for the snapshot carrier.
+    /// Events for the snapshot worker.
     pub snapshots: Vec<SnapshotEvent>,
     /// Flush the data engine, which may overlap with further calls to the store. Then call [`Store::flushed`].
     pub flush: bool,
@@ -69,7 +69,8 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         if !self.scheduler.take_first() || self.fault.is_some() {
             return;
         }
-        let done = self.visit(now, FIRST_RANGE, |first, host, out| Duty::Serve.perform(first, host, out));
+        let done =
+            self.visit(now, FIRST_RANGE, |first, context, out| Duty::Serve.perform(first, context, out));
         self.follow_up(now, done.as_slice());
         if self.fault.is_none()
             && let Some(first) = self.replicas.first()
@@ -104,7 +105,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         if self.fault.is_some() {
             return;
         }
-        for right in std::mem::take(&mut self.gathered.absorbed) {
+        for right in std::mem::take(&mut self.outbox.absorbed) {
             self.counters.merges += 1;
             self.remove_replica(now, right);
         }
@@ -119,7 +120,8 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     fn note_served(&mut self, now: Now, done: &Done) {
         let range = done.range;
         let Some(replica) = self.replicas.get(range) else { return };
-        let (standing, has_lost_disk) = (replica.standing(&self.host(now, range)), replica.has_lost_disk());
+        let (standing, has_lost_disk) =
+            (replica.standing(&self.context(now, range)), replica.has_lost_disk());
         self.scheduler.schedule(range, replica.next_deadline());
         self.note_result(done);
         self.replicas.served(range, standing);
@@ -144,24 +146,24 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     }
 
     fn report_descriptions(&mut self, now: Now) {
-        for some in std::mem::take(&mut self.gathered.descriptions).chunks(DESCRIPTIONS) {
-            self.tell_system_leader(now, Note::Described(some.to_vec()));
+        for some in std::mem::take(&mut self.outbox.descriptions).chunks(DESCRIPTIONS) {
+            self.tell_system_leader(now, ControlMessage::Described(some.to_vec()));
         }
     }
 
     /// Passes on what the system range has for the user ranges.
     fn follow_system(&mut self, now: Now) {
         let Some((at, _)) = self.replicas.system().map(|system| system.members()) else { return };
-        self.take_own_notes(now);
+        self.take_own_control_messages(now);
         if self.membership.follow_configuration(at) {
             self.unquiesce_ranges(now, None);
         }
     }
 
     fn take(&mut self, now: Now) -> Output {
-        let gathered = std::mem::take(&mut self.gathered);
-        (self.gathered.transactions, self.gathered.described) = (gathered.transactions, gathered.described);
-        let Gathered {
+        let outbox = std::mem::take(&mut self.outbox);
+        (self.outbox.transactions, self.outbox.described) = (outbox.transactions, outbox.described);
+        let Outbox {
             messages,
             mut items,
             writes,
@@ -171,12 +173,12 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             applied_entries,
             applied_bytes,
             access_changed,
-            notes,
+            control_messages,
             session_uses,
             sweeps,
             overgrown,
             ..
-        } = gathered;
+        } = outbox;
         self.disk.applied(applied_entries, applied_bytes);
         if access_changed {
             // After a crash, the node must not let in callers that it has already locked out.
@@ -193,7 +195,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             self.replicas.flush_begun();
         }
         Output {
-            envelopes: self.envelopes(now, messages, notes),
+            envelopes: self.envelopes(now, messages, control_messages),
             log,
             replies,
             admin: std::mem::take(&mut self.admin_replies),

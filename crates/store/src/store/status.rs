@@ -69,9 +69,9 @@ pub struct NodeCounters {
     /// Replicas that were removed, because their range has moved or was merged.
     pub removed_replicas: u64,
     /// Requests to the timestamp oracle.
-    pub clock_questions: u64,
+    pub timestamp_requests: u64,
     /// Those that got no answer in time.
-    pub clock_timeouts: u64,
+    pub timestamp_timeouts: u64,
     /// What was done for transactions.
     pub transactions: TransactionCounters,
 }
@@ -92,7 +92,7 @@ impl<L, E: Engine> Store<L, E> {
             boot: self.membership.boot(),
             free_bytes: self.peers.free_bytes(),
             reserve_bytes: self.settings.reserve_bytes,
-            counters: NodeCounters { transactions: self.gathered.transactions, ..self.counters },
+            counters: NodeCounters { transactions: self.outbox.transactions, ..self.counters },
             tolerance: first_status.as_ref().and_then(|status| self.tolerance(status)),
             first: first_status,
             ranges: self.replicas.counts(),
@@ -116,7 +116,7 @@ impl<L, E: Engine> Store<L, E> {
     /// Returns the status of one replica.
     #[must_use]
     pub fn replica_status(&self, now: Now, range: RangeId) -> Option<ReplicaStatus> {
-        self.replicas.get(range).map(|replica| replica.status(&self.host(now, range)))
+        self.replicas.get(range).map(|replica| replica.status(&self.context(now, range)))
     }
 
     /// Returns the states of the replicas here, initialized or not, by range.

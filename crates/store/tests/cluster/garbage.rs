@@ -65,7 +65,7 @@ fn garbage_is_removed_faster_than_it_is_made() {
     const TIMES: usize = 10;
     let mut world = World::new(20, 1);
     world.crash(0);
-    world.nodes[0].settings.upkeep = Duration::from_secs(1);
+    world.nodes[0].settings.maintenance_interval = Duration::from_secs(1);
     world.start(0);
     world.bootstrap(1);
     for time in 0..TIMES {

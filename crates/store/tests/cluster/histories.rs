@@ -105,8 +105,8 @@ fn disturb(world: &mut World, long: bool) {
 /// Crashes nodes while a snapshot is being transferred or installed.
 fn disturb_snapshots(world: &mut World) {
     for at in 0..world.nodes.len() {
-        let Some(carrier) = &world.nodes[at].carrier else { continue };
-        let status = carrier.status();
+        let Some(snapshot_worker) = &world.nodes[at].snapshot_worker else { continue };
+        let status = snapshot_worker.status();
         let (one_in, anyone) = if status.iter().any(|range| range.installing) {
             (8, false)
         } else if status.iter().any(|range| range.fetching || range.exporting) {
@@ -125,11 +125,11 @@ fn count(world: &World, history: &[Done], reached: &mut BTreeMap<&'static str, u
     let mut add = |what, count| *reached.entry(what).or_default() += count;
     add("snapshots installed", world.installed);
     for node in &world.nodes {
-        let carried = node.carried();
+        let snapshot_counters = node.snapshot_counters();
         add("installs finished by a start", node.finished);
-        add("snapshots exported", carried.exported);
-        add("snapshots received", carried.received);
-        add("failed snapshot transfers", carried.failed);
+        add("snapshots exported", snapshot_counters.exported);
+        add("snapshots received", snapshot_counters.received);
+        add("failed snapshot transfers", snapshot_counters.failed);
     }
     for done in history {
         let what = match (&done.request, &done.outcome) {

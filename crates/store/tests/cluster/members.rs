@@ -68,8 +68,13 @@ fn only_a_leader_that_names_the_disk_makes_it_a_member() {
         let header = Header { cluster: world::CLUSTER, from, to };
         let envelope = Envelope { header, messages: vec![message] };
         let supported = ClusterVersion::FIRST;
-        let envelope =
-            NodeEnvelope { envelope, notes: Vec::new(), clock_millis: 0, spare_bytes: 0, supported };
+        let envelope = NodeEnvelope {
+            envelope,
+            control_messages: Vec::new(),
+            clock_millis: 0,
+            spare_bytes: 0,
+            supported,
+        };
         let store = world.nodes[0].store.as_mut().unwrap();
         store.receive(now, envelope);
         store.poll_output(now, &mut Alone)
@@ -182,7 +187,7 @@ fn a_new_cluster_begins_at_the_newest_version_that_all_first_voters_know() {
         world.nodes[2].settings.supported = oldest;
         for at in 0..3 {
             world.crash(at);
-            world.nodes[at].settings.upkeep = Duration::from_secs(10);
+            world.nodes[at].settings.maintenance_interval = Duration::from_secs(10);
             world.start(at);
         }
         world.bootstrap(3);

@@ -1,10 +1,10 @@
 //! Tests of whole nodes in one process, with in-memory engines and logs.
 
-mod belonging;
 mod catching_up;
 mod check;
 mod client;
 mod clocks;
+mod cluster_identity;
 mod damage;
 mod garbage;
 mod histories;

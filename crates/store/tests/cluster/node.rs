@@ -1,4 +1,4 @@
-//! A node: its disk, and its store and snapshot carrier while it runs.
+//! A node: its disk, and its store and snapshot worker while it runs.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -6,7 +6,7 @@ use std::time::Duration;
 use raft::{DiskId, NodeId};
 use store::replica::{Compaction, Now, Settings, SnapshotEvent};
 use store::snapshot;
-use store::snapshot_worker::{self, Carrier, finish_open_intents};
+use store::snapshot_worker::{self, SnapshotWorker, finish_open_intents};
 use store::storage::engine::{Engine, Span};
 use store::storage::key::{local_span, user_span};
 use store::storage::log_store::{LogReader, LogStore};
@@ -24,19 +24,19 @@ pub struct Node {
     pub free_bytes: u64,
     /// The settings from the next start on.
     pub settings: Settings,
-    pub carrier_settings: snapshot_worker::Settings,
+    pub snapshot_settings: snapshot_worker::Settings,
     /// `None` while the node is down.
     pub store: Option<MemoryStore>,
-    pub carrier: Option<Carrier<MemoryEngine>>,
-    /// Events in transit from the store to the carrier, which runs at its own pace.
+    pub snapshot_worker: Option<SnapshotWorker<MemoryEngine>>,
+    /// Events in transit from the store to the snapshot worker, which runs at its own pace.
     pub events: VecDeque<SnapshotEvent>,
-    /// Calls in transit from the carrier to the store.
+    /// Calls in transit from the snapshot worker to the store.
     pub calls: VecDeque<StoreCall>,
     pub begun: VecDeque<BatchSeq>,
     /// The number of installs that were finished by a start.
     pub finished: u64,
-    /// The counters of the carriers that have stopped.
-    pub carried: snapshot_worker::Counters,
+    /// The counters of the snapshot workers that have stopped.
+    pub snapshot_counters: snapshot_worker::Counters,
     /// The error of the wall clock, in milliseconds.
     pub offset: i64,
 }
@@ -74,7 +74,7 @@ pub fn settings() -> Settings {
 }
 
 /// Settings with many small tables and blocks.
-pub fn carrier_settings() -> snapshot_worker::Settings {
+pub fn snapshot_settings() -> snapshot_worker::Settings {
     snapshot_worker::Settings {
         snapshots: snapshot::Settings {
             table_bytes: 3_000,
@@ -101,22 +101,22 @@ impl Node {
             log: MemoryLogStore::default(),
             engine: MemoryEngine::default(),
             free_bytes: 1 << 40,
-            settings: Settings { supported, upkeep: Duration::from_millis(50), ..settings() },
-            carrier_settings: carrier_settings(),
+            settings: Settings { supported, maintenance_interval: Duration::from_millis(50), ..settings() },
+            snapshot_settings: snapshot_settings(),
             store: None,
-            carrier: None,
+            snapshot_worker: None,
             events: VecDeque::new(),
             calls: VecDeque::new(),
             begun: VecDeque::new(),
             finished: 0,
-            carried: snapshot_worker::Counters::default(),
+            snapshot_counters: snapshot_worker::Counters::default(),
             offset,
         }
     }
 
     /// Starts the process, which first finishes interrupted snapshot installs.
     pub fn start(&mut self, at: usize, now: Now, random: &mut Random) {
-        let carrier_settings = self.carrier_settings();
+        let snapshot_settings = self.snapshot_settings();
         for _ in 0..random.below(3) {
             // The process may crash again at this point.
             self.finish_open_intents();
@@ -127,22 +127,27 @@ impl Node {
         let start = Start { now, disk: disk(at), nonce, seed, free_bytes: self.free_bytes };
         self.store =
             Some(Store::open(&mut self.log, self.engine.clone(), self.settings.clone(), start).unwrap());
-        self.carrier =
-            Some(Carrier::open(self.engine.clone(), carrier_settings, self.free_bytes, nonce).unwrap());
+        self.snapshot_worker = Some(
+            SnapshotWorker::open(self.engine.clone(), snapshot_settings, self.free_bytes, nonce).unwrap(),
+        );
     }
 
-    /// Returns the total counters of all carriers that this node has had.
-    pub fn carried(&self) -> snapshot_worker::Counters {
-        let now = self.carrier.as_ref().map(|carrier| *carrier.counters()).unwrap_or_default();
+    /// Returns the total counters of all snapshot workers that this node has had.
+    pub fn snapshot_counters(&self) -> snapshot_worker::Counters {
+        let now = self
+            .snapshot_worker
+            .as_ref()
+            .map(|snapshot_worker| *snapshot_worker.counters())
+            .unwrap_or_default();
         snapshot_worker::Counters {
-            exported: self.carried.exported + now.exported,
-            sent_bytes: self.carried.sent_bytes + now.sent_bytes,
-            received_bytes: self.carried.received_bytes + now.received_bytes,
-            received: self.carried.received + now.received,
-            failed: self.carried.failed + now.failed,
-            no_space: self.carried.no_space + now.no_space,
-            installed: self.carried.installed + now.installed,
-            dropped_requests: self.carried.dropped_requests + now.dropped_requests,
+            exported: self.snapshot_counters.exported + now.exported,
+            sent_bytes: self.snapshot_counters.sent_bytes + now.sent_bytes,
+            received_bytes: self.snapshot_counters.received_bytes + now.received_bytes,
+            received: self.snapshot_counters.received + now.received,
+            failed: self.snapshot_counters.failed + now.failed,
+            no_space: self.snapshot_counters.no_space + now.no_space,
+            installed: self.snapshot_counters.installed + now.installed,
+            dropped_requests: self.snapshot_counters.dropped_requests + now.dropped_requests,
         }
     }
 
@@ -153,8 +158,8 @@ impl Node {
         finish_open_intents(&mut self.log, &self.engine, self.settings.supported, &no_files).unwrap();
     }
 
-    fn carrier_settings(&self) -> snapshot_worker::Settings {
-        snapshot_worker::Settings { supported: self.settings.supported, ..self.carrier_settings }
+    fn snapshot_settings(&self) -> snapshot_worker::Settings {
+        snapshot_worker::Settings { supported: self.settings.supported, ..self.snapshot_settings }
     }
 
     pub fn remove(&self) {
@@ -162,8 +167,8 @@ impl Node {
     }
 
     pub fn crash(&mut self, random: &mut Random) {
-        self.carried = self.carried();
-        (self.store, self.carrier) = (None, None);
+        self.snapshot_counters = self.snapshot_counters();
+        (self.store, self.snapshot_worker) = (None, None);
         self.begun.clear();
         self.events.clear();
         self.calls.clear();

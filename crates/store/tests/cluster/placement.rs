@@ -41,7 +41,7 @@ fn cluster_of(seed: u64, nodes: usize, change: impl Fn(&mut Settings)) -> World 
         let add = Change::AddLearner { node: id(at), disk: disk(at), boot: 0 };
         world.change(vec![Change::Reserve { abandon: None }, add], false).unwrap();
     }
-    world.come_to_rest();
+    world.settle_placement();
     world
 }
 
@@ -68,12 +68,12 @@ impl World {
         for at in 0..self.nodes.len() {
             self.crash(at);
             let node = &mut self.nodes[at];
-            node.carrier_settings.tick = node.settings.raft.election_timeout / 10;
-            node.carrier_settings.snapshots.resend_ticks = default.snapshots.resend_ticks;
-            node.carrier_settings.snapshots.give_up_ticks = default.snapshots.give_up_ticks;
+            node.snapshot_settings.tick = node.settings.raft.election_timeout / 10;
+            node.snapshot_settings.snapshots.resend_ticks = default.snapshots.resend_ticks;
+            node.snapshot_settings.snapshots.give_up_ticks = default.snapshots.give_up_ticks;
             self.start(at);
         }
-        self.come_to_rest();
+        self.settle_placement();
     }
 
     fn placement(&self) -> Option<PlacementStatus> {
@@ -91,10 +91,10 @@ impl World {
         self.lay_out(LayoutChange::Set { replication, merges: None, split_keys: None, sites: None });
     }
 
-    fn come_to_rest(&mut self) {
+    fn settle_placement(&mut self) {
         self.pass_millis(500);
         self.until("the end of the moves", |world| {
-            world.rests() && world.placement().is_some_and(|of| of.plan.moving == 0)
+            world.is_quiescent() && world.placement().is_some_and(|of| of.plan.moving == 0)
         });
     }
 
@@ -141,7 +141,7 @@ fn only_copies_for_balance_are_optional() {
     world.lay_out(LayoutChange::Drain(id(4), Some(Drain::Draining)));
     world.until("the drain", |world| world.replicas()[4] == 0);
     assert!(std::mem::take(&mut world.urgencies).contains(&Urgency::Needed));
-    world.come_to_rest();
+    world.settle_placement();
     world.urgencies.clear();
     world.crash(3);
     world.until("the repair", |world| world.listed().iter().all(|of| of.voters == [0, 1, 2].map(id)));
@@ -153,7 +153,7 @@ fn a_copy_for_balance_becomes_needed_if_a_voter_fails_or_the_log_grows() {
     for fails in [true, false] {
         let mut world = cluster(4, |_| {});
         world.lay_out(LayoutChange::Drain(id(3), Some(Drain::Draining)));
-        world.come_to_rest();
+        world.settle_placement();
         (world.no_chunks, world.urged) = (true, 0);
         world.urgencies.clear();
         world.lay_out(LayoutChange::Drain(id(3), None));
@@ -192,7 +192,7 @@ fn a_range_splits_while_it_is_being_copied() {
         cause(&mut world, key);
         world.until("the split", |world| world.listed().len() > KEYS.len());
         world.no_chunks = false;
-        world.come_to_rest();
+        world.settle_placement();
         assert_eq!(world.replicas()[3], 0);
         world.assert_all_keys();
     }
@@ -202,14 +202,14 @@ fn a_range_splits_while_it_is_being_copied() {
 fn cluster_with_stalled_copies() -> World {
     let mut world = cluster(4, |_| {});
     world.lay_out(LayoutChange::Drain(id(3), Some(Drain::Draining)));
-    world.come_to_rest();
+    world.settle_placement();
     world.use_default_timeouts_of_snapshots();
     let leader = world.leader().unwrap();
     world.no_chunks = true;
     world.lay_out(LayoutChange::Drain(id(3), None));
     world.lay_out(LayoutChange::Drain(id((leader + 1) % 3), Some(Drain::Draining)));
     world.until("a fetch", |world| {
-        world.nodes[3].carrier.as_ref().unwrap().status().iter().any(|range| range.fetching)
+        world.nodes[3].snapshot_worker.as_ref().unwrap().status().iter().any(|range| range.fetching)
     });
     world
 }
@@ -217,7 +217,7 @@ fn cluster_with_stalled_copies() -> World {
 #[test]
 fn a_copy_goes_on_from_the_next_leader_when_its_sender_dies() {
     let mut world = cluster_with_stalled_copies();
-    let status = world.nodes[3].carrier.as_ref().unwrap().status();
+    let status = world.nodes[3].snapshot_worker.as_ref().unwrap().status();
     let range = status.iter().find(|range| range.fetching).unwrap().range;
     let sender = world.listed().into_iter().find(|of| of.range == range).unwrap().leader.unwrap();
     world.crash(sender.0 as usize - 1);
@@ -250,7 +250,7 @@ fn copies_are_spread_over_zones() {
         split_keys: None,
         sites: Some(sites),
     });
-    world.come_to_rest();
+    world.settle_placement();
     for range in world.listed() {
         assert_eq!(range.voters.iter().map(|node| (node.0 - 1) / 2).collect::<Vec<_>>(), [0, 1, 2]);
     }
@@ -260,7 +260,7 @@ fn copies_are_spread_over_zones() {
 fn a_drain_empties_the_disk_and_can_be_called_off() {
     let mut world = cluster(4, |_| {});
     world.lay_out(LayoutChange::Drain(id(1), Some(Drain::Draining)));
-    world.come_to_rest();
+    world.settle_placement();
     assert_eq!(world.replicas(), [12, 0, 12, 12]);
     world.until("the removal of the keys", |world| !world.has_user_keys(1));
     world.crash(1);
@@ -268,7 +268,7 @@ fn a_drain_empties_the_disk_and_can_be_called_off() {
     world.pass_millis(1_000);
     assert_eq!(world.replicas()[1], 0, "a restart does not end the drain");
     world.lay_out(LayoutChange::Drain(id(1), None));
-    world.come_to_rest();
+    world.settle_placement();
     assert!(world.replicas().iter().all(|count| (8..=10).contains(count)), "{:?}", world.replicas());
     world.assert_all_keys();
 }
@@ -290,7 +290,7 @@ fn a_node_is_removed_only_once_it_is_empty() {
     let (remove, ranges) = (vec![Change::Remove { node: id(3) }], world.replicas()[3]);
     assert_eq!(world.change(remove.clone(), false), Err(AdminError::RangesBehind { ranges }));
     world.no_chunks = false;
-    world.come_to_rest();
+    world.settle_placement();
     assert_eq!(world.change(remove, false), Ok(()));
     let leader = world.leader().unwrap();
     let status = world.nodes[leader].store.as_ref().unwrap().status(world.now(leader));
@@ -420,7 +420,7 @@ fn the_size_of_a_range_follows_its_writes_and_its_garbage_under_any_leader() {
 fn a_node_gets_a_share_that_goes_by_its_capacity() {
     let mut world = cluster(6, |_| {});
     world.nodes[5].store.as_mut().unwrap().set_capacity_bytes(1 << 38);
-    world.come_to_rest();
+    world.settle_placement();
     assert!(world.replicas()[5] <= 2, "{:?}", world.replicas());
 }
 
@@ -444,7 +444,7 @@ fn a_node_that_a_range_needs_is_not_given_up() {
         );
     }
     down.iter().for_each(|at| world.start(*at));
-    world.come_to_rest();
+    world.settle_placement();
     world.assert_all_keys();
 }
 
@@ -457,7 +457,7 @@ fn the_tolerance_is_never_that_of_an_earlier_layout() {
     world.until("the answer", |world| world.tolerance().is_some());
     assert_eq!(world.tolerance().unwrap().short_of_copies.count, 12);
     world.no_chunks = false;
-    world.come_to_rest();
+    world.settle_placement();
     let Tolerance { failures, limit, .. } = world.tolerance().unwrap();
     assert_eq!((failures, limit.unwrap().to_string()), (1, "the system range has 3 voters".to_owned()));
 }
@@ -466,7 +466,7 @@ fn the_tolerance_is_never_that_of_an_earlier_layout() {
 fn fewer_copies_drop_those_on_nodes_that_have_just_failed() {
     let mut world = cluster(5, |_| {});
     world.set_replication(5);
-    world.come_to_rest();
+    world.settle_placement();
     let down = [(world.leader().unwrap() + 1) % 3, 3];
     down.iter().for_each(|at| world.crash(*at));
     world.set_replication(3);
@@ -479,7 +479,7 @@ fn fewer_copies_drop_those_on_nodes_that_have_just_failed() {
 fn a_learner_that_may_have_been_promoted_is_not_given_up_with_a_voter() {
     let mut world = cluster(4, |_| {});
     world.lay_out(LayoutChange::Drain(id(3), Some(Drain::Draining)));
-    world.come_to_rest();
+    world.settle_placement();
     world.no_chunks = true;
     world.lay_out(LayoutChange::Drain(id(3), None));
     let moving = |world: &World| world.listed().into_iter().find(|range| !range.learners.is_empty());

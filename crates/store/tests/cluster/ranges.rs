@@ -85,11 +85,15 @@ impl World {
 
     pub fn ranges(&self, at: usize) -> Vec<ReplicaStatus> {
         let listed = self.nodes[at].store.as_ref().unwrap().ranges(self.now(at), b"", usize::MAX);
-        listed.into_iter().filter_map(|range| range.replica).filter(|replica| replica.is_born).collect()
+        listed
+            .into_iter()
+            .filter_map(|range| range.replica)
+            .filter(|replica| replica.is_initialized)
+            .collect()
     }
 
-    pub fn rests(&self) -> bool {
-        self.counts().iter().all(|of| of.resting == of.replicas)
+    pub fn is_quiescent(&self) -> bool {
+        self.counts().iter().all(|of| of.quiescent == of.replicas)
     }
 
     pub fn open_session(&mut self) -> Timestamp {
@@ -102,10 +106,10 @@ impl World {
     }
 }
 
-/// Returns a cluster of twelve resting ranges whose leaders are spread.
+/// Returns a cluster of twelve quiescent ranges whose leaders are spread.
 pub fn spread() -> World {
     let mut world = World::split_with(('b'..='l').map(String::from), |settings| settings.spread_ranges = 12);
-    world.until("even leaders", |world| world.counts().iter().all(|of| of.led == 4) && world.rests());
+    world.until("even leaders", |world| world.counts().iter().all(|of| of.led == 4) && world.is_quiescent());
     world
 }
 
@@ -219,7 +223,7 @@ fn an_outcome_goes_where_the_first_key_of_its_write_goes() {
 }
 
 #[test]
-fn garbage_is_collected_in_resting_ranges_up_to_the_holds() {
+fn garbage_is_collected_in_quiescent_ranges_up_to_the_holds() {
     let mut world = World::split_at(["m"]);
     let old = written(world.routed(put("z", "1")).unwrap());
     let hold = Request::Hold { timestamp: old, duration: Duration::from_secs(80) };
@@ -227,20 +231,20 @@ fn garbage_is_collected_in_resting_ranges_up_to_the_holds() {
     let new = written(world.routed(put("z", "2")).unwrap());
     (0..15_000).for_each(|_| world.pass(5_000));
     assert_eq!(value(world.routed(get("z", Consistency::Snapshot(old)))).1, Some(bytes("1")));
-    world.until("the threshold", |world| world.ranges(0)[1].gc_threshold >= new && world.rests());
+    world.until("the threshold", |world| world.ranges(0)[1].gc_threshold >= new && world.is_quiescent());
 }
 
 #[test]
-fn resting_ranges_send_nothing_but_replace_a_dead_leader() {
+fn quiescent_ranges_send_nothing_but_replace_a_dead_leader() {
     let mut world = spread();
     let sent = world.range_messages;
     world.pass_millis(3_000);
     assert_eq!(world.range_messages, sent);
     world.crash(0);
-    world.until("new leaders", |world| world.counts().iter().all(|of| of.led == 6) && world.rests());
+    world.until("new leaders", |world| world.counts().iter().all(|of| of.led == 6) && world.is_quiescent());
     world.start(0);
     world.until("the return", |world| {
-        world.counts().iter().all(|of| of.led == 4 && of.is_caught_up()) && world.rests()
+        world.counts().iter().all(|of| of.led == 4 && of.is_caught_up()) && world.is_quiescent()
     });
 }
 
@@ -321,7 +325,7 @@ fn idle_ranges_take_nothing_from_the_log_of_a_busy_one() {
     }
     // This wakes idle ranges, too.
     world.crash(1);
-    world.until("new leaders", |world| world.counts().iter().all(|of| of.led == 6) && world.rests());
+    world.until("new leaders", |world| world.counts().iter().all(|of| of.led == 6) && world.is_quiescent());
     let tail = world.nodes[0].settings.compaction.tail_entries;
     let logs: Vec<_> = world.ranges(0).iter().map(|of| of.log.0).collect();
     assert!(logs[11] >= tail && logs[..11].iter().all(|entries| *entries < tail), "{logs:?}");
@@ -339,7 +343,7 @@ fn a_restart_wakes_only_some_ranges_at_a_time() {
     world.start(0);
     world.until("all leaders", |world| {
         let counts = world.counts()[0];
-        assert!(counts.total - counts.resting < 300, "{counts:?}");
+        assert!(counts.total - counts.quiescent < 300, "{counts:?}");
         counts.led == 401
     });
 }
@@ -348,7 +352,7 @@ fn a_restart_wakes_only_some_ranges_at_a_time() {
 fn a_growing_range_is_halved_once_writes_can_span_ranges() {
     for (supported, expected) in [(ClusterVersion::RANGES, 1..2), (ClusterVersion::TRANSACTIONS, 3..6)] {
         let mut world = World::split_with([""; 0], |settings| {
-            (settings.supported, settings.split_bytes, settings.upkeep) =
+            (settings.supported, settings.split_bytes, settings.maintenance_interval) =
                 (supported, 10_000, Duration::from_millis(100))
         });
         let keys = (0..200)
@@ -366,7 +370,8 @@ fn a_growing_range_is_halved_once_writes_can_span_ranges() {
 fn a_range_under_load_is_split_but_not_the_only_one() {
     for (splits, is_split) in [(&[][..], false), (&["a"], true)] {
         let mut world = World::split_with(splits, |settings| {
-            (settings.split_requests_per_second, settings.upkeep) = (700, Duration::from_millis(20))
+            (settings.split_requests_per_second, settings.maintenance_interval) =
+                (700, Duration::from_millis(20))
         });
         for number in 0..1_500 {
             world.request(
@@ -393,10 +398,10 @@ fn few_leaders_spread_only_while_one_node_cannot_do_the_work() {
 }
 
 #[test]
-fn a_child_that_is_born_on_a_lost_disk_takes_no_part() {
+fn a_child_that_is_created_on_a_lost_disk_takes_no_part() {
     let mut world = World::split_at(["h"]);
     let (leader, follower) = (world.leader().unwrap(), (world.leader().unwrap() + 1) % 3);
-    world.until("rest", World::rests);
+    world.until("quiescence", World::is_quiescent);
     let parent = world.ranges(leader)[1].range;
     // The follower hears nothing of the child, and learns of the split when that is committed.
     world.muted.extend((parent.0..parent.0 + 5).map(|range| (RangeId(range), follower)));
@@ -422,7 +427,7 @@ fn a_child_that_is_born_on_a_lost_disk_takes_no_part() {
     let now = world.now(follower);
     let envelope = NodeEnvelope {
         envelope: Envelope { header, messages: vec![verdict] },
-        notes: Vec::new(),
+        control_messages: Vec::new(),
         clock_millis: now.wall_millis,
         spare_bytes: u64::MAX,
         supported: ClusterVersion::NEWEST,
@@ -439,12 +444,12 @@ fn a_leader_learns_from_the_child_that_its_split_is_committed() {
     let mut world = World::of(7, 5, ClusterVersion::NEWEST);
     world.bootstrap_and_upgrade();
     world.routed(split("f")).unwrap();
-    world.until("rest", World::rests);
+    world.until("quiescence", World::is_quiescent);
     let [ahead, stuck, lost, late @ ..] = [0, 1, 2, 3, 4].map(|next| (world.leader().unwrap() + next) % 5);
     let (oldest, parent, child) = (RangeId(3), RangeId(4), RangeId(5));
     let replica = |world: &World, at: usize, range| world.ranges(at).into_iter().find(|of| of.range == range);
 
-    // Two nodes miss the birth of the parent.
+    // Two nodes miss the creation of the parent.
     world.muted.extend(late.iter().flat_map(|at| [(oldest, *at), (parent, *at)]));
     world.routed(split("m")).unwrap();
     (0..60).for_each(|_| drop(world.routed(put("g", "1")).unwrap()));

@@ -259,7 +259,7 @@ fn a_read_that_meets_one_lock_after_another_waits_only_once() {
     let mut world = World::split_at(["h", "p", "x"]);
     written(world.routed(put("z", "old")).unwrap());
     let (session, other, old) = (world.open_session(), world.open_session(), world.leader().unwrap());
-    world.until("rest", World::rests);
+    world.until("quiescence", World::is_quiescent);
     let ranges: Vec<_> = world.ranges(old).iter().map(|of| of.range).collect();
     // Two writes get stuck with locks on "q" and "r". Then the ranges of their anchors lose their leader.
     world.mute(ranges[3]);

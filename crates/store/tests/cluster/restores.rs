@@ -40,7 +40,7 @@ fn cluster(seed: u64, nodes: usize) -> World {
         assert_eq!(world.done_anywhere(&split(key)), Reply::Done);
     }
     world.until("three copies", |world| {
-        world.rests() && world.counts().iter().map(|of| of.replicas).sum::<usize>() == 3 * KEYS.len()
+        world.is_quiescent() && world.counts().iter().map(|of| of.replicas).sum::<usize>() == 3 * KEYS.len()
     });
     world
 }

@@ -137,7 +137,7 @@ fn a_follower_needs_one_snapshot_despite_writes_while_it_catches_up() {
 fn a_transfer_resumes_after_a_crash() {
     let writes = (0..400).map(|number| put(&format!("key {number}"), &"value".repeat(30)));
     let (mut world, leader, lagging) = with_lagging_node(20, writes);
-    let sent = |world: &World| world.nodes[leader].carried().sent_bytes;
+    let sent = |world: &World| world.nodes[leader].snapshot_counters().sent_bytes;
     while sent(&world) < 40_000 {
         world.pass(1_000);
     }
@@ -157,14 +157,14 @@ fn a_transfer_resumes_after_a_crash() {
 #[test]
 fn a_snapshot_that_does_not_fit_is_refused_until_space_is_free() {
     let (mut world, _, lagging) = with_lagging_node(18, hundred_writes());
-    let carrier = world.nodes[lagging].carrier.as_mut().unwrap();
-    carrier.set_free_bytes(node::carrier_settings().reserve_bytes + 1_000);
-    while world.nodes[lagging].carried().no_space < 3 {
+    let snapshot_worker = world.nodes[lagging].snapshot_worker.as_mut().unwrap();
+    snapshot_worker.set_free_bytes(node::snapshot_settings().reserve_bytes + 1_000);
+    while world.nodes[lagging].snapshot_counters().no_space < 3 {
         world.pass(1_000);
     }
     assert_eq!(world.installed, 0);
     assert_eq!(world.nodes[lagging].engine.stagings(), Ok(Vec::new()));
-    world.nodes[lagging].carrier.as_mut().unwrap().set_free_bytes(1 << 40);
+    world.nodes[lagging].snapshot_worker.as_mut().unwrap().set_free_bytes(1 << 40);
     world.settle();
     world.pass_millis(100);
     assert_eq!(world.installed, 1);

@@ -107,7 +107,7 @@ fn all_keys_get_one_version_and_nothing_is_left_behind() {
         let mut at = |timestamp| value(world.routed(get(key, Consistency::Snapshot(timestamp)))).1;
         assert_eq!((at(Timestamp(versions[0].0 - 1)), at(versions[0])), (None, Some(bytes("v"))));
     }
-    world.until("rest", |world| world.has_no_transactions() && world.rests());
+    world.until("quiescence", |world| world.has_no_transactions() && world.is_quiescent());
 }
 
 #[test]
@@ -323,7 +323,7 @@ fn large_writes_that_wait_leave_room_for_reads() {
 }
 
 #[test]
-fn a_part_that_is_too_large_for_a_survey_is_not_tested_either() {
+fn a_part_that_is_too_large_for_a_prescan_is_not_tested_either() {
     let mut world = World::split_with(["middle"], |settings| settings.limits.request_bytes = 10);
     let own = world.begin(1);
     written(world.routed(put("b", "1")).unwrap());

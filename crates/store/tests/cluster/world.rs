@@ -194,8 +194,8 @@ impl World {
                 }
             }
             Packet::Chunk(from, message) => {
-                let Some(carrier) = &mut node.carrier else { return };
-                carrier.receive(id(from), message).unwrap();
+                let Some(snapshot_worker) = &mut node.snapshot_worker else { return };
+                snapshot_worker.receive(id(from), message).unwrap();
             }
         }
     }
@@ -213,22 +213,24 @@ impl World {
         }
     }
 
-    /// Lets the carrier work, and delivers some of the messages between it and the store.
+    /// Lets the snapshot worker work, and delivers some of the messages between it and the store.
     fn carry(&mut self, at: usize, elapsed: Duration) {
         let now = self.now(at);
         let node = &mut self.nodes[at];
-        let (Some(store), Some(carrier)) = (&mut node.store, &mut node.carrier) else { return };
+        let (Some(store), Some(snapshot_worker)) = (&mut node.store, &mut node.snapshot_worker) else {
+            return;
+        };
         let events = self.random.below(node.events.len() + 1);
         for event in node.events.drain(..events) {
-            carrier.event(event).unwrap();
+            snapshot_worker.event(event).unwrap();
         }
-        carrier.tick(elapsed).unwrap();
+        snapshot_worker.tick(elapsed).unwrap();
         for _ in 0..self.random.below(3) {
-            if !carrier.work(1 + self.random.below(3_000) as u64).unwrap() {
+            if !snapshot_worker.work(1 + self.random.below(3_000) as u64).unwrap() {
                 break;
             }
         }
-        let output = carrier.take_output();
+        let output = snapshot_worker.take_output();
         node.calls.extend(output.calls);
         let calls = self.random.below(node.calls.len() + 1);
         for call in node.calls.drain(..calls) {

@@ -19,7 +19,7 @@ impl Model {
     pub const CANARIES: &[(Canary, &str)] = &[
         (Canary::VoteBeforeSync, "elections"),
         (Canary::VoteTwice, "elections"),
-        (Canary::OfficeBeforeDurability, "two-nodes"),
+        (Canary::LeadsBeforeDurability, "two-nodes"),
         (Canary::AppendAckBeforeSync, "replication"),
         (Canary::LeaderAckBeforeSync, "replication"),
         (Canary::ApplyBeforeDurable, "replication"),

@@ -403,7 +403,7 @@ mod tests {
         let two = small_model("two-nodes", &[(Campaign, 2), (Crash, 1)]);
         let three = small_model("replication", &[(Campaign, 2), (Proposal, 1)]);
         let cases = [
-            (&two, Canary::OfficeBeforeDurability),
+            (&two, Canary::LeadsBeforeDurability),
             (&two, Canary::VoteBeforeSync),
             (&two, Canary::AppendAckBeforeSync),
             (&three, Canary::VoteTwice),

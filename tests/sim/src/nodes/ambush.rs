@@ -1,8 +1,8 @@
 //! Faults that strike in the middle of a commit over several ranges.
 
 use bytes::Bytes;
-use store::command::control::Note;
-use store::command::transaction::Step;
+use store::command::control::ControlMessage;
+use store::command::transaction::TxnStep;
 use store::store::NodeEnvelope;
 
 use super::coverage::Mark;
@@ -69,15 +69,15 @@ impl World {
         if self.healing.is_some() {
             return;
         }
-        for index in (0..envelope.notes.len()).rev() {
-            let Note::Transaction(message) = &envelope.notes[index] else { continue };
+        for index in (0..envelope.control_messages.len()).rev() {
+            let ControlMessage::Transaction(message) = &envelope.control_messages[index] else { continue };
             let part = |key: &Bytes| (message.transaction, key.clone());
             match message.step {
-                Step::Prepare(..) if self.rng.net.per_mille(self.plan.late_steps) => {
+                TxnStep::Prepare(..) if self.rng.net.per_mille(self.plan.late_steps) => {
                     self.echoes.insert(part(&message.to), self.note_alone(from, to, envelope, index));
                 }
                 // The worst moment for a duplicate: the lock is gone, but the commit is not forgotten yet.
-                Step::Resolved(_) => {
+                TxnStep::Resolved(_) => {
                     if let Some(echo) = self.echoes.remove(&part(&message.from)) {
                         self.queue.push(self.now, echo);
                     }
@@ -90,7 +90,7 @@ impl World {
             }
             let (late, rng) = (self.note_alone(from, to, envelope, index), &mut self.rng.net);
             if is_ambushed || rng.per_mille(300) {
-                envelope.notes.remove(index);
+                envelope.control_messages.remove(index);
                 self.coverage.hit(Mark::StepLate);
             } else {
                 self.coverage.hit(Mark::StepTwice);
@@ -104,7 +104,7 @@ impl World {
     fn note_alone(&self, from: usize, to: usize, envelope: &NodeEnvelope, index: usize) -> Event {
         let mut alone = envelope.clone();
         alone.envelope.messages.clear();
-        alone.notes = vec![envelope.notes[index].clone()];
+        alone.control_messages = vec![envelope.control_messages[index].clone()];
         let packet = Packet { from, process: self.hosts[from].process, content: Content::Envelope(alone) };
         Event::Deliver { host: to, packet: Box::new(packet) }
     }

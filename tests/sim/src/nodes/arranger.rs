@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use raft::{NodeId, RangeId};
-use store::command::control::Note;
+use store::command::control::ControlMessage;
 use store::command::effects::MergeStep;
 use store::command::layout::{Drain, LayoutChange, Site};
 use store::command::request::Request;
-use store::range::FIRST_CHILD;
+use store::range::FIRST_USER_RANGE;
 use store::store::NodeEnvelope;
 use store::types::FIRST_RANGE;
 
@@ -118,7 +118,7 @@ impl World {
     pub(super) fn leave_during_first_split(&mut self) {
         if self.plan.moves && self.healing.is_none() && self.rng.fault.per_mille(40) {
             (0..self.hosts.len())
-                .for_each(|host| self.cut_off_replica(host, FIRST_CHILD, self.plan.election * 5));
+                .for_each(|host| self.cut_off_replica(host, FIRST_USER_RANGE, self.plan.election * 5));
             self.operator.ask(MemberOp::RemoveLeader, 0);
             self.operator.ask(MemberOp::Scale { voters: 1, learners: 0 }, 0);
         }
@@ -141,10 +141,10 @@ impl World {
         if !self.plan.moves || self.healing.is_some() {
             return;
         }
-        let noted = envelope.notes.iter().find_map(|note| match note {
-            Note::Described(all) => all.first().map(|first| first.range),
-            Note::Order(order) => Some(order.range),
-            Note::Frozen { left, .. } => Some(*left),
+        let noted = envelope.control_messages.iter().find_map(|control| match control {
+            ControlMessage::Described(all) => all.first().map(|first| first.range),
+            ControlMessage::Order(order) => Some(order.range),
+            ControlMessage::Frozen { left, .. } => Some(*left),
             _ => None,
         });
         let sent = envelope.envelope.messages.last().map(|message| message.range);

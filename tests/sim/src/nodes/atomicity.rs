@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use raft::RangeId;
 use store::command::effects::{Body, Effects};
-use store::command::transaction::{Failure, Found, Message, Step, Vote};
+use store::command::transaction::{Failure, Found, Message, TxnStep, Vote};
 use store::range::read::Reader;
 use store::storage::engine::Engine;
 use store::types::Timestamp;
@@ -35,7 +35,7 @@ impl Monitor {
         self.ranges
             .values()
             .filter(|of| within(&of.descriptor().start, start, end))
-            .any(|of| of.state.locks().get(transaction).is_some_and(|lock| Some(lock.laid) < committed))
+            .any(|of| of.state.locks().get(transaction).is_some_and(|lock| Some(lock.written_at) < committed))
     }
 
     /// Checks a command before the reference of its range applies it.
@@ -55,7 +55,7 @@ impl Monitor {
                 self.promises.floors.insert(*transaction, Timestamp::MAX);
                 let lock = state.locks().get(*transaction);
                 let expected =
-                    lock.map(|lock| self.model.committed(*transaction).filter(|at| lock.laid < *at));
+                    lock.map(|lock| self.model.committed(*transaction).filter(|at| lock.written_at < *at));
                 ensure(expected == Some(*committed), ONE_OUTCOME, detail)
             }
             Body::ForgetCommits(all) => {
@@ -71,24 +71,24 @@ impl Monitor {
         while let Some(message) = self.promises.sent.pop() {
             let (transaction, committed) = (message.transaction, self.model.committed(message.transaction));
             let holds = match &message.step {
-                Step::Prepare(..)
-                | Step::Inquire { .. }
-                | Step::Vote(Vote::Refused(_) | Vote::Failed(Failure { found: Found::Conflict(_), .. })) => {
+                TxnStep::Prepare(..)
+                | TxnStep::Inquire { .. }
+                | TxnStep::Vote(Vote::Refused(_) | Vote::Failed(Failure { found: Found::Conflict(_), .. })) => {
                     true
                 }
-                Step::Vote(_) => self.promises.laid.contains(&(transaction, message.from.clone())),
-                Step::Undecided(at) => {
+                TxnStep::Vote(_) => self.promises.laid.contains(&(transaction, message.from.clone())),
+                TxnStep::Undecided(at) => {
                     let floor = self.promises.floors.entry(transaction).or_default();
                     *floor = (*floor).max(*at);
                     committed.is_none_or(|committed| committed > *at)
                 }
                 // A commit that is forgotten counts as aborted, too.
-                Step::Resolve(None) => {
+                TxnStep::Resolve(None) => {
                     self.promises.floors.insert(transaction, Timestamp::MAX);
                     !self.is_unresolved(transaction, &[], &[])
                 }
-                Step::Resolve(told) => *told == committed,
-                Step::Resolved(end) => !self.is_unresolved(transaction, &message.from, end),
+                TxnStep::Resolve(told) => *told == committed,
+                TxnStep::Resolved(end) => !self.is_unresolved(transaction, &message.from, end),
             };
             ensure(holds, "ranges tell each other what their logs show", || format!("{message:?}"))?;
         }

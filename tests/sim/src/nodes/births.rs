@@ -54,7 +54,7 @@ impl World {
     pub(super) fn check_children_kept(&self, host: usize, parent: RangeId) -> Result<(), Violation> {
         let disk = &self.hosts[host].disk;
         let is_in_log = |child: &RangeState| {
-            child.birth().filter(|birth| birth.parent == parent).is_some_and(|birth| {
+            child.origin().filter(|birth| birth.parent == parent).is_some_and(|birth| {
                 let found = disk.log.reader().entries(parent, birth.at.index, birth.at.index, usize::MAX);
                 found.is_ok_and(|found| found.first().map(Entry::position) == Some(birth.at))
                     && disk

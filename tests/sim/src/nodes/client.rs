@@ -161,7 +161,7 @@ impl Client {
             )
             | Reply::Begun(timestamp)
             | Reply::Claimed { timestamp, .. } => self.seen = *timestamp,
-            Reply::Settled(_) | Reply::Step(_) => {}
+            Reply::Settled(_) | Reply::TxnStep(_) => {}
             Reply::Write(WriteOutcome::ConditionFailed { timestamp, version, value, .. }) => {
                 (self.seen, self.version) = (*timestamp, *version);
                 self.value = value.clone().unwrap_or_default();

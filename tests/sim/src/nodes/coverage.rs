@@ -174,7 +174,7 @@ impl Coverage {
     pub fn add_node(&mut self, status: &NodeStatus, replicas: &[ReplicaStatus]) {
         self.add(Mark::DamagedMessage, status.counters.damaged_messages);
         self.add(Mark::ClockJump, status.counters.clock_jumps);
-        self.add(Mark::ClockTimeout, status.counters.clock_timeouts);
+        self.add(Mark::ClockTimeout, status.counters.timestamp_timeouts);
         let transactions = &status.counters.transactions;
         self.add(Mark::CommittedInOne, transactions.commits_in_one_range);
         self.add(Mark::StartedOver, transactions.restarts);
@@ -208,7 +208,9 @@ impl Coverage {
                 Body::Commit(_, commit) if commit.parts.len() == 1 => Mark::CommittedAcross,
                 Body::Conflict(_) => Mark::ConflictRecorded,
                 Body::Resolve { committed: None, .. } => Mark::LockDiscarded,
-                Body::Lock(lock) if model.committed(lock.transaction).is_some_and(|at| at < lock.laid) => {
+                Body::Lock(lock)
+                    if model.committed(lock.transaction).is_some_and(|at| at < lock.written_at) =>
+                {
                     Mark::LateLock
                 }
                 _ => continue,

@@ -51,10 +51,10 @@ impl World {
         for filter in self.filters.iter().filter(|filter| filter.host == from || filter.host == to) {
             let lost = envelope.envelope.messages.extract_if(.., |message| filter.drops(message)).count();
             self.coverage.add(Mark::RangeMessageLost, lost as u64);
-            if filter.traffic == Traffic::Notes && !envelope.notes.is_empty() {
+            if filter.traffic == Traffic::Notes && !envelope.control_messages.is_empty() {
                 let mut late = envelope.clone();
                 late.envelope.messages.clear();
-                envelope.notes.clear();
+                envelope.control_messages.clear();
                 let packet =
                     Packet { from, process: self.hosts[from].process, content: Content::Envelope(late) };
                 let most = self.rng.net.pick(&[self.plan.election / 4, self.plan.election * 3]);

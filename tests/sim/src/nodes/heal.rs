@@ -212,7 +212,7 @@ impl World {
         }) {
             return Some(format!("the directory has {described:?} for range {range}"));
         }
-        let is_awake = |host: &usize| self.replica(*host, range).is_some_and(|status| !status.is_resting);
+        let is_awake = |host: &usize| self.replica(*host, range).is_some_and(|status| !status.is_quiescent);
         let awake = self.member_hosts(&leader).find(is_awake);
         self.behind(range, &leader).or(awake.map(|host| format!("range {range} does not rest on h{host}")))
     }
@@ -225,7 +225,7 @@ impl World {
             let (status, routes) = (store.status(self.hosts[host].now(self.now)), store.routes());
             let (counts, plan) = (status.ranges, status.placement.as_ref().map(|placement| &placement.plan));
             let is_right = counts.is_caught_up()
-                && (counts.total, counts.resting, counts.leaderless) == (total, counts.replicas, 0)
+                && (counts.total, counts.quiescent, counts.leaderless) == (total, counts.replicas, 0)
                 && plan.is_none_or(|plan| {
                     plan.moves.is_empty() && plan.moving + plan.blocked + plan.unavailable == 0
                 })

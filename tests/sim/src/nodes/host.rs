@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use raft::{DiskId, LogIndex, NodeId, RangeId};
 use store::replica::{Now, SnapshotEvent};
-use store::snapshot_worker::Carrier;
+use store::snapshot_worker::SnapshotWorker;
 use store::storage::log_store::{LogReader, LogStore};
 use store::storage::memory::{MemoryEngine, MemoryLogReader, MemoryLogStore};
 use store::store::{BatchSeq, Store, StoreCall};
@@ -17,7 +17,7 @@ use crate::kit::{Armed, Clock, Condition, Rng};
 pub type NodeStore = Store<MemoryLogReader, MemoryEngine>;
 
 /// A snapshot carrier on the in-memory storage models.
-pub type NodeCarrier = Carrier<MemoryEngine>;
+pub type NodeCarrier = SnapshotWorker<MemoryEngine>;
 
 /// The state that survives a crash.
 #[derive(Debug)]

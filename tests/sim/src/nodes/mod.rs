@@ -90,7 +90,7 @@ impl Simulation for Nodes {
         if canary as usize >= Canary::RemovedByOldDescription as usize {
             return Plan::moves(seed);
         }
-        Plan::splits(seed) == (canary as usize >= Canary::ClockUnconfirmed as usize)
+        Plan::splits(seed) == (canary as usize >= Canary::OracleUnconfirmed as usize)
             && Plan::has_transactions(seed) == (canary as usize >= Canary::ChangeMissedInFlight as usize)
     }
 

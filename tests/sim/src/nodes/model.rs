@@ -83,7 +83,11 @@ impl Model {
 
     /// Returns the locks of a commit, without those that late duplicates have laid.
     pub fn locks_of(&self, commit: &Commit) -> impl Iterator<Item = &Arc<Lock>> {
-        self.locks.get(&commit.transaction).into_iter().flatten().filter(|lock| lock.laid < commit.timestamp)
+        self.locks
+            .get(&commit.transaction)
+            .into_iter()
+            .flatten()
+            .filter(|lock| lock.written_at < commit.timestamp)
     }
 
     /// Returns the timestamp at which a transaction over several ranges has committed.

@@ -40,7 +40,7 @@ impl Monitor {
             format!("range {range}: {merging:?}")
         })?;
         let mut children =
-            self.children().filter(|(_, of)| of.state.birth().is_some_and(|birth| birth.parent == range));
+            self.children().filter(|(_, of)| of.state.origin().is_some_and(|birth| birth.parent == range));
         let unborn = children.find(|(_, child)| child.last() == child.birth.index).map(|(child, _)| child);
         ensure(unborn.is_none(), "a parent waits until a majority of its child is born", || {
             format!("range {range} goes on without range {unborn:?}")

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use raft::{Body, Message, NodeId, RoleKind, Term};
-use store::command::control::Note;
+use store::command::control::ControlMessage;
 use store::store::NodeEnvelope;
 use store::types::{FIRST_RANGE, Timestamp};
 
@@ -33,22 +33,24 @@ impl World {
     /// An envelope arrives at a host.
     pub(super) fn notes_received(&mut self, host: usize, envelope: &NodeEnvelope) {
         let (from, issued) = (envelope.envelope.header.from.node, self.issued());
-        for note in &envelope.notes {
+        for control in &envelope.control_messages {
             let state = &mut self.hosts[host];
-            match note {
-                Note::Relayed { to, envelope: inner } if *to == envelope.envelope.header.to.node => {
+            match control {
+                ControlMessage::Relayed { to, envelope: inner }
+                    if *to == envelope.envelope.header.to.node =>
+                {
                     if let Ok(inner) = NodeEnvelope::decode(inner.clone()) {
                         self.notes_received(host, &inner);
                     }
                 }
-                Note::Question(question) => {
+                ControlMessage::TimestampRequest(question) => {
                     state
                         .told
                         .questions
                         .entry((from, question.id.boot.counter, question.id.number))
                         .or_insert((issued, self.monitor.first().term()));
                 }
-                Note::Alive(alive) => {
+                ControlMessage::Alive(alive) => {
                     state.told.silence.insert(from, 0);
                     state.told.is_accepted |=
                         alive.accepts.is_some_and(|boot| boot.counter == state.disk.boots());
@@ -66,9 +68,9 @@ impl World {
         envelope: &NodeEnvelope,
     ) -> Result<(), Violation> {
         let to = envelope.envelope.header.to.node;
-        for note in &envelope.notes {
-            match note {
-                Note::Grant(grant) => {
+        for control in &envelope.control_messages {
+            match control {
+                ControlMessage::TimestampBlock(grant) => {
                     let issued =
                         self.hosts[host].told.questions.get(&(to, grant.id.boot.counter, grant.id.number));
                     if issued.is_none_or(|(issued, term)| {
@@ -85,8 +87,8 @@ impl World {
                         self.probe_reads(target);
                     }
                 }
-                Note::Transaction(message) => self.monitor.promises.sent.push((**message).clone()),
-                Note::Alive(_) => self.check_rest(host, to)?,
+                ControlMessage::Transaction(message) => self.monitor.promises.sent.push((**message).clone()),
+                ControlMessage::Alive(_) => self.check_rest(host, to)?,
                 _ => {}
             }
         }
@@ -106,7 +108,10 @@ impl World {
         if !self.hosts[host].told.is_accepted {
             return Ok(());
         }
-        match self.replicas(host).iter().find(|status| status.is_resting && status.raft.leader == Some(peer))
+        match self
+            .replicas(host)
+            .iter()
+            .find(|status| status.is_quiescent && status.raft.leader == Some(peer))
         {
             Some(status) => {
                 let detail = format!("range {} rests on h{host}, but node {peer} is silent", status.range);

@@ -49,8 +49,8 @@ impl World {
     fn inspect(&mut self, host: usize) -> Result<(), Violation> {
         let replicas = self.replicas(host);
         for status in &replicas {
-            self.coverage.hit_if(!status.is_born && status.raft.vote.is_some(), Mark::UnbornVoted);
-            self.coverage.hit_if(status.is_resting && self.healing.is_none(), Mark::Resting);
+            self.coverage.hit_if(!status.is_initialized && status.raft.vote.is_some(), Mark::UnbornVoted);
+            self.coverage.hit_if(status.is_quiescent && self.healing.is_none(), Mark::Resting);
         }
         self.check_not_set_back(host)?;
         self.note_lost(host, &replicas)
@@ -111,7 +111,7 @@ impl World {
     fn check_overlap(&self, host: usize) -> Result<(), Violation> {
         let state = &self.hosts[host];
         let store = state.store.iter().filter(|_| state.condition != Condition::Lost);
-        let born = store.flat_map(NodeStore::states).filter(|of| of.is_born());
+        let born = store.flat_map(NodeStore::states).filter(|of| of.is_initialized());
         let mut spans: Vec<_> =
             born.map(|of| (&of.descriptor().start, &of.descriptor().end, of.range())).collect();
         spans.sort();

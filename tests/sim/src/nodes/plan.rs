@@ -210,7 +210,7 @@ impl Plan {
         self.end += calm;
         self.add_split(self.election * 2, RangeFault::Split { count: 1, then: None }, rng);
         (self.pinned, self.late, self.think) = (0, 0, self.election / 20);
-        self.settings.upkeep = Duration::from_nanos(self.election / 5);
+        self.settings.maintenance_interval = Duration::from_nanos(self.election / 5);
         self.settings.split_requests_per_second = 1;
     }
 
@@ -341,7 +341,7 @@ fn settings(rng: &mut Rng, election: u64) -> Settings {
         flush_entries: rng.range(2, 40) as usize,
         retention: Duration::from_secs(60),
         session_expiry: Duration::from_nanos(election * rng.pick(&[1, 3, 8, 30])),
-        upkeep: Duration::from_nanos(election / rng.range(2, 6)),
+        maintenance_interval: Duration::from_nanos(election / rng.range(2, 6)),
         waiting: rng.pick(&[2, 65_536, 65_536]),
         catch_up_bytes_per_second: rng.pick(&[Some(10_000), Some(1_000_000), None]),
         reserve_bytes: 1 << 20,

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use raft::{LogIndex, RangeId, Term};
-use store::command::control::{Note, Question, QuestionId};
+use store::command::control::{ControlMessage, RequestId, TimestampRequest};
 use store::command::request::{
     Condition, Consistency, Operation, Query, Read, Reply, Request, RequestError, Test, Write, WriteOutcome,
 };
-use store::command::transaction::{Lock, Message, Step};
+use store::command::transaction::{Lock, Message, TxnStep};
 use store::types::{FIRST_RANGE, Place, Timestamp};
 
 use super::check::ensure;
@@ -87,14 +87,15 @@ impl World {
             && let Some((host, _)) = self.leader_of(range)
         {
             let step = if self.rng.client.coin() {
-                Step::Inquire { aborts: false }
+                TxnStep::Inquire { aborts: false }
             } else {
-                Step::Resolve(Some(issued))
+                TxnStep::Resolve(Some(issued))
             };
             let to = self.monitor.ranges[&range].descriptor().start.clone();
             // The timestamp of an entry is the id of no transaction.
-            let message = Message { transaction: lock.laid, from: lock.anchor.clone(), to: to.clone(), step };
-            let token = self.probe(host, Request::Step(Box::new(message)));
+            let message =
+                Message { transaction: lock.written_at, from: lock.anchor.clone(), to: to.clone(), step };
+            let token = self.probe(host, Request::TxnStep(Box::new(message)));
             self.probes.expected.insert(token, Expected::Proven(to, issued));
         }
     }
@@ -124,9 +125,10 @@ impl World {
         let mut event = backlog.iter().find(|event| matches!(event, Event::Deliver { .. }))?.clone();
         let Event::Deliver { packet, .. } = &mut event else { return None };
         let Content::Envelope(envelope) = &mut packet.content else { return None };
-        let id = QuestionId { boot: envelope.envelope.header.from.boot, number: u64::MAX - self.token() };
+        let id = RequestId { boot: envelope.envelope.header.from.boot, number: u64::MAX - self.token() };
         envelope.envelope.messages.clear();
-        envelope.notes = vec![Note::Question(Question { id, timestamps: 1, ranges: 0 })];
+        envelope.control_messages =
+            vec![ControlMessage::TimestampRequest(TimestampRequest { id, timestamps: 1, ranges: 0 })];
         Some(event)
     }
 
@@ -192,7 +194,8 @@ impl World {
             }
             (Expected::Proven(key, issued), Ok(_)) => {
                 let replicas = self.replicas(host).into_iter();
-                let holder = replicas.filter(|of| of.is_born && of.descriptor.contains(Place::at(key)));
+                let holder =
+                    replicas.filter(|of| of.is_initialized && of.descriptor.contains(Place::at(key)));
                 let applied = holder.map(|status| status.applied.timestamp).max();
                 (applied >= Some(*issued), "only a log proves that a transaction is unknown")
             }

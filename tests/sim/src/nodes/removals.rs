@@ -111,7 +111,7 @@ impl World {
         let replicas = disk.log.reader().replicas().unwrap_or_default();
         for (range, _) in replicas.into_iter().filter(|(_, stored)| stored.intent.is_none()) {
             let state = RangeState::load(&disk.engine.view(), range, self.plan.settings.supported);
-            let Some(state) = state.ok().filter(RangeState::is_born) else { continue };
+            let Some(state) = state.ok().filter(RangeState::is_initialized) else { continue };
             let own = user_span(&state.descriptor().start, &state.descriptor().end);
             let is_safe = keys.iter().all(|span| span.end <= own.start || own.end <= span.start);
             ensure(is_safe, "only keys without a replica are cleared", || {

@@ -1,7 +1,7 @@
 //! The shell around the store of a host: handles its output and reports completions.
 
 use raft::{Body, Message, Payload};
-use store::command::control::Note;
+use store::command::control::ControlMessage;
 use store::command::request::{Request, Token};
 use store::storage::engine::Engine;
 use store::store::{BatchSeq, NodeEnvelope, Output};
@@ -251,8 +251,8 @@ impl World {
 
     /// Checks and filters the envelopes that begin a detour inside this one.
     fn open_relayed(&mut self, host: usize, outer: &mut NodeEnvelope) -> Result<(), Violation> {
-        for note in &mut outer.notes {
-            let Note::Relayed { to, envelope } = note else { continue };
+        for control in &mut outer.control_messages {
+            let ControlMessage::Relayed { to, envelope } = control else { continue };
             let Some(&target) = self.address.get(to).filter(|_| *to != outer.envelope.header.to.node) else {
                 continue;
             };
@@ -302,7 +302,10 @@ impl World {
         let number = (from as u64) << 8 | messages;
         let term = envelope.envelope.messages.first().map_or(0, |message| message.term.0);
         self.trace.note(self.now, [4, host as u64, number, term], || {
-            format!("h{host} receives from h{from} {:?} {:?}", envelope.envelope.messages, envelope.notes)
+            format!(
+                "h{host} receives from h{from} {:?} {:?}",
+                envelope.envelope.messages, envelope.control_messages
+            )
         });
         self.coverage.hit_if(!fresh, Mark::PacketOld);
         if fresh && state.heard[from] != process {

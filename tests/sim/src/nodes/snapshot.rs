@@ -4,7 +4,7 @@ use bytes::Bytes;
 use raft::NodeId;
 use store::range::flushed_applied;
 use store::replica::{SnapshotEvent, StoreFault};
-use store::snapshot_worker::{Carrier, ChunkMessage, finish_open_intents};
+use store::snapshot_worker::{ChunkMessage, SnapshotWorker, finish_open_intents};
 use store::storage::log_store::{LogReader, LogStore};
 use store::store::StoreCall;
 
@@ -47,7 +47,7 @@ impl World {
     pub(super) fn open_carrier(&mut self, host: usize, nonce: u64) -> Result<(), StoreFault> {
         let state = &mut self.hosts[host];
         let engine = state.disk.engine.clone();
-        state.carrier = Some(Carrier::open(engine, self.plan.carrier, state.free, nonce)?);
+        state.carrier = Some(SnapshotWorker::open(engine, self.plan.carrier, state.free, nonce)?);
         state.carried_at = self.now;
         self.carry_soon(host);
         Ok(())
@@ -114,7 +114,7 @@ impl World {
             Ok(more) => more,
             Err(fault) => return self.stopped(host, &fault),
         };
-        let Some(output) = self.hosts[host].carrier.as_mut().map(Carrier::take_output) else {
+        let Some(output) = self.hosts[host].carrier.as_mut().map(SnapshotWorker::take_output) else {
             return Ok(());
         };
         let ingested = output.calls.iter().any(|call| matches!(call, StoreCall::Ingested { .. }));
@@ -188,8 +188,9 @@ impl World {
             {
                 // The entries that led to this state are no longer in the log.
                 self.hosts[host].applied.insert(new.range, new.applied.position.index);
-                self.coverage.hit_if(!old.is_born, Mark::BornBySnapshot);
-                self.coverage.hit_if(old.is_born && old.descriptor != new.descriptor, Mark::SplitBySnapshot);
+                self.coverage.hit_if(!old.is_initialized, Mark::BornBySnapshot);
+                self.coverage
+                    .hit_if(old.is_initialized && old.descriptor != new.descriptor, Mark::SplitBySnapshot);
                 has_ingested = true;
             }
         }

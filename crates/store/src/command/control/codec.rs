@@ -1,19 +1,20 @@
-//! Encoding of notes: their number, then the kind and the fields of each, as in [`effects`](crate::command::effects).
+//! Encoding of control messages: their number, then the kind and the fields of each, as in
+//! [`effects`](crate::command::effects).
 
 use bytes::Bytes;
-use placement::Step;
+use placement::MoveStep;
 use raft::codec::MAX_MESSAGES;
 use raft::{Boot, LogIndex, MAX_MEMBERS, NodeId, RangeId};
 
-use super::{Alive, Fence, Grant, Hearing, Note, Order, Question, QuestionId};
+use super::{Alive, ControlMessage, Fence, Hearing, Order, RequestId, TimestampBlock, TimestampRequest};
 use crate::types::Bounds;
 use crate::types::codec::{Malformed, Reader, Writer};
 
 const ALIVE: u8 = 1;
-const QUESTION: u8 = 2;
-const GRANT: u8 = 3;
+const TIMESTAMP_REQUEST: u8 = 2;
+const TIMESTAMP_BLOCK: u8 = 3;
 const SESSIONS_USED: u8 = 4;
-const REST: u8 = 5;
+const QUIESCE: u8 = 5;
 const ASK_BOUNDS: u8 = 6;
 const BOUNDS: u8 = 7;
 const TRANSACTION: u8 = 8;
@@ -24,8 +25,8 @@ const ASK_APPLIED: u8 = 12;
 const APPLIED: u8 = 13;
 const RELAYED: u8 = 14;
 
-/// Version 0.1.0 refuses a whole stream for a kind of note that it does not know, but ignores the bounds of a range that
-/// it does not have. So a [`Hearing`] is written as the start key of this range, which does not exist.
+/// Version 0.1.0 refuses a whole stream for a kind of control message that it does not know, but ignores the bounds of
+/// a range that it does not have. So a [`Hearing`] is written as the start key of this range, which does not exist.
 const NO_RANGE: RangeId = RangeId(0);
 const ASK_INVENTORY: u8 = 15;
 const INVENTORY: u8 = 16;
@@ -36,16 +37,16 @@ const PROMOTE: u8 = 2;
 const REMOVE: u8 = 3;
 const MERGE: u8 = 4;
 
-pub(crate) fn encode(notes: &[Note], out: &mut Vec<u8>) {
+pub(crate) fn encode(messages: &[ControlMessage], out: &mut Vec<u8>) {
     let mut writer = Writer::new(out);
-    writer.count(notes.len());
-    notes.iter().for_each(|note| writer.note(note));
+    writer.count(messages.len());
+    messages.iter().for_each(|control| writer.control_message(control));
 }
 
-pub(crate) fn decode(reader: &mut Reader<'_>) -> Result<Vec<Note>, Malformed> {
+pub(crate) fn decode(reader: &mut Reader<'_>) -> Result<Vec<ControlMessage>, Malformed> {
     match reader.count(1)? {
-        count @ 1..=MAX_MESSAGES => (0..count).map(|_| reader.note()).collect(),
-        _ => Err(Malformed::NotCanonical { what: "no notes, or too many" }),
+        count @ 1..=MAX_MESSAGES => (0..count).map(|_| reader.control_message()).collect(),
+        _ => Err(Malformed::NotCanonical { what: "no control messages, or too many" }),
     }
 }
 
@@ -70,9 +71,9 @@ impl Hearing {
 }
 
 impl Writer<'_, Vec<u8>> {
-    fn note(&mut self, note: &Note) {
-        match note {
-            Note::Alive(alive) => {
+    fn control_message(&mut self, control: &ControlMessage) {
+        match control {
+            ControlMessage::Alive(alive) => {
                 self.byte(ALIVE);
                 self.number(alive.leads.into());
                 self.flag(alive.may_lead);
@@ -83,82 +84,82 @@ impl Writer<'_, Vec<u8>> {
                 self.flag(alive.accepts.is_some());
                 alive.accepts.into_iter().for_each(|boot| self.boot(boot));
             }
-            Note::Question(question) => {
-                self.byte(QUESTION);
-                self.question_id(question.id);
-                self.number(question.timestamps.into());
-                self.number(question.ranges.into());
+            ControlMessage::TimestampRequest(request) => {
+                self.byte(TIMESTAMP_REQUEST);
+                self.request_id(request.id);
+                self.number(request.timestamps.into());
+                self.number(request.ranges.into());
             }
-            Note::Grant(grant) => {
-                self.byte(GRANT);
-                self.question_id(grant.id);
-                self.timestamp(grant.timestamp);
-                self.number(grant.range.0);
-                self.number(grant.applied.0);
+            ControlMessage::TimestampBlock(block) => {
+                self.byte(TIMESTAMP_BLOCK);
+                self.request_id(block.id);
+                self.timestamp(block.timestamp);
+                self.number(block.range.0);
+                self.number(block.applied.0);
             }
-            Note::SessionsUsed(uses) => {
+            ControlMessage::SessionsUsed(uses) => {
                 self.byte(SESSIONS_USED);
                 self.session_uses(uses);
             }
-            Note::Rest { range, last } => {
-                self.byte(REST);
+            ControlMessage::Quiesce { range, last } => {
+                self.byte(QUIESCE);
                 self.number(range.0);
                 self.position(*last);
             }
-            Note::AskBounds { range } => {
+            ControlMessage::AskBounds { range } => {
                 self.byte(ASK_BOUNDS);
                 self.number(range.0);
             }
-            Note::Bounds(range, bounds) => {
+            ControlMessage::Bounds(range, bounds) => {
                 self.byte(BOUNDS);
                 self.range_with(*range, bounds);
             }
-            Note::AskApplied(range, bounds) => {
+            ControlMessage::AskApplied(range, bounds) => {
                 self.byte(ASK_APPLIED);
                 self.range_with(*range, bounds);
             }
-            Note::Applied { range, position } => {
+            ControlMessage::Applied { range, position } => {
                 self.byte(APPLIED);
                 self.number(range.0);
                 self.position(*position);
             }
-            Note::Described(all) => {
+            ControlMessage::Described(all) => {
                 self.byte(DESCRIBED);
                 self.list(all, Writer::description);
             }
-            Note::Order(order) => {
+            ControlMessage::Order(order) => {
                 self.byte(ORDER);
                 self.order(order);
             }
-            Note::Frozen { left, epoch } => {
+            ControlMessage::Frozen { left, epoch } => {
                 self.byte(FROZEN);
                 self.number(left.0);
                 self.number(*epoch);
             }
-            Note::AskInventory(id) => {
+            ControlMessage::AskInventory(id) => {
                 self.byte(ASK_INVENTORY);
-                self.question_id(*id);
+                self.request_id(*id);
             }
-            Note::Inventory(id, inventory) => {
+            ControlMessage::Inventory(id, inventory) => {
                 self.byte(INVENTORY);
-                self.question_id(*id);
+                self.request_id(*id);
                 self.flag(inventory.is_some());
                 inventory.iter().for_each(|inventory| self.inventory(inventory));
             }
-            Note::LacksHalf { left, merge } => {
+            ControlMessage::LacksHalf { left, merge } => {
                 self.byte(LACKS_HALF);
                 self.number(left.0);
                 self.number(merge.0);
             }
-            Note::Transaction(message) => {
+            ControlMessage::Transaction(message) => {
                 self.byte(TRANSACTION);
                 self.message(message);
             }
-            Note::Hearing(hearing) => {
+            ControlMessage::Hearing(hearing) => {
                 self.byte(BOUNDS);
                 self.range_with(NO_RANGE, &hearing.to_bounds());
             }
-            Note::Relayed { to, envelope } => {
+            ControlMessage::Relayed { to, envelope } => {
                 self.byte(RELAYED);
                 self.number(to.0);
                 self.sized(envelope);
@@ -174,16 +175,16 @@ impl Writer<'_, Vec<u8>> {
 
     fn order(&mut self, Order { range, fence, step }: &Order) {
         let (kind, id) = match step {
-            Step::Add(node) => (ADD, node.0),
-            Step::Promote(node) => (PROMOTE, node.0),
-            Step::Remove(node) => (REMOVE, node.0),
-            Step::Merge(right) => (MERGE, right.0),
+            MoveStep::Add(node) => (ADD, node.0),
+            MoveStep::Promote(node) => (PROMOTE, node.0),
+            MoveStep::Remove(node) => (REMOVE, node.0),
+            MoveStep::Merge(right) => (MERGE, right.0),
         };
         [range.0, fence.epoch, fence.members_at.0, id].into_iter().for_each(|number| self.number(number));
         self.byte(kind);
     }
 
-    fn question_id(&mut self, id: QuestionId) {
+    fn request_id(&mut self, id: RequestId) {
         self.boot(id.boot);
         self.number(id.number);
     }
@@ -195,9 +196,9 @@ impl Writer<'_, Vec<u8>> {
 }
 
 impl Reader<'_> {
-    fn note(&mut self) -> Result<Note, Malformed> {
+    fn control_message(&mut self) -> Result<ControlMessage, Malformed> {
         Ok(match self.byte()? {
-            ALIVE => Note::Alive(Alive {
+            ALIVE => ControlMessage::Alive(Alive {
                 leads: self.small_number()?,
                 may_lead: self.flag()?,
                 is_caught_up: self.flag()?,
@@ -206,38 +207,39 @@ impl Reader<'_> {
                 is_loaded: self.flag()?,
                 accepts: self.flag()?.then(|| self.boot()).transpose()?,
             }),
-            QUESTION => Note::Question(Question {
-                id: self.question_id()?,
+            TIMESTAMP_REQUEST => ControlMessage::TimestampRequest(TimestampRequest {
+                id: self.request_id()?,
                 timestamps: self.small_number()?,
                 ranges: self.small_number()?,
             }),
-            GRANT => Note::Grant(Grant {
-                id: self.question_id()?,
+            TIMESTAMP_BLOCK => ControlMessage::TimestampBlock(TimestampBlock {
+                id: self.request_id()?,
                 timestamp: self.timestamp()?,
                 range: self.range()?,
                 applied: LogIndex(self.number()?),
             }),
-            SESSIONS_USED => Note::SessionsUsed(self.session_uses()?),
-            REST => Note::Rest { range: self.range()?, last: self.position()? },
-            ASK_BOUNDS => Note::AskBounds { range: self.range()? },
+            SESSIONS_USED => ControlMessage::SessionsUsed(self.session_uses()?),
+            QUIESCE => ControlMessage::Quiesce { range: self.range()?, last: self.position()? },
+            ASK_BOUNDS => ControlMessage::AskBounds { range: self.range()? },
             BOUNDS => match (self.range()?, Bounds { start: self.sized()?, end: self.sized()? }) {
-                (NO_RANGE, bounds) => Note::Hearing(Hearing::from_bounds(&bounds)?),
-                (range, bounds) => Note::Bounds(range, bounds),
+                (NO_RANGE, bounds) => ControlMessage::Hearing(Hearing::from_bounds(&bounds)?),
+                (range, bounds) => ControlMessage::Bounds(range, bounds),
             },
             ASK_APPLIED => {
-                Note::AskApplied(self.range()?, Bounds { start: self.sized()?, end: self.sized()? })
+                ControlMessage::AskApplied(self.range()?, Bounds { start: self.sized()?, end: self.sized()? })
             }
-            APPLIED => Note::Applied { range: self.range()?, position: self.position()? },
-            DESCRIBED => Note::Described(self.list(Reader::description)?),
-            ORDER => Note::Order(self.order()?),
-            FROZEN => Note::Frozen { left: self.range()?, epoch: self.number()? },
-            ASK_INVENTORY => Note::AskInventory(self.question_id()?),
-            INVENTORY => {
-                Note::Inventory(self.question_id()?, self.flag()?.then(|| self.inventory()).transpose()?)
-            }
-            LACKS_HALF => Note::LacksHalf { left: self.range()?, merge: LogIndex(self.number()?) },
-            TRANSACTION => Note::Transaction(Box::new(self.message()?)),
-            RELAYED => Note::Relayed { to: NodeId(self.number()?), envelope: self.sized()? },
+            APPLIED => ControlMessage::Applied { range: self.range()?, position: self.position()? },
+            DESCRIBED => ControlMessage::Described(self.list(Reader::description)?),
+            ORDER => ControlMessage::Order(self.order()?),
+            FROZEN => ControlMessage::Frozen { left: self.range()?, epoch: self.number()? },
+            ASK_INVENTORY => ControlMessage::AskInventory(self.request_id()?),
+            INVENTORY => ControlMessage::Inventory(
+                self.request_id()?,
+                self.flag()?.then(|| self.inventory()).transpose()?,
+            ),
+            LACKS_HALF => ControlMessage::LacksHalf { left: self.range()?, merge: LogIndex(self.number()?) },
+            TRANSACTION => ControlMessage::Transaction(Box::new(self.message()?)),
+            RELAYED => ControlMessage::Relayed { to: NodeId(self.number()?), envelope: self.sized()? },
             found => return Err(Malformed::UnknownFlag { found }),
         })
     }
@@ -247,10 +249,10 @@ impl Reader<'_> {
         let (fence, id) =
             (Fence { epoch: self.number()?, members_at: LogIndex(self.number()?) }, self.number()?);
         let step = match self.byte()? {
-            ADD => Step::Add(NodeId(id)),
-            PROMOTE => Step::Promote(NodeId(id)),
-            REMOVE => Step::Remove(NodeId(id)),
-            MERGE => Step::Merge(RangeId(id)),
+            ADD => MoveStep::Add(NodeId(id)),
+            PROMOTE => MoveStep::Promote(NodeId(id)),
+            REMOVE => MoveStep::Remove(NodeId(id)),
+            MERGE => MoveStep::Merge(RangeId(id)),
             found => return Err(Malformed::UnknownFlag { found }),
         };
         Ok(Order { range, fence, step })
@@ -260,8 +262,8 @@ impl Reader<'_> {
         self.number().map(RangeId)
     }
 
-    fn question_id(&mut self) -> Result<QuestionId, Malformed> {
-        Ok(QuestionId { boot: self.boot()?, number: self.number()? })
+    fn request_id(&mut self) -> Result<RequestId, Malformed> {
+        Ok(RequestId { boot: self.boot()?, number: self.number()? })
     }
 
     fn boot(&mut self) -> Result<Boot, Malformed> {

@@ -1,4 +1,5 @@
-//! What the nodes of a split cluster tell each other outside of Raft. Notes may be lost, duplicated and delayed.
+//! Control messages: what the nodes of a split cluster tell each other outside of Raft. They may be lost, duplicated
+//! and delayed.
 
 mod codec;
 mod inventory;
@@ -7,7 +8,7 @@ pub(crate) use codec::{decode, encode};
 pub use inventory::{Inventory, InventoryItem};
 
 use bytes::Bytes;
-use placement::Step;
+use placement::MoveStep;
 use raft::{Boot, LogIndex, LogPosition, NodeId, RangeId};
 
 use crate::command::directory::Description;
@@ -17,17 +18,17 @@ use crate::types::{Bounds, Timestamp};
 
 /// A message from one store to another.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Note {
+pub enum ControlMessage {
     /// Sent to every member at the interval of heartbeats. It stands in for the heartbeats of quiesced ranges.
     Alive(Alive),
     /// Asks the leader of the system range for timestamps.
-    Question(Question),
+    TimestampRequest(TimestampRequest),
     /// The answer to that.
-    Grant(Grant),
+    TimestampBlock(TimestampBlock),
     /// Tells the leader of the system range which sessions have written.
     SessionsUsed(Vec<SessionUse>),
     /// The leader of a range quiesces it: it stops sending heartbeats.
-    Rest {
+    Quiesce {
         /// The range.
         range: RangeId,
         /// The end of its log.
@@ -61,9 +62,9 @@ pub enum Note {
         epoch: u64,
     },
     /// Asks a node for its inventory. It comes from one that has known no leader since its start.
-    AskInventory(QuestionId),
+    AskInventory(RequestId),
     /// The answer to that. `None` if the sender has known a leader, so that the cluster has already started.
-    Inventory(QuestionId, Option<Inventory>),
+    Inventory(RequestId, Option<Inventory>),
     /// Tells the leader of a range that the sender cannot apply a merge, because it lacks the frozen right half.
     LacksHalf {
         /// The left half.
@@ -75,7 +76,7 @@ pub enum Note {
     Transaction(Box<Message>),
     /// Sent to every member at the interval of heartbeats, to find out which links work.
     Hearing(Hearing),
-    /// An envelope on its way around a cut link. It is only sent to nodes that send [`Note::Hearing`].
+    /// An envelope on its way around a cut link. It is only sent to nodes that send [`ControlMessage::Hearing`].
     Relayed {
         /// The receiver of that envelope.
         to: NodeId,
@@ -101,7 +102,7 @@ pub struct Order {
     /// What the step was planned on.
     pub fence: Fence,
     /// The step.
-    pub step: Step,
+    pub step: MoveStep,
 }
 
 /// Identifies the bounds and the members of a range.
@@ -134,7 +135,7 @@ pub struct Alive {
 
 /// Identifies a request.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct QuestionId {
+pub struct RequestId {
     /// The boot that asks.
     pub boot: Boot,
     /// Counts its requests.
@@ -143,9 +144,9 @@ pub struct QuestionId {
 
 /// A request to the timestamp oracle.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Question {
-    /// Its id, which the grant repeats.
-    pub id: QuestionId,
+pub struct TimestampRequest {
+    /// Its id, which the block repeats.
+    pub id: RequestId,
     /// How many timestamps are needed.
     pub timestamps: u32,
     /// How many ids for new ranges are needed.
@@ -154,20 +155,20 @@ pub struct Question {
 
 /// As many consecutive timestamps and range ids as were requested.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Grant {
+pub struct TimestampBlock {
     /// The request.
-    pub id: QuestionId,
+    pub id: RequestId,
     /// The first timestamp.
     pub timestamp: Timestamp,
     /// The first range id.
     pub range: RangeId,
-    /// The receiver must apply the system range up to here before it uses the grant.
+    /// The receiver must apply the system range up to here before it uses the block.
     pub applied: LogIndex,
 }
 
-impl Grant {
+impl TimestampBlock {
     /// Returns what is left when `used` has had its timestamps and ids.
-    pub(crate) fn after(self, used: &Question) -> Self {
+    pub(crate) fn after(self, used: &TimestampRequest) -> Self {
         Self {
             timestamp: Timestamp(self.timestamp.0.saturating_add(used.timestamps.into())),
             range: RangeId(self.range.0.saturating_add(used.ranges.into())),
@@ -176,28 +177,28 @@ impl Grant {
     }
 }
 
-impl Note {
-    /// Returns whether the note never takes a detour.
+impl ControlMessage {
+    /// Returns whether the control message never takes a detour.
     pub(crate) fn is_direct(&self) -> bool {
-        matches!(self, Note::Hearing(_) | Note::Relayed { .. })
+        matches!(self, ControlMessage::Hearing(_) | ControlMessage::Relayed { .. })
     }
 
-    /// Returns about how many bytes the note takes in memory.
+    /// Returns about how many bytes the control message takes in memory.
     #[must_use]
     pub fn size(&self) -> usize {
         size_of::<Self>()
             + match self {
-                Note::SessionsUsed(uses) => size_of_val(&uses[..]),
-                Note::Bounds(_, bounds) | Note::AskApplied(_, bounds) => {
+                ControlMessage::SessionsUsed(uses) => size_of_val(&uses[..]),
+                ControlMessage::Bounds(_, bounds) | ControlMessage::AskApplied(_, bounds) => {
                     bounds.start.len() + bounds.end.len()
                 }
-                Note::Inventory(_, Some(inventory)) => inventory.size(),
-                Note::Described(all) => all.iter().map(Description::size).sum(),
-                Note::Transaction(message) => {
+                ControlMessage::Inventory(_, Some(inventory)) => inventory.size(),
+                ControlMessage::Described(all) => all.iter().map(Description::size).sum(),
+                ControlMessage::Transaction(message) => {
                     size_of::<Message>() + message.from.len() + message.to.len() + message.step.size()
                 }
-                Note::Hearing(hearing) => size_of_val(&hearing.linked[..]),
-                Note::Relayed { envelope, .. } => envelope.len(),
+                ControlMessage::Hearing(hearing) => size_of_val(&hearing.linked[..]),
+                ControlMessage::Relayed { envelope, .. } => envelope.len(),
                 _ => 0,
             }
     }

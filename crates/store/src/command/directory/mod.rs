@@ -1,5 +1,7 @@
 //! The directory: where each range is. It is part of the system range, so every node has a copy.
 //!
+//! It corresponds to the region metadata of TiKV's placement driver, and to CockroachDB's meta ranges.
+//!
 //! The leader of a range writes its description after each change, so the directory lags behind. After a split it has a
 //! hole or an overlap until both halves are described. As a route, a description is therefore only a hint. But it holds
 //! nothing that is not committed, so it can prove that a replica was removed, or that a range was merged.

@@ -20,7 +20,7 @@ use bytes::Bytes;
 use raft::{LogIndex, Time};
 
 use crate::command::layout::LayoutChange;
-use crate::command::transaction::{Access, Message, Priority, Step};
+use crate::command::transaction::{Access, Message, Priority, TxnStep};
 use crate::types::Timestamp;
 
 /// The caller's name for a request; it comes back with the reply.
@@ -57,7 +57,7 @@ pub enum Request {
         key: Bytes,
     },
     /// Take a step for a transaction. Only stores send this to each other.
-    Step(Box<Message>),
+    TxnStep(Box<Message>),
     /// Report the outcome of a write of a session. If the write did not take effect, it never will.
     Settle {
         /// The write.
@@ -123,8 +123,8 @@ impl Request {
     pub(crate) fn write(&self) -> Option<&Write> {
         match self {
             Request::Write(write) => Some(write),
-            Request::Step(message) => match &message.step {
-                Step::Prepare(_, write) => Some(write),
+            Request::TxnStep(message) => match &message.step {
+                TxnStep::Prepare(_, write) => Some(write),
                 _ => None,
             },
             _ => None,
@@ -134,8 +134,8 @@ impl Request {
     pub(crate) fn write_mut(&mut self) -> Option<&mut Write> {
         match self {
             Request::Write(write) => Some(write),
-            Request::Step(message) => match &mut message.step {
-                Step::Prepare(_, write) => Some(write),
+            Request::TxnStep(message) => match &mut message.step {
+                TxnStep::Prepare(_, write) => Some(write),
                 _ => None,
             },
             _ => None,
@@ -195,8 +195,8 @@ pub enum Reply {
         /// Where the span goes on in another range, which needs a claim of its own.
         resume: Option<Bytes>,
     },
-    /// The answer to [`Request::Step`].
-    Step(Box<Step>),
+    /// The answer to [`Request::TxnStep`].
+    TxnStep(Box<TxnStep>),
     /// A session was opened. Its id is its timestamp.
     Session(Timestamp),
     /// A hold was placed.
@@ -218,7 +218,7 @@ impl Reply {
             | Reply::Settled(Some(WriteOutcome::ConditionFailed { value, .. })) => {
                 value.as_ref().map_or(0, Bytes::len)
             }
-            Reply::Step(step) => step.size(),
+            Reply::TxnStep(step) => step.size(),
             Reply::Write(_)
             | Reply::Settled(_)
             | Reply::Begun(_)

@@ -47,7 +47,7 @@ impl Request {
                 Some(Place::at(key))
             }
             Request::Claim { access, .. } => Some(Place::at(&access.keys.start)),
-            Request::Step(message) => Some(Place::at(&message.to)),
+            Request::TxnStep(message) => Some(Place::at(&message.to)),
             Request::Begin
             | Request::CatchUp
             | Request::ChangeLayout(_)

@@ -1,7 +1,7 @@
 //! Encoding of locks, commits and messages, in the terms of [`effects`](crate::command::effects).
 //!
 //! ```text
-//! lock    = transaction anchor age id laid count access* count change*
+//! lock    = transaction anchor age id written-at count access* count change*
 //! access  = start [end] is-exclusive
 //! commit  = transaction anchor timestamp count (start end)*
 //! message = transaction from to kind fields
@@ -9,7 +9,7 @@
 
 use raft::NodeId;
 
-use super::{Access, Commit, Failure, Found, Keys, Lock, Message, Priority, Step, Vote};
+use super::{Access, Commit, Failure, Found, Keys, Lock, Message, Priority, TxnStep, Vote};
 use crate::command::request::limited::LIMITED;
 use crate::command::request::{Condition, Operation, RequestError, Test, Write};
 use crate::types::Bounds;
@@ -48,7 +48,7 @@ impl<S: Sink> Writer<'_, S> {
         self.timestamp(lock.transaction);
         self.sized(&lock.anchor);
         self.priority(lock.priority);
-        self.timestamp(lock.laid);
+        self.timestamp(lock.written_at);
         self.list(&lock.accesses, |out, access| {
             out.sized(&access.keys.start);
             out.optional(access.keys.end.as_deref());
@@ -72,34 +72,34 @@ impl<S: Sink> Writer<'_, S> {
         self.sized(&message.from);
         self.sized(&message.to);
         match &message.step {
-            Step::Prepare(priority, write) => {
+            TxnStep::Prepare(priority, write) => {
                 self.byte(PREPARE);
                 self.priority(*priority);
                 self.list(&write.conditions, Self::condition);
                 self.list(&write.operations, Self::operation);
                 self.flag(write.claims_on_conflict);
             }
-            Step::Inquire { aborts } => {
+            TxnStep::Inquire { aborts } => {
                 self.byte(INQUIRE);
                 self.flag(*aborts);
             }
-            Step::Undecided(timestamp) => {
+            TxnStep::Undecided(timestamp) => {
                 self.byte(UNDECIDED);
                 self.timestamp(*timestamp);
             }
-            Step::Resolve(committed) => {
+            TxnStep::Resolve(committed) => {
                 self.byte(RESOLVE);
                 self.optional_timestamp(*committed);
             }
-            Step::Resolved(end) => {
+            TxnStep::Resolved(end) => {
                 self.byte(RESOLVED);
                 self.sized(end);
             }
-            Step::Vote(Vote::Ready { deleted }) => {
+            TxnStep::Vote(Vote::Ready { deleted }) => {
                 self.byte(READY);
                 self.number(*deleted);
             }
-            Step::Vote(Vote::Failed(failure)) => {
+            TxnStep::Vote(Vote::Failed(failure)) => {
                 self.byte(if failure.is_conflict() { CONFLICT } else { FAILED });
                 self.number(failure.index.into());
                 self.timestamp(failure.version);
@@ -108,7 +108,7 @@ impl<S: Sink> Writer<'_, S> {
                     Found::Conflict(key) => self.sized(key),
                 }
             }
-            Step::Vote(Vote::Refused(error)) => self.refusal(error),
+            TxnStep::Vote(Vote::Refused(error)) => self.refusal(error),
         }
     }
 
@@ -190,7 +190,7 @@ impl Reader<'_> {
             transaction: self.timestamp()?,
             anchor: self.sized()?,
             priority: self.priority()?,
-            laid: self.timestamp()?,
+            written_at: self.timestamp()?,
             accesses: self.list(|from| {
                 Ok(Access {
                     keys: Keys { start: from.sized()?, end: from.optional()? },
@@ -217,17 +217,17 @@ impl Reader<'_> {
                 let priority = self.priority()?;
                 let (conditions, operations) = (self.list(Self::condition)?, self.list(Self::operation)?);
                 let claims_on_conflict = self.flag()?;
-                Step::Prepare(
+                TxnStep::Prepare(
                     priority,
                     Write { conditions, operations, claims_on_conflict, ..Write::default() },
                 )
             }
-            INQUIRE => Step::Inquire { aborts: self.flag()? },
-            UNDECIDED => Step::Undecided(self.timestamp()?),
-            RESOLVE => Step::Resolve(self.optional_timestamp()?),
-            RESOLVED => Step::Resolved(self.sized()?),
-            READY => Step::Vote(Vote::Ready { deleted: self.number()? }),
-            kind @ (FAILED | CONFLICT) => Step::Vote(Vote::Failed(Failure {
+            INQUIRE => TxnStep::Inquire { aborts: self.flag()? },
+            UNDECIDED => TxnStep::Undecided(self.timestamp()?),
+            RESOLVE => TxnStep::Resolve(self.optional_timestamp()?),
+            RESOLVED => TxnStep::Resolved(self.sized()?),
+            READY => TxnStep::Vote(Vote::Ready { deleted: self.number()? }),
+            kind @ (FAILED | CONFLICT) => TxnStep::Vote(Vote::Failed(Failure {
                 index: self.small_number()?,
                 version: self.timestamp()?,
                 found: if kind == FAILED {
@@ -236,7 +236,7 @@ impl Reader<'_> {
                     Found::Conflict(self.sized()?)
                 },
             })),
-            kind => Step::Vote(Vote::Refused(self.refusal(kind)?)),
+            kind => TxnStep::Vote(Vote::Refused(self.refusal(kind)?)),
         };
         Ok(Message { transaction, from, to, step })
     }
@@ -298,7 +298,7 @@ mod tests {
     use super::*;
     use crate::types::Timestamp;
 
-    fn steps() -> Vec<Step> {
+    fn steps() -> Vec<TxnStep> {
         let (key, timestamp, other) = (|| Bytes::from("key"), Timestamp(3), Timestamp(1 << 60));
         let tests = [
             Test::Exists,
@@ -325,19 +325,19 @@ mod tests {
         ];
         let votes =
             failures.into_iter().chain(refusals.map(Vote::Refused)).chain([Vote::Ready { deleted: 4 }]);
-        let prepare = Step::Prepare(
+        let prepare = TxnStep::Prepare(
             Priority { age: other, id: u64::MAX },
             Write { conditions, operations, claims_on_conflict: true, ..Write::default() },
         );
         let others = [
             prepare,
-            Step::Inquire { aborts: true },
-            Step::Undecided(other),
-            Step::Resolve(None),
-            Step::Resolve(Some(other)),
-            Step::Resolved(key()),
+            TxnStep::Inquire { aborts: true },
+            TxnStep::Undecided(other),
+            TxnStep::Resolve(None),
+            TxnStep::Resolve(Some(other)),
+            TxnStep::Resolved(key()),
         ];
-        votes.map(Step::Vote).chain(others).collect()
+        votes.map(TxnStep::Vote).chain(others).collect()
     }
 
     #[test]

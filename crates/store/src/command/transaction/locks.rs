@@ -1,4 +1,6 @@
 //! The locks of a range. They are part of its replicated state.
+//!
+//! A lock holds the changes of a prepared transaction, like a prewrite in TiKV or a write intent in CockroachDB.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,8 +20,8 @@ pub struct Lock {
     pub anchor: Bytes,
     /// Its priority.
     pub priority: Priority,
-    /// The timestamp of the entry that laid the lock. That of the commit is higher.
-    pub laid: Timestamp,
+    /// The timestamp of the entry that wrote the lock. That of the commit is higher.
+    pub written_at: Timestamp,
     /// The keys that are locked.
     pub accesses: Vec<Access>,
     /// What a commit changes, by strictly rising keys.

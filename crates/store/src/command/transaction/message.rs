@@ -16,12 +16,12 @@ pub struct Message {
     /// The other of the two.
     pub to: Bytes,
     /// The content.
-    pub step: Step,
+    pub step: TxnStep,
 }
 
 /// A step of the protocol.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Step {
+pub enum TxnStep {
     /// Asks a range to lock its part of the write.
     Prepare(Priority, Write),
     /// The answer to that.
@@ -115,16 +115,16 @@ impl Vote {
     }
 }
 
-impl Step {
+impl TxnStep {
     /// The bytes of keys and values in it.
     pub(crate) fn size(&self) -> usize {
         match self {
-            Step::Prepare(_, write) => write.size(),
-            Step::Vote(Vote::Failed(Failure {
+            TxnStep::Prepare(_, write) => write.size(),
+            TxnStep::Vote(Vote::Failed(Failure {
                 found: Found::Value(Some(bytes)) | Found::Conflict(bytes),
                 ..
             }))
-            | Step::Resolved(bytes) => bytes.len(),
+            | TxnStep::Resolved(bytes) => bytes.len(),
             _ => 0,
         }
     }

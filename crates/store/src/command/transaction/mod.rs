@@ -1,4 +1,5 @@
-//! What the ranges need to know about transactions. `docs/transactions.md` explains the protocol.
+//! What the ranges need to know about transactions and their two-phase commit (2PC). `docs/transactions.md` explains
+//! the protocol.
 //!
 //! ```text
 //! anchor's leader ── Prepare ──► other ranges     each tests its conditions, and logs a lock with its changes
@@ -8,8 +9,8 @@
 //!                 ◄─ Resolved ──                  the commit is forgotten
 //! ```
 //!
-//! The *anchor* is the first key of the write. Only the leadership that began a transaction can commit it, so one that
-//! the anchor's leader knows nothing about is aborted.
+//! The *anchor* is the first key of the write, like the primary key in Percolator and TiKV. Only the leadership that
+//! began a transaction can commit it, so one that the anchor's leader knows nothing about is aborted.
 
 mod access;
 mod codec;
@@ -20,7 +21,7 @@ mod table;
 
 pub use access::{Access, Keys};
 pub use locks::{Lock, Locks};
-pub use message::{Failure, Found, Message, Step, Vote};
+pub use message::{Failure, Found, Message, TxnStep, Vote};
 pub(crate) use part::Part;
 pub(crate) use table::{AccessTable, merged};
 

@@ -52,7 +52,7 @@ impl<E: Engine> Evaluator<'_, E> {
             | Request::Begin
             | Request::Claim { .. }
             | Request::ReleaseClaims { .. }
-            | Request::Step(_)
+            | Request::TxnStep(_)
             | Request::Split { .. }
             | Request::Unpin { .. }
             | Request::ChangeLayout(_)

@@ -72,7 +72,7 @@ impl ReadSpan {
         if is_first
             && version > self.since
             && self.keys.contains(key)
-            && !planted(Canary::SurveyMissesPhantom)
+            && !planted(Canary::PrescanMissesPhantom)
         {
             self.changed = Changed::Key(Bytes::copy_from_slice(key), version);
         }
@@ -226,7 +226,7 @@ impl Prescan {
 
     /// Updates the prescan with changes that are applied after its first step.
     pub fn applied(&mut self, changes: &[AppliedChange]) {
-        if planted(Canary::SurveyMissesApplied) {
+        if planted(Canary::PrescanMissesApplied) {
             return;
         }
         for AppliedChange { key, value, version, .. } in changes {

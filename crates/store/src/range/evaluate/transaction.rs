@@ -119,9 +119,10 @@ impl<E: Engine> Evaluator<'_, E> {
         let accesses = part.accesses().filter(|of| of.is_exclusive || !planted(Canary::ReadsNotLocked));
         let accesses =
             merged(accesses.filter(|of| of.keys.end.is_none() || !planted(Canary::SpansNotLocked)));
-        let laid = clock.next(self.overlay.timestamp());
-        let lock = Lock { transaction, anchor: message.from.clone(), priority, laid, accesses, changes };
-        Ok((vote, Some(self.propose_at(laid, Body::Lock(Arc::new(lock)), None)?)))
+        let written_at = clock.next(self.overlay.timestamp());
+        let lock =
+            Lock { transaction, anchor: message.from.clone(), priority, written_at, accesses, changes };
+        Ok((vote, Some(self.propose_at(written_at, Body::Lock(Arc::new(lock)), None)?)))
     }
 
     /// Returns the entry that is needed to resolve a transaction here. Once the whole log is applied, a committed
@@ -134,10 +135,11 @@ impl<E: Engine> Evaluator<'_, E> {
     ) -> Result<Option<Proposal>, RangeError> {
         let body = match self.overlay.locks().get(transaction) {
             Some(lock) => {
-                // A lock from after the commit was laid by a late duplicate. The real one is resolved.
-                let committed = committed.filter(|at| lock.laid < *at || planted(Canary::LateLockCommits));
+                // A lock from after the commit was written by a late duplicate. The real one is resolved.
                 let committed =
-                    committed.map(|at| if planted(Canary::ResolvedAtLock) { lock.laid } else { at });
+                    committed.filter(|at| lock.written_at < *at || planted(Canary::LateLockCommits));
+                let committed =
+                    committed.map(|at| if planted(Canary::ResolvedAtLock) { lock.written_at } else { at });
                 Body::Resolve { transaction, committed }
             }
             // A deposed leader may have missed the lock. A log that goes beyond the commit has not.

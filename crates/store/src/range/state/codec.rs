@@ -14,7 +14,7 @@
 //! policy     = version content
 //! term       = number
 //! ceiling    = timestamp next-range
-//! birth      = parent index term configuration
+//! origin     = parent index term configuration
 //! merging    = LEFT right index | RIGHT left epoch index
 //! mark       =                                    of a pin, or of a merged range
 //! ```
@@ -24,7 +24,7 @@
 use bytes::Bytes;
 use raft::{LogIndex, RangeId, Term};
 
-use super::{Applied, Birth, Descriptor, Hold, Merging, Policy, RangeKind, Recorded, Session};
+use super::{Applied, Descriptor, Hold, Merging, Policy, RangeKind, Recorded, Session, SplitOrigin};
 use crate::command::directory::Description;
 use crate::command::effects::{Ceiling, Fingerprint};
 use crate::command::layout::Layout;
@@ -271,17 +271,17 @@ pub(crate) fn decode_ceiling(value: &Bytes) -> Result<Ceiling, StateError> {
     decoded(Local::Ceiling, value, |from| from.ceiling())
 }
 
-pub(crate) fn encode_birth(birth: &Birth) -> Bytes {
+pub(crate) fn encode_origin(origin: &SplitOrigin) -> Bytes {
     encoded(128, |out| {
-        out.number(birth.parent.0);
-        out.position(birth.at);
-        out.configuration(&birth.configuration);
+        out.number(origin.parent.0);
+        out.position(origin.at);
+        out.configuration(&origin.configuration);
     })
 }
 
-pub(crate) fn decode_birth(value: &Bytes) -> Result<Birth, StateError> {
-    decoded(Local::Birth, value, |from| {
-        Ok(Birth {
+pub(crate) fn decode_origin(value: &Bytes) -> Result<SplitOrigin, StateError> {
+    decoded(Local::SplitOrigin, value, |from| {
+        Ok(SplitOrigin {
             parent: RangeId(from.number()?),
             at: from.position()?,
             configuration: from.configuration()?,

@@ -50,7 +50,7 @@ impl RangeState {
             Local::SessionFloor => self.session_floor = codec::decode_timestamp(what, value)?,
             Local::Policy => self.policy = codec::decode_policy(value)?,
             Local::Ceiling => self.ceiling = codec::decode_ceiling(value)?,
-            Local::Birth => self.birth = Some(codec::decode_birth(value)?),
+            Local::SplitOrigin => self.origin = Some(codec::decode_origin(value)?),
             Local::Layout => self.layout = Some(codec::decode_layout(value)?.into()),
             Local::Pinned => self.is_pinned = codec::decode_mark(what, value).map(|()| true)?,
             Local::Merging => self.merging = Some(codec::decode_merging(value)?),

@@ -11,7 +11,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use raft::{Configuration, LogIndex, LogPosition, RangeId, SnapshotMeta, Term};
 
-use super::{FIRST_CHILD, RangeKind};
+use super::{FIRST_USER_RANGE, RangeKind};
 use crate::command::directory::Directory;
 use crate::command::effects::{Ceiling, Effects, Fingerprint};
 use crate::command::layout::Layout;
@@ -55,7 +55,7 @@ impl Descriptor {
 
 /// The split that created a range.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Birth {
+pub struct SplitOrigin {
     /// The range that was split.
     pub parent: RangeId,
     /// The position of the split in its log.
@@ -64,7 +64,7 @@ pub struct Birth {
     pub configuration: Arc<Configuration>,
 }
 
-impl Birth {
+impl SplitOrigin {
     /// Returns what the log of the child begins after. It continues the indexes and terms of the parent, so a log with
     /// this base proves that the split was committed.
     #[must_use]
@@ -180,7 +180,7 @@ pub struct RangeState {
     pub(super) session_floor: Timestamp,
     pub(super) policy: Policy,
     pub(super) ceiling: Ceiling,
-    pub(super) birth: Option<Birth>,
+    pub(super) origin: Option<SplitOrigin>,
     pub(super) is_pinned: bool,
     pub(super) merging: Option<Merging>,
     /// `None` until it is first changed.
@@ -205,8 +205,8 @@ impl RangeState {
             gc_threshold: Timestamp::ZERO,
             session_floor: Timestamp::ZERO,
             policy: Policy::default(),
-            ceiling: Ceiling { timestamp: Timestamp::ZERO, next_range: RangeId(FIRST_CHILD.0 + 1) },
-            birth: None,
+            ceiling: Ceiling { timestamp: Timestamp::ZERO, next_range: RangeId(FIRST_USER_RANGE.0 + 1) },
+            origin: None,
             is_pinned: false,
             merging: None,
             layout: None,
@@ -238,17 +238,17 @@ impl RangeState {
 
     /// Returns whether there is any state. A user range gets it from the split or from a snapshot.
     #[must_use]
-    pub fn is_born(&self) -> bool {
+    pub fn is_initialized(&self) -> bool {
         match self.kind() {
             RangeKind::Unsplit | RangeKind::System => true,
-            RangeKind::User => self.birth.is_some(),
+            RangeKind::User => self.origin.is_some(),
         }
     }
 
     /// Returns the split that created this range.
     #[must_use]
-    pub fn birth(&self) -> Option<&Birth> {
-        self.birth.as_ref()
+    pub fn origin(&self) -> Option<&SplitOrigin> {
+        self.origin.as_ref()
     }
 
     /// Returns the ceiling of the oracle.

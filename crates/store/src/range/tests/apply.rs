@@ -39,7 +39,8 @@ fn changes_are_returned_once_they_are_visible_and_with_their_version() {
         let (transaction, changes) = (Timestamp(transaction), vec![Change { key: bytes(key), value: None }]);
         let (anchor, priority) = (bytes("a"), Priority { age: transaction, id: 1 });
         Body::Lock(
-            Lock { transaction, anchor, priority, laid: transaction, accesses: Vec::new(), changes }.into(),
+            Lock { transaction, anchor, priority, written_at: transaction, accesses: Vec::new(), changes }
+                .into(),
         )
     };
     let entries = [

@@ -9,7 +9,7 @@ use super::fixture::{Leader, RANGE, bytes, condition, load, numbered, operations
 use crate::command::effects::{Body, Ceiling, Change, Written};
 use crate::command::request::Test;
 use crate::command::transaction::{Commit, Lock, Priority};
-use crate::range::{Descriptor, FIRST_CHILD, RangeState, StateError, apply};
+use crate::range::{Descriptor, FIRST_USER_RANGE, RangeState, StateError, apply};
 use crate::storage::engine::{Batch, Cursor, Engine, Span, View};
 use crate::storage::key::{Local, local, local_span};
 use crate::storage::memory::MemoryEngine;
@@ -92,8 +92,8 @@ fn the_format_of_both_halves_of_a_split_never_changes() {
     leader.accept_body(Body::Ceiling(ceiling));
     leader.commit();
     let members = raft::Configuration::bootstrap([(raft::NodeId(1), raft::DiskId(2))]);
-    let split =
-        leader.evaluate(|evaluator, clock| evaluator.split(&bytes("m"), FIRST_CHILD, &members, true, clock));
+    let split = leader
+        .evaluate(|evaluator, clock| evaluator.split(&bytes("m"), FIRST_USER_RANGE, &members, true, clock));
     let last = leader.state.applied().position;
     let entry = raft::Entry {
         index: last.index.next(),
@@ -105,12 +105,12 @@ fn the_format_of_both_halves_of_a_split_never_changes() {
     let created = leader.state.finish_split(&mut child, &leader.engine.view(), &mut applied.batch).unwrap();
     applied.batch.changes.extend(created.changes);
     leader.engine.write(applied.batch).unwrap();
-    // Older children have this record, which is skipped.
+    // Older user ranges have this record, which is skipped.
     let mut older = Batch::default();
-    older.put(local(FIRST_CHILD, Local::Followed), vec![1, 0]);
+    older.put(local(FIRST_USER_RANGE, Local::Followed), vec![1, 0]);
     leader.engine.write(older).unwrap();
     assert_eq!(load(&leader.engine), Ok(leader.state));
-    assert_eq!(RangeState::load(&leader.engine.view(), FIRST_CHILD, ClusterVersion::NEWEST), Ok(child));
+    assert_eq!(RangeState::load(&leader.engine.view(), FIRST_USER_RANGE, ClusterVersion::NEWEST), Ok(child));
     assert_eq!(stored(&leader.engine), STORED_4);
 }
 
@@ -120,7 +120,7 @@ fn the_format_of_conflicts_locks_and_commits_never_changes() {
     leader.accept_body(Body::SetClusterVersion { version: ClusterVersion::TRANSACTIONS });
     leader.commit();
     let since = leader.open_session();
-    let laid = leader.put("a", "1");
+    let written_at = leader.put("a", "1");
     leader.done(numbered(
         put_if([condition("a", Test::Unchanged { since, end: None })], "a", "2"),
         since,
@@ -131,10 +131,11 @@ fn the_format_of_conflicts_locks_and_commits_never_changes() {
     let (transaction, anchor, priority) = (Timestamp(7), bytes("z"), Priority { age: since, id: 9 });
     let changes = vec![Change { key: bytes("d"), value: Some(bytes("3")) }];
     leader.accept_body(Body::Lock(
-        Lock { transaction, anchor, priority, laid, accesses: part.accesses().collect(), changes }.into(),
+        Lock { transaction, anchor, priority, written_at, accesses: part.accesses().collect(), changes }
+            .into(),
     ));
     let parts = vec![Bounds { start: bytes("m"), end: Bytes::new() }];
-    let commit = Commit { transaction: Timestamp(8), anchor: bytes("e"), timestamp: laid, parts };
+    let commit = Commit { transaction: Timestamp(8), anchor: bytes("e"), timestamp: written_at, parts };
     leader
         .accept_body(Body::Commit(Written { changes: Vec::new(), deleted: 0, record: None }, commit.into()));
     leader.commit();
@@ -144,7 +145,7 @@ fn the_format_of_conflicts_locks_and_commits_never_changes() {
 
 fn stored(engine: &MemoryEngine) -> String {
     let view = engine.view();
-    let span = Span { start: local_span(RANGE).start, end: local_span(FIRST_CHILD).end };
+    let span = Span { start: local_span(RANGE).start, end: local_span(FIRST_USER_RANGE).end };
     let mut cursor = view.cursor(&span);
     cursor.seek(&span.start).unwrap();
     let mut stored = String::new();

@@ -1,6 +1,6 @@
 //! The members of a replica. Those of a user range change one at a time, by order of the leader of the system range.
 
-use placement::Step;
+use placement::MoveStep;
 use raft::{Body, Change, Configuration, LogPosition, NodeId, Outgoing};
 
 use crate::canary::{Canary, planted};
@@ -8,7 +8,7 @@ use crate::command::control::{Fence, Order};
 use crate::command::effects::MergeStep;
 use crate::replica::leadership::is_near;
 use crate::replica::oracle::Job;
-use crate::replica::{Gathered, Host, Replica};
+use crate::replica::{Context, Outbox, Replica};
 
 impl Replica {
     /// Returns the committed configuration and its position.
@@ -36,48 +36,50 @@ impl Replica {
     /// Takes a step, if it can be taken now. The order is repeated until the directory shows the result.
     pub(crate) fn obey<L, E>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         Order { fence, step, .. }: Order,
-        out: &mut Gathered,
+        out: &mut Outbox,
     ) {
-        self.follow_role(host, out);
-        let Some(system) = host.system.filter(|_| self.state.kind().is_placed() && self.is_at(fence)) else {
+        self.follow_role(context, out);
+        let Some(system) = context.system.filter(|_| self.state.kind().is_placed() && self.is_at(fence))
+        else {
             return;
         };
         if self.state.merging().is_some() && !planted(Canary::MovesDuringMerge) {
             return;
         }
-        self.wake(host);
+        self.wake(context);
         let change = match step {
-            Step::Merge(right) => return self.queue(Job::Merge(fence, MergeStep::Begin { right }), out),
-            Step::Add(node) => {
+            MoveStep::Merge(right) => return self.queue(Job::Merge(fence, MergeStep::Begin { right }), out),
+            MoveStep::Add(node) => {
                 let Some(member) = system.members().1.members.get(&node) else { return };
                 Change::AddReplica { node, disk: member.disk, boot: member.boot }
             }
-            Step::Promote(node) => Change::Promote { node },
-            Step::Remove(node) if !self.can_do_without(host, node) => return,
-            Step::Remove(node) if node == host.peers.me().node => {
+            MoveStep::Promote(node) => Change::Promote { node },
+            MoveStep::Remove(node) if !self.can_do_without(context, node) => return,
+            MoveStep::Remove(node) if node == context.peers.me().node => {
                 // The successor gets the order again.
                 let voters: Vec<_> = self.group.configuration().voters().collect();
                 voters
                     .into_iter()
-                    .find(|voter| host.peers.presence.is_alive(*voter) && self.hand_over(host, *voter));
+                    .find(|voter| context.peers.liveness.is_alive(*voter) && self.hand_over(context, *voter));
                 return;
             }
-            Step::Remove(node) => Change::Remove { node },
+            MoveStep::Remove(node) => Change::Remove { node },
         };
-        self.group.try_change(host.now.time, change);
+        self.group.try_change(context.now.time, change);
     }
 
     /// Returns whether the other voters could commit at once. The core only checks that they respond.
-    fn can_do_without<L, E>(&self, host: &Host<'_, L, E>, node: NodeId) -> bool {
-        let status = self.group.raft().status(host.now.time);
+    fn can_do_without<L, E>(&self, context: &Context<'_, L, E>, node: NodeId) -> bool {
+        let status = self.group.raft().status(context.now.time);
         let others = || self.group.configuration().voters().filter(|voter| *voter != node);
-        let has_room = |voter| host.peers.last_spare_bytes(host.now, self.group.configuration(), voter) > 0;
+        let has_room =
+            |voter| context.peers.last_spare_bytes(context.now, self.group.configuration(), voter) > 0;
         // A full voter is held back as long as a majority has room, which a new leader may not have done yet.
-        let stands_in = host.peers.presence.is_alive(node) && has_room(node);
+        let stands_in = context.peers.liveness.is_alive(node) && has_room(node);
         let is_ready = |&voter: &NodeId| {
-            (voter == status.node || is_near(&status, voter, host.settings))
+            (voter == status.node || is_near(&status, voter, context.settings))
                 && (has_room(voter) || !stands_in)
         };
         !self.group.configuration().is_voter(node) || 2 * others().filter(is_ready).count() > others().count()

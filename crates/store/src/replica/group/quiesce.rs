@@ -1,30 +1,32 @@
 //! Idle user ranges quiesce: they send no heartbeats and start no elections. The store wakes them when a node falls
 //! silent or returns.
+//!
+//! TiKV calls these hibernated regions.
 
 use raft::{LogPosition, NodeId, Target};
 
-use crate::command::control::Note;
-use crate::replica::{Gathered, Host, Replica};
+use crate::command::control::ControlMessage;
+use crate::replica::{Context, Outbox, Replica};
 
 impl Replica {
     /// Notes that there is something to do, and wakes a quiescent range.
-    pub(in crate::replica) fn wake<L, E>(&mut self, host: &Host<'_, L, E>) {
-        if self.quiescence.wake(host.now.time, host.settings) {
-            self.group.resume(host.now.time, |node| host.peers.presence.heard_at(node));
+    pub(in crate::replica) fn wake<L, E>(&mut self, context: &Context<'_, L, E>) {
+        if self.quiescence.wake(context.now.time, context.settings) {
+            self.group.resume(context.now.time, |node| context.peers.liveness.heard_at(node));
         }
     }
 
     /// Wakes a quiescent range, unless another node is known to lead. Returns whether it did.
-    pub(crate) fn wake_unless_led<L, E>(&mut self, host: &Host<'_, L, E>) -> bool {
+    pub(crate) fn wake_unless_led<L, E>(&mut self, context: &Context<'_, L, E>) -> bool {
         let is_due = self.group.leader().is_none() || self.leads();
         let wakes = is_due && self.quiescence.is_quiescent();
         if is_due {
-            self.wake(host);
+            self.wake(context);
         }
         wakes
     }
 
-    pub(crate) fn is_resting(&self) -> bool {
+    pub(crate) fn is_quiescent(&self) -> bool {
         self.quiescence.is_quiescent()
     }
 
@@ -33,43 +35,55 @@ impl Replica {
     }
 
     /// Quiesces the range if this replica leads it, and it has had nothing to do for an election timeout.
-    pub(in crate::replica) fn quiesce_if_idle<L, E>(&mut self, host: &Host<'_, L, E>, out: &mut Gathered) {
+    pub(in crate::replica) fn quiesce_if_idle<L, E>(
+        &mut self,
+        context: &Context<'_, L, E>,
+        out: &mut Outbox,
+    ) {
         let Some(leadership) = &self.leadership else { return };
-        let is_idle = self.quiescence.is_idle(host.now.time, host.settings)
+        let is_idle = self.quiescence.is_idle(context.now.time, context.settings)
             && leadership.timestamps.is_idle()
             && !self.has_clients()
             && !self.snapshots.has_transfers()
-            && self.is_described(host)
+            && self.is_described(context)
             && self.state.merging().is_none()
-            && self.group.raft().may_rest(|node| host.peers.presence.is_alive(node))
-            && host.system.is_some_and(|system| self.state.unreported(system.state()).next().is_none());
+            && self.group.raft().may_quiesce(|node| context.peers.liveness.is_alive(node))
+            && context.system.is_some_and(|system| self.state.unreported(system.state()).next().is_none());
         if is_idle {
             self.quiescence.quiesce();
-            let note = Note::Rest { range: self.state.range(), last: self.group.raft().last_position() };
+            let message = ControlMessage::Quiesce {
+                range: self.state.range(),
+                last: self.group.raft().last_position(),
+            };
             let members = self
                 .group
                 .configuration()
                 .members
                 .iter()
-                .filter(|(node, _)| host.peers.presence.is_alive(**node));
-            out.notes
-                .extend(members.map(|(&node, member)| (Target { node, disk: member.disk }, note.clone())));
+                .filter(|(node, _)| context.peers.liveness.is_alive(**node));
+            out.control_messages
+                .extend(members.map(|(&node, member)| (Target { node, disk: member.disk }, message.clone())));
         }
     }
 
     /// Quiesces with a leader. A replica that cannot will miss the heartbeats, and wake it with a campaign.
-    pub(crate) fn rest_with<L, E>(&mut self, host: &Host<'_, L, E>, leader: NodeId, last: LogPosition) {
+    pub(crate) fn quiesce_with<L, E>(
+        &mut self,
+        context: &Context<'_, L, E>,
+        leader: NodeId,
+        last: LogPosition,
+    ) {
         let is_idle =
-            self.state.kind().may_quiesce() && host.peers.presence.is_alive(leader) && !self.has_clients();
+            self.state.kind().may_quiesce() && context.peers.liveness.is_alive(leader) && !self.has_clients();
         if self.group.quiesce_with(leader, last, is_idle) {
             self.quiescence.quiesce();
         }
     }
 
     /// Wakes a leader that may have quiesced without this learner, which cannot campaign. Any message does that.
-    pub(in crate::replica) fn nudge_leader<L, E>(&mut self, host: &Host<'_, L, E>) {
-        if self.leadership.is_none() && !self.group.configuration().is_voter(host.peers.me().node) {
-            self.group.ping_leader(host.now.time);
+    pub(in crate::replica) fn nudge_leader<L, E>(&mut self, context: &Context<'_, L, E>) {
+        if self.leadership.is_none() && !self.group.configuration().is_voter(context.peers.me().node) {
+            self.group.ping_leader(context.now.time);
         }
     }
 }

@@ -22,7 +22,12 @@ pub(in crate::replica) struct Quiescence {
 
 impl Quiescence {
     pub(in crate::replica) fn new(is_quiescent: bool, now: Time, settings: &Settings) -> Self {
-        Self { is_quiescent, active_at: now, written_at: None, maintenance_due: now + settings.upkeep }
+        Self {
+            is_quiescent,
+            active_at: now,
+            written_at: None,
+            maintenance_due: now + settings.maintenance_interval,
+        }
     }
 
     /// Returns whether the core gets no ticks, because the range is idle.
@@ -38,7 +43,7 @@ impl Quiescence {
     pub(in crate::replica) fn wake(&mut self, now: Time, settings: &Settings) -> bool {
         self.active_at = now;
         if self.is_quiescent {
-            self.maintenance_due = self.maintenance_due.min(now + settings.upkeep);
+            self.maintenance_due = self.maintenance_due.min(now + settings.maintenance_interval);
         }
         std::mem::take(&mut self.is_quiescent)
     }
@@ -55,7 +60,7 @@ impl Quiescence {
 
     /// Returns whether the range has had writes lately.
     pub(in crate::replica) fn is_busy(&self, now: Time, settings: &Settings) -> bool {
-        self.written_at.is_some_and(|at| now.since(at) < BUSY * settings.upkeep)
+        self.written_at.is_some_and(|at| now.since(at) < BUSY * settings.maintenance_interval)
     }
 
     pub(in crate::replica) fn maintenance_due(&self) -> Time {
@@ -66,6 +71,7 @@ impl Quiescence {
     /// node has.
     pub(in crate::replica) fn schedule_maintenance(&mut self, now: Time, ranges: usize, settings: &Settings) {
         let turns = if self.is_quiescent { ranges.div_ceil(MAINTAINED).max(1) } else { 1 };
-        self.maintenance_due = now + settings.upkeep.saturating_mul(u32::try_from(turns).unwrap_or(u32::MAX));
+        self.maintenance_due =
+            now + settings.maintenance_interval.saturating_mul(u32::try_from(turns).unwrap_or(u32::MAX));
     }
 }

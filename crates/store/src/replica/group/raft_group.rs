@@ -206,7 +206,7 @@ impl RaftGroup {
     /// `is_idle`.
     pub(super) fn quiesce_with(&mut self, leader: NodeId, last: LogPosition, is_idle: bool) -> bool {
         let raft = self.changing();
-        is_idle && raft.rest_with(leader, last)
+        is_idle && raft.quiesce_with(leader, last)
     }
 
     /// Begins the log after the split that created the range.

@@ -2,32 +2,34 @@
 //! one, so that many idle ranges take nothing from a busy one.
 
 use crate::range::RangeKind;
-use crate::replica::{Compaction, Host, Replica};
+use crate::replica::{Compaction, Context, Replica};
 
 impl Replica {
     /// Returns how many ranges share a budget with this one, including itself.
-    fn sharers<L, E>(&self, host: &Host<'_, L, E>) -> usize {
+    fn sharers<L, E>(&self, context: &Context<'_, L, E>) -> usize {
         match self.state.kind() {
             RangeKind::Unsplit | RangeKind::System => 1,
-            RangeKind::User if self.quiescence.is_busy(host.now.time, host.settings) => host.busy.max(1),
-            RangeKind::User => host.children.max(1),
+            RangeKind::User if self.quiescence.is_busy(context.now.time, context.settings) => {
+                context.busy.max(1)
+            }
+            RangeKind::User => context.user_ranges.max(1),
         }
     }
 
     /// Keeps the entries in memory within the share of this range.
-    pub(in crate::replica) fn share_cache<L, E>(&mut self, host: &Host<'_, L, E>) {
+    pub(in crate::replica) fn share_cache<L, E>(&mut self, context: &Context<'_, L, E>) {
         match self.state.kind() {
             RangeKind::Unsplit | RangeKind::System => {}
             RangeKind::User => {
-                let share = host.settings.raft.cache_bytes / self.sharers(host);
+                let share = context.settings.raft.cache_bytes / self.sharers(context);
                 self.group.limit_cache(if self.quiescence.is_quiescent() { 0 } else { share });
             }
         }
     }
 
     /// Returns the limits for the log on disk.
-    pub(in crate::replica) fn log_share<L, E>(&self, host: &Host<'_, L, E>) -> Compaction {
-        let (whole, parts) = (host.settings.compaction, self.sharers(host));
+    pub(in crate::replica) fn log_share<L, E>(&self, context: &Context<'_, L, E>) -> Compaction {
+        let (whole, parts) = (context.settings.compaction, self.sharers(context));
         Compaction {
             bytes: whole.bytes.div_ceil(parts),
             entries: whole.entries.div_ceil(parts as u64),

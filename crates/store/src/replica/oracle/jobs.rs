@@ -8,10 +8,10 @@ use bytes::Bytes;
 use raft::RangeId;
 
 use crate::canary::{Canary, planted};
-use crate::command::control::{Fence, Grant, Question};
+use crate::command::control::{Fence, TimestampBlock, TimestampRequest};
 use crate::command::effects::MergeStep;
 use crate::command::request::{Call, Consistency, Operation, Query, Request, RequestError, Token};
-use crate::replica::{Gathered, Host, Replica, SHORT_MILLIS, StoreFault};
+use crate::replica::{Context, Outbox, Replica, SHORT_MILLIS, StoreFault};
 use crate::storage::engine::Engine;
 use crate::types::{Place, Timestamp};
 
@@ -36,9 +36,9 @@ impl Job {
 /// The jobs of one leadership.
 #[derive(Debug, Default)]
 pub(in crate::replica) struct Jobs {
-    /// Waiting for the next question.
+    /// Waiting for the next timestamp request.
     queued: Vec<Job>,
-    /// Waiting for the grant.
+    /// Waiting for the block of timestamps.
     asked: Vec<Job>,
     /// The keys that these write. Collected when the first get needs them.
     written: Option<Written>,
@@ -101,22 +101,23 @@ impl Jobs {
         self.granted
     }
 
-    /// Queues a job for the next question. Returns whether it is the first.
+    /// Queues a job for the next timestamp request. Returns whether it is the first.
     fn push(&mut self, job: Job) -> bool {
         self.has_split |= job.is_split();
         self.queued.push(job);
         self.queued.len() == 1
     }
 
-    fn ask(&mut self, question: &mut Question) {
+    fn ask(&mut self, request: &mut TimestampRequest) {
         self.asked = std::mem::take(&mut self.queued);
         for job in &self.asked {
-            question.timestamps += 1;
-            question.ranges += u32::from(job.is_split());
+            request.timestamps += 1;
+            request.ranges += u32::from(job.is_split());
         }
     }
 
-    /// Removes the jobs of the last question, in the order in which to do them, and the gets that waited for them.
+    /// Removes the jobs of the last timestamp request, in the order in which to do them, and the gets that waited for
+    /// them.
     fn take_asked(&mut self) -> (Vec<Job>, Vec<(Token, Query)>) {
         let (mut asked, gets) = (std::mem::take(&mut self.asked), std::mem::take(&mut self.gets));
         if planted(Canary::AskedBeforeArrival) && !self.has_split {
@@ -132,7 +133,7 @@ impl Jobs {
     }
 
     /// Returns all requests to the router at the end of the leadership.
-    pub(super) fn step_down(self, out: &mut Gathered) {
+    pub(super) fn step_down(self, out: &mut Outbox) {
         let Self { queued, asked, gets, .. } = self;
         for job in asked.into_iter().chain(queued) {
             if let Job::Call(call) = job {
@@ -149,8 +150,8 @@ impl Replica {
         self.leadership.as_mut()?.timestamps.jobs_mut()
     }
 
-    /// Queues a job for the next question, or refuses it if this replica is not ready to lead.
-    pub(in crate::replica) fn queue(&mut self, job: Job, out: &mut Gathered) {
+    /// Queues a job for the next timestamp request, or refuses it if this replica is not ready to lead.
+    pub(in crate::replica) fn queue(&mut self, job: Job, out: &mut Outbox) {
         let is_ready = self.is_ready_to_lead();
         let Some(jobs) = self.jobs().filter(|_| is_ready) else {
             return self.refuse_job(job, self.not_ready(), out);
@@ -160,68 +161,68 @@ impl Replica {
         }
     }
 
-    fn refuse_job(&mut self, job: Job, error: RequestError, out: &mut Gathered) {
+    fn refuse_job(&mut self, job: Job, error: RequestError, out: &mut Outbox) {
         if let Job::Call(call) = job {
             self.pending.refuse(call.token, error, out);
         }
     }
 
-    /// Adds the queued jobs to a question that has not been sent yet.
-    pub(crate) fn ask(&mut self, question: &mut Question) {
+    /// Adds the queued jobs to a timestamp request that has not been sent yet.
+    pub(crate) fn ask(&mut self, request: &mut TimestampRequest) {
         if let Some(jobs) = self.jobs() {
-            jobs.ask(question);
+            jobs.ask(request);
         }
     }
 
-    /// Does the jobs of the last question with this range's part of the grant. Refuses them if there is none.
+    /// Does the jobs of the last timestamp request with this range's part of the block. Refuses them if there is none.
     pub(crate) fn answered<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
-        mut grant: Option<Grant>,
-        out: &mut Gathered,
+        context: &Context<'_, L, E>,
+        mut block: Option<TimestampBlock>,
+        out: &mut Outbox,
     ) -> Result<(), StoreFault> {
-        self.follow_role(host, out);
+        self.follow_role(context, out);
         let Some(jobs) = self.jobs() else { return Ok(()) };
         let (asked, gets) = jobs.take_asked();
         for job in asked {
-            let Some(grant) = &mut grant else {
+            let Some(block) = &mut block else {
                 self.refuse_job(job, RequestError::NoLeader, out);
                 continue;
             };
-            let own = *grant;
-            grant.timestamp = grant.timestamp.next();
-            grant.range = RangeId(grant.range.0.saturating_add(job.is_split().into()));
-            self.do_job(host, job, own, out)?;
+            let own = *block;
+            block.timestamp = block.timestamp.next();
+            block.range = RangeId(block.range.0.saturating_add(job.is_split().into()));
+            self.do_job(context, job, own, out)?;
         }
         gets.into_iter().try_for_each(|(token, query)| {
-            self.read_when_confirmed(host, token, query, Consistency::Latest, out)
+            self.read_when_confirmed(context, token, query, Consistency::Latest, out)
         })
     }
 
     fn do_job<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         job: Job,
-        grant: Grant,
-        out: &mut Gathered,
+        block: TimestampBlock,
+        out: &mut Outbox,
     ) -> Result<(), StoreFault> {
         // A second guard, in case the oracle is broken: nothing is proposed below an earlier entry or read.
         let is_fresh =
-            self.overlay().is_some_and(|overlay| grant.timestamp > overlay.timestamp().max(host.issued));
+            self.overlay().is_some_and(|overlay| block.timestamp > overlay.timestamp().max(context.issued));
         let Some(jobs) = self.jobs().filter(|_| is_fresh) else {
             let what = "the clock of the cluster is behind this range";
             self.refuse_job(job, RequestError::Busy { what, delay_millis: SHORT_MILLIS }, out);
             return Ok(());
         };
-        jobs.granted = Some(grant.timestamp);
+        jobs.granted = Some(block.timestamp);
         match job {
-            Job::Call(call) => self.execute(host, call, Some(grant), out)?,
+            Job::Call(call) => self.execute(context, call, Some(block), out)?,
             Job::Maintenance => {
-                let entry = self.next_maintenance(host)?;
-                self.propose_unasked(host, |_, _| Ok(entry))?;
+                let entry = self.next_maintenance(context)?;
+                self.propose_unasked(context, |_, _| Ok(entry))?;
             }
-            Job::ForgetCommits => self.forget_commits(host)?,
-            Job::Merge(fence, step) => self.take_merge_step(host, fence, step)?,
+            Job::ForgetCommits => self.forget_commits(context)?,
+            Job::Merge(fence, step) => self.take_merge_step(context, fence, step)?,
         }
         if let Some(jobs) = self.jobs() {
             jobs.granted = None;

@@ -1,6 +1,8 @@
 //! The timestamps of a leader that makes its own. In a split cluster, the leader of the system range is the timestamp
 //! oracle: it hands out timestamps and range ids without a log entry for each. It stays below a ceiling in its log,
 //! above which the next leader begins.
+//!
+//! It corresponds to the TSO of TiKV's placement driver (PD), and its ceiling to the time window that PD persists.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,12 +10,12 @@ use std::time::Duration;
 use raft::{Configuration, RangeId, Target, Time};
 
 use crate::canary::{Canary, planted};
-use crate::command::control::{Grant, Note, Question};
+use crate::command::control::{ControlMessage, TimestampBlock, TimestampRequest};
 use crate::command::effects::{Body, Ceiling};
 use crate::range::{RangeState, Tick};
 use crate::replica::leadership::Leadership;
 use crate::replica::requests::Waiting;
-use crate::replica::{Gathered, Host, Replica, StoreFault};
+use crate::replica::{Context, Outbox, Replica, StoreFault};
 use crate::storage::engine::Engine;
 use crate::types::{Earliest, MedianClock, Timestamp, TimestampSource};
 
@@ -29,14 +31,14 @@ pub(in crate::replica) struct Oracle {
     /// When the clock was last updated.
     clock_at: Option<Time>,
     used: Ceiling,
-    /// The last question of each node, once the leadership was confirmed after it had arrived.
-    confirmed: BTreeMap<Target, Question>,
+    /// The last request of each node, once the leadership was confirmed after it had arrived.
+    confirmed: BTreeMap<Target, TimestampRequest>,
 }
 
 impl Oracle {
     /// Begins above everything that earlier leaders may have handed out.
     pub(super) fn after(mut used: Ceiling) -> Self {
-        if planted(Canary::ClockForgetsCeiling) {
+        if planted(Canary::OracleForgetsCeiling) {
             used.timestamp = Timestamp::ZERO;
         }
         Self { clock: MedianClock::default(), clock_at: None, used, confirmed: BTreeMap::new() }
@@ -50,34 +52,42 @@ impl Oracle {
     /// Returns the lowest timestamp that is neither in the past nor in use.
     pub(super) fn earliest<L, E>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         configuration: &Configuration,
     ) -> Earliest {
-        if self.clock_at != Some(host.now.time) {
-            self.clock_at = Some(host.now.time);
-            let clocks = host.peers.clocks(host.now, configuration);
+        if self.clock_at != Some(context.now.time) {
+            self.clock_at = Some(context.now.time);
+            let clocks = context.peers.clocks(context.now, configuration);
             let mut millis: Vec<_> = clocks.into_iter().map(|(_, millis)| millis).collect();
             self.clock.observe(&mut millis);
         }
         Earliest(self.clock.physical().max(self.used.timestamp.next()))
     }
 
-    /// Answers the confirmed questions that fit below the applied ceiling. Returns the ceiling that all of them need.
-    fn grant(&mut self, earliest: Timestamp, state: &RangeState, out: &mut Gathered) -> Ceiling {
+    /// Answers the confirmed requests that fit below the applied ceiling. Returns the ceiling that all of them need.
+    fn issue(&mut self, earliest: Timestamp, state: &RangeState, out: &mut Outbox) -> Ceiling {
         let (ceiling, applied) = (state.ceiling(), state.applied().position.index);
         let mut needed = self.used;
-        for (to, question) in std::mem::take(&mut self.confirmed) {
-            let (timestamp, used) = self.with(&question, earliest);
+        for (to, request) in std::mem::take(&mut self.confirmed) {
+            let (timestamp, used) = self.with(&request, earliest);
             needed = Ceiling {
                 timestamp: needed.timestamp.max(used.timestamp),
                 next_range: needed.next_range.max(used.next_range),
             };
-            let has_timestamps = used.timestamp <= ceiling.timestamp || planted(Canary::ClockAboveCeiling);
+            let has_timestamps = used.timestamp <= ceiling.timestamp || planted(Canary::OracleAboveCeiling);
             if has_timestamps && used.next_range <= ceiling.next_range {
                 let range = std::mem::replace(&mut self.used, used).next_range;
-                out.notes.push((to, Note::Grant(Grant { id: question.id, timestamp, range, applied })));
+                out.control_messages.push((
+                    to,
+                    ControlMessage::TimestampBlock(TimestampBlock {
+                        id: request.id,
+                        timestamp,
+                        range,
+                        applied,
+                    }),
+                ));
             } else {
-                self.confirmed.insert(to, question);
+                self.confirmed.insert(to, request);
             }
         }
         needed
@@ -97,50 +107,54 @@ impl Oracle {
         })
     }
 
-    /// Returns what is used once a question has got timestamps from `earliest` on.
-    fn with(&self, question: &Question, earliest: Timestamp) -> (Timestamp, Ceiling) {
+    /// Returns what is used once a request has got timestamps from `earliest` on.
+    fn with(&self, request: &TimestampRequest, earliest: Timestamp) -> (Timestamp, Ceiling) {
         let first = earliest.max(self.used.timestamp.next());
-        let timestamp = Timestamp(first.0.saturating_add(question.timestamps.into()) - 1);
+        let timestamp = Timestamp(first.0.saturating_add(request.timestamps.into()) - 1);
         (
             first,
             Ceiling {
                 timestamp,
-                next_range: RangeId(self.used.next_range.0.saturating_add(question.ranges.into())),
+                next_range: RangeId(self.used.next_range.0.saturating_add(request.ranges.into())),
             },
         )
     }
 }
 
 impl Replica {
-    /// Takes a question to the oracle. If this replica cannot answer it, the node that asks will repeat it.
-    pub(crate) fn question<L, E>(
+    /// Takes a request to the oracle. If this replica cannot answer it, the node that asks will repeat it.
+    pub(crate) fn request_timestamps<L, E>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         from: Target,
-        question: Question,
-        out: &mut Gathered,
+        request: TimestampRequest,
+        out: &mut Outbox,
     ) {
-        self.follow_role(host, out);
+        self.follow_role(context, out);
         if self.leadership.is_none() || !self.state.kind().is_oracle() {
             return;
         }
-        if planted(Canary::ClockUnconfirmed) {
-            return self.question_confirmed(from, question);
+        if planted(Canary::OracleUnconfirmed) {
+            return self.timestamp_request_confirmed(from, request);
         }
-        let _ = self.confirm(host, Waiting::Question(from, question));
+        let _ = self.confirm(context, Waiting::TimestampRequest(from, request));
     }
 
-    pub(in crate::replica) fn question_confirmed(&mut self, from: Target, question: Question) {
+    pub(in crate::replica) fn timestamp_request_confirmed(
+        &mut self,
+        from: Target,
+        request: TimestampRequest,
+    ) {
         if let Some(oracle) = self.leadership.as_mut().and_then(|of| of.timestamps.oracle_mut()) {
-            oracle.confirmed.insert(from, question);
+            oracle.confirmed.insert(from, request);
         }
     }
 
-    /// Answers the confirmed questions that fit below the ceiling, and raises it in time for the next ones.
+    /// Answers the confirmed requests that fit below the ceiling, and raises it in time for the next ones.
     pub(in crate::replica) fn issue<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
-        out: &mut Gathered,
+        context: &Context<'_, L, E>,
+        out: &mut Outbox,
     ) -> Result<(), StoreFault> {
         let Some(Leadership { overlay: Some(overlay), timestamps, .. }) = &mut self.leadership else {
             return Ok(());
@@ -148,14 +162,14 @@ impl Replica {
         let Some(oracle) = timestamps.oracle_mut().filter(|oracle| !oracle.confirmed.is_empty()) else {
             return Ok(());
         };
-        let earliest = oracle.earliest(host, self.group.configuration()).next(overlay.timestamp());
-        let needed = oracle.grant(earliest, &self.state, out);
+        let earliest = oracle.earliest(context, self.group.configuration()).next(overlay.timestamp());
+        let needed = oracle.issue(earliest, &self.state, out);
         let Some(raised) =
-            oracle.raised(overlay.ceiling(&self.state), needed, host.settings.raft.election_timeout)
+            oracle.raised(overlay.ceiling(&self.state), needed, context.settings.raft.election_timeout)
         else {
             return Ok(());
         };
-        self.propose_unasked(host, |evaluator, clock| {
+        self.propose_unasked(context, |evaluator, clock| {
             evaluator.propose(Body::Ceiling(raised), clock).map(Some)
         })
     }
@@ -164,10 +178,10 @@ impl Replica {
     /// would otherwise never become garbage.
     pub(in crate::replica) fn pass_ceiling<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
     ) -> Result<(), StoreFault> {
         let ceiling = self.state.ceiling().timestamp;
-        self.propose_unasked(host, |evaluator, clock| {
+        self.propose_unasked(context, |evaluator, clock| {
             Ok(match evaluator.tick(ceiling, clock)? {
                 Tick::Propose(proposal) if clock.0 > ceiling => Some(proposal),
                 Tick::Propose(_) | Tick::InFlight(_) => None,

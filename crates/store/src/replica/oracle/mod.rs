@@ -14,7 +14,7 @@ use raft::Configuration;
 pub(super) use self::jobs::Job;
 use self::jobs::Jobs;
 use self::local::Oracle;
-use super::{Gathered, Host};
+use super::{Context, Outbox};
 use crate::command::effects::Ceiling;
 use crate::command::request::Token;
 use crate::range::{RangeKind, RangeState};
@@ -48,12 +48,12 @@ impl Timestamps {
     /// Returns the lowest timestamp for the next entry.
     pub(super) fn earliest<L, E>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         configuration: &Configuration,
     ) -> Earliest {
         match self {
-            Self::Local(oracle) => oracle.earliest(host, configuration),
-            // Without a grant, the leader only evaluates to see whether there is anything to do.
+            Self::Local(oracle) => oracle.earliest(context, configuration),
+            // Without a timestamp, the leader only evaluates to see whether there is anything to do.
             Self::Granted(jobs) => Earliest(jobs.granted().unwrap_or_default()),
         }
     }
@@ -79,7 +79,7 @@ impl Timestamps {
     }
 
     /// Returns the waiting requests to the router at the end of the leadership.
-    pub(super) fn step_down(self, out: &mut Gathered) {
+    pub(super) fn step_down(self, out: &mut Outbox) {
         match self {
             // The nodes repeat their requests for timestamps.
             Self::Local(_) => {}

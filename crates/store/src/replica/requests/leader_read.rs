@@ -7,7 +7,7 @@ use super::read_queue::Waiting;
 use crate::canary::{Canary, planted};
 use crate::command::request::{Call, Consistency, Query, Read, RequestError, Token};
 use crate::replica::oracle::Job;
-use crate::replica::{Gathered, Host, Replica, StoreFault};
+use crate::replica::{Context, Outbox, Replica, StoreFault};
 use crate::storage::engine::Engine;
 use crate::types::Timestamp;
 
@@ -15,7 +15,7 @@ impl Replica {
     /// Returns whether this is such a read.
     pub(super) fn is_for_leader<L, E>(
         &self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         query: &Query,
         consistency: Consistency,
     ) -> bool {
@@ -30,17 +30,17 @@ impl Replica {
             // The applied timestamp of an idle range is too old for the pages of other ranges, and for a hold.
             (Query::Scan(scan), Consistency::Stale(_)) => {
                 self.state.descriptor().left_by(scan).is_some()
-                    || host.system.is_some_and(|system| applied < system.state().gc_threshold())
+                    || context.system.is_some_and(|system| applied < system.state().gc_threshold())
             }
         }
     }
 
     pub(super) fn read_as_leader<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         token: Token,
         Read { query, consistency }: Read,
-        out: &mut Gathered,
+        out: &mut Outbox,
     ) -> Result<(), StoreFault> {
         match (&query, consistency) {
             (Query::Get { key }, Consistency::Latest) => {
@@ -48,53 +48,54 @@ impl Replica {
                     return Ok(());
                 }
             }
-            (_, Consistency::Snapshot(at)) if at <= host.issued || planted(Canary::SnapshotWithoutClock) => {}
+            (_, Consistency::Snapshot(at))
+                if at <= context.issued || planted(Canary::SnapshotWithoutOracle) => {}
             (_, Consistency::Linearizable) if planted(Canary::ReadNotFresh) => {}
             _ => {
                 self.queue(Job::Call(Call::read(token, query, consistency)), out);
                 return Ok(());
             }
         }
-        self.read_when_confirmed(host, token, query, consistency, out)
+        self.read_when_confirmed(context, token, query, consistency, out)
     }
 
     /// Continues a read that has got a `fresh` timestamp.
     pub(super) fn read_granted<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         token: Token,
         Read { query, consistency }: Read,
         fresh: Timestamp,
-        out: &mut Gathered,
+        out: &mut Outbox,
     ) -> Result<(), StoreFault> {
         let timestamp = if let Consistency::Snapshot(at) = consistency { at } else { fresh };
         if timestamp > fresh {
             out.refuse(token, RequestError::InTheFuture { timestamp, latest: fresh });
             return Ok(());
         }
-        self.read_when_confirmed(host, token, query, Consistency::Snapshot(timestamp), out)
+        self.read_when_confirmed(context, token, query, Consistency::Snapshot(timestamp), out)
     }
 
     /// Continues a read once every write that it must show has been proposed. It waits until those are applied, and
     /// until the leadership is confirmed: a later leader then asks for higher timestamps.
     pub(in crate::replica) fn read_when_confirmed<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         token: Token,
         query: Query,
         consistency: Consistency,
-        out: &mut Gathered,
+        out: &mut Outbox,
     ) -> Result<(), StoreFault> {
         let Some(overlay) = self.overlay() else {
             out.refuse(token, self.not_ready());
             return Ok(());
         };
         let on = if planted(Canary::ReadMissesInFlight) { LogIndex::ZERO } else { overlay.affecting(&query) };
-        if planted(Canary::ReadWithoutOffice) && on <= self.state.applied().position.index {
-            return self.serve_read(host, token, query, consistency, out);
+        if planted(Canary::ReadWithoutLeadership) && on <= self.state.applied().position.index {
+            return self.serve_read(context, token, query, consistency, out);
         }
         if let Err(error) =
-            self.confirm(host, Waiting::LeaderRead { token, read: Read { query, consistency }, on })
+            self.confirm(context, Waiting::LeaderRead { token, read: Read { query, consistency }, on })
         {
             out.refuse(token, error);
         }

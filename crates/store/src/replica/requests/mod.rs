@@ -27,7 +27,7 @@ use self::proposals::Proposals;
 use self::read_queue::ReadQueue;
 pub(super) use self::read_queue::{HeldReply, Waiting};
 pub(super) use self::write::Refused;
-use super::{Gathered, Settings};
+use super::{Outbox, Settings};
 use crate::command::request::{RequestError, Token};
 use crate::range::{AppliedChange, AppliedCommand};
 
@@ -73,7 +73,7 @@ impl Pending {
         now: Time,
         leader: Option<NodeId>,
         not_ready: &RequestError,
-        out: &mut Gathered,
+        out: &mut Outbox,
     ) {
         // Parked requests wait for the next leader.
         let Self { proposals, reads, parking: _, prescans } = self;
@@ -83,7 +83,7 @@ impl Pending {
     }
 
     /// Answers or routes again all requests, because the replica is about to be dropped. It has stepped down by then.
-    pub(super) fn retire(&mut self, out: &mut Gathered) {
+    pub(super) fn retire(&mut self, out: &mut Outbox) {
         // Only a leader has prescans.
         let Self { proposals, reads, parking, prescans: _ } = self;
         proposals.overtaken(out);
@@ -92,7 +92,7 @@ impl Pending {
     }
 
     /// Gives up on the proposals of ended leaderships that have waited too long. `term` is that of the current one.
-    pub(super) fn expire(&mut self, now: Time, term: Option<Term>, out: &mut Gathered) {
+    pub(super) fn expire(&mut self, now: Time, term: Option<Term>, out: &mut Outbox) {
         self.proposals.expire(now, term, out);
     }
 
@@ -107,18 +107,18 @@ impl Pending {
         index: LogIndex,
         commands: &[AppliedCommand],
         leader: Option<NodeId>,
-        out: &mut Gathered,
+        out: &mut Outbox,
     ) {
         self.proposals.settle(index, commands, leader, out);
     }
 
     /// Notes that a snapshot has replaced the log.
-    pub(super) fn snapshot_installed(&mut self, out: &mut Gathered) {
+    pub(super) fn snapshot_installed(&mut self, out: &mut Outbox) {
         self.proposals.overtaken(out);
     }
 
     /// Refuses a request that has waited for a timestamp.
-    pub(super) fn refuse(&mut self, token: Token, error: RequestError, out: &mut Gathered) {
+    pub(super) fn refuse(&mut self, token: Token, error: RequestError, out: &mut Outbox) {
         self.prescans.take_finished(token);
         out.refuse(token, error);
     }

@@ -7,7 +7,7 @@ use crate::canary::{Canary, planted};
 use crate::command::request::{Call, Request};
 use crate::replica::reshape::RESHAPING;
 use crate::replica::version::BEGINNING;
-use crate::replica::{Gathered, Host, Replica, Settings};
+use crate::replica::{Context, Outbox, Replica, Settings};
 
 /// How long requests wait, in heartbeats. After that they are refused at once until the range has settled.
 const PATIENCE: u32 = 3;
@@ -42,7 +42,7 @@ impl Parking {
     }
 
     /// Routes the requests again that need not or cannot wait any longer.
-    fn release(&mut self, now: Time, all_wait: bool, splits_wait: bool, out: &mut Gathered) {
+    fn release(&mut self, now: Time, all_wait: bool, splits_wait: bool, out: &mut Outbox) {
         let is_patient = self.until.is_some_and(|until| now < until);
         if !all_wait && !splits_wait {
             self.until = None;
@@ -51,7 +51,7 @@ impl Parking {
         out.returned.extend(self.calls.extract_if(.., |call| !stays(call)));
     }
 
-    pub(super) fn retire(&mut self, out: &mut Gathered) {
+    pub(super) fn retire(&mut self, out: &mut Outbox) {
         out.returned.append(&mut self.calls);
     }
 }
@@ -71,29 +71,31 @@ impl Replica {
     /// Returns the request if it can go on. Otherwise it is parked, routed again or refused.
     pub(super) fn let_through<L, E>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         call: Call,
-        out: &mut Gathered,
+        out: &mut Outbox,
     ) -> Option<Call> {
         if call.request.place().is_some_and(|place| !self.state.descriptor().contains(place)) {
             out.returned.push(call);
             return None;
         }
         if self.group.leader().is_none() {
-            self.wake(host);
+            self.wake(context);
         }
         // Clients that split a range at several keys take turns, so that no range ids are wasted.
-        let is_next_split = is_split(&call) && (self.has_split_job() || self.split_waits(host));
+        let is_next_split = is_split(&call) && (self.has_split_job() || self.split_waits(context));
         let is_reshaping = self.is_reshaping() || self.is_frozen() || is_next_split;
         let waits = match &call.request {
             Request::CatchUp => false,
-            Request::Read(read) if !self.is_for_leader(host, &read.query, read.consistency) => is_reshaping,
+            Request::Read(read) if !self.is_for_leader(context, &read.query, read.consistency) => {
+                is_reshaping
+            }
             _ => is_reshaping || self.is_unsettled(),
         };
         if !waits {
             return Some(call);
         }
-        let call = self.pending.parking.park(call, host.now.time, host.settings)?;
+        let call = self.pending.parking.park(call, context.now.time, context.settings)?;
         if is_reshaping {
             out.refuse(call.token, RESHAPING);
         } else if self.is_beginning() {
@@ -113,13 +115,13 @@ impl Replica {
     }
 
     /// Routes the waiting requests again once the range has settled or the patience is over.
-    pub(in crate::replica) fn unpark<L, E>(&mut self, host: &Host<'_, L, E>, out: &mut Gathered) {
+    pub(in crate::replica) fn unpark<L, E>(&mut self, context: &Context<'_, L, E>, out: &mut Outbox) {
         if !self.pending.parking.is_in_use() {
             return;
         }
         let (all_wait, splits_wait) =
-            (self.is_unsettled() || self.is_frozen(), self.has_split_job() || self.split_waits(host));
-        self.pending.parking.release(host.now.time, all_wait, splits_wait, out);
+            (self.is_unsettled() || self.is_frozen(), self.has_split_job() || self.split_waits(context));
+        self.pending.parking.release(context.now.time, all_wait, splits_wait, out);
     }
 }
 

@@ -8,7 +8,7 @@ use raft::Time;
 use super::write::{Refused, refused};
 use crate::command::request::{Call, RequestError, Token};
 use crate::range::{AppliedChange, Prescan};
-use crate::replica::{Gathered, Host, Replica, SHORT_MILLIS, StoreFault};
+use crate::replica::{Context, Outbox, Replica, SHORT_MILLIS, StoreFault};
 use crate::storage::engine::{Engine, View};
 
 /// The maximum number of concurrent prescans. Each one holds the keys that its write deletes.
@@ -62,7 +62,7 @@ impl Prescans {
 
     /// Refuses the writes that are being prescanned, because this replica no longer evaluates them. Nothing was done
     /// for them.
-    pub(super) fn step_down(&mut self, error: &RequestError, out: &mut Gathered) {
+    pub(super) fn step_down(&mut self, error: &RequestError, out: &mut Outbox) {
         for Prescanning { call, .. } in std::mem::take(self).running {
             out.refuse(call.token, error.clone());
         }
@@ -73,16 +73,16 @@ impl Replica {
     /// Takes one step of a prescan, and evaluates the write after the last step.
     pub(super) fn prescan<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         mut running: Prescanning,
-        out: &mut Gathered,
+        out: &mut Outbox,
     ) -> Result<Result<(), Refused>, StoreFault> {
-        let (view, limits) = (host.engine.view().in_passing(), &host.settings.limits);
-        running.passed = running.passed.saturating_add(host.settings.sweep_versions);
-        match running.prescan.step(&view, limits, host.settings.sweep_versions) {
+        let (view, limits) = (context.engine.view().in_passing(), &context.settings.limits);
+        running.passed = running.passed.saturating_add(context.settings.sweep_versions);
+        match running.prescan.step(&view, limits, context.settings.sweep_versions) {
             Ok(true) if self.pending.prescans.finished.len() < MAX_FINISHED => {
                 self.pending.prescans.finished.insert(running.call.token, running.prescan);
-                self.schedule(host, running.call, out).map(Ok)
+                self.schedule(context, running.call, out).map(Ok)
             }
             // Not a final refusal: this may be the retry of a write that was done, and garbage goes away.
             Ok(false) if running.passed > limits.looked_at.saturating_mul(MAX_PASSED) => {
@@ -104,13 +104,13 @@ impl Replica {
     /// Takes the next step of the next prescan, if there is one.
     pub(in crate::replica) fn go_on_prescanning<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
-        out: &mut Gathered,
+        context: &Context<'_, L, E>,
+        out: &mut Outbox,
     ) -> Result<(), StoreFault> {
         let Some(running) = self.pending.prescans.running.pop_front() else { return Ok(()) };
         let token = running.call.token;
-        if let Err(refused) = self.prescan(host, running, out)? {
-            self.refuse(host, token, refused, out);
+        if let Err(refused) = self.prescan(context, running, out)? {
+            self.refuse(context, token, refused, out);
         }
         Ok(())
     }

@@ -7,7 +7,7 @@ use raft::{LogIndex, LogPosition, NodeId, Term, Time};
 
 use crate::command::request::{self, Reply, RequestError, Token};
 use crate::range;
-use crate::replica::Gathered;
+use crate::replica::Outbox;
 
 /// What a client waits for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -74,7 +74,7 @@ impl Proposals {
         index: LogIndex,
         commands: &[range::AppliedCommand],
         leader: Option<NodeId>,
-        out: &mut Gathered,
+        out: &mut Outbox,
     ) {
         while let Some(entry) = self.by_position.first_entry().filter(|entry| entry.key().0 <= index) {
             let ((index, term), awaits) = entry.remove_entry();
@@ -106,7 +106,7 @@ impl Proposals {
     }
 
     /// Reports unknown outcomes to clients that have waited too long since their leadership ended.
-    pub(super) fn expire(&mut self, now: Time, term: Option<Term>, out: &mut Gathered) {
+    pub(super) fn expire(&mut self, now: Time, term: Option<Term>, out: &mut Outbox) {
         if self.deadline().is_some_and(|deadline| deadline <= now) {
             self.lost_at = None;
             for (_, awaits) in self.by_position.extract_if(.., |(_, of), _| Some(*of) != term) {
@@ -117,7 +117,7 @@ impl Proposals {
 
     /// Reports unknown outcomes after a snapshot has replaced the entries, because nobody can tell which ones were
     /// applied.
-    pub(super) fn overtaken(&mut self, out: &mut Gathered) {
+    pub(super) fn overtaken(&mut self, out: &mut Outbox) {
         while let Some((_, awaits)) = self.by_position.pop_first() {
             out.refuse(awaits.token(), RequestError::OutcomeUnknown);
         }
@@ -141,7 +141,7 @@ mod tests {
 
     #[test]
     fn a_replaced_proposal_is_reported_as_not_done() {
-        let (mut proposals, mut out) = (Proposals::new(TIMEOUT), Gathered::default());
+        let (mut proposals, mut out) = (Proposals::new(TIMEOUT), Outbox::default());
         for (index, term, token) in [(5, 2, 1), (6, 2, 2), (7, 2, 3), (6, 3, 4)] {
             proposals.add(position(index, term), Awaits::Session(Token(token)));
         }
@@ -155,7 +155,7 @@ mod tests {
 
     #[test]
     fn an_entry_without_a_command_replaces_a_proposal() {
-        let (mut proposals, mut out) = (Proposals::new(TIMEOUT), Gathered::default());
+        let (mut proposals, mut out) = (Proposals::new(TIMEOUT), Outbox::default());
         proposals.add(position(5, 2), Awaits::Done(Token(1)));
         proposals.settle(LogIndex(5), &[], None, &mut out);
         assert_eq!(out.replies, [(Token(1), Err(RequestError::NotLeader { leader: None }))]);
@@ -163,7 +163,7 @@ mod tests {
 
     #[test]
     fn waiting_ends_after_the_leadership_is_lost() {
-        let (mut proposals, mut out) = (Proposals::new(TIMEOUT), Gathered::default());
+        let (mut proposals, mut out) = (Proposals::new(TIMEOUT), Outbox::default());
         proposals.add(position(5, 2), Awaits::Done(Token(1)));
         assert_eq!(proposals.deadline(), None);
         proposals.step_down(Time::ZERO);
@@ -177,7 +177,7 @@ mod tests {
 
     #[test]
     fn a_snapshot_makes_outcomes_unknown() {
-        let (mut proposals, mut out) = (Proposals::new(TIMEOUT), Gathered::default());
+        let (mut proposals, mut out) = (Proposals::new(TIMEOUT), Outbox::default());
         proposals.add(position(5, 2), Awaits::Done(Token(1)));
         proposals.overtaken(&mut out);
         assert_eq!(out.replies, [(Token(1), Err(RequestError::OutcomeUnknown))]);

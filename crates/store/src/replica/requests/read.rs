@@ -10,7 +10,7 @@ use crate::command::request::{
 use crate::range::Tick;
 use crate::range::read::{Admission, Reader, admit};
 use crate::replica::error::{not_read, refusal};
-use crate::replica::{Gathered, Host, Replica, SHORT_MILLIS, StoreFault};
+use crate::replica::{Context, Outbox, Replica, SHORT_MILLIS, StoreFault};
 use crate::storage::engine::Engine;
 use crate::types::Timestamp;
 
@@ -20,23 +20,23 @@ const LOOKED_AT_BYTES: usize = 64;
 impl Replica {
     pub(in crate::replica) fn read<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         token: Token,
         Read { query, consistency }: Read,
-        out: &mut Gathered,
+        out: &mut Outbox,
     ) -> Result<(), StoreFault> {
-        if let Err(error) = self.check_read(host, &query) {
+        if let Err(error) = self.check_read(context, &query) {
             out.refuse(token, error);
             return Ok(());
         }
-        if self.is_for_leader(host, &query, consistency) {
-            return self.read_as_leader(host, token, Read { query, consistency }, out);
+        if self.is_for_leader(context, &query, consistency) {
+            return self.read_as_leader(context, token, Read { query, consistency }, out);
         }
         let applied = self.state.applied().timestamp;
         let at_once = match consistency {
             Consistency::Linearizable | Consistency::Latest => false,
             Consistency::Snapshot(at) if at > applied && self.leads() => {
-                return self.read_after_tick(host, token, query, at, out);
+                return self.read_after_tick(context, token, query, at, out);
             }
             Consistency::Snapshot(at) if at > applied && planted(Canary::FollowerTellsFuture) => {
                 out.refuse(token, RequestError::InTheFuture { timestamp: at, latest: applied });
@@ -44,19 +44,19 @@ impl Replica {
             }
             Consistency::Snapshot(at) => at <= applied || planted(Canary::FollowerReadsAhead),
             Consistency::Stale(bound) => {
-                self.pending.reads.staleness(host.now.time).is_some_and(|staleness| staleness <= bound)
+                self.pending.reads.staleness(context.now.time).is_some_and(|staleness| staleness <= bound)
             }
         };
         if at_once {
-            return self.serve_read(host, token, query, consistency, out);
+            return self.serve_read(context, token, query, consistency, out);
         }
-        if let Err(error) = self.confirm(host, Waiting::Read { token, query, consistency }) {
+        if let Err(error) = self.confirm(context, Waiting::Read { token, query, consistency }) {
             out.refuse(token, error);
         }
         Ok(())
     }
 
-    fn check_read<L, E>(&self, host: &Host<'_, L, E>, query: &Query) -> Result<(), RequestError> {
+    fn check_read<L, E>(&self, context: &Context<'_, L, E>, query: &Query) -> Result<(), RequestError> {
         if self.group.has_lost_disk() {
             return Err(RequestError::NotLeader { leader: None });
         }
@@ -64,13 +64,13 @@ impl Replica {
             let what = "this node is installing a snapshot";
             return Err(RequestError::Busy { what, delay_millis: 1_000 });
         }
-        if self.pending.reads.len() >= host.settings.waiting {
+        if self.pending.reads.len() >= context.settings.waiting {
             return Err(RequestError::Busy {
                 what: "too many reads are waiting",
                 delay_millis: SHORT_MILLIS,
             });
         }
-        let limit = host.settings.limits.key_bytes;
+        let limit = context.settings.limits.key_bytes;
         match query {
             Query::Get { key } if key.is_empty() => {
                 Err(RequestError::Invalid { what: "a key is empty: keys have at least one byte".into() })
@@ -85,26 +85,26 @@ impl Replica {
     /// Requests a confirmed read index.
     pub(in crate::replica) fn confirm<L, E>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         waiting: Waiting,
     ) -> Result<(), RequestError> {
-        let id = self.pending.reads.admit(&waiting, host.settings)?;
-        self.wake(host);
-        self.group.read_index(host.now.time, id).map_err(|error| not_read(error, self.group.leader()))?;
-        self.pending.reads.await_index(id, host.now.time, waiting);
+        let id = self.pending.reads.admit(&waiting, context.settings)?;
+        self.wake(context);
+        self.group.read_index(context.now.time, id).map_err(|error| not_read(error, self.group.leader()))?;
+        self.pending.reads.await_index(id, context.now.time, waiting);
         Ok(())
     }
 
     /// Serves a read on the leader at a timestamp that is not applied yet, once an entry at or above it is applied.
     fn read_after_tick<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         token: Token,
         query: Query,
         at: Timestamp,
-        out: &mut Gathered,
+        out: &mut Outbox,
     ) -> Result<(), StoreFault> {
-        let tick = self.evaluate(host, |evaluator, clock| {
+        let tick = self.evaluate(context, |evaluator, clock| {
             // A follower with a faster disk may already have returned what is still in flight here.
             Ok(match admit(at, evaluator.overlay.timestamp(), clock.0)? {
                 Admission::Now => None,
@@ -115,12 +115,12 @@ impl Replica {
                 },
             })
         })?;
-        match tick.and_then(|proposal| self.propose(host, proposal, None)) {
+        match tick.and_then(|proposal| self.propose(context, proposal, None)) {
             Ok(()) if planted(Canary::ReadAhead) => {
-                self.serve_read(host, token, query, Consistency::Snapshot(at), out)?;
+                self.serve_read(context, token, query, Consistency::Snapshot(at), out)?;
             }
             Ok(()) => self.pending.reads.await_timestamp(at, token, query),
-            Err(refused) => self.refuse(host, token, refused, out),
+            Err(refused) => self.refuse(context, token, refused, out),
         }
         Ok(())
     }
@@ -128,11 +128,11 @@ impl Replica {
     /// Continues a read or reply whose read index is confirmed and applied.
     pub(in crate::replica) fn read_ready<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         id: u64,
-        out: &mut Gathered,
+        out: &mut Outbox,
     ) -> Result<(), StoreFault> {
-        let Some((asked, waiting)) = self.pending.reads.take_confirmed(id, host.now.time) else {
+        let Some((asked, waiting)) = self.pending.reads.take_confirmed(id, context.now.time) else {
             return Ok(());
         };
         let (token, query, consistency) = match waiting {
@@ -141,7 +141,7 @@ impl Replica {
                 return Ok(());
             }
             Waiting::LeaderRead { token, read, on } if on <= self.state.applied().position.index => {
-                return self.serve_read(host, token, read.query, read.consistency, out);
+                return self.serve_read(context, token, read.query, read.consistency, out);
             }
             Waiting::LeaderRead { token, read, on } => {
                 self.pending.reads.await_entry(id, on, token, read);
@@ -160,8 +160,8 @@ impl Replica {
                 }
                 return Ok(());
             }
-            Waiting::Question(from, question) => {
-                self.question_confirmed(from, question);
+            Waiting::TimestampRequest(from, request) => {
+                self.timestamp_request_confirmed(from, request);
                 return Ok(());
             }
             Waiting::Read { token, query, consistency } => (token, query, consistency),
@@ -174,7 +174,7 @@ impl Replica {
             }
             Consistency::Snapshot(_) => None,
             Consistency::Stale(bound) => {
-                (host.now.time.since(asked) > bound).then_some(RequestError::TooStale)
+                (context.now.time.since(asked) > bound).then_some(RequestError::TooStale)
             }
         };
         match refused {
@@ -182,12 +182,12 @@ impl Replica {
                 out.refuse(token, error);
                 Ok(())
             }
-            None => self.serve_read(host, token, query, consistency, out),
+            None => self.serve_read(context, token, query, consistency, out),
         }
     }
 
     /// Handles a read that the core gave up.
-    pub(in crate::replica) fn read_failed(&mut self, id: u64, error: ReadError, out: &mut Gathered) {
+    pub(in crate::replica) fn read_failed(&mut self, id: u64, error: ReadError, out: &mut Outbox) {
         let Some((_, waiting)) = self.pending.reads.take(id) else { return };
         match waiting {
             Waiting::Reply(reply) => {
@@ -200,57 +200,57 @@ impl Replica {
             | Waiting::LeaderRead { token, .. }
             | Waiting::CatchUp(token)
             | Waiting::Begin(token) => out.refuse(token, not_read(error, self.group.leader())),
-            Waiting::Question(..) => {}
+            Waiting::TimestampRequest(..) => {}
         }
     }
 
     /// Releases the replies and reads that waited for the entries that are now applied.
     pub(in crate::replica) fn reads_applied<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
-        out: &mut Gathered,
+        context: &Context<'_, L, E>,
+        out: &mut Outbox,
     ) -> Result<(), StoreFault> {
         let applied = self.state.applied();
         self.pending.reads.release_replies(applied.position.index, out);
         while let Some((token, read)) = self.pending.reads.pop_applied(applied) {
-            self.serve_read(host, token, read.query, read.consistency, out)?;
+            self.serve_read(context, token, read.query, read.consistency, out)?;
         }
         Ok(())
     }
 
     /// Replies when the entries that the reply depends on are applied, without confirming the leadership.
-    pub(in crate::replica) fn reply_when_applied(&mut self, reply: HeldReply, out: &mut Gathered) {
+    pub(in crate::replica) fn reply_when_applied(&mut self, reply: HeldReply, out: &mut Outbox) {
         self.pending.reads.hold(reply, self.state.applied().position.index, out);
     }
 
     /// Serves a read, or keeps it for the next output if this one is full.
     pub(super) fn serve_read<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         token: Token,
         query: Query,
         consistency: Consistency,
-        out: &mut Gathered,
+        out: &mut Outbox,
     ) -> Result<(), StoreFault> {
-        if self.pending.reads.are_late() || !out.reply_bytes.has_room(host.settings) {
+        if self.pending.reads.are_late() || !out.reply_bytes.has_room(context.settings) {
             self.pending.reads.push_late(token, query, consistency);
             return Ok(());
         }
-        self.answer_read(host, token, &query, consistency, out)
+        self.answer_read(context, token, &query, consistency, out)
     }
 
     /// Serves the reads that did not fit into the last output, as far as they fit into this one.
     pub(in crate::replica) fn serve_late_reads<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
-        out: &mut Gathered,
+        context: &Context<'_, L, E>,
+        out: &mut Outbox,
     ) -> Result<(), StoreFault> {
-        while out.reply_bytes.has_room(host.settings) {
+        while out.reply_bytes.has_room(context.settings) {
             let Some((token, query, consistency)) = self.pending.reads.pop_late() else { break };
             // The confirmation is still valid, but the data may be gone by now, for example while a snapshot is
             // installed.
-            match self.check_read(host, &query) {
-                Ok(()) => self.answer_read(host, token, &query, consistency, out)?,
+            match self.check_read(context, &query) {
+                Ok(()) => self.answer_read(context, token, &query, consistency, out)?,
                 Err(error) => out.refuse(token, error),
             }
         }
@@ -259,16 +259,17 @@ impl Replica {
 
     fn answer_read<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         token: Token,
         query: &Query,
         consistency: Consistency,
-        out: &mut Gathered,
+        out: &mut Outbox,
     ) -> Result<(), StoreFault> {
         // The range may have been split or frozen while the read waited.
         let has_left = !self.state.descriptor().contains(query.place())
             || self.is_frozen()
-            || matches!(consistency, Consistency::Stale(_)) && self.is_for_leader(host, query, consistency);
+            || matches!(consistency, Consistency::Stale(_))
+                && self.is_for_leader(context, query, consistency);
         if has_left && !planted(Canary::BoundsOnlyOnArrival) {
             out.returned.push(Call::read(token, query.clone(), consistency));
             return Ok(());
@@ -280,10 +281,12 @@ impl Replica {
             }
         };
         let mut looked_at = 0;
-        match self.read_at(host.engine, query, timestamp, &host.settings.limits, &mut looked_at) {
+        match self.read_at(context.engine, query, timestamp, &context.settings.limits, &mut looked_at) {
             Ok(reply) => match &self.locks_over(query, consistency, &reply)[..] {
                 [] => out.reply(token, reply),
-                locks => self.read_after(host, locks, token, Read { query: query.clone(), consistency }, out),
+                locks => {
+                    self.read_after(context, locks, token, Read { query: query.clone(), consistency }, out)
+                }
             },
             Err(error) => out.refuse(token, refusal(error)?),
         }

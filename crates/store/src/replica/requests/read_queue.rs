@@ -7,10 +7,10 @@ use std::time::Duration;
 use raft::{LogIndex, NodeId, Target, Time};
 
 use crate::canary::{Canary, planted};
-use crate::command::control::Question;
+use crate::command::control::TimestampRequest;
 use crate::command::request::{self, Call, Consistency, Query, Read, Reply, RequestError, Token};
 use crate::range::Applied;
-use crate::replica::{Gathered, SHORT_MILLIS, Settings};
+use crate::replica::{Outbox, SHORT_MILLIS, Settings};
 use crate::types::Timestamp;
 
 /// The limit for the keys and values in waiting replies, as a multiple of [`Settings::answer_bytes`].
@@ -48,7 +48,7 @@ pub(in crate::replica) enum Waiting {
     },
     CatchUp(Token),
     Begin(Token),
-    Question(Target, Question),
+    TimestampRequest(Target, TimestampRequest),
 }
 
 impl Waiting {
@@ -139,20 +139,20 @@ impl ReadQueue {
     }
 
     /// Sends a reply once the entries that it depends on are applied.
-    pub(super) fn hold(&mut self, reply: HeldReply, applied: LogIndex, out: &mut Gathered) {
+    pub(super) fn hold(&mut self, reply: HeldReply, applied: LogIndex, out: &mut Outbox) {
         let id = self.next();
         self.hold_as(id, reply, applied, out);
     }
 
     /// The same for a reply that has waited under this id, and keeps its turn.
-    pub(super) fn hold_as(&mut self, id: u64, reply: HeldReply, applied: LogIndex, out: &mut Gathered) {
+    pub(super) fn hold_as(&mut self, id: u64, reply: HeldReply, applied: LogIndex, out: &mut Outbox) {
         self.reply_bytes += reply.size();
         self.replies.insert((reply.on, id), reply);
         self.release_replies(applied, out);
     }
 
     /// Sends the replies that depend on no entry after `applied`.
-    pub(super) fn release_replies(&mut self, applied: LogIndex, out: &mut Gathered) {
+    pub(super) fn release_replies(&mut self, applied: LogIndex, out: &mut Outbox) {
         while let Some(entry) = self.replies.first_entry().filter(|entry| entry.key().0 <= applied) {
             let reply = entry.remove();
             self.reply_bytes -= reply.size();
@@ -194,7 +194,7 @@ impl ReadQueue {
 
     /// Refuses the waiting replies and timed reads at the end of a leadership, because the effects in flight that they
     /// show may be lost.
-    pub(super) fn step_down(&mut self, leader: Option<NodeId>, out: &mut Gathered) {
+    pub(super) fn step_down(&mut self, leader: Option<NodeId>, out: &mut Outbox) {
         self.reply_bytes = 0;
         let mut asked = Vec::new();
         let mut leader_reads: Vec<_> = std::mem::take(&mut self.leader_reads).into_values().collect();
@@ -202,7 +202,7 @@ impl ReadQueue {
             match waiting {
                 Waiting::Reply(reply) => asked.push(reply.token),
                 Waiting::LeaderRead { token, read, .. } => leader_reads.push((token, read)),
-                Waiting::Question(..) => {}
+                Waiting::TimestampRequest(..) => {}
                 Waiting::Read { .. } | Waiting::CatchUp(_) | Waiting::Begin(_) => {
                     self.asked.insert(id, (since, waiting));
                 }
@@ -219,7 +219,7 @@ impl ReadQueue {
     }
 
     /// Routes the reads again that still wait when this replica is dropped. It no longer leads by then.
-    pub(super) fn retire(&mut self, out: &mut Gathered) {
+    pub(super) fn retire(&mut self, out: &mut Outbox) {
         let Self { asked, late, .. } = std::mem::take(self);
         let asked = asked.into_values().filter_map(|(_, waiting)| match waiting {
             Waiting::Read { token, query, consistency } => Some((token, query, consistency)),

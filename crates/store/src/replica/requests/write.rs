@@ -9,16 +9,16 @@ use super::prescans::Prescanning;
 use super::proposals::Awaits;
 use super::read_queue::{HeldReply, Waiting};
 use crate::canary::{Canary, planted};
-use crate::command::control::Grant;
+use crate::command::control::TimestampBlock;
 use crate::command::effects::{Body, Effects};
 use crate::command::request::{
     Attempt, Call, Reply, Request, RequestError, Requester, Token, Write, WriteOutcome,
 };
-use crate::range::{Evaluated, Evaluator, FIRST_CHILD, Prescan, Proposal, RangeError};
+use crate::range::{Evaluated, Evaluator, FIRST_USER_RANGE, Prescan, Proposal, RangeError};
 use crate::replica::error::{not_proposed, refusal};
 use crate::replica::oracle::Job;
 use crate::replica::reshape::RESHAPING;
-use crate::replica::{Gathered, Host, Replica, SHORT_MILLIS, StoreFault};
+use crate::replica::{Context, Outbox, Replica, SHORT_MILLIS, StoreFault};
 use crate::storage::engine::Engine;
 use crate::types::Earliest;
 
@@ -67,36 +67,38 @@ impl Replica {
     /// Handles a request. The reply follows in `out`, now or later.
     pub(crate) fn request<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         call: Call,
-        out: &mut Gathered,
+        out: &mut Outbox,
     ) -> Result<(), StoreFault> {
-        self.follow_role(host, out);
-        let Some(call) = self.let_through(host, call, out) else { return Ok(()) };
+        self.follow_role(context, out);
+        let Some(call) = self.let_through(context, call, out) else { return Ok(()) };
         if let Some(leadership) = self.leadership.as_mut().filter(|_| call.until.is_none()) {
             leadership.describing.count_request();
-            leadership.load_splitter.count(&call.request, &host.settings.limits);
+            leadership.load_splitter.count(&call.request, &context.settings.limits);
         }
         let token = call.token;
         let refused = match call.request {
-            Request::Read(read) => return self.read(host, token, read, out),
+            Request::Read(read) => return self.read(context, token, read, out),
             Request::Claim { ref access, .. } => {
-                match self.evaluate(host, |evaluator, _| evaluator.check_keys(&access.keys))? {
-                    Ok(()) => return self.schedule(host, call, out),
+                match self.evaluate(context, |evaluator, _| evaluator.check_keys(&access.keys))? {
+                    Ok(()) => return self.schedule(context, call, out),
                     refused => refused,
                 }
             }
             ref request => {
-                let Some(write) = request.write() else { return self.schedule(host, call, out) };
-                match self.evaluate(host, |evaluator, _| Ok(evaluator.prescan(write)))? {
-                    Ok(Some(prescan)) => self.prescan(host, Prescanning { call, prescan, passed: 0 }, out)?,
-                    Ok(None) => return self.schedule(host, call, out),
+                let Some(write) = request.write() else { return self.schedule(context, call, out) };
+                match self.evaluate(context, |evaluator, _| Ok(evaluator.prescan(write)))? {
+                    Ok(Some(prescan)) => {
+                        self.prescan(context, Prescanning { call, prescan, passed: 0 }, out)?
+                    }
+                    Ok(None) => return self.schedule(context, call, out),
                     Err(refused) => Err(refused),
                 }
             }
         };
         if let Err(refused) = refused {
-            self.refuse(host, token, refused, out);
+            self.refuse(context, token, refused, out);
         }
         Ok(())
     }
@@ -104,27 +106,27 @@ impl Replica {
     /// Executes a request as soon as it has a timestamp. The first range makes its own.
     pub(super) fn schedule<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         call: Call,
-        out: &mut Gathered,
+        out: &mut Outbox,
     ) -> Result<(), StoreFault> {
         if self.state.kind().uses_oracle() {
             self.queue(Job::Call(call), out);
             return Ok(());
         }
-        self.execute(host, call, None, out)
+        self.execute(context, call, None, out)
     }
 
-    /// Evaluates a request, and proposes the result. A user range has a `grant` for it.
+    /// Evaluates a request, and proposes the result. A user range has a `block` for it.
     pub(in crate::replica) fn execute<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         call: Call,
-        grant: Option<Grant>,
-        out: &mut Gathered,
+        block: Option<TimestampBlock>,
+        out: &mut Outbox,
     ) -> Result<(), StoreFault> {
         let prescan = self.pending.prescans.take_finished(call.token);
-        let Some(call) = self.let_through(host, call, out) else { return Ok(()) };
+        let Some(call) = self.let_through(context, call, out) else { return Ok(()) };
         if prescan.as_ref().is_some_and(|prescan| prescan.epoch() != self.state.descriptor().epoch) {
             out.returned.push(call);
             return Ok(());
@@ -133,80 +135,84 @@ impl Replica {
         if confined
             && call.request.is_write()
             && let Err(refused) =
-                self.evaluate(host, |evaluator, _| evaluator.check_owner(owner, &call.request))?
+                self.evaluate(context, |evaluator, _| evaluator.check_owner(owner, &call.request))?
         {
-            self.refuse(host, token, refused, out);
+            self.refuse(context, token, refused, out);
             return Ok(());
         }
         let needs_age = call.priority().is_none() && call.until.is_none() && !self.state.kind().uses_oracle();
-        let Some(call) = self.take_turn(host, call, out) else {
-            return if needs_age { self.pass_age(host) } else { Ok(()) };
+        let Some(call) = self.take_turn(context, call, out) else {
+            return if needs_age { self.pass_age(context) } else { Ok(()) };
         };
-        if let Some(grant) = grant.filter(|_| self.coordinates(host, &call.request)) {
-            return self.coordinate(host, call, grant.timestamp, prescan.as_ref(), out);
+        if let Some(block) = block.filter(|_| self.coordinates(context, &call.request)) {
+            return self.coordinate(context, call, block.timestamp, prescan.as_ref(), out);
         }
         let refused = match call.request {
             Request::Read(read) => {
-                return match grant {
-                    Some(grant) => self.read_granted(host, token, read, grant.timestamp, out),
-                    None => self.read(host, token, read, out),
+                return match block {
+                    Some(block) => self.read_granted(context, token, read, block.timestamp, out),
+                    None => self.read(context, token, read, out),
                 };
             }
             Request::Begin if planted(Canary::BeginsInThePast) => {
                 out.reply(token, Reply::Begun(self.state.applied().timestamp));
                 Ok(())
             }
-            Request::Begin => self.confirm(host, Waiting::Begin(token)).map_err(Refused::AtOnce),
-            Request::Claim { priority, access } => self.claim(host, token, priority, &access)?,
+            Request::Begin => self.confirm(context, Waiting::Begin(token)).map_err(Refused::AtOnce),
+            Request::Claim { priority, access } => self.claim(context, token, priority, &access)?,
             Request::ReleaseClaims { priority, .. } => {
                 self.release_claims(token, priority, out);
                 Ok(())
             }
-            Request::Step(message) => self.take_step(host, token, &message, prescan.as_ref(), out)?,
-            Request::CatchUp => self.confirm(host, Waiting::CatchUp(token)).map_err(Refused::AtOnce),
-            Request::Write(write) => self.write(host, token, write, prescan.as_ref(), out)?,
-            Request::Settle { attempt, key } => self.settle(host, token, &attempt, &key)?,
+            Request::TxnStep(message) => self.take_step(context, token, &message, prescan.as_ref(), out)?,
+            Request::CatchUp => self.confirm(context, Waiting::CatchUp(token)).map_err(Refused::AtOnce),
+            Request::Write(write) => self.write(context, token, write, prescan.as_ref(), out)?,
+            Request::Settle { attempt, key } => self.settle(context, token, &attempt, &key)?,
             Request::Split { key } => {
-                self.split(host, token, key, grant.map_or(FIRST_CHILD, |grant| grant.range), out)?
+                self.split(context, token, key, block.map_or(FIRST_USER_RANGE, |block| block.range), out)?
             }
             Request::Unpin { key } => self
-                .evaluate(host, |evaluator, clock| evaluator.pin(&key, false, clock))?
-                .and_then(|proposal| self.propose_or_answer(host, token, proposal)),
+                .evaluate(context, |evaluator, clock| evaluator.pin(&key, false, clock))?
+                .and_then(|proposal| self.propose_or_answer(context, token, proposal)),
             Request::ChangeLayout(change) => {
                 let members = Arc::clone(self.group.configuration());
-                self.evaluate(host, |evaluator, clock| evaluator.change_layout(change, &members, clock))?
-                    .and_then(|proposal| self.propose_or_answer(host, token, proposal))
+                self.evaluate(context, |evaluator, clock| evaluator.change_layout(change, &members, clock))?
+                    .and_then(|proposal| self.propose_or_answer(context, token, proposal))
             }
             Request::OpenSession => {
                 // The log holds both entries in this order, or the second one is lost as well.
-                let room = self.evaluate(host, |evaluator, clock| evaluator.make_room_for_session(clock))?;
-                match room.and_then(|proposal| self.propose(host, proposal, None)) {
+                let room =
+                    self.evaluate(context, |evaluator, clock| evaluator.make_room_for_session(clock))?;
+                match room.and_then(|proposal| self.propose(context, proposal, None)) {
                     Ok(()) => self
-                        .evaluate(host, |evaluator, clock| evaluator.open_session(owner, clock).map(Some))?
-                        .and_then(|proposal| self.propose(host, proposal, Some(Awaits::Session(token)))),
+                        .evaluate(context, |evaluator, clock| evaluator.open_session(owner, clock).map(Some))?
+                        .and_then(|proposal| self.propose(context, proposal, Some(Awaits::Session(token)))),
                     Err(refused) => Err(refused),
                 }
             }
             Request::CloseSession { session } => {
                 let proposal =
-                    self.evaluate(host, |evaluator, clock| evaluator.close_session(session, clock))?;
-                proposal.and_then(|proposal| self.propose_or_answer(host, token, proposal))
+                    self.evaluate(context, |evaluator, clock| evaluator.close_session(session, clock))?;
+                proposal.and_then(|proposal| self.propose_or_answer(context, token, proposal))
             }
             Request::Hold { timestamp, duration } => self
-                .evaluate(host, |evaluator, clock| {
+                .evaluate(context, |evaluator, clock| {
                     evaluator.hold(timestamp, duration, owner, clock).map(Some)
                 })?
-                .and_then(|proposal| self.propose(host, proposal, Some(Awaits::Hold(token)))),
+                .and_then(|proposal| self.propose(context, proposal, Some(Awaits::Hold(token)))),
             Request::SetPolicy { replaces, content } => self
-                .evaluate(host, |evaluator, clock| evaluator.set_policy(replaces, content, clock).map(Some))?
-                .and_then(|proposal| self.propose(host, proposal, Some(Awaits::Done(token)))),
+                .evaluate(context, |evaluator, clock| {
+                    evaluator.set_policy(replaces, content, clock).map(Some)
+                })?
+                .and_then(|proposal| self.propose(context, proposal, Some(Awaits::Done(token)))),
             Request::ReleaseHold { id } => {
-                let proposal = self.evaluate(host, |evaluator, clock| evaluator.release_hold(id, clock))?;
-                proposal.and_then(|proposal| self.propose_or_answer(host, token, proposal))
+                let proposal =
+                    self.evaluate(context, |evaluator, clock| evaluator.release_hold(id, clock))?;
+                proposal.and_then(|proposal| self.propose_or_answer(context, token, proposal))
             }
         };
         if let Err(refused) = refused {
-            self.refuse(host, token, refused, out);
+            self.refuse(context, token, refused, out);
         }
         Ok(())
     }
@@ -214,16 +220,16 @@ impl Replica {
     /// Refuses a request. A refusal that depends on the state waits like every other reply that shows state.
     pub(in crate::replica) fn refuse<L, E>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         token: Token,
         refused: Refused,
-        out: &mut Gathered,
+        out: &mut Outbox,
     ) {
         let refused = match refused {
             Refused::AtOnce(error) => Err(error),
             Refused::ByState(error) => {
                 let on = self.group.raft().last_position().index;
-                self.confirm(host, Waiting::Reply(HeldReply { token, reply: Err(error), on }))
+                self.confirm(context, Waiting::Reply(HeldReply { token, reply: Err(error), on }))
             }
         };
         if let Err(error) = refused {
@@ -233,30 +239,30 @@ impl Replica {
 
     fn write<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         token: Token,
         write: Write,
         prescan: Option<&Prescan>,
-        out: &mut Gathered,
+        out: &mut Outbox,
     ) -> Result<Result<(), Refused>, StoreFault> {
         let traits = Traits::from(&write);
         let next_try = self.end_claims(write.priority, &write);
         let evaluated =
-            self.evaluate(host, |evaluator, clock| evaluator.prescanned_write(write, prescan, clock))?;
+            self.evaluate(context, |evaluator, clock| evaluator.prescanned_write(write, prescan, clock))?;
         if evaluated.as_ref().is_ok_and(Evaluated::is_conflict) {
-            self.claim_for(host, next_try);
+            self.claim_for(context, next_try);
         }
-        Ok(evaluated.and_then(|evaluated| self.conclude(host, token, traits, evaluated, out)))
+        Ok(evaluated.and_then(|evaluated| self.conclude(context, token, traits, evaluated, out)))
     }
 
     /// Proposes the result of a write, or replies with it once that is safe.
     pub(in crate::replica) fn conclude<L, E>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         token: Token,
         traits: Traits,
         evaluated: Evaluated,
-        out: &mut Gathered,
+        out: &mut Outbox,
     ) -> Result<(), Refused> {
         let counters = &mut out.transactions;
         counters.repeats += u64::from(traits.is_repeat);
@@ -265,7 +271,7 @@ impl Replica {
                 let body = &proposal.effects.body;
                 if traits.has_puts || matches!(body, Body::ConditionFailed(failed) if failed.value.is_some())
                 {
-                    self.check_space(host)?;
+                    self.check_space(context)?;
                 }
                 let counter = match body {
                     Body::Written(_) if traits.has_reads => Some(&mut counters.commits_in_one_range),
@@ -273,7 +279,7 @@ impl Replica {
                     Body::Conflict(_) => Some(&mut counters.conflicts),
                     _ => None,
                 };
-                self.propose(host, Some(proposal), Some(Awaits::Write(token)))?;
+                self.propose(context, Some(proposal), Some(Awaits::Write(token)))?;
                 counter.into_iter().for_each(|counter| *counter += 1);
             }
             Evaluated::Reply { outcome, depends } => {
@@ -285,7 +291,7 @@ impl Replica {
                 if planted(Canary::ConditionOnUncommitted) || planted(Canary::ConditionWithoutConfirmation) {
                     self.reply_when_applied(reply, out);
                 } else {
-                    self.confirm(host, Waiting::Reply(reply))?;
+                    self.confirm(context, Waiting::Reply(reply))?;
                 }
             }
         }
@@ -294,26 +300,31 @@ impl Replica {
 
     fn settle<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         token: Token,
         attempt: &Attempt,
         first_key: &[u8],
     ) -> Result<Result<(), Refused>, StoreFault> {
         let evaluated =
-            self.evaluate(host, |evaluator, clock| evaluator.settle(attempt, first_key, clock))?;
+            self.evaluate(context, |evaluator, clock| evaluator.settle(attempt, first_key, clock))?;
         Ok(evaluated.and_then(|evaluated| match evaluated {
-            Evaluated::Propose(proposal) => self.propose(host, Some(proposal), Some(Awaits::GivenUp(token))),
+            Evaluated::Propose(proposal) => {
+                self.propose(context, Some(proposal), Some(Awaits::GivenUp(token)))
+            }
             Evaluated::Reply { outcome, depends } => {
                 let reply = HeldReply { token, reply: Ok(Reply::Settled(outcome)), on: depends.on };
-                Ok(self.confirm(host, Waiting::Reply(reply))?)
+                Ok(self.confirm(context, Waiting::Reply(reply))?)
             }
         }))
     }
 
     /// Refuses writes that need space if too few voters have space to spare. Writes that free space are not checked.
-    pub(in crate::replica) fn check_space<L, E>(&self, host: &Host<'_, L, E>) -> Result<(), RequestError> {
-        let window = host.settings.raft.election_timeout;
-        match host.peers.short_of_space(host.now, self.group.configuration(), window) {
+    pub(in crate::replica) fn check_space<L, E>(
+        &self,
+        context: &Context<'_, L, E>,
+    ) -> Result<(), RequestError> {
+        let window = context.settings.raft.election_timeout;
+        match context.peers.short_of_space(context.now, self.group.configuration(), window) {
             Some(nodes) => Err(RequestError::DiskReserve { nodes }),
             None => Ok(()),
         }
@@ -322,18 +333,18 @@ impl Replica {
     /// Evaluates a request on the applied state and the effects in flight. Refuses it if this replica is not ready.
     pub(in crate::replica) fn evaluate<L, E: Engine, T>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         call: impl FnOnce(&Evaluator<'_, E>, &mut Earliest) -> Result<T, RangeError>,
     ) -> Result<Result<T, Refused>, StoreFault> {
         if self.is_frozen() {
             return Ok(Err(RESHAPING.into()));
         }
-        self.evaluate_even_frozen(host, call)
+        self.evaluate_even_frozen(context, call)
     }
 
     pub(in crate::replica) fn evaluate_even_frozen<L, E: Engine, T>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         call: impl FnOnce(&Evaluator<'_, E>, &mut Earliest) -> Result<T, RangeError>,
     ) -> Result<Result<T, Refused>, StoreFault> {
         if self.is_reshaping() {
@@ -341,12 +352,12 @@ impl Replica {
         }
         let Self { state, leadership, group, .. } = self;
         let (overlay, mut clock) =
-            match leadership.as_mut().and_then(|of| of.ready(host, group.configuration())) {
+            match leadership.as_mut().and_then(|of| of.ready(context, group.configuration())) {
                 Some(ready) => ready,
                 None => return Ok(Err(self.not_ready().into())),
             };
-        let (engine, limits) = (host.engine, &host.settings.limits);
-        let system = host.system.filter(|_| !state.kind().holds_cluster_state()).map(Replica::state);
+        let (engine, limits) = (context.engine, &context.settings.limits);
+        let system = context.system.filter(|_| !state.kind().holds_cluster_state()).map(Replica::state);
         Ok(match call(&Evaluator { state, overlay, engine, limits, system }, &mut clock) {
             Ok(evaluated) => Ok(evaluated),
             Err(error) => Err(refused(error)?),
@@ -357,12 +368,12 @@ impl Replica {
     /// it. If the log refuses it, it has no effect.
     pub(in crate::replica) fn propose<L, E>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         proposal: Option<Proposal>,
         awaits: Option<Awaits>,
     ) -> Result<(), Refused> {
         let Some(Proposal { effects, entry }) = proposal else { return Ok(()) };
-        if awaits.is_some() && self.pending.proposals.len() >= host.settings.waiting {
+        if awaits.is_some() && self.pending.proposals.len() >= context.settings.waiting {
             let what = "too many writes are waiting";
             return Err(RequestError::Busy { what, delay_millis: SHORT_MILLIS }.into());
         }
@@ -371,10 +382,10 @@ impl Replica {
             !self.state.kind().uses_oracle() || granted == Some(effects.timestamp),
             "a user range takes its timestamps from the oracle"
         );
-        self.wake(host);
+        self.wake(context);
         // The leader of a user range serves its fresh reads, but every replica has its part in a split or a merge.
         let is_quiet = self.state.kind().uses_oracle() && !effects.body.is_reshaping();
-        let position = self.group.propose(host.now.time, entry, is_quiet).map_err(not_proposed)?;
+        let position = self.group.propose(context.now.time, entry, is_quiet).map_err(not_proposed)?;
         self.accept(position, effects);
         if let Some(awaits) = awaits {
             self.pending.proposals.add(position, awaits);
@@ -392,14 +403,14 @@ impl Replica {
     /// will exist once everything in flight is applied.
     pub(in crate::replica) fn propose_or_answer<L, E>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         token: Token,
         proposal: Option<Proposal>,
     ) -> Result<(), Refused> {
         if proposal.is_some() {
-            return self.propose(host, proposal, Some(Awaits::Done(token)));
+            return self.propose(context, proposal, Some(Awaits::Done(token)));
         }
         let on = self.group.raft().last_position().index;
-        Ok(self.confirm(host, Waiting::Reply(HeldReply { token, reply: Ok(Reply::Done), on }))?)
+        Ok(self.confirm(context, Waiting::Reply(HeldReply { token, reply: Ok(Reply::Done), on }))?)
     }
 }

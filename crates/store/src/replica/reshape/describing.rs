@@ -8,7 +8,7 @@ use raft::{RangeId, Time};
 use crate::command::control::Fence;
 use crate::command::directory::{Description, Seat};
 use crate::range::RangeKind;
-use crate::replica::{Gathered, Host, MAX_RANGES, Replica, StoreFault};
+use crate::replica::{Context, MAX_RANGES, Outbox, Replica, StoreFault};
 use crate::storage::engine::Engine;
 
 /// A size or a load is reported again once it has changed by one part in so many, and by at least these amounts.
@@ -56,27 +56,27 @@ fn has_drifted(one: u64, other: u64, (part, least): (u64, u64)) -> bool {
 
 impl Replica {
     /// Returns the description of this range in the directory, if it has the current leader, bounds and members.
-    fn described<'a, L, E>(&self, host: &Host<'a, L, E>) -> Option<&'a Description> {
+    fn described<'a, L, E>(&self, context: &Context<'a, L, E>) -> Option<&'a Description> {
         let (term, Fence { epoch, members_at }) = (self.leadership.as_ref()?.term, self.fence());
-        let found = host.system?.state().directory().get(self.state.range());
+        let found = context.system?.state().directory().get(self.state.range());
         found.filter(|of| of.age() == (term, epoch, members_at) && of.is_pinned == self.state.is_pinned())
     }
 
     /// Returns whether the directory has this range and the one after it. Only then may it be split or merged, so that
     /// it has at most one child that the directory does not know.
-    pub(super) fn is_in_directory<L, E>(&self, host: &Host<'_, L, E>) -> bool {
-        self.described(host)
-            .zip(host.system)
+    pub(super) fn is_in_directory<L, E>(&self, context: &Context<'_, L, E>) -> bool {
+        self.described(context)
+            .zip(context.system)
             .is_some_and(|(of, system)| system.state().directory().has_next(of))
     }
 
-    pub(in crate::replica) fn is_described<L, E>(&self, host: &Host<'_, L, E>) -> bool {
-        self.described(host).is_some()
+    pub(in crate::replica) fn is_described<L, E>(&self, context: &Context<'_, L, E>) -> bool {
+        self.described(context).is_some()
     }
 
     /// Has the report repeated, unless it has arrived.
-    pub(in crate::replica) fn look_at_description<L, E>(&mut self, host: &Host<'_, L, E>) {
-        if !self.is_described(host)
+    pub(in crate::replica) fn look_at_description<L, E>(&mut self, context: &Context<'_, L, E>) {
+        if !self.is_described(context)
             && let Some(leadership) = &mut self.leadership
         {
             leadership.describing.reported = None;
@@ -86,8 +86,8 @@ impl Replica {
     /// Reports the description if it has changed, or writes those of others to the log.
     pub(in crate::replica) fn describe<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
-        out: &mut Gathered,
+        context: &Context<'_, L, E>,
+        out: &mut Outbox,
     ) -> Result<(), StoreFault> {
         let now = (self.fence(), self.state.is_pinned());
         let Some(leadership) = &mut self.leadership else { return Ok(()) };
@@ -97,10 +97,10 @@ impl Replica {
         };
         if !own.received.is_empty() && !overlay.is_describing() {
             let mut received = std::mem::take(&mut own.received);
-            self.propose_unasked(host, |evaluator, clock| evaluator.describe(&mut received, clock))?;
+            self.propose_unasked(context, |evaluator, clock| evaluator.describe(&mut received, clock))?;
             self.take_descriptions(received.into_values());
         } else if self.state.kind().is_placed() && own.reported.replace(now) != Some(now) {
-            let (Measures { load, may_merge, .. }, bytes) = self.measures(host)?;
+            let (Measures { load, may_merge, .. }, bytes) = self.measures(context)?;
             let members = self.group.members();
             let seat = |(&node, member): (_, &raft::Member)| Seat {
                 node,
@@ -112,14 +112,14 @@ impl Replica {
                 epoch: now.0.epoch,
                 bounds: self.state.descriptor().bounds(),
                 term,
-                leader: host.peers.me().node,
+                leader: context.peers.me().node,
                 members_at: now.0.members_at,
                 seats: members.members.iter().map(seat).collect(),
                 next_replica: members.next_replica,
                 is_pinned: now.1,
                 may_merge,
                 bytes,
-                stored_bytes: host.engine.estimate(&[self.state.span()])?.stored_bytes_of(bytes),
+                stored_bytes: context.engine.estimate(&[self.state.span()])?.stored_bytes_of(bytes),
                 load,
             });
         }
@@ -142,11 +142,11 @@ impl Replica {
     }
 
     /// Returns the measures and the size. A new leader goes on from those of the last one.
-    fn measures<L, E: Engine>(&mut self, host: &Host<'_, L, E>) -> Result<(Measures, u64), StoreFault> {
-        let (epoch, at) = (self.state.descriptor().epoch, host.now.time);
-        let known = host.system.and_then(|system| system.state().directory().get(self.state.range()));
+    fn measures<L, E: Engine>(&mut self, context: &Context<'_, L, E>) -> Result<(Measures, u64), StoreFault> {
+        let (epoch, at) = (self.state.descriptor().epoch, context.now.time);
+        let known = context.system.and_then(|system| system.state().directory().get(self.state.range()));
         let known = known.filter(|known| known.epoch == epoch);
-        let bytes = self.bytes(host, known.map(|known| known.bytes))?;
+        let bytes = self.bytes(context, known.map(|known| known.bytes))?;
         let own = self.leadership.as_ref().and_then(|leadership| leadership.describing.measures);
         if let Some(own) = own.filter(|own| own.epoch == epoch) {
             return Ok((own, bytes));
@@ -160,14 +160,16 @@ impl Replica {
     /// Updates the measures, and has them reported if those in the directory are far off.
     pub(in crate::replica) fn measure<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
-        out: &mut Gathered,
+        context: &Context<'_, L, E>,
+        out: &mut Outbox,
     ) -> Result<(), StoreFault> {
-        self.keep_count(host, out);
-        let ((before, bytes), now, settings) = (self.measures(host)?, host.now.time, host.settings);
+        self.keep_count(context, out);
+        let ((before, bytes), now, settings) = (self.measures(context)?, context.now.time, context.settings);
         let requests = self.leadership.as_ref().map_or(0, |leadership| leadership.describing.requests);
-        let (elapsed, window) =
-            (now.since(before.at).as_millis(), (LOAD_WINDOW * settings.upkeep).as_millis().max(1));
+        let (elapsed, window) = (
+            now.since(before.at).as_millis(),
+            (LOAD_WINDOW * settings.maintenance_interval).as_millis().max(1),
+        );
         let weighted =
             u128::from(before.load) * window.saturating_sub(elapsed) + u128::from(requests) * 1_000;
         let load = u64::try_from(weighted / window.max(elapsed)).unwrap_or(u64::MAX);
@@ -180,7 +182,7 @@ impl Replica {
         } else if now.since(next.quiet_since) >= settings.merge_after && self.size.counted().is_some() {
             next.may_merge = true;
         }
-        let is_known = self.described(host).is_some_and(|of| {
+        let is_known = self.described(context).is_some_and(|of| {
             of.may_merge == next.may_merge
                 && !has_drifted(of.bytes, bytes, BYTES_DRIFT)
                 && !has_drifted(of.load, load, LOAD_DRIFT)

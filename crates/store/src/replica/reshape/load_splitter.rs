@@ -7,7 +7,7 @@ use raft::Time;
 
 use crate::command::request::{Limits, Request};
 use crate::range::RangeKind;
-use crate::replica::{Gathered, Host, MAX_RANGES, Replica, StoreFault};
+use crate::replica::{Context, MAX_RANGES, Outbox, Replica, StoreFault};
 use crate::storage::engine::Engine;
 use crate::types::{ClusterVersion, Place};
 
@@ -32,7 +32,7 @@ impl LoadSplitter {
         self.requests += 1;
         // A step is addressed to the start of the range, whatever its keys are.
         if self.samples.len() < self.wanted_samples
-            && !matches!(request, Request::Step(_))
+            && !matches!(request, Request::TxnStep(_))
             && let Some(Place::At(key)) = request.place()
             && key.len() <= limits.key_bytes
         {
@@ -67,18 +67,18 @@ impl Replica {
     /// Asks for a split if one is due.
     pub(in crate::replica) fn split_if_due<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
-        out: &mut Gathered,
+        context: &Context<'_, L, E>,
+        out: &mut Outbox,
     ) -> Result<(), StoreFault> {
         // Writes must stay atomic across the split.
-        let first = &host.system.unwrap_or(self).state;
+        let first = &context.system.unwrap_or(self).state;
         let (version, layout) = (first.cluster_version(), Arc::clone(first.layout()));
         let may_split = version >= ClusterVersion::TRANSACTIONS
             && self.state.kind().has_keys()
-            && host.ranges() < MAX_RANGES;
+            && context.ranges() < MAX_RANGES;
         // A snapshot that is on its way has to start over. But a slow or failing one must not let the range grow for
         // ever.
-        let spares_copy = self.is_sending_snapshot() && !self.is_far_too_large(host);
+        let spares_copy = self.is_sending_snapshot() && !self.is_far_too_large(context);
         let Some(leadership) = self.leadership.as_mut().filter(|_| may_split) else { return Ok(()) };
         let wanted = layout.split_keys_within(&self.state.descriptor().bounds());
         // Halving the list keeps the chains of parents short.
@@ -86,14 +86,15 @@ impl Replica {
         if spares_copy {
             return Ok(());
         }
-        let (load_splitter, now, settings) = (&mut leadership.load_splitter, host.now.time, host.settings);
+        let (load_splitter, now, settings) =
+            (&mut leadership.load_splitter, context.now.time, context.settings);
         // A single range needs no oracle and has the largest batches, so load alone is no reason for the first split.
         let limit = match self.state.kind() {
             RangeKind::Unsplit | RangeKind::System => 0,
             RangeKind::User => settings.split_requests_per_second,
         };
         out.splits.extend(load_splitter.key_by_load(now, limit));
-        self.look_at_size(host, out)
+        self.look_at_size(context, out)
     }
 }
 

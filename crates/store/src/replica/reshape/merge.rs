@@ -19,7 +19,7 @@ use crate::command::control::Fence;
 use crate::command::effects::{Body, MergeStep};
 use crate::range::Merging;
 use crate::replica::oracle::Job;
-use crate::replica::{Gathered, Host, Replica, SnapshotEvent, StoreFault};
+use crate::replica::{Context, Outbox, Replica, SnapshotEvent, StoreFault};
 use crate::storage::engine::{Batch, Engine};
 use crate::types::Place;
 
@@ -50,15 +50,15 @@ impl Replica {
     /// Freezes this range for the one before it, which has these `members`.
     pub(crate) fn freeze_for<L, E>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         left: RangeId,
         epoch: u64,
         members: &[NodeId],
-        out: &mut Gathered,
+        out: &mut Outbox,
     ) {
-        self.follow_role(host, out);
+        self.follow_role(context, out);
         let step = MergeStep::Freeze { left, epoch };
-        if self.group.members().members.keys().eq(members) && self.may_take(host, step) {
+        if self.group.members().members.keys().eq(members) && self.may_take(context, step) {
             self.queue(Job::Merge(self.fence(), step), out);
         }
     }
@@ -66,13 +66,14 @@ impl Replica {
     /// Notes that a node has durably frozen the right half, and commits the merge once all have.
     pub(crate) fn told_frozen<L, E>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         node: NodeId,
         epoch: u64,
-        out: &mut Gathered,
+        out: &mut Outbox,
     ) {
         let members = Arc::clone(self.group.members());
-        let Some((attempt, right)) = self.attempt(host.now.time).filter(|(of, _)| of.epoch == epoch) else {
+        let Some((attempt, right)) = self.attempt(context.now.time).filter(|(of, _)| of.epoch == epoch)
+        else {
             return;
         };
         attempt.frozen.insert(node);
@@ -84,11 +85,11 @@ impl Replica {
     }
 
     /// Gives up a merge that takes too long, or thaws once the left half has.
-    pub(in crate::replica) fn look_at_merge<L, E>(&mut self, host: &Host<'_, L, E>, out: &mut Gathered) {
-        let (now, patience) = (host.now.time, PATIENCE * host.settings.raft.election_timeout);
+    pub(in crate::replica) fn look_at_merge<L, E>(&mut self, context: &Context<'_, L, E>, out: &mut Outbox) {
+        let (now, patience) = (context.now.time, PATIENCE * context.settings.raft.election_timeout);
         if self.attempt(now).is_some_and(|(attempt, _)| now.since(attempt.since) >= patience) {
             self.queue(Job::Merge(self.fence(), MergeStep::Abort), out);
-        } else if self.may_take(host, MergeStep::Thaw) {
+        } else if self.may_take(context, MergeStep::Thaw) {
             self.queue(Job::Merge(self.fence(), MergeStep::Thaw), out);
         }
     }
@@ -96,22 +97,23 @@ impl Replica {
     /// Proposes a step, if it is still right. Otherwise it is asked for again, or no longer needed.
     pub(in crate::replica) fn take_merge_step<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         fence: Fence,
         step: MergeStep,
     ) -> Result<(), StoreFault> {
-        if self.is_at(fence) && self.may_take(host, step) {
-            let proposal = self
-                .evaluate_even_frozen(host, |evaluator, clock| evaluator.propose(Body::Merge(step), clock))?;
-            let _ = proposal.and_then(|proposal| self.propose(host, Some(proposal), None));
+        if self.is_at(fence) && self.may_take(context, step) {
+            let proposal = self.evaluate_even_frozen(context, |evaluator, clock| {
+                evaluator.propose(Body::Merge(step), clock)
+            })?;
+            let _ = proposal.and_then(|proposal| self.propose(context, Some(proposal), None));
         }
         Ok(())
     }
 
-    fn may_take<L, E>(&self, host: &Host<'_, L, E>, step: MergeStep) -> bool {
-        let (Some(overlay), Some(system)) = (self.overlay(), host.system) else { return false };
+    fn may_take<L, E>(&self, context: &Context<'_, L, E>, step: MergeStep) -> bool {
+        let (Some(overlay), Some(system)) = (self.overlay(), context.system) else { return false };
         match (step, self.state.merging()) {
-            (MergeStep::Begin { .. }, None) => self.is_in_directory(host),
+            (MergeStep::Begin { .. }, None) => self.is_in_directory(context),
             (MergeStep::Commit { .. } | MergeStep::Abort, Some(Merging::Left { .. })) => true,
             (MergeStep::Freeze { epoch, .. }, None) => {
                 let is_pinned = self.state.is_pinned()
@@ -120,11 +122,11 @@ impl Replica {
                 overlay.is_empty()
                     && (!is_pinned || planted(Canary::PinIgnored))
                     && (!has_transactions || planted(Canary::FreezesWithLocks))
-                    && self.is_in_directory(host)
-                    && !self.is_given_up(host, epoch)
+                    && self.is_in_directory(context)
+                    && !self.is_given_up(context, epoch)
             }
             (MergeStep::Thaw, Some(Merging::Right { epoch, .. })) => {
-                self.is_given_up(host, epoch) || planted(Canary::ThawsUnasked)
+                self.is_given_up(context, epoch) || planted(Canary::ThawsUnasked)
             }
             _ => false,
         }
@@ -132,8 +134,8 @@ impl Replica {
 
     /// Returns whether the range before this one has left an epoch without taking it over. Had it done so, it would
     /// have said so in the directory before any other change.
-    fn is_given_up<L, E>(&self, host: &Host<'_, L, E>, epoch: u64) -> bool {
-        let Some(directory) = host.system.map(|system| system.state().directory()) else { return false };
+    fn is_given_up<L, E>(&self, context: &Context<'_, L, E>, epoch: u64) -> bool {
+        let Some(directory) = context.system.map(|system| system.state().directory()) else { return false };
         let left = directory.nearest(Place::Below(&self.state.descriptor().start));
         directory.get(self.state.range()).is_some() && left.is_some_and(|left| left.epoch > epoch)
     }
@@ -141,12 +143,12 @@ impl Replica {
     /// Adds the right half to the batch of its merge.
     pub(in crate::replica) fn absorb<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         right: RangeId,
         batch: &mut Batch,
-        out: &mut Gathered,
+        out: &mut Outbox,
     ) -> Result<(), StoreFault> {
-        self.state.absorb(right, &host.engine.view(), batch)?;
+        self.state.absorb(right, &context.engine.view(), batch)?;
         self.size = Size::default();
         self.gc.data_replaced();
         out.snapshots.push(SnapshotEvent::Obsolete { range: self.state.range() });

@@ -7,7 +7,7 @@
 use bytes::Bytes;
 
 use crate::range::{AppliedChange, SizeScan, middle_key};
-use crate::replica::{Gathered, Host, Replica, StoreFault};
+use crate::replica::{Context, Outbox, Replica, StoreFault};
 use crate::storage::engine::{Engine, View};
 
 /// At least one part in so many of the limit is written between two scans.
@@ -75,24 +75,24 @@ impl Replica {
     /// by the engine's estimate.
     pub(super) fn bytes<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         reported: Option<u64>,
     ) -> Result<u64, StoreFault> {
         let bytes = match self.size.bytes.or(reported) {
             Some(bytes) => bytes,
-            None => host.engine.estimate(&[self.state.span()])?.content_bytes,
+            None => context.engine.estimate(&[self.state.span()])?.content_bytes,
         };
         Ok(*self.size.bytes.insert(bytes))
     }
 
     /// Returns whether the range has twice the size at which it should be split.
-    pub(super) fn is_far_too_large<L, E>(&self, host: &Host<'_, L, E>) -> bool {
-        self.size.bytes.is_some_and(|bytes| bytes / 2 >= split_limit(host))
+    pub(super) fn is_far_too_large<L, E>(&self, context: &Context<'_, L, E>) -> bool {
+        self.size.bytes.is_some_and(|bytes| bytes / 2 >= split_limit(context))
     }
 
     /// Begins a scan if there is no result to count from.
-    pub(super) fn keep_count<L, E>(&mut self, host: &Host<'_, L, E>, out: &mut Gathered) {
-        let (limit, size) = (split_limit(host), &self.size);
+    pub(super) fn keep_count<L, E>(&mut self, context: &Context<'_, L, E>, out: &mut Outbox) {
+        let (limit, size) = (split_limit(context), &self.size);
         let has_shrunk = size.bytes.is_some_and(|bytes| bytes <= limit);
         let is_due = match size.progress {
             // A result above twice the limit only covers a part of the range.
@@ -101,12 +101,12 @@ impl Replica {
             Progress::Scanning(_) => false,
         };
         if is_due {
-            self.begin_scan(host, out);
+            self.begin_scan(context, out);
         }
     }
 
-    fn begin_scan<L, E>(&mut self, host: &Host<'_, L, E>, out: &mut Gathered) {
-        let scan = SizeScan::new(self.state.span(), split_limit(host).saturating_mul(2));
+    fn begin_scan<L, E>(&mut self, context: &Context<'_, L, E>, out: &mut Outbox) {
+        let scan = SizeScan::new(self.state.span(), split_limit(context).saturating_mul(2));
         self.size.progress = Progress::Scanning(Box::new(scan));
         out.sweeps.push(self.state.range());
     }
@@ -114,10 +114,10 @@ impl Replica {
     /// Takes the next step towards a split by size, if one is due.
     pub(super) fn look_at_size<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
-        out: &mut Gathered,
+        context: &Context<'_, L, E>,
+        out: &mut Outbox,
     ) -> Result<(), StoreFault> {
-        let (limit, Size { scanned, written, .. }) = (split_limit(host), &self.size);
+        let (limit, Size { scanned, written, .. }) = (split_limit(context), &self.size);
         match &self.size.progress {
             Progress::Idle if limit < u64::MAX => {
                 // A range above the limit had no middle, which takes as many bytes again to change.
@@ -125,9 +125,9 @@ impl Replica {
                 // A user range is scanned in any case, for its description.
                 let is_unknown = scanned.is_none() && !self.state.kind().is_placed();
                 if *written > room.max(limit / LEAST_PART)
-                    || is_unknown && host.engine.estimate(&[self.state.span()])?.stored_bytes > limit
+                    || is_unknown && context.engine.estimate(&[self.state.span()])?.stored_bytes > limit
                 {
-                    self.begin_scan(host, out);
+                    self.begin_scan(context, out);
                 }
             }
             Progress::Scanning(_) if self.size.bytes.is_some_and(|bytes| bytes > limit) => {
@@ -140,19 +140,19 @@ impl Replica {
     }
 
     /// Takes the next step of a scan. Returns whether there was one to take.
-    pub(crate) fn weigh<L, E: Engine>(&mut self, host: &Host<'_, L, E>) -> Result<bool, StoreFault> {
+    pub(crate) fn weigh<L, E: Engine>(&mut self, context: &Context<'_, L, E>) -> Result<bool, StoreFault> {
         let (span, size) = (self.state.span(), &mut self.size);
         let Progress::Scanning(scan) = &mut size.progress else { return Ok(false) };
-        if !scan.step(&host.engine.view().in_passing(), host.settings.sweep_versions)? {
+        if !scan.step(&context.engine.view().in_passing(), context.settings.sweep_versions)? {
             return Ok(true);
         }
-        let mut middle = scan.middle().filter(|_| scan.bytes() > split_limit(host));
+        let mut middle = scan.middle().filter(|_| scan.bytes() > split_limit(context));
         let mut bytes = scan.current_bytes();
         if scan.is_partial() {
             bytes = bytes.max(size.bytes.unwrap_or(0));
             if middle.is_some() {
                 // Cutting one piece after the other off a huge range would make a long chain of parents.
-                middle = middle.max(middle_key(host.engine, &span)?);
+                middle = middle.max(middle_key(context.engine, &span)?);
             }
         }
         size.bytes = Some(bytes);
@@ -167,6 +167,6 @@ impl Replica {
     }
 }
 
-fn split_limit<L, E>(host: &Host<'_, L, E>) -> u64 {
-    if host.settings.split_bytes == 0 { u64::MAX } else { host.settings.split_bytes }
+fn split_limit<L, E>(context: &Context<'_, L, E>) -> u64 {
+    if context.settings.split_bytes == 0 { u64::MAX } else { context.settings.split_bytes }
 }

@@ -1,5 +1,5 @@
-//! The interface to the [carrier](crate::snapshot_worker), which creates, transfers and installs snapshots at the
-//! request of a replica, and reports the results.
+//! The interface to the [snapshot worker](crate::snapshot_worker), which creates, transfers and installs snapshots at
+//! the request of a replica, and reports the results.
 //!
 //! ```text
 //!   send       the leader's side
@@ -16,7 +16,7 @@ use raft::{LogIndex, NodeId, RangeId, SnapshotMeta};
 pub use self::receive::History;
 use self::transfers::Transfers;
 use super::group::LogSize;
-use super::{Gathered, SnapshotEvent};
+use super::{Outbox, SnapshotEvent};
 use crate::range::{RangeKind, RangeState};
 
 /// The snapshots that a replica sends and receives.
@@ -43,13 +43,13 @@ impl Snapshots {
     }
 
     /// Has the data replaced with the snapshot that was received.
-    pub(super) fn install(&mut self, range: RangeId, meta: SnapshotMeta, out: &mut Gathered) {
+    pub(super) fn install(&mut self, range: RangeId, meta: SnapshotMeta, out: &mut Outbox) {
         self.is_installing = true;
         out.snapshots.push(SnapshotEvent::Install { range, meta });
     }
 
     /// Reports each completed installation once. The core has counted `installed` of them.
-    pub(super) fn report_installed(&mut self, range: RangeId, installed: u64, out: &mut Gathered) {
+    pub(super) fn report_installed(&mut self, range: RangeId, installed: u64, out: &mut Outbox) {
         if installed > self.installed {
             self.installed = installed;
             out.snapshots.push(SnapshotEvent::Installed { range });
@@ -77,14 +77,14 @@ impl Snapshots {
     }
 
     /// Ends all transfers at the end of a leadership.
-    pub(super) fn step_down(&mut self, state: &RangeState, out: &mut Gathered) {
+    pub(super) fn step_down(&mut self, state: &RangeState, out: &mut Outbox) {
         self.end_transfers(state, self.transfers.followers(), out);
         self.transfers.lost();
     }
 
     /// Gives up the transfers to these followers, so that other ranges get their turn. The followers keep what they
     /// have received for the next attempt.
-    fn end_transfers(&mut self, state: &RangeState, followers: Vec<NodeId>, out: &mut Gathered) {
+    fn end_transfers(&mut self, state: &RangeState, followers: Vec<NodeId>, out: &mut Outbox) {
         if !takes_turns(state.kind()) {
             return;
         }

@@ -6,7 +6,7 @@ use crate::canary::{Canary, planted};
 use crate::range::RangeState;
 use crate::replica::group::LogSize;
 use crate::replica::reshape::Size;
-use crate::replica::{Gathered, Host, Replica, SnapshotEvent, StoreFault};
+use crate::replica::{Context, Outbox, Replica, SnapshotEvent, StoreFault};
 use crate::storage::engine::Engine;
 use crate::types::Bounds;
 
@@ -26,11 +26,11 @@ impl Replica {
     /// a voter, whose votes and log are gone.
     pub(in crate::replica) fn is_before_me<L, E>(
         &self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         meta: &SnapshotMeta,
         offer: &Message,
     ) -> bool {
-        let named = meta.configuration.members.get(&host.peers.me().node).map(|member| member.replica);
+        let named = meta.configuration.members.get(&context.peers.me().node).map(|member| member.replica);
         self.state.kind().is_placed() && named != Some(offer.to) && !planted(Canary::SnapshotBeforeAddition)
     }
 
@@ -45,9 +45,9 @@ impl Replica {
     }
 
     /// Notes that a snapshot was received completely and verified.
-    pub fn snapshot_received<L, E>(&mut self, host: &Host<'_, L, E>, id: SnapshotId, out: &mut Gathered) {
-        self.group.snapshot_received(host.now.time, id);
-        if !self.group.raft().status(host.now.time).receiving_snapshot {
+    pub fn snapshot_received<L, E>(&mut self, context: &Context<'_, L, E>, id: SnapshotId, out: &mut Outbox) {
+        self.group.snapshot_received(context.now.time, id);
+        if !self.group.raft().status(context.now.time).receiving_snapshot {
             out.snapshots.push(SnapshotEvent::Unneeded { range: self.state.range() });
         }
     }
@@ -64,8 +64,8 @@ impl Replica {
     }
 
     /// Notes that a snapshot could not be fetched.
-    pub fn snapshot_failed<L, E>(&mut self, host: &Host<'_, L, E>, id: SnapshotId) {
-        self.group.snapshot_failed(host.now.time, id);
+    pub fn snapshot_failed<L, E>(&mut self, context: &Context<'_, L, E>, id: SnapshotId) {
+        self.group.snapshot_failed(context.now.time, id);
     }
 
     /// Continues after a snapshot was ingested: the data engine holds the snapshot and nothing else of the range,
@@ -75,29 +75,29 @@ impl Replica {
     /// Every error is fatal: the process must stop.
     pub fn snapshot_ingested<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
-        out: &mut Gathered,
+        context: &Context<'_, L, E>,
+        out: &mut Outbox,
     ) -> Result<(), StoreFault> {
         if !self.snapshots.is_installing() {
             return Ok(());
         }
         let range = self.state.range();
-        self.state = RangeState::load(&host.engine.view(), range, host.settings.supported)?;
+        self.state = RangeState::load(&context.engine.view(), range, context.settings.supported)?;
         self.size = Size::default();
         if planted(Canary::RecordsLostInSnapshot) {
             self.state.forget_records();
         }
-        self.group.snapshot_ingested(host.now.time, self.state.terms());
-        self.log_size = LogSize::new(host.settings.compaction, self.state.applied().position.index);
+        self.group.snapshot_ingested(context.now.time, self.state.terms());
+        self.log_size = LogSize::new(context.settings.compaction, self.state.applied().position.index);
         self.gc.data_replaced();
         self.snapshots.is_installing = false;
         self.pending.snapshot_installed(out);
-        self.reads_applied(host, out)
+        self.reads_applied(context, out)
     }
 
     /// Notes whether no other replica on this node has keys of this one, so that it can only be initialized by a
     /// snapshot.
-    pub(crate) fn set_orphan(&mut self, is_orphan: bool) {
-        self.snapshots.is_needed = is_orphan;
+    pub(crate) fn set_needs_snapshot(&mut self, needs_snapshot: bool) {
+        self.snapshots.is_needed = needs_snapshot;
     }
 }

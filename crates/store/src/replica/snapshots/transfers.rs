@@ -27,7 +27,7 @@ struct Transfer {
     stage: Stage,
     /// How many transfers in a row the log has outgrown.
     overtaken: u32,
-    /// Whether the carrier was told that it can wait.
+    /// Whether the snapshot worker was told that it can wait.
     is_optional: bool,
 }
 

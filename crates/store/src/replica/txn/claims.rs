@@ -8,7 +8,7 @@ use super::Transactions;
 use crate::command::request::{Operation, Reply, Request, RequestError, Token, Write};
 use crate::command::transaction::{Access, AccessTable, Priority};
 use crate::replica::requests::{HeldReply, Refused, Waiting};
-use crate::replica::{Gathered, Host, Replica, SHORT_MILLIS, StoreFault};
+use crate::replica::{Context, Outbox, Replica, SHORT_MILLIS, StoreFault};
 use crate::storage::engine::Engine;
 use crate::types::Place;
 
@@ -46,7 +46,12 @@ impl Claims {
     }
 
     /// Adds claims. A new one renews the others of its owner. Returns whether there was room.
-    pub(super) fn add<L, E>(&mut self, host: &Host<'_, L, E>, owner: Priority, accesses: &[Access]) -> bool {
+    pub(super) fn add<L, E>(
+        &mut self,
+        context: &Context<'_, L, E>,
+        owner: Priority,
+        accesses: &[Access],
+    ) -> bool {
         if accesses.is_empty() {
             return true;
         }
@@ -63,7 +68,7 @@ impl Claims {
             }
         }
         if renews {
-            own.expires = host.now.time + host.settings.raft.election_timeout;
+            own.expires = context.now.time + context.settings.raft.election_timeout;
         }
         true
     }
@@ -108,18 +113,18 @@ impl Replica {
     /// Grants a claim whose turn has come.
     pub(in crate::replica) fn claim<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         token: Token,
         priority: Priority,
         access: &Access,
     ) -> Result<Result<(), Refused>, StoreFault> {
-        let timestamp = self.evaluate(host, |evaluator, clock| {
+        let timestamp = self.evaluate(context, |evaluator, clock| {
             Ok(if evaluator.state.kind().uses_oracle() { clock.0 } else { evaluator.overlay.timestamp() })
         })?;
         Ok(timestamp.and_then(|timestamp| {
             let bounds = self.state.descriptor().bounds();
             let here = access.within(&bounds);
-            if !self.transactions().is_some_and(|own| own.claims.add(host, priority, here.as_slice())) {
+            if !self.transactions().is_some_and(|own| own.claims.add(context, priority, here.as_slice())) {
                 return Err(RequestError::Busy {
                     what: "too many keys are claimed",
                     delay_millis: SHORT_MILLIS,
@@ -133,7 +138,7 @@ impl Replica {
                 self.group.raft().last_position().index
             };
             let reply = Ok(Reply::Claimed { timestamp, resume: access.keys.beyond(&bounds) });
-            Ok(self.confirm(host, Waiting::Reply(HeldReply { token, reply, on }))?)
+            Ok(self.confirm(context, Waiting::Reply(HeldReply { token, reply, on }))?)
         }))
     }
 
@@ -153,17 +158,21 @@ impl Replica {
     }
 
     /// Keeps the turn of a transaction that has had a conflict. The others then wait, instead of failing with it again.
-    pub(in crate::replica) fn claim_for<L, E>(&mut self, host: &Host<'_, L, E>, next_try: Option<NextTry>) {
+    pub(in crate::replica) fn claim_for<L, E>(
+        &mut self,
+        context: &Context<'_, L, E>,
+        next_try: Option<NextTry>,
+    ) {
         if let Some((own, NextTry(priority, accesses))) = self.transactions().zip(next_try) {
-            own.claims.add(host, priority, &accesses);
+            own.claims.add(context, priority, &accesses);
             if let Some(owned) = own.claims.by_owner.get_mut(&priority) {
-                (owned.expires, owned.are_brief) = (host.now.time + host.settings.raft.heartbeat, true);
+                (owned.expires, owned.are_brief) = (context.now.time + context.settings.raft.heartbeat, true);
             }
         }
     }
 
     /// Ends the claims of a transaction at the request of its client, including those that wait for their turn.
-    pub(in crate::replica) fn release_claims(&mut self, token: Token, owner: Priority, out: &mut Gathered) {
+    pub(in crate::replica) fn release_claims(&mut self, token: Token, owner: Priority, out: &mut Outbox) {
         let Some(own) = self.transactions() else { return out.refuse(token, self.not_ready()) };
         // A commit that its client has given up must not claim anything later.
         let undecided = own.undecided.values_mut().filter_map(|coordination| coordination.call.as_mut());

@@ -12,10 +12,10 @@ use super::{AT_ONCE, Silence, Transactions};
 use crate::canary::{Canary, planted};
 use crate::command::effects::Body;
 use crate::command::request::{Call, Request, RequestError, Token};
-use crate::command::transaction::{Message, Part, Priority, Step, Vote};
+use crate::command::transaction::{Message, Part, Priority, TxnStep, Vote};
 use crate::range::{Evaluated, Prescan, RangeError, Voted};
 use crate::replica::requests::Refused;
-use crate::replica::{Gathered, Host, Replica, SHORT_MILLIS, StoreFault};
+use crate::replica::{Context, Outbox, Replica, SHORT_MILLIS, StoreFault};
 use crate::storage::engine::Engine;
 use crate::types::{Bounds, ClusterVersion, Timestamp};
 
@@ -43,7 +43,7 @@ pub(super) struct Coordination {
 }
 
 impl Coordination {
-    fn send(&self, to: &Bytes, step: Step, out: &mut Gathered) {
+    fn send(&self, to: &Bytes, step: TxnStep, out: &mut Outbox) {
         out.steps.push(Message {
             transaction: self.voted.transaction,
             from: self.anchor.clone(),
@@ -52,26 +52,26 @@ impl Coordination {
         });
     }
 
-    fn ask_more(&mut self, out: &mut Gathered) {
+    fn ask_more(&mut self, out: &mut Outbox) {
         while self.asked.len() < AT_ONCE
             && let Some((bounds, part)) = self.unasked.pop_first()
         {
-            self.send(&bounds.start, Step::Prepare(self.priority, part.write.clone()), out);
+            self.send(&bounds.start, TxnStep::Prepare(self.priority, part.write.clone()), out);
             self.asked.insert(bounds.start.clone(), part);
             self.voted.parts.push(bounds);
         }
     }
 
     /// Tells the ranges once. One that misses it asks.
-    fn abort(self, out: &mut Gathered) -> Option<Call> {
-        self.voted.parts.iter().for_each(|bounds| self.send(&bounds.start, Step::Resolve(None), out));
+    fn abort(self, out: &mut Outbox) -> Option<Call> {
+        self.voted.parts.iter().for_each(|bounds| self.send(&bounds.start, TxnStep::Resolve(None), out));
         self.call
     }
 }
 
 impl Transactions {
     /// Aborts a transaction, and has its write begin another one with the same priority.
-    pub(super) fn restart(&mut self, transaction: Timestamp, out: &mut Gathered) {
+    pub(super) fn restart(&mut self, transaction: Timestamp, out: &mut Outbox) {
         if let Some(coordination) = self.undecided.remove(&transaction) {
             out.transactions.restarts += 1;
             let call = coordination.abort(out);
@@ -81,11 +81,11 @@ impl Transactions {
 
     pub(super) fn count_vote<L, E>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         transaction: Timestamp,
         from: &Bytes,
         vote: Vote,
-        out: &mut Gathered,
+        out: &mut Outbox,
     ) {
         let Some(coordination) = self.undecided.get_mut(&transaction) else { return };
         let Some(part) = coordination.asked.remove(from) else { return };
@@ -93,7 +93,7 @@ impl Transactions {
             Vote::Refused(RequestError::SpansRanges { .. }) => {
                 out.transactions.restarts += 1;
                 if let Some(call) = self.undecided.remove(&transaction).and_then(|of| of.abort(out)) {
-                    self.wait(host, Obstacle::Round, call, out);
+                    self.wait(context, Obstacle::Round, call, out);
                 }
                 return;
             }
@@ -106,7 +106,7 @@ impl Transactions {
         if let (Vote::Ready { deleted }, Some(write)) =
             (&*all, coordination.call.as_ref().and_then(|call| call.request.write()))
             && !coordination.unasked.is_empty()
-            && let Err(RangeError::Refused(error)) = write.check_deleted(*deleted, &host.settings.limits)
+            && let Err(RangeError::Refused(error)) = write.check_deleted(*deleted, &context.settings.limits)
         {
             *all = Vote::Refused(error);
         }
@@ -120,7 +120,7 @@ impl Transactions {
         }
     }
 
-    pub(super) fn tend_undecided(&mut self, now: Time, out: &mut Gathered) {
+    pub(super) fn tend_undecided(&mut self, now: Time, out: &mut Outbox) {
         for (_, late) in self.undecided.extract_if(.., |_, of| of.deadline <= now).collect::<Vec<_>>() {
             if let Some(call) = late.abort(out) {
                 self.give_up(&call, TIMED_OUT, out);
@@ -132,7 +132,7 @@ impl Transactions {
             if repeated < REPEATED_BYTES && coordination.silence.repeats() {
                 for (to, part) in &coordination.asked {
                     repeated += part.write.size();
-                    coordination.send(to, Step::Prepare(coordination.priority, part.write.clone()), out);
+                    coordination.send(to, TxnStep::Prepare(coordination.priority, part.write.clone()), out);
                 }
             }
         }
@@ -141,8 +141,12 @@ impl Transactions {
 
 impl Replica {
     /// Returns whether a request is a write that this range has to coordinate.
-    pub(in crate::replica) fn coordinates<L, E>(&self, host: &Host<'_, L, E>, request: &Request) -> bool {
-        host.system.is_some_and(|system| system.state().cluster_version() >= ClusterVersion::TRANSACTIONS)
+    pub(in crate::replica) fn coordinates<L, E>(
+        &self,
+        context: &Context<'_, L, E>,
+        request: &Request,
+    ) -> bool {
+        context.system.is_some_and(|system| system.state().cluster_version() >= ClusterVersion::TRANSACTIONS)
             && matches!(request, Request::Write(write) if self.state.descriptor().crossed_by(write).is_some())
             && !planted(Canary::SpanningWriteExecuted)
     }
@@ -150,29 +154,29 @@ impl Replica {
     /// Begins or decides the transaction of a write that has got the timestamp `granted`.
     pub(in crate::replica) fn coordinate<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         call: Call,
         granted: Timestamp,
         prescan: Option<&Prescan>,
-        out: &mut Gathered,
+        out: &mut Outbox,
     ) -> Result<(), StoreFault> {
         let Request::Write(write) = &call.request else { return Ok(()) };
         let coordination = call.voted_in.and_then(|id| self.transactions()?.undecided.remove(&id));
         let voted = coordination.as_ref().map(|of| of.voted.clone());
         let decided =
-            self.evaluate(host, |evaluator, clock| evaluator.decide(write, voted, prescan, clock))?;
+            self.evaluate(context, |evaluator, clock| evaluator.decide(write, voted, prescan, clock))?;
         let Some(decided) = decided.transpose() else {
-            self.ask_for_votes(host, call, granted, out);
+            self.ask_for_votes(context, call, granted, out);
             return Ok(());
         };
         let next_try = self.end_claims(write.priority, write);
         if decided.as_ref().is_ok_and(Evaluated::is_conflict) {
-            self.claim_for(host, next_try);
+            self.claim_for(context, next_try);
         }
         let commits =
             matches!(&decided, Ok(Evaluated::Propose(of)) if matches!(of.effects.body, Body::Commit(..)));
         let concluded =
-            decided.and_then(|decided| self.conclude(host, call.token, write.into(), decided, out));
+            decided.and_then(|decided| self.conclude(context, call.token, write.into(), decided, out));
         if let Some((own, coordination)) = self.transactions().zip(coordination) {
             if commits && concluded.is_ok() {
                 own.committing.insert(coordination.voted.transaction);
@@ -181,20 +185,20 @@ impl Replica {
             }
         }
         if let Err(refused) = concluded {
-            self.refuse(host, call.token, refused, out);
+            self.refuse(context, call.token, refused, out);
         }
         Ok(())
     }
 
     fn ask_for_votes<L, E>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         mut call: Call,
         transaction: Timestamp,
-        out: &mut Gathered,
+        out: &mut Outbox,
     ) {
-        self.wake(host);
-        let (here, token, deadline) = (self.state.descriptor().bounds(), call.token, call.deadline(host));
+        self.wake(context);
+        let (here, token, deadline) = (self.state.descriptor().bounds(), call.token, call.deadline(context));
         let (Some(own), Request::Write(write)) = (self.transactions(), &mut call.request) else { return };
         // Attempts at the same write would only abort each other.
         let attempt = write.attempt.map(|attempt| (attempt.session, attempt.number));
@@ -202,20 +206,20 @@ impl Replica {
             .and_then(|attempt| own.attempts.get(&attempt))
             .is_some_and(|other| own.undecided.contains_key(other))
         {
-            return own.wait(host, Obstacle::Round, call, out);
+            return own.wait(context, Obstacle::Round, call, out);
         }
         let bounds_at = |key: &[u8]| {
             if here.contains(key) {
                 Some(here.clone())
             } else {
-                host.system?.state().directory().bounds_at(key).filter(|of| of.start != here.start)
+                context.system?.state().directory().bounds_at(key).filter(|of| of.start != here.start)
             }
         };
         let mut unasked = match Part::all(write, bounds_at) {
-            Ok(_) if deadline <= host.now.time => return own.give_up(&call, TIMED_OUT, out),
+            Ok(_) if deadline <= context.now.time => return own.give_up(&call, TIMED_OUT, out),
             Ok(parts) => parts,
             // The directory has yet to show a split.
-            Err(RequestError::NoLeader) => return own.wait(host, Obstacle::Round, call, out),
+            Err(RequestError::NoLeader) => return own.wait(context, Obstacle::Round, call, out),
             Err(error) => return own.give_up(&call, error, out),
         };
         let extra_bytes =
@@ -235,7 +239,7 @@ impl Replica {
         let priority = *write.priority.get_or_insert(Priority { age: transaction, id: token.0 });
         // The decision tests these keys again, so a claim is enough for them.
         let accesses: Vec<_> = unasked.remove(&here).unwrap_or_default().write.accesses().collect();
-        own.claims.add(host, priority, &accesses);
+        own.claims.add(context, priority, &accesses);
         let mut coordination = Coordination {
             anchor: Bytes::copy_from_slice(write.first_key()),
             call: Some(Call { voted_in: Some(transaction), ..call }),
@@ -258,7 +262,7 @@ impl Replica {
     }
 
     /// Aborts the transactions whose writes were refused on their way to the decision.
-    pub(crate) fn abort_refused(&mut self, is_refused: impl Fn(Token) -> bool, out: &mut Gathered) {
+    pub(crate) fn abort_refused(&mut self, is_refused: impl Fn(Token) -> bool, out: &mut Outbox) {
         let Some(own) = self.transactions() else { return };
         for (_, refused) in own
             .undecided
@@ -273,11 +277,11 @@ impl Replica {
     /// Returns what became of a transaction that is anchored here.
     pub(super) fn answer_inquiry<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         transaction: Timestamp,
         aborts: bool,
-        out: &mut Gathered,
-    ) -> Result<Result<Step, Refused>, StoreFault> {
+        out: &mut Outbox,
+    ) -> Result<Result<TxnStep, Refused>, StoreFault> {
         let is_undecided = self.transactions().is_some_and(|own| own.undecided.contains_key(&transaction));
         if aborts
             && is_undecided
@@ -286,21 +290,21 @@ impl Replica {
             if !planted(Canary::AbortedCommits) {
                 own.restart(transaction, out);
             }
-            return Ok(Ok(Step::Resolve(None)));
+            return Ok(Ok(TxnStep::Resolve(None)));
         }
-        let answer = self.evaluate(host, |evaluator, clock| {
+        let answer = self.evaluate(context, |evaluator, clock| {
             if is_undecided {
                 // The decision is a later job, with a higher timestamp.
-                return Ok((Step::Undecided(clock.0), None));
+                return Ok((TxnStep::Undecided(clock.0), None));
             }
             let committed = evaluator.overlay.committed(evaluator.state, transaction);
             // A newer leader may have begun the transaction. If this entry commits, there was none.
             let needs_proof = committed.is_none() && !planted(Canary::AbortedByDeposed);
             Ok((
-                Step::Resolve(committed),
+                TxnStep::Resolve(committed),
                 needs_proof.then(|| evaluator.propose(Body::Tick, clock)).transpose()?,
             ))
         })?;
-        Ok(answer.and_then(|(step, proof)| self.propose(host, proof, None).map(|()| step)))
+        Ok(answer.and_then(|(step, proof)| self.propose(context, proof, None).map(|()| step)))
     }
 }

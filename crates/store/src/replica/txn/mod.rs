@@ -6,7 +6,7 @@
 //!   claims       keys that are reserved for a moment
 //!   coordinator  in the range of the anchor: collects the votes, and decides
 //!   resolver     in the range of the anchor: tells the others about a commit until they have resolved their locks
-//!   participant  in the other ranges: lays and resolves locks, and asks about them
+//!   participant  in the other ranges: writes and resolves locks, and asks about them
 //!   stranded     locks whose anchor does not answer
 //! ```
 
@@ -27,10 +27,10 @@ use self::participant::LockProbe;
 use self::resolver::Resolution;
 use self::waiting::Waiters;
 use super::requests::{HeldReply, Refused};
-use super::{Gathered, Host, Replica, StoreFault};
+use super::{Context, Outbox, Replica, StoreFault};
 use crate::canary::{Canary, planted};
 use crate::command::request::{Reply, Token};
-use crate::command::transaction::{Message, Step};
+use crate::command::transaction::{Message, TxnStep};
 use crate::range::Prescan;
 use crate::storage::engine::Engine;
 use crate::types::Timestamp;
@@ -43,7 +43,7 @@ const AT_ONCE: usize = 64;
 pub(super) struct Transactions {
     waiters: Waiters,
     claims: Claims,
-    /// The keys of writes that wait for a lock. Younger transactions lay no more locks on them.
+    /// The keys of writes that wait for a lock. Younger transactions write no more locks on them.
     wanted: Claims,
     /// The undecided transactions that are anchored here.
     undecided: BTreeMap<Timestamp, Coordination>,
@@ -74,7 +74,7 @@ impl Silence {
 impl Transactions {
     /// Aborts the undecided transactions and routes all requests again, after a split, a merge or at the end of the
     /// leadership.
-    pub(super) fn start_over(&mut self, out: &mut Gathered) {
+    pub(super) fn start_over(&mut self, out: &mut Outbox) {
         while let Some(&transaction) = self.undecided.keys().next() {
             self.restart(transaction, out);
         }
@@ -103,20 +103,20 @@ impl Replica {
     }
 
     /// Does a round if one is due.
-    pub(super) fn tend_transactions<L, E>(&mut self, host: &Host<'_, L, E>, out: &mut Gathered) {
-        let now = host.now.time;
+    pub(super) fn tend_transactions<L, E>(&mut self, context: &Context<'_, L, E>, out: &mut Outbox) {
+        let now = context.now.time;
         let is_due = self.transactions_due().is_some_and(|due| due <= now);
         let Some(leadership) = self.leadership.as_mut().filter(|_| is_due) else { return };
         let (Some(overlay), own) = (&leadership.overlay, &mut leadership.transactions) else { return };
-        own.due = now + host.settings.raft.heartbeat;
+        own.due = now + context.settings.raft.heartbeat;
         // Time that is spent waiting here does not count against a claim.
         for owner in own.waiters.priorities().chain(own.undecided.values().map(|of| of.priority)) {
-            own.claims.renew(owner, now + host.settings.raft.election_timeout);
-            own.wanted.renew(owner, now + host.settings.raft.election_timeout);
+            own.claims.renew(owner, now + context.settings.raft.election_timeout);
+            own.wanted.renew(owner, now + context.settings.raft.election_timeout);
         }
         out.transactions.claims_expired += own.claims.expire(now);
         own.wanted.expire(now);
-        own.refuse_stranded(host, overlay.locks(), out);
+        own.refuse_stranded(context, overlay.locks(), out);
         own.tend_waiters(now, out);
         own.tend_undecided(now, out);
         own.tend_commits(&self.state, out);
@@ -124,7 +124,7 @@ impl Replica {
     }
 
     /// Acts on the entries that were applied.
-    pub(super) fn transactions_applied(&mut self, was_reshaped: bool, out: &mut Gathered) {
+    pub(super) fn transactions_applied(&mut self, was_reshaped: bool, out: &mut Outbox) {
         let Some(leadership) = &mut self.leadership else { return };
         leadership.transactions.announce_commits(&self.state, out);
         if was_reshaped && !planted(Canary::DecidesAfterSplit) {
@@ -135,24 +135,26 @@ impl Replica {
     /// Takes a message that needs no timestamp. Returns the others, which are served as requests.
     pub(crate) fn hear<L, E>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         message: Box<Message>,
-        out: &mut Gathered,
+        out: &mut Outbox,
     ) -> Option<Box<Message>> {
-        self.follow_role(host, out);
+        self.follow_role(context, out);
         let transaction = message.transaction;
         match message.step {
-            Step::Prepare(..) | Step::Inquire { .. } | Step::Resolve(_) => return Some(message),
-            Step::Vote(vote) if self.transactions()?.undecided.contains_key(&transaction) => {
-                self.transactions()?.count_vote(host, transaction, &message.from, vote, out);
+            TxnStep::Prepare(..) | TxnStep::Inquire { .. } | TxnStep::Resolve(_) => return Some(message),
+            TxnStep::Vote(vote) if self.transactions()?.undecided.contains_key(&transaction) => {
+                self.transactions()?.count_vote(context, transaction, &message.from, vote, out);
             }
-            Step::Vote(vote) if vote.is_final() => {}
-            // The lock may have been laid after its range was told about the abort.
-            Step::Vote(_) => {
-                return Some(Box::new(Message { step: Step::Inquire { aborts: false }, ..*message }));
+            TxnStep::Vote(vote) if vote.is_final() => {}
+            // The lock may have been written after its range was told about the abort.
+            TxnStep::Vote(_) => {
+                return Some(Box::new(Message { step: TxnStep::Inquire { aborts: false }, ..*message }));
             }
-            Step::Undecided(timestamp) => self.transactions()?.told_undecided(transaction, timestamp, out),
-            Step::Resolved(end) => self.transactions()?.told_resolved(transaction, &message.from, end, out),
+            TxnStep::Undecided(timestamp) => self.transactions()?.told_undecided(transaction, timestamp, out),
+            TxnStep::Resolved(end) => {
+                self.transactions()?.told_resolved(transaction, &message.from, end, out)
+            }
         }
         None
     }
@@ -160,28 +162,31 @@ impl Replica {
     /// Serves a message that has got a timestamp.
     pub(super) fn take_step<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         token: Token,
         message: &Message,
         prescan: Option<&Prescan>,
-        out: &mut Gathered,
+        out: &mut Outbox,
     ) -> Result<Result<(), Refused>, StoreFault> {
         let answer = match &message.step {
-            Step::Prepare(priority, part) => self.prepare(host, message, *priority, part, prescan)?.map(Some),
-            Step::Inquire { aborts } => {
-                self.answer_inquiry(host, message.transaction, *aborts, out)?.map(Some)
+            TxnStep::Prepare(priority, part) => {
+                self.prepare(context, message, *priority, part, prescan)?.map(Some)
             }
-            Step::Resolve(committed) => self.resolve(host, message.transaction, *committed, out)?,
-            Step::Vote(_) | Step::Undecided(_) | Step::Resolved(_) => Ok(None),
+            TxnStep::Inquire { aborts } => {
+                self.answer_inquiry(context, message.transaction, *aborts, out)?.map(Some)
+            }
+            TxnStep::Resolve(committed) => self.resolve(context, message.transaction, *committed, out)?,
+            TxnStep::Vote(_) | TxnStep::Undecided(_) | TxnStep::Resolved(_) => Ok(None),
         };
         Ok(answer.map(|answer| match answer {
             None => out.reply(token, Reply::Done),
-            Some(step) if matches!(step, Step::Undecided(_)) || planted(Canary::AnswersBeforeApplied) => {
-                out.reply(token, Reply::Step(Box::new(step)));
+            Some(step) if matches!(step, TxnStep::Undecided(_)) || planted(Canary::AnswersBeforeApplied) => {
+                out.reply(token, Reply::TxnStep(Box::new(step)));
             }
             // The log alone proves these answers, so they do not depend on a lease.
             Some(step) => {
-                let (reply, on) = (Ok(Reply::Step(Box::new(step))), self.group.raft().last_position().index);
+                let (reply, on) =
+                    (Ok(Reply::TxnStep(Box::new(step))), self.group.raft().last_position().index);
                 self.reply_when_applied(HeldReply { token, reply, on }, out);
             }
         }))

@@ -1,4 +1,4 @@
-//! Lays and resolves the locks of a range, and asks their anchors about those that are in the way or stay too long.
+//! Writes and resolves the locks of a range, and asks their anchors about those that are in the way or stay too long.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,11 +11,11 @@ use super::{Silence, Transactions};
 use crate::canary::{Canary, planted};
 use crate::command::effects::Body;
 use crate::command::request::{Call, Consistency, Query, Read, Reply, RequestError, Scan, Token, Write};
-use crate::command::transaction::{Access, Keys, Lock, Message, Priority, Step, Vote};
+use crate::command::transaction::{Access, Keys, Lock, Message, Priority, TxnStep, Vote};
 use crate::range::{Overlay, Prescan, RangeState};
 use crate::replica::leadership::Leadership;
 use crate::replica::requests::Refused;
-use crate::replica::{Gathered, Host, Replica, SHORT_MILLIS, StoreFault};
+use crate::replica::{Context, Outbox, Replica, SHORT_MILLIS, StoreFault};
 use crate::storage::engine::Engine;
 use crate::types::Timestamp;
 
@@ -41,21 +41,21 @@ impl LockProbe {
         if self.is_asked { now.since(*self.unanswered_since.get_or_insert(now)) } else { Duration::ZERO }
     }
 
-    fn ask(&mut self, state: &RangeState, lock: &Lock, out: &mut Gathered) {
+    fn ask(&mut self, state: &RangeState, lock: &Lock, out: &mut Outbox) {
         self.is_asked = true;
         let (from, to) = (state.descriptor().start.clone(), lock.anchor.clone());
         out.steps.push(Message {
             transaction: lock.transaction,
             from,
             to,
-            step: Step::Inquire { aborts: self.aborts },
+            step: TxnStep::Inquire { aborts: self.aborts },
         });
     }
 }
 
 impl Transactions {
     /// Asks about a lock, unless the same question is under way.
-    pub(super) fn inquire(&mut self, state: &RangeState, lock: &Lock, aborts: bool, out: &mut Gathered) {
+    pub(super) fn inquire(&mut self, state: &RangeState, lock: &Lock, aborts: bool, out: &mut Outbox) {
         let probe = self.probes.entry(lock.transaction).or_default();
         if !probe.is_asked || aborts && !probe.aborts {
             probe.aborts |= aborts;
@@ -63,7 +63,7 @@ impl Transactions {
         }
     }
 
-    pub(super) fn told_undecided(&mut self, transaction: Timestamp, at: Timestamp, out: &mut Gathered) {
+    pub(super) fn told_undecided(&mut self, transaction: Timestamp, at: Timestamp, out: &mut Outbox) {
         let Some(probe) = self.probes.get_mut(&transaction) else { return };
         let at = if planted(Canary::UndecidedForGood) { Timestamp::MAX } else { at };
         (probe.undecided_at, probe.is_asked) = (probe.undecided_at.max(at), false);
@@ -71,7 +71,7 @@ impl Transactions {
         self.waiters.wake(|obstacle| obstacle == Obstacle::Outcome(transaction), out);
     }
 
-    pub(super) fn tend_locks(&mut self, state: &RangeState, overlay: &Overlay, out: &mut Gathered) {
+    pub(super) fn tend_locks(&mut self, state: &RangeState, overlay: &Overlay, out: &mut Outbox) {
         let gone = self.probes.extract_if(.., |transaction, _| overlay.locks().get(*transaction).is_none());
         out.transactions.locks_cleared += gone.filter(|(_, probe)| probe.is_left).count() as u64;
         for lock in overlay.locks().iter() {
@@ -88,44 +88,45 @@ impl Replica {
     /// Locks the part of a write, and returns the vote.
     pub(super) fn prepare<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         message: &Message,
         priority: Priority,
         part: &Write,
         prescan: Option<&Prescan>,
-    ) -> Result<Result<Step, Refused>, StoreFault> {
+    ) -> Result<Result<TxnStep, Refused>, StoreFault> {
         let next_try = self.end_claims(Some(priority), part);
-        let prepared = self
-            .evaluate(host, |evaluator, clock| evaluator.prepare(message, priority, part, prescan, clock))?;
+        let prepared = self.evaluate(context, |evaluator, clock| {
+            evaluator.prepare(message, priority, part, prescan, clock)
+        })?;
         Ok(prepared.and_then(|(vote, lock)| {
             if matches!(&vote, Vote::Failed(failure) if failure.is_conflict()) {
-                self.claim_for(host, next_try);
+                self.claim_for(context, next_try);
             }
             if lock.is_some() && part.has_puts() {
-                self.check_space(host)?;
+                self.check_space(context)?;
             }
             // The oldest always gets its lock, because the others may be waiting for it elsewhere.
             if let (Some(Body::Lock(new)), Some(locks)) =
                 (lock.as_ref().map(|of| &of.effects.body), self.overlay().map(Overlay::locks))
-                && locks.is_full_for(&new.accesses, host.settings.raft.uncommitted_bytes)
+                && locks.is_full_for(&new.accesses, context.settings.raft.uncommitted_bytes)
                 && locks.iter().any(|lock| lock.priority <= priority)
             {
                 return Err(
                     RequestError::Busy { what: "too much is locked", delay_millis: SHORT_MILLIS }.into()
                 );
             }
-            self.propose(host, lock, None).map(|()| Step::Vote(vote))
+            self.propose(context, lock, None).map(|()| TxnStep::Vote(vote))
         }))
     }
 
     /// Resolves the lock of a transaction. Only a commit needs an answer.
     pub(super) fn resolve<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         transaction: Timestamp,
         committed: Option<Timestamp>,
-        out: &mut Gathered,
-    ) -> Result<Result<Option<Step>, Refused>, StoreFault> {
+        out: &mut Outbox,
+    ) -> Result<Result<Option<TxnStep>, Refused>, StoreFault> {
         if let Some(own) = self.transactions().filter(|_| committed.is_none()) {
             for call in own.waiters.remove(|call| call.transaction() == Some(transaction)) {
                 let what = "the transaction was aborted";
@@ -133,9 +134,9 @@ impl Replica {
             }
         }
         let entry =
-            self.evaluate(host, |evaluator, clock| evaluator.resolve(transaction, committed, clock))?;
-        let answer = committed.map(|_| Step::Resolved(self.state.descriptor().end.clone()));
-        Ok(entry.and_then(|entry| self.propose(host, entry, None)).map(|()| answer))
+            self.evaluate(context, |evaluator, clock| evaluator.resolve(transaction, committed, clock))?;
+        let answer = committed.map(|_| TxnStep::Resolved(self.state.descriptor().end.clone()));
+        Ok(entry.and_then(|entry| self.propose(context, entry, None)).map(|()| answer))
     }
 
     /// Returns the locks that may hide changes which the reply to a read has to show. Locks in flight do not count:
@@ -156,8 +157,9 @@ impl Replica {
             _ => Timestamp::MAX,
         };
         let probe = |lock: &Lock| self.leadership.as_ref()?.transactions.probes.get(&lock.transaction);
-        let may_hide =
-            |lock: &&Arc<Lock>| lock.laid < at && probe(lock).is_none_or(|probe| probe.undecided_at < at);
+        let may_hide = |lock: &&Arc<Lock>| {
+            lock.written_at < at && probe(lock).is_none_or(|probe| probe.undecided_at < at)
+        };
         // The next pages are read at the timestamp of the first, so that must be right for the whole span.
         let resume = match (reply, consistency) {
             (Reply::Page { page, .. }, Consistency::Snapshot(_)) => page.resume.as_ref(),
@@ -170,11 +172,11 @@ impl Replica {
     /// Repeats a read once more is known about these locks. Only the leader asks about them.
     pub(in crate::replica) fn read_after<L, E>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         locks: &[Arc<Lock>],
         token: Token,
         Read { query, consistency }: Read,
-        out: &mut Gathered,
+        out: &mut Outbox,
     ) {
         if !matches!(consistency, Consistency::Snapshot(_)) {
             // At a fixed timestamp, later locks cannot hold it up again.
@@ -183,14 +185,14 @@ impl Replica {
         let (Some(Leadership { overlay: Some(overlay), transactions, .. }), Some(last)) =
             (&mut self.leadership, locks.last())
         else {
-            self.wake(host);
+            self.wake(context);
             return out.refuse(token, self.not_ready());
         };
         for lock in locks.iter().filter(|lock| overlay.locks().get(lock.transaction).is_some()) {
             transactions.inquire(&self.state, lock, false, out);
         }
         transactions.wait(
-            host,
+            context,
             Obstacle::Outcome(last.transaction),
             Call::read(token, query, consistency),
             out,

@@ -8,9 +8,9 @@ use bytes::Bytes;
 use super::{AT_ONCE, Silence, Transactions};
 use crate::canary::{Canary, planted};
 use crate::command::effects::Body;
-use crate::command::transaction::{Commit, Message, Step};
+use crate::command::transaction::{Commit, Message, TxnStep};
 use crate::range::RangeState;
-use crate::replica::{Gathered, Host, Replica, StoreFault};
+use crate::replica::{Context, Outbox, Replica, StoreFault};
 use crate::storage::engine::Engine;
 use crate::types::{Bounds, Timestamp};
 
@@ -28,20 +28,20 @@ pub(super) struct Resolution {
 }
 
 impl Resolution {
-    fn begin(commit: &Commit, out: &mut Gathered) -> Self {
+    fn begin(commit: &Commit, out: &mut Outbox) -> Self {
         let mut resolution =
             Self { commit: commit.clone(), told: BTreeMap::new(), silence: Silence::default() };
         resolution.tell_more(out);
         resolution
     }
 
-    fn tell(&self, to: &Bytes, out: &mut Gathered) {
+    fn tell(&self, to: &Bytes, out: &mut Outbox) {
         let Commit { transaction, timestamp, .. } = self.commit;
-        let step = Step::Resolve(Some(timestamp));
+        let step = TxnStep::Resolve(Some(timestamp));
         out.steps.push(Message { transaction, from: self.commit.anchor.clone(), to: to.clone(), step });
     }
 
-    fn tell_more(&mut self, out: &mut Gathered) {
+    fn tell_more(&mut self, out: &mut Outbox) {
         while self.told.len() < AT_ONCE
             && let Some(Bounds { start, end }) = self.commit.parts.pop()
         {
@@ -53,7 +53,7 @@ impl Resolution {
 
 impl Transactions {
     /// Begins to resolve the commits of this leadership that are applied by now.
-    pub(super) fn announce_commits(&mut self, state: &RangeState, out: &mut Gathered) {
+    pub(super) fn announce_commits(&mut self, state: &RangeState, out: &mut Outbox) {
         self.committing.retain(|transaction| {
             let Some(commit) = state.commits().get(transaction) else { return true };
             self.committed.insert(*transaction, Resolution::begin(commit, out));
@@ -66,7 +66,7 @@ impl Transactions {
         transaction: Timestamp,
         start: &Bytes,
         end: Bytes,
-        out: &mut Gathered,
+        out: &mut Outbox,
     ) {
         let Some(resolution) = self.committed.get_mut(&transaction) else { return };
         let Some(whole) = resolution.told.remove(start) else { return };
@@ -78,7 +78,7 @@ impl Transactions {
     }
 
     /// Repeats messages, and takes over the commits of earlier leaders.
-    pub(super) fn tend_commits(&mut self, state: &RangeState, out: &mut Gathered) {
+    pub(super) fn tend_commits(&mut self, state: &RangeState, out: &mut Outbox) {
         self.committed.retain(|transaction, _| state.commits().contains_key(transaction));
         for (transaction, commit) in state.commits() {
             let resolution =
@@ -101,11 +101,11 @@ impl Replica {
 
     pub(in crate::replica) fn forget_commits<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
     ) -> Result<(), StoreFault> {
         let resolved: Vec<_> =
-            self.resolved_commits().take(host.settings.limits.entry_bytes / ID_BYTES).collect();
-        self.propose_unasked(host, |evaluator, clock| {
+            self.resolved_commits().take(context.settings.limits.entry_bytes / ID_BYTES).collect();
+        self.propose_unasked(context, |evaluator, clock| {
             (!resolved.is_empty())
                 .then(|| evaluator.propose(Body::ForgetCommits(resolved), clock))
                 .transpose()

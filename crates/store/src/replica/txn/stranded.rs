@@ -7,25 +7,32 @@ use super::participant::shown;
 use super::waiting::{Obstacle, PATIENCE};
 use crate::command::request::{Request, RequestError};
 use crate::command::transaction::{Access, Lock, Locks};
-use crate::replica::{Gathered, Host};
+use crate::replica::{Context, Outbox};
 use crate::types::Place;
 
 impl Transactions {
     /// Refuses the requests that wait for such a lock, and tells them which key and which range it is about.
-    pub(super) fn refuse_stranded<L, E>(&mut self, host: &Host<'_, L, E>, locks: &Locks, out: &mut Gathered) {
-        let (Some(system), patience) = (host.system, PATIENCE * host.settings.raft.election_timeout) else {
+    pub(super) fn refuse_stranded<L, E>(
+        &mut self,
+        context: &Context<'_, L, E>,
+        locks: &Locks,
+        out: &mut Outbox,
+    ) {
+        let (Some(system), patience) = (context.system, PATIENCE * context.settings.raft.election_timeout)
+        else {
             return;
         };
         for lock in locks.iter() {
             let probe = self.probes.get_mut(&lock.transaction);
-            if probe.is_none_or(|probe| probe.unanswered_for(host.now.time) < patience) {
+            if probe.is_none_or(|probe| probe.unanswered_for(context.now.time) < patience) {
                 continue;
             }
             let Some(anchor) = system.state().directory().nearest(Place::at(&lock.anchor)) else { continue };
             for obstacle in [Obstacle::Outcome(lock.transaction), Obstacle::Lock(lock.transaction)] {
                 for call in self.waiters.take(obstacle) {
                     let key = first_locked(&call.request, lock, locks).unwrap_or_default();
-                    let error = RequestError::Locked { key, range: anchor.range, readable_at: lock.laid };
+                    let error =
+                        RequestError::Locked { key, range: anchor.range, readable_at: lock.written_at };
                     self.give_up(&call, error, out);
                 }
             }

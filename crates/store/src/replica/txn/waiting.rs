@@ -8,9 +8,9 @@ use raft::Time;
 use super::Transactions;
 use crate::canary::{Canary, planted};
 use crate::command::request::{Call, Request, RequestError};
-use crate::command::transaction::{Priority, Step, merged};
+use crate::command::transaction::{Priority, TxnStep, merged};
 use crate::range::Tick;
-use crate::replica::{Gathered, Host, Replica, SHORT_MILLIS, StoreFault};
+use crate::replica::{Context, Outbox, Replica, SHORT_MILLIS, StoreFault};
 use crate::storage::engine::Engine;
 use crate::types::Timestamp;
 
@@ -47,16 +47,16 @@ pub(super) struct Waiters {
 
 impl Call {
     /// Returns when the request stops waiting.
-    pub(super) fn deadline<L, E>(&mut self, host: &Host<'_, L, E>) -> Time {
-        *self.until.get_or_insert(host.now.time + PATIENCE * host.settings.raft.election_timeout)
+    pub(super) fn deadline<L, E>(&mut self, context: &Context<'_, L, E>) -> Time {
+        *self.until.get_or_insert(context.now.time + PATIENCE * context.settings.raft.election_timeout)
     }
 
     pub(in crate::replica) fn priority(&self) -> Option<Priority> {
         match &self.request {
             Request::Write(write) => write.priority,
             Request::Claim { priority, .. } => Some(*priority),
-            Request::Step(message) => match message.step {
-                Step::Prepare(priority, _) => Some(priority),
+            Request::TxnStep(message) => match message.step {
+                TxnStep::Prepare(priority, _) => Some(priority),
                 _ => None,
             },
             _ => None,
@@ -65,7 +65,7 @@ impl Call {
 
     /// Returns the transaction that it is a step of.
     pub(super) fn transaction(&self) -> Option<Timestamp> {
-        if let Request::Step(message) = &self.request { Some(message.transaction) } else { self.voted_in }
+        if let Request::TxnStep(message) = &self.request { Some(message.transaction) } else { self.voted_in }
     }
 }
 
@@ -83,7 +83,7 @@ impl Waiters {
     }
 
     /// Routes the requests again whose obstacle is gone, the oldest first.
-    pub(super) fn wake(&mut self, is_gone: impl Fn(Obstacle) -> bool, out: &mut Gathered) {
+    pub(super) fn wake(&mut self, is_gone: impl Fn(Obstacle) -> bool, out: &mut Outbox) {
         for (_, mut calls) in self.by_obstacle.extract_if(.., |obstacle, _| is_gone(*obstacle)) {
             self.count -= calls.len();
             self.bytes -= calls.iter().map(|call| call.request.size()).sum::<usize>();
@@ -115,17 +115,17 @@ impl Waiters {
 impl Transactions {
     pub(super) fn wait<L, E>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         obstacle: Obstacle,
         mut call: Call,
-        out: &mut Gathered,
+        out: &mut Outbox,
     ) {
-        if call.deadline(host) <= host.now.time {
+        if call.deadline(context) <= context.now.time {
             return self.give_up(&call, TIMED_OUT, out);
         }
         let bytes = call.request.size();
-        if self.waiters.count * SHARE >= host.settings.waiting
-            || bytes > 0 && self.waiters.bytes * SHARE >= host.settings.raft.uncommitted_bytes
+        if self.waiters.count * SHARE >= context.settings.waiting
+            || bytes > 0 && self.waiters.bytes * SHARE >= context.settings.raft.uncommitted_bytes
         {
             let what = "too many requests are waiting for other transactions";
             return self.give_up(&call, RequestError::Busy { what, delay_millis: SHORT_MILLIS }, out);
@@ -137,16 +137,16 @@ impl Transactions {
     }
 
     /// Refuses a request, and frees the keys that were reserved for it.
-    pub(super) fn give_up(&mut self, call: &Call, error: RequestError, out: &mut Gathered) {
+    pub(super) fn give_up(&mut self, call: &Call, error: RequestError, out: &mut Outbox) {
         if let Some(priority) = call.priority() {
             self.release(priority);
         }
         out.transactions.timeouts +=
-            u64::from(error == TIMED_OUT && !matches!(call.request, Request::Step(_)));
+            u64::from(error == TIMED_OUT && !matches!(call.request, Request::TxnStep(_)));
         out.refuse(call.token, error);
     }
 
-    pub(super) fn tend_waiters(&mut self, now: Time, out: &mut Gathered) {
+    pub(super) fn tend_waiters(&mut self, now: Time, out: &mut Outbox) {
         for call in self.waiters.remove(|call| call.until <= Some(now)) {
             self.give_up(&call, TIMED_OUT, out);
         }
@@ -158,9 +158,9 @@ impl Replica {
     /// Returns a write or a claim if no other transaction is in its way. Otherwise it waits.
     pub(in crate::replica) fn take_turn<L, E>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
         mut call: Call,
-        out: &mut Gathered,
+        out: &mut Outbox,
     ) -> Option<Call> {
         let Some(leadership) = &mut self.leadership else { return Some(call) };
         let (Some(overlay), own) = (&leadership.overlay, &mut leadership.transactions) else {
@@ -181,7 +181,7 @@ impl Replica {
 
         // A duplicate that has its lock must not wait for those who wait for that lock.
         let has_lock = transaction.is_some_and(|id| overlay.locks().get(id).is_some());
-        let is_step = matches!(call.request, Request::Step(_));
+        let is_step = matches!(call.request, Request::TxnStep(_));
         let wanted = is_step.then(|| own.wanted.ahead_of(priority, &accesses)).flatten();
         let mut obstacle =
             own.claims.ahead_of(priority, &accesses).max(wanted).filter(|_| !has_lock).map(Obstacle::Claim);
@@ -200,11 +200,11 @@ impl Replica {
             write.priority = Some(priority);
         }
         if matches!(call.request, Request::Claim { .. }) {
-            own.claims.add(host, priority, &accesses);
+            own.claims.add(context, priority, &accesses);
         } else if matches!(obstacle, Obstacle::Lock(_)) {
-            own.wanted.add(host, priority, &accesses);
+            own.wanted.add(context, priority, &accesses);
         }
-        own.wait(host, obstacle, call, out);
+        own.wait(context, obstacle, call, out);
         None
     }
 
@@ -212,9 +212,9 @@ impl Replica {
     /// applied timestamp, so all that follow would otherwise be older.
     pub(in crate::replica) fn pass_age<L, E: Engine>(
         &mut self,
-        host: &Host<'_, L, E>,
+        context: &Context<'_, L, E>,
     ) -> Result<(), StoreFault> {
-        self.propose_unasked(host, |evaluator, clock| {
+        self.propose_unasked(context, |evaluator, clock| {
             Ok(match evaluator.tick(evaluator.overlay.timestamp().next().next(), clock)? {
                 Tick::Propose(proposal) => Some(proposal),
                 Tick::InFlight(_) => None,
@@ -223,7 +223,7 @@ impl Replica {
     }
 
     /// Routes the requests again whose obstacle is gone.
-    pub(in crate::replica) fn wake_waiters(&mut self, out: &mut Gathered) {
+    pub(in crate::replica) fn wake_waiters(&mut self, out: &mut Outbox) {
         let Some(leadership) = self.leadership.as_mut().filter(|of| !of.transactions.waiters.is_empty())
         else {
             return;

@@ -1,4 +1,4 @@
-//! Carriers that exchange messages. The tests stand in for their stores.
+//! Snapshot workers that exchange messages. The tests stand in for their stores.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use raft::{LogIndex, NodeId, RangeId};
 use crate::replica::SnapshotEvent;
 use crate::snapshot::pace::Urgency;
 use crate::snapshot::tests::fixture::{self, Log, Node, RANGE, SUPPORTED, fetch_of, meta};
-use crate::snapshot_worker::{Carrier, ChunkMessage, Output, Settings};
+use crate::snapshot_worker::{ChunkMessage, Output, Settings, SnapshotWorker};
 use crate::storage::memory::MemoryEngine;
 use crate::store::StoreCall;
 
@@ -26,30 +26,30 @@ pub(super) fn settings() -> Settings {
 
 pub(super) struct Side {
     pub(super) node: Node,
-    pub(super) carrier: Carrier<MemoryEngine>,
+    pub(super) worker: SnapshotWorker<MemoryEngine>,
 }
 
 impl Side {
     /// Creates a node that has applied this many entries.
     pub(super) fn new(id: u64, entries: usize, settings: Settings, free_bytes: u64) -> Self {
         let node = Node::at(id, &Log::with(entries, 1));
-        let carrier = Carrier::open(node.engine.clone(), settings, free_bytes, 1).unwrap();
-        Self { node, carrier }
+        let worker = SnapshotWorker::open(node.engine.clone(), settings, free_bytes, 1).unwrap();
+        Self { node, worker }
     }
 
-    /// Restarts the carrier on the same disk.
+    /// Restarts the worker on the same disk.
     pub(super) fn restart(&mut self, settings: Settings, free_bytes: u64) {
-        self.carrier = Carrier::open(self.node.engine.clone(), settings, free_bytes, 2).unwrap();
+        self.worker = SnapshotWorker::open(self.node.engine.clone(), settings, free_bytes, 2).unwrap();
     }
 
     pub(super) fn event(&mut self, event: SnapshotEvent) {
-        self.carrier.event(event).unwrap();
+        self.worker.event(event).unwrap();
     }
 
     /// Does all work that is possible right now.
     pub(super) fn run(&mut self) -> Output {
-        while self.carrier.work(200).unwrap() {}
-        self.carrier.take_output()
+        while self.worker.work(200).unwrap() {}
+        self.worker.take_output()
     }
 
     pub(super) fn calls(&mut self) -> Vec<StoreCall> {
@@ -94,8 +94,8 @@ pub(super) fn carry(from: &mut Side, to: &mut Side) -> (StoreCall, u32) {
                 return (call, ticks);
             }
         }
-        from.carrier.tick(TICK).unwrap();
-        to.carrier.tick(TICK).unwrap();
+        from.worker.tick(TICK).unwrap();
+        to.worker.tick(TICK).unwrap();
     }
     panic!("the transfer never ends");
 }
@@ -106,11 +106,11 @@ pub(super) fn round(from: &mut Side, to: &mut Side) -> [Vec<StoreCall>; 2] {
     let asked = to.run();
     for (_, message) in asked.messages {
         assert!(matches!(message, ChunkMessage::Request(_)));
-        from.carrier.receive(to.node.id, message).unwrap();
+        from.worker.receive(to.node.id, message).unwrap();
     }
     let answered = from.run();
     for (_, message) in answered.messages {
-        to.carrier.receive(from.node.id, message).unwrap();
+        to.worker.receive(from.node.id, message).unwrap();
     }
     [answered.calls, asked.calls]
 }

@@ -30,16 +30,16 @@ fn the_data_are_replaced_once_the_intent_is_durable() {
     assert!(matches!(calls[..], [StoreCall::Intend { range: RANGE, .. }]), "{calls:?}");
     assert_eq!(receiver.node.hash(), before, "the intent is not durable yet");
     receiver.event(SnapshotEvent::IntentDurable { range: RANGE });
-    assert_eq!(receiver.carrier.work(1), Ok(true), "the old data are removed first");
-    assert!(receiver.carrier.take_output().is_empty());
+    assert_eq!(receiver.worker.work(1), Ok(true), "the old data are removed first");
+    assert!(receiver.worker.take_output().is_empty());
     assert_eq!(receiver.calls(), [StoreCall::Ingested { range: RANGE }]);
     assert_eq!(receiver.node.hash(), sender.node.hash());
-    assert!(receiver.carrier.status()[0].installing);
+    assert!(receiver.worker.status()[0].installing);
     let staged = receiver.node.engine.stagings().unwrap();
     assert_eq!(staged.len(), 1, "the staging area stays until the log is reset");
     receiver.event(SnapshotEvent::Installed { range: RANGE });
     assert_eq!(receiver.node.engine.stagings(), Ok(Vec::new()));
-    assert_eq!((receiver.carrier.counters().installed, sender.carrier.counters().exported), (1, 1));
+    assert_eq!((receiver.worker.counters().installed, sender.worker.counters().exported), (1, 1));
 }
 
 #[test]
@@ -47,7 +47,7 @@ fn the_status_shows_how_much_has_arrived() {
     let (mut sender, mut receiver) = two();
     let offer = sender.offer(receiver.node.id);
     receiver.fetch(sender.node.id, &offer);
-    let arrived = |receiver: &Side| receiver.carrier.status()[0].arrived;
+    let arrived = |receiver: &Side| receiver.worker.status()[0].arrived;
     let mut seen = vec![arrived(&receiver)];
     assert_eq!(seen, [Arrived::default()], "the size is not known yet");
     while round(&mut sender, &mut receiver)[1].is_empty() {
@@ -60,7 +60,7 @@ fn the_status_shows_how_much_has_arrived() {
     let Arrived { bytes, expected } = arrived(&receiver);
     assert!(bytes == expected && expected > 0, "all of it is here until it is installed");
     receiver.event(SnapshotEvent::Unneeded { range: RANGE });
-    assert!(receiver.carrier.status().is_empty());
+    assert!(receiver.worker.status().is_empty());
 }
 
 #[test]
@@ -105,8 +105,8 @@ fn version_0_1_0_is_offered_a_complete_manifest() {
     sender.event(wanted_by_version_0_1_0(to));
     assert_eq!(sender.calls(), [StoreCall::Cover { range: RANGE, index }]);
     sender.event(SnapshotEvent::Covers { range: RANGE, index, meta: Some(meta(index)), bytes: None });
-    assert_eq!(sender.carrier.work(1), Ok(true));
-    assert!(sender.carrier.take_output().is_empty(), "not all tables are known yet");
+    assert_eq!(sender.worker.work(1), Ok(true));
+    assert!(sender.worker.take_output().is_empty(), "not all tables are known yet");
     let [offer] = <[_; 1]>::try_from(sender.calls()).unwrap();
     receiver.fetch(sender.node.id, &offer);
     assert!(matches!(carry(&mut sender, &mut receiver).0, StoreCall::Received { .. }));
@@ -140,7 +140,7 @@ fn restarts_of_either_side_keep_what_has_arrived() {
     let mut other = Side::new(5, 0, settings(), FREE);
     other.fetch(sender.node.id, &offer);
     let rounds = (0..1_000).position(|_| !round(&mut sender, &mut other)[1].is_empty()).unwrap();
-    let whole = other.carrier.counters().received_bytes;
+    let whole = other.worker.counters().received_bytes;
     for _ in 0..rounds - 1 {
         assert!(round(&mut sender, &mut receiver)[1].is_empty());
     }
@@ -149,7 +149,7 @@ fn restarts_of_either_side_keep_what_has_arrived() {
     let offer = sender.offer(receiver.node.id);
     receiver.fetch(sender.node.id, &offer);
     assert!(matches!(carry(&mut sender, &mut receiver).0, StoreCall::Received { .. }));
-    let again = receiver.carrier.counters().received_bytes;
+    let again = receiver.worker.counters().received_bytes;
     assert!(rounds > 10 && again < whole / 2, "{again} of {whole} bytes were sent again");
 }
 
@@ -180,7 +180,7 @@ fn an_export_for_version_0_1_0_starts_over_when_the_log_outgrows_it() {
     sender.event(wanted_by_version_0_1_0(to));
     sender.calls();
     sender.event(SnapshotEvent::Covers { range: RANGE, index, meta: Some(meta(index)), bytes: None });
-    assert_eq!(sender.carrier.work(1), Ok(true));
+    assert_eq!(sender.worker.work(1), Ok(true));
     sender.node.apply(&Log::with(180, 1), LogIndex(180));
     sender.event(SnapshotEvent::LogCut { range: RANGE, base: index.next(), last: LogIndex(180) });
     assert_eq!(sender.calls(), [StoreCall::Cover { range: RANGE, index: LogIndex(180) }]);

@@ -15,7 +15,7 @@ const GC_THRESHOLD: u8 = 0x04;
 const SESSION_FLOOR: u8 = 0x05;
 const POLICY: u8 = 0x06;
 const CEILING: u8 = 0x07;
-const BIRTH: u8 = 0x08;
+const SPLIT_ORIGIN: u8 = 0x08;
 const FOLLOWED: u8 = 0x09;
 const LAYOUT: u8 = 0x0a;
 const PINNED: u8 = 0x0b;
@@ -47,7 +47,7 @@ pub enum Local {
     /// The ceiling of the timestamp oracle.
     Ceiling,
     /// The split that created the range.
-    Birth,
+    SplitOrigin,
     /// No longer written or read, but older data have it.
     Followed,
     /// The layout of the cluster.
@@ -110,7 +110,7 @@ impl fmt::Display for Local {
             Local::SessionFloor => f.write_str("the session floor"),
             Local::Policy => f.write_str("the policy"),
             Local::Ceiling => f.write_str("the ceiling of the timestamp oracle"),
-            Local::Birth => f.write_str("the split that created the range"),
+            Local::SplitOrigin => f.write_str("the split that created the range"),
             Local::Followed => f.write_str("an unused record"),
             Local::Layout => f.write_str("the layout"),
             Local::Pinned => f.write_str("the pin of the range"),
@@ -154,7 +154,7 @@ pub fn local(range: RangeId, what: Local) -> Vec<u8> {
         Local::SessionFloor => (SESSION_FLOOR, [None; 2]),
         Local::Policy => (POLICY, [None; 2]),
         Local::Ceiling => (CEILING, [None; 2]),
-        Local::Birth => (BIRTH, [None; 2]),
+        Local::SplitOrigin => (SPLIT_ORIGIN, [None; 2]),
         Local::Followed => (FOLLOWED, [None; 2]),
         Local::Layout => (LAYOUT, [None; 2]),
         Local::Pinned => (PINNED, [None; 2]),
@@ -219,7 +219,7 @@ pub fn decode_local(engine_key: &[u8]) -> Result<(RangeId, Local), DecodeError> 
         SESSION_FLOOR => Local::SessionFloor,
         POLICY => Local::Policy,
         CEILING => Local::Ceiling,
-        BIRTH => Local::Birth,
+        SPLIT_ORIGIN => Local::SplitOrigin,
         FOLLOWED => Local::Followed,
         LAYOUT => Local::Layout,
         PINNED => Local::Pinned,

@@ -80,13 +80,13 @@ impl LeaderBalancer {
     pub(super) fn judge_load(&mut self, system: &Replica, peers: &Peers) {
         let Some(oracle) = system.leader_target() else { return };
         let Self { cpu_percent, is_loaded, .. } = *self;
-        let presence = &peers.presence;
+        let liveness = &peers.liveness;
         self.is_loaded = if oracle == peers.me() {
-            let others = system.configuration().members.keys().filter_map(|node| presence.get(*node));
+            let others = system.configuration().members.keys().filter_map(|node| liveness.get(*node));
             let all = others.map(|alive| alive.cpu_percent).fold(cpu_percent, u32::saturating_add);
             cpu_percent >= LOADED_PERCENT || is_loaded && all >= RELIEVED_PERCENT
         } else {
-            presence.get(oracle.node).map_or(is_loaded, |alive| alive.is_loaded)
+            liveness.get(oracle.node).map_or(is_loaded, |alive| alive.is_loaded)
         };
     }
 
@@ -115,7 +115,7 @@ pub(super) fn takers(
     test: impl Fn(&Alive) -> bool,
 ) -> Vec<(usize, NodeId)> {
     let members = system.into_iter().flat_map(|system| system.configuration().members.keys());
-    let alive = members.filter_map(|&node| Some((peers.presence.get(node)?, node)));
+    let alive = members.filter_map(|&node| Some((peers.liveness.get(node)?, node)));
     alive
         .filter(|(alive, _)| alive.may_lead && test(alive))
         .map(|(alive, node)| (alive.leads as usize, node))

@@ -19,7 +19,7 @@ use self::leaders::{Transfers, takers};
 use self::tolerance::quorums;
 use self::view::ClusterView;
 use super::Store;
-use crate::command::control::Note;
+use crate::command::control::ControlMessage;
 use crate::range::RangeKind;
 use crate::replica::{Now, Replica, ReplicaStatus};
 use crate::storage::engine::Engine;
@@ -59,17 +59,17 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         for order in self.balancer.next_orders(&view, self.replicas.routes_version()) {
             let described = self.replicas.directory().get(order.range);
             if let Some(leader) = described.and_then(|of| self.replicas.target(of.leader)) {
-                self.tell(now, leader, Note::Order(order));
+                self.tell(now, leader, ControlMessage::Order(order));
             }
         }
     }
 
     fn reaches_oracle(&self, now: Now) -> bool {
         let Some(system) = self.replicas.system() else { return false };
-        let standing = system.standing(&self.host(now, FIRST_RANGE));
+        let standing = system.standing(&self.context(now, FIRST_RANGE));
         standing.leads
             || !standing.is_behind
-                && standing.leader.is_some_and(|leader| self.peers.presence.is_alive(leader))
+                && standing.leader.is_some_and(|leader| self.peers.liveness.is_alive(leader))
     }
 
     pub(super) fn may_lead(&self, now: Now) -> bool {
@@ -129,14 +129,16 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         let led =
             self.replicas.user_ranges().filter(|replica| replica.leads_since().is_some() && may_go(replica));
         let mut ranges: Vec<(bool, RangeId)> =
-            led.map(|replica| (is_hurried && replica.is_resting(), replica.state().range())).collect();
+            led.map(|replica| (is_hurried && replica.is_quiescent(), replica.state().range())).collect();
         // Mixed, because ranges with similar ids are often neighbours, and busy at the same time.
         ranges
             .sort_unstable_by_key(|(is_last, range)| (*is_last, range.0.wrapping_mul(0x9e37_79b9_7f4a_7c15)));
         for (_, range) in ranges {
             takers.sort_unstable();
             for (leads, node) in takers.iter_mut().filter(|(leads, _)| *leads < limit) {
-                if self.with(now, range, |replica, host, _| replica.hand_over(host, *node)) == Some(true) {
+                if self.with(now, range, |replica, context, _| replica.hand_over(context, *node))
+                    == Some(true)
+                {
                     *leads += 1;
                     left -= 1;
                     break;

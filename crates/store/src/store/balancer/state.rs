@@ -1,11 +1,13 @@
 //! The leader of the system range plans where replicas live, and orders the leaders of the ranges to take the next step.
 //! It plans from the directory alone, so a successor simply goes on.
+//!
+//! In TiKV, the placement driver (PD) does this.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use placement::{Cluster, Health, Move, Plan, Step, Tolerance};
+use placement::{Cluster, Health, Move, MoveStep, Plan, Tolerance};
 use raft::{LogPosition, NodeId, RangeId, Time};
 
 use super::view::ClusterView;
@@ -98,7 +100,7 @@ impl Balancer {
             members_at: system.members().0,
             layout: Arc::clone(system.state().layout()),
         };
-        let pause = self.pause(view.directory().iter().len(), &basis, view.settings.upkeep);
+        let pause = self.pause(view.directory().iter().len(), &basis, view.settings.maintenance_interval);
         if self.status.is_none() || now.since(self.planned.0) >= pause {
             self.planned = (now, basis);
             self.plan(view);
@@ -117,13 +119,13 @@ impl Balancer {
     /// Returns whether an order removes a live replica in favour of one that may have failed. A failure takes an election
     /// timeout to show, so the voters that the plan takes for live must be heard once more after it.
     fn is_premature(&self, view: &ClusterView<'_>, Order { range, step, .. }: Order) -> bool {
-        let (Step::Remove(node), Some(of)) = (step, view.directory().get(range)) else { return false };
+        let (MoveStep::Remove(node), Some(of)) = (step, view.directory().get(range)) else { return false };
         let since = self.surplus_since.get(&(range, node)).copied();
         let seems_live = |node: NodeId| {
             view.system.configuration().members.contains_key(&node) && !self.silent_since.contains_key(&node)
         };
         let is_confirmed =
-            |voter: NodeId| voter == view.peers.me().node || view.peers.presence.heard_at(voter) > since;
+            |voter: NodeId| voter == view.peers.me().node || view.peers.liveness.heard_at(voter) > since;
         seems_live(node) && of.nodes(true).any(|voter| seems_live(voter) && !is_confirmed(voter))
     }
 
@@ -158,13 +160,13 @@ impl Balancer {
         let now = view.now.time;
         let before = std::mem::take(&mut self.cramped_since);
         for Move { range, step, .. } in &mut plan.moves {
-            let Step::Promote(node) = *step else { continue };
+            let MoveStep::Promote(node) = *step else { continue };
             let spare = cluster.nodes.iter().find(|of| of.id == node).map_or(0, |of| of.spare_bytes);
             if view.directory().get(*range).is_some_and(|of| of.stored_bytes > spare) {
                 let since = before.get(&(*range, node)).copied().unwrap_or(now);
                 self.cramped_since.insert((*range, node), since);
                 if now.since(since) >= view.settings.replace_after {
-                    *step = Step::Remove(node);
+                    *step = MoveStep::Remove(node);
                 }
             }
         }
@@ -173,7 +175,7 @@ impl Balancer {
     fn note_removals(&mut self, now: Time, plan: &Plan) {
         let before = std::mem::take(&mut self.surplus_since);
         for Move { range, step, .. } in &plan.moves {
-            if let Step::Remove(node) = *step {
+            if let MoveStep::Remove(node) = *step {
                 let since = before.get(&(*range, node)).copied().unwrap_or(now);
                 self.surplus_since.insert((*range, node), since);
             }
@@ -188,14 +190,14 @@ impl Balancer {
     }
 
     /// Returns the time from the last plan to the next.
-    fn pause(&self, ranges: usize, basis: &Basis, upkeep: Duration) -> Duration {
+    fn pause(&self, ranges: usize, basis: &Basis, maintenance_interval: Duration) -> Duration {
         let least = PAUSE_PER_RANGE * u32::try_from(ranges).unwrap_or(u32::MAX);
         if *basis != self.planned.1 {
             least
         } else if self.orders.is_empty() && self.silent_since.is_empty() {
-            upkeep.max(IDLE_FACTOR * least)
+            maintenance_interval.max(IDLE_FACTOR * least)
         } else {
-            upkeep.max(least)
+            maintenance_interval.max(least)
         }
     }
 

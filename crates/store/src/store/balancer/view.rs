@@ -93,7 +93,7 @@ impl ClusterView<'_> {
                 stored_bytes: of.stored_bytes,
                 load: of.load,
                 // Until a majority of its child is initialized, the log of a range may hold the only other copy of it.
-                is_held: !directory.has_next(of) && !planted(Canary::MovesBeforeChildIsBorn),
+                is_held: !directory.has_next(of) && !planted(Canary::MovesBeforeChildIsInitialized),
                 joins_previous,
             }
         };

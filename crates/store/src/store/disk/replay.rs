@@ -11,7 +11,7 @@ use raft::{
 use super::{PAGE_BYTES, mirror};
 use crate::canary::{Canary, planted};
 use crate::command::effects::{self, Body, check_intact};
-use crate::range::{self, FIRST_CHILD, RangeState, StateError};
+use crate::range::{self, FIRST_USER_RANGE, RangeState, StateError};
 use crate::replica::StoreFault;
 use crate::storage::engine::{Cursor, Engine, Span, View};
 use crate::storage::key::{decode_local, local_span};
@@ -37,7 +37,7 @@ pub(crate) fn finish_splits<S: LogStore, E: Engine>(
         replay.restore_states()?;
     }
     let Some(items) = replay.missing_logs()? else { return Ok(false) };
-    if !items.is_empty() && !planted(Canary::BirthNotLogged) {
+    if !items.is_empty() && !planted(Canary::ChildNotLogged) {
         log.write(&LogBatch { items })?;
     }
     Ok(true)
@@ -70,7 +70,7 @@ impl<L: LogReader, E: Engine> Replay<'_, L, E> {
         let mut parents = user_ranges_in(&self.engine.view())?;
         let mut initialized = self
             .logs
-            .range(FIRST_CHILD..)
+            .range(FIRST_USER_RANGE..)
             .map(|(child, _)| *child)
             .filter(|child| self.base(*child).is_some());
         if initialized.all(|child| parents.binary_search(&child).is_ok()) {
@@ -148,8 +148,8 @@ impl<L: LogReader, E: Engine> Replay<'_, L, E> {
             .filter(|child| self.base(*child).is_none() && !is_left_over(child))
         {
             let state = RangeState::load(&view, child, self.supported)?;
-            let birth = state.birth().filter(|birth| birth.at == state.applied().position);
-            let (Some(birth), Some(replica)) = (birth, self.first_replica(&state)) else {
+            let origin = state.origin().filter(|origin| origin.at == state.applied().position);
+            let (Some(origin), Some(replica)) = (origin, self.first_replica(&state)) else {
                 return Ok(None);
             };
             // The replica may have voted before it was initialized.
@@ -159,8 +159,8 @@ impl<L: LogReader, E: Engine> Replay<'_, L, E> {
             }
             let before = before.unwrap_or_default();
             let hard_state =
-                Some(HardState { term: before.term.max(birth.at.term), commit: birth.at.index, ..before });
-            let base = Some(BaseWrite { meta: birth.base(), reset: true });
+                Some(HardState { term: before.term.max(origin.at.term), commit: origin.at.index, ..before });
+            let base = Some(BaseWrite { meta: origin.base(), reset: true });
             let write =
                 LogWrite { seq: WriteSeq(0), hard_state, base, truncate_from: None, entries: Vec::new() };
             items.push(LogItem::Write(child, write));
@@ -171,13 +171,13 @@ impl<L: LogReader, E: Engine> Replay<'_, L, E> {
 
 /// Returns the user ranges that have a state, in order.
 pub(crate) fn user_ranges_in<V: View>(view: &V) -> Result<Vec<RangeId>, StateError> {
-    let span = Span { start: local_span(FIRST_CHILD).start, end: local_span(RangeId(u64::MAX)).end };
-    let (mut cursor, mut children) = (view.cursor(&span), Vec::new());
+    let span = Span { start: local_span(FIRST_USER_RANGE).start, end: local_span(RangeId(u64::MAX)).end };
+    let (mut cursor, mut ranges) = (view.cursor(&span), Vec::new());
     cursor.seek(&span.start)?;
     while let Some((key, _)) = cursor.entry() {
-        let (child, _) = decode_local(key)?;
-        children.push(child);
-        cursor.seek(&local_span(child).end)?;
+        let (range, _) = decode_local(key)?;
+        ranges.push(range);
+        cursor.seek(&local_span(range).end)?;
     }
-    Ok(children)
+    Ok(ranges)
 }

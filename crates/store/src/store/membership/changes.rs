@@ -62,7 +62,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
                 Change::Promote { node }
                     if members.members.contains_key(&node)
                         && !members.is_voter(node)
-                        && !self.peers.presence.is_caught_up(node) =>
+                        && !self.peers.liveness.is_caught_up(node) =>
                 {
                     return Err(ChangeError::NotCaughtUp {
                         node,

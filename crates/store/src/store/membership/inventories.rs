@@ -2,7 +2,7 @@
 
 use raft::{Body, Message, NodeId, Target};
 
-use crate::command::control::{Inventory, Note, QuestionId};
+use crate::command::control::{ControlMessage, Inventory, RequestId};
 use crate::replica::{Now, Replica};
 use crate::storage::engine::Engine;
 use crate::storage::log_store::LogReader;
@@ -22,17 +22,17 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         else {
             return;
         };
-        let id = QuestionId { boot: self.membership.boot(), number };
+        let id = RequestId { boot: self.membership.boot(), number };
         for member in owing {
             if member == self.peers.me() || self.links.is_current(member.node) {
-                self.tell(now, member, Note::AskInventory(id));
+                self.tell(now, member, ControlMessage::AskInventory(id));
             }
         }
     }
 
-    pub(crate) fn tell_inventory(&mut self, now: Now, to: Target, id: QuestionId) {
+    pub(crate) fn tell_inventory(&mut self, now: Now, to: Target, id: RequestId) {
         let inventory = self.restore_check.is_running().then(|| self.inventory(now));
-        self.tell(now, to, Note::Inventory(id, inventory));
+        self.tell(now, to, ControlMessage::Inventory(id, inventory));
     }
 
     fn inventory(&self, now: Now) -> Inventory {
@@ -53,7 +53,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         inventory
     }
 
-    pub(crate) fn told_inventory(&mut self, from: NodeId, id: QuestionId, inventory: Option<Inventory>) {
+    pub(crate) fn told_inventory(&mut self, from: NodeId, id: RequestId, inventory: Option<Inventory>) {
         let is_member =
             self.replicas.first().is_some_and(|first| first.members().1.members.contains_key(&from));
         if is_member && id.boot == self.membership.boot() {

@@ -40,7 +40,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             Err(error) => Some(Err(error)),
             Ok(_) if current.is_some() => Some(Ok(AdminReply::Bootstrapped)),
             Ok(me) => {
-                let (batch, items) = (self.disk.next_batch(), &mut self.gathered.items);
+                let (batch, items) = (self.disk.next_batch(), &mut self.outbox.items);
                 self.membership.bootstrap(token, (cluster, me), voters, batch, items).err().map(Err)
             }
         }
@@ -48,7 +48,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
 
     /// Goes on joining now that the log batches up to `seq` are durable.
     pub(super) fn join_persisted(&mut self, now: Now, seq: BatchSeq) -> Result<(), StoreFault> {
-        let (batch, items) = (self.disk.next_batch(), &mut self.gathered.items);
+        let (batch, items) = (self.disk.next_batch(), &mut self.outbox.items);
         if let Some(member) = self.membership.identity_persisted(seq, batch, items) {
             self.peers.set_me(self.membership.target());
             mirror::write(self.disk.engine(), member)?;

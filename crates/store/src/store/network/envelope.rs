@@ -6,7 +6,7 @@ use bytes::{Buf, BufMut, Bytes};
 use raft::codec::{DecodeError, MAX_MESSAGES, decode_envelope, encode_envelope};
 use raft::{Body, ClusterId, Entry, Envelope, Header, Message, Outgoing, Peer, Target};
 
-use crate::command::control::{self, Note};
+use crate::command::control::{self, ControlMessage};
 use crate::types::ClusterVersion;
 use crate::types::codec::Reader;
 
@@ -15,8 +15,8 @@ const ENVELOPE_MESSAGES: usize = 16 * 1024;
 const ENVELOPE_BYTES: usize = 4 << 20;
 /// The first byte of the encoding.
 const FORMAT: u8 = 1;
-/// The first byte if notes follow the report. Only nodes that know ranges are sent any.
-const WITH_NOTES: u8 = 2;
+/// The first byte if control messages follow the report. Only nodes that know ranges are sent any.
+const WITH_CONTROL: u8 = 2;
 /// The encoded length of the format, clock, spare space and version.
 const REPORT: usize = 21;
 
@@ -26,7 +26,7 @@ pub struct NodeEnvelope {
     /// The sender, the receiver and the messages.
     pub envelope: Envelope,
     /// Messages for the store itself.
-    pub notes: Vec<Note>,
+    pub control_messages: Vec<ControlMessage>,
     /// The sender's wall clock, in milliseconds since 1970.
     pub clock_millis: u64,
     /// Free space on the sender's disk above its own reserve, which only the sender knows; 0 means that it is short
@@ -39,12 +39,12 @@ pub struct NodeEnvelope {
 impl NodeEnvelope {
     /// Appends the encoded envelope to `out`.
     pub fn encode(&self, out: &mut Vec<u8>) {
-        out.put_u8(if self.notes.is_empty() { FORMAT } else { WITH_NOTES });
+        out.put_u8(if self.control_messages.is_empty() { FORMAT } else { WITH_CONTROL });
         out.put_u64_le(self.clock_millis);
         out.put_u64_le(self.spare_bytes);
         out.put_u32_le(self.supported.0);
-        if !self.notes.is_empty() {
-            control::encode(&self.notes, out);
+        if !self.control_messages.is_empty() {
+            control::encode(&self.control_messages, out);
         }
         encode_envelope(&self.envelope, out);
     }
@@ -55,28 +55,28 @@ impl NodeEnvelope {
     /// The bytes are not a complete encoding as produced by [`NodeEnvelope::encode`].
     pub fn decode(mut bytes: Bytes) -> Result<Self, DecodeError> {
         match bytes.first() {
-            Some(&(FORMAT | WITH_NOTES)) if bytes.len() >= REPORT => {}
-            None | Some(&(FORMAT | WITH_NOTES)) => return Err(DecodeError::Truncated),
+            Some(&(FORMAT | WITH_CONTROL)) if bytes.len() >= REPORT => {}
+            None | Some(&(FORMAT | WITH_CONTROL)) => return Err(DecodeError::Truncated),
             Some(&found) => return Err(DecodeError::UnknownFormat { found }),
         }
-        let (mut rest, mut notes) = (bytes.split_off(REPORT), Vec::new());
-        if bytes.get_u8() == WITH_NOTES {
+        let (mut rest, mut control_messages) = (bytes.split_off(REPORT), Vec::new());
+        if bytes.get_u8() == WITH_CONTROL {
             let mut reader = Reader::new(&rest, &rest);
-            notes = control::decode(&mut reader)
-                .map_err(|_| DecodeError::NotCanonical { what: "malformed notes" })?;
+            control_messages = control::decode(&mut reader)
+                .map_err(|_| DecodeError::NotCanonical { what: "malformed control messages" })?;
             rest = rest.slice(rest.len() - reader.remaining()..);
         }
         let envelope = decode_envelope(rest)?;
         let (clock_millis, spare_bytes) = (bytes.get_u64_le(), bytes.get_u64_le());
         let supported = ClusterVersion(bytes.get_u32_le());
-        Ok(Self { envelope, notes, clock_millis, spare_bytes, supported })
+        Ok(Self { envelope, control_messages, clock_millis, spare_bytes, supported })
     }
 }
 
-/// Groups messages and notes by receiver into envelopes.
+/// Groups Raft messages and control messages by receiver into envelopes.
 pub(super) fn close(
     messages: Vec<Outgoing>,
-    notes: Vec<(Target, Note)>,
+    control_messages: Vec<(Target, ControlMessage)>,
     (cluster, from): (ClusterId, Peer),
     (clock_millis, spare_bytes, supported): (u64, u64, ClusterVersion),
 ) -> Vec<NodeEnvelope> {
@@ -84,27 +84,27 @@ pub(super) fn close(
     let mut closed = Vec::new();
     let empty = |to| NodeEnvelope {
         envelope: Envelope { header: Header { cluster, from, to }, messages: Vec::new() },
-        notes: Vec::new(),
+        control_messages: Vec::new(),
         clock_millis,
         spare_bytes,
         supported,
     };
-    let mut add = |to, size, message: Option<Message>, note: Option<Note>| {
+    let mut add = |to, size, message: Option<Message>, control: Option<ControlMessage>| {
         let (open, bytes) = by_target.entry(to).or_insert_with(|| (empty(to), 0));
-        let count = open.envelope.messages.len() + open.notes.len();
+        let count = open.envelope.messages.len() + open.control_messages.len();
         if count >= ENVELOPE_MESSAGES.min(MAX_MESSAGES) || count > 0 && *bytes + size > ENVELOPE_BYTES {
             closed.push(std::mem::replace(open, empty(to)));
             *bytes = 0;
         }
         open.envelope.messages.extend(message);
-        open.notes.extend(note);
+        open.control_messages.extend(control);
         *bytes += size;
     };
     for Outgoing { to, message } in messages {
         add(to, size_of(&message), Some(message), None);
     }
-    for (to, note) in notes {
-        add(to, note.size(), None, Some(note));
+    for (to, control) in control_messages {
+        add(to, control.size(), None, Some(control));
     }
     closed.extend(by_target.into_values().map(|(open, _)| open));
     closed
@@ -122,11 +122,11 @@ fn size_of(message: &Message) -> usize {
 mod tests {
     use super::*;
     use crate::command::control::{
-        Alive, Fence, Grant, Hearing, Inventory, InventoryItem, Order, Question, QuestionId,
+        Alive, Fence, Hearing, Inventory, InventoryItem, Order, RequestId, TimestampBlock, TimestampRequest,
     };
     use crate::command::effects::SessionUse;
     use crate::types::{Bounds, Timestamp};
-    use placement::Step;
+    use placement::MoveStep;
     use raft::{Append, LogIndex, LogPosition, NodeId, Payload, RangeId, ReplicaId, Term};
 
     const REPORTED: (u64, u64, ClusterVersion) = (5, 6, ClusterVersion(7));
@@ -152,10 +152,10 @@ mod tests {
     }
 
     #[test]
-    fn notes_survive_encoding_and_damage_causes_no_panic() {
+    fn control_messages_survive_encoding_and_damage_causes_no_panic() {
         let (range, timestamp, boot) =
             (RangeId(300), Timestamp(1 << 50), raft::Boot { counter: 2, nonce: u64::MAX });
-        let id = QuestionId { boot, number: 9 };
+        let id = RequestId { boot, number: 9 };
         let item = InventoryItem {
             range,
             replica: ReplicaId(2),
@@ -163,8 +163,8 @@ mod tests {
             last: LogPosition::new(LogIndex(5), Term(6)),
             voters: vec![(NodeId(7), ReplicaId(8))],
         };
-        let notes = [
-            Note::Alive(Alive {
+        let control_messages = [
+            ControlMessage::Alive(Alive {
                 leads: 1,
                 may_lead: true,
                 is_caught_up: false,
@@ -173,35 +173,35 @@ mod tests {
                 is_loaded: true,
                 accepts: Some(boot),
             }),
-            Note::Question(Question { id, timestamps: 200, ranges: 1 }),
-            Note::Grant(Grant { id, timestamp, range, applied: LogIndex(4) }),
-            Note::SessionsUsed(vec![SessionUse {
+            ControlMessage::TimestampRequest(TimestampRequest { id, timestamps: 200, ranges: 1 }),
+            ControlMessage::TimestampBlock(TimestampBlock { id, timestamp, range, applied: LogIndex(4) }),
+            ControlMessage::SessionsUsed(vec![SessionUse {
                 session: Timestamp(5),
                 last_active: timestamp,
                 acknowledged_below: 6,
             }]),
-            Note::Rest { range, last: LogPosition::new(LogIndex(7), Term(8)) },
-            Note::AskBounds { range },
-            Note::Bounds(range, Bounds { start: "m".into(), end: "x".into() }),
-            Note::AskApplied(range, Bounds { start: "n".into(), end: "y".into() }),
-            Note::Applied { range, position: LogPosition::new(LogIndex(9), Term(2)) },
-            Note::Order(Order {
+            ControlMessage::Quiesce { range, last: LogPosition::new(LogIndex(7), Term(8)) },
+            ControlMessage::AskBounds { range },
+            ControlMessage::Bounds(range, Bounds { start: "m".into(), end: "x".into() }),
+            ControlMessage::AskApplied(range, Bounds { start: "n".into(), end: "y".into() }),
+            ControlMessage::Applied { range, position: LogPosition::new(LogIndex(9), Term(2)) },
+            ControlMessage::Order(Order {
                 range,
                 fence: Fence { epoch: 3, members_at: LogIndex(4) },
-                step: Step::Add(NodeId(5)),
+                step: MoveStep::Add(NodeId(5)),
             }),
-            Note::Frozen { left: range, epoch: 3 },
-            Note::AskInventory(id),
-            Note::Inventory(id, None),
-            Note::Inventory(id, Some(Inventory { has_all_ranges: true, replicas: vec![item] })),
-            Note::LacksHalf { left: range, merge: LogIndex(6) },
-            Note::Hearing(Hearing { hears_receiver: true, linked: vec![NodeId(2), NodeId(300)] }),
-            Note::Relayed { to: NodeId(2), envelope: "inner".into() },
+            ControlMessage::Frozen { left: range, epoch: 3 },
+            ControlMessage::AskInventory(id),
+            ControlMessage::Inventory(id, None),
+            ControlMessage::Inventory(id, Some(Inventory { has_all_ranges: true, replicas: vec![item] })),
+            ControlMessage::LacksHalf { left: range, merge: LogIndex(6) },
+            ControlMessage::Hearing(Hearing { hears_receiver: true, linked: vec![NodeId(2), NodeId(300)] }),
+            ControlMessage::Relayed { to: NodeId(2), envelope: "inner".into() },
         ];
-        let addressed = notes.clone().map(|note| (Target::default(), note)).to_vec();
+        let addressed = control_messages.clone().map(|control| (Target::default(), control)).to_vec();
         let mut bytes = Vec::new();
         close(Vec::new(), addressed, (ClusterId(3), Peer::default()), REPORTED)[0].encode(&mut bytes);
-        assert_eq!(NodeEnvelope::decode(bytes.clone().into()).unwrap().notes, notes);
+        assert_eq!(NodeEnvelope::decode(bytes.clone().into()).unwrap().control_messages, control_messages);
         for at in 0..bytes.len() {
             assert!(NodeEnvelope::decode(Bytes::copy_from_slice(&bytes[..at])).is_err());
             let mut damaged = bytes.clone();
@@ -212,14 +212,17 @@ mod tests {
 
     #[test]
     fn version_0_1_0_reads_a_hearing_as_the_bounds_of_no_range() {
-        let encoded = |note| {
+        let encoded = |control| {
             let mut bytes = Vec::new();
-            control::encode(&[note], &mut bytes);
+            control::encode(&[control], &mut bytes);
             bytes
         };
         let hearing = Hearing { hears_receiver: true, linked: vec![NodeId(7)] };
         let bounds = Bounds { start: vec![1, 1, 7].into(), end: Bytes::new() };
-        assert_eq!(encoded(Note::Hearing(hearing)), encoded(Note::Bounds(RangeId(0), bounds)));
+        assert_eq!(
+            encoded(ControlMessage::Hearing(hearing)),
+            encoded(ControlMessage::Bounds(RangeId(0), bounds))
+        );
     }
 
     #[test]

@@ -9,7 +9,7 @@ use std::time::Duration;
 use raft::{Configuration, NodeId, Target, Time};
 
 use crate::canary::{Canary, planted};
-use crate::command::control::{Hearing, Note};
+use crate::command::control::{ControlMessage, Hearing};
 use crate::replica::Settings;
 
 /// A link counts as cut for good after this many election timeouts. A node that starts needs less to open its own.
@@ -34,7 +34,8 @@ struct Detour {
 }
 
 impl Links {
-    /// Returns whether a node is heard, and newer than version 0.1.0, which must not be sent the notes added since.
+    /// Returns whether a node is heard, and newer than version 0.1.0, which must not be sent the control messages added
+    /// since.
     pub(crate) fn is_current(&self, node: NodeId) -> bool {
         self.heard.contains_key(&node)
     }
@@ -95,7 +96,7 @@ impl Links {
         me: NodeId,
         members: &Configuration,
         settings: &Settings,
-        notes: &mut Vec<(Target, Note)>,
+        control_messages: &mut Vec<(Target, ControlMessage)>,
     ) {
         let (heartbeat, timeout) = (settings.raft.heartbeat, settings.raft.election_timeout);
         // The detour should be there before anybody calls an election.
@@ -109,7 +110,7 @@ impl Links {
         let linked: Vec<_> = self.linked().collect();
         for (&node, member) in members.members.iter().filter(|(node, _)| **node != me) {
             let hearing = Hearing { hears_receiver: self.heard.contains_key(&node), linked: linked.clone() };
-            notes.push((Target { node, disk: member.disk }, Note::Hearing(hearing)));
+            control_messages.push((Target { node, disk: member.disk }, ControlMessage::Hearing(hearing)));
             if linked.contains(&node) || planted(Canary::NoDetour) {
                 continue;
             }

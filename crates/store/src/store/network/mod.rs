@@ -12,14 +12,14 @@ use bytes::Bytes;
 use raft::{FollowerState, NodeId, Outgoing, Peer, RangeId, Target};
 
 use super::Store;
-use crate::command::control::{Hearing, Note};
+use crate::command::control::{ControlMessage, Hearing};
 use crate::replica::{Now, Peers};
 use crate::storage::engine::Engine;
 use crate::storage::log_store::LogReader;
 
 /// Returns whether a node is this one, or has been heard lately.
 pub(super) fn is_alive(peers: &Peers, node: NodeId) -> bool {
-    node == peers.me().node || peers.presence.is_alive(node)
+    node == peers.me().node || peers.liveness.is_alive(node)
 }
 
 impl<L: LogReader, E: Engine> Store<L, E> {
@@ -44,8 +44,8 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     /// Chooses the detours, once per heartbeat.
     pub(super) fn check_links(&mut self, now: Now) {
         let Some(system) = self.replicas.system() else { return };
-        let (me, notes) = (self.membership.node(), &mut self.gathered.notes);
-        self.links.heartbeat(now.time, me, system.configuration(), &self.settings, notes);
+        let (me, control_messages) = (self.membership.node(), &mut self.outbox.control_messages);
+        self.links.heartbeat(now.time, me, system.configuration(), &self.settings, control_messages);
         for far in self.links.lasting_detours(now.time, &self.settings) {
             self.hand_over_snapshots(now, far);
         }
@@ -65,7 +65,9 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         };
         let takers: Vec<_> = self.links.between(far).collect();
         for range in self.replicas.ids().filter(is_stuck).collect::<Vec<_>>() {
-            self.with(now, range, |replica, host, _| takers.iter().any(|to| replica.hand_over(host, *to)));
+            self.with(now, range, |replica, context, _| {
+                takers.iter().any(|to| replica.hand_over(context, *to))
+            });
         }
     }
 
@@ -76,36 +78,41 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         }
         if to != self.membership.node() {
             let target = self.replicas.target(to).filter(|_| self.links.is_linked(to));
-            self.gathered.notes.extend(target.map(|target| (target, Note::Relayed { to, envelope })));
+            self.outbox
+                .control_messages
+                .extend(target.map(|target| (target, ControlMessage::Relayed { to, envelope })));
         } else if let Ok(mut opened) = NodeEnvelope::decode(envelope) {
             // No certificate vouches for the first sender. Nobody may speak for a node that can speak for itself.
             let sender = opened.envelope.header.from.node;
             if sender == to || self.links.is_linked(sender) {
                 return;
             }
-            opened.notes.retain(|note| !note.is_direct());
+            opened.control_messages.retain(|control| !control.is_direct());
             self.receive(now, opened);
         }
     }
 
-    /// Groups messages and notes into envelopes. Those that take a detour go inside the ones for the nodes on their way.
+    /// Groups Raft messages and control messages into envelopes. Those that take a detour go inside the ones for the
+    /// nodes on their way.
     pub(super) fn envelopes(
         &self,
         now: Now,
         mut messages: Vec<Outgoing>,
-        mut notes: Vec<(Target, Note)>,
+        mut control_messages: Vec<(Target, ControlMessage)>,
     ) -> Vec<NodeEnvelope> {
         let sender = (self.membership.cluster(), self.membership.peer());
         let reported = (now.wall_millis, self.peers.spare_bytes(), self.settings.supported);
         for (far, via) in self.links.detours() {
             let far_messages = messages.extract_if(.., |message| message.to.node == far).collect();
-            let far_notes = notes.extract_if(.., |(to, note)| to.node == far && !note.is_direct()).collect();
-            for inner in envelope::close(far_messages, far_notes, sender, reported) {
+            let far_control = control_messages
+                .extract_if(.., |(to, control)| to.node == far && !control.is_direct())
+                .collect();
+            for inner in envelope::close(far_messages, far_control, sender, reported) {
                 let mut encoded = Vec::new();
                 inner.encode(&mut encoded);
-                notes.push((via, Note::Relayed { to: far, envelope: encoded.into() }));
+                control_messages.push((via, ControlMessage::Relayed { to: far, envelope: encoded.into() }));
             }
         }
-        envelope::close(messages, notes, sender, reported)
+        envelope::close(messages, control_messages, sender, reported)
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use raft::{Boot, RangeId, Target, Time};
 
 use crate::canary::{Canary, planted};
-use crate::command::control::{Grant, Question, QuestionId};
+use crate::command::control::{RequestId, TimestampBlock, TimestampRequest};
 use crate::command::request::{self, Reply, RequestError, Token};
 use crate::replica::Settings;
 use crate::types::Timestamp;
@@ -25,21 +25,24 @@ pub(crate) struct OracleClient {
 /// A request, and who waits for it.
 #[derive(Debug)]
 pub(super) struct InFlight {
-    request: Question,
+    request: TimestampRequest,
     /// The ranges that have asked, each with the part of the request before its own.
-    ranges: Vec<(RangeId, Question)>,
+    ranges: Vec<(RangeId, TimestampRequest)>,
     begins: Vec<Token>,
     since: Time,
     /// `None` if the request has to be sent, or sent again.
     sent_to: Option<Target>,
-    grant: Option<Grant>,
+    block: Option<TimestampBlock>,
 }
 
 impl InFlight {
-    /// Returns the ranges, each with its own part of the grant.
-    pub(super) fn shares(&self, grant: Option<Grant>) -> impl Iterator<Item = (RangeId, Option<Grant>)> {
+    /// Returns the ranges, each with its own part of the block.
+    pub(super) fn shares(
+        &self,
+        block: Option<TimestampBlock>,
+    ) -> impl Iterator<Item = (RangeId, Option<TimestampBlock>)> {
         let share = move |before| {
-            grant.map(|all| if planted(Canary::GrantNotDivided) { all } else { all.after(before) })
+            block.map(|all| if planted(Canary::BlockNotDivided) { all } else { all.after(before) })
         };
         self.ranges.iter().map(move |(range, before)| (*range, share(before)))
     }
@@ -74,12 +77,12 @@ impl OracleClient {
         &mut self,
         now: Time,
         boot: Boot,
-        mut ask: impl FnMut(RangeId, &mut Question),
+        mut ask: impl FnMut(RangeId, &mut TimestampRequest),
     ) -> bool {
         self.last_number += 1;
-        let id = QuestionId { boot, number: self.last_number };
+        let id = RequestId { boot, number: self.last_number };
         let begins = std::mem::take(&mut self.begins);
-        let (mut request, mut ranges) = (Question { id, timestamps: 0, ranges: 0 }, Vec::new());
+        let (mut request, mut ranges) = (TimestampRequest { id, timestamps: 0, ranges: 0 }, Vec::new());
         for range in std::mem::take(&mut self.waiting) {
             ranges.push((range, request));
             ask(range, &mut request);
@@ -87,14 +90,14 @@ impl OracleClient {
         request.timestamps += u32::from(!begins.is_empty());
         if request.timestamps > 0 {
             self.in_flight =
-                Some(InFlight { request, ranges, begins, since: now, sent_to: None, grant: None });
+                Some(InFlight { request, ranges, begins, since: now, sent_to: None, block: None });
         }
         self.in_flight.is_some()
     }
 
     /// Returns the request if it is unanswered, and has yet to be sent to this `oracle`.
-    pub(super) fn send_to(&mut self, oracle: Option<Target>) -> Option<Question> {
-        let open = self.in_flight.as_mut().filter(|open| open.grant.is_none())?;
+    pub(super) fn send_to(&mut self, oracle: Option<Target>) -> Option<TimestampRequest> {
+        let open = self.in_flight.as_mut().filter(|open| open.block.is_none())?;
         (std::mem::replace(&mut open.sent_to, oracle) != oracle).then_some(open.request)
     }
 
@@ -108,17 +111,17 @@ impl OracleClient {
         waited >= settings.raft.election_timeout
     }
 
-    /// Takes a grant, unless its request is over.
-    pub(crate) fn granted(&mut self, grant: Grant) {
+    /// Takes a block, unless its request is over.
+    pub(crate) fn granted(&mut self, block: TimestampBlock) {
         if let Some(open) = &mut self.in_flight
-            && (open.request.id == grant.id || planted(Canary::LateGrantCounts))
+            && (open.request.id == block.id || planted(Canary::LateBlockCounts))
         {
-            open.grant.get_or_insert(grant);
+            open.block.get_or_insert(block);
         }
     }
 
-    pub(super) fn grant(&self) -> Option<Grant> {
-        self.in_flight.as_ref()?.grant
+    pub(super) fn block(&self) -> Option<TimestampBlock> {
+        self.in_flight.as_ref()?.block
     }
 
     /// Ends the request. Its ranges use their shares, and then [`OracleClient::finish`] follows.
@@ -126,14 +129,14 @@ impl OracleClient {
         self.in_flight.take()
     }
 
-    /// Notes that the ranges have used the grant. Returns the replies to the transactions, which begin at its last
+    /// Notes that the ranges have used the block. Returns the replies to the transactions, which begin at its last
     /// timestamp.
     pub(super) fn finish(
         &mut self,
         closed: InFlight,
-        grant: Option<Grant>,
+        block: Option<TimestampBlock>,
     ) -> impl Iterator<Item = (Token, request::Result<Reply>)> {
-        let last = grant.map(|grant| Timestamp(grant.after(&closed.request).timestamp.0.saturating_sub(1)));
+        let last = block.map(|block| Timestamp(block.after(&closed.request).timestamp.0.saturating_sub(1)));
         self.issued = self.issued.max(last.unwrap_or_default());
         closed
             .begins

@@ -14,7 +14,7 @@ pub struct RangeCounts {
     /// Those that this node leads.
     pub led: usize,
     /// The replicas that are quiesced, and send no heartbeats.
-    pub resting: usize,
+    pub quiescent: usize,
     /// Those that have had writes lately.
     pub busy: usize,
     /// The voting replicas that know no leader.
@@ -44,7 +44,7 @@ impl RangeCounts {
             (&mut self.replicas, true),
             (&mut self.led, standing.leads),
             (&mut self.busy, standing.is_busy),
-            (&mut self.resting, standing.is_resting),
+            (&mut self.quiescent, standing.is_quiescent),
             (&mut self.leaderless, standing.is_leaderless),
             (&mut self.behind, standing.is_behind),
         ];

@@ -8,7 +8,7 @@ use raft::{
     Target,
 };
 
-use crate::command::control::Note;
+use crate::command::control::ControlMessage;
 use crate::range::RangeState;
 use crate::replica::{Now, Replica, StoreFault};
 use crate::storage::engine::Engine;
@@ -22,7 +22,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         let range = replica.state().range();
         self.scheduler.schedule(range, replica.next_deadline());
         self.scheduler.mark(range);
-        let standing = replica.standing(&self.host(self.last, range));
+        let standing = replica.standing(&self.context(self.last, range));
         self.replicas.insert(id, replica, standing);
     }
 
@@ -75,7 +75,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             return Ok(());
         }
         // Nothing waits for this item: whatever the replica promises waits for a write that comes after it.
-        self.gathered.items.push(LogItem::Create(range, replica));
+        self.outbox.items.push(LogItem::Create(range, replica));
         self.start_replica(now, RangeState::empty(range, self.settings.supported), replica, None)?;
         if self.membership.has_lost_disk() {
             // The parent still applies what it had committed before the verdict, which may be a split.
@@ -87,15 +87,15 @@ impl<L: LogReader, E: Engine> Store<L, E> {
 
     /// Starts the children of the splits that were just applied.
     pub(crate) fn start_split_children(&mut self, now: Now) -> Result<(), StoreFault> {
-        for state in std::mem::take(&mut self.gathered.born) {
+        for state in std::mem::take(&mut self.outbox.split_children) {
             let (range, Some(replica)) = (state.range(), state.first_replica_on(self.membership.node()))
             else {
                 continue;
             };
-            let parent = state.birth().and_then(|birth| self.replicas.get(birth.parent));
+            let parent = state.origin().and_then(|origin| self.replicas.get(origin.parent));
             let parent_leads = parent.is_some_and(Replica::leads);
             self.create_replica(now, range, replica)?;
-            self.with(now, range, |child, host, _| child.be_born(host, state, parent_leads));
+            self.with(now, range, |child, context, _| child.initialize(context, state, parent_leads));
             self.replicas.reshaped(range);
             self.counters.splits += 1;
         }
@@ -106,17 +106,17 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     pub(crate) fn tell_applied(&mut self, now: Now, to: Target, range: RangeId, bounds: &Bounds) {
         let known = |replica: &Replica| match replica.state() {
             own if own.range() == range => Some(own.applied().position),
-            other => other.birth().filter(|birth| birth.parent == range).map(|birth| birth.at),
+            other => other.origin().filter(|origin| origin.parent == range).map(|origin| origin.at),
         };
         let within =
             self.replicas.key_owners().overlapping(bounds).filter_map(|(_, other)| self.replicas.get(other));
         if let Some(position) = within.filter_map(known).max_by_key(|position| position.index) {
-            self.tell(now, to, Note::Applied { range, position });
+            self.tell(now, to, ControlMessage::Applied { range, position });
         }
     }
 
     pub(crate) fn told_bounds(&mut self, now: Now, range: RangeId, bounds: &Bounds) {
         let needs_snapshot = self.replicas.key_owners().overlapping(bounds).next().is_none();
-        self.with(now, range, |replica, _, _| replica.set_orphan(needs_snapshot));
+        self.with(now, range, |replica, _, _| replica.set_needs_snapshot(needs_snapshot));
     }
 }

@@ -4,7 +4,7 @@
 use raft::{Body, Entry, Header, LogIndex, Message, Payload, RangeId, Target};
 
 use crate::canary::{Canary, planted};
-use crate::command::control::Note;
+use crate::command::control::ControlMessage;
 use crate::command::effects::{self, MergeStep};
 use crate::range::{Merging, RangeState, flushed_applied};
 use crate::replica::{Now, Replica, StoreFault};
@@ -34,9 +34,13 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         let (epoch, leader) = (left.state().descriptor().epoch, left.leader_target());
         if !right.state().is_frozen_for(left.state()) {
             let members = left.members().1.members.keys().copied().collect::<Vec<_>>();
-            self.with(now, other, |right, host, out| right.freeze_for(host, range, epoch, &members, out));
+            self.with(now, other, |right, context, out| {
+                right.freeze_for(context, range, epoch, &members, out)
+            });
         } else if self.is_flushed(left.state())? && self.is_flushed(right.state())? {
-            leader.into_iter().for_each(|leader| self.tell(now, leader, Note::Frozen { left: range, epoch }));
+            leader
+                .into_iter()
+                .for_each(|leader| self.tell(now, leader, ControlMessage::Frozen { left: range, epoch }));
         } else {
             self.disk.hurry_flush();
         }
@@ -62,7 +66,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             else {
                 return false;
             };
-            left.is_born()
+            left.is_initialized()
                 && self.replicas.key_owners().lowest(message.range) == message.to
                 && (left.applied().position.index.next()..=append.commit).contains(&entry.index)
                 && !self.replicas.get(right).is_some_and(|right| right.state().is_frozen_for(left))
@@ -70,7 +74,9 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         let Some(merge) = append.entries.iter().find(lacks_half) else { return false };
         if self.links.is_current(header.from.node) {
             let leader = Target { node: header.from.node, disk: header.from.disk };
-            self.gathered.notes.push((leader, Note::LacksHalf { left: message.range, merge: merge.index }));
+            self.outbox
+                .control_messages
+                .push((leader, ControlMessage::LacksHalf { left: message.range, merge: merge.index }));
         }
         true
     }
@@ -88,7 +94,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         if flushed_applied(self.disk.engine(), left)?.position.index < merge {
             self.disk.hurry_flush();
         } else {
-            self.with(now, left, |replica, host, out| replica.cut_log(host, merge, out));
+            self.with(now, left, |replica, context, out| replica.cut_log(context, merge, out));
         }
         Ok(())
     }

@@ -14,7 +14,7 @@ use raft::{RangeId, ReplicaId};
 use crate::storage::log_store::LogItem;
 use crate::store::BatchSeq;
 
-/// How many replicas the carrier clears at a time. It moves no snapshots meanwhile.
+/// How many replicas the snapshot worker clears at a time. It moves no snapshots meanwhile.
 const AT_ONCE: usize = 8;
 
 /// The removals in progress.

@@ -13,12 +13,12 @@ use crate::store::disk::mirror;
 
 impl<L: LogReader, E: Engine> Store<L, E> {
     pub(crate) fn is_review_due(&self) -> bool {
-        !self.gathered.described.is_empty() || self.replicas.has_unreviewed()
+        !self.outbox.described.is_empty() || self.replicas.has_unreviewed()
     }
 
     /// Compares the replicas with the news in the directory.
     pub(crate) fn review(&mut self, now: Now) {
-        let described = std::mem::take(&mut self.gathered.described);
+        let described = std::mem::take(&mut self.outbox.described);
         self.replicas.described(&described);
         // The parent of a range waits for its description.
         for parent in described.into_iter().filter_map(|range| self.replicas.left_of(range)) {
@@ -49,7 +49,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
 
     /// Takes a replica out of service, and begins to remove it.
     pub(crate) fn remove_replica(&mut self, now: Now, range: RangeId) {
-        self.visit(now, range, |replica, host, out| replica.retire(host, out));
+        self.visit(now, range, |replica, context, out| replica.retire(context, out));
         let Some(id) = self.replicas.remove(range) else { return };
         self.counters.removed_replicas += 1;
         let noted = mirror::write_removed(self.disk.engine(), range, id);
@@ -57,7 +57,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         self.disk.hurry_flush();
         if planted(Canary::MarkedBeforeFlush) {
             self.replicas.flush_begun();
-            self.replicas.mark_removed(self.disk.next_batch(), &mut self.gathered.items);
+            self.replicas.mark_removed(self.disk.next_batch(), &mut self.outbox.items);
         }
     }
 }

@@ -1,5 +1,6 @@
-//! The interface to the [`Carrier`](crate::snapshot_worker::Carrier), which exports, transfers and installs snapshots
-//! on its own thread. The store sends it [`SnapshotEvent`]s, and the carrier answers with [`StoreCall`]s.
+//! The interface to the [`SnapshotWorker`](crate::snapshot_worker::SnapshotWorker), which exports, transfers and
+//! installs snapshots on its own thread. The store sends it [`SnapshotEvent`]s, and the snapshot worker answers with
+//! [`StoreCall`]s.
 
 use bytes::Bytes;
 use raft::{LogIndex, NodeId, RangeId, SnapshotId, SnapshotMeta};
@@ -11,7 +12,7 @@ use crate::storage::engine::Engine;
 use crate::storage::log_store::{LogItem, LogReader};
 use crate::store::Store;
 
-/// A message from the snapshot carrier to the store.
+/// A message from the snapshot worker to the store.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum StoreCall {
     /// Asks for the metadata of a snapshot at this applied index. Answered by [`SnapshotEvent::Covers`].
@@ -75,7 +76,7 @@ pub enum StoreCall {
 }
 
 impl<L: LogReader, E: Engine> Store<L, E> {
-    /// Takes a call from the carrier. Each call must be delivered exactly once and in order.
+    /// Takes a call from the snapshot worker. Each call must be delivered exactly once and in order.
     pub fn snapshot_call(&mut self, now: Now, call: StoreCall) {
         self.advance(now);
         if self.fault.is_some() {
@@ -85,13 +86,15 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             StoreCall::Cover { range, index } => {
                 let meta = self.with(now, range, |replica, _, _| replica.covers(index)).flatten();
                 let bytes = self.replicas.get(range).and_then(|replica| replica.counted_bytes());
-                self.gathered.snapshots.push(SnapshotEvent::Covers { range, index, meta, bytes });
+                self.outbox.snapshots.push(SnapshotEvent::Covers { range, index, meta, bytes });
             }
             StoreCall::Offer { range, to, id, meta } => {
-                self.with(now, range, |replica, host, out| replica.offer_snapshot(host, to, id, meta, out));
+                self.with(now, range, |replica, context, out| {
+                    replica.offer_snapshot(context, to, id, meta, out)
+                });
             }
             StoreCall::NoSpace { range } => {
-                self.with(now, range, |replica, host, _| replica.no_snapshot(host));
+                self.with(now, range, |replica, context, _| replica.no_snapshot(context));
             }
             StoreCall::Received { range, id, history: Some(history) } => {
                 if self.with(now, range, |replica, _, _| replica.apply_history(&history)).is_some() {
@@ -99,15 +102,15 @@ impl<L: LogReader, E: Engine> Store<L, E> {
                 }
             }
             StoreCall::Received { range, id, history: None } => {
-                self.with(now, range, |replica, host, out| replica.snapshot_received(host, id, out));
+                self.with(now, range, |replica, context, out| replica.snapshot_received(context, id, out));
             }
             StoreCall::Failed { range, id } => {
-                self.with(now, range, |replica, host, _| replica.snapshot_failed(host, id));
+                self.with(now, range, |replica, context, _| replica.snapshot_failed(context, id));
             }
             StoreCall::Intend { range, intent } => self.intend(range, intent),
             StoreCall::Ingested { range } => {
                 let ingested =
-                    self.with(now, range, |replica, host, out| replica.snapshot_ingested(host, out));
+                    self.with(now, range, |replica, context, out| replica.snapshot_ingested(context, out));
                 self.fail(ingested.unwrap_or(Ok(())));
                 self.remove_absorbed(now);
                 self.replicas.reshaped(range);
@@ -116,7 +119,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
                 }
             }
             StoreCall::Cleared { range } => {
-                self.replicas.cleared(range, self.membership.node(), &mut self.gathered.snapshots)
+                self.replicas.cleared(range, self.membership.node(), &mut self.outbox.snapshots)
             }
         }
     }
@@ -127,8 +130,8 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         if self.visit(now, range, |replica, _, _| replica.apply_history(&history)) != Some(true) {
             self.replicas.hold_snapshot(range, id, history);
         } else if self.replicas.has_room_for(range, &history) {
-            let installs = self.with(now, range, |replica, host, out| {
-                replica.snapshot_received(host, id, out);
+            let installs = self.with(now, range, |replica, context, out| {
+                replica.snapshot_received(context, id, out);
                 replica.has_open_install()
             });
             if installs == Some(true) {
@@ -136,11 +139,11 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             }
         } else {
             // Keeping it would keep out a newer one that fits.
-            self.with(now, range, |replica, host, _| {
-                replica.set_orphan(false);
-                replica.snapshot_failed(host, id);
+            self.with(now, range, |replica, context, _| {
+                replica.set_needs_snapshot(false);
+                replica.snapshot_failed(context, id);
             });
-            self.gathered.snapshots.push(SnapshotEvent::Unneeded { range });
+            self.outbox.snapshots.push(SnapshotEvent::Unneeded { range });
         }
     }
 
@@ -148,9 +151,9 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     fn intend(&mut self, range: RangeId, intent: Bytes) {
         if self.replicas.get(range).is_some_and(|replica| replica.is_installing()) {
             if planted(Canary::TornInstall) {
-                return self.gathered.snapshots.push(SnapshotEvent::IntentDurable { range });
+                return self.outbox.snapshots.push(SnapshotEvent::IntentDurable { range });
             }
-            self.gathered.items.push(LogItem::Intent(range, intent));
+            self.outbox.items.push(LogItem::Intent(range, intent));
             self.replicas.intent_written(range, self.disk.next_batch());
         }
     }

@@ -305,7 +305,7 @@ impl Replicas {
 
     /// Returns the frozen replicas whose keys another one has taken over: by a snapshot, or just before a crash.
     pub(super) fn absorbed(&self) -> Vec<RangeId> {
-        let states = || self.user_ranges().map(Replica::state).filter(|state| state.is_born());
+        let states = || self.user_ranges().map(Replica::state).filter(|state| state.is_initialized());
         let is_absorbed = |right: &&RangeState| {
             let (start, epoch) = (&right.descriptor().start, right.descriptor().epoch);
             states().any(|left| left.descriptor().epoch > epoch && left.descriptor().bounds().contains(start))
@@ -362,7 +362,7 @@ impl Replicas {
     /// Notes whether the directory gives this node a vote in a range of which it has no data.
     pub(super) fn check_missing(&mut self, range: RangeId, me: NodeId) {
         let seat = self.directory().get(range).and_then(|description| description.seat(me));
-        let has_data = self.get(range).is_some_and(|replica| replica.state().is_born());
+        let has_data = self.get(range).is_some_and(|replica| replica.state().is_initialized());
         if seat.is_some_and(|seat| seat.is_voter) && !has_data {
             self.missing.insert(range);
         } else {
@@ -431,7 +431,7 @@ impl Replicas {
         self.clear_marked(me, events);
     }
 
-    /// Passes the next removed replicas to the carrier, unless it still has some.
+    /// Passes the next removed replicas to the snapshot worker, unless it still has some.
     fn clear_marked(&mut self, me: NodeId, events: &mut Vec<SnapshotEvent>) {
         let ranges = self.removals.begin_clearing();
         for range in &ranges {

@@ -7,7 +7,7 @@ use raft::{RangeId, Target};
 
 use super::admission::Admission;
 use crate::command::request::{self, Reply, Token};
-use crate::command::transaction::{Message, Step, Vote};
+use crate::command::transaction::{Message, TxnStep, Vote};
 use crate::replica::Settings;
 use crate::types::Timestamp;
 
@@ -54,8 +54,8 @@ impl InternalRequests {
         settings: &Settings,
     ) -> Option<Token> {
         let kind = match message.step {
-            Step::Prepare(..) => Kind::Prepare,
-            Step::Inquire { aborts } => Kind::Inquire { aborts },
+            TxnStep::Prepare(..) => Kind::Prepare,
+            TxnStep::Inquire { aborts } => Kind::Inquire { aborts },
             _ => Kind::Resolve,
         };
         let (from, to) = (message.from.clone(), message.to.clone());
@@ -85,8 +85,8 @@ impl InternalRequests {
         self.admission.leave(token);
         let OpenStep { transaction, kind, sender, from, to } = open;
         let step = match reply {
-            Ok(Reply::Step(step)) => *step,
-            Err(error) if kind == Kind::Prepare => Step::Vote(Vote::refusing(error)?),
+            Ok(Reply::TxnStep(step)) => *step,
+            Err(error) if kind == Kind::Prepare => TxnStep::Vote(Vote::refusing(error)?),
             _ => return None,
         };
         Some((sender, Message { transaction, from: to, to: from, step }))

@@ -31,7 +31,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     }
 
     pub(super) fn route_returned(&mut self, now: Now) {
-        for call in std::mem::take(&mut self.gathered.returned) {
+        for call in std::mem::take(&mut self.outbox.returned) {
             self.route(now, call);
         }
     }
@@ -42,11 +42,11 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             return;
         }
         if self.membership.is_removed() {
-            return self.gathered.refuse(token, RequestError::Removed);
+            return self.outbox.refuse(token, RequestError::Removed);
         }
         if self.set_back() == Some(SetBack::Torn) {
             // Reads at a timestamp need no leader, but would be torn as well.
-            return self.gathered.refuse(token, RequestError::NoLeader);
+            return self.outbox.refuse(token, RequestError::NoLeader);
         }
         if matches!(call.request, Request::Begin) && self.replicas.is_split() {
             return self.begin(token);
@@ -55,12 +55,12 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         let Some(range) = place.map_or(Some(FIRST_RANGE), |place| self.replicas.key_owners().find(place))
         else {
             let error = self.not_here(place);
-            return self.gathered.refuse(token, error);
+            return self.outbox.refuse(token, error);
         };
         if self.settles_in_wrong_range(&call, range) {
             let what = "the write was done in another range than that of this key: set the key to the lowest one \
                         that the write changes, or else to the lowest one that it tests";
-            return self.gathered.refuse(token, RequestError::Invalid { what: what.into() });
+            return self.outbox.refuse(token, RequestError::Invalid { what: what.into() });
         }
         let shares_budget = match RangeKind::initial(range) {
             RangeKind::User => true,
@@ -71,11 +71,11 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             && !self.admission.enter(token, range, call.request.size(), &self.settings)
         {
             let what = "too many requests for this range are in progress";
-            return self.gathered.refuse(token, RequestError::Busy { what, delay_millis: SHORT_MILLIS });
+            return self.outbox.refuse(token, RequestError::Busy { what, delay_millis: SHORT_MILLIS });
         }
-        match self.with(now, range, |replica, host, out| replica.request(host, call, out)) {
+        match self.with(now, range, |replica, context, out| replica.request(context, call, out)) {
             Some(result) => self.fail(result),
-            None => self.gathered.refuse(token, RequestError::NotLeader { leader: None }),
+            None => self.outbox.refuse(token, RequestError::NotLeader { leader: None }),
         }
     }
 
@@ -124,6 +124,6 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     /// Returns another node that has a place according to the directory: the leader if it is alive, or else a voter.
     fn holder_of(&self, place: Place<'_>) -> Option<NodeId> {
         let of = self.replicas.directory().nearest(place)?;
-        [of.leader].into_iter().chain(of.nodes(true)).find(|node| self.peers.presence.is_alive(*node))
+        [of.leader].into_iter().chain(of.nodes(true)).find(|node| self.peers.liveness.is_alive(*node))
     }
 }

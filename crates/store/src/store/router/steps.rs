@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use raft::{RangeId, Target};
 
-use crate::command::control::Note;
+use crate::command::control::ControlMessage;
 use crate::command::request::{Call, Request, Token};
 use crate::command::transaction::Message;
 use crate::replica::Now;
@@ -19,14 +19,14 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         let mut seen = 0;
         loop {
             self.take_replies(now, seen);
-            seen = self.gathered.replies.len();
-            for key in std::mem::take(&mut self.gathered.splits) {
+            seen = self.outbox.replies.len();
+            for key in std::mem::take(&mut self.outbox.splits) {
                 self.send_internal(Request::Split { key });
             }
-            if self.gathered.returned.is_empty() && self.gathered.steps.is_empty() {
+            if self.outbox.returned.is_empty() && self.outbox.steps.is_empty() {
                 return;
             }
-            for message in std::mem::take(&mut self.gathered.steps) {
+            for message in std::mem::take(&mut self.outbox.steps) {
                 self.send_step(now, self.leader_at(&message.to), message);
             }
             self.route_returned(now);
@@ -35,7 +35,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
 
     /// Makes a request whose reply nobody waits for.
     pub(crate) fn send_internal(&mut self, request: Request) {
-        self.gathered.returned.push(Call::new(self.internal.token(), request));
+        self.outbox.returned.push(Call::new(self.internal.token(), request));
     }
 
     /// Returns the leader for a key, or else this node, where a step waits a moment for a leader.
@@ -56,7 +56,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         if to == self.peers.me() {
             self.take_step(now, to, Box::new(message));
         } else {
-            self.gathered.notes.push((to, Note::Transaction(Box::new(message))));
+            self.outbox.control_messages.push((to, ControlMessage::Transaction(Box::new(message))));
         }
     }
 
@@ -68,19 +68,19 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             return;
         };
         let Some(message) =
-            self.with(now, range, |replica, host, out| replica.hear(host, message, out)).flatten()
+            self.with(now, range, |replica, context, out| replica.hear(context, message, out)).flatten()
         else {
             return;
         };
         if let Some(token) = self.internal.admit(sender, range, &message, &self.settings) {
-            self.gathered.returned.push(Call::new(token, Request::Step(message)));
+            self.outbox.returned.push(Call::new(token, Request::TxnStep(message)));
         }
     }
 
     /// Acts on the replies from the index `first` on, and removes those that are not for clients.
     fn take_replies(&mut self, now: Now, mut first: usize) {
-        while first < self.gathered.replies.len() {
-            let replies = &mut self.gathered.replies;
+        while first < self.outbox.replies.len() {
+            let replies = &mut self.outbox.replies;
             let own: Vec<_> = replies.extract_if(first.., |(token, _)| *token >= Token::FIRST_OWN).collect();
             let mut refused = BTreeMap::<RangeId, BTreeSet<Token>>::new();
             for (token, reply) in &replies[first..] {

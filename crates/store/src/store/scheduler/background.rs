@@ -20,7 +20,9 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             return;
         };
         let goes_on = self
-            .visit(now, range, |replica, host, out| Ok(replica.weigh(host)? | replica.sweep(host, out)?))
+            .visit(now, range, |replica, context, out| {
+                Ok(replica.weigh(context)? | replica.sweep(context, out)?)
+            })
             .unwrap_or(Ok(false));
         if goes_on != Ok(true) {
             self.scheduler.finish_sweep(range);
@@ -32,8 +34,8 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     pub(crate) fn unquiesce_ranges(&mut self, now: Now, returned: Option<NodeId>) {
         self.replicas.liveness_changed();
         for range in self.replicas.user_ranges().map(|replica| replica.state().range()).collect::<Vec<_>>() {
-            let found = self.with(now, range, |replica, host, out| {
-                replica.look_at_leader(host, out);
+            let found = self.with(now, range, |replica, context, out| {
+                replica.look_at_leader(context, out);
                 (
                     replica.leader(),
                     returned.is_some_and(|node| replica.configuration().members.contains_key(&node)),
@@ -63,14 +65,14 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     /// Replaces the unquiesced ranges of a queue that have quiesced again or are `done`.
     fn unquiesce_next(&mut self, now: Now, cause: Cause, done: impl Fn(&Replica, Time) -> bool) {
         let room = self.scheduler.unquiescing(cause).room(|range, since| {
-            self.replicas.get(range).is_some_and(|replica| !replica.is_resting() && !done(replica, since))
+            self.replicas.get(range).is_some_and(|replica| !replica.is_quiescent() && !done(replica, since))
         });
         // Ranges that stay awake must not keep the others waiting for ever.
         let mut room = room.max(usize::from(self.replicas.system_leader().is_some()));
         while room > 0
             && let Some(range) = self.scheduler.unquiescing(cause).pop()
         {
-            if self.with(now, range, |replica, host, _| replica.wake_unless_led(host)) == Some(true) {
+            if self.with(now, range, |replica, context, _| replica.wake_unless_led(context)) == Some(true) {
                 self.scheduler.unquiescing(cause).woken(range, now.time);
                 room -= 1;
             }
@@ -85,12 +87,12 @@ impl<L: LogReader, E: Engine> Store<L, E> {
 
     /// Reads as much of the log for followers that are behind as the pace allows, and everything that has become urgent.
     pub(crate) fn read_for_followers(&mut self, now: Now) {
-        let mut reads = std::mem::take(&mut self.gathered.patient_reads);
+        let mut reads = std::mem::take(&mut self.outbox.patient_reads);
         let room = self.catch_up.room();
         for (range, read) in reads.split_off(room.min(reads.len())) {
             self.read_log(now, range, read);
         }
-        if !self.catch_up.update(now.time, reads, self.gathered.applied_bytes) {
+        if !self.catch_up.update(now.time, reads, self.outbox.applied_bytes) {
             return;
         }
         while let Some((range, read, is_owed)) = self.catch_up.next() {
@@ -116,7 +118,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
 
     /// Returns how many bytes were read.
     fn read_log(&mut self, now: Now, range: RangeId, read: LogRead) -> u64 {
-        let done = self.with(now, range, |replica, host, _| replica.read_log(host, read));
+        let done = self.with(now, range, |replica, context, _| replica.read_log(context, read));
         match done.unwrap_or(Ok(0)) {
             Ok(bytes) => bytes as u64,
             Err(fault) => {

@@ -3,7 +3,7 @@
 use raft::Target;
 
 use crate::canary::{Canary, planted};
-use crate::command::control::{Alive, Note};
+use crate::command::control::{Alive, ControlMessage};
 use crate::replica::Now;
 use crate::storage::engine::Engine;
 use crate::storage::log_store::LogReader;
@@ -16,7 +16,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         if !self.replicas.is_split() || !self.scheduler.begin_round(now.time, heartbeat) {
             return;
         }
-        if self.peers.presence.expire(heartbeat, timeout) && !planted(Canary::RestsWithoutLeader) {
+        if self.peers.liveness.expire(heartbeat, timeout) && !planted(Canary::QuiescentWithoutLeader) {
             self.unquiesce_ranges(now, None);
         }
         self.unquiesce_some(now);
@@ -32,11 +32,11 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         self.tell_alive(now);
         self.check_links(now);
         self.yield_if_unfit(now);
-        if let Some(uses) = self.scheduler.begin_upkeep(now.time, self.settings.upkeep) {
+        if let Some(uses) = self.scheduler.begin_maintenance(now.time, self.settings.maintenance_interval) {
             self.balance_leaders(now);
-            self.replicas.clear_unowned(self.membership.node(), &mut self.gathered.snapshots);
+            self.replicas.clear_unowned(self.membership.node(), &mut self.outbox.snapshots);
             if !uses.is_empty() {
-                self.tell_system_leader(now, Note::SessionsUsed(uses));
+                self.tell_system_leader(now, ControlMessage::SessionsUsed(uses));
             }
         }
     }
@@ -56,7 +56,9 @@ impl<L: LogReader, E: Engine> Store<L, E> {
                 is_loaded,
                 accepts: system.accepted_boot(node),
             };
-            self.gathered.notes.push((Target { node, disk: member.disk }, Note::Alive(alive)));
+            self.outbox
+                .control_messages
+                .push((Target { node, disk: member.disk }, ControlMessage::Alive(alive)));
         }
     }
 }

@@ -9,7 +9,7 @@ use super::deadlines::Deadlines;
 use super::sweeps::Sweeps;
 use super::unquiesce::{Cause, Queue};
 use crate::command::effects::SessionUse;
-use crate::range::FIRST_CHILD;
+use crate::range::FIRST_USER_RANGE;
 use crate::types::{FIRST_RANGE, Timestamp};
 
 /// What is due, and when.
@@ -21,8 +21,8 @@ pub(crate) struct Scheduler {
     turn: RangeId,
     deadlines: Deadlines,
     round_due: Time,
-    /// When a round next does the work that is done once per upkeep.
-    upkeep_due: Time,
+    /// When a round next does the periodic maintenance.
+    maintenance_due: Time,
     /// What that round reports to the system range.
     session_uses: BTreeMap<Timestamp, SessionUse>,
     sweeps: Sweeps,
@@ -61,7 +61,7 @@ impl Scheduler {
 
     /// Unmarks the user ranges, and returns those that were marked.
     pub(crate) fn take_user_ranges(&mut self) -> Runnable {
-        Runnable { ranges: self.dirty.split_off(&FIRST_CHILD), turn: self.turn }
+        Runnable { ranges: self.dirty.split_off(&FIRST_USER_RANGE), turn: self.turn }
     }
 
     /// Lets the next step begin after the `last` range that had room for its replies.
@@ -96,10 +96,10 @@ impl Scheduler {
         is_due
     }
 
-    /// Begins the upkeep if it is due, and returns the sessions that have written since the last one.
-    pub(super) fn begin_upkeep(&mut self, now: Time, interval: Duration) -> Option<Vec<SessionUse>> {
-        (self.upkeep_due <= now).then(|| {
-            self.upkeep_due = now + interval;
+    /// Begins the maintenance if it is due, and returns the sessions that have written since the last one.
+    pub(super) fn begin_maintenance(&mut self, now: Time, interval: Duration) -> Option<Vec<SessionUse>> {
+        (self.maintenance_due <= now).then(|| {
+            self.maintenance_due = now + interval;
             std::mem::take(&mut self.session_uses).into_values().collect()
         })
     }

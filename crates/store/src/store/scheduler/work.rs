@@ -14,8 +14,8 @@
 
 use raft::RangeId;
 
-use crate::command::control::Grant;
-use crate::replica::{Gathered, Host, Now, Replica, StoreFault};
+use crate::command::control::TimestampBlock;
+use crate::replica::{Context, Now, Outbox, Replica, StoreFault};
 use crate::storage::engine::Engine;
 use crate::storage::log_store::LogReader;
 use crate::store::Store;
@@ -38,8 +38,8 @@ impl<L, E> Workers<L, E> for Alone {
 /// What a user range does in a step.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Duty {
-    /// Does the jobs that wait for timestamps, or refuses them if there is no grant.
-    UseGrant(Option<Grant>),
+    /// Does the jobs that wait for timestamps, or refuses them if there is no block.
+    UseBlock(Option<TimestampBlock>),
     /// Carries out what its core requests.
     Serve,
 }
@@ -66,9 +66,9 @@ struct Task {
 /// The ranges of a step that have yet to take their turn, or a part of them.
 #[derive(Debug)]
 pub struct Work<'a, L, E> {
-    host: &'a Host<'a, L, E>,
+    context: &'a Context<'a, L, E>,
     tasks: &'a mut [Task],
-    out: &'a mut Gathered,
+    out: &'a mut Outbox,
 }
 
 impl<L: LogReader, E: Engine> Work<'_, L, E> {
@@ -89,7 +89,7 @@ impl<L: LogReader, E: Engine> Work<'_, L, E> {
     /// Does the work of the next range. Returns `false` if none was left.
     pub fn do_next(&mut self) -> bool {
         let Some(task) = self.tasks.split_off_first_mut() else { return false };
-        task.done = Some(task.duty.perform(&mut task.lent.replica, self.host, self.out));
+        task.done = Some(task.duty.perform(&mut task.lent.replica, self.context, self.out));
         true
     }
 
@@ -105,7 +105,7 @@ impl<L: LogReader, E: Engine> Work<'_, L, E> {
         let chunks = std::mem::take(&mut self.tasks).chunks_mut(size);
         let mut outs: Vec<_> = (0..chunks.len()).map(|_| self.out.part()).collect();
         let mut parts: Vec<_> =
-            chunks.zip(&mut outs).map(|(tasks, out)| Work { host: self.host, tasks, out }).collect();
+            chunks.zip(&mut outs).map(|(tasks, out)| Work { context: self.context, tasks, out }).collect();
         run(&mut parts);
         parts.iter_mut().for_each(Work::finish);
         outs.into_iter().for_each(|out| self.out.append(out));
@@ -116,14 +116,14 @@ impl Duty {
     pub(crate) fn perform<L: LogReader, E: Engine>(
         self,
         replica: &mut Replica,
-        host: &Host<'_, L, E>,
-        out: &mut Gathered,
+        context: &Context<'_, L, E>,
+        out: &mut Outbox,
     ) -> Done {
         let (range, epoch) = (replica.state().range(), replica.state().descriptor().epoch);
-        let had_room = out.reply_bytes.has_room(host.settings);
+        let had_room = out.reply_bytes.has_room(context.settings);
         let is_idle = match self {
-            Duty::UseGrant(grant) => replica.answered(host, grant, out).map(|()| false),
-            Duty::Serve => replica.serve(host, out),
+            Duty::UseBlock(block) => replica.answered(context, block, out).map(|()| false),
+            Duty::Serve => replica.serve(context, out),
         };
         Done { range, is_idle, had_room, was_reshaped: replica.state().descriptor().epoch != epoch }
     }
@@ -140,12 +140,12 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         let lend = |(range, duty)| Some(Task { lent: self.replicas.lend(range)?, duty, done: None });
         let mut tasks: Vec<_> = duties.filter_map(lend).collect();
         let Some(first) = tasks.first() else { return Vec::new() };
-        let mut out = std::mem::take(&mut self.gathered);
-        let host = self.host(now, first.lent.replica.state().range());
-        let mut work = Work { host: &host, tasks: &mut tasks, out: &mut out };
+        let mut out = std::mem::take(&mut self.outbox);
+        let context = self.context(now, first.lent.replica.state().range());
+        let mut work = Work { context: &context, tasks: &mut tasks, out: &mut out };
         workers.help(&mut work);
         work.finish();
-        self.gathered = out;
+        self.outbox = out;
         let give_back = |Task { lent, done, .. }| {
             self.replicas.give_back(lent);
             done

@@ -1,5 +1,8 @@
 //! Garbage collection: how the replicated threshold rises, and which versions may be dropped below it.
 //!
+//! The threshold is what TiKV calls the GC safe point. A hold keeps it back, like a service safe point there, or a
+//! protected timestamp in CockroachDB.
+//!
 //! A version is garbage if a newer one at or below the threshold shadows it, because every read at the threshold or
 //! above sees the newer one. A tombstone is garbage once it no longer shadows anything. Versions are dropped according
 //! to the threshold of the last *flush*: they stay gone after a crash, and the replica must then still know that they

@@ -1,4 +1,4 @@
-//! Which other nodes are alive, according to their [`Alive`] notes.
+//! Node liveness: which other nodes are alive, according to their [`Alive`] messages.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,10 +9,10 @@ use crate::command::control::Alive;
 
 /// The nodes that are alive.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Presence(BTreeMap<NodeId, Present>);
+pub(crate) struct Liveness(BTreeMap<NodeId, LiveNode>);
 
 #[derive(Clone, Copy, Debug)]
-struct Present {
+struct LiveNode {
     boot: Boot,
     at: Time,
     /// How long this node has listened in vain since. Time during which it did not run does not count.
@@ -20,14 +20,14 @@ struct Present {
     alive: Alive,
 }
 
-impl Presence {
-    /// Takes a note. Returns whether its sender was silent before, or has restarted.
+impl Liveness {
+    /// Takes an [`Alive`] message. Returns whether its sender was silent before, or has restarted.
     pub(crate) fn heard(&mut self, at: Time, from: Peer, alive: Alive) -> bool {
         let known = self.0.get(&from.node).map(|known| known.boot);
         if known.map_or(self.0.len() >= 2 * MAX_MEMBERS, |known| known.counter > from.boot.counter) {
             return false;
         }
-        self.0.insert(from.node, Present { boot: from.boot, at, silence: Duration::ZERO, alive });
+        self.0.insert(from.node, LiveNode { boot: from.boot, at, silence: Duration::ZERO, alive });
         known != Some(from.boot)
     }
 
@@ -37,7 +37,7 @@ impl Presence {
         self.0.extract_if(.., |_, present| present.silence > timeout).count() > 0
     }
 
-    /// Returns the last note of a node that is alive.
+    /// Returns the last [`Alive`] message of a node that is alive.
     pub(crate) fn get(&self, node: NodeId) -> Option<Alive> {
         self.0.get(&node).map(|present| present.alive)
     }

@@ -1,5 +1,5 @@
-//! Idle groups. The caller may stop ticking a group that has nothing to replicate, if it watches the other nodes by
-//! other means. This affects only when elections start: a lease runs out while its group rests.
+//! Quiescence of idle groups. The caller may stop ticking a group that has nothing to replicate, if it watches the
+//! other nodes by other means. This affects only when elections start: a lease runs out while its group is quiescent.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use crate::types::{LogPosition, NodeId, Time};
 impl Raft {
     /// Returns whether this replica leads, and every follower on a live node has the whole log, was told that it is
     /// committed, and has acked the latest heartbeat.
-    pub fn may_rest(&self, is_alive: impl Fn(NodeId) -> bool) -> bool {
+    pub fn may_quiesce(&self, is_alive: impl Fn(NodeId) -> bool) -> bool {
         let Role::Leader(leader) = &self.role else { return false };
         let last = self.log.last().index;
         let is_level = |p: &Progress| {
@@ -26,9 +26,9 @@ impl Raft {
             && leader.progress.iter().all(|p| is_level(p) || !is_alive(p.node))
     }
 
-    /// Reports that `leader` rests, with a log that ends with `last`. Returns whether this replica follows it and knows all
-    /// of that log to be committed, so that it may rest as well.
-    pub fn rest_with(&mut self, leader: NodeId, last: LogPosition) -> bool {
+    /// Reports that `leader` has quiesced, with a log that ends with `last`. Returns whether this replica follows it
+    /// and knows all of that log to be committed, so that it may quiesce as well.
+    pub fn quiesce_with(&mut self, leader: NodeId, last: LogPosition) -> bool {
         let is_level = self.known_leader() == Some(leader)
             && self.term() == last.term
             && self.log.last() == last
@@ -40,7 +40,7 @@ impl Raft {
         is_level
     }
 
-    /// Ends a rest. `heard_at` returns when a node was last known to be alive.
+    /// Ends the quiescence. `heard_at` returns when a node was last known to be alive.
     pub fn resume(&mut self, now: Time, heard_at: impl Fn(NodeId) -> Option<Time>) {
         self.advance(now);
         let (now, timeout) = (self.now, self.settings.election_timeout);

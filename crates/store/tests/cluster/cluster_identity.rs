@@ -18,7 +18,7 @@ fn bootstrap(disks: &[(u64, usize)]) -> AdminRequest {
 }
 
 /// Returns the log of a node as the first release left it, without a record of the first voters.
-fn without_note(log: &MemoryLogStore) -> MemoryLogStore {
+fn without_roster(log: &MemoryLogStore) -> MemoryLogStore {
     let (reader, mut old) = (log.reader(), MemoryLogStore::default());
     let (identity, boot) = reader.identity().unwrap().unwrap();
     let mut items = vec![LogItem::Identity(identity), LogItem::Boot(boot)];
@@ -50,7 +50,7 @@ fn a_cluster_is_bootstrapped_only_once() {
         world.done(put("k", "1"));
         world.crash(0);
         if is_old {
-            world.nodes[0].log = without_note(&world.nodes[0].log);
+            world.nodes[0].log = without_roster(&world.nodes[0].log);
         }
         world.start(0);
         let voters = vec![id(0)];
@@ -94,7 +94,7 @@ fn a_bootstrap_without_recorded_voters_affects_no_other_disk() {
     }
     world.pass_millis(1_000);
     world.crash(0);
-    world.nodes[0].log = without_note(&world.nodes[0].log);
+    world.nodes[0].log = without_roster(&world.nodes[0].log);
     world.start(0);
     assert_eq!(world.nodes[0].store.as_ref().unwrap().status(world.now(0)).first_voters, None);
     let more = world.administer(0, bootstrap(&[(1, 0), (2, 1), (3, 2)]));

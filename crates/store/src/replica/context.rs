@@ -13,7 +13,7 @@ use super::KeyOwners;
 use super::Replica;
 use super::peers::{Now, Peers};
 use super::settings::Settings;
-use crate::command::control::Note;
+use crate::command::control::ControlMessage;
 use crate::command::directory::Description;
 use crate::command::effects::SessionUse;
 use crate::command::request::{self, Call, Reply, RequestError, Token};
@@ -26,7 +26,7 @@ use crate::types::{ClusterVersion, Timestamp};
 
 /// The environment of a replica.
 #[derive(Debug)]
-pub struct Host<'a, L, E> {
+pub struct Context<'a, L, E> {
     /// The current time.
     pub now: Now,
     /// Reads the logs.
@@ -39,26 +39,27 @@ pub struct Host<'a, L, E> {
     pub peers: &'a Peers,
     /// For a user range: this node's replica of the system range.
     pub system: Option<&'a Replica>,
-    /// The last timestamp of the last grant. Every write that this node has yet to propose gets a higher one.
+    /// The last timestamp of the last block from the oracle. Every write that this node has yet to propose gets a
+    /// higher one.
     pub issued: Timestamp,
     /// How many user ranges this node has. They share its budgets.
-    pub children: usize,
+    pub user_ranges: usize,
     /// How many of them have had writes lately.
     pub busy: usize,
     /// The keys and the ids of the replicas on this node.
-    pub(crate) holdings: &'a KeyOwners,
+    pub(crate) key_owners: &'a KeyOwners,
 }
 
-impl<L, E> Host<'_, L, E> {
+impl<L, E> Context<'_, L, E> {
     /// Returns about how many user ranges the cluster has.
     pub(super) fn ranges(&self) -> usize {
-        self.system.map_or(0, |system| system.state().directory().iter().len()).max(self.children)
+        self.system.map_or(0, |system| system.state().directory().iter().len()).max(self.user_ranges)
     }
 }
 
 /// Everything that replicas want to be done since the last output was taken.
 #[derive(Debug, Default)]
-pub struct Gathered {
+pub struct Outbox {
     /// Messages to send.
     pub messages: Vec<Outgoing>,
     /// Items for the next log batch.
@@ -71,7 +72,7 @@ pub struct Gathered {
     pub(crate) reply_bytes: ReplyBytes,
     /// Results of membership changes.
     pub changes: Vec<(Token, ChangeResult)>,
-    /// Events for the [carrier](crate::snapshot_worker).
+    /// Events for the [snapshot worker](crate::snapshot_worker).
     pub snapshots: Vec<SnapshotEvent>,
     /// Reads of the log for followers that are behind and that no write depends on.
     pub patient_reads: Vec<(RangeId, LogRead)>,
@@ -81,8 +82,8 @@ pub struct Gathered {
     pub applied_bytes: usize,
     /// Whether one of them replaced the policy, or changed the members of a cluster that has one.
     pub access_changed: bool,
-    /// Notes to send.
-    pub(crate) notes: Vec<(Target, Note)>,
+    /// Control messages to send.
+    pub(crate) control_messages: Vec<(Target, ControlMessage)>,
     /// Requests that have to be routed again.
     pub(crate) returned: Vec<Call>,
     /// Ranges that need timestamps.
@@ -92,7 +93,7 @@ pub struct Gathered {
     /// Those of them whose split waits for that.
     pub(crate) overgrown: Vec<RangeId>,
     /// The children of the splits that were applied.
-    pub(crate) born: Vec<RangeState>,
+    pub(crate) split_children: Vec<RangeState>,
     /// The right halves of the merges that were applied.
     pub(crate) absorbed: Vec<RangeId>,
     /// What the directory should say about the ranges that this node leads.
@@ -124,13 +125,13 @@ impl ReplyBytes {
     }
 }
 
-impl Gathered {
+impl Outbox {
     /// Returns an empty part of the same output, for another thread.
     pub(crate) fn part(&self) -> Self {
         Self { reply_bytes: self.reply_bytes.clone(), ..Self::default() }
     }
 
-    /// Takes over what a [part](Gathered::part) has collected.
+    /// Takes over what a [part](Outbox::part) has collected.
     pub(crate) fn append(&mut self, part: Self) {
         // Names every field, so that a new one cannot be forgotten.
         let Self {
@@ -141,12 +142,12 @@ impl Gathered {
             changes,
             snapshots,
             patient_reads,
-            notes,
+            control_messages,
             returned,
             asking,
             sweeps,
             overgrown,
-            born,
+            split_children,
             absorbed,
             descriptions,
             described,
@@ -166,12 +167,12 @@ impl Gathered {
         self.changes.extend(changes);
         self.snapshots.extend(snapshots);
         self.patient_reads.extend(patient_reads);
-        self.notes.extend(notes);
+        self.control_messages.extend(control_messages);
         self.returned.extend(returned);
         self.asking.extend(asking);
         self.sweeps.extend(sweeps);
         self.overgrown.extend(overgrown);
-        self.born.extend(born);
+        self.split_children.extend(split_children);
         self.absorbed.extend(absorbed);
         self.descriptions.extend(descriptions);
         self.described.extend(described);
@@ -194,7 +195,7 @@ impl Gathered {
     }
 }
 
-/// An event for the [carrier](crate::snapshot_worker), which transfers snapshots.
+/// An event for the [snapshot worker](crate::snapshot_worker), which transfers snapshots.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum SnapshotEvent {
     /// A follower needs a snapshot of this replica. Repeated until one is offered.
