@@ -103,7 +103,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         engine: EngineSettings::default(),
         log: LogSettings::default(),
         settings: Settings { split_requests_per_second: 0, ..Settings::default() },
-        carrier: snapshot_worker::Settings::default(),
+        snapshot_worker: snapshot_worker::Settings::default(),
         inbox: InboxLimits::default(),
         threads: options.threads,
         outbound: Box::new(Nowhere),

@@ -17,13 +17,13 @@ use crate::clock;
 use crate::controller::Context;
 use crate::error::Error;
 use crate::live::{Live, described};
+use crate::maintain::Maintainer;
 use crate::memory::Memory;
 use crate::metrics::{ClusterKey, ClusterSample};
 use crate::objects::names;
 use crate::observe::Seen;
 use crate::security::Security;
 use crate::status::{self, Source};
-use crate::upkeep::Upkeep;
 use crate::volumes::Volumes;
 
 /// How long members normally take to report new certificates or another policy. No watch tells when they do.
@@ -122,11 +122,11 @@ impl Pass<'_> {
         let Context { kube, caches, events, metrics, .. } = self.context;
         let live = Live { kube, cluster };
         let mut kept = Volumes { live }.own(seen, pass, &mut memory.passes, events).await;
-        let upkeep = Upkeep { live, caches };
+        let maintainer = Maintainer { live, caches };
         if pass.may_change_objects() {
-            kept = kept.and(upkeep.run(seen, pass.plan(), &mut memory.passes.contests).await);
+            kept = kept.and(maintainer.run(seen, pass.plan(), &mut memory.passes.contests).await);
         }
-        let misled = if kept.is_err() || cluster.spec.paused { upkeep.misleads().await } else { None };
+        let misled = if kept.is_err() || cluster.spec.paused { maintainer.misleads().await } else { None };
         pass.maintained(kept.as_ref().err().map(ToString::to_string), misled);
         let error = kept.err()?;
         if pass.plan().action.is_some() {

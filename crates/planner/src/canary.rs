@@ -198,9 +198,9 @@ canaries::canaries! {
     /// A change of the layout that keeps failing blocks all other actions.
     LayoutStarves,
     /// A member whose removal has begun counts as one that stays.
-    DepartureForgotten,
+    DecommissionForgotten,
     /// A removal goes on although the member is needed again.
-    DepartureNeverCancelled,
+    DecommissionNeverCancelled,
     /// A member that is being replaced is drained before its replacement has joined.
     DrainedBeforeReplaced,
     /// Scaling down keeps members that an administrator has drained.

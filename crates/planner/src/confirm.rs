@@ -71,8 +71,8 @@ impl Observed {
     pub fn still_leads(&self, node: NodeId, live: Option<&LeaderView>) -> bool {
         let Some(then) = &self.leader else { return true };
         let is_same = |now: &LeaderView| {
-            let is_in_office = now.term == then.term && now.configuration_at == then.configuration_at;
-            is_in_office
+            let is_same_leadership = now.term == then.term && now.configuration_at == then.configuration_at;
+            is_same_leadership
                 && now.ranges.is_some() == then.ranges.is_some()
                 && (is_steady(now) || !is_steady(then))
                 && (!now.must_run(node) || then.must_run(node))

@@ -28,7 +28,7 @@ pub struct Layout {
     /// The members that an administrator drains.
     pub draining: Vec<NodeId>,
     /// The members whose removal has begun.
-    pub departing: Vec<NodeId>,
+    pub decommissioning: Vec<NodeId>,
 }
 
 /// Where a member runs.

@@ -8,7 +8,7 @@
 //!
 //! ```text
 //!   plan        the next action, by rules in order of priority: start, admit, layout, repair, cleanup, grow, zones,
-//!               shrink, roll, departure
+//!               shrink, roll, decommission
 //!   conditions  the conditions of the status
 //!   ranges      what waits for the ranges of a cluster that has been split
 //!   tolerance   whether a member may go now; budget: how many a drain may evict
@@ -31,7 +31,7 @@ mod complete;
 mod conditions;
 mod confirm;
 mod contests;
-mod departure;
+mod decommission;
 mod failure;
 mod grow;
 mod ids;

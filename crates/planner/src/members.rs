@@ -113,18 +113,19 @@ impl<'a> Members<'a> {
     }
 
     /// Whether the removal of the member has begun.
-    pub fn is_departing(&self, node: NodeId) -> bool {
-        self.layout().is_some_and(|layout| layout.departing.contains(&node))
+    pub fn is_decommissioning(&self, node: NodeId) -> bool {
+        self.layout().is_some_and(|layout| layout.decommissioning.contains(&node))
     }
 
     /// Returns the members whose removal has begun.
-    pub fn departing(&self) -> impl Iterator<Item = &'a MemberView> {
-        self.iter().filter(|member| self.is_departing(member.node))
+    pub fn decommissioning(&self) -> impl Iterator<Item = &'a MemberView> {
+        self.iter().filter(|member| self.is_decommissioning(member.node))
     }
 
     /// Returns all other members.
     pub fn staying(&self) -> impl Iterator<Item = &'a MemberView> {
-        self.iter().filter(|member| !self.is_departing(member.node) || planted(Canary::DepartureForgotten))
+        self.iter()
+            .filter(|member| !self.is_decommissioning(member.node) || planted(Canary::DecommissionForgotten))
     }
 
     /// Returns the voters among them.

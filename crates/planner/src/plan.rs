@@ -10,7 +10,7 @@ use crate::ids::NodeId;
 use crate::members::Members;
 use crate::observed::{Observed, Role, VolumeSize};
 use crate::ranges::{self, RangeSummary};
-use crate::{admit, cleanup, departure, grow, layout, repair, roll, shrink, start, zones};
+use crate::{admit, cleanup, decommission, grow, layout, repair, roll, shrink, start, zones};
 
 /// What to do next, and what to report.
 #[derive(Clone, Debug)]
@@ -87,7 +87,7 @@ const RULES: [Rule; 12] = [
     start::restore,
     admit::step,
     layout::step,
-    departure::cancel,
+    decommission::cancel,
     repair::step,
     cleanup::step,
     grow::finish,
@@ -95,7 +95,7 @@ const RULES: [Rule; 12] = [
     shrink::step,
     roll::step,
     grow::step,
-    departure::finish,
+    decommission::finish,
 ];
 
 /// Returns what to do next about a cluster.
@@ -127,7 +127,7 @@ fn outgoing(observed: &Observed, members: &Members<'_>) -> BTreeSet<NodeId> {
         return BTreeSet::new();
     };
     let goes = |node: &NodeId| match members.get(*node) {
-        Some(_) => observed.is_leaving(*node) || members.is_departing(*node),
+        Some(_) => observed.is_leaving(*node) || members.is_decommissioning(*node),
         None => view.reserved != Some(*node),
     };
     observed.objects.keys().copied().filter(goes).collect()
@@ -174,7 +174,7 @@ fn next(observed: &Observed, members: &Members<'_>) -> (Option<Action>, Vec<Stri
             }
         }
     }
-    doing.extend(departure::awaited(observed, members));
+    doing.extend(decommission::awaited(observed, members));
     let awaited =
         ranges::awaited(observed, members).filter(|what| !doing.iter().any(|said| said.ends_with(what)));
     doing.extend(awaited.map(|what| format!("waiting until {what}")));

@@ -125,9 +125,9 @@ pub(crate) fn leaderless(view: &LeaderView, report: impl Fn(NodeId) -> Option<Ra
 /// Returns a measure of the copying that the operator waits for. If it falls, the wait is making progress.
 pub(crate) fn backlog(view: &LeaderView, report: impl Fn(NodeId) -> Option<Ranges>) -> u64 {
     let Some(placement) = &view.placement else { return 0 };
-    let departing = view.layout.iter().flat_map(|layout| &layout.departing);
+    let decommissioning = view.layout.iter().flat_map(|layout| &layout.decommissioning);
     let behind = view.members.iter().filter_map(|member| report(member.node)).map(|own| own.behind);
-    let replicas = departing.map(|node| placement.replicas_on(*node));
+    let replicas = decommissioning.map(|node| placement.replicas_on(*node));
     replicas.chain(behind).fold(placement.short_of_copies, u64::saturating_add)
 }
 
@@ -200,9 +200,9 @@ pub(crate) fn blocked(observed: &Observed, members: &Members<'_>) -> Condition {
     let holding = |nodes: Option<&Vec<NodeId>>| -> Vec<NodeId> {
         nodes.into_iter().flatten().copied().filter(|node| observed.holds_ranges(*node)).collect()
     };
-    let departing = holding(members.layout().map(|layout| &layout.departing));
+    let decommissioning = holding(members.layout().map(|layout| &layout.decommissioning));
     let drained = members.layout().map(|layout| &layout.draining);
-    let (reason, what) = match (departing.as_slice(), holding(drained).as_slice()) {
+    let (reason, what) = match (decommissioning.as_slice(), holding(drained).as_slice()) {
         ([], []) => ("RepairBlocked", "the missing copies of some ranges".to_owned()),
         ([], nodes) => ("DrainBlocked", format!("some ranges of member {}", join(nodes))),
         (nodes, _) => ("RemovalBlocked", format!("some ranges of member {}", join(nodes))),

@@ -23,12 +23,12 @@ pub(crate) fn step(observed: &Observed, members: &Members<'_>) -> Step {
     let may_be_gone = |member: &&MemberView| member.node != view.leader && !planted(Canary::LossUnrepaired);
     let lost =
         members.iter().filter(may_be_gone).filter_map(|member| Some((member, loss(observed, member)?)));
-    // Any other member departs, but remains a member while its ranges need it: its disk may yet be found.
+    // Any other member is decommissioned, but remains a member while its ranges need it: its disk may yet be found.
     let is_gone = |member: &MemberView, loss: &Loss| {
         let is_needed = observed.is_split() && view.needs(member.node) && !planted(Canary::NeededMemberGone);
         loss.is_certain && !is_needed
     };
-    let due = lost.filter(|(member, loss)| is_gone(member, loss) || !members.is_departing(member.node));
+    let due = lost.filter(|(member, loss)| is_gone(member, loss) || !members.is_decommissioning(member.node));
     let Some((member, loss)) = due.min_by_key(|(member, _)| member.role == Role::Learner) else {
         return replace(observed, members, view);
     };

@@ -13,7 +13,7 @@ use tokio::sync::watch;
 use tonic::Extensions;
 
 use super::convert;
-use super::journey::Journey;
+use super::dispatch::Dispatch;
 use super::method::Method;
 use super::router::Destination;
 use super::times::RequestTimes;
@@ -112,7 +112,7 @@ impl Executor {
             Err(refused) => return then(refusal(id, errors::refused(&refused))),
         };
         let Destination { range, other } = Destination::of(&request, &self.0.summary.borrow());
-        let journey = Journey {
+        let dispatch = Dispatch {
             executor: self.clone(),
             id,
             method,
@@ -125,7 +125,7 @@ impl Executor {
             redirects: 0,
             then,
         };
-        journey.go(other, request);
+        dispatch.go(other, request);
     }
 
     pub(super) fn detail(&self, error: &RequestError) -> ErrorDetail {

@@ -7,14 +7,14 @@
 //! ```
 //!
 //! Every call becomes an item of a batch, so that all requests take the same path. `router` picks the
-//! first node by a copy of the directory, and `journey` follows the hints of the stores if that was out of date.
+//! first node by a copy of the directory, and `dispatch` follows the hints of the stores if that was out of date.
 
 mod batch;
 mod cluster;
 mod convert;
+mod dispatch;
 mod executor;
 mod forward;
-mod journey;
 mod kv;
 mod method;
 mod older_leader;

@@ -49,7 +49,7 @@ fn range_and_leader(request: &Request, summary: &Summary) -> Option<(RangeId, Op
         Request::Settle(settle) => routes.at(&settle.key),
         Request::Claim(claim) => routes.at(&claim.key),
         Request::ReleaseClaims(release) => routes.at(&release.key),
-        // Each store asks the clock itself, with one question for all of its requests.
+        // Each store asks the timestamp oracle itself, once for all of its requests.
         Request::Begin(_) => None,
         Request::OpenSession(_) | Request::CloseSession(_) | Request::Hold(_) | Request::ReleaseHold(_) => {
             return Some((FIRST_RANGE, summary.leader));

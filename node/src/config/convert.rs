@@ -107,7 +107,7 @@ impl Config {
 
     /// Returns the settings for snapshot transfers.
     #[must_use]
-    pub fn carrier(&self, budget: &Budget, reserve_bytes: u64) -> snapshot_worker::Settings {
+    pub fn snapshot_worker(&self, budget: &Budget, reserve_bytes: u64) -> snapshot_worker::Settings {
         let defaults = snapshot_worker::Settings::default();
         // The tables of a snapshot are collected in memory like those that clients write.
         let snapshots =

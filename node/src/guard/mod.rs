@@ -10,8 +10,8 @@ mod call;
 mod clock;
 mod files;
 mod pass;
+mod reload;
 mod tally;
-mod upkeep;
 
 pub use call::Call;
 pub(crate) use call::RELAYED;

@@ -1,4 +1,4 @@
-//! Metrics that count ranges, their moves, and the node's use of their common clock.
+//! Metrics that count ranges, their moves, and the node's use of the timestamp oracle.
 
 use std::fmt;
 

@@ -166,7 +166,7 @@ impl Node {
             },
             log: LogSettings { memtable_bytes: budget.log_memtable, cache_bytes: budget.log_blocks },
             settings: config.store(budget, reserve),
-            carrier: config.carrier(budget, reserve),
+            snapshot_worker: config.snapshot_worker(budget, reserve),
             threads: config.store_threads,
             // A quarter each for requests, for envelopes, for unread answers, and for partially received requests.
             inbox: InboxLimits {

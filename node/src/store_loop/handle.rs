@@ -17,7 +17,7 @@ use super::{
 };
 use crate::rocks::Gauge;
 
-/// The maximum number of snapshot pieces, requested or received, in the queue of the upkeep thread.
+/// The maximum number of snapshot pieces, requested or received, in the queue of the background thread.
 const MAX_CHUNKS: usize = 64;
 /// The maximum number of ranges on a page. The loop does nothing else while it describes them, and their bounds have to
 /// fit into a message.
@@ -33,7 +33,7 @@ pub struct Handle {
     pub(crate) summary: watch::Receiver<Summary>,
     pub(crate) policy: watch::Receiver<Policy>,
     pub(crate) counters: Arc<Counters>,
-    pub(crate) upkeep: Arc<Queue<Task>>,
+    pub(crate) background: Arc<Queue<Task>>,
     pub(crate) snapshots: watch::Receiver<SnapshotSummary>,
     pub(crate) databases: Databases,
 }
@@ -126,7 +126,7 @@ impl Handle {
     /// is stopping; the peer will ask again. This can take as long as the disk needs; drop the future to cancel it.
     pub async fn chunk(&self, from: NodeId, request: ChunkRequest) -> Option<ChunkContent> {
         let (answered, answer) = oneshot::channel();
-        self.upkeep.push(Task::Serve(from, request, answered), MAX_CHUNKS)?;
+        self.background.push(Task::Serve(from, request, answered), MAX_CHUNKS)?;
         answer.await.ok()
     }
 
@@ -134,7 +134,7 @@ impl Handle {
     /// [`Outbound::fetch`](crate::store_loop::Outbound::fetch). It is dropped if too many are queued, and requested
     /// again.
     pub fn chunk_reply(&self, from: NodeId, reply: ChunkReply) {
-        self.upkeep.push(Task::Reply(from, reply), MAX_CHUNKS);
+        self.background.push(Task::Reply(from, reply), MAX_CHUNKS);
     }
 
     /// Returns the state of snapshot transfers, which is updated every second.

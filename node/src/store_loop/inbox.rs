@@ -64,10 +64,10 @@ pub(crate) enum Input {
 }
 
 /// An input in the elastic lane.
-pub(super) enum Errand {
-    /// A call of the carrier to the store.
+pub(super) enum SnapshotInput {
+    /// A call of the snapshot worker to the store.
     Call(StoreCall),
-    /// A request of the carrier for a piece of a peer's snapshot.
+    /// A request of the snapshot worker for a piece of a peer's snapshot.
     Fetch(NodeId, ChunkRequest),
 }
 
@@ -94,7 +94,7 @@ pub(super) struct Taken {
     pub(super) system: Vec<Input>,
     /// Requests that are not processed in one turn stay here for the next one.
     pub(super) foreground: VecDeque<ClientRequest>,
-    pub(super) elastic: Vec<Errand>,
+    pub(super) elastic: Vec<SnapshotInput>,
     /// The log is durable up to this batch.
     pub(super) persisted: Option<BatchSeq>,
     /// The requests that were processed since the last time.
@@ -126,8 +126,8 @@ struct Lanes {
     /// Includes the requests that the loop has taken and not processed yet.
     foreground_load: Load,
     write_limit: WriteLimit,
-    /// Always short, because the carrier limits its requests in progress.
-    elastic: Vec<Errand>,
+    /// Always short, because the snapshot worker limits its requests in progress.
+    elastic: Vec<SnapshotInput>,
     persisted: Option<BatchSeq>,
     mailboxes: usize,
     closed: bool,
@@ -250,10 +250,10 @@ impl Inbox {
         self.wake(lanes);
     }
 
-    /// Adds the inputs of the carrier to the elastic lane.
-    pub(super) fn run_errands(&self, errands: Vec<Errand>) {
+    /// Adds the inputs of the snapshot worker to the elastic lane.
+    pub(super) fn push_snapshot_inputs(&self, inputs: Vec<SnapshotInput>) {
         let mut lanes = lock(&self.lanes);
-        lanes.elastic.extend(errands);
+        lanes.elastic.extend(inputs);
         self.wake(lanes);
     }
 
@@ -396,7 +396,7 @@ mod tests {
             inbox: Arc::clone(inbox),
             summary: watch::channel(summary).1,
             counters: Arc::default(),
-            upkeep: Arc::new(Queue::new()),
+            background: Arc::new(Queue::new()),
             snapshots: watch::channel(SnapshotSummary::default()).1,
             databases: Arc::new([]),
         }

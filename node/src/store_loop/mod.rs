@@ -6,9 +6,9 @@
 //!              ┌────▼────┐ envelopes first ────────────────────────────┘
 //!   answers ◄──┤ "store" ├──────────► "log":    one synced write for all batches that wait ──► inbox
 //!              │         ├──────────► "flush":  flushes of the data engine ──────────────────► inbox
-//!              └─────────┘ ◄────────► "upkeep": snapshots on their way, free space
+//!              └─────────┘ ◄────────► "background": snapshots on their way, free space
 //!                                     "bulk":   the same at a low priority, while much is copied
-//!                                     "watch":  a disk that does not answer
+//!                                     "watchdog":   a disk that does not answer
 //! ```
 //!
 //! The loop takes all waiting inputs at once, passes them to the [`Store`], and carries out the result. Inputs that
@@ -17,6 +17,7 @@
 //!
 //! Further "store" threads share the steps in which several ranges have work.
 
+mod background;
 mod ballast;
 mod capacity;
 mod clock;
@@ -42,12 +43,13 @@ mod start;
 mod summary;
 #[cfg(test)]
 mod tests;
-mod upkeep;
 mod waiting;
 mod watchdog;
 mod workers;
 mod write_limit;
 
+pub use background::SnapshotSummary;
+pub(crate) use background::Task;
 pub use clock::now;
 pub(crate) use clock::uptime;
 pub use counters::{Counter, Counters, Times};
@@ -64,8 +66,6 @@ pub(crate) use routes::shown_start;
 pub use run::Outbound;
 pub use start::{Parts, Running, start};
 pub use summary::Summary;
-pub use upkeep::SnapshotSummary;
-pub(crate) use upkeep::Task;
 pub use watchdog::STUCK;
 pub use workers::MAX_THREADS;
 

@@ -13,14 +13,14 @@ use store::storage::log_store::{LogBatch, LogReader};
 use store::store::{BatchSeq, NodeEnvelope, Output, Store};
 use tokio::sync::watch;
 
+use super::background::Task;
 use super::clock;
 use super::cpu_meter::CpuMeter;
-use super::inbox::{ClientRequest, Errand, Input, Taken};
+use super::inbox::{ClientRequest, Input, SnapshotInput, Taken};
 use super::load_meter::LoadMeter;
 use super::queue::Owner;
 use super::start::Shared;
 use super::summary::Publisher;
-use super::upkeep::Task;
 use super::waiting::Waiting;
 use super::watchdog::Pulse;
 use super::workers::Sharing;
@@ -51,7 +51,7 @@ pub trait Outbound: Send {
 pub(super) struct StoreLoop<L, E> {
     pub(super) store: Store<L, E>,
     pub(super) log: Owner<(BatchSeq, LogBatch)>,
-    pub(super) upkeep: Owner<Task>,
+    pub(super) background: Owner<Task>,
     pub(super) flushes: SyncSender<()>,
     pub(super) outbound: Box<dyn Outbound>,
     pub(super) publisher: Publisher,
@@ -123,10 +123,10 @@ impl<L: LogReader + Sync, E: Engine + Sync> StoreLoop<L, E> {
             self.request(now, request);
         }
         self.shared.counters.requests.add(requests);
-        for errand in taken.elastic.drain(..) {
-            match errand {
-                Errand::Call(call) => self.store.snapshot_call(now, call),
-                Errand::Fetch(from, request) => self.outbound.fetch(from, request),
+        for input in taken.elastic.drain(..) {
+            match input {
+                SnapshotInput::Call(call) => self.store.snapshot_call(now, call),
+                SnapshotInput::Fetch(from, request) => self.outbound.fetch(from, request),
             }
         }
         let busy = self.perform_outputs(now)? || !taken.foreground.is_empty();
@@ -213,7 +213,7 @@ impl<L: LogReader + Sync, E: Engine + Sync> StoreLoop<L, E> {
             self.waiting.answer_administrator(token, answer);
         }
         for event in output.snapshots {
-            self.upkeep.0.push(Task::Event(event), usize::MAX);
+            self.background.0.push(Task::Event(event), usize::MAX);
         }
         if output.flush {
             // There is room, because the store requests one flush at a time.

@@ -27,7 +27,7 @@ pub(super) fn of_request(request: &Request) -> usize {
             Request::Claim { access, .. } => {
                 access.keys.start.len() + access.keys.end.as_ref().map_or(0, Bytes::len)
             }
-            // Steps arrive in notes, which count with their envelope.
+            // Steps arrive in control messages, which count with their envelope.
             Request::TxnStep(_)
             | Request::Begin
             | Request::CatchUp

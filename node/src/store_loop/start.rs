@@ -12,6 +12,7 @@ use store::storage::log_store::{LogReader, LogStore};
 use store::store::{Start, Store};
 use tokio::sync::watch;
 
+use super::background::{Background, SnapshotSummary, free_bytes, free_for_snapshots};
 use super::ballast::Ballast;
 use super::capacity::Capacity;
 use super::counters::Counters;
@@ -26,7 +27,6 @@ use super::queue::{Owner, Queue};
 use super::released::ReleasedSnapshots;
 use super::run::{Outbound, StoreLoop};
 use super::summary::Publisher;
-use super::upkeep::{SnapshotSummary, Upkeep, free_bytes, free_for_snapshots};
 use super::waiting::Waiting;
 use super::watchdog::{Pulse, Watched, watch};
 use super::workers::{self, Sharing};
@@ -45,7 +45,7 @@ pub struct Parts {
     /// The settings of the store.
     pub settings: Settings,
     /// The settings for snapshot transfers.
-    pub carrier: snapshot_worker::Settings,
+    pub snapshot_worker: snapshot_worker::Settings,
     /// The limits of the inbox.
     pub inbox: InboxLimits,
     /// The number of threads for the store. `None`: one for each core, as they are needed.
@@ -70,7 +70,7 @@ pub fn start(parts: Parts) -> Result<(Handle, Running), Fault> {
     let folders = Folders::of(&parts.data);
     folders.check_log()?;
     let free = free_bytes(&parts.data)?;
-    let ballast = Ballast::open(&parts.data, parts.carrier.reserve_bytes, free)
+    let ballast = Ballast::open(&parts.data, parts.snapshot_worker.reserve_bytes, free)
         .map_err(|error| Fault::NoFreeSpace { detail: error.to_string() })?;
     let log = RocksLogStore::open(&parts.data.join(folders::LOG), &parts.log)?;
     folders.check_engine(!log.reader().replicas()?.is_empty())?;
@@ -92,7 +92,7 @@ where
     S: LogStore<Reader: Send + Sync + 'static> + Send + 'static,
     E: Engine<View: Send> + Send + Sync + 'static,
 {
-    let Parts { data, settings, carrier, inbox, threads, outbound, .. } = parts;
+    let Parts { data, settings, snapshot_worker, inbox, threads, outbound, .. } = parts;
     let released = ReleasedSnapshots::of(&data);
     finish_open_intents(&mut log, &engine, settings.supported, &|name| released.read(name))?;
     released.delete()?;
@@ -110,10 +110,10 @@ where
     // If the node seemed smaller for a moment, its restart would move ranges.
     let mut capacity = Capacity::new();
     store.set_capacity_bytes(capacity.measure(&data)?);
-    let (tick, reserve) = (carrier.tick, carrier.reserve_bytes);
-    let carrier = SnapshotWorker::open(
+    let (tick, reserve) = (snapshot_worker.tick, snapshot_worker.reserve_bytes);
+    let snapshot_worker = SnapshotWorker::open(
         engine.clone(),
-        carrier,
+        snapshot_worker,
         free_for_snapshots(free_bytes, reserve, has_hard_links),
         boot,
     )?;
@@ -133,7 +133,7 @@ where
         inbox: Arc::clone(&shared.inbox),
         summary: publisher.subscribe(),
         counters: Arc::clone(&shared.counters),
-        upkeep: Arc::clone(&tasks),
+        background: Arc::clone(&tasks),
         snapshots: snapshots.subscribe(),
         databases: Arc::clone(&databases),
     };
@@ -143,7 +143,7 @@ where
     let store_loop = StoreLoop {
         store,
         log: Owner(Arc::clone(&batches)),
-        upkeep: Owner(Arc::clone(&tasks)),
+        background: Owner(Arc::clone(&tasks)),
         flushes,
         outbound,
         publisher,
@@ -158,8 +158,8 @@ where
     let log_writer = LogWriter { store: log, batches, pulse: Arc::clone(&writes), shared: shared.clone() };
     let flusher = Flusher { engine, flushes: to_flush, shared: shared.clone() };
     let disk = data.clone();
-    let upkeep = Upkeep {
-        carrier,
+    let background = Background {
+        snapshot_worker,
         ballast,
         capacity,
         tick,
@@ -178,11 +178,11 @@ where
     let faults = shared.faults.clone();
 
     let mut running = Running { shared, threads: Vec::new(), watchdog: None };
-    running.spawn("watch", move || watch(watched, &stop, &disk, &faults))?;
+    running.spawn("watchdog", move || watch(watched, &stop, &disk, &faults))?;
     running.watchdog = running.threads.pop().map(|thread| (stopped, thread));
     running.spawn("log", move || log_writer.run())?;
     running.spawn("flush", move || flusher.run())?;
-    running.spawn("upkeep", move || upkeep.run())?;
+    running.spawn("background", move || background.run())?;
     // On a thread of the pool, the loop takes back the work that no other thread has begun.
     running.spawn(workers::NAME, move || pool.install(|| store_loop.run()))?;
     Ok((handle, running))

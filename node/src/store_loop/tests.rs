@@ -63,14 +63,14 @@ fn start(data: &Path, mode: &Arc<AtomicU8>) -> (Handle, Running) {
         engine: EngineSettings::default(),
         log: LogSettings::default(),
         settings: Settings::default(),
-        carrier: snapshot_worker::Settings::default(),
+        snapshot_worker: snapshot_worker::Settings::default(),
         inbox: InboxLimits::default(),
         threads: None,
         outbound: Box::new(Nowhere),
     };
     let log = RocksLogStore::open(&data.join("log"), &parts.log).unwrap();
     let engine = RocksEngine::open(&data.join("engine"), &parts.engine).unwrap();
-    let ballast = Ballast::open(data, parts.carrier.reserve_bytes, 0).unwrap();
+    let ballast = Ballast::open(data, parts.snapshot_worker.reserve_bytes, 0).unwrap();
     start_on(FailingLog { log, mode: Arc::clone(mode) }, engine, true, Arc::new([]), ballast, parts).unwrap()
 }
 

@@ -71,7 +71,7 @@ impl Watched {
 pub(super) fn watch(watched: Vec<Watched>, ended: &Receiver<()>, data: &Path, faults: &Faults) {
     let pulse = Arc::new(Pulse::default());
     let (ask, questions) = mpsc::sync_channel(1);
-    let mut watch = Watch { watched, disk: Watched::new(Arc::clone(&pulse), "a small write") };
+    let mut watchdog = Watchdog { watched, disk: Watched::new(Arc::clone(&pulse), "a small write") };
     thread::scope(|threads| {
         let probe = thread::Builder::new().name("probe".into());
         if let Err(error) = probe.spawn_scoped(threads, || probe::answer(&{ questions }, data, &pulse)) {
@@ -80,7 +80,7 @@ pub(super) fn watch(watched: Vec<Watched>, ended: &Receiver<()>, data: &Path, fa
         // Dropped at the end of the scope, which ends the probe.
         let ask = ask;
         while ended.recv_timeout(PERIOD) == Err(RecvTimeoutError::Timeout) {
-            let (is_held_up, fault) = watch.look();
+            let (is_held_up, fault) = watchdog.look();
             if is_held_up {
                 // Only one question at a time.
                 let _ = ask.try_send(());
@@ -93,12 +93,12 @@ pub(super) fn watch(watched: Vec<Watched>, ended: &Receiver<()>, data: &Path, fa
 }
 
 /// The watched threads, and the disk that they may wait for.
-struct Watch {
+struct Watchdog {
     watched: Vec<Watched>,
     disk: Watched,
 }
 
-impl Watch {
+impl Watchdog {
     /// Returns whether a thread is held up, in which case the disk should be probed, and a fault if the process must
     /// exit.
     fn look(&mut self) -> (bool, Option<Fault>) {
@@ -153,10 +153,10 @@ mod tests {
     /// tells whether the disk answers the probe.
     fn of_an_endless_write(answers: bool) -> (u64, Fault) {
         let ((thread, write), (disk, probe)) = (watched(), watched());
-        let mut watch = Watch { watched: vec![thread], disk };
+        let mut watchdog = Watchdog { watched: vec![thread], disk };
         write.begin();
         for looks in 0.. {
-            let (is_held_up, fault) = watch.look();
+            let (is_held_up, fault) = watchdog.look();
             if let Some(fault) = fault {
                 return (looks, fault);
             }

@@ -3,7 +3,7 @@
 //!
 //! ```text
 //!   store loop ──► Senders ── one queue and one stream for each peer ──► RaftService ──► store loop
-//!   upkeep     ──► Senders ── one call for each piece ────────────────► SnapshotService ─► upkeep
+//!   background ──► Senders ── one call for each piece ────────────────► SnapshotService ─► background
 //!   services   ──► Forwarder ─ one stream for each leader ────────────► the services there
 //! ```
 

@@ -16,7 +16,7 @@ fn counted(cluster: &Cluster, event: &str) -> u64 {
 }
 
 async fn a_commit_succeeds_or_names_the_key_that_changed(cluster: &Cluster) {
-    // Nearly as much as a request may have. It goes to the other range in one note.
+    // Nearly as much as a request may have. It goes to the other range in one control message.
     let large = "x".repeat(1_000_000);
     let commit = |since| WriteRequest {
         conditions: vec![condition("b", Test::Unchanged(Unchanged { since, end: Some("q".into()) }))],

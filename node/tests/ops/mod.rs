@@ -1,8 +1,8 @@
 //! Tests of `kv-node` as a process: configuration, health, administration and failures.
 
-mod belonging;
 mod clones;
 mod cluster;
+mod cluster_identity;
 mod dev;
 mod documents;
 mod ends;

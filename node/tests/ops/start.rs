@@ -168,5 +168,5 @@ async fn the_thread_that_repairs_wait_for_has_the_normal_priority() {
         threads.iter().any(|(_, nice)| *nice == (normal + 10).min(19)).then_some(threads)
     })
     .await;
-    assert!(threads.contains(&("upkeep".to_owned(), normal)), "{threads:?}");
+    assert!(threads.contains(&("background".to_owned(), normal)), "{threads:?}");
 }

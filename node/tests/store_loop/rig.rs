@@ -65,7 +65,7 @@ impl Node {
     }
 
     pub fn start_with(data: &Path, outbound: impl Outbound + 'static, inbox: InboxLimits) -> Self {
-        let carrier = snapshot_worker::Settings {
+        let snapshot_worker = snapshot_worker::Settings {
             tick: Duration::from_millis(20),
             ..snapshot_worker::Settings::default()
         };
@@ -74,7 +74,7 @@ impl Node {
             engine: EngineSettings::default(),
             log: LogSettings::default(),
             settings: settings(),
-            carrier,
+            snapshot_worker,
             inbox,
             threads: Some(4),
             outbound: Box::new(outbound),

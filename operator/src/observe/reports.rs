@@ -116,7 +116,7 @@ fn layout(layout: &pb::Layout) -> Layout {
         split_keys: layout.split_keys.iter().map(|key| key.to_vec()).collect(),
         sites: layout.sites.iter().map(site).collect(),
         draining: ids(&layout.draining),
-        departing: ids(&layout.leaving),
+        decommissioning: ids(&layout.leaving),
     }
 }
 

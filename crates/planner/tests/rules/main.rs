@@ -6,7 +6,7 @@
 mod chance;
 mod common;
 mod conditions;
-mod departures;
+mod decommissions;
 mod layout;
 mod modes;
 mod objects;

@@ -7,7 +7,7 @@ use proptest::strategy::{Strategy, ValueTree};
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 
 use crate::{
-    chance, departures, layout, modes, objects, passes, ranges, replace, tolerance, trust, volumes, zones,
+    chance, decommissions, layout, modes, objects, passes, ranges, replace, tolerance, trust, volumes, zones,
 };
 
 /// Maximum number of random cases to find a planted bug.
@@ -76,14 +76,14 @@ const BY_RULES: [(Canary, fn()); 77] = [
     (Canary::LossLowersReplication, layout::a_loss_never_lowers_the_number_of_copies),
     (Canary::RemovedBeforeLayout, layout::copies_are_lowered_before_members_are_removed),
     (Canary::LayoutStarves, layout::a_failing_layout_and_a_failing_repair_take_turns),
-    (Canary::RemovalStarves, departures::a_drain_leaves_room_for_other_work),
-    (Canary::DepartureForgotten, departures::no_other_member_is_chosen_during_a_drain),
-    (Canary::DepartureNeverCancelled, departures::a_member_that_is_needed_again_is_taken_back),
-    (Canary::DrainedBeforeReplaced, departures::a_member_is_drained_once_its_replacement_has_joined),
-    (Canary::DrainedMemberKept, departures::scaling_down_prefers_what_an_administrator_has_drained),
-    (Canary::SilenceIsGone, departures::only_a_lost_disk_is_gone),
+    (Canary::RemovalStarves, decommissions::a_drain_leaves_room_for_other_work),
+    (Canary::DecommissionForgotten, decommissions::no_other_member_is_chosen_during_a_drain),
+    (Canary::DecommissionNeverCancelled, decommissions::a_member_that_is_needed_again_is_taken_back),
+    (Canary::DrainedBeforeReplaced, decommissions::a_member_is_drained_once_its_replacement_has_joined),
+    (Canary::DrainedMemberKept, decommissions::scaling_down_prefers_what_an_administrator_has_drained),
+    (Canary::SilenceIsGone, decommissions::only_a_lost_disk_is_gone),
     (Canary::AvailableBeforeCopies, ranges::clients_are_admitted_once_the_ranges_have_their_copies),
-    (Canary::LastCopyDeleted, departures::a_volume_is_not_deleted_while_a_range_lacks_its_majority),
+    (Canary::LastCopyDeleted, decommissions::a_volume_is_not_deleted_while_a_range_lacks_its_majority),
     (Canary::NeededMemberStopped, tolerance::a_member_that_is_needed_is_never_restarted),
     (Canary::NeededMemberGone, tolerance::a_lost_member_stays_while_a_range_has_no_majority_without_it),
     (Canary::VotersStayCrowded, zones::a_learner_in_another_zone_takes_the_vote_of_a_crowded_voter),

@@ -75,7 +75,7 @@ pub fn a_lost_member_stays_while_a_range_has_no_majority_without_it() {
 
     let view = observed.leader.as_mut().unwrap();
     view.members[4].role = Role::Learner;
-    view.layout.as_mut().unwrap().departing = vec![NodeId(5)];
+    view.layout.as_mut().unwrap().decommissioning = vec![NodeId(5)];
     assert!(matches!(plan(&observed).action, Some(Action::Reserve { .. })), "the replacement does not wait");
     let mut waiting = observed.clone();
     waiting.spec.replicas = 4;

@@ -23,8 +23,8 @@ pub(super) fn check_step(
     if is.commit < was.commit && !restarted {
         return Err(format!("the commit index falls from {} to {}", was.commit, is.commit));
     }
-    let takes_office = is.role == RoleKind::Leader && was.role != RoleKind::Leader;
-    if takes_office && (new.term != is.term || new.vote != Some(is.node)) {
+    let becomes_leader = is.role == RoleKind::Leader && was.role != RoleKind::Leader;
+    if becomes_leader && (new.term != is.term || new.vote != Some(is.node)) {
         return Err(format!("becomes leader in term {} while the disk holds {new:?}", is.term));
     }
     let log = after.log();

@@ -17,7 +17,7 @@ use crate::kit::{Armed, Condition, Violation};
 pub struct Watch {
     host: usize,
     range: RangeId,
-    /// This leader has been in office since before the rollback.
+    /// This leader has led since before the rollback.
     leader: NodeId,
     term: Term,
     /// The disk must be recognised by this time, which is extended while the two are not connected.
@@ -33,7 +33,7 @@ impl World {
             return Ok(());
         }
         if self.watch.is_some() {
-            // Until the rolled-back disk is recognised, its leader must stay in office, so all other faults
+            // Until the rolled-back disk is recognised, its leader must keep its leadership, so all other faults
             // wait.
             self.queue.push(self.now + self.plan.election / 4, Event::Fault(number));
             return Ok(());
@@ -349,7 +349,7 @@ impl World {
         self.boot(host)
     }
 
-    /// Watches a rolled-back disk until it is recognised. If the leader loses its office before that, the
+    /// Watches a rolled-back disk until it is recognised. If the leader loses its leadership before that, the
     /// disk is replaced before it can vote for a new leader, because then nobody could recognise it.
     pub(crate) fn check_watch(&mut self) -> Result<(), Violation> {
         let Some(watch) = self.watch else { return Ok(()) };
@@ -370,7 +370,7 @@ impl World {
             let detail = format!("h{host} runs from an older disk, but h{leader} has not reported it");
             return Err(Violation::new("a rolled-back disk is recognised", detail));
         }
-        if self.now >= watch.end || self.office_is_in_doubt(&watch) {
+        if self.now >= watch.end || self.leadership_is_in_doubt(&watch) {
             self.watch = None;
             self.replace_disk(host)?;
             self.queue.push(self.now + self.plan.election / 2, Event::Boot { host });
@@ -378,21 +378,21 @@ impl World {
         Ok(())
     }
 
-    /// Returns whether the watching leader is no longer in office, or a node asks for votes in any term. A
+    /// Returns whether the watching leader no longer leads, or a node asks for votes in any term. A
     /// node that missed membership changes may still count the rolled-back disk towards a majority.
-    fn office_is_in_doubt(&self, watch: &Watch) -> bool {
-        let mut in_office = false;
+    fn leadership_is_in_doubt(&self, watch: &Watch) -> bool {
+        let mut still_leads = false;
         for (h, host) in self.hosts.iter().enumerate().filter(|(_, host)| host.up) {
             let Some(replica) = host.replicas.get(&watch.range) else { continue };
             let is_the_leader = host.disk.node == Some(watch.leader) && replica.term == watch.term;
             match replica.role {
-                RoleKind::Leader if is_the_leader => in_office = host.is_live(),
+                RoleKind::Leader if is_the_leader => still_leads = host.is_live(),
                 RoleKind::Leader | RoleKind::Candidate => return true,
                 RoleKind::PreCandidate if h == watch.host => return true,
                 RoleKind::Follower | RoleKind::PreCandidate | RoleKind::LostDisk => {}
             }
         }
-        !in_office
+        !still_leads
     }
 
     /// A core reports that its disk lost data, which may only happen to a disk that was rolled back.

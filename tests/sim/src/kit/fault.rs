@@ -216,10 +216,10 @@ pub enum Blow {
 pub enum Traffic {
     /// All messages of one range are lost.
     Range,
-    /// The appends of one range are lost, so its leader stays in office but commits nothing.
+    /// The appends of one range are lost, so its leader keeps its leadership but commits nothing.
     Appends,
-    /// The notes between nodes are late, including the answers of the clock.
-    Notes,
+    /// The control messages between nodes are late, including the answers of the timestamp oracle.
+    Control,
 }
 
 /// Faults specific to clusters that split.
@@ -239,7 +239,7 @@ pub enum RangeFault {
         /// Duration of the disturbance.
         length: u64,
     },
-    /// The clients start no requests, so ranges come to rest.
+    /// The clients start no requests, so ranges quiesce.
     Idle {
         /// Duration of the pause.
         length: u64,
@@ -653,7 +653,7 @@ fn draw(rng: &mut Rng, family: Family, election: u64) -> FaultKind {
             FaultKind::Ranges { fault: RangeFault::Split { count: rng.pick(&[1, 1, 1, 3]), then }, pick }
         }
         Family::Filter => {
-            let traffic = rng.pick(&[Traffic::Range, Traffic::Range, Traffic::Appends, Traffic::Notes]);
+            let traffic = rng.pick(&[Traffic::Range, Traffic::Range, Traffic::Appends, Traffic::Control]);
             FaultKind::Ranges { fault: RangeFault::Filter { traffic, length: length * 3 / 2 }, pick }
         }
         Family::Idle => FaultKind::Ranges { fault: RangeFault::Idle { length: election + length }, pick },

@@ -61,11 +61,11 @@ impl Group {
         let replica = self.running(node)?;
         let index = meta.last.index;
         must!(
-            replica.office.is_none(),
+            replica.leadership.is_none(),
             "a leader installs nothing",
             "{:?} is installed on the leader of {:?}",
             meta.last,
-            replica.office
+            replica.leadership
         );
         must!(
             replica.commit < index && replica.applied.is_none_or(|applied| applied < index),

@@ -10,7 +10,7 @@ impl Group {
     /// A replica treats everything up to `index` as committed.
     pub(super) fn committed(&mut self, node: NodeId, index: LogIndex) -> Result<(), Breach> {
         let replica = self.running(node)?;
-        let (base, last, office) = (replica.accepted.base(), replica.accepted.last(), replica.office);
+        let (base, last, leadership) = (replica.accepted.base(), replica.accepted.last(), replica.leadership);
         let Some(term) = replica.accepted.term(index) else {
             must!(
                 index < base.index && index <= self.ledger.last(),
@@ -25,7 +25,7 @@ impl Group {
             return self.decide(at, term);
         }
         // A follower learns the commit index from its leader; it never determines it by itself.
-        let Some(leads) = office else {
+        let Some(leads) = leadership else {
             return Err(Breach::new(
                 "only a leader commits",
                 format!("{at:?} is treated as committed, but no leader committed it"),
@@ -66,10 +66,10 @@ impl Group {
         let (known, shown) = (replica.commit, std::mem::replace(&mut replica.shown_commit, status.commit));
         let term = replica.accepted.term(status.commit);
         must!(
-            status.role != RoleKind::Leader || status.commit == shown || term == replica.office,
+            status.role != RoleKind::Leader || status.commit == shown || term == replica.leadership,
             "only the own term commits by counting",
             "the leader of {:?} commits {:?}, an entry of {term:?}, by counting replicas",
-            replica.office,
+            replica.leadership,
             status.commit
         );
         must!(

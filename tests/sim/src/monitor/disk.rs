@@ -188,7 +188,7 @@ fn check_truncation(replica: &Replica, ledger: &Ledger, from: LogIndex) -> Resul
     );
     // A leader only appends (§3.5).
     must!(
-        replica.office.is_none_or(|office| office < term),
+        replica.leadership.is_none_or(|leadership| leadership < term),
         "a leader only appends",
         "the leader of {term:?} truncates from {from:?}"
     );

@@ -12,17 +12,17 @@ use super::replica::chain_in;
 
 /// A leadership.
 #[derive(Clone, Copy, Debug)]
-struct Office {
+struct Leadership {
     node: NodeId,
     boot: Boot,
-    /// The end of the leader's log when it took office.
+    /// The end of the leader's log when it was elected.
     last: LogPosition,
 }
 
 /// All elections of a group.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Elections {
-    offices: BTreeMap<Term, Office>,
+    leaderships: BTreeMap<Term, Leadership>,
     /// Durable votes: term, voter, candidate.
     votes: BTreeSet<(Term, NodeId, NodeId)>,
     /// The last log position of each candidate, as sent in its vote requests.
@@ -36,7 +36,7 @@ pub(super) struct Elections {
 impl Elections {
     /// Returns the highest term that has a leader.
     pub(super) fn newest(&self) -> Option<Term> {
-        self.offices.last_key_value().map(|(term, _)| *term)
+        self.leaderships.last_key_value().map(|(term, _)| *term)
     }
 
     /// Records a durable vote.
@@ -89,8 +89,8 @@ impl Elections {
     /// The leader of `term` committed `at`. Leaders of later terms may have been elected before this was
     /// observed; their logs must contain it as well (§3.6.3).
     pub(super) fn check_late(&self, ledger: &Ledger, at: LogPosition, term: Term) -> Result<(), Breach> {
-        for (later, office) in self.offices.range(term.next()..) {
-            let mut place = Some(office.last);
+        for (later, leadership) in self.leaderships.range(term.next()..) {
+            let mut place = Some(leadership.last);
             while let Some(here) = place.filter(|here| here.index > at.index) {
                 place = ledger.registry.before(here);
             }
@@ -98,7 +98,7 @@ impl Elections {
                 place == Some(at),
                 "leader completeness",
                 "{at:?} is committed in {term:?}, but {:?}, elected in {later:?}, has {place:?} there",
-                office.node
+                leadership.node
             );
         }
         Ok(())
@@ -107,13 +107,14 @@ impl Elections {
 
 impl Group {
     /// A replica acts as the leader of a term.
-    pub(super) fn office(&mut self, node: NodeId, term: Term) -> Result<(), Breach> {
+    pub(super) fn leadership(&mut self, node: NodeId, term: Term) -> Result<(), Breach> {
         let replica = self.running(node)?;
-        if replica.office == Some(term) {
+        if replica.leadership == Some(term) {
             return Ok(());
         }
         let boot = replica.boot;
-        let other = self.elections.offices.get(&term).map(|office| (office.node, office.boot));
+        let other =
+            self.elections.leaderships.get(&term).map(|leadership| (leadership.node, leadership.boot));
         must!(
             other.is_none(),
             "one leadership per term",
@@ -121,9 +122,9 @@ impl Group {
         );
         self.check_elected(node, term)?;
         let replica = self.running(node)?;
-        replica.office = Some(term);
-        let office = Office { node, boot: boot.unwrap_or_default(), last: replica.accepted.last() };
-        self.elections.offices.insert(term, office);
+        replica.leadership = Some(term);
+        let leadership = Leadership { node, boot: boot.unwrap_or_default(), last: replica.accepted.last() };
+        self.elections.leaderships.insert(term, leadership);
         Ok(())
     }
 
@@ -188,15 +189,15 @@ mod tests {
     fn a_term_has_one_leadership() {
         let mut stage = Stage::led();
         stage.elect(2, 3, &[3]);
-        stage.group.office(NodeId(2), Term(3)).unwrap();
-        stage.group.office(NodeId(2), Term(3)).unwrap();
-        breaks(stage.clone().group.office(NodeId(3), Term(3)), "one leadership per term");
+        stage.group.leadership(NodeId(2), Term(3)).unwrap();
+        stage.group.leadership(NodeId(2), Term(3)).unwrap();
+        breaks(stage.clone().group.leadership(NodeId(3), Term(3)), "one leadership per term");
         // The next boot of the same node counts as another leadership.
         stage.stop(2);
         let hard = stage.hard(3, Some(2));
         let log = [Stage::first_entry(), noop(2, 2)];
         stage.boot(2, 2, hard, &SnapshotMeta::empty(), &log).unwrap();
-        breaks(stage.group.office(NodeId(2), Term(3)), "one leadership per term");
+        breaks(stage.group.leadership(NodeId(2), Term(3)), "one leadership per term");
     }
 
     #[test]
@@ -204,25 +205,25 @@ mod tests {
         let mut stage = Stage::led();
         let hard = stage.hard(3, Some(2));
         stage.submit(2, Some(hard), None, &[]).unwrap();
-        breaks(stage.clone().group.office(NodeId(2), Term(3)), "a leader's own vote is durable");
+        breaks(stage.clone().group.leadership(NodeId(2), Term(3)), "a leader's own vote is durable");
         stage.sync(2);
-        breaks(stage.group.office(NodeId(2), Term(3)), "a leader has the votes of a majority");
+        breaks(stage.group.leadership(NodeId(2), Term(3)), "a leader has the votes of a majority");
         stage.ask(2, 3, 3, false).unwrap();
         stage.submit(3, Some(hard), None, &[]).unwrap();
-        breaks(stage.group.office(NodeId(2), Term(3)), "a leader has the votes of a majority");
+        breaks(stage.group.leadership(NodeId(2), Term(3)), "a leader has the votes of a majority");
         stage.sync(3);
-        stage.group.office(NodeId(2), Term(3)).unwrap();
+        stage.group.leadership(NodeId(2), Term(3)).unwrap();
     }
 
     #[test]
     fn the_vote_of_a_learner_does_not_count() {
         let mut stage = Stage::led_with_learner();
         stage.elect(2, 3, &[4]);
-        breaks(stage.clone().group.office(NodeId(2), Term(3)), "a leader has the votes of a majority");
+        breaks(stage.clone().group.leadership(NodeId(2), Term(3)), "a leader has the votes of a majority");
         stage.elect(4, 4, &[2]);
-        breaks(stage.clone().group.office(NodeId(4), Term(4)), "a leader has the votes of a majority");
+        breaks(stage.clone().group.leadership(NodeId(4), Term(4)), "a leader has the votes of a majority");
         stage.elect(4, 4, &[2, 3]);
-        stage.group.office(NodeId(4), Term(4)).unwrap();
+        stage.group.leadership(NodeId(4), Term(4)).unwrap();
     }
 
     #[test]
@@ -232,14 +233,14 @@ mod tests {
         stage.write(2, None, std::slice::from_ref(&removed));
         stage.elect(2, 3, &[3]);
         // Its own vote does not count.
-        breaks(stage.clone().group.office(NodeId(2), Term(3)), "a leader has the votes of a majority");
+        breaks(stage.clone().group.leadership(NodeId(2), Term(3)), "a leader has the votes of a majority");
         stage.elect(2, 3, &[1]);
-        stage.clone().group.office(NodeId(2), Term(3)).unwrap();
+        stage.clone().group.leadership(NodeId(2), Term(3)).unwrap();
         let mut stage = Stage::led();
         stage.commit(&[2, 3], &[removed]).unwrap();
         stage.group.committed(NodeId(2), LogIndex(3)).unwrap();
         stage.elect(2, 3, &[1, 3]);
-        breaks(stage.group.office(NodeId(2), Term(3)), "only members lead");
+        breaks(stage.group.leadership(NodeId(2), Term(3)), "only members lead");
     }
 
     #[test]
@@ -248,7 +249,7 @@ mod tests {
         let two = configuration_entry(3, 2, stage.changed(Change::Demote { node: NodeId(3) }));
         stage.write(2, None, &[two]);
         stage.elect(2, 3, &[3]);
-        breaks(stage.group.office(NodeId(2), Term(3)), "a leader has the votes of a majority");
+        breaks(stage.group.leadership(NodeId(2), Term(3)), "a leader has the votes of a majority");
     }
 
     #[test]
@@ -257,7 +258,7 @@ mod tests {
         stage.commit(&[2], &[command(3, 2, "a")]).unwrap();
         stage.elect(3, 3, &[]);
         stage.group.elections.voted(Term(3), NodeId(1), NodeId(3));
-        breaks(stage.group.office(NodeId(3), Term(3)), "leader completeness");
+        breaks(stage.group.leadership(NodeId(3), Term(3)), "leader completeness");
     }
 
     #[test]
@@ -269,7 +270,7 @@ mod tests {
         // Node 3 is elected without entry 3, which a majority already holds.
         stage.elect(3, 3, &[]);
         stage.group.elections.voted(Term(3), NodeId(2), NodeId(3));
-        stage.group.office(NodeId(3), Term(3)).unwrap();
+        stage.group.leadership(NodeId(3), Term(3)).unwrap();
         breaks(stage.group.committed(NodeId(1), LogIndex(3)), "leader completeness");
     }
 
@@ -280,7 +281,7 @@ mod tests {
             stage.write(node, None, &[command(3, 2, "a")]);
         }
         stage.elect(2, 3, &[3]);
-        stage.group.office(NodeId(2), Term(3)).unwrap();
+        stage.group.leadership(NodeId(2), Term(3)).unwrap();
         stage.group.committed(NodeId(1), LogIndex(3)).unwrap();
     }
 

@@ -42,7 +42,7 @@ impl Group {
     pub(super) fn status(&mut self, node: NodeId, real_now_ns: u64, status: &Status) -> Result<(), Breach> {
         self.check_shown(node, status)?;
         if status.role == RoleKind::Leader {
-            self.office(node, status.term)?;
+            self.leadership(node, status.term)?;
         }
         self.check_commit(node, status)?;
         self.check_applied(node, status)?;
@@ -59,7 +59,7 @@ impl Group {
         let replica = self.running(node)?;
         replica.lost |= status.role == RoleKind::LostDisk;
         if status.role != RoleKind::Leader {
-            replica.office = None;
+            replica.leadership = None;
         }
         Ok(())
     }

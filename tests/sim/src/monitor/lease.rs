@@ -19,7 +19,7 @@ impl Group {
         self.check_newest(node, real_now_ns)?;
         let replica = self.running(node)?;
         let term = status.term;
-        must!(replica.office == Some(term), "only leaders have a lease", "it does not lead {term:?}");
+        must!(replica.leadership == Some(term), "only leaders have a lease", "it does not lead {term:?}");
         must!(
             replica.accepted.term(status.applied) == Some(term),
             "a lease needs an applied entry of its term",
@@ -38,12 +38,12 @@ impl Group {
 
     /// While the lease of a leader holds, no other leader can have been elected.
     fn check_newest(&self, node: NodeId, real_now_ns: u64) -> Result<(), Breach> {
-        let office = self.replicas.get(&node).and_then(|replica| replica.office);
+        let leadership = self.replicas.get(&node).and_then(|replica| replica.leadership);
         let newest = self.elections.newest();
         must!(
-            office.is_some() && office == newest,
+            leadership.is_some() && leadership == newest,
             "leases never overlap",
-            "at {real_now_ns} ns, {node:?} has a lease for {office:?}, but {newest:?} has a leader"
+            "at {real_now_ns} ns, {node:?} has a lease for {leadership:?}, but {newest:?} has a leader"
         );
         Ok(())
     }
@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lease_needs_office_and_an_applied_entry_of_the_term() {
+    fn a_lease_needs_leadership_and_an_applied_entry_of_the_term() {
         let (mut stage, mut status) = scene();
         stage.show(1, &status).unwrap();
         status.applied = LogIndex(1);

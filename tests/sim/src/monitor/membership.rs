@@ -87,7 +87,7 @@ pub(super) fn check_entry(replica: &Replica, entry: &Entry) -> Result<(), Breach
         "{next:?} in {:?} is not a single change from {before:?} at {at:?}",
         entry.position()
     );
-    if replica.office != Some(entry.term) {
+    if replica.leadership != Some(entry.term) {
         return Ok(());
     }
     // The write that appends this change may also carry the commit index that permits it.
@@ -121,7 +121,8 @@ impl Group {
     /// the change was requested.
     pub(super) fn check_answers(&self, node: NodeId, entry: &Entry) -> Result<(), Breach> {
         let Payload::Configuration(next) = &entry.payload else { return Ok(()) };
-        let Some(leader) = self.replicas.get(&node).filter(|leader| leader.office == Some(entry.term)) else {
+        let Some(leader) = self.replicas.get(&node).filter(|leader| leader.leadership == Some(entry.term))
+        else {
             return Ok(());
         };
         let (_, before) = leader.accepted.configuration();

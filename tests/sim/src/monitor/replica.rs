@@ -57,7 +57,7 @@ pub(super) struct Replica {
     pub(super) shown_commit: LogIndex,
     pub(super) applied: Option<LogIndex>,
     /// The term in which it leads.
-    pub(super) office: Option<Term>,
+    pub(super) leadership: Option<Term>,
     /// The state of the disk at the start of this boot.
     pub(super) start: BootStart,
     /// The index of a snapshot that is in the state machine while the log has not been reset yet.
@@ -106,7 +106,7 @@ impl Replica {
             commit: LogIndex::ZERO,
             shown_commit: LogIndex::ZERO,
             applied: None,
-            office: None,
+            leadership: None,
             start: BootStart::default(),
             installing: None,
             embargo_until: Time::ZERO,
@@ -145,7 +145,7 @@ impl Replica {
         self.commit = LogIndex::ZERO;
         self.shown_commit = LogIndex::ZERO;
         self.applied = None;
-        self.office = None;
+        self.leadership = None;
         self.installing = None;
         self.heartbeats.clear();
         self.promises.clear();

@@ -23,8 +23,8 @@ fn check_term(replica: &Replica, term: Term) -> Result<(), Breach> {
     Ok(())
 }
 
-/// Checks that promises to a leader are kept: until a promise ends, the replica helps no other node into
-/// office, and does not campaign itself (§6.4.1). After a restart it has forgotten whom it promised, so at
+/// Checks that promises to a leader are kept: until a promise ends, the replica helps no other node to be
+/// elected, and does not campaign itself (§6.4.1). After a restart it has forgotten whom it promised, so at
 /// first it helps nobody. Forced votes are exempt, because the leader itself asked for them.
 fn check_help(replica: &Replica, now: Time, candidate: NodeId) -> Result<(), Breach> {
     must!(
@@ -66,7 +66,7 @@ impl Group {
                 self.check_vote(node, term, to)
             }
             Body::Append(append) => {
-                self.office(node, term)?;
+                self.leadership(node, term)?;
                 self.check_append(node, append)
             }
             Body::AppendAck(ack) => {
@@ -79,7 +79,7 @@ impl Group {
             }
             Body::Heartbeat(heartbeat) => {
                 replica.round = heartbeat.round;
-                self.office(node, term)?;
+                self.leadership(node, term)?;
                 self.check_told(node, to, heartbeat.commit)
             }
             Body::HeartbeatAck(ack) => {
@@ -88,17 +88,17 @@ impl Group {
                 check_heartbeat_ack(replica, to, ack)
             }
             Body::Commit(commit) => {
-                self.office(node, term)?;
+                self.leadership(node, term)?;
                 self.check_told(node, to, commit.commit)
             }
             Body::TimeoutNow(_) => {
-                self.office(node, term)?;
+                self.leadership(node, term)?;
                 self.running(node)?.handed_over_in = Some(term);
                 self.elections.handed_over(term, to);
                 Ok(())
             }
             Body::SnapshotOffer(offer) => {
-                self.office(node, term)?;
+                self.leadership(node, term)?;
                 self.ledger.check_meta(&offer.meta)
             }
             Body::SnapshotReply(reply) => {
@@ -110,7 +110,7 @@ impl Group {
                 check_term(replica, term)?;
                 self.check_read(to, reply)
             }
-            Body::LostDisk(_) => self.office(node, term),
+            Body::LostDisk(_) => self.leadership(node, term),
         }
     }
 
@@ -161,7 +161,7 @@ impl Group {
     /// Checks that an acked entry is durable and identical to the one in the leader's log.
     fn check_ack(&mut self, node: NodeId, to: NodeId, term: Term, ack: &AppendAck) -> Result<(), Breach> {
         let Group { ledger, replicas, .. } = self;
-        let leading = replicas.get(&to).filter(|leader| leader.office == Some(term));
+        let leading = replicas.get(&to).filter(|leader| leader.leadership == Some(term));
         let of_leader = leading.map(|leader| chain_in(&leader.accepted, ack.matched, ledger));
         let Some(replica) = replicas.get_mut(&node) else { return Ok(()) };
         check_not_installing(replica, ack.matched)?;

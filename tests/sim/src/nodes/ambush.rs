@@ -21,7 +21,7 @@ pub enum Ambush {
     Transfer,
     /// The process of its leader is paused.
     Pause,
-    /// Its leader loses touch with the followers, but still reaches the clock and the other ranges.
+    /// Its leader loses touch with the followers, but still reaches the oracle and the other ranges.
     Depose,
     /// A fault strikes the host of its leader.
     Blow(Blow),
@@ -55,7 +55,7 @@ impl World {
         strikes
     }
 
-    /// Aims reads and faults at the locks that have just been laid or committed.
+    /// Aims reads and faults at the locks that have just been written or committed.
     pub(super) fn aim_at_locks(&mut self) {
         for lock in std::mem::take(&mut self.monitor.fresh_locks) {
             let Some(access) = lock.accesses.last().filter(|_| self.healing.is_none()) else { continue };
@@ -64,7 +64,7 @@ impl World {
         }
     }
 
-    /// Delays and duplicates some notes about transactions.
+    /// Delays and duplicates some control messages about transactions.
     pub(super) fn disturb_steps(&mut self, from: usize, to: usize, envelope: &mut NodeEnvelope) {
         if self.healing.is_some() {
             return;
@@ -100,7 +100,7 @@ impl World {
         }
     }
 
-    /// Returns the arrival of one note without the rest of its envelope.
+    /// Returns the arrival of one control message without the rest of its envelope.
     fn note_alone(&self, from: usize, to: usize, envelope: &NodeEnvelope, index: usize) -> Event {
         let mut alone = envelope.clone();
         alone.envelope.messages.clear();

@@ -114,7 +114,7 @@ impl World {
         self.dispatch(Event::Request { host, token, request: Box::new(request) })
     }
 
-    /// Sometimes removes a node while the first child has no leader, so that the directory is still empty.
+    /// Sometimes removes a node while the first user range has no leader, so that the directory is still empty.
     pub(super) fn leave_during_first_split(&mut self) {
         if self.plan.moves && self.healing.is_none() && self.rng.fault.per_mille(40) {
             (0..self.hosts.len())

@@ -22,8 +22,8 @@ const ONE_OUTCOME: &str = "a transaction has one outcome in all ranges";
 pub struct Promises {
     /// Each transaction commits only above this timestamp, which is the highest one once it is aborted.
     floors: BTreeMap<Timestamp, Timestamp>,
-    /// The transaction of each lock that was ever laid, and the start of its range.
-    laid: BTreeSet<(Timestamp, Bytes)>,
+    /// The transaction of each lock that was ever written, and the start of its range.
+    locked: BTreeSet<(Timestamp, Bytes)>,
     /// Messages that are checked once the monitor knows what their sender has applied.
     pub sent: Vec<Message>,
 }
@@ -44,7 +44,7 @@ impl Monitor {
         let detail = || format!("{effects:?} in range {range}");
         match &effects.body {
             Body::Lock(lock) => {
-                self.promises.laid.insert((lock.transaction, state.descriptor().start.clone()));
+                self.promises.locked.insert((lock.transaction, state.descriptor().start.clone()));
                 Ok(())
             }
             Body::Commit(_, commit) => {
@@ -76,7 +76,7 @@ impl Monitor {
                 | TxnStep::Vote(Vote::Refused(_) | Vote::Failed(Failure { found: Found::Conflict(_), .. })) => {
                     true
                 }
-                TxnStep::Vote(_) => self.promises.laid.contains(&(transaction, message.from.clone())),
+                TxnStep::Vote(_) => self.promises.locked.contains(&(transaction, message.from.clone())),
                 TxnStep::Undecided(at) => {
                     let floor = self.promises.floors.entry(transaction).or_default();
                     *floor = (*floor).max(*at);
@@ -97,7 +97,7 @@ impl Monitor {
 
     /// Returns a range that still has a lock or the record of a commit.
     pub(super) fn range_with_transaction(&self) -> Option<RangeId> {
-        let mut ranges = self.children();
+        let mut ranges = self.user_ranges();
         ranges
             .find(|(_, of)| of.state.locks().iter().len() + of.state.commits().len() > 0)
             .map(|(range, _)| range)

@@ -110,29 +110,29 @@ marks! {
     SplitOnlyInLog => "ranges: start with a child's log but not its data",
     SplitOnlyInData => "ranges: start with a child's data but not its log",
     SplitBySnapshot => "ranges: parent skipped a split by a snapshot",
-    BornBySnapshot => "ranges: child born from a snapshot",
-    UnbornVoted => "ranges: unborn replica seen with a vote",
-    Resting => "ranges: replica seen resting during the faults",
+    InitializedBySnapshot => "ranges: user range initialized from a snapshot",
+    UninitializedVoted => "ranges: uninitialized replica seen with a vote",
+    Quiescent => "ranges: replica seen quiescent during the faults",
     RangeMessageLost => "ranges: message of one range lost",
-    NotesLate => "ranges: notes between nodes late",
+    ControlLate => "ranges: control messages between nodes late",
     Relayed => "ranges: envelope sent around a cut link",
     LinkCut => "ranges: progress checked with a link cut",
     LinkCutOneWay => "ranges: progress checked with a link cut in one direction",
-    ClockLinkCut => "ranges: progress checked with a link of the clock cut",
-    ClockTimeout => "ranges: question to the clock ended without an answer",
-    ChildTransfer => "ranges: leadership transfer of a child requested",
-    ChildRollback => "ranges: disk rolled back, visible only in a child",
+    OracleLinkCut => "ranges: progress checked with a link of the oracle cut",
+    OracleTimeout => "ranges: request to the oracle ended without an answer",
+    UserRangeTransfer => "ranges: leadership transfer of a user range requested",
+    UserRangeRollback => "ranges: disk rolled back, visible only in a user range",
     RetriedAcrossSplit => "ranges: outcome repeated for a write that now spans ranges",
     Resigned => "ranges: process resigned",
     ChangedWithRanges => "ranges: members changed",
     RangesBehind => "ranges: removal refused, ranges have yet to leave",
     SessionsUsed => "ranges: use of sessions reported",
     SessionsForgotten => "ranges: records of sessions dropped",
-    ChildCollected => "ranges: replica of a child seen with a GC threshold",
+    UserRangeCollected => "ranges: replica of a user range seen with a GC threshold",
     WorkShared => "ranges: step shared by several threads",
     SplitBySize => "ranges: split by size",
     SplitByLoad => "ranges: split by load",
-    Moved => "moves: members of a child changed",
+    Moved => "moves: members of a user range changed",
     ReplicaRemoved => "moves: replica removed",
     Returned => "moves: replica created where one was removed",
     KeysCleared => "moves: keys without a replica cleared",
@@ -158,11 +158,11 @@ marks! {
     LockDiscarded => "transactions: lock discarded",
     LockStranded => "transactions: refused, the anchor of a lock does not answer",
     LockCleared => "transactions: left lock cleared",
-    LateLock => "transactions: lock laid after its commit",
-    LocksSplit => "transactions: child born with locks",
-    CommitsSplit => "transactions: child born with commit records",
-    StepLate => "transactions: note late",
-    StepTwice => "transactions: note duplicated",
+    LateLock => "transactions: lock written after its commit",
+    LocksSplit => "transactions: child created with locks",
+    CommitsSplit => "transactions: child created with commit records",
+    StepLate => "transactions: control message late",
+    StepTwice => "transactions: control message duplicated",
     LeaderStruck => "transactions: leader crashed or cut off during a commit",
 }
 
@@ -174,7 +174,7 @@ impl Coverage {
     pub fn add_node(&mut self, status: &NodeStatus, replicas: &[ReplicaStatus]) {
         self.add(Mark::DamagedMessage, status.counters.damaged_messages);
         self.add(Mark::ClockJump, status.counters.clock_jumps);
-        self.add(Mark::ClockTimeout, status.counters.timestamp_timeouts);
+        self.add(Mark::OracleTimeout, status.counters.timestamp_timeouts);
         let transactions = &status.counters.transactions;
         self.add(Mark::CommittedInOne, transactions.commits_in_one_range);
         self.add(Mark::StartedOver, transactions.restarts);
@@ -183,15 +183,15 @@ impl Coverage {
         self.add(Mark::LockCleared, transactions.locks_cleared);
         self.add(Mark::ClaimExpired, transactions.claims_expired);
         for replica in replicas {
-            self.hit_if(replica.range != FIRST_RANGE && replica.gc_threshold.0 > 0, Mark::ChildCollected);
+            self.hit_if(replica.range != FIRST_RANGE && replica.gc_threshold.0 > 0, Mark::UserRangeCollected);
             let Counters { elections_won, truncated, .. } = replica.counters;
             self.add(Mark::Elected, elections_won);
             self.add(Mark::Truncated, truncated);
         }
     }
 
-    /// Adds what a carrier that stops has counted.
-    pub fn add_carrier(&mut self, counters: &snapshot_worker::Counters) {
+    /// Adds what a snapshot worker that stops has counted.
+    pub fn add_snapshot_worker(&mut self, counters: &snapshot_worker::Counters) {
         self.add(Mark::Exported, counters.exported);
         self.add(Mark::Received, counters.received);
         self.add(Mark::TransferFailed, counters.failed);

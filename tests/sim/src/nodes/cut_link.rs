@@ -26,7 +26,7 @@ impl World {
     pub(super) fn may_cut_link(&self) -> bool {
         self.plan.cuts_link
             && self.monitor.first().members.members.len() >= 3
-            && self.monitor.children().count() >= 2
+            && self.monitor.user_ranges().count() >= 2
     }
 
     /// Lets the clients work again, and makes the nodes so busy that they spread their leaders.
@@ -40,10 +40,10 @@ impl World {
         }
     }
 
-    /// Cuts the link between the leaders of two ranges, or between one of them and the clock. Returns `None` while one
+    /// Cuts the link between the leaders of two ranges, or between one of them and the oracle. Returns `None` while one
     /// node leads all ranges.
     pub(super) fn cut_link(&mut self) -> Option<CutLink> {
-        let led = self.monitor.children().filter_map(|(range, reference)| {
+        let led = self.monitor.user_ranges().filter_map(|(range, reference)| {
             Some((self.leader_of(range)?.0, reference.descriptor().start.clone()))
         });
         let (mut led, (clock, _)) = (led.collect::<Vec<_>>(), self.leader()?);
@@ -58,7 +58,7 @@ impl World {
             format!("fault: the links {pairs:?} stay cut until the clients have got through")
         });
         self.coverage.hit(if pairs.len() == 1 { Mark::LinkCutOneWay } else { Mark::LinkCut });
-        self.coverage.hit_if(one == clock || other == clock, Mark::ClockLinkCut);
+        self.coverage.hit_if(one == clock || other == clock, Mark::OracleLinkCut);
         Some(CutLink { since: self.now, pairs, keys: [key, other_key] })
     }
 

@@ -23,7 +23,7 @@ pub struct Watch {
     host: usize,
     /// The range in which the disk lacks something.
     range: RangeId,
-    /// This leader has been in office since before the rollback.
+    /// This leader has led since before the rollback.
     leader: NodeId,
     term: Term,
     /// The disk must be recognised by this time, which is extended while the two are not connected.
@@ -100,21 +100,21 @@ impl World {
             })
     }
 
-    /// Returns the configurations in force. For a child, those from before the last applied one are left out: it may have
-    /// moved on long ago, and no replica that still believes in them can be elected.
+    /// Returns the configurations in force. For a user range, those from before the last applied one are left out: it
+    /// may have moved on long ago, and no replica that still believes in them can be elected.
     fn configurations_that_count(&self) -> Vec<(LogPosition, Arc<Configuration>)> {
-        let of_children = self.monitor.children().flat_map(|(range, reference)| {
+        let of_user_ranges = self.monitor.user_ranges().flat_map(|(range, reference)| {
             let newer = self
                 .configurations_in_force(range)
                 .into_iter()
                 .filter(|(at, _)| at.index > reference.members_at);
-            newer.chain([(reference.birth, Arc::clone(&reference.members))])
+            newer.chain([(reference.created_at, Arc::clone(&reference.members))])
         });
-        of_children.chain(self.configurations_in_force(FIRST_RANGE)).collect()
+        of_user_ranges.chain(self.configurations_in_force(FIRST_RANGE)).collect()
     }
 
-    /// Returns whether a child may come to depend on a disk that is destroyed now: because its leader has already asked who
-    /// responds, or because it may lose voters or gain a doomed one before the loss is noticed.
+    /// Returns whether a user range may come to depend on a disk that is destroyed now: because its leader has already
+    /// asked who responds, or because it may lose voters or gain a doomed one before the loss is noticed.
     fn ranges_may_shrink(&self) -> bool {
         let first = self.monitor.first();
         let (layout, members) = (first.state.layout(), &first.members);
@@ -124,7 +124,7 @@ impl World {
             && (replication < 3
                 || members.members.keys().any(leaves)
                 || self.hosts.iter().any(|host| host.condition == Condition::Fine && host.damaged.is_some())
-                || self.monitor.children().any(|(range, reference)| {
+                || self.monitor.user_ranges().any(|(range, reference)| {
                     // A single voter grows by way of two, which need each other.
                     !(2..=replication + 1).contains(&reference.members.voters().count())
                         || (0..self.hosts.len())
@@ -135,7 +135,7 @@ impl World {
     /// Counts the splits that only one of the two databases of a starting host has.
     pub(super) fn count_torn_splits(&mut self, host: usize) {
         let disk = &self.hosts[host].disk;
-        for (range, _) in self.monitor.children() {
+        for (range, _) in self.monitor.user_ranges() {
             let has_log = stored(disk, range).is_some_and(|stored| stored.last > LogIndex::ZERO);
             let has_data = flushed(disk, range) > LogIndex::ZERO;
             self.coverage.hit_if(has_log && !has_data, Mark::SplitOnlyInLog);
@@ -232,8 +232,8 @@ impl World {
         disk.engine = if nothing { MemoryEngine::default() } else { copy.engine };
         let bases = logs.iter().map(|(range, stored)| (*range, stored.base.last.index));
         let gaps: Vec<_> = bases.filter(|(range, base)| flushed(disk, *range) < *base).collect();
-        // The log of its parent may still lead to the birth of a range.
-        let lost = nothing || gaps.iter().any(|(range, base)| *base > self.monitor.birth(*range));
+        // The log of its parent may still lead to the creation of a range.
+        let lost = nothing || gaps.iter().any(|(range, base)| *base > self.monitor.created_at(*range));
         self.coverage.hit_if(lost, Mark::DataLost);
         self.injected += 1;
         self.hosts[host].rolled_back = lost || has_removed || !gaps.is_empty();
@@ -266,7 +266,7 @@ impl World {
             return Ok(());
         };
         self.stop(host)?;
-        self.coverage.hit(if watch.range == FIRST_RANGE { Mark::Rollback } else { Mark::ChildRollback });
+        self.coverage.hit(if watch.range == FIRST_RANGE { Mark::Rollback } else { Mark::UserRangeRollback });
         self.injected += 1;
         self.trace.note(self.now, [18, host as u64, 0, 0], || {
             format!("the disk of h{host} is rolled back: {watch:?}")
@@ -288,7 +288,7 @@ impl World {
         }
         let follower = status.followers.iter().find(|follower| follower.node == node)?;
         let old = stored(copy, range).filter(|old| {
-            old.last >= self.monitor.birth(range) && self.is_needed(host, range, old.replica)
+            old.last >= self.monitor.created_at(range) && self.is_needed(host, range, old.replica)
         })?;
         let lacks = old.hard_state.term < status.term || old.last < follower.matched;
         let acked_in_this_term = follower.matched > LogIndex::ZERO && old.intent.is_none();
@@ -330,7 +330,7 @@ impl World {
         Ok(())
     }
 
-    /// Watches a rolled-back disk until it is recognised. If the leader loses its office before that, the
+    /// Watches a rolled-back disk until it is recognised. If the leader loses its leadership before that, the
     /// disk is replaced before it can vote for a new leader, because then nobody could recognise it.
     pub(crate) fn check_watch(&mut self) -> Result<(), Violation> {
         let Some(watch) = self.watch else { return Ok(()) };
@@ -346,7 +346,7 @@ impl World {
             let detail = format!("h{host} runs from an older disk, but h{leader} has not reported it");
             return Err(Violation::new("a rolled-back disk is recognised", detail));
         }
-        if self.now >= watch.end || self.office_is_in_doubt(&watch) || self.others_are_exposed(&watch) {
+        if self.now >= watch.end || self.leadership_is_in_doubt(&watch) || self.others_are_exposed(&watch) {
             self.watch = None;
             self.replace_disk(host)?;
             self.queue.push(self.now + self.plan.election / 2, Event::Boot { host });
@@ -371,16 +371,16 @@ impl World {
         })
     }
 
-    /// Returns whether the watching leader is no longer in office, or a node asks for votes in any term.
-    fn office_is_in_doubt(&self, watch: &Watch) -> bool {
-        let mut in_office = false;
+    /// Returns whether the watching leader no longer leads, or a node asks for votes in any term.
+    fn leadership_is_in_doubt(&self, watch: &Watch) -> bool {
+        let mut still_leads = false;
         for host in 0..self.hosts.len() {
             let Some(status) = self.replica(host, watch.range).map(|status| status.raft) else { continue };
             let is_the_leader = status.node == watch.leader && status.term == watch.term;
             match status.role {
                 RoleKind::Leader if is_the_leader => {
                     let node = self.hosts[watch.host].disk.node();
-                    in_office =
+                    still_leads =
                         self.hosts[host].is_live() && status.followers.iter().any(|of| Some(of.node) == node);
                 }
                 RoleKind::Leader | RoleKind::Candidate => return true,
@@ -388,6 +388,6 @@ impl World {
                 RoleKind::Follower | RoleKind::PreCandidate | RoleKind::LostDisk => {}
             }
         }
-        !in_office
+        !still_leads
     }
 }

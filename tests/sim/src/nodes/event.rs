@@ -25,7 +25,7 @@ pub struct Packet {
 pub enum Content {
     /// An envelope for the store.
     Envelope(NodeEnvelope),
-    /// A message from the snapshot carrier of this node to another carrier.
+    /// A message from the snapshot worker of this node to another snapshot worker.
     Chunk(NodeId, ChunkMessage),
 }
 
@@ -44,10 +44,10 @@ pub enum Event {
     Notice { host: usize, process: u64, seq: BatchSeq },
     /// A flush of the data ends.
     Flushed { host: usize, process: u64 },
-    /// The snapshot carrier continues its work.
+    /// The snapshot worker continues its work.
     Carry { host: usize },
-    /// The store handles calls from its carrier.
-    CarrierCalls { host: usize, process: u64 },
+    /// The store handles calls from its snapshot worker.
+    SnapshotCalls { host: usize, process: u64 },
     /// A client starts a request, or retries one.
     Wake { client: usize },
     /// A request of a client arrives.
@@ -104,7 +104,7 @@ impl Event {
             | Event::Poll { host }
             | Event::Notice { host, .. }
             | Event::Carry { host }
-            | Event::CarrierCalls { host, .. }
+            | Event::SnapshotCalls { host, .. }
             | Event::Request { host, .. } => Some(*host),
             // Devices continue while the process is paused. The other events do not belong to a process.
             Event::Synced { .. }

@@ -22,7 +22,7 @@ impl Filter {
         match self.traffic {
             Traffic::Range => message.range == self.range,
             Traffic::Appends => message.range == self.range && matches!(message.body, Body::Append(_)),
-            Traffic::Notes => false,
+            Traffic::Control => false,
         }
     }
 }
@@ -51,7 +51,7 @@ impl World {
         for filter in self.filters.iter().filter(|filter| filter.host == from || filter.host == to) {
             let lost = envelope.envelope.messages.extract_if(.., |message| filter.drops(message)).count();
             self.coverage.add(Mark::RangeMessageLost, lost as u64);
-            if filter.traffic == Traffic::Notes && !envelope.control_messages.is_empty() {
+            if filter.traffic == Traffic::Control && !envelope.control_messages.is_empty() {
                 let mut late = envelope.clone();
                 late.envelope.messages.clear();
                 envelope.control_messages.clear();
@@ -60,7 +60,7 @@ impl World {
                 let most = self.rng.net.pick(&[self.plan.election / 4, self.plan.election * 3]);
                 let at = self.now + self.rng.net.below(most);
                 self.queue.push(at, Event::Deliver { host: to, packet: Box::new(packet) });
-                self.coverage.hit(Mark::NotesLate);
+                self.coverage.hit(Mark::ControlLate);
             }
         }
     }

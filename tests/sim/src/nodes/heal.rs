@@ -179,18 +179,20 @@ impl World {
         };
         trouble
             .or_else(|| self.behind(FIRST_RANGE, &leader))
-            .or_else(|| self.monitor.children().find_map(|(range, _)| self.unsettled_child(range, &leader)))
+            .or_else(|| {
+                self.monitor.user_ranges().find_map(|(range, _)| self.unsettled_user_range(range, &leader))
+            })
             .or_else(|| self.miscounted(&leader))
     }
 
     /// Returns a range that has yet to execute a write after the end of the faults.
     pub(super) fn unproven(&self) -> Option<RangeId> {
         let since = self.healing.as_ref()?.since;
-        self.monitor.children().find(|(_, reference)| reference.written_at < since).map(|(range, _)| range)
+        self.monitor.user_ranges().find(|(_, reference)| reference.written_at < since).map(|(range, _)| range)
     }
 
-    /// Returns what is missing until a range has its copies, is in the directory, and rests on all of its nodes.
-    fn unsettled_child(&self, range: RangeId, first: &Status) -> Option<String> {
+    /// Returns what is missing until a range has its copies, is in the directory, and is quiescent on all of its nodes.
+    fn unsettled_user_range(&self, range: RangeId, first: &Status) -> Option<String> {
         let Some((_, leader)) = self.leader_of(range) else {
             return Some(format!("range {range} has no leader"));
         };
@@ -214,12 +216,12 @@ impl World {
         }
         let is_awake = |host: &usize| self.replica(*host, range).is_some_and(|status| !status.is_quiescent);
         let awake = self.member_hosts(&leader).find(is_awake);
-        self.behind(range, &leader).or(awake.map(|host| format!("range {range} does not rest on h{host}")))
+        self.behind(range, &leader).or(awake.map(|host| format!("range {range} is not quiescent on h{host}")))
     }
 
     /// Returns a member whose status, routes or data do not show that all ranges have settled.
     fn miscounted(&self, first: &Status) -> Option<String> {
-        let total = self.monitor.children().count();
+        let total = self.monitor.user_ranges().count();
         self.member_hosts(first).filter(|_| total > 0).find_map(|host| {
             let store = self.hosts[host].store.as_ref()?;
             let (status, routes) = (store.status(self.hosts[host].now(self.now)), store.routes());

@@ -9,15 +9,15 @@ use store::storage::log_store::{LogReader, LogStore};
 use store::storage::memory::{MemoryEngine, MemoryLogReader, MemoryLogStore};
 use store::store::{BatchSeq, Store, StoreCall};
 
+use super::control::Told;
 use super::event::Event;
-use super::notes::Told;
 use crate::kit::{Armed, Clock, Condition, Rng};
 
 /// A store on the in-memory storage models.
 pub type NodeStore = Store<MemoryLogReader, MemoryEngine>;
 
-/// A snapshot carrier on the in-memory storage models.
-pub type NodeCarrier = SnapshotWorker<MemoryEngine>;
+/// A snapshot worker on the in-memory storage models.
+pub type NodeSnapshotWorker = SnapshotWorker<MemoryEngine>;
 
 /// The state that survives a crash.
 #[derive(Debug)]
@@ -97,25 +97,25 @@ pub struct Host {
     pub begun: VecDeque<BatchSeq>,
     /// The number of batches covered by the current sync.
     pub syncing: usize,
-    /// The applied index of each born replica when it was last checked.
+    /// The applied index of each initialized replica when it was last checked.
     pub applied: BTreeMap<RangeId, LogIndex>,
-    /// The snapshot carrier, which runs beside the store on its own thread.
-    pub carrier: Option<NodeCarrier>,
-    /// Events from the store that the carrier has not handled yet.
-    pub carrier_events: Vec<SnapshotEvent>,
-    /// Calls from the carrier that the store has not handled yet.
-    pub carrier_calls: Vec<StoreCall>,
-    /// The time at which the carrier continues; 0 if none is set.
+    /// The snapshot worker, which runs beside the store on its own thread.
+    pub snapshot_worker: Option<NodeSnapshotWorker>,
+    /// Events from the store that the snapshot worker has not handled yet.
+    pub snapshot_events: Vec<SnapshotEvent>,
+    /// Calls from the snapshot worker that the store has not handled yet.
+    pub snapshot_calls: Vec<StoreCall>,
+    /// The time at which the snapshot worker continues; 0 if none is set.
     pub carry_at: u64,
-    /// The time at which the carrier last worked.
-    pub carried_at: u64,
+    /// The time at which the snapshot worker last worked.
+    pub worked_at: u64,
     /// The time at which the timer fires; 0 if it is not set.
     pub tick_at: u64,
     /// A crash that waits for its crash point.
     pub armed: Option<Armed>,
     /// For each host, the process whose connection was last seen.
     pub heard: Vec<u64>,
-    /// What the notes of other nodes have told the process.
+    /// What the control messages of other nodes have told the process.
     pub told: Told,
     /// The disk completes nothing before this time.
     pub stalled_until: u64,
@@ -151,11 +151,11 @@ impl Host {
             begun: VecDeque::new(),
             syncing: 0,
             applied: BTreeMap::new(),
-            carrier: None,
-            carrier_events: Vec::new(),
-            carrier_calls: Vec::new(),
+            snapshot_worker: None,
+            snapshot_events: Vec::new(),
+            snapshot_calls: Vec::new(),
             carry_at: 0,
-            carried_at: 0,
+            worked_at: 0,
             tick_at: 0,
             armed: None,
             heard: vec![0; hosts],

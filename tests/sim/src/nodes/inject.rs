@@ -19,7 +19,7 @@ impl World {
             return Ok(());
         }
         if self.watch.is_some() {
-            // Until the rolled-back disk is recognised, its leader must stay in office, so all other faults
+            // Until the rolled-back disk is recognised, its leader must keep its leadership, so all other faults
             // wait.
             self.queue.push(self.now + self.plan.election / 4, Event::Fault(number));
             return Ok(());
@@ -195,7 +195,7 @@ impl World {
         Ok(true)
     }
 
-    /// Returns a range to inject a fault into: mostly one that clients use, or the one with the clock.
+    /// Returns a range to inject a fault into: mostly one that clients use, or the one with the oracle.
     pub(super) fn some_range(&self, pick: u32) -> RangeId {
         let (ranges, which) = (&self.monitor.ranges, pick as usize >> 2 & 0x3f);
         match pick & 3 {
@@ -236,7 +236,7 @@ impl World {
         let Some((host, status)) = self.leader_of(range) else { return Ok(false) };
         let voters: Vec<NodeId> = status.configuration.voters().filter(|node| *node != status.node).collect();
         let Some(to) = voters.get((pick >> 8) as usize % voters.len().max(1)) else { return Ok(false) };
-        self.coverage.hit(if range == FIRST_RANGE { Mark::Transfer } else { Mark::ChildTransfer });
+        self.coverage.hit(if range == FIRST_RANGE { Mark::Transfer } else { Mark::UserRangeTransfer });
         self.admin(host, AdminRequest::Transfer { range, to: *to })?;
         Ok(true)
     }
@@ -313,8 +313,8 @@ impl World {
                 store.set_capacity_bytes(free);
             }
         }
-        if let Some(carrier) = &mut state.carrier {
-            carrier.set_free_bytes(free);
+        if let Some(snapshot_worker) = &mut state.snapshot_worker {
+            snapshot_worker.set_free_bytes(free);
         }
     }
 

@@ -8,15 +8,15 @@
 //!   process    starts and stops; shell: handles the output of a store; snapshot: snapshot transfers
 //!   workers    the threads that share the work of a store
 //!   client     runs one request at a time, with retries; workload: the requests; history: their outcomes
-//!   operator   membership changes; belonging: mistakes of administrators, and removed nodes;
+//!   operator   membership changes; cluster_identity: mistakes of administrators, and removed nodes;
 //!              outside: an external driver that replaces the operator
 //!   inject     faults; disks: faults that destroy disks; heal: the end of the faults
 //!   cut_link   progress while one link is cut
 //!   splits     splits, and faults right around them; filters: faults in the traffic of one range
 //!   arranger   drains, layouts and merges, and faults right around them; moves: their rules;
 //!              removals: rules for the coming and going of replicas
-//!   observe    checks the replicas of a host after each of its steps; births: rules that protect children
-//!   notes      checks the notes between nodes; probes: requests at the worst moments
+//!   observe    checks the replicas of a host after each of its steps; children: rules that protect them in a split
+//!   control    checks the control messages between nodes; probes: requests at the worst moments
 //!   monitor    compares every replica with a reference state machine that no fault affects
 //!   rules      invariants of the logs; check: replays the histories by timestamp on a model map
 //!   transaction  the transactions of clients; atomicity: rules of commits over several ranges;
@@ -27,10 +27,11 @@
 mod ambush;
 mod arranger;
 mod atomicity;
-mod belonging;
-mod births;
 pub mod check;
+mod children;
 mod client;
+mod cluster_identity;
+mod control;
 mod coverage;
 mod cut_link;
 mod disks;
@@ -43,7 +44,6 @@ mod inject;
 pub mod model;
 mod monitor;
 mod moves;
-mod notes;
 mod observe;
 mod operator;
 pub(crate) mod outside;

@@ -16,7 +16,7 @@ pub type Changes = BTreeMap<Bytes, Option<Bytes>>;
 #[derive(Debug, Default)]
 pub struct Model {
     keys: BTreeMap<Bytes, BTreeMap<Timestamp, Option<Bytes>>>,
-    /// All locks that were ever laid, by transaction.
+    /// All locks that were ever written, by transaction.
     locks: BTreeMap<Timestamp, Vec<Arc<Lock>>>,
     /// The timestamps of the commits over several ranges, by transaction.
     commits: BTreeMap<Timestamp, Timestamp>,
@@ -81,7 +81,7 @@ impl Model {
             .collect()
     }
 
-    /// Returns the locks of a commit, without those that late duplicates have laid.
+    /// Returns the locks of a commit, without those that late duplicates have written.
     pub fn locks_of(&self, commit: &Commit) -> impl Iterator<Item = &Arc<Lock>> {
         self.locks
             .get(&commit.transaction)

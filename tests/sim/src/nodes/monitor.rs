@@ -29,7 +29,7 @@ pub struct Monitor {
     pub model: Model,
     /// The references of all ranges.
     pub ranges: BTreeMap<RangeId, Reference>,
-    /// The locks that were laid or committed since faults were last aimed at them.
+    /// The locks that were written or committed since faults were last aimed at them.
     pub fresh_locks: Vec<Arc<Lock>>,
     /// The moves and merges since faults were last aimed at them.
     pub turns: Vec<(RangeId, Turn)>,
@@ -45,7 +45,7 @@ pub struct Monitor {
 #[derive(Debug)]
 pub struct Reference {
     /// The position that the log begins after.
-    pub birth: LogPosition,
+    pub created_at: LogPosition,
     /// The last applied configuration.
     pub members: Arc<Configuration>,
     /// The index of that configuration.
@@ -57,7 +57,7 @@ pub struct Reference {
     entries: Vec<Entry>,
     /// The state after the last entry.
     pub state: RangeState,
-    /// The state at the birth, and after each entry.
+    /// The state at the creation, and after each entry.
     views: Vec<MemoryView>,
     hashes: BTreeMap<LogIndex, [u8; 32]>,
 }
@@ -72,12 +72,12 @@ fn unknown(host: usize, range: RangeId) -> Violation {
 
 impl Reference {
     fn new(state: RangeState, members: Arc<Configuration>, view: MemoryView) -> Self {
-        let birth = state.applied().position;
+        let created_at = state.applied().position;
         let (entries, hashes) = Default::default();
         Self {
-            birth,
+            created_at,
             members,
-            members_at: birth.index,
+            members_at: created_at.index,
             written_at: 0,
             is_merged: false,
             entries,
@@ -107,7 +107,7 @@ impl Reference {
     }
 
     fn entry(&self, index: LogIndex) -> Option<&Entry> {
-        self.entries.get(index.0.checked_sub(self.birth.index.0 + 1)? as usize)
+        self.entries.get(index.0.checked_sub(self.created_at.index.0 + 1)? as usize)
     }
 
     /// Checks a command against the keys and the members of the range.
@@ -164,7 +164,7 @@ impl Monitor {
     }
 
     /// Returns the ranges that splits have created, and that merges have not ended.
-    pub fn children(&self) -> impl Iterator<Item = (RangeId, &Reference)> {
+    pub fn user_ranges(&self) -> impl Iterator<Item = (RangeId, &Reference)> {
         self.ranges
             .iter()
             .skip(1)
@@ -184,14 +184,14 @@ impl Monitor {
 
     /// Returns the range that a request for this place is routed to.
     pub fn range_at(&self, place: Place<'_>) -> RangeId {
-        self.children()
+        self.user_ranges()
             .find(|(_, reference)| reference.descriptor().contains(place))
             .map_or(FIRST_RANGE, |(range, _)| range)
     }
 
     /// Returns the index that the log of a range begins after.
-    pub fn birth(&self, range: RangeId) -> LogIndex {
-        self.ranges.get(&range).map_or(LogIndex::ZERO, |reference| reference.birth.index)
+    pub fn created_at(&self, range: RangeId) -> LogIndex {
+        self.ranges.get(&range).map_or(LogIndex::ZERO, |reference| reference.created_at.index)
     }
 
     /// Returns all entries of the first range that any host has applied, from the first one on.
@@ -296,7 +296,7 @@ impl Monitor {
     fn check_voters(&self) -> Result<(), Violation> {
         let has_left =
             |node: &NodeId| !self.first().members.members.contains_key(node) && !self.gone.contains(node);
-        for (range, reference) in self.children() {
+        for (range, reference) in self.user_ranges() {
             if let Some(node) = reference.members.voters().find(has_left) {
                 let detail = format!("node {node} is a voter of range {range}");
                 return Err(broken("a node leaves only when it votes nowhere", detail));
@@ -318,7 +318,7 @@ impl Monitor {
     ) -> Result<(), Violation> {
         let reference = self.ranges.get_mut(&range).ok_or_else(|| unknown(host, range))?;
         let (index, rule) = (position.index, "equal state at an equal index");
-        if reference.entry(index).map_or(reference.birth, Entry::position) != position {
+        if reference.entry(index).map_or(reference.created_at, Entry::position) != position {
             return Err(broken(
                 rule,
                 format!("h{host} is at {position:?}, which is not in the log of range {range}"),
@@ -327,7 +327,7 @@ impl Monitor {
         let expected = match reference.hashes.get(&index) {
             Some(hash) => *hash,
             None => {
-                let view = &reference.views[(index.0 - reference.birth.index.0) as usize];
+                let view = &reference.views[(index.0 - reference.created_at.index.0) as usize];
                 let hash = canary::without(|| state_hash(view, range));
                 hash.map_err(|error| broken("the model can be read", error))?
             }

@@ -10,7 +10,7 @@ use super::monitor::Monitor;
 use crate::kit::Violation;
 
 impl Monitor {
-    /// Checks that a child may change its members, before its reference does.
+    /// Checks that a user range may change its members, before its reference does.
     pub(super) fn check_move(&mut self, range: RangeId) -> Result<(), Violation> {
         let reference = &self.ranges[&range];
         let detail = || format!("range {range} changes {:?}", reference.members);
@@ -39,15 +39,17 @@ impl Monitor {
         ensure(merging.is_none(), "the halves of a merge stay as they are", || {
             format!("range {range}: {merging:?}")
         })?;
-        let mut children =
-            self.children().filter(|(_, of)| of.state.origin().is_some_and(|birth| birth.parent == range));
-        let unborn = children.find(|(_, child)| child.last() == child.birth.index).map(|(child, _)| child);
-        ensure(unborn.is_none(), "a parent waits until a majority of its child is born", || {
-            format!("range {range} goes on without range {unborn:?}")
+        let mut children = self
+            .user_ranges()
+            .filter(|(_, of)| of.state.origin().is_some_and(|origin| origin.parent == range));
+        let uninitialized =
+            children.find(|(_, child)| child.last() == child.created_at.index).map(|(child, _)| child);
+        ensure(uninitialized.is_none(), "a parent waits until a majority of its child is initialized", || {
+            format!("range {range} goes on without range {uninitialized:?}")
         })
     }
 
-    /// Checks a command of a child before its reference applies it.
+    /// Checks a command of a user range before its reference applies it.
     pub(super) fn check_reshaping(&mut self, range: RangeId, effects: &Effects) -> Result<(), Violation> {
         let reference = &self.ranges[&range];
         let detail = || format!("{effects:?} in range {range}");

@@ -49,8 +49,9 @@ impl World {
     fn inspect(&mut self, host: usize) -> Result<(), Violation> {
         let replicas = self.replicas(host);
         for status in &replicas {
-            self.coverage.hit_if(!status.is_initialized && status.raft.vote.is_some(), Mark::UnbornVoted);
-            self.coverage.hit_if(status.is_quiescent && self.healing.is_none(), Mark::Resting);
+            self.coverage
+                .hit_if(!status.is_initialized && status.raft.vote.is_some(), Mark::UninitializedVoted);
+            self.coverage.hit_if(status.is_quiescent && self.healing.is_none(), Mark::Quiescent);
         }
         self.check_not_set_back(host)?;
         self.note_lost(host, &replicas)
@@ -58,7 +59,7 @@ impl World {
 
     /// Checks that the comparison of the disks after a start finds nothing, unless a disk was rolled back.
     fn check_not_set_back(&self, host: usize) -> Result<(), Violation> {
-        let rollbacks = self.coverage.count(Mark::Rollback) + self.coverage.count(Mark::ChildRollback);
+        let rollbacks = self.coverage.count(Mark::Rollback) + self.coverage.count(Mark::UserRangeRollback);
         match self.hosts[host].store.as_ref().and_then(NodeStore::set_back).filter(|_| rollbacks == 0) {
             Some(found) => Err(Violation::new(
                 "only old copies of disks are called set back",
@@ -86,7 +87,8 @@ impl World {
         let LogPosition { index, term } = applied.position;
         let known = self.hosts[host].applied.get(&range).copied().unwrap_or_default();
         let reader = self.hosts[host].disk.log.reader();
-        let entries = reader.entries(range, known.max(self.monitor.birth(range)).next(), index, usize::MAX);
+        let entries =
+            reader.entries(range, known.max(self.monitor.created_at(range)).next(), index, usize::MAX);
         let entries = entries.map_err(|error| Violation::new("the log can be read", error.to_string()))?;
         let ranges = self.monitor.ranges.len();
         for entry in &entries {
@@ -111,9 +113,9 @@ impl World {
     fn check_overlap(&self, host: usize) -> Result<(), Violation> {
         let state = &self.hosts[host];
         let store = state.store.iter().filter(|_| state.condition != Condition::Lost);
-        let born = store.flat_map(NodeStore::states).filter(|of| of.is_initialized());
+        let initialized = store.flat_map(NodeStore::states).filter(|of| of.is_initialized());
         let mut spans: Vec<_> =
-            born.map(|of| (&of.descriptor().start, &of.descriptor().end, of.range())).collect();
+            initialized.map(|of| (&of.descriptor().start, &of.descriptor().end, of.range())).collect();
         spans.sort();
         match spans.windows(2).find(|pair| pair[0].1.is_empty() || pair[0].1 > pair[1].0) {
             Some(pair) => {

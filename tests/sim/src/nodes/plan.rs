@@ -30,8 +30,8 @@ pub struct Plan {
     pub hosts: usize,
     /// The settings of every node.
     pub settings: Settings,
-    /// The settings of the snapshot carriers.
-    pub carrier: snapshot_worker::Settings,
+    /// The settings of the snapshot workers.
+    pub snapshot_worker: snapshot_worker::Settings,
     /// The election timeout, which all other durations scale with.
     pub election: u64,
     /// The network conditions outside of storms.
@@ -60,7 +60,7 @@ pub struct Plan {
     pub rivals: u64,
     /// Share of the steps of transactions that a fault is aimed at, in parts per thousand.
     pub ambushes: u64,
-    /// Share of the notes about transactions that are late or duplicated, in parts per thousand.
+    /// Share of the control messages about transactions that are late or duplicated, in parts per thousand.
     pub late_steps: u64,
     /// Share of clients that always ask the same node, in parts per thousand.
     pub pinned: u64,
@@ -181,7 +181,7 @@ impl Plan {
         (self.voters, self.learners) =
             rng.pick(&[(3, 0), (3, 1), (3, 1), (3, 2), (3, 2), (3, 3), (1, 2), (5, 1)]);
         self.hosts = self.voters + self.learners + 1;
-        // A move takes some election timeouts, and needs the clock.
+        // A move takes some election timeouts, and needs the oracle.
         let (kept, mut number) = (rng.pick(&[300, 600, 1_000]), 0);
         self.faults.retain(|fault| {
             number += 1;
@@ -204,7 +204,7 @@ impl Plan {
             self.settings.split_bytes = rng.pick(&[0, 0, 0, 0, 0, 0, 300, 1_000]);
             return;
         }
-        // One leadership has to see a steady load for twenty upkeeps, so the faults begin later.
+        // One leadership has to see a steady load for twenty maintenance intervals, so the faults begin later.
         let calm = self.election * 6;
         self.faults.iter_mut().for_each(|fault| fault.at += calm);
         self.end += calm;
@@ -223,7 +223,7 @@ impl Plan {
         self.pinned /= 3;
         if self.splits {
             self.keys = self.keys.max(rng.pick(&[4, 8]));
-            // A commit needs the clock and several leaders at once, which a full schedule rarely leaves.
+            // A commit needs the oracle and several leaders at once, which a full schedule rarely leaves.
             let (kept, mut number) = (rng.pick(&[0, 400, 1_000]), 0);
             rng.shuffle(&mut self.faults);
             self.faults.retain(|fault| {
@@ -269,7 +269,7 @@ impl Plan {
             learners,
             hosts: voters.max(3) + learners + 2,
             settings: settings(rng, election),
-            carrier: carrier_settings(rng, election),
+            snapshot_worker: snapshot_settings(rng, election),
             election,
             weather,
             wire_flips: rng.pick(&[0, 0, 20, 200]),
@@ -354,7 +354,7 @@ fn settings(rng: &mut Rng, election: u64) -> Settings {
 }
 
 /// Draws settings that produce many small tables and blocks.
-fn carrier_settings(rng: &mut Rng, election: u64) -> snapshot_worker::Settings {
+fn snapshot_settings(rng: &mut Rng, election: u64) -> snapshot_worker::Settings {
     snapshot_worker::Settings {
         snapshots: snapshot::Settings {
             table_bytes: rng.pick(&[300, 3_000]),

@@ -29,12 +29,12 @@ enum Expected {
     /// Every write of a key up to this timestamp, from a leader of its range in this term or a later one.
     Latest(Bytes, Timestamp, RangeId, Term),
     /// It comes from a leader of the only range in this term or a later one.
-    InOffice(Term),
+    StillLeads(Term),
     /// The node has applied the first range up to this index.
     Applied(LogIndex),
     /// The answer to an earlier attempt.
     Same(Reply),
-    /// The range of a key has committed an entry at or above this timestamp, so no successor of its leader was in office
+    /// The range of a key has committed an entry at or above this timestamp, so no successor of its leader was elected
     /// before.
     Proven(Bytes, Timestamp),
     /// Nothing is written, because the snapshot is below the GC threshold.
@@ -120,8 +120,9 @@ impl World {
         );
     }
 
-    /// Returns a question to the clock from a peer whose envelope waits for a paused host. That peer ignores the grant.
-    pub(super) fn probe_clock(&mut self, backlog: &[Event]) -> Option<Event> {
+    /// Returns a request to the oracle from a peer whose envelope waits for a paused host. That peer ignores the
+    /// answer.
+    pub(super) fn probe_oracle(&mut self, backlog: &[Event]) -> Option<Event> {
         let mut event = backlog.iter().find(|event| matches!(event, Event::Deliver { .. }))?.clone();
         let Event::Deliver { packet, .. } = &mut event else { return None };
         let Content::Envelope(envelope) = &mut packet.content else { return None };
@@ -158,7 +159,7 @@ impl World {
                 None if write.conditions.iter().any(|condition| self.is_too_old(condition)) => {
                     Expected::Unwritten
                 }
-                None if !self.monitor.is_split() => Expected::InOffice(self.monitor.first().term()),
+                None if !self.monitor.is_split() => Expected::StillLeads(self.monitor.first().term()),
                 None => Expected::Fresh(self.issued()),
             },
             Request::Read(Read { consistency: Consistency::Linearizable, .. })
@@ -171,7 +172,7 @@ impl World {
             Request::CatchUp => Expected::Applied(self.monitor.first().last()),
             _ => return,
         };
-        if self.monitor.is_split() || matches!(expected, Expected::InOffice(_) | Expected::Unwritten) {
+        if self.monitor.is_split() || matches!(expected, Expected::StillLeads(_) | Expected::Unwritten) {
             self.probes.expected.insert(token, expected);
         }
     }
@@ -206,7 +207,7 @@ impl World {
             (Expected::Fresh(issued), Ok(reply)) => {
                 (timestamp(reply) >= Some(*issued), "a timestamp is issued after its request arrived")
             }
-            (Expected::InOffice(term), Ok(_)) => {
+            (Expected::StillLeads(term), Ok(_)) => {
                 (!self.is_before(host, FIRST_RANGE, *term), "a deposed leader answers no write")
             }
             (Expected::Applied(index), Ok(_)) => {

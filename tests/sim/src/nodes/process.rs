@@ -5,9 +5,9 @@ use store::range::StateError;
 use store::replica::{ExitCode, StoreFault};
 use store::store::{Start, Store};
 
+use super::control::Told;
 use super::coverage::Mark;
 use super::event::Event;
-use super::notes::Told;
 use super::world::World;
 use crate::kit::fault::CrashPoint;
 use crate::kit::{Condition, Violation};
@@ -29,7 +29,7 @@ impl World {
             return Ok(());
         }
         let now = state.now(self.now);
-        if let Err(fault) = self.finish_intents(host).and_then(|()| self.open_carrier(host, nonce)) {
+        if let Err(fault) = self.finish_intents(host).and_then(|()| self.open_snapshot_worker(host, nonce)) {
             return self.stopped(host, &fault);
         }
         self.count_torn_splits(host);
@@ -119,9 +119,9 @@ impl World {
         state.store = None;
         state.begun.clear();
         state.syncing = 0;
-        state.carrier = None;
-        state.carrier_events.clear();
-        state.carrier_calls.clear();
+        state.snapshot_worker = None;
+        state.snapshot_events.clear();
+        state.snapshot_calls.clear();
         state.carry_at = 0;
         state.armed = None;
         state.failing = None;
@@ -179,9 +179,9 @@ impl World {
         self.trace.note(self.now, [7, host as u64, backlog.len() as u64, 0], || format!("h{host} resumes"));
         if self.monitor.is_split()
             && self.rng.shell.coin()
-            && let Some(question) = self.probe_clock(&backlog)
+            && let Some(request) = self.probe_oracle(&backlog)
         {
-            backlog.insert(0, question);
+            backlog.insert(0, request);
         }
         for event in backlog {
             self.dispatch(event)?;
@@ -195,8 +195,8 @@ impl World {
         let Some(store) = &self.hosts[host].store else { return };
         let status = store.status(now);
         self.coverage.add_node(&status, &self.replicas(host));
-        if let Some(carrier) = &self.hosts[host].carrier {
-            self.coverage.add_carrier(carrier.counters());
+        if let Some(snapshot_worker) = &self.hosts[host].snapshot_worker {
+            self.coverage.add_snapshot_worker(snapshot_worker.counters());
         }
     }
 }

@@ -21,7 +21,7 @@ struct Session {
 
 /// The state of a range that a split has created.
 #[derive(Clone, Debug)]
-struct Child {
+struct UserRange {
     last: Timestamp,
     threshold: Timestamp,
 }
@@ -48,8 +48,8 @@ pub struct Rules {
     released: BTreeSet<u64>,
     /// The oldest timestamp that can be read.
     pub threshold: Timestamp,
-    children: BTreeMap<RangeId, Child>,
-    /// The clock may issue timestamps up to this one.
+    user_ranges: BTreeMap<RangeId, UserRange>,
+    /// The oracle may issue timestamps up to this one.
     ceiling: Timestamp,
     /// The writes that reached a node before the first range knew of their session's end or their acknowledgement.
     timely: BTreeSet<(Timestamp, u64)>,
@@ -78,7 +78,7 @@ impl Rules {
             holds: BTreeMap::new(),
             released: BTreeSet::new(),
             threshold: Timestamp::ZERO,
-            children: BTreeMap::new(),
+            user_ranges: BTreeMap::new(),
             ceiling: Timestamp::ZERO,
             timely: BTreeSet::new(),
         }
@@ -127,13 +127,13 @@ impl Rules {
     /// # Errors
     /// The invariant that the command violates.
     pub fn command_of(&mut self, range: RangeId, now: u64, effects: &Effects) -> Result<(), Violation> {
-        let Some(state) = self.children.get_mut(&range) else { return self.command(now, effects) };
+        let Some(state) = self.user_ranges.get_mut(&range) else { return self.command(now, effects) };
         let broken = |rule| Err(Violation::new(rule, format!("{effects:?} in range {range}")));
         if effects.timestamp <= state.last {
             return broken("timestamps rise along the log");
         }
         if effects.timestamp > self.ceiling {
-            return broken("the clock stays below its committed ceiling");
+            return broken("the oracle stays below its committed ceiling");
         }
         state.last = effects.timestamp;
         if let Some(write) = effects.record().map(|record| (record.session, record.number)) {
@@ -175,8 +175,8 @@ impl Rules {
         Ok(())
     }
 
-    fn split(&mut self, child: RangeId, state: Child) -> Result<(), Violation> {
-        if child == FIRST_RANGE || self.children.insert(child, state).is_some() {
+    fn split(&mut self, child: RangeId, state: UserRange) -> Result<(), Violation> {
+        if child == FIRST_RANGE || self.user_ranges.insert(child, state).is_some() {
             return Err(Violation::new("the id of a range is used once", format!("range {child}")));
         }
         Ok(())
@@ -245,7 +245,7 @@ impl Rules {
                 }
             }
             Body::Split(split) => {
-                self.split(split.child, Child { last: timestamp, threshold: self.threshold })?
+                self.split(split.child, UserRange { last: timestamp, threshold: self.threshold })?
             }
             Body::Ceiling(ceiling) => self.ceiling = self.ceiling.max(ceiling.timestamp),
             Body::SessionsUsed(uses) => {

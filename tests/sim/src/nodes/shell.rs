@@ -294,7 +294,7 @@ impl World {
             Content::Chunk(from, message) => return self.receive_chunk(host, from, message),
         };
         let now = self.hosts[host].now(self.now);
-        self.notes_received(host, &envelope);
+        self.control_received(host, &envelope);
         let fresh = process == self.hosts[from].process;
         let state = &mut self.hosts[host];
         let Some(store) = &mut state.store else { return Ok(()) };

@@ -1,4 +1,4 @@
-//! The snapshot carrier of a host, which runs beside the store on its own thread and uses the network.
+//! The snapshot worker of a host, which runs beside the store on its own thread and uses the network.
 
 use bytes::Bytes;
 use raft::NodeId;
@@ -16,7 +16,7 @@ use crate::kit::fault::CrashPoint;
 
 /// Maximum number of work steps at a time.
 const STEPS: usize = 4;
-/// Number of times per election timeout that an idle carrier checks for timeouts.
+/// Number of times per election timeout that an idle snapshot worker checks for timeouts.
 const LOOKS: u64 = 8;
 
 impl World {
@@ -29,7 +29,7 @@ impl World {
             if !open.iter().any(|(_, stored)| stored.intent.is_some()) {
                 return Ok(());
             }
-            let supported = self.plan.carrier.supported;
+            let supported = self.plan.snapshot_worker.supported;
             let no_files = |_: &str| Ok(Bytes::new());
             finish_open_intents(&mut disk.log, &disk.engine, supported, &no_files)?;
             self.coverage.hit(Mark::IntentFinished);
@@ -43,17 +43,18 @@ impl World {
         Ok(())
     }
 
-    /// Opens the carrier of a process that is starting.
-    pub(super) fn open_carrier(&mut self, host: usize, nonce: u64) -> Result<(), StoreFault> {
+    /// Opens the snapshot worker of a process that is starting.
+    pub(super) fn open_snapshot_worker(&mut self, host: usize, nonce: u64) -> Result<(), StoreFault> {
         let state = &mut self.hosts[host];
         let engine = state.disk.engine.clone();
-        state.carrier = Some(SnapshotWorker::open(engine, self.plan.carrier, state.free, nonce)?);
-        state.carried_at = self.now;
+        state.snapshot_worker =
+            Some(SnapshotWorker::open(engine, self.plan.snapshot_worker, state.free, nonce)?);
+        state.worked_at = self.now;
         self.carry_soon(host);
         Ok(())
     }
 
-    /// The store sends an event to its carrier.
+    /// The store sends an event to its snapshot worker.
     pub(super) fn snapshot_event(&mut self, host: usize, event: SnapshotEvent) -> Result<(), Violation> {
         match &event {
             SnapshotEvent::Installed { range } => {
@@ -82,13 +83,14 @@ impl World {
             SnapshotEvent::Unneeded { .. } => self.coverage.hit(Mark::Unneeded),
             _ => {}
         }
-        self.trace.note(self.now, [20, host as u64, 0, 0], || format!("h{host} to its carrier: {event:?}"));
-        self.hosts[host].carrier_events.push(event);
+        self.trace
+            .note(self.now, [20, host as u64, 0, 0], || format!("h{host} to its snapshot worker: {event:?}"));
+        self.hosts[host].snapshot_events.push(event);
         self.carry_soon(host);
         Ok(())
     }
 
-    /// Schedules the carrier to continue soon.
+    /// Schedules the snapshot worker to continue soon.
     fn carry_soon(&mut self, host: usize) {
         let at = self.now + self.rng.shell.below(500_000);
         self.carry_at(host, at);
@@ -102,10 +104,10 @@ impl World {
         }
     }
 
-    /// The carrier continues its work.
+    /// The snapshot worker continues its work.
     pub(super) fn carry(&mut self, host: usize) -> Result<(), Violation> {
         let state = &mut self.hosts[host];
-        if state.carrier.is_none() || state.carry_at == 0 || state.carry_at > self.now {
+        if state.snapshot_worker.is_none() || state.carry_at == 0 || state.carry_at > self.now {
             return Ok(());
         }
         state.carry_at = 0;
@@ -114,7 +116,7 @@ impl World {
             Ok(more) => more,
             Err(fault) => return self.stopped(host, &fault),
         };
-        let Some(output) = self.hosts[host].carrier.as_mut().map(SnapshotWorker::take_output) else {
+        let Some(output) = self.hosts[host].snapshot_worker.as_mut().map(SnapshotWorker::take_output) else {
             return Ok(());
         };
         let ingested = output.calls.iter().any(|call| matches!(call, StoreCall::Ingested { .. }));
@@ -129,8 +131,8 @@ impl World {
         }
         if !output.calls.is_empty() {
             let at = self.now + self.rng.shell.below(100_000);
-            self.hosts[host].carrier_calls.extend(output.calls);
-            self.queue.push(at, Event::CarrierCalls { host, process: self.hosts[host].process });
+            self.hosts[host].snapshot_calls.extend(output.calls);
+            self.queue.push(at, Event::SnapshotCalls { host, process: self.hosts[host].process });
         }
         let pause = match (more, installing) {
             // Reads may arrive during this pause.
@@ -142,43 +144,43 @@ impl World {
         Ok(())
     }
 
-    /// Lets the carrier work. Returns whether it can continue immediately.
+    /// Lets the snapshot worker work. Returns whether it can continue immediately.
     fn work(&mut self, host: usize) -> Result<bool, StoreFault> {
         let state = &mut self.hosts[host];
-        let elapsed = state.clock.at(self.now).since(state.clock.at(state.carried_at));
-        state.carried_at = self.now;
-        let Some(carrier) = &mut state.carrier else { return Ok(false) };
-        for event in state.carrier_events.drain(..) {
-            carrier.event(event)?;
+        let elapsed = state.clock.at(self.now).since(state.clock.at(state.worked_at));
+        state.worked_at = self.now;
+        let Some(snapshot_worker) = &mut state.snapshot_worker else { return Ok(false) };
+        for event in state.snapshot_events.drain(..) {
+            snapshot_worker.event(event)?;
         }
-        carrier.tick(elapsed)?;
+        snapshot_worker.tick(elapsed)?;
         let steps = 1 + self.rng.shell.index(STEPS);
         for _ in 0..steps {
-            if !carrier.work(1 + self.rng.shell.below(3_000))? {
+            if !snapshot_worker.work(1 + self.rng.shell.below(3_000))? {
                 return Ok(false);
             }
             // Reads may arrive between two steps of an install.
-            if carrier.status().iter().any(|range| range.installing) {
+            if snapshot_worker.status().iter().any(|range| range.installing) {
                 return Ok(true);
             }
         }
         Ok(true)
     }
 
-    /// The store handles the calls of its carrier.
-    pub(super) fn carrier_calls(&mut self, host: usize, process: u64) -> Result<(), Violation> {
+    /// The store handles the calls of its snapshot worker.
+    pub(super) fn snapshot_calls(&mut self, host: usize, process: u64) -> Result<(), Violation> {
         if !self.runs(host, process) {
             return Ok(());
         }
         let now = self.hosts[host].now(self.now);
         let mut has_ingested = false;
-        for call in std::mem::take(&mut self.hosts[host].carrier_calls) {
+        for call in std::mem::take(&mut self.hosts[host].snapshot_calls) {
             let ingested = match call {
                 StoreCall::Ingested { range } => self.replica(host, range),
                 _ => None,
             };
             self.trace.note(self.now, [21, host as u64, u64::from(ingested.is_some()), 0], || {
-                format!("the carrier of h{host} calls: {call:?}")
+                format!("the snapshot worker of h{host} calls: {call:?}")
             });
             if let Some(store) = &mut self.hosts[host].store {
                 store.snapshot_call(now, call);
@@ -188,7 +190,7 @@ impl World {
             {
                 // The entries that led to this state are no longer in the log.
                 self.hosts[host].applied.insert(new.range, new.applied.position.index);
-                self.coverage.hit_if(!old.is_initialized, Mark::BornBySnapshot);
+                self.coverage.hit_if(!old.is_initialized, Mark::InitializedBySnapshot);
                 self.coverage
                     .hit_if(old.is_initialized && old.descriptor != new.descriptor, Mark::SplitBySnapshot);
                 has_ingested = true;
@@ -206,7 +208,7 @@ impl World {
         }
     }
 
-    /// A message from the carrier of another host arrives.
+    /// A message from the snapshot worker of another host arrives.
     pub(super) fn receive_chunk(
         &mut self,
         host: usize,
@@ -215,10 +217,10 @@ impl World {
     ) -> Result<(), Violation> {
         let reply = matches!(message, ChunkMessage::Reply(_));
         self.trace.note(self.now, [22, host as u64, from.0, u64::from(reply)], || {
-            format!("the carrier of h{host} receives from {from} {message:?}")
+            format!("the snapshot worker of h{host} receives from {from} {message:?}")
         });
-        let Some(carrier) = &mut self.hosts[host].carrier else { return Ok(()) };
-        if let Err(fault) = carrier.receive(from, message) {
+        let Some(snapshot_worker) = &mut self.hosts[host].snapshot_worker else { return Ok(()) };
+        if let Err(fault) = snapshot_worker.receive(from, message) {
             return self.stopped(host, &fault);
         }
         if reply && self.strikes(host, CrashPoint::MidTransfer)? {

@@ -106,14 +106,14 @@ impl World {
         if key == LOWEST_KEY {
             self.leave_during_first_split();
         }
-        // Ranges whose leaders share a node send no notes to each other.
+        // Ranges whose leaders share a node send no control messages to each other.
         if self.plan.transactions > 0 && self.rng.fault.per_mille(700) {
             let at = self.now + self.rng.fault.below(self.plan.election);
             self.queue.push(at, Event::Ambush { key, ambush: Ambush::Transfer });
         }
 
         self.coverage.hit(Mark::Split);
-        self.coverage.hit_if(self.monitor.children().count() > MANY, Mark::ManyRanges);
+        self.coverage.hit_if(self.monitor.user_ranges().count() > MANY, Mark::ManyRanges);
         if let Some(blow) = self.splits.blows.pop() {
             self.coverage.hit_if(blow == Blow::PowerLoss && self.healing.is_none(), Mark::PowerLossAtSplit);
             let sync = self.plan.sync + self.plan.sync_jitter;

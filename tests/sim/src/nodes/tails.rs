@@ -18,7 +18,7 @@ type Matched = Vec<(NodeId, LogIndex)>;
 /// Everything observed of these followers.
 #[derive(Debug, Default)]
 pub struct Tails {
-    /// Followers for which a leader has wanted a snapshot. A carrier also remembers those of earlier terms.
+    /// Followers for which a leader has wanted a snapshot. A snapshot worker also remembers those of earlier terms.
     wanted: BTreeSet<(Leader, NodeId)>,
     /// Followers that still lack entries after their snapshots, by leader.
     behind: BTreeSet<(Leader, NodeId)>,

@@ -53,8 +53,8 @@ pub struct World {
     pub(crate) tails: Tails,
     pub(crate) splits: Splits,
     pub(crate) probes: Probes,
-    /// The highest timestamp that the clock has sent to another node.
-    pub(crate) granted: Timestamp,
+    /// The highest timestamp that the oracle has sent to another node.
+    pub(crate) issued: Timestamp,
     pub(crate) filters: Vec<Filter>,
     /// Duplicates of requests for locks that have yet to arrive, by transaction and start of the range.
     pub(crate) echoes: BTreeMap<(Timestamp, Bytes), Event>,
@@ -101,7 +101,7 @@ impl World {
             tails: Tails::default(),
             splits: Splits::default(),
             probes: Probes::default(),
-            granted: Timestamp::ZERO,
+            issued: Timestamp::ZERO,
             filters: Vec::new(),
             echoes: BTreeMap::new(),
             old_envelopes: Echoes::new(),
@@ -237,7 +237,7 @@ impl World {
             Event::Notice { host, process, seq } => self.notice(host, process, seq),
             Event::Flushed { host, process } => self.flushed(host, process),
             Event::Carry { host } => self.carry(host),
-            Event::CarrierCalls { host, process } => self.carrier_calls(host, process),
+            Event::SnapshotCalls { host, process } => self.snapshot_calls(host, process),
             Event::Wake { client } => self.wake(client),
             Event::Request { host, token, request } => self.request(host, token, *request),
             Event::Reply { token, answer } => self.reply(token, *answer),

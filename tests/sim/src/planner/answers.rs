@@ -170,7 +170,7 @@ fn layout(layout: &Layout) -> planner::Layout {
         split_keys: layout.split_keys.iter().map(|key| key.to_vec()).collect(),
         sites: sites.collect(),
         draining: marked(Drain::Draining),
-        departing: marked(Drain::Leaving),
+        decommissioning: marked(Drain::Leaving),
     }
 }
 

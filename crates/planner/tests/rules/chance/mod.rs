@@ -213,8 +213,8 @@ impl Run {
 /// Checks that the cluster matches its spec.
 pub fn fulfilled(world: &World) -> Held {
     let replicas = world.spec.replicas;
-    let is_departing = |(node, _): &(_, _)| world.departing.contains_key(node);
-    hold(!world.members().iter().any(is_departing), || "a member is being drained".to_owned())?;
+    let is_decommissioning = |(node, _): &(_, _)| world.decommissioning.contains_key(node);
+    hold(!world.members().iter().any(is_decommissioning), || "a member is being drained".to_owned())?;
     hold(world.repairing == 0, || "ranges are short of copies".to_owned())?;
     let copies = world.layout.replication.unwrap_or_default() as usize;
     let is_right = (voters_of(replicas.min(5))..=voters_of(replicas)).contains(&copies);

@@ -94,8 +94,9 @@ pub fn of_action(world: &World, looked_at: &Observed, action: &Action) -> Held {
         }
         Action::Reserve { abandon: None, .. } => {
             let learners = view(looked_at)?.members.iter().filter(|member| member.role == Role::Learner);
-            let catching_up =
-                learners.filter(|member| !member.caught_up && !is_departing(looked_at, member.node)).count();
+            let catching_up = learners
+                .filter(|member| !member.caught_up && !is_decommissioning(looked_at, member.node))
+                .count();
             hold(catching_up < MOST_CATCHING_UP, || "too many members catch up at the same time".to_owned())
         }
         Action::ChangeMembers { changes, .. } => change(world, looked_at, changes),
@@ -116,9 +117,9 @@ fn is_leaving(looked_at: &Observed, node: NodeId) -> bool {
     })
 }
 
-fn is_departing(looked_at: &Observed, node: NodeId) -> bool {
+fn is_decommissioning(looked_at: &Observed, node: NodeId) -> bool {
     let layout = looked_at.leader.as_ref().and_then(|view| view.layout.as_ref());
-    layout.is_some_and(|layout| layout.departing.contains(&node))
+    layout.is_some_and(|layout| layout.decommissioning.contains(&node))
 }
 
 /// Checks that only one living voter is restarted at a time, and the leader only after a transfer.
@@ -229,9 +230,9 @@ fn removal(world: &World, looked_at: &Observed, node: NodeId, before: &Roles, af
     let enough = voters(before).len().min(voters_of(looked_at.spec.replicas));
     let is_missed = before.get(&node) == Some(&Role::Voter) && voters(after).len() < enough;
     hold(!is_missed, || format!("voter {node} is removed before another one has taken its place"))?;
-    let stays = |other: &&NodeId| **other != view.leader && !is_departing(looked_at, **other);
+    let stays = |other: &&NodeId| **other != view.leader && !is_decommissioning(looked_at, **other);
     let mut others = after.keys().filter(stays).filter(|other| is_leaving(looked_at, **other));
-    hold(leaves || is_departing(looked_at, node) || others.next().is_none(), || {
+    hold(leaves || is_decommissioning(looked_at, node) || others.next().is_none(), || {
         format!("member {node} is removed although another one is being replaced")
     })
 }

@@ -158,7 +158,7 @@ impl World {
             }
             match change {
                 Change::Remove(node) if next.contains_key(node) => {
-                    self.departing.entry(*node).or_insert(STEPS_TO_MOVE);
+                    self.decommissioning.entry(*node).or_insert(STEPS_TO_MOVE);
                 }
                 Change::Remove(_) if self.is_split && gone => self.repairing = STEPS_TO_MOVE,
                 _ => {}

@@ -64,7 +64,7 @@ pub struct World {
     /// The layout, without the members that depart.
     pub layout: Layout,
     /// The members whose removal has begun, with the remaining number of steps until they are empty.
-    pub departing: BTreeMap<NodeId, u64>,
+    pub decommissioning: BTreeMap<NodeId, u64>,
     /// The remaining number of steps until the copies on lost members have been replaced.
     pub repairing: u64,
     /// Whether the operator may delete volumes.
@@ -108,7 +108,7 @@ impl World {
             is_split: false,
             zones: "",
             layout: Layout::default(),
-            departing: BTreeMap::new(),
+            decommissioning: BTreeMap::new(),
             repairing: 0,
             may_delete_claims: true,
             may_create_claims: true,
@@ -240,7 +240,7 @@ impl World {
                 self.change(*planned_on, changes, *gone)?
             }
             Action::SetLayout(change) => self.set_layout(change.clone()),
-            Action::CancelRemoval { node } => _ = self.departing.remove(node),
+            Action::CancelRemoval { node } => _ = self.decommissioning.remove(node),
             Action::Transfer { to } => self.transfer(*to),
             object => self.perform_on_objects(object)?,
         }

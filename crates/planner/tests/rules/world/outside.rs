@@ -160,7 +160,7 @@ impl World {
     pub(super) fn forget_group(&mut self) {
         self.group = Group::default();
         self.behind.clear();
-        self.departing.clear();
+        self.decommissioning.clear();
         self.silent_since.clear();
     }
 

@@ -7,28 +7,29 @@ use super::{RANGES, World};
 impl World {
     pub(super) fn ranges_go_on(&mut self) {
         self.repairing = self.repairing.saturating_sub(1);
-        self.departing.retain(|node, _| self.group.may_be_member(*node));
-        self.departing.values_mut().for_each(|steps| *steps = steps.saturating_sub(1));
+        self.decommissioning.retain(|node, _| self.group.may_be_member(*node));
+        self.decommissioning.values_mut().for_each(|steps| *steps = steps.saturating_sub(1));
     }
 
     pub(super) fn set_layout(&mut self, change: LayoutChange) {
-        let Layout { replication, merges, split_keys, sites, draining, departing } = self.layout.clone();
+        let Layout { replication, merges, split_keys, sites, draining, decommissioning } =
+            self.layout.clone();
         self.layout = Layout {
             replication: change.replication.or(replication),
             merges: change.merges.unwrap_or(merges),
             split_keys: change.split_keys.unwrap_or(split_keys),
             sites: change.sites.unwrap_or(sites),
             draining,
-            departing,
+            decommissioning,
         };
     }
 
     pub fn replicas_on(&self, node: NodeId) -> u64 {
-        self.departing.get(&node).copied().unwrap_or(RANGES.replicas)
+        self.decommissioning.get(&node).copied().unwrap_or(RANGES.replicas)
     }
 
     pub(super) fn reported_layout(&self) -> Layout {
-        Layout { departing: self.departing.keys().copied().collect(), ..self.layout.clone() }
+        Layout { decommissioning: self.decommissioning.keys().copied().collect(), ..self.layout.clone() }
     }
 
     pub(super) fn placement(&self) -> Placement {

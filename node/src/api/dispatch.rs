@@ -1,4 +1,4 @@
-//! The way of a checked request to the store that serves it, and of its answer back.
+//! Dispatches a checked request to the store that serves it, and brings the answer back.
 
 use std::time::{Duration, Instant};
 
@@ -20,7 +20,7 @@ use crate::errors;
 const MAX_REDIRECTS: u8 = 3;
 
 /// A request on its way. It only goes to the next node once the one before has said that it did nothing.
-pub(super) struct Journey<F> {
+pub(super) struct Dispatch<F> {
     pub(super) executor: Executor,
     pub(super) id: u64,
     pub(super) method: Method,
@@ -37,7 +37,7 @@ pub(super) struct Journey<F> {
     pub(super) then: F,
 }
 
-impl<F: FnOnce(BatchResult) + Send + 'static> Journey<F> {
+impl<F: FnOnce(BatchResult) + Send + 'static> Dispatch<F> {
     /// Sends the request to another node, or else to the store of this one.
     pub(super) fn go(self, other: Option<NodeId>, request: ProtoRequest) {
         let executor = self.executor.clone();

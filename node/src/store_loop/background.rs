@@ -18,7 +18,7 @@ use super::ballast::Ballast;
 use super::capacity::Capacity;
 use super::clock::monotonic_nanos;
 use super::fault::Fault;
-use super::inbox::{Errand, Input};
+use super::inbox::{Input, SnapshotInput};
 use super::load_meter::LoadMeter;
 use super::priority::{Throughput, start_bulk_thread};
 use super::queue::Queue;
@@ -33,10 +33,10 @@ const FREE_SPACE_PERIOD: Duration = Duration::from_secs(1);
 const SHORT_SPACE_PERIOD: Duration = Duration::from_millis(100);
 /// If less than this is left above the reserve, space is checked more often.
 const LITTLE: u64 = 2 << 30;
-/// The maximum number of peers' requests for pieces that wait for the carrier.
+/// The maximum number of peers' requests for pieces that wait for the snapshot worker.
 const MAX_WAITING: usize = 256;
 
-/// A task for the upkeep thread.
+/// A task for the background thread.
 pub(crate) enum Task {
     /// An event of the store.
     Event(SnapshotEvent),
@@ -79,12 +79,12 @@ impl SnapshotSummary {
     }
 }
 
-/// The state of the upkeep thread.
-pub(super) struct Upkeep<E: Engine> {
-    pub(super) carrier: SnapshotWorker<E>,
+/// The state of the background thread.
+pub(super) struct Background<E: Engine> {
+    pub(super) snapshot_worker: SnapshotWorker<E>,
     pub(super) ballast: Ballast,
     pub(super) capacity: Capacity,
-    /// How often the carrier checks for overdue transfers.
+    /// How often the snapshot worker checks for overdue transfers.
     pub(super) tick: Duration,
     pub(super) tasks: Arc<Queue<Task>>,
     /// A folder on the disk whose free space is checked.
@@ -101,7 +101,7 @@ pub(super) struct Upkeep<E: Engine> {
     pub(super) shared: Shared,
 }
 
-/// What lasts from one turn of the upkeep thread to the next.
+/// What lasts from one turn of the background thread to the next.
 struct Turns {
     tasks: Vec<Task>,
     /// The time of the last turn, in nanoseconds.
@@ -112,7 +112,7 @@ struct Turns {
     meter: LoadMeter,
 }
 
-impl<E: Engine<View: Send> + Send> Upkeep<E> {
+impl<E: Engine<View: Send> + Send> Background<E> {
     /// Runs until the queue is closed, or something fails.
     pub(super) fn run(mut self) {
         if let Err(fault) = self.work() {
@@ -130,7 +130,8 @@ impl<E: Engine<View: Send> + Send> Upkeep<E> {
             meter: LoadMeter::new(&self.shared.counters),
         };
         loop {
-            let snapshot_worker::Counters { sent_bytes, received_bytes, .. } = *self.carrier.counters();
+            let snapshot_worker::Counters { sent_bytes, received_bytes, .. } =
+                *self.snapshot_worker.counters();
             let is_open = if throughput.is_bulk(turns.last, sent_bytes + received_bytes) {
                 bulk.install(|| self.turn(&mut turns))?
             } else {
@@ -144,7 +145,7 @@ impl<E: Engine<View: Send> + Send> Upkeep<E> {
 
     /// Does some work, and takes the tasks that are waiting. Returns false if the queue is closed.
     fn turn(&mut self, Turns { tasks, last, since_look, period, meter }: &mut Turns) -> Result<bool, Fault> {
-        let more = self.carrier.work(BUDGET)?;
+        let more = self.snapshot_worker.work(BUDGET)?;
         self.pass_on();
         let patience = if more { Duration::ZERO } else { self.tick.min(*period) };
         if !self.tasks.take(tasks, Some(patience)) {
@@ -155,9 +156,9 @@ impl<E: Engine<View: Send> + Send> Upkeep<E> {
         }
         let now = monotonic_nanos();
         let elapsed = Duration::from_nanos(now.saturating_sub(std::mem::replace(last, now)));
-        self.carrier.tick(elapsed)?;
+        self.snapshot_worker.tick(elapsed)?;
         if let Some(load) = meter.read(now, &self.shared.counters) {
-            self.carrier.adapt_pace(load);
+            self.snapshot_worker.adapt_pace(load);
         }
         *since_look += elapsed;
         if since_look >= period {
@@ -170,33 +171,33 @@ impl<E: Engine<View: Send> + Send> Upkeep<E> {
 
     fn task(&mut self, task: Task) -> Result<(), Fault> {
         match task {
-            Task::Event(event) => self.carrier.event(event)?,
+            Task::Event(event) => self.snapshot_worker.event(event)?,
             Task::Serve(from, request, answered) => {
                 if self.waiting.len() < MAX_WAITING {
                     self.waiting.push((from, request.clone(), answered));
-                    self.carrier.receive(from, ChunkMessage::Request(request))?;
+                    self.snapshot_worker.receive(from, ChunkMessage::Request(request))?;
                 }
             }
-            Task::Reply(from, reply) => self.carrier.receive(from, ChunkMessage::Reply(reply))?,
+            Task::Reply(from, reply) => self.snapshot_worker.receive(from, ChunkMessage::Reply(reply))?,
         }
         Ok(())
     }
 
-    /// Passes the output of the carrier on to the store and to peers.
+    /// Passes the output of the snapshot worker on to the store and to peers.
     fn pass_on(&mut self) {
-        let output = self.carrier.take_output();
+        let output = self.snapshot_worker.take_output();
         if output.is_empty() {
             return;
         }
-        let mut errands: Vec<Errand> = output.calls.into_iter().map(Errand::Call).collect();
+        let mut inputs: Vec<SnapshotInput> = output.calls.into_iter().map(SnapshotInput::Call).collect();
         for (node, message) in output.messages {
             match message {
-                ChunkMessage::Request(request) => errands.push(Errand::Fetch(node, request)),
+                ChunkMessage::Request(request) => inputs.push(SnapshotInput::Fetch(node, request)),
                 ChunkMessage::Reply(reply) => self.answer(node, reply),
             }
         }
-        if !errands.is_empty() {
-            self.shared.inbox.run_errands(errands);
+        if !inputs.is_empty() {
+            self.shared.inbox.push_snapshot_inputs(inputs);
         }
     }
 
@@ -216,12 +217,19 @@ impl<E: Engine<View: Send> + Send> Upkeep<E> {
         self.waiting.retain(|(_, _, answered)| !answered.is_closed());
         let free_bytes = self.free_bytes()?;
         self.ballast.keep(free_bytes);
-        self.carrier.set_free_bytes(free_for_snapshots(free_bytes, self.reserve, self.has_hard_links));
+        self.snapshot_worker.set_free_bytes(free_for_snapshots(
+            free_bytes,
+            self.reserve,
+            self.has_hard_links,
+        ));
         self.shared.inbox.send_now(Input::FreeBytes(free_bytes));
         if self.capacity.is_due() {
             self.shared.inbox.send_now(Input::CapacityBytes(self.capacity.measure(&self.data)?));
         }
-        let summary = SnapshotSummary { counters: *self.carrier.counters(), ranges: self.carrier.status() };
+        let summary = SnapshotSummary {
+            counters: *self.snapshot_worker.counters(),
+            ranges: self.snapshot_worker.status(),
+        };
         self.summary.send_if_modified(|published| {
             let changed = *published != summary;
             *published = summary;
@@ -244,8 +252,8 @@ pub(super) fn free_bytes(folder: &Path) -> Result<u64, Fault> {
     rocks::free_bytes(folder).map_err(|error| Fault::NoFreeSpace { detail: error.to_string() })
 }
 
-/// Returns the free space that the carrier may count on, including the `reserve`. Without hard links, a snapshot takes
-/// twice its size while it is installed.
+/// Returns the free space that the snapshot worker may count on, including the `reserve`. Without hard links, a
+/// snapshot takes twice its size while it is installed.
 pub(super) fn free_for_snapshots(free: u64, reserve: u64, has_hard_links: bool) -> u64 {
     let for_copies = if has_hard_links { 0 } else { free.saturating_sub(reserve) / 2 };
     free - for_copies

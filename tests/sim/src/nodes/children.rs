@@ -37,7 +37,7 @@ impl World {
     /// Checks that a host has started every child whose data it has.
     pub(super) fn check_children_started(&self, host: usize) -> Result<(), Violation> {
         let state = &self.hosts[host];
-        for (child, _) in self.monitor.children().filter(|_| !state.rolled_back) {
+        for (child, _) in self.monitor.user_ranges().filter(|_| !state.rolled_back) {
             let replica =
                 stored(&state.disk, child).map(|stored| stored.replica).or(removed(&state.disk, child));
             let is_needed = replica.is_none_or(|replica| self.is_needed(host, child, replica));
@@ -54,16 +54,16 @@ impl World {
     pub(super) fn check_children_kept(&self, host: usize, parent: RangeId) -> Result<(), Violation> {
         let disk = &self.hosts[host].disk;
         let is_in_log = |child: &RangeState| {
-            child.origin().filter(|birth| birth.parent == parent).is_some_and(|birth| {
-                let found = disk.log.reader().entries(parent, birth.at.index, birth.at.index, usize::MAX);
-                found.is_ok_and(|found| found.first().map(Entry::position) == Some(birth.at))
+            child.origin().filter(|origin| origin.parent == parent).is_some_and(|origin| {
+                let found = disk.log.reader().entries(parent, origin.at.index, origin.at.index, usize::MAX);
+                found.is_ok_and(|found| found.first().map(Entry::position) == Some(origin.at))
                     && disk
                         .node()
-                        .and_then(|node| birth.configuration.members.get(&node))
+                        .and_then(|node| origin.configuration.members.get(&node))
                         .is_some_and(|first| self.is_needed(host, child.range(), first.replica))
             })
         };
-        for (child, reference) in self.monitor.children() {
+        for (child, reference) in self.monitor.user_ranges() {
             let is_replaced = || stored(disk, child).is_some_and(|stored| stored.intent.is_some());
             if is_in_log(&reference.state) && flushed(disk, child) == LogIndex::ZERO && !is_replaced() {
                 let detail =

@@ -14,7 +14,7 @@ fn draining() -> World {
     let mut world = split(6);
     world.spec.replicas = 5;
     world.perform(&plan(&world.observe()).action.unwrap()).unwrap();
-    assert_eq!(world.departing.keys().collect::<Vec<_>>(), [&NodeId(6)]);
+    assert_eq!(world.decommissioning.keys().collect::<Vec<_>>(), [&NodeId(6)]);
     world
 }
 
@@ -59,7 +59,7 @@ pub fn a_member_is_drained_once_its_replacement_has_joined() {
     for _ in 0..STEPS {
         plan(&world.observe()).action.into_iter().for_each(|action| world.perform(&action).unwrap());
         world.goes_on();
-        assert!(world.members().len() - world.departing.len() >= 4, "{:?}", world.departing);
+        assert!(world.members().len() - world.decommissioning.len() >= 4, "{:?}", world.decommissioning);
     }
     assert_eq!(nodes(&world), [1, 3, 4, 5]);
 }
@@ -88,7 +88,7 @@ pub fn only_a_lost_disk_is_gone() {
 
     let view = observed.leader.as_mut().unwrap();
     view.members[2].role = Role::Learner;
-    view.layout.as_mut().unwrap().departing = vec![NodeId(3)];
+    view.layout.as_mut().unwrap().decommissioning = vec![NodeId(3)];
     placement(&mut observed).unavailable = 1;
     assert!(matches!(plan(&observed).action, Some(Action::Reserve { .. })), "the replacement does not wait");
     observed.objects.get_mut(&NodeId(3)).unwrap().claim = None;

@@ -24,14 +24,14 @@ const LABELLING_MANAGER: &str = "kvcluster-operator-labels";
 
 /// Maintains the objects of a cluster.
 #[derive(Clone, Copy, Debug)]
-pub struct Upkeep<'a> {
+pub struct Maintainer<'a> {
     /// The cluster and its objects.
     pub live: Live<'a>,
     /// The cached objects.
     pub caches: &'a Caches,
 }
 
-impl Upkeep<'_> {
+impl Maintainer<'_> {
     /// Applies everything that differs from the desired state, even if some changes are refused.
     ///
     /// # Errors

@@ -1,4 +1,5 @@
-//! Listens to the notes between nodes, and checks the rules of the clock, of rest and of boots.
+//! Listens to the control messages between nodes, and checks the rules of the timestamp oracle, of quiescence and of
+//! boots.
 
 use std::collections::BTreeMap;
 
@@ -10,14 +11,14 @@ use store::types::{FIRST_RANGE, Timestamp};
 use super::world::World;
 use crate::kit::Violation;
 
-/// Probability, in parts per thousand, that reads overtake a grant.
+/// Probability, in parts per thousand, that reads overtake a block of timestamps.
 const OVERTAKEN: u64 = 120;
 
 /// What one process has been told.
 #[derive(Debug, Default)]
 pub struct Told {
-    /// The last timestamp and term of the clock when each question first arrived, by node, boot and number.
-    questions: BTreeMap<(NodeId, u64, u64), (Timestamp, Term)>,
+    /// The last timestamp and term of the oracle when each request first arrived, by node, boot and number.
+    requests: BTreeMap<(NodeId, u64, u64), (Timestamp, Term)>,
     /// The number of heartbeats since each node last said that it is alive.
     silence: BTreeMap<NodeId, u32>,
     /// Whether a leader of the first range has accepted this boot.
@@ -27,11 +28,11 @@ pub struct Told {
 impl World {
     /// Returns the highest timestamp that is known to be issued.
     pub(super) fn issued(&self) -> Timestamp {
-        self.monitor.model.commands.keys().next_back().map_or(self.granted, |last| self.granted.max(*last))
+        self.monitor.model.commands.keys().next_back().map_or(self.issued, |last| self.issued.max(*last))
     }
 
     /// An envelope arrives at a host.
-    pub(super) fn notes_received(&mut self, host: usize, envelope: &NodeEnvelope) {
+    pub(super) fn control_received(&mut self, host: usize, envelope: &NodeEnvelope) {
         let (from, issued) = (envelope.envelope.header.from.node, self.issued());
         for control in &envelope.control_messages {
             let state = &mut self.hosts[host];
@@ -40,14 +41,14 @@ impl World {
                     if *to == envelope.envelope.header.to.node =>
                 {
                     if let Ok(inner) = NodeEnvelope::decode(inner.clone()) {
-                        self.notes_received(host, &inner);
+                        self.control_received(host, &inner);
                     }
                 }
-                ControlMessage::TimestampRequest(question) => {
+                ControlMessage::TimestampRequest(request) => {
                     state
                         .told
-                        .questions
-                        .entry((from, question.id.boot.counter, question.id.number))
+                        .requests
+                        .entry((from, request.id.boot.counter, request.id.number))
                         .or_insert((issued, self.monitor.first().term()));
                 }
                 ControlMessage::Alive(alive) => {
@@ -70,34 +71,34 @@ impl World {
         let to = envelope.envelope.header.to.node;
         for control in &envelope.control_messages {
             match control {
-                ControlMessage::TimestampBlock(grant) => {
+                ControlMessage::TimestampBlock(block) => {
                     let issued =
-                        self.hosts[host].told.questions.get(&(to, grant.id.boot.counter, grant.id.number));
+                        self.hosts[host].told.requests.get(&(to, block.id.boot.counter, block.id.number));
                     if issued.is_none_or(|(issued, term)| {
-                        grant.timestamp <= *issued || self.is_before(host, FIRST_RANGE, *term)
+                        block.timestamp <= *issued || self.is_before(host, FIRST_RANGE, *term)
                     }) {
-                        let detail = format!("h{host} sends {grant:?} after {issued:?}");
+                        let detail = format!("h{host} sends {block:?} after {issued:?}");
                         return Err(Violation::new(
-                            "only the current clock issues timestamps, and they rise",
+                            "only the current oracle issues timestamps, and they rise",
                             detail,
                         ));
                     }
-                    self.granted = self.granted.max(grant.timestamp);
+                    self.issued = self.issued.max(block.timestamp);
                     if self.now >= self.idle_until && self.rng.client.per_mille(OVERTAKEN) {
                         self.probe_reads(target);
                     }
                 }
                 ControlMessage::Transaction(message) => self.monitor.promises.sent.push((**message).clone()),
-                ControlMessage::Alive(_) => self.check_rest(host, to)?,
+                ControlMessage::Alive(_) => self.check_quiescence(host, to)?,
                 _ => {}
             }
         }
         self.check_votes(host, &envelope.envelope.messages)
     }
 
-    /// Counts a heartbeat of a host. No replica may go on resting once the node of its leader is silent,
+    /// Counts a heartbeat of a host. No replica may stay quiescent once the node of its leader is silent,
     /// unless the host may not take part in elections yet.
-    fn check_rest(&mut self, host: usize, peer: NodeId) -> Result<(), Violation> {
+    fn check_quiescence(&mut self, host: usize, peer: NodeId) -> Result<(), Violation> {
         let (silence, raft) =
             (self.hosts[host].told.silence.entry(peer).or_default(), &self.plan.settings.raft);
         *silence += 1;
@@ -114,8 +115,9 @@ impl World {
             .find(|status| status.is_quiescent && status.raft.leader == Some(peer))
         {
             Some(status) => {
-                let detail = format!("range {} rests on h{host}, but node {peer} is silent", status.range);
-                Err(Violation::new("a range rests only while its leader is alive", detail))
+                let detail =
+                    format!("range {} is quiescent on h{host}, but node {peer} is silent", status.range);
+                Err(Violation::new("a range is quiescent only while its leader is alive", detail))
             }
             None => Ok(()),
         }

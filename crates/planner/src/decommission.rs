@@ -1,4 +1,4 @@
-//! Completes or calls off removals that have begun.
+//! Decommissioning: completes or calls off removals that have begun.
 //!
 //! In a cluster that has been split, the first request to remove a member only demotes it and marks it in the layout.
 //! The leader then moves its ranges to other members, which can take hours. The other rules count such a member as gone.
@@ -12,14 +12,14 @@ use crate::repair;
 
 /// Takes a member back if too few would remain without it.
 pub(crate) fn cancel(observed: &Observed, members: &Members<'_>) -> Step {
-    let Some(view) = members.changeable().filter(|_| !planted(Canary::DepartureNeverCancelled)) else {
+    let Some(view) = members.changeable().filter(|_| !planted(Canary::DecommissionNeverCancelled)) else {
         return Step::Done;
     };
     let are_too_few = members.staying().count() < observed.spec.replicas as usize;
     let is_wanted = |member: &&MemberView| {
         member.node == view.leader || (are_too_few && repair::loss(observed, member).is_none())
     };
-    let wanted = members.departing().filter(is_wanted);
+    let wanted = members.decommissioning().filter(is_wanted);
     match wanted.min_by_key(|member| (!member.answers, observed.is_leaving(member.node))) {
         Some(MemberView { node, .. }) => {
             Step::Act(Action::CancelRemoval { node: *node }, format!("member {node} is needed again"))
@@ -36,7 +36,7 @@ pub(crate) fn finish(observed: &Observed, members: &Members<'_>) -> Step {
         let is_empty = !observed.holds_ranges(member.node) || planted(Canary::RemovalStarves);
         member.node != view.leader && (is_empty || member.role == Role::Voter)
     };
-    let due = members.departing().filter(is_due).take(MOST_CHANGES);
+    let due = members.decommissioning().filter(is_due).take(MOST_CHANGES);
     let changes: Vec<Change> = due.map(|member| Change::Remove(member.node)).collect();
     if changes.is_empty() {
         return Step::Done;
@@ -59,5 +59,5 @@ pub(crate) fn awaited(observed: &Observed, members: &Members<'_>) -> Vec<String>
         ),
         false => format!("member {} is removed once its ranges have moved{hint}", member.node),
     };
-    members.departing().map(awaited).collect()
+    members.decommissioning().map(awaited).collect()
 }
