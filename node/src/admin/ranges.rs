@@ -5,9 +5,9 @@ use proto::admin::v1::ranges_server::Ranges;
 use raft::{NodeId, RangeId};
 use store::command::layout::{Drain, LayoutChange};
 use store::command::request::{self, RequestError};
+use store::range::RangeKind;
 use store::storage::key::user_span;
 use store::store::Listed;
-use store::types::FIRST_RANGE;
 use tokio::task::spawn_blocking;
 use tonic::{Request, Response, Status};
 
@@ -66,7 +66,7 @@ impl Ranges for RangesService {
         let (mut page, resume) = self.handle.ranges(start, limit as usize).await.ok_or_else(stopping)?;
         // Until the first split, there is no directory that would have the size.
         if let [only] = &mut page[..]
-            && only.range == FIRST_RANGE
+            && !RangeKind::initial(only.range).is_placed()
         {
             only.bytes = self.disk_bytes(only).await.ok_or_else(stopping)?;
         }

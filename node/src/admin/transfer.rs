@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use raft::{NodeId, RangeId, RoleKind};
+use store::range::RangeKind;
 use store::store::AdminRequest;
-use store::types::FIRST_RANGE;
 use tonic::Status;
 
 use super::{errors, most_caught_up, stopping};
@@ -19,7 +19,7 @@ pub(super) async fn start(
     to: u64,
 ) -> Result<NodeId, Status> {
     let to = match handle.replica(range).await {
-        None if range != FIRST_RANGE => return Err(elsewhere(handle, book, range)),
+        None if RangeKind::initial(range).is_placed() => return Err(elsewhere(handle, book, range)),
         Some(replica) if to == 0 && replica.raft.role == RoleKind::Leader => most_caught_up(&replica)
             .ok_or_else(|| errors::not_now("there is no other voter that could take over leadership"))?,
         // If this node does not lead, the store returns an error that names the leader.

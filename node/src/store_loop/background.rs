@@ -5,12 +5,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use raft::NodeId;
+use store::range::RangeKind;
 use store::replica::SnapshotEvent;
 use store::snapshot::{Arrived, ChunkContent, ChunkReply, ChunkRequest};
 use store::snapshot_worker::{self, ChunkMessage, RangeStatus, SnapshotWorker};
 use store::storage::engine::Engine;
 use store::store::RangeCounts;
-use store::types::FIRST_RANGE;
 use tokio::sync::{oneshot, watch};
 
 use super::Databases;
@@ -61,9 +61,9 @@ impl SnapshotSummary {
     /// range that only moves here does not count, because the node serves just as well without it.
     #[must_use]
     pub fn arrived(&self, first_receives: bool, others: RangeCounts) -> Option<Arrived> {
-        let receives = |status: &&RangeStatus| match status.range {
-            FIRST_RANGE => first_receives,
-            _ => (status.fetching || status.installing) && !others.is_caught_up(),
+        let receives = |status: &&RangeStatus| match RangeKind::initial(status.range) {
+            RangeKind::Unsplit | RangeKind::System => first_receives,
+            RangeKind::User => (status.fetching || status.installing) && !others.is_caught_up(),
         };
         self.ranges.iter().filter(receives).map(|status| status.arrived).reduce(|sum, next| Arrived {
             bytes: sum.bytes.saturating_add(next.bytes),

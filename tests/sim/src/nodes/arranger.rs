@@ -8,7 +8,7 @@ use store::command::control::ControlMessage;
 use store::command::effects::MergeStep;
 use store::command::layout::{Drain, LayoutChange, Site};
 use store::command::request::Request;
-use store::range::FIRST_USER_RANGE;
+use store::range::{FIRST_USER_RANGE, RangeKind};
 use store::store::NodeEnvelope;
 use store::types::FIRST_RANGE;
 
@@ -148,7 +148,8 @@ impl World {
             _ => None,
         });
         let sent = envelope.envelope.messages.last().map(|message| message.range);
-        let Some(range) = noted.or(sent.filter(|range| *range != FIRST_RANGE && self.rng.net.per_mille(30)))
+        let Some(range) = noted
+            .or(sent.filter(|range| RangeKind::initial(*range).is_placed() && self.rng.net.per_mille(30)))
         else {
             return;
         };

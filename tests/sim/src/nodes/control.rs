@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use raft::{Body, Message, NodeId, RoleKind, Term};
 use store::command::control::ControlMessage;
+use store::range::RangeKind;
 use store::store::NodeEnvelope;
 use store::types::{FIRST_RANGE, Timestamp};
 
@@ -140,7 +141,11 @@ impl World {
             Body::VoteReply(reply) => reply.granted,
             body => matches!(body, Body::Vote(_)),
         };
-        match messages.iter().filter(|message| message.range != FIRST_RANGE).find(votes) {
+        match messages
+            .iter()
+            .filter(|message| !RangeKind::initial(message.range).holds_cluster_state())
+            .find(votes)
+        {
             Some(vote) => {
                 Err(Violation::new("only an accepted boot votes", format!("h{host} sends {vote:?}")))
             }

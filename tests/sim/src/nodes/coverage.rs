@@ -5,10 +5,10 @@ use store::command::effects::Body;
 use store::command::request::{
     Consistency, Operation, Read, Reply, Request, RequestError, Write, WriteOutcome,
 };
+use store::range::RangeKind;
 use store::replica::ReplicaStatus;
 use store::snapshot_worker;
 use store::store::NodeStatus;
-use store::types::FIRST_RANGE;
 
 use super::history::{Done, Outcome};
 use super::model::Model;
@@ -183,7 +183,10 @@ impl Coverage {
         self.add(Mark::LockCleared, transactions.locks_cleared);
         self.add(Mark::ClaimExpired, transactions.claims_expired);
         for replica in replicas {
-            self.hit_if(replica.range != FIRST_RANGE && replica.gc_threshold.0 > 0, Mark::UserRangeCollected);
+            self.hit_if(
+                RangeKind::initial(replica.range).is_placed() && replica.gc_threshold.0 > 0,
+                Mark::UserRangeCollected,
+            );
             let Counters { elections_won, truncated, .. } = replica.counters;
             self.add(Mark::Elected, elections_won);
             self.add(Mark::Truncated, truncated);

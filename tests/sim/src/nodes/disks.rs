@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use raft::{Configuration, DiskId, LogIndex, LogPosition, NodeId, Payload, RangeId, RoleKind, Term};
 use store::command::layout::Drain;
-use store::range::flushed_applied;
+use store::range::{RangeKind, flushed_applied};
 use store::replica::ReplicaStatus;
 use store::storage::log_store::{LogReader, LogStore, StoredReplica};
 use store::storage::memory::MemoryEngine;
@@ -266,7 +266,10 @@ impl World {
             return Ok(());
         };
         self.stop(host)?;
-        self.coverage.hit(if watch.range == FIRST_RANGE { Mark::Rollback } else { Mark::UserRangeRollback });
+        self.coverage.hit(match RangeKind::initial(watch.range) {
+            RangeKind::Unsplit | RangeKind::System => Mark::Rollback,
+            RangeKind::User => Mark::UserRangeRollback,
+        });
         self.injected += 1;
         self.trace.note(self.now, [18, host as u64, 0, 0], || {
             format!("the disk of h{host} is rolled back: {watch:?}")
@@ -283,7 +286,9 @@ impl World {
         let (_, status) = self.leader_of(range).filter(|(leader, _)| *leader != host)?;
         let node = self.hosts[host].disk.node().filter(|node| copy.node() == Some(*node))?;
         // The other ranges no longer listen to a node that has left the first one.
-        if range != FIRST_RANGE && !self.monitor.first().members.members.contains_key(&node) {
+        if !RangeKind::initial(range).holds_cluster_state()
+            && !self.monitor.first().members.members.contains_key(&node)
+        {
             return None;
         }
         let follower = status.followers.iter().find(|follower| follower.node == node)?;
@@ -364,7 +369,7 @@ impl World {
             (0..self.hosts.len()).filter_map(|host| self.replica(host, *range)).any(|status| {
                 match status.raft.role {
                     RoleKind::Leader => status.raft.term < newest,
-                    RoleKind::Candidate => watch.range != FIRST_RANGE,
+                    RoleKind::Candidate => !RangeKind::initial(watch.range).holds_cluster_state(),
                     RoleKind::Follower | RoleKind::PreCandidate | RoleKind::LostDisk => false,
                 }
             })

@@ -1,6 +1,7 @@
 //! Injects the faults of the schedule into whole nodes, without exceeding the fault model.
 
 use raft::{NodeId, RangeId};
+use store::range::RangeKind;
 use store::storage::memory::DiskFault;
 use store::store::AdminRequest;
 use store::types::FIRST_RANGE;
@@ -236,7 +237,10 @@ impl World {
         let Some((host, status)) = self.leader_of(range) else { return Ok(false) };
         let voters: Vec<NodeId> = status.configuration.voters().filter(|node| *node != status.node).collect();
         let Some(to) = voters.get((pick >> 8) as usize % voters.len().max(1)) else { return Ok(false) };
-        self.coverage.hit(if range == FIRST_RANGE { Mark::Transfer } else { Mark::UserRangeTransfer });
+        self.coverage.hit(match RangeKind::initial(range) {
+            RangeKind::Unsplit | RangeKind::System => Mark::Transfer,
+            RangeKind::User => Mark::UserRangeTransfer,
+        });
         self.admin(host, AdminRequest::Transfer { range, to: *to })?;
         Ok(true)
     }

@@ -8,7 +8,7 @@ use raft::{Configuration, Entry, LogIndex, LogPosition, NodeId, Payload, RangeId
 use store::canary;
 use store::command::effects::{Body, Effects, decode};
 use store::command::transaction::Lock;
-use store::range::{Descriptor, RangeState, apply, state_hash};
+use store::range::{Descriptor, RangeKind, RangeState, apply, state_hash};
 use store::replica::Settings;
 use store::storage::engine::Engine;
 use store::storage::memory::{MemoryEngine, MemoryView};
@@ -238,7 +238,7 @@ impl Monitor {
                 self.model.add(effects);
             }
             Payload::Configuration(members) => {
-                if range != FIRST_RANGE {
+                if RangeKind::initial(range).is_placed() {
                     self.check_move(range)?;
                 }
                 let reference = self.ranges.get_mut(&range).ok_or_else(|| unknown(host, range))?;

@@ -2,6 +2,7 @@
 
 use raft::RangeId;
 use store::command::effects::{Body, Effects, MergeStep};
+use store::range::RangeKind;
 use store::types::FIRST_RANGE;
 
 use super::arranger::Turn;
@@ -56,7 +57,7 @@ impl Monitor {
         let thaws = effects.body == Body::Merge(MergeStep::Thaw) && !reference.is_merged;
         ensure(thaws || !reference.state.is_frozen(), "a frozen range ends or thaws", detail)?;
         match effects.body {
-            Body::Split(_) if range != FIRST_RANGE => return self.check_free(range),
+            Body::Split(_) if RangeKind::initial(range).is_placed() => return self.check_free(range),
             Body::Merge(MergeStep::Freeze { .. }) => {
                 ensure(!reference.state.is_pinned(), "what a command has cut stays cut", detail)?;
             }

@@ -1,11 +1,10 @@
 //! Rules for the coming and going of replicas on a host.
 
 use raft::{NodeId, RangeId, ReplicaId, SnapshotMeta};
-use store::range::RangeState;
+use store::range::{RangeKind, RangeState};
 use store::storage::engine::{Cursor, Engine, Span, View};
 use store::storage::key::{local_span, user_span};
 use store::storage::log_store::{LogBatch, LogItem, LogReader, LogStore};
-use store::types::FIRST_RANGE;
 
 use super::check::ensure;
 use super::coverage::Mark;
@@ -56,7 +55,7 @@ impl World {
         for item in &batch.items {
             let detail = || format!("h{host} writes {item:?}");
             match *item {
-                LogItem::Create(range, replica) if range != FIRST_RANGE => {
+                LogItem::Create(range, replica) if RangeKind::initial(range).is_placed() => {
                     let before = removed(&self.hosts[host].disk, range);
                     ensure(before < Some(replica), "a removed replica never returns", detail)?;
                     ensure(self.is_committed(range, replica), "only committed replicas are created", detail)?;
@@ -97,8 +96,8 @@ impl World {
         let disk = &self.hosts[host].disk;
         let named =
             disk.node().and_then(|node| meta.configuration.members.get(&node)).map(|member| member.replica);
-        let is_right =
-            range == FIRST_RANGE || stored(disk, range).is_none_or(|own| named >= Some(own.replica));
+        let is_right = !RangeKind::initial(range).is_placed()
+            || stored(disk, range).is_none_or(|own| named >= Some(own.replica));
         ensure(is_right, "a replica begins after its addition", || {
             format!("h{host} installs {meta:?} in range {range}")
         })
