@@ -170,7 +170,7 @@ impl Raft {
     }
 
     /// Stops sending entries to these followers, which are short of disk space
-    /// (`docs/disk.md#below-the-reserve`), and resumes sending to all others. They still vote and answer
+    /// (`docs/operate/sizing.md#the-reserve`), and resumes sending to all others. They still vote and answer
     /// heartbeats. This lasts until the next call or until this replica stops leading, and has no effect on a
     /// replica that does not lead. If the remaining voters, including this replica, are not a majority,
     /// nobody is held back.

@@ -86,7 +86,7 @@ impl Group {
             replica.accepted.last()
         );
         // What it considers durable is durable with the same content as in memory: an overwritten entry does
-        // not count ("ABA", `docs/raft.md#what-waits-for-what`).
+        // not count ("ABA", `docs/internals/raft.md#what-waits-for-what`).
         let persisted = status.persisted;
         must!(
             persisted < replica.accepted.base().index

@@ -1,4 +1,4 @@
-//! What waits for what: checks every message as it is sent (docs/raft.md#what-waits-for-what).
+//! What waits for what: checks every message as it is sent (docs/internals/raft.md#what-waits-for-what).
 
 use raft::{
     Append, AppendAck, AppendReject, Body, HeartbeatAck, LogIndex, NodeId, Outgoing, Round, SnapshotReply,

@@ -1,5 +1,5 @@
-//! What the ranges need to know about transactions and their two-phase commit (2PC). `docs/transactions.md` explains
-//! the protocol.
+//! What the ranges need to know about transactions and their two-phase commit (2PC).
+//! `docs/internals/transactions.md` explains the protocol.
 //!
 //! ```text
 //! anchor's leader ── Prepare ──► other ranges     each tests its conditions, and logs a lock with its changes
