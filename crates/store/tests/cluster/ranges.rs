@@ -8,6 +8,7 @@ use store::command::request::{
     self, Attempt, Consistency, Operation, Query, Read, Reply, Request, RequestError, Scan, Token, Write,
 };
 use store::replica::{ReplicaStatus, Settings};
+use store::storage::key::version_prefix;
 use store::store::{AdminError, AdminReply, AdminRequest, NodeEnvelope, RangeCounts};
 use store::types::{ClusterVersion, FIRST_RANGE, Timestamp};
 
@@ -363,6 +364,29 @@ fn a_growing_range_is_halved_once_writes_can_span_ranges() {
         world.routed(Request::Write(Write { operations, ..Write::default() })).unwrap();
         world.pass_millis(4_000);
         assert!(expected.contains(&world.ranges(0).len()), "{:?}", world.counts());
+    }
+}
+
+#[test]
+fn a_huge_range_is_halved_by_estimates_unless_they_are_wrong() {
+    let key = |number: usize| bytes(&format!("k{number:03}"));
+    for (wrong_bytes, first_split) in [(0, 240..=360), (1 << 20, 50..=150)] {
+        let mut world = World::split_with([""; 0], |settings| {
+            (settings.split_bytes, settings.maintenance_interval) = (10_000, Duration::from_millis(100))
+        });
+        // With large values, a table is a single block. Keys from all over the range make each table end near the top.
+        for (node, last) in world.nodes.iter().flat_map(|node| [(node, 598), (node, 599)]) {
+            node.engine.overestimate(&version_prefix(&key(last)), wrong_bytes);
+        }
+        let put = |number| Operation::Put { key: key(number), value: vec![0; 80].into() };
+        let operations = (0..600).map(put).collect();
+        world.routed(Request::Write(Write { operations, ..Write::default() })).unwrap();
+        let split = |world: &World| {
+            world.ranges(0).into_iter().map(|of| of.descriptor.start).find(|at| at.starts_with(b"k"))
+        };
+        world.until("a split", |world| split(world).is_some());
+        let start = split(&world).unwrap();
+        assert!(first_split.clone().any(|number| key(number) == start), "split at {start:?}");
     }
 }
 

@@ -8,7 +8,8 @@ use bytes::Bytes;
 
 use crate::range::{AppliedChange, SizeScan, middle_key};
 use crate::replica::{Context, Outbox, Replica, StoreFault};
-use crate::storage::engine::{Engine, View};
+use crate::storage::engine::{Engine, Span, View};
+use crate::storage::key::version_prefix;
 
 /// At least one part in so many of the limit is written between two scans.
 const LEAST_PART: u64 = 8;
@@ -30,6 +31,12 @@ enum Progress {
     #[default]
     Idle,
     Scanning(Box<SizeScan>),
+    /// Estimates suggest the key `estimated`. It replaces the key `scanned` if `above` finds enough data from there on.
+    Checking {
+        above: Box<SizeScan>,
+        estimated: Bytes,
+        scanned: Bytes,
+    },
     /// The split is requested until it is applied.
     Splitting(Bytes),
 }
@@ -97,7 +104,7 @@ impl Replica {
         let is_due = match size.progress {
             // A result above twice the limit only covers a part of the range.
             Progress::Idle => size.scanned.is_none_or(|scanned| has_shrunk && scanned / 2 >= limit),
-            Progress::Splitting(_) => has_shrunk,
+            Progress::Checking { .. } | Progress::Splitting(_) => has_shrunk,
             Progress::Scanning(_) => false,
         };
         if is_due {
@@ -130,35 +137,53 @@ impl Replica {
                     self.begin_scan(context, out);
                 }
             }
-            Progress::Scanning(_) if self.size.bytes.is_some_and(|bytes| bytes > limit) => {
+            Progress::Scanning(_) | Progress::Checking { .. }
+                if self.size.bytes.is_some_and(|bytes| bytes > limit) =>
+            {
                 out.overgrown.push(self.state.range());
             }
             Progress::Splitting(key) => out.splits.push(key.clone()),
-            Progress::Idle | Progress::Scanning(_) => {}
+            Progress::Idle | Progress::Scanning(_) | Progress::Checking { .. } => {}
         }
         Ok(())
     }
 
     /// Takes the next step of a scan. Returns whether there was one to take.
-    pub(crate) fn weigh<L, E: Engine>(&mut self, context: &Context<'_, L, E>) -> Result<bool, StoreFault> {
+    pub(crate) fn scan_size<L, E: Engine>(
+        &mut self,
+        context: &Context<'_, L, E>,
+    ) -> Result<bool, StoreFault> {
         let (span, size) = (self.state.span(), &mut self.size);
+        if let Progress::Checking { above, estimated, scanned } = &mut size.progress {
+            if above.step(&context.engine.view().in_passing(), context.settings.sweep_versions)? {
+                let key = if above.is_partial() { estimated } else { scanned };
+                size.progress = Progress::Splitting(key.clone());
+            }
+            return Ok(true);
+        }
         let Progress::Scanning(scan) = &mut size.progress else { return Ok(false) };
         if !scan.step(&context.engine.view().in_passing(), context.settings.sweep_versions)? {
             return Ok(true);
         }
-        let mut middle = scan.middle().filter(|_| scan.bytes() > split_limit(context));
-        let mut bytes = scan.current_bytes();
+        let middle = scan.middle().filter(|_| scan.bytes() > split_limit(context));
+        let (mut bytes, mut estimated) = (scan.current_bytes(), None);
         if scan.is_partial() {
             bytes = bytes.max(size.bytes.unwrap_or(0));
-            if middle.is_some() {
+            if let Some(middle) = &middle {
                 // Cutting one piece after the other off a huge range would make a long chain of parents.
-                middle = middle.max(middle_key(context.engine, &span)?);
+                estimated = middle_key(context.engine, &span)?.filter(|key| key > middle);
             }
         }
         size.bytes = Some(bytes);
-        match middle {
-            Some(key) => size.progress = Progress::Splitting(key),
-            None => {
+        match (middle, estimated) {
+            (Some(scanned), Some(estimated)) => {
+                // The engine counts a block at its last key, so with large values nearly all data may seem to be at the top.
+                let above = Span { start: version_prefix(&estimated), end: span.end };
+                let above = Box::new(SizeScan::new(above, split_limit(context) / 2));
+                size.progress = Progress::Checking { above, estimated, scanned };
+            }
+            (Some(key), None) => size.progress = Progress::Splitting(key),
+            (None, _) => {
                 let written = scan.current_bytes().saturating_sub(scan.bytes());
                 *size = Size { bytes: Some(bytes), scanned: Some(scan.bytes()), written, ..Size::default() };
             }

@@ -26,6 +26,8 @@ struct Shared {
     /// The batches that are in `current` but not in `persisted`, oldest first.
     pending: VecDeque<Changes>,
     stagings: BTreeMap<String, MemoryEngine>,
+    /// Bytes that estimates add for each of these keys.
+    overestimated: Vec<(Vec<u8>, u64)>,
     /// Shared with the staging areas, which are on the same disk.
     faults: Arc<Mutex<Faults>>,
 }
@@ -57,6 +59,7 @@ impl MemoryEngine {
             persisted: shared.persisted.clone(),
             pending: VecDeque::new(),
             stagings: stagings.collect(),
+            overestimated: shared.overestimated.clone(),
             faults: Arc::clone(faults),
         };
         Self { shared: Arc::new(Mutex::new(copy)) }
@@ -75,6 +78,11 @@ impl MemoryEngine {
     /// Makes the engine fail after `calls` more changes, and from then on.
     pub fn fail_after(&self, calls: usize, fault: DiskFault) {
         lock(&lock(&self.shared).faults).armed = Some((calls, fault));
+    }
+
+    /// Adds `bytes` to the estimates that include `key`. A real engine counts a whole block at the block's last key.
+    pub fn overestimate(&self, key: &[u8], bytes: u64) {
+        lock(&self.shared).overestimated.push((key.to_vec(), bytes));
     }
 
     /// Damages a durable value. From now on, reading it is an error, even after a crash. Existing views are
@@ -268,6 +276,11 @@ impl Engine for MemoryEngine {
                 bytes += (key.len() + record.value.len()) as u64;
             }
             place = map.after(place);
+        }
+        for (key, more) in &lock(&self.shared).overestimated {
+            if spans.iter().any(|span| span.contains(key)) {
+                bytes += more;
+            }
         }
         Ok(Estimate { content_bytes: bytes, stored_bytes: bytes })
     }

@@ -21,7 +21,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         };
         let goes_on = self
             .visit(now, range, |replica, context, out| {
-                Ok(replica.weigh(context)? | replica.sweep(context, out)?)
+                Ok(replica.scan_size(context)? | replica.sweep(context, out)?)
             })
             .unwrap_or(Ok(false));
         if goes_on != Ok(true) {
