@@ -282,6 +282,8 @@ impl RangeState {
         timestamp: Timestamp,
         applied: &mut AppliedEntries,
     ) {
+        let changes = changes.into_iter();
+        applied.changes.reserve(changes.size_hint().0);
         for Change { key, value } in changes {
             self.applied.last_write = self.applied.timestamp;
             let (stored_key, stored_value) = (version(&key, timestamp), encode_value(value.as_deref()));

@@ -19,7 +19,8 @@ pub enum RangeKind {
 }
 
 impl RangeKind {
-    /// Returns the kind that a range begins with.
+    /// Returns the kind that a range begins with, which follows from its id. The store goes by it where there may be no
+    /// replica yet, so a new kind needs ids of its own here.
     #[must_use]
     pub fn initial(range: RangeId) -> Self {
         if range == FIRST_RANGE { Self::Unsplit } else { Self::User }

@@ -84,8 +84,8 @@ impl Pending {
 
     /// Answers or routes again all requests, because the replica is about to be dropped. It has stepped down by then.
     pub(super) fn retire(&mut self, out: &mut Outbox) {
-        // Only a leader has prescans.
-        let Self { proposals, reads, parking, prescans: _ } = self;
+        let Self { proposals, reads, parking, prescans } = self;
+        debug_assert!(prescans.is_empty(), "only a leader has prescans");
         proposals.overtaken(out);
         reads.retire(out);
         parking.retire(out);
