@@ -97,7 +97,15 @@ fn risks(leader: &NodeStatusResponse) -> Vec<String> {
     let mut risks = Vec::new();
     if summary.short_of_copies > 0 {
         let ranges = counted(summary.short_of_copies, "range");
-        risks.push(format!("{ranges} short of copies: stop no other node until `kvctl status` succeeds"));
+        let members = leader.members.len();
+        risks.push(if copies as usize > members {
+            format!(
+                "{ranges} short of copies, and {members} members cannot hold {copies}: stop no other node, and \
+                 add a member or lower the replication"
+            )
+        } else {
+            format!("{ranges} short of copies: stop no other node until `kvctl status` succeeds")
+        });
     }
     // More copies promise nothing that the system range does not keep.
     if summary.failures < (copies / 2).max(1) {
@@ -109,7 +117,7 @@ fn risks(leader: &NodeStatusResponse) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use proto::admin::v1::Placement;
+    use proto::admin::v1::{Member, Placement};
 
     use super::*;
 
@@ -129,5 +137,21 @@ mod tests {
         assert_eq!(risks_of(5, 1, &[]), ["the cluster survives 1 failure: why"]);
         assert_eq!(risks_of(1, 0, &[]), ["the cluster survives no failure: why"]);
         assert_eq!(risks_of(3, 1, &["a\n"]), ["losing zone a\\n would leave a range without a majority"]);
+    }
+
+    #[test]
+    fn waiting_is_not_advised_if_there_are_too_few_members_for_the_copies() {
+        let risk = |members| {
+            let short_of_copies = Some(RangeSample { count: 2, ..RangeSample::default() });
+            risks(&NodeStatusResponse {
+                members: vec![Member::default(); members],
+                tolerance: Some(FaultTolerance { failures: 2, short_of_copies, ..FaultTolerance::default() }),
+                placement: Some(Placement { replication: 5, ..Placement::default() }),
+                ..NodeStatusResponse::default()
+            })
+            .concat()
+        };
+        assert!(risk(4).contains("4 members cannot hold 5"), "{}", risk(4));
+        assert!(risk(5).contains("until `kvctl status` succeeds"), "{}", risk(5));
     }
 }
