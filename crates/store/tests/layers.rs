@@ -119,7 +119,7 @@ fn violations(path: &str, text: &str) -> Vec<String> {
     }
     let Some(own) = level(module[0]) else { return vec![format!("{path} is in no layer")] };
     let wrong = imports(text, module.len()).into_iter().filter(|name| level(name).is_none_or(|of| of > own));
-    wrong.map(|name| format!("{path} imports crate::layers::{name}")).collect()
+    wrong.map(|name| format!("{path} imports crate::{name}")).collect()
 }
 
 /// Returns the path from `root` and the text of each source file in `folder`.
@@ -159,27 +159,20 @@ fn the_comment_of_the_crate_shows_the_layers() {
 #[test]
 fn upward_imports_are_found_in_every_form() {
     for text in [
-        "use crate::layers::store::Store;",
-        "use crate::layers::{types::{Bounds, Place}, store::{self, Store}};",
-        "use crate::layers::{\n    {store::Store},\n};",
-        "fn open() { crate::layers::store::Store::open(); }",
+        "use crate::store::Store;",
+        "use crate::{types::{Bounds, Place}, store::{self, Store}};",
+        "use crate::{\n    {store::Store},\n};",
+        "fn open() { crate::store::Store::open(); }",
         "macro_rules! open { () => { $crate::store::Store::open() } }",
         "use super::super::store::Store;",
         "use super::{Overlay, super::{store, types}};",
         "mod tests { use super::super::super::store::Store; }",
         "mod tests { fn empty() {} } use super::super::store::Store;",
-        "fn of<'a>() { ('\"', '\\'', \"\\\"//\", r#\"\"\"#, crate::layers::store::SLOT); }",
+        "fn of<'a>() { ('\"', '\\'', \"\\\"//\", r#\"\"\"#, crate::store::SLOT); }",
     ] {
-        assert_eq!(
-            violations("range/apply.rs", text),
-            ["range/apply.rs imports crate::layers::store"],
-            "{text}"
-        );
+        assert_eq!(violations("range/apply.rs", text), ["range/apply.rs imports crate::store"], "{text}");
     }
-    assert_eq!(
-        violations("range/mod.rs", "use super::store;"),
-        ["range/mod.rs imports crate::layers::store"]
-    );
+    assert_eq!(violations("range/mod.rs", "use super::store;"), ["range/mod.rs imports crate::store"]);
 }
 
 #[test]
@@ -188,10 +181,10 @@ fn nothing_gets_around_the_layers() {
         ("lib.rs", "pub mod store; pub use store::Store;"),
         ("lib.rs", "pub mod store; mod feed;"),
         ("feed/mod.rs", ""),
-        ("range/apply.rs", "use crate::layers::Store;"),
-        ("range/apply.rs", "use crate::layers::*;"),
+        ("range/apply.rs", "use crate::Store;"),
+        ("range/apply.rs", "use crate::*;"),
         ("range/apply.rs", "use crate as root;"),
-        ("range/apply.rs", "use crate::layers::{self as root};"),
+        ("range/apply.rs", "use crate::{self as root};"),
     ] {
         assert_eq!(violations(path, text).len(), 1, "{path}: {text}");
     }
@@ -200,10 +193,10 @@ fn nothing_gets_around_the_layers() {
 #[test]
 fn downward_imports_and_comments_are_allowed() {
     for text in [
-        "use crate::layers::{range::Overlay, types::{Bounds, store},};",
+        "use crate::{range::Overlay, types::{Bounds, store},};",
         "pub(crate) use super::store; pub(super) fn store() {}",
         "mod tests { use super::super::store; }",
-        "/// See [`Store`](crate::layers::store::Store).\nconst NAME: &str = \"crate::layers::store\"; /* crate::layers::store */",
+        "/// See [`Store`](crate::store::Store).\nconst NAME: &str = \"crate::store\"; /* crate::store */",
     ] {
         assert_eq!(violations("range/apply.rs", text), [""; 0], "{text}");
     }
