@@ -124,7 +124,7 @@ fn add(observed: &Observed, members: &Members<'_>, view: &LeaderView) -> Step {
     }
     let waits = || Step::Wait(pods::waits(node, &objects));
     let Some(report) = &objects.report else { return waits() };
-    // If the node is already taking part, a leader added it and lost office before the change was committed: send the
+    // If the node is already taking part, a leader added it and was deposed before the change was committed: send the
     // same request again.
     let takes_part = report.state == ReportedState::Member
         && report.node == Some(node)
