@@ -3,13 +3,16 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use raft::RoleKind;
+use raft::{Envelope, Header, Peer, RoleKind, Target};
+use store::command::control::ControlMessage;
 use store::command::request::{Consistency, Operation, Request, Write};
+use store::store::{Alone, NodeEnvelope};
+use store::types::ClusterVersion;
 
-use crate::cluster::node::id;
+use crate::cluster::node::{disk, id};
 use crate::cluster::ranges::{bytes, spread};
-use crate::cluster::world::World;
-use crate::cluster::{get, put, value, written};
+use crate::cluster::world::{CLUSTER, World};
+use crate::cluster::{get, isolate, put, value, written};
 
 /// Long enough for two election timeouts, in milliseconds.
 const A_WHILE: usize = 400;
@@ -23,6 +26,31 @@ impl World {
 
     fn detours(&self, at: usize) -> BTreeMap<raft::NodeId, raft::NodeId> {
         self.nodes[at].store.as_ref().unwrap().detours()
+    }
+
+    /// Returns an envelope with one control message for node 0.
+    fn envelope(&self, from: Peer, message: ControlMessage) -> NodeEnvelope {
+        let header = Header { cluster: CLUSTER, from, to: Target { node: id(0), disk: disk(0) } };
+        NodeEnvelope {
+            envelope: Envelope { header, messages: Vec::new() },
+            control_messages: vec![message],
+            clock_millis: self.now(0).wall_millis,
+            spare_bytes: 1 << 30,
+            supported: ClusterVersion::NEWEST,
+        }
+    }
+
+    /// Passes node 0 a question that `via` relays for `sender`, and returns whether it answers.
+    fn answers_relayed(&mut self, sender: Peer, via: Peer) -> bool {
+        let (now, range) = (self.now(0), self.ranges(0)[0].range);
+        let mut inner = Vec::new();
+        self.envelope(sender, ControlMessage::AskBounds { range }).encode(&mut inner);
+        let outer = self.envelope(via, ControlMessage::Relayed { to: id(0), envelope: inner.into() });
+        let store = self.nodes[0].store.as_mut().unwrap();
+        store.receive(now, outer);
+        let sent = std::iter::from_fn(|| store.poll_output(now, &mut Alone)).flat_map(|of| of.envelopes);
+        sent.flat_map(|of| of.control_messages)
+            .any(|message| matches!(message, ControlMessage::Bounds(of, _) if of == range))
     }
 }
 
@@ -88,5 +116,22 @@ fn a_cluster_that_depends_on_a_detour_survives_no_failure() {
         world.until("the verdict", |world| tolerance(world).is_some_and(|of| of.failures == 0));
         assert!(tolerance(&world).unwrap().needed.contains_key(&id(3 - one - other)));
         world.cut.clear();
+    }
+}
+
+#[test]
+fn only_a_member_may_relay_and_only_for_a_node_without_a_link() {
+    let peer = |at| Peer { node: id(at), disk: disk(at), ..Peer::default() };
+    let cases = [
+        ("a member relays for a node without a link", peer(2), peer(1), true),
+        ("the sender has a link of its own", peer(1), peer(2), false),
+        ("the relay is not a member", peer(2), peer(3), false),
+        ("the relay has another disk", peer(2), Peer { disk: disk(3), ..peer(1) }, false),
+    ];
+    for (case, sender, via, is_answered) in cases {
+        let mut world = World::split_at(["m"]);
+        isolate(&mut world, 2);
+        world.pass_millis(A_WHILE);
+        assert_eq!(world.answers_relayed(sender, via), is_answered, "{case}");
     }
 }
