@@ -154,6 +154,12 @@ impl Raft {
         self.commit
     }
 
+    /// Returns the position of the last entry known to be committed.
+    #[must_use]
+    pub fn commit_position(&self) -> LogPosition {
+        self.log.term_at(self.commit).map_or(self.log.base(), |term| LogPosition::new(self.commit, term))
+    }
+
     /// Returns the position of the last entry in the log.
     #[must_use]
     pub fn last_position(&self) -> LogPosition {

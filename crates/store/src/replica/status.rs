@@ -113,7 +113,7 @@ impl Replica {
         (self.state.is_initialized() && !self.has_open_install()).then(|| InventoryItem {
             range: self.state.range(),
             replica,
-            applied: self.state.applied().position,
+            committed: self.group.raft().commit_position(),
             last: self.last_position(),
             voters: voters.map(|(node, member)| (*node, member.replica)).collect(),
         })

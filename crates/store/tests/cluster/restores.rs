@@ -1,6 +1,7 @@
 //! Split clusters that start from copies of all their disks.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -90,6 +91,13 @@ impl World {
         for (node, disk) in self.nodes.iter_mut().zip(disks) {
             (node.log, node.engine) = disk;
         }
+    }
+
+    /// Starts a node that applies only one entry of each range in a step, and takes its time for each step.
+    fn start_slowly(&mut self, at: usize) {
+        Arc::make_mut(&mut self.nodes[at].settings.raft).apply_bytes = 1;
+        self.slow.insert(at, self.time);
+        self.start(at);
     }
 
     /// Returns the values that any node serves for any key at any time during the next seconds.
@@ -190,6 +198,30 @@ fn disks_from_before_a_merge_catch_up() {
             world.counts().iter().all(|of| of.replicas == KEYS.len() - 1 && of.is_caught_up())
         });
     }
+}
+
+#[test]
+fn the_newest_disk_counts_while_its_log_is_still_replayed() {
+    let mut world = cluster(0, 3);
+    world.crash(2);
+    let settings = &mut world.nodes[2].settings;
+    (settings.flush_entries, settings.retention) = (usize::MAX, Duration::from_secs(3_600));
+    world.start(2);
+    for _ in 0..150 {
+        world.done_anywhere(&Request::OpenSession);
+        world.set_all_keys("old");
+    }
+    let mut disks = vec![world.copy_disk(0), world.copy_disk(1)];
+    world.set_all_keys("new");
+    disks.push(world.copy_disk(2));
+    world.restore(disks);
+    world.start(0);
+    world.start(1);
+    world.start_slowly(2);
+    world.until("a leader", |world| world.leader().is_some());
+    assert_eq!(world.nodes[0].store.as_ref().unwrap().set_back(), Some(SetBack::NewestCounts));
+    world.slow.clear();
+    assert_eq!(world.served_values(), only("new"));
 }
 
 #[test]

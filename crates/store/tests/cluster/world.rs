@@ -17,6 +17,7 @@ use crate::cluster::node::{Node, disk, id};
 use crate::cluster::random::Random;
 
 pub const CLUSTER: ClusterId = ClusterId(0xc1);
+const SLOW_STEP: Duration = Duration::from_millis(10);
 
 /// Network faults. `loss` and `twice` are the `n` in a probability of one in `n`; 0 disables the fault.
 #[derive(Clone, Copy, Default)]
@@ -48,6 +49,8 @@ pub struct World {
     pub muted: BTreeSet<(RangeId, usize)>,
     /// The nodes whose log completes no writes.
     pub stalled: BTreeSet<usize>,
+    /// The nodes that carry out only one output in [`SLOW_STEP`], each with the time of its next one.
+    pub slow: BTreeMap<usize, Time>,
     /// How many messages of user ranges were sent.
     pub range_messages: usize,
     network: BTreeMap<(Time, u64), (usize, Packet)>,
@@ -81,6 +84,7 @@ impl World {
             no_chunks: false,
             muted: BTreeSet::new(),
             stalled: BTreeSet::new(),
+            slow: BTreeMap::new(),
             range_messages: 0,
             network: BTreeMap::new(),
             sent: 0,
@@ -249,9 +253,11 @@ impl World {
     /// Carries out the outputs of a store.
     pub fn pump(&mut self, at: usize) {
         let now = self.now(at);
-        while let Some(output) =
-            self.nodes[at].store.as_mut().and_then(|store| store.poll_output(now, &mut Alone))
+        while self.slow.get(&at).is_none_or(|next| *next <= now.time)
+            && let Some(output) =
+                self.nodes[at].store.as_mut().and_then(|store| store.poll_output(now, &mut Alone))
         {
+            self.slow.entry(at).and_modify(|next| *next = now.time + SLOW_STEP);
             assert_eq!(output.fault, None, "node {at}");
             for envelope in output.envelopes {
                 self.send(at, envelope);

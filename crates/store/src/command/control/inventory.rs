@@ -20,8 +20,8 @@ pub struct InventoryItem {
     pub range: RangeId,
     /// The replica.
     pub replica: ReplicaId,
-    /// The last entry that it has applied, and so knows to be committed.
-    pub applied: LogPosition,
+    /// The last entry that it knows to be committed. Unlike the applied one, it is known before the log is replayed.
+    pub committed: LogPosition,
     /// The end of its log.
     pub last: LogPosition,
     /// The voters of its committed configuration.
@@ -44,7 +44,7 @@ impl Writer<'_, Vec<u8>> {
         self.list(&inventory.replicas, |writer, item| {
             writer.number(item.range.0);
             writer.number(item.replica.0);
-            writer.position(item.applied);
+            writer.position(item.committed);
             writer.position(item.last);
             writer.list(&item.voters, |writer, (node, replica)| {
                 writer.number(node.0);
@@ -60,7 +60,7 @@ impl Reader<'_> {
             Ok(InventoryItem {
                 range: RangeId(reader.number()?),
                 replica: ReplicaId(reader.number()?),
-                applied: reader.position()?,
+                committed: reader.position()?,
                 last: reader.position()?,
                 voters: reader.list(|reader| Ok((NodeId(reader.number()?), ReplicaId(reader.number()?))))?,
             })

@@ -1,7 +1,7 @@
 //! Compares the disks of a split cluster before its first election after all nodes have started anew. They may be copies
 //! from different moments. Each range would then recover on its own, to its own moment, and tear transactions.
 //!
-//! A committed entry stays on a majority of its voters. So if one replica has applied an entry, and a majority is
+//! A committed entry stays on a majority of its voters. So if one replica knows an entry to be committed, and a majority is
 //! *afterwards* seen to lack it, disks were set back. No crash, partition or slow node can cause that. Each node
 //! therefore asks all members for their inventories, and asks again whenever it has learned of newer commits.
 //!
@@ -47,7 +47,7 @@ struct Inquiry {
     since: Option<Time>,
     /// The number of the current question.
     number: u64,
-    /// For each range, the replica that had applied most before that question was asked.
+    /// For each range, the replica that knew of the latest commit before that question was asked.
     newest: BTreeMap<RangeId, InventoryItem>,
     /// The last inventory of each member.
     inventories: BTreeMap<NodeId, Inventory>,
@@ -131,13 +131,13 @@ impl RestoreCheck {
 }
 
 impl Inquiry {
-    /// Returns whether the answers prove that a majority lacks what this replica has applied.
+    /// Returns whether the answers prove that a majority lacks what this replica knows to be committed.
     fn is_forgotten(&self, newest: &InventoryItem) -> bool {
         let lacks = |(node, replica): &&(NodeId, ReplicaId)| {
             let item = self.inventories.get(node).and_then(|inventory| inventory.get(newest.range));
             // Another replica on that node, or one without data, has promised nothing.
             self.answered.contains(node)
-                && item.is_some_and(|item| item.replica == *replica && item.last < newest.applied)
+                && item.is_some_and(|item| item.replica == *replica && item.last < newest.committed)
         };
         let lacking = newest.voters.iter().filter(lacks).count();
         2 * lacking > newest.voters.len() || lacking > 0 && planted(Canary::LagTakenForSetBack)
@@ -157,7 +157,7 @@ impl Inquiry {
     /// newest disk that has them all.
     fn judge(&mut self, forgotten: &mut BTreeMap<RangeId, LogPosition>) -> Option<Inventory> {
         let found = self.newest.values().filter(|newest| self.is_forgotten(newest));
-        forgotten.extend(found.map(|newest| (newest.range, newest.applied)));
+        forgotten.extend(found.map(|newest| (newest.range, newest.committed)));
         let is_whole = |inventory: &&Inventory| {
             !forgotten.is_empty()
                 && inventory.has_all_ranges
@@ -171,7 +171,7 @@ impl Inquiry {
 
         let mut has_risen = false;
         for item in self.inventories.values().flat_map(|inventory| &inventory.replicas) {
-            if self.newest.get(&item.range).is_none_or(|newest| newest.applied < item.applied) {
+            if self.newest.get(&item.range).is_none_or(|newest| newest.committed < item.committed) {
                 self.newest.insert(item.range, item.clone());
                 has_risen = true;
             }
@@ -194,15 +194,15 @@ mod tests {
         LogPosition::new(LogIndex(index), Term(1))
     }
 
-    /// Compares three disks. Each has two ranges, given as what it has applied and where its log ends.
+    /// Compares three disks. Each has two ranges, given as its commit index and where its log ends.
     fn compared(has_all_ranges: bool, disks: [[(u64, u64); 2]; 3]) -> RestoreCheck {
         let voters: Vec<_> = (1..=3).map(|id| (NodeId(id), ReplicaId(id))).collect();
         let (mut inquiry, mut check) = (Inquiry::default(), RestoreCheck::default());
         for ((node, replica), disk) in voters.iter().copied().zip(disks) {
-            let item = |(range, (applied, last))| InventoryItem {
+            let item = |(range, (committed, last))| InventoryItem {
                 range: RangeId(range),
                 replica,
-                applied: at(applied),
+                committed: at(committed),
                 last: at(last),
                 voters: voters.clone(),
             };

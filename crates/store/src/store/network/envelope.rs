@@ -159,7 +159,7 @@ mod tests {
         let item = InventoryItem {
             range,
             replica: ReplicaId(2),
-            applied: LogPosition::new(LogIndex(3), Term(4)),
+            committed: LogPosition::new(LogIndex(3), Term(4)),
             last: LogPosition::new(LogIndex(5), Term(6)),
             voters: vec![(NodeId(7), ReplicaId(8))],
         };
