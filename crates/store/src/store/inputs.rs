@@ -65,7 +65,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         }
     }
 
-    fn step(&mut self, now: Now, header: &Header, message: Message) {
+    fn step(&mut self, now: Now, header: &Header, mut message: Message) {
         // Damaged entries must not reach the log: once appended, they would be acknowledged.
         if !is_intact(&message) && !planted(Canary::AppendsDamaged) {
             self.counters.damaged_messages += 1;
@@ -86,7 +86,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
                 }
             }
             RangeKind::User => {
-                if !self.is_for_user_range(header, &message) || self.declines_merge(header, &message) {
+                if !self.is_for_user_range(header, &message) || self.declines_merge(header, &mut message) {
                     return;
                 }
                 let created = self.create_if_addressed(now, &message);

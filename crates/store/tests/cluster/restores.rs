@@ -7,6 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use store::command::layout::LayoutChange;
 use store::command::request::{Consistency, Operation, Reply, Request, RequestError, Write};
+use store::range::Merging;
 use store::storage::memory::{MemoryEngine, MemoryLogStore};
 use store::store::SetBack;
 use store::types::ClusterVersion;
@@ -222,6 +223,38 @@ fn the_newest_disk_counts_while_its_log_is_still_replayed() {
     assert_eq!(world.nodes[0].store.as_ref().unwrap().set_back(), Some(SetBack::NewestCounts));
     world.slow.clear();
     assert_eq!(world.served_values(), only("new"));
+}
+
+#[test]
+fn disks_from_before_a_merge_that_is_not_committed_yet_catch_up() {
+    let mut world = cluster(1, 3);
+    world.set_all_keys("old");
+    let mut disks: Vec<_> = (0..3).map(|at| world.copy_disk(at)).collect();
+    world.set_all_keys("new");
+    world.done_anywhere(&Request::Unpin { key: bytes("c") });
+    // The entry after the one that begins a merge is its last step.
+    let proposer = |world: &World| {
+        let mut replicas = (0..3).flat_map(|at| world.ranges(at).into_iter().map(move |of| (at, of)));
+        replicas.find_map(|(node, of)| match of.merging {
+            Some(Merging::Left { right, at }) if of.raft.last.index > at => Some((node, right)),
+            _ => None,
+        })
+    };
+    world.until("the last step of the merge", |world| proposer(world).is_some());
+    let (newest, right) = proposer(&world).unwrap();
+    isolate(&mut world, newest);
+    disks[newest] = world.copy_disk(newest);
+    world.restore(disks);
+    world.cut.clear();
+    // The left half catches up first.
+    world.mute(right);
+    (0..3).for_each(|at| world.start(at));
+    world.pass_millis(1_500);
+    world.muted.clear();
+    assert_eq!(world.served_values(), only("new"));
+    world.until("equal copies", |world| {
+        world.counts().iter().all(|of| of.replicas == KEYS.len() - 1 && of.is_caught_up())
+    });
 }
 
 #[test]

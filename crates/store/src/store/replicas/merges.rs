@@ -56,27 +56,34 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             || planted(Canary::MergesBeforeFlush))
     }
 
-    /// Returns whether a message brings a committed merge whose right half is not frozen here, and tells the leader so.
-    /// That happens on an old copy of a disk. The replica could never apply the entry, so it needs a snapshot instead.
-    pub(crate) fn declines_merge(&mut self, header: &Header, message: &Message) -> bool {
-        let Body::Append(append) = &message.body else { return false };
+    /// Keeps a merge out of the log if its right half is not frozen here, because the replica could not apply it. That
+    /// happens on an old copy of a disk. Returns whether the whole message has to be dropped.
+    ///
+    /// Until the merge is committed, the right half can still catch up. After that, only a snapshot helps.
+    pub(crate) fn declines_merge(&mut self, header: &Header, message: &mut Message) -> bool {
+        let Body::Append(append) = &mut message.body else { return false };
+        let Some(left) = self.replicas.get(message.range).map(Replica::state) else { return false };
+        let applied = left.applied().position.index;
+        let is_frozen = |right| self.replicas.get(right).is_some_and(|of| of.state().is_frozen_for(left));
         let lacks_half = |entry: &&Entry| {
-            let Some((right, left)) =
-                right_half(entry).and_then(|right| Some((right, self.replicas.get(message.range)?.state())))
-            else {
-                return false;
-            };
-            left.is_initialized()
+            right_half(entry).is_some_and(|right| !is_frozen(right))
+                && entry.index > applied
+                && left.is_initialized()
                 && self.replicas.key_owners().lowest(message.range) == message.to
-                && (left.applied().position.index.next()..=append.commit).contains(&entry.index)
-                && !self.replicas.get(right).is_some_and(|right| right.state().is_frozen_for(left))
         };
-        let Some(merge) = append.entries.iter().find(lacks_half) else { return false };
+        let Some(merge) = append.entries.iter().find(lacks_half).map(|entry| entry.index) else {
+            return false;
+        };
+        if merge > append.commit {
+            // The left half needs the committed entries to reach the epoch that the right one is frozen for.
+            append.entries.retain(|entry| entry.index < merge);
+            return applied >= append.commit;
+        }
         if self.links.is_current(header.from.node) {
             let leader = Target { node: header.from.node, disk: header.from.disk };
             self.outbox
                 .control_messages
-                .push((leader, ControlMessage::LacksHalf { left: message.range, merge: merge.index }));
+                .push((leader, ControlMessage::LacksHalf { left: message.range, merge }));
         }
         true
     }
