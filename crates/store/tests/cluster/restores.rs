@@ -258,6 +258,30 @@ fn disks_from_before_a_merge_that_is_not_committed_yet_catch_up() {
 }
 
 #[test]
+fn older_disks_do_not_serve_a_range_that_the_newest_has_merged() {
+    let mut world = cluster(1, 3);
+    world.set_all_keys("old");
+    let mut disks = vec![world.copy_disk(0), world.copy_disk(1)];
+    // The older disks have to apply all this before they learn of the merge.
+    for _ in 0..150 {
+        world.done_anywhere(&Request::OpenSession);
+    }
+    world.done_anywhere(&Request::Unpin { key: bytes("c") });
+    world.until("the merge", |world| world.counts().iter().all(|of| of.total == KEYS.len() - 1));
+    world.set_all_keys("new");
+    disks.push(world.copy_disk(2));
+    world.restore(disks);
+    world.start_slowly(0);
+    world.start_slowly(1);
+    world.start(2);
+    assert_eq!(world.served_values(), only("new"));
+    world.slow.clear();
+    world.until("equal copies", |world| {
+        world.counts().iter().all(|of| of.replicas == KEYS.len() - 1 && of.is_caught_up())
+    });
+}
+
+#[test]
 fn disks_that_only_lag_are_not_taken_for_old_copies() {
     for (seed, stays_down) in [(0, None), (1, Some(0)), (2, Some(4))] {
         let mut world = cluster(seed, 5);

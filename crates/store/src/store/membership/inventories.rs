@@ -62,7 +62,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     }
 
     /// Returns whether the comparison lets a message through. It holds up the first election, on which all others
-    /// depend. Later it keeps the replicas from winning that lack a forgotten entry.
+    /// depend. Later it keeps the replicas from winning that lack a forgotten entry, or whose range may be gone.
     pub(crate) fn may_elect(&self, message: &Message) -> bool {
         let candidate = match &message.body {
             Body::PreVote(request) | Body::Vote(request) => Some(request.last),
@@ -71,7 +71,9 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             }
             _ => return true,
         };
+        let applied = self.replicas.first().map(|first| first.state().applied().position.index);
         !(self.restore_check.is_undecided() && message.range == FIRST_RANGE && self.compares_disks())
             && candidate >= self.restore_check.least_log(message.range)
+            && !self.restore_check.may_be_merged(message.range, applied.unwrap_or_default())
     }
 }

@@ -9,7 +9,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use raft::{Configuration, LogPosition, NodeId, RangeId, ReplicaId, Target, Time};
+use raft::{Configuration, LogIndex, LogPosition, NodeId, RangeId, ReplicaId, Target, Time};
 
 use crate::canary::{Canary, planted};
 use crate::command::control::{Inventory, InventoryItem};
@@ -84,6 +84,15 @@ impl RestoreCheck {
     pub(super) fn least_log(&self, range: RangeId) -> Option<LogPosition> {
         let whole = self.whole.as_ref().and_then(|whole| whole.get(range)).map(|item| item.last);
         whole.max(self.forgotten.get(&range).copied())
+    }
+
+    /// Returns whether the whole disk may have merged a range away, unknown to a system range that is only `applied` so
+    /// far. The older disks would serve its old data until their directory has caught up.
+    pub(super) fn may_be_merged(&self, range: RangeId, applied: LogIndex) -> bool {
+        let lacking = self.whole.as_ref().filter(|whole| whole.get(range).is_none());
+        lacking
+            .and_then(|whole| whole.get(FIRST_RANGE))
+            .is_some_and(|system| applied < system.committed.index)
     }
 
     /// Returns whether the first range has had no leader since the start.
@@ -186,7 +195,7 @@ impl Inquiry {
 
 #[cfg(test)]
 mod tests {
-    use raft::{LogIndex, Term};
+    use raft::Term;
 
     use super::*;
 
