@@ -123,6 +123,10 @@ impl RestoreCheck {
         let owing: Vec<_> = members.filter(|member| !inquiry.answered.contains(&member.node)).collect();
         let waited = now.since(*inquiry.since.get_or_insert(now));
         inquiry.is_done = owing.is_empty() || waited >= PATIENCE * settings.raft.election_timeout;
+        if inquiry.is_torn && owing.is_empty() {
+            // A disk that is still replaying its directory may seem to lack a range.
+            inquiry.ask_again();
+        }
         Some((inquiry.number, owing))
     }
 
@@ -186,10 +190,14 @@ impl Inquiry {
             }
         }
         if has_risen {
-            self.number += 1;
-            self.answered.clear();
+            self.ask_again();
         }
         whole
+    }
+
+    fn ask_again(&mut self) {
+        self.number += 1;
+        self.answered.clear();
     }
 }
 
@@ -237,6 +245,20 @@ mod tests {
         );
         let intact = compared(true, [OLD, OLD, [(5, 6), (5, 6)]]);
         assert_eq!((intact.verdict(), intact.least_log(RangeId(3))), (None, None));
+    }
+
+    #[test]
+    fn torn_disks_are_compared_again() {
+        let mut check = compared(false, [OLD, OLD, [(6, 6), (5, 5)]]);
+        let (members, settings) = (Configuration::default(), Settings::default());
+        let inquiry = check.inquiry.as_ref().unwrap();
+        let (asked, newest) = (inquiry.number, inquiry.inventories[&NodeId(3)].clone());
+        check.poll(Time::ZERO, &members, &settings);
+        assert_eq!(check.verdict(), Some(SetBack::Torn));
+
+        check.answered(NodeId(3), asked + 1, Some(Inventory { has_all_ranges: true, ..newest }));
+        check.poll(Time::ZERO, &members, &settings);
+        assert_eq!(check.verdict(), Some(SetBack::NewestCounts));
     }
 
     #[test]
