@@ -1,5 +1,6 @@
 //! Decommissioning. In a split cluster, a node leaves only after it has left every user range: it is demoted in the system
-//! range, marked as leaving, emptied, and then removed.
+//! range, marked as leaving, emptied, and then removed. It counts as empty once the directory no longer names it. A
+//! learner is only promoted after the directory has shown it, so the node cannot be about to get a vote.
 
 use raft::{Change, ChangeError, ChangeResult, LogPosition, NodeId, Time};
 
