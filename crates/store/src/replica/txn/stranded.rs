@@ -5,7 +5,7 @@ use bytes::Bytes;
 use super::Transactions;
 use super::participant::shown;
 use super::waiting::{Obstacle, PATIENCE};
-use crate::command::request::{Request, RequestError};
+use crate::command::request::{Call, Request, RequestError};
 use crate::command::transaction::{Access, Lock, Locks};
 use crate::replica::{Context, Outbox};
 use crate::types::Place;
@@ -28,9 +28,11 @@ impl Transactions {
                 continue;
             }
             let Some(anchor) = system.state().directory().nearest(Place::at(&lock.anchor)) else { continue };
+            // A split that is not applied yet may have taken a request's keys. It is routed again after that.
+            let key_of = |call: &Call| first_locked(&call.request, lock, locks);
             for obstacle in [Obstacle::Outcome(lock.transaction), Obstacle::Lock(lock.transaction)] {
-                for call in self.waiters.take(obstacle) {
-                    let key = first_locked(&call.request, lock, locks).unwrap_or_default();
+                for call in self.waiters.take(obstacle, |call| key_of(call).is_some()) {
+                    let key = key_of(&call).unwrap_or_default();
                     let error =
                         RequestError::Locked { key, range: anchor.range, readable_at: lock.written_at };
                     self.give_up(&call, error, out);

@@ -92,9 +92,13 @@ impl Waiters {
         }
     }
 
-    /// Removes the requests that wait for an obstacle.
-    pub(super) fn take(&mut self, obstacle: Obstacle) -> Vec<Call> {
-        let calls = self.by_obstacle.remove(&obstacle).unwrap_or_default();
+    /// Removes some of the requests that wait for an obstacle.
+    pub(super) fn take(&mut self, obstacle: Obstacle, is_meant: impl Fn(&Call) -> bool) -> Vec<Call> {
+        let waiting = self.by_obstacle.remove(&obstacle).unwrap_or_default();
+        let (calls, others): (Vec<_>, Vec<_>) = waiting.into_iter().partition(is_meant);
+        if !others.is_empty() {
+            self.by_obstacle.insert(obstacle, others);
+        }
         self.count -= calls.len();
         self.bytes -= calls.iter().map(|call| call.request.size()).sum::<usize>();
         calls
