@@ -50,7 +50,18 @@ pub async fn reach(endpoint: &str, dialer: &Dialer) -> Result<(Node, NodeStatusR
 
 /// Finds the leader through any of the endpoints. Waits if there is none yet.
 pub async fn leader(endpoints: &[String], dialer: &Dialer) -> Result<(Node, NodeStatusResponse), Failure> {
-    patiently(dialer.timeout, async || leader_now(endpoints, dialer).await).await
+    let (mut node, found) = patiently(dialer.timeout, async || leader_now(endpoints, dialer).await).await?;
+    // A new leader refuses changes until it has committed its first entry.
+    let committed = async {
+        let mut status = found.clone();
+        while status.commit_index < found.last_index {
+            sleep(PAUSE).await;
+            status = node.status().await.ok().filter(|status| status.state() == NodeState::Leader)?;
+        }
+        Some(status)
+    };
+    let status = timeout(GLANCE.min(dialer.timeout), committed).await.ok().flatten();
+    Ok((node, status.unwrap_or(found)))
 }
 
 /// Returns the status of the leader, if it answers right away.
