@@ -89,7 +89,11 @@ async fn a_stopped_node_restarts_with_the_same_identity() {
     let after = cluster.leader().await;
     assert_eq!((&after.cluster_id, after.node, &after.disk_id), (&before.cluster_id, 1, &before.disk_id));
     assert_eq!(after.boot_counter, before.boot_counter + 1);
-    assert!(after.term > before.term && after.applied_index > before.applied_index);
+    assert!(after.term > before.term);
+    wait_until("the first entry of the new term is applied", async || {
+        cluster.node(1).status().await.filter(|status| status.applied_index > before.applied_index)
+    })
+    .await;
 }
 
 #[tokio::test]
