@@ -194,7 +194,7 @@ settings! {
     /// Maximum size of a message from a client or another node.
     message_bytes: Size = Size(16 << 20);
     /// Maximum number of operations in one write, which must be on distinct keys.
-    batch_operations: usize = 1_000;
+    batch_operations: usize = 10_000;
     /// Maximum number of keys that one DeleteRange removes.
     delete_range_keys: usize = 10_000;
     /// Maximum number of keys on a page of a scan.

@@ -38,7 +38,7 @@ impl Default for Limits {
             key_bytes: 4 << 10,
             value_bytes: 1 << 20,
             request_bytes: 4 << 20,
-            batch_operations: 1_000,
+            batch_operations: 10_000,
             delete_range_keys: 10_000,
             page_keys: 1_000,
             page_bytes: 1 << 20,

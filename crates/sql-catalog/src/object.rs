@@ -1,0 +1,149 @@
+//! The objects of the catalog. Each is stored under a key of its own.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use sql_types::{Label, Oid, Type};
+
+use crate::{ColumnId, Name, Table};
+
+/// An object with a descriptor.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[expect(missing_docs, reason = "see the types")]
+pub enum Object {
+    Schema(Arc<Schema>),
+    Table(Arc<Table>),
+    View(Arc<View>),
+    Sequence(Arc<Sequence>),
+    Enum(Arc<Enum>),
+}
+
+impl Object {
+    /// Returns the id.
+    #[must_use]
+    pub fn id(&self) -> Oid {
+        match self {
+            Self::Schema(schema) => schema.id,
+            Self::Table(table) => table.id,
+            Self::View(view) => view.id,
+            Self::Sequence(sequence) => sequence.id,
+            Self::Enum(ty) => ty.id,
+        }
+    }
+}
+
+/// The kinds of objects that share the names of a schema.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[expect(missing_docs, reason = "the names are those of SQL")]
+pub enum Kind {
+    Table,
+    View,
+    Sequence,
+    Index,
+}
+
+/// A schema.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct Schema {
+    /// The id.
+    pub id: Oid,
+    /// The name.
+    pub name: String,
+    /// For the temporary schema of a session, the id of its gateway.
+    pub gateway: Option<u64>,
+    /// The text of `COMMENT ON`.
+    pub comment: Option<String>,
+}
+
+/// A view.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct View {
+    /// The id.
+    pub id: Oid,
+    /// The id of its schema.
+    pub schema: Oid,
+    /// The name.
+    pub name: String,
+    /// The columns. The id of each is its position, from 1.
+    pub columns: Vec<ViewColumn>,
+    /// The text of its `SELECT`.
+    pub query: String,
+    /// What the names in the query meant when the view was created. So renames and new columns do not change it.
+    pub sources: Vec<ViewSource>,
+    /// The enums that the query names.
+    pub types: Vec<(Name, Oid)>,
+    /// The text of `COMMENT ON`.
+    pub comment: Option<String>,
+}
+
+/// A column of a view.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct ViewColumn {
+    /// The name.
+    pub name: String,
+    /// The type.
+    pub ty: Type,
+    /// The text of `COMMENT ON`.
+    pub comment: Option<String>,
+}
+
+/// A table, view or sequence that a view uses.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct ViewSource {
+    /// The name, as the query spells it.
+    pub name: Name,
+    /// The id.
+    pub id: Oid,
+    /// All columns that it had, with their names at that time.
+    pub columns: Vec<(ColumnId, String)>,
+    /// The columns that the query uses.
+    pub used: Vec<ColumnId>,
+}
+
+/// A sequence. Its last value is under a key of its own, which changes outside transactions.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct Sequence {
+    /// The id.
+    pub id: Oid,
+    /// The id of its schema.
+    pub schema: Oid,
+    /// The name.
+    pub name: String,
+    /// The id in the key of its value. `RESTART` replaces it, and so discards the blocks that gateways have taken.
+    pub storage: Oid,
+    /// The first value under that key.
+    pub first: i64,
+    /// `AS`.
+    pub ty: Type,
+    /// `START`.
+    pub start: i64,
+    /// `INCREMENT`.
+    pub increment: i64,
+    /// `MINVALUE`.
+    pub min: i64,
+    /// `MAXVALUE`.
+    pub max: i64,
+    /// `CACHE`.
+    pub cache: i64,
+    /// `CYCLE`.
+    pub cycle: bool,
+    /// The table and the column with which it is dropped.
+    pub owner: Option<(Oid, ColumnId)>,
+    /// The text of `COMMENT ON`.
+    pub comment: Option<String>,
+}
+
+/// An enum.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct Enum {
+    /// The id. Its array type has the next one.
+    pub id: Oid,
+    /// The id of its schema.
+    pub schema: Oid,
+    /// The name.
+    pub name: String,
+    /// The values, in their order.
+    pub labels: Vec<Arc<Label>>,
+    /// The text of `COMMENT ON`.
+    pub comment: Option<String>,
+}

@@ -1,0 +1,220 @@
+//! The descriptor of a table, with its columns, indexes and constraints.
+
+use serde::{Deserialize, Serialize};
+use sql_types::key::Direction;
+use sql_types::{Oid, Type};
+
+/// The id of a column in its table, and its `attnum`. Ids begin at 1, and are never reused.
+pub type ColumnId = u16;
+
+/// A table.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct Table {
+    /// The id.
+    pub id: Oid,
+    /// The id of its schema.
+    pub schema: Oid,
+    /// The name.
+    pub name: String,
+    /// The columns in the order of their ids, without those that were dropped.
+    pub columns: Vec<Column>,
+    /// The id for the next column.
+    pub next_column: ColumnId,
+    /// The index whose values are the rows. Without a primary key, its only column is [`Table::ROW_ID`].
+    pub primary: Index,
+    /// The other indexes.
+    pub indexes: Vec<Index>,
+    /// The `CHECK` constraints, in the order of their names.
+    pub checks: Vec<Check>,
+    /// The foreign keys of this table.
+    pub foreign_keys: Vec<ForeignKey>,
+    /// The tables with a foreign key to this one, which may include itself.
+    pub referenced_by: Vec<Oid>,
+    /// The text of `COMMENT ON`.
+    pub comment: Option<String>,
+}
+
+impl Table {
+    /// The hidden `bigint` column of a table without a primary key. It is not in [`Table::columns`].
+    pub const ROW_ID: ColumnId = 0;
+
+    /// Returns the column with this id.
+    #[must_use]
+    pub fn column(&self, id: ColumnId) -> Option<&Column> {
+        self.columns.iter().find(|column| column.id == id)
+    }
+
+    /// Returns the column with this name.
+    #[must_use]
+    pub fn column_named(&self, name: &str) -> Option<&Column> {
+        self.columns.iter().find(|column| column.name == name)
+    }
+
+    /// Returns whether the rows are keyed by [`Table::ROW_ID`].
+    #[must_use]
+    pub fn has_row_id(&self) -> bool {
+        self.primary.kind == IndexKind::RowId
+    }
+
+    /// Returns the primary index, and then the others.
+    pub fn all_indexes(&self) -> impl Iterator<Item = &Index> {
+        std::iter::once(&self.primary).chain(&self.indexes)
+    }
+
+    /// Returns the ids of the values in a whole row: those of the columns, and then the row id if there is one.
+    pub fn row_columns(&self) -> impl Iterator<Item = ColumnId> {
+        self.columns.iter().map(|column| column.id).chain(self.has_row_id().then_some(Self::ROW_ID))
+    }
+}
+
+/// A column of a table.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct Column {
+    /// The id.
+    pub id: ColumnId,
+    /// The name.
+    pub name: String,
+    /// The type.
+    pub ty: Type,
+    /// Whether it is `NOT NULL`.
+    pub not_null: bool,
+    /// What an `INSERT` stores if it has no value.
+    pub default: Option<ColumnDefault>,
+    /// The value in rows that are older than the column, encoded as a row of this one column. Otherwise it is NULL.
+    pub missing: Option<Vec<u8>>,
+    /// The text of `COMMENT ON`.
+    pub comment: Option<String>,
+}
+
+/// The default of a column.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub enum ColumnDefault {
+    /// An expression, as `pg_get_expr` shows it.
+    Expression(String),
+    /// `nextval` of a sequence, as with `SERIAL`.
+    Sequence(Oid),
+    /// `GENERATED … AS IDENTITY`, with its sequence.
+    Identity(Identity, Oid),
+}
+
+/// When an identity column is generated.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub enum Identity {
+    /// `ALWAYS`.
+    Always,
+    /// `BY DEFAULT`.
+    ByDefault,
+}
+
+/// An index.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct Index {
+    /// The id in `pg_class`. Its constraint, if it has one, has the next id.
+    pub id: Oid,
+    /// The id in its keys. `TRUNCATE` replaces it.
+    pub storage: Oid,
+    /// The name, which its constraint shares.
+    pub name: String,
+    /// What it enforces.
+    pub kind: IndexKind,
+    /// The columns of its key.
+    pub columns: Vec<KeyColumn>,
+    /// The text of `COMMENT ON INDEX`.
+    pub comment: Option<String>,
+    /// The text of `COMMENT ON CONSTRAINT`.
+    pub constraint_comment: Option<String>,
+}
+
+impl Index {
+    /// Returns whether no two rows have the same key, unless that has a NULL.
+    #[must_use]
+    pub fn is_unique(&self) -> bool {
+        self.kind != IndexKind::Plain
+    }
+}
+
+/// What an index enforces, and how it was declared.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub enum IndexKind {
+    /// The hidden primary index of a table without a primary key.
+    RowId,
+    /// `PRIMARY KEY`.
+    PrimaryKey,
+    /// A `UNIQUE` constraint.
+    UniqueConstraint,
+    /// `CREATE UNIQUE INDEX`.
+    Unique,
+    /// `CREATE INDEX`.
+    Plain,
+}
+
+/// A column of an index.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct KeyColumn {
+    /// The id of the column.
+    pub column: ColumnId,
+    /// Its order.
+    pub direction: Direction,
+}
+
+/// A `CHECK` constraint.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct Check {
+    /// The id.
+    pub id: Oid,
+    /// The name.
+    pub name: String,
+    /// The condition, as `pg_get_expr` shows it.
+    pub expression: String,
+    /// The columns that it uses.
+    pub columns: Vec<ColumnId>,
+    /// The text of `COMMENT ON`.
+    pub comment: Option<String>,
+}
+
+/// A foreign key.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct ForeignKey {
+    /// The id.
+    pub id: Oid,
+    /// The name.
+    pub name: String,
+    /// The referencing columns.
+    pub columns: Vec<ColumnId>,
+    /// The referenced table.
+    pub parent: Oid,
+    /// The referenced columns, one for each of `columns`.
+    pub parent_columns: Vec<ColumnId>,
+    /// The unique index of the parent that has those columns, in any order.
+    pub parent_index: Oid,
+    /// Whether it is `MATCH FULL`.
+    pub match_full: bool,
+    /// `ON DELETE`.
+    pub on_delete: Action,
+    /// `ON UPDATE`.
+    pub on_update: Action,
+    /// When it is checked.
+    pub deferral: Deferral,
+    /// The text of `COMMENT ON`.
+    pub comment: Option<String>,
+}
+
+/// What happens to the referencing rows when their parent is deleted, or its key changes.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[expect(missing_docs, reason = "the names are those of SQL")]
+pub enum Action {
+    NoAction,
+    Restrict,
+    Cascade,
+    SetNull,
+    SetDefault,
+}
+
+/// When a foreign key is checked.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[expect(missing_docs, reason = "the names are those of SQL")]
+pub enum Deferral {
+    NotDeferrable,
+    InitiallyImmediate,
+    InitiallyDeferred,
+}

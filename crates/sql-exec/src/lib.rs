@@ -1,0 +1,1 @@
+//! Runs the plans of queries and writes.

@@ -1,0 +1,12 @@
+//! The functions, operators, casts and aggregates of SQL, and the rules that choose among them.
+
+pub mod aggregate;
+pub mod cast;
+mod environment;
+mod function;
+mod library;
+pub mod resolve;
+
+pub use environment::Environment;
+pub use function::{Body, Call, Function, Rows, SequenceCall, Slot, Volatility};
+pub use library::FUNCTIONS;

@@ -1,0 +1,1 @@
+//! Runs schema changes, and the jobs that they leave.

@@ -1,0 +1,1 @@
+//! SQL sessions: transaction blocks, replay, portals and settings.

@@ -1,0 +1,5 @@
+//! JSON, as `jsonb` keeps it.
+
+/// A value of `jsonb`.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub struct Json;

@@ -1,0 +1,2 @@
+//! kv-sql, the gateway that speaks the protocol of PostgreSQL.
+fn main() {}

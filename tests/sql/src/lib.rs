@@ -1,0 +1,1 @@
+//! Tests of SQL against PostgreSQL, its clients and a simulated store.
