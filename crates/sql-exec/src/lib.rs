@@ -1,1 +1,12 @@
 //! Runs the plans of queries and writes.
+
+mod context;
+mod eval;
+mod execution;
+mod operators;
+mod runtime;
+mod write;
+
+pub use eval::evaluate;
+pub use execution::Execution;
+pub use runtime::{Runtime, Sequences};

@@ -5,11 +5,13 @@
 //! registers of the query around it.
 
 mod expr;
+mod operator;
 mod planner;
 mod relation;
 mod statement;
 
 pub use expr::{Application, Comparison, Expr, Subquery, SubqueryId, Var};
+pub use operator::Operator;
 pub use planner::{Plan, plan};
 pub use relation::{Aggregate, CteId, JoinKind, Ranking, Relation, SetOperator, SortKey};
 pub use statement::{ConflictAction, OnConflict, Output, RowRules, Statement, Write, WriteKind};
