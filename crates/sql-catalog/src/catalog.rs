@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use sql_types::{Oid, Result};
+use imbl::OrdMap;
+use sql_types::{Error, Oid, Result};
 
-use crate::{Enum, Index, Kind, Name, Object, Schema, SearchPath, Sequence, Table, View};
+use crate::{Enum, Index, IndexKind, Kind, Name, Object, Schema, SearchPath, Sequence, Table, View};
 
 /// The id of the schema `pg_catalog`.
 pub const PG_CATALOG: Oid = 11;
@@ -17,85 +18,239 @@ pub const FIRST_USER_OID: Oid = 16_384;
 
 /// The objects of the database. Clones are cheap, and share what they do not change.
 #[derive(Clone, Debug)]
-pub struct Catalog {}
+pub struct Catalog {
+    version: u64,
+    objects: OrdMap<Oid, Object>,
+    schemas: OrdMap<String, Oid>,
+    relations: Members<(Kind, Oid)>,
+    enums: Members<Oid>,
+    /// The table of each index.
+    indexes: OrdMap<Oid, Oid>,
+}
+
+/// Names, by the id of their schema.
+#[derive(Clone, Debug)]
+struct Members<T>(OrdMap<Oid, OrdMap<String, T>>);
+
+impl<T: Copy + PartialEq> Members<T> {
+    fn get(&self, schema: Oid, name: &str) -> Option<T> {
+        self.0.get(&schema)?.get(name).copied()
+    }
+
+    fn insert(&mut self, schema: Oid, name: &str, member: T) {
+        self.0.entry(schema).or_default().insert(name.to_owned(), member);
+    }
+
+    /// Frees a name, unless another object has taken it over.
+    fn remove(&mut self, schema: Oid, name: &str, member: T) {
+        let Some(names) = self.0.get_mut(&schema) else { return };
+        if names.get(name) == Some(&member) {
+            names.remove(name);
+        }
+        if names.is_empty() {
+            self.0.remove(&schema);
+        }
+    }
+}
+
+/// Returns the names that an object takes among the relations of its schema.
+fn relations_of(object: &Object) -> Vec<(Oid, &str, (Kind, Oid))> {
+    match object {
+        Object::Table(table) => {
+            let named = table.all_indexes().filter(|index| index.kind != IndexKind::RowId);
+            let indexes = named.map(|index| (table.schema, &*index.name, (Kind::Index, index.id)));
+            indexes.chain([(table.schema, &*table.name, (Kind::Table, table.id))]).collect()
+        }
+        Object::View(view) => vec![(view.schema, &view.name, (Kind::View, view.id))],
+        Object::Sequence(sequence) => vec![(sequence.schema, &sequence.name, (Kind::Sequence, sequence.id))],
+        Object::Schema(_) | Object::Enum(_) => Vec::new(),
+    }
+}
+
+impl Default for Catalog {
+    fn default() -> Self {
+        Self::new()
+    }
+}
 
 impl Catalog {
     /// Returns the catalog of a new database, at version 0. It has the three built-in schemas.
     #[must_use]
     pub fn new() -> Self {
-        todo!()
+        let mut catalog = Self {
+            version: 0,
+            objects: OrdMap::new(),
+            schemas: OrdMap::new(),
+            relations: Members(OrdMap::new()),
+            enums: Members(OrdMap::new()),
+            indexes: OrdMap::new(),
+        };
+        for (id, name, comment) in [
+            (PG_CATALOG, "pg_catalog", Some("system catalog schema")),
+            (PUBLIC, "public", Some("standard public schema")),
+            (INFORMATION_SCHEMA, "information_schema", None),
+        ] {
+            let (name, comment) = (name.to_owned(), comment.map(str::to_owned));
+            catalog.put(Object::Schema(Arc::new(Schema { id, name, gateway: None, comment })));
+        }
+        catalog
+    }
+
+    /// Sets the version.
+    pub fn set_version(&mut self, version: u64) {
+        self.version = version;
+    }
+
+    /// Adds an object, or replaces the one with its id.
+    pub fn put(&mut self, object: Object) {
+        self.remove(object.id());
+        for (schema, name, relation) in relations_of(&object) {
+            self.relations.insert(schema, name, relation);
+        }
+        match &object {
+            Object::Schema(schema) => self.schemas.extend([(schema.name.clone(), schema.id)]),
+            Object::Table(table) => {
+                self.indexes.extend(table.all_indexes().map(|index| (index.id, table.id)))
+            }
+            Object::Enum(ty) => self.enums.insert(ty.schema, &ty.name, ty.id),
+            Object::View(_) | Object::Sequence(_) => {}
+        }
+        self.objects.insert(object.id(), object);
+    }
+
+    /// Removes the object with this id, if there is one.
+    pub fn remove(&mut self, id: Oid) {
+        let Some(object) = self.objects.remove(&id) else { return };
+        for (schema, name, relation) in relations_of(&object) {
+            self.relations.remove(schema, name, relation);
+        }
+        match &object {
+            Object::Schema(schema) if self.schemas.get(&schema.name) == Some(&id) => {
+                self.schemas.remove(&schema.name);
+            }
+            Object::Table(table) => {
+                for index in table.all_indexes() {
+                    self.indexes.remove(&index.id);
+                }
+            }
+            Object::Enum(ty) => self.enums.remove(ty.schema, &ty.name, id),
+            Object::Schema(_) | Object::View(_) | Object::Sequence(_) => {}
+        }
     }
 
     /// Returns the number of schema changes that have been committed.
     #[must_use]
     pub fn version(&self) -> u64 {
-        todo!()
+        self.version
     }
 
     /// Returns all objects, in the order of their ids.
     pub fn objects(&self) -> impl Iterator<Item = &Object> {
-        std::iter::from_fn(|| todo!())
+        self.objects.values()
     }
 
     /// Returns the object with this id.
     #[must_use]
-    pub fn object(&self, _id: Oid) -> Option<&Object> {
-        todo!()
+    pub fn object(&self, id: Oid) -> Option<&Object> {
+        self.objects.get(&id)
     }
 
     /// Returns the schema with this id, or an internal error.
-    pub fn schema(&self, _id: Oid) -> Result<&Arc<Schema>> {
-        todo!()
+    pub fn schema(&self, id: Oid) -> Result<&Arc<Schema>> {
+        match self.object(id) {
+            Some(Object::Schema(found)) => Ok(found),
+            _ => Err(Error::internal(format!("there is no schema with the id {id}"))),
+        }
     }
 
     /// Returns the table with this id, or an internal error.
-    pub fn table(&self, _id: Oid) -> Result<&Arc<Table>> {
-        todo!()
+    pub fn table(&self, id: Oid) -> Result<&Arc<Table>> {
+        match self.object(id) {
+            Some(Object::Table(found)) => Ok(found),
+            _ => Err(Error::internal(format!("there is no table with the id {id}"))),
+        }
     }
 
     /// Returns the view with this id, or an internal error.
-    pub fn view(&self, _id: Oid) -> Result<&Arc<View>> {
-        todo!()
+    pub fn view(&self, id: Oid) -> Result<&Arc<View>> {
+        match self.object(id) {
+            Some(Object::View(found)) => Ok(found),
+            _ => Err(Error::internal(format!("there is no view with the id {id}"))),
+        }
     }
 
     /// Returns the sequence with this id, or an internal error.
-    pub fn sequence(&self, _id: Oid) -> Result<&Arc<Sequence>> {
-        todo!()
+    pub fn sequence(&self, id: Oid) -> Result<&Arc<Sequence>> {
+        match self.object(id) {
+            Some(Object::Sequence(found)) => Ok(found),
+            _ => Err(Error::internal(format!("there is no sequence with the id {id}"))),
+        }
     }
 
     /// Returns the enum with this id, or an internal error.
-    pub fn enumeration(&self, _id: Oid) -> Result<&Arc<Enum>> {
-        todo!()
+    pub fn enumeration(&self, id: Oid) -> Result<&Arc<Enum>> {
+        match self.object(id) {
+            Some(Object::Enum(found)) => Ok(found),
+            _ => Err(Error::internal(format!("there is no enum with the id {id}"))),
+        }
     }
 
     /// Returns the index with this id, and its table.
     #[must_use]
-    pub fn index(&self, _id: Oid) -> Option<(&Arc<Table>, &Index)> {
-        todo!()
+    pub fn index(&self, id: Oid) -> Option<(&Arc<Table>, &Index)> {
+        let table = self.table(*self.indexes.get(&id)?).ok()?;
+        Some((table, table.all_indexes().find(|index| index.id == id)?))
     }
 
     /// Returns the schema with this name. `pg_temp` is the session's temporary schema.
     #[must_use]
-    pub fn schema_named(&self, _name: &str, _path: &SearchPath) -> Option<&Arc<Schema>> {
-        todo!()
+    pub fn schema_named(&self, name: &str, path: &SearchPath) -> Option<&Arc<Schema>> {
+        let id = if name == "pg_temp" { path.temporary? } else { *self.schemas.get(name)? };
+        match self.object(id)? {
+            Object::Schema(schema) => Some(schema),
+            _ => None,
+        }
     }
 
     /// Returns the ids of the schemas in which to look for a name, in their order. There are none if the name has a
     /// schema that does not exist.
     #[must_use]
-    pub fn schemas_for(&self, _name: &Name, _path: &SearchPath) -> Vec<Oid> {
-        todo!()
+    pub fn schemas_for(&self, name: &Name, path: &SearchPath) -> Vec<Oid> {
+        match &name.schema {
+            Some(schema) => self.schema_named(schema, path).map(|schema| schema.id).into_iter().collect(),
+            None => self.searched_schemas(path),
+        }
+    }
+
+    /// Returns the ids of the schemas in which to look for a name without a schema, in their order.
+    #[must_use]
+    pub fn searched_schemas(&self, path: &SearchPath) -> Vec<Oid> {
+        // These two come first, unless the path gives them a place.
+        let implicit = ["pg_temp", "pg_catalog"];
+        let implicit = implicit.into_iter().filter(|name| !path.schemas.iter().any(|listed| listed == name));
+        let mut ids = Vec::new();
+        for name in implicit.chain(path.schemas.iter().map(String::as_str)) {
+            if let Some(schema) = self.schema_named(name, path).filter(|schema| !ids.contains(&schema.id)) {
+                ids.push(schema.id);
+            }
+        }
+        ids
+    }
+
+    /// Returns the tables, views, sequences and indexes of a schema, in the order of their names.
+    pub fn relations_in(&self, schema: Oid) -> impl Iterator<Item = (Kind, Oid)> {
+        self.relations.0.get(&schema).into_iter().flat_map(|names| names.values().copied())
     }
 
     /// Returns the table, view, sequence or index with this name in a schema.
     #[must_use]
-    pub fn relation_in(&self, _schema: Oid, _name: &str) -> Option<(Kind, Oid)> {
-        todo!()
+    pub fn relation_in(&self, schema: Oid, name: &str) -> Option<(Kind, Oid)> {
+        self.relations.get(schema, name)
     }
 
     /// Returns the enum with this name in a schema.
     #[must_use]
-    pub fn enum_in(&self, _schema: Oid, _name: &str) -> Option<&Arc<Enum>> {
-        todo!()
+    pub fn enum_in(&self, schema: Oid, name: &str) -> Option<&Arc<Enum>> {
+        self.enumeration(self.enums.get(schema, name)?).ok()
     }
 }

@@ -1,23 +1,92 @@
-//! Where everything is in the store.
+//! Where everything is in the store. Existing databases depend on this layout, so it can only be added to.
+//!
+//! A key is [`PREFIX`], a letter, and what the letter calls for. Ids are big-endian, so keys sort by them.
+//!
+//! | letter | followed by | value |
+//! |---|---|---|
+//! | `c` | the id of an object (4 bytes) | its descriptor |
+//! | `g` | the id of a gateway (8 bytes) | its sign of life |
+//! | `i` | | the counter of ids |
+//! | `j` | the prefix of the keys to delete | a job that deletes them |
+//! | `r` | | the counter of row ids |
+//! | `s` | the storage id of a sequence (4 bytes) | its state |
+//! | `t` | the id of a table and the storage id of an index (4 bytes each), then key columns | see [`entry`] |
+//! | `v` | | the version of the catalog |
 
 use bytes::Bytes;
-use sql_types::{Names, Result, Value};
+use sql_types::{Error, Names, Oid, Result, Type, Value, key, row};
 
 use crate::{ColumnId, Index, Table};
 
 /// All keys begin with this. It is not UTF-8, so no key that people type collides with it.
 pub const PREFIX: &[u8] = b"\xffsql/";
 
-/// Returns what all keys of an index begin with. Append its columns with `sql_types::key::write`.
+/// The key of the catalog's version.
+pub const VERSION: &[u8] = b"\xffsql/v";
+/// The key of the counter of ids.
+pub const IDS: &[u8] = b"\xffsql/i";
+/// The key of the counter of row ids, which all tables without a primary key share.
+pub const ROW_IDS: &[u8] = b"\xffsql/r";
+/// What the keys of all descriptors begin with.
+pub const DESCRIPTORS: &[u8] = b"\xffsql/c";
+/// What the keys of all gateways' records begin with.
+pub const GATEWAYS: &[u8] = b"\xffsql/g";
+/// What the keys of all jobs that delete begin with. The rest of such a key is the prefix to delete.
+pub const JOBS: &[u8] = b"\xffsql/j";
+const SEQUENCES: &[u8] = b"\xffsql/s";
+const TABLES: &[u8] = b"\xffsql/t";
+
+/// Returns the key of an object's descriptor.
 #[must_use]
-pub fn index_prefix(_table: &Table, _index: &Index) -> Vec<u8> {
-    todo!()
+pub fn descriptor(id: Oid) -> Bytes {
+    [DESCRIPTORS, &id.to_be_bytes()].concat().into()
 }
 
-/// Returns the first key after all keys with this prefix.
+/// Returns the key of a gateway's record.
 #[must_use]
-pub fn prefix_end(_prefix: &[u8]) -> Vec<u8> {
-    todo!()
+pub fn gateway(id: u64) -> Bytes {
+    [GATEWAYS, &id.to_be_bytes()].concat().into()
+}
+
+/// Returns the key of the job that deletes all keys with this prefix.
+#[must_use]
+pub fn job(prefix: &[u8]) -> Bytes {
+    [JOBS, prefix].concat().into()
+}
+
+/// Returns the key of a sequence's state, for its [`crate::Sequence::storage`].
+#[must_use]
+pub fn sequence(storage: Oid) -> Bytes {
+    [SEQUENCES, &storage.to_be_bytes()].concat().into()
+}
+
+/// Returns what the keys of all indexes of a table begin with.
+#[must_use]
+pub fn table_prefix(table: Oid) -> Vec<u8> {
+    // There is room for the usual key, so that appending to it does not allocate again.
+    let mut prefix = Vec::with_capacity(48);
+    prefix.extend_from_slice(TABLES);
+    prefix.extend_from_slice(&table.to_be_bytes());
+    prefix
+}
+
+/// Returns what all keys of an index begin with. Append its columns with `sql_types::key::write`.
+#[must_use]
+pub fn index_prefix(table: &Table, index: &Index) -> Vec<u8> {
+    let mut prefix = table_prefix(table.id);
+    prefix.extend_from_slice(&index.storage.to_be_bytes());
+    prefix
+}
+
+/// Returns the first key after all keys with this prefix, which must have a byte below `0xff`.
+#[must_use]
+pub fn prefix_end(prefix: &[u8]) -> Vec<u8> {
+    let mut end = prefix.to_vec();
+    while end.pop_if(|last| *last == u8::MAX).is_some() {}
+    if let Some(last) = end.last_mut() {
+        *last += 1;
+    }
+    end
 }
 
 /// Returns the key and the value that a row has in an index. The row has a value for each of [`Table::row_columns`].
@@ -25,28 +94,84 @@ pub fn prefix_end(_prefix: &[u8]) -> Vec<u8> {
 /// In the primary index, the value is the whole row, with the columns of its key. A unique index has the primary key
 /// as its value, unless one of its columns is NULL. Otherwise the key ends with the primary key, and the value is empty.
 #[must_use]
-pub fn entry(_table: &Table, _index: &Index, _row: &[Value]) -> (Bytes, Bytes) {
-    todo!()
+pub fn entry(table: &Table, index: &Index, row: &[Value]) -> (Bytes, Bytes) {
+    let mut key = index_prefix(table, index);
+    let has_null = write_columns(table, index, row, &mut key);
+    let mut value = Vec::new();
+    if index.id == table.primary.id {
+        value = row::encode(table.row_columns().zip(row));
+    } else {
+        let out = if index.is_unique() && !has_null { &mut value } else { &mut key };
+        write_columns(table, &table.primary, row, out);
+    }
+    (key.into(), value.into())
+}
+
+/// Appends the values that a row has for the columns of an index. Returns whether one is NULL.
+fn write_columns(table: &Table, index: &Index, row: &[Value], out: &mut Vec<u8>) -> bool {
+    let mut has_null = false;
+    for part in &index.columns {
+        let value = table.position(part.column).and_then(|at| row.get(at)).unwrap_or(&Value::Null);
+        has_null |= value.is_null();
+        key::write(value, part.direction, out);
+    }
+    has_null
 }
 
 /// Returns the key of the row that an entry of a secondary index points to.
-pub fn row_key(
-    _table: &Table,
-    _index: &Index,
-    _key: &[u8],
-    _value: &[u8],
-    _names: &dyn Names,
-) -> Result<Bytes> {
-    todo!()
+pub fn row_key(table: &Table, index: &Index, key: &[u8], value: &[u8], names: &dyn Names) -> Result<Bytes> {
+    let mut row_key = index_prefix(table, &table.primary);
+    let mut primary = value;
+    if value.is_empty() {
+        // The prefixes of all indexes have the same length.
+        primary = key.get(row_key.len()..).ok_or_else(|| Error::corrupt("an index entry"))?;
+        for part in &index.columns {
+            key::read(&mut primary, column_type(table, part.column)?, part.direction, names)?;
+        }
+    }
+    row_key.extend_from_slice(primary);
+    Ok(row_key.into())
+}
+
+fn column_type(table: &Table, id: ColumnId) -> Result<Type> {
+    match table.column(id) {
+        Some(column) => Ok(column.ty),
+        None if id == Table::ROW_ID => Ok(Type::INT8),
+        None => Err(Error::internal(format!("table \"{}\" has no column {id}", table.name))),
+    }
 }
 
 /// Decodes the `wanted` columns of a stored row, and calls `set` with the position in `wanted` and the value of each.
 pub fn decode_row(
-    _table: &Table,
-    _row: &[u8],
-    _wanted: &[ColumnId],
-    _names: &dyn Names,
-    _set: impl FnMut(usize, Value),
+    table: &Table,
+    row: &[u8],
+    wanted: &[ColumnId],
+    names: &dyn Names,
+    mut set: impl FnMut(usize, Value),
 ) -> Result<()> {
-    todo!()
+    if wanted.is_empty() {
+        return Ok(());
+    }
+    let mut cells = Vec::with_capacity(table.columns.len() + 1);
+    row::columns(row, |id, cell| {
+        cells.push((id, cell));
+        Ok(())
+    })?;
+    // The ids ascend, but for the row id at the end.
+    let row_id = cells.pop_if(|(id, _)| *id == Table::ROW_ID);
+    for (position, &id) in wanted.iter().enumerate() {
+        let ty = column_type(table, id)?;
+        let stored = match id {
+            Table::ROW_ID => row_id.as_ref(),
+            _ => cells.binary_search_by_key(&id, |(id, _)| *id).ok().and_then(|at| cells.get(at)),
+        };
+        let mut value = Value::Null;
+        if let Some((_, cell)) = stored {
+            value = cell.decode(ty, names)?;
+        } else if let Some(missing) = table.column(id).and_then(|column| column.missing.as_ref()) {
+            row::columns(missing, |_, cell| cell.decode(ty, names).map(|decoded| value = decoded))?;
+        }
+        set(position, value);
+    }
+    Ok(())
 }

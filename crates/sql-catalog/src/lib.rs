@@ -4,6 +4,7 @@ mod catalog;
 pub mod keys;
 mod object;
 mod search;
+mod stored;
 mod table;
 
 pub use catalog::{Catalog, FIRST_USER_OID, INFORMATION_SCHEMA, PG_CATALOG, PUBLIC};
@@ -11,5 +12,5 @@ pub use object::{Enum, Kind, Object, Schema, Sequence, View, ViewColumn, ViewSou
 pub use search::{Name, SearchPath};
 pub use table::{
     Action, Check, Column, ColumnDefault, ColumnId, Deferral, ForeignKey, Identity, Index, IndexKind,
-    KeyColumn, Table,
+    KeyColumn, NotNull, OnCommit, OperatorClass, Table,
 };

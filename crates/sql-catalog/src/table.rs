@@ -30,6 +30,12 @@ pub struct Table {
     pub foreign_keys: Vec<ForeignKey>,
     /// The tables with a foreign key to this one, which may include itself.
     pub referenced_by: Vec<Oid>,
+    /// What a commit does to it, if it is temporary.
+    pub on_commit: OnCommit,
+    /// Whether it was declared `UNLOGGED`, which has no effect.
+    pub unlogged: bool,
+    /// The storage parameters as `reloptions` lists them, such as `fillfactor=70`. They have no effect.
+    pub options: Vec<String>,
     /// The text of `COMMENT ON`.
     pub comment: Option<String>,
 }
@@ -41,7 +47,16 @@ impl Table {
     /// Returns the column with this id.
     #[must_use]
     pub fn column(&self, id: ColumnId) -> Option<&Column> {
-        self.columns.iter().find(|column| column.id == id)
+        self.columns.get(self.position(id)?)
+    }
+
+    /// Returns where a column is in a whole row: see [`Table::row_columns`].
+    #[must_use]
+    pub fn position(&self, id: ColumnId) -> Option<usize> {
+        match id {
+            Self::ROW_ID => self.has_row_id().then_some(self.columns.len()),
+            _ => self.columns.binary_search_by_key(&id, |column| column.id).ok(),
+        }
     }
 
     /// Returns the column with this name.
@@ -67,6 +82,16 @@ impl Table {
     }
 }
 
+/// `ON COMMIT`.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[expect(missing_docs, reason = "the names are those of SQL")]
+pub enum OnCommit {
+    #[default]
+    PreserveRows,
+    DeleteRows,
+    Drop,
+}
+
 /// A column of a table.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Column {
@@ -78,6 +103,8 @@ pub struct Column {
     pub ty: Type,
     /// Whether it is `NOT NULL`.
     pub not_null: bool,
+    /// The constraint that stands for `not_null` in `pg_constraint`.
+    pub not_null_constraint: Option<NotNull>,
     /// What an `INSERT` stores if it has no value.
     pub default: Option<ColumnDefault>,
     /// The value in rows that are older than the column, encoded as a row of this one column. Otherwise it is NULL.
@@ -86,10 +113,21 @@ pub struct Column {
     pub comment: Option<String>,
 }
 
+/// A `NOT NULL` constraint.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct NotNull {
+    /// The id.
+    pub id: Oid,
+    /// The name.
+    pub name: String,
+    /// The text of `COMMENT ON`.
+    pub comment: Option<String>,
+}
+
 /// The default of a column.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub enum ColumnDefault {
-    /// An expression, as `pg_get_expr` shows it.
+    /// An expression, as `pg_get_expr` shows it with an empty search path. See [`crate::Catalog::shorten`].
     Expression(String),
     /// `nextval` of a sequence, as with `SERIAL`.
     Sequence(Oid),
@@ -119,6 +157,8 @@ pub struct Index {
     pub kind: IndexKind,
     /// The columns of its key.
     pub columns: Vec<KeyColumn>,
+    /// The storage parameters, as in [`Table::options`].
+    pub options: Vec<String>,
     /// The text of `COMMENT ON INDEX`.
     pub comment: Option<String>,
     /// The text of `COMMENT ON CONSTRAINT`.
@@ -155,6 +195,29 @@ pub struct KeyColumn {
     pub column: ColumnId,
     /// Its order.
     pub direction: Direction,
+    /// Its operator class, unless that is the default.
+    pub class: Option<OperatorClass>,
+}
+
+/// An operator class for `LIKE`. With the collation `C`, it sorts as the default class does.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[expect(missing_docs, reason = "the names are those of pg_opclass")]
+pub enum OperatorClass {
+    TextPatternOps,
+    VarcharPatternOps,
+    BpcharPatternOps,
+}
+
+impl OperatorClass {
+    /// Returns `opcname`.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::TextPatternOps => "text_pattern_ops",
+            Self::VarcharPatternOps => "varchar_pattern_ops",
+            Self::BpcharPatternOps => "bpchar_pattern_ops",
+        }
+    }
 }
 
 /// A `CHECK` constraint.
@@ -164,10 +227,12 @@ pub struct Check {
     pub id: Oid,
     /// The name.
     pub name: String,
-    /// The condition, as `pg_get_expr` shows it.
+    /// The condition, as `pg_get_expr` shows it with an empty search path. See [`crate::Catalog::shorten`].
     pub expression: String,
     /// The columns that it uses.
     pub columns: Vec<ColumnId>,
+    /// Whether the rows that are older than the constraint were checked. `NOT VALID` skips them.
+    pub validated: bool,
     /// The text of `COMMENT ON`.
     pub comment: Option<String>,
 }
@@ -195,6 +260,8 @@ pub struct ForeignKey {
     pub on_update: Action,
     /// When it is checked.
     pub deferral: Deferral,
+    /// Whether the rows that are older than the constraint were checked. `NOT VALID` skips them.
+    pub validated: bool,
     /// The text of `COMMENT ON`.
     pub comment: Option<String>,
 }

@@ -1,0 +1,44 @@
+//! Descriptors as they are stored: the format byte 1, and then an [`Object`] as JSON.
+//!
+//! Existing databases depend on the names of all fields and variants. A new field needs a default, and a new format byte
+//! if older gateways must not ignore it.
+//!
+//! The built-in schemas exist without being stored. A descriptor with the id of one replaces it, and `null` removes it.
+
+use bytes::Bytes;
+use sql_types::{Error, Oid, Result};
+
+use crate::{Catalog, FIRST_USER_OID, Object, keys};
+
+const FORMAT: u8 = 1;
+
+impl Object {
+    /// Returns the value for [`keys::descriptor`].
+    pub fn encode(&self) -> Result<Bytes> {
+        let mut value = vec![FORMAT];
+        serde_json::to_writer(&mut value, self).map_err(Error::internal)?;
+        Ok(value.into())
+    }
+
+    /// Returns the value to store when the object with this id is dropped, or `None` if its key is to be deleted.
+    #[must_use]
+    pub fn tombstone(id: Oid) -> Option<Bytes> {
+        (id < FIRST_USER_OID).then(|| [&[FORMAT], &b"null"[..]].concat().into())
+    }
+}
+
+impl Catalog {
+    /// Applies a key under [`keys::DESCRIPTORS`] and its value. To load a catalog, apply all to [`Catalog::new`].
+    pub fn load(&mut self, key: &[u8], value: &[u8]) -> Result<()> {
+        let id =
+            key.strip_prefix(keys::DESCRIPTORS).and_then(|id| id.try_into().ok()).map(Oid::from_be_bytes);
+        let id = id.ok_or_else(|| Error::corrupt("the key of a descriptor"))?;
+        let object = value.strip_prefix(&[FORMAT]).map(serde_json::from_slice::<Option<Object>>);
+        match object {
+            Some(Ok(Some(object))) if object.id() == id => self.put(object),
+            Some(Ok(None)) => self.remove(id),
+            _ => return Err(Error::corrupt(format!("the descriptor of object {id}"))),
+        }
+        Ok(())
+    }
+}
