@@ -24,8 +24,8 @@ pub struct Catalog {
     schemas: OrdMap<String, Oid>,
     relations: Members<(Kind, Oid)>,
     enums: Members<Oid>,
-    /// The table of each index.
-    indexes: OrdMap<Oid, Oid>,
+    /// The table of each index, constraint and column.
+    parts: OrdMap<Oid, Oid>,
 }
 
 /// Names, by the id of their schema.
@@ -67,6 +67,16 @@ fn relations_of(object: &Object) -> Vec<(Oid, &str, (Kind, Oid))> {
     }
 }
 
+/// Returns the oids of a table's indexes, constraints and columns.
+fn parts_of(table: &Table) -> impl Iterator<Item = Oid> {
+    let constraints = table.all_indexes().filter(|index| index.is_constraint());
+    (table.all_indexes().map(|index| index.id))
+        .chain(constraints.map(|index| index.id.saturating_add(1)))
+        .chain(table.checks.iter().map(|check| check.id))
+        .chain(table.foreign_keys.iter().map(|key| key.id))
+        .chain(table.columns.iter().map(|column| column.oid))
+}
+
 impl Default for Catalog {
     fn default() -> Self {
         Self::new()
@@ -83,7 +93,7 @@ impl Catalog {
             schemas: OrdMap::new(),
             relations: Members(OrdMap::new()),
             enums: Members(OrdMap::new()),
-            indexes: OrdMap::new(),
+            parts: OrdMap::new(),
         };
         for (id, name, comment) in [
             (PG_CATALOG, "pg_catalog", Some("system catalog schema")),
@@ -109,9 +119,7 @@ impl Catalog {
         }
         match &object {
             Object::Schema(schema) => self.schemas.extend([(schema.name.clone(), schema.id)]),
-            Object::Table(table) => {
-                self.indexes.extend(table.all_indexes().map(|index| (index.id, table.id)))
-            }
+            Object::Table(table) => self.parts.extend(parts_of(table).map(|part| (part, table.id))),
             Object::Enum(ty) => self.enums.insert(ty.schema, &ty.name, ty.id),
             Object::View(_) | Object::Sequence(_) => {}
         }
@@ -129,8 +137,8 @@ impl Catalog {
                 self.schemas.remove(&schema.name);
             }
             Object::Table(table) => {
-                for index in table.all_indexes() {
-                    self.indexes.remove(&index.id);
+                for part in parts_of(table) {
+                    self.parts.remove(&part);
                 }
             }
             Object::Enum(ty) => self.enums.remove(ty.schema, &ty.name, id),
@@ -195,10 +203,16 @@ impl Catalog {
         }
     }
 
+    /// Returns the table that has an index, a constraint or a column with this oid.
+    #[must_use]
+    pub fn table_of(&self, id: Oid) -> Option<&Arc<Table>> {
+        self.table(*self.parts.get(&id)?).ok()
+    }
+
     /// Returns the index with this id, and its table.
     #[must_use]
     pub fn index(&self, id: Oid) -> Option<(&Arc<Table>, &Index)> {
-        let table = self.table(*self.indexes.get(&id)?).ok()?;
+        let table = self.table_of(id)?;
         Some((table, table.all_indexes().find(|index| index.id == id)?))
     }
 

@@ -12,5 +12,5 @@ pub use object::{Enum, Kind, Object, Schema, Sequence, View, ViewColumn, ViewSou
 pub use search::{Name, SearchPath};
 pub use table::{
     Action, Check, Column, ColumnDefault, ColumnId, Deferral, ForeignKey, Identity, Index, IndexKind,
-    KeyColumn, NotNull, OnCommit, OperatorClass, Table,
+    KeyColumn, OnCommit, OperatorClass, Table,
 };

@@ -97,29 +97,22 @@ pub enum OnCommit {
 pub struct Column {
     /// The id.
     pub id: ColumnId,
+    /// The id of its default in `pg_attrdef`, and of its `NOT NULL` constraint in `pg_constraint`.
+    pub oid: Oid,
     /// The name.
     pub name: String,
     /// The type.
     pub ty: Type,
     /// Whether it is `NOT NULL`.
     pub not_null: bool,
-    /// The constraint that stands for `not_null` in `pg_constraint`.
-    pub not_null_constraint: Option<NotNull>,
+    /// The name of its `NOT NULL` constraint, if it has one.
+    pub not_null_name: Option<String>,
+    /// The text of `COMMENT ON` that constraint.
+    pub not_null_comment: Option<String>,
     /// What an `INSERT` stores if it has no value.
     pub default: Option<ColumnDefault>,
     /// The value in rows that are older than the column, encoded as a row of this one column. Otherwise it is NULL.
     pub missing: Option<Vec<u8>>,
-    /// The text of `COMMENT ON`.
-    pub comment: Option<String>,
-}
-
-/// A `NOT NULL` constraint.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
-pub struct NotNull {
-    /// The id.
-    pub id: Oid,
-    /// The name.
-    pub name: String,
     /// The text of `COMMENT ON`.
     pub comment: Option<String>,
 }
@@ -170,6 +163,12 @@ impl Index {
     #[must_use]
     pub fn is_unique(&self) -> bool {
         self.kind != IndexKind::Plain
+    }
+
+    /// Returns whether it belongs to a `PRIMARY KEY` or `UNIQUE` constraint.
+    #[must_use]
+    pub fn is_constraint(&self) -> bool {
+        matches!(self.kind, IndexKind::PrimaryKey | IndexKind::UniqueConstraint)
     }
 }
 
