@@ -5,22 +5,55 @@ use bytes::Bytes;
 use sql_catalog::{Catalog, Object};
 use sql_types::{Oid, Result};
 
-/// The keys from `start` (inclusive) to `end` (exclusive).
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Span {
-    /// The first key.
-    pub start: Bytes,
-    /// The first key after the span.
-    pub end: Bytes,
+mod span;
+mod store;
+
+pub use span::Span;
+pub use store::{Condition, Limits, Outcome, Page, Priority, Read, Store, Write};
+
+/// Returns the error `40001`, after which a transaction can start over.
+#[must_use]
+pub fn conflict() -> sql_types::Error {
+    sql_types::error!(SERIALIZATION_FAILURE, "could not serialize access due to concurrent update")
 }
 
-/// Some keys of a span, with their values.
-#[derive(Clone, Debug)]
-pub struct Page {
-    /// The keys and values, in the order of the scan. There may be none even though more follow.
-    pub rows: Vec<(Bytes, Bytes)>,
-    /// What remains of the span, if anything.
-    pub rest: Option<Span>,
+/// What the sessions of one gateway share. Clones are cheap.
+#[derive(Clone)]
+pub struct Database {}
+
+impl Database {
+    /// Returns the database in a store. `gateway` is a random number that identifies this run of the program.
+    pub fn new(_store: std::sync::Arc<dyn Store>, _gateway: u64) -> Self {
+        todo!()
+    }
+
+    /// Returns the id of this gateway, for its temporary schemas.
+    #[must_use]
+    pub fn gateway(&self) -> u64 {
+        todo!()
+    }
+
+    /// Begins a transaction with the cached catalog. Its first read chooses the snapshot.
+    #[must_use]
+    pub fn begin(&self, _budget: &sql_types::Budget) -> Transaction {
+        todo!()
+    }
+
+    /// Brings the cached catalog up to date, and returns it.
+    pub async fn refresh(&self) -> Result<Catalog> {
+        todo!()
+    }
+
+    /// Runs the jobs that delete, and watches the gateways that have temporary schemas. It never returns.
+    pub async fn maintain(&self) {
+        todo!()
+    }
+
+    /// Returns the gateways that have temporary schemas, and have been silent for a minute.
+    #[must_use]
+    pub fn dead_gateways(&self) -> Vec<u64> {
+        todo!()
+    }
 }
 
 /// A point in a transaction. A read from it sees the writes that the transaction made before, and no later ones.
@@ -91,4 +124,62 @@ impl Transaction {
     pub fn delete_later(&mut self, _prefix: Bytes) -> Result<()> {
         todo!()
     }
+
+    /// Undoes the writes, schema changes and deferred checks after a mark. The reads still count.
+    pub fn roll_back_to(&mut self, _mark: Mark) {
+        todo!()
+    }
+
+    /// Returns whether it has changed the schema, so that the version of its catalog does not identify that.
+    #[must_use]
+    pub fn changes_schema(&self) -> bool {
+        todo!()
+    }
+
+    /// Lets this try assume that new keys are absent and that parents exist, which the commit then tests. The client
+    /// must get no result before [`Transaction::commit`] or [`Transaction::confirm`] has succeeded.
+    pub fn allow_assumptions(&mut self) {
+        todo!()
+    }
+
+    /// Fails with a conflict unless the results so far, including errors, may be sent to the client. It costs nothing
+    /// once the transaction has read something. Otherwise it checks that the catalog is the present one.
+    pub async fn confirm(&mut self) -> Result<()> {
+        todo!()
+    }
+
+    /// Commits, or only confirms if there is nothing to write. Do not drop the future. To roll back, drop `self`.
+    pub async fn commit(&mut self) -> Result<()> {
+        todo!()
+    }
+
+    /// Begins the next try after a conflict: with the same age, under claims, and with the catalog of a new snapshot.
+    pub async fn start_over(&mut self) -> Result<()> {
+        todo!()
+    }
+
+    /// Returns the next value of a sequence. After starting over, it returns the same values again.
+    pub async fn next_value(&mut self, _sequence: Oid) -> Result<i64> {
+        todo!()
+    }
+
+    /// Sets a sequence, as `setval` does. This is a schema change.
+    pub async fn set_value(&mut self, _sequence: Oid, _value: i64, _is_called: bool) -> Result<()> {
+        todo!()
+    }
+
+    /// Returns the last value that a sequence has handed out or reserved, if any.
+    pub async fn last_value(&mut self, _sequence: Oid) -> Result<Option<i64>> {
+        todo!()
+    }
+
+    /// Returns a value for `Table::ROW_ID`. These increase within a gateway.
+    pub async fn new_row_id(&mut self) -> Result<i64> {
+        todo!()
+    }
+}
+
+impl Mark {
+    /// Sees all writes, including those of the running statement.
+    pub const LATEST: Self = Self(u64::MAX);
 }

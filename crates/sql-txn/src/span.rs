@@ -1,0 +1,46 @@
+//! Spans of keys.
+
+use bytes::Bytes;
+use sql_catalog::keys::prefix_end;
+
+/// The keys from `start` (inclusive) to `end` (exclusive).
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Span {
+    /// The first key.
+    pub start: Bytes,
+    /// The first key after the span.
+    pub end: Bytes,
+}
+
+impl Span {
+    /// Returns the span of one key.
+    #[must_use]
+    pub fn key(key: Bytes) -> Self {
+        Self { end: after(&key), start: key }
+    }
+
+    /// Returns the span of all keys with a prefix.
+    pub fn prefix(prefix: impl Into<Bytes>) -> Self {
+        let start = prefix.into();
+        Self { end: prefix_end(&start).into(), start }
+    }
+
+    /// Returns whether it is the span of one key.
+    #[must_use]
+    pub fn is_key(&self) -> bool {
+        self.end.split_last() == Some((&0, &self.start))
+    }
+
+    /// Returns a span with the same keys of at most `key_bytes`, whose bounds are no longer than that.
+    pub(crate) fn fit(self, key_bytes: usize) -> Self {
+        let fit = |bound: Bytes| {
+            if bound.len() > key_bytes { prefix_end(&bound[..key_bytes]).into() } else { bound }
+        };
+        Self { start: fit(self.start), end: fit(self.end) }
+    }
+}
+
+/// Returns the key that follows directly.
+pub(crate) fn after(key: &[u8]) -> Bytes {
+    [key, &[0]].concat().into()
+}
