@@ -1,1 +1,16 @@
 //! Tests of SQL against PostgreSQL, its clients and a simulated store.
+
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test may fail")]
+
+mod connection;
+pub mod corpus;
+mod gateway;
+pub mod generate;
+mod oracle;
+mod postgres;
+pub mod script;
+
+pub use connection::{Answer, Column, Connection, Failure, Protocol};
+pub use gateway::Gateway;
+pub use oracle::{Oracle, Pair};
+pub use postgres::Postgres;

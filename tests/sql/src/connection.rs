@@ -1,0 +1,189 @@
+//! A client that keeps answers as they were on the wire, so that two servers can be compared.
+
+use std::io;
+use std::net::SocketAddr;
+
+use bytes::{Buf, Bytes, BytesMut};
+use postgres_protocol::IsNull;
+use postgres_protocol::message::frontend;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+
+/// How a statement is sent, and its rows come back.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Protocol {
+    /// One `Query` message.
+    Simple,
+    /// `Parse`, `Bind` and `Execute`, with rows as text.
+    Text,
+    /// The same, with binary rows.
+    Binary,
+}
+
+/// A column of an answer.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Column {
+    /// The name.
+    pub name: String,
+    /// The oid of its type, or 0 if a user created that, because such oids differ between servers.
+    pub ty: u32,
+    /// The modifier of its type.
+    pub modifier: i32,
+}
+
+/// An error that a server sent.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Failure {
+    /// The SQLSTATE.
+    pub state: String,
+    /// The message.
+    pub message: String,
+}
+
+/// Everything up to `ReadyForQuery`.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Answer {
+    /// The columns of the last result.
+    pub columns: Vec<Column>,
+    /// The rows of all results.
+    pub rows: Vec<Vec<Option<Bytes>>>,
+    /// The command tags.
+    pub tags: Vec<String>,
+    /// The error.
+    pub failure: Option<Failure>,
+    /// `I` outside a transaction block, `T` inside, and `E` in one that has failed.
+    pub status: char,
+}
+
+impl Answer {
+    /// Returns the SQLSTATE of the error, if there was one.
+    #[must_use]
+    pub fn state(&self) -> Option<&str> {
+        self.failure.as_ref().map(|failure| &*failure.state)
+    }
+
+    /// Returns the rows as psql's unaligned format has them, but with `NULL` spelled out.
+    #[must_use]
+    pub fn lines(&self) -> Vec<String> {
+        let cell = |cell: &Option<Bytes>| match cell.as_deref().map(|bytes| (bytes, str::from_utf8(bytes))) {
+            None => "NULL".to_owned(),
+            Some((_, Ok(text))) if !text.contains('\0') => text.to_owned(),
+            Some((bytes, _)) => bytes.escape_ascii().to_string(),
+        };
+        self.rows.iter().map(|row| row.iter().map(cell).collect::<Vec<_>>().join("|")).collect()
+    }
+}
+
+/// A connection to PostgreSQL or to kv-sql.
+#[derive(Debug)]
+pub struct Connection {
+    socket: TcpStream,
+    received: BytesMut,
+}
+
+impl Connection {
+    /// Connects as the user `postgres`, to the database of that name.
+    pub async fn open(address: SocketAddr) -> io::Result<Self> {
+        let socket = TcpStream::connect(address).await?;
+        socket.set_nodelay(true)?;
+        let mut connection = Self { socket, received: BytesMut::new() };
+        let mut startup = BytesMut::new();
+        frontend::startup_message([("user", "postgres"), ("TimeZone", "UTC")], &mut startup)?;
+        match connection.exchange(&startup).await?.failure {
+            Some(failure) => Err(io::Error::other(failure.message)),
+            None => Ok(connection),
+        }
+    }
+
+    /// Runs statements that must succeed, and returns [`Answer::lines`].
+    pub async fn rows(&mut self, sql: &str) -> Vec<String> {
+        let answer = self.query(sql).await;
+        assert_eq!(answer.failure, None, "{sql}");
+        answer.lines()
+    }
+
+    /// Runs statements in the simple protocol. Panics if the connection breaks.
+    pub async fn query(&mut self, sql: &str) -> Answer {
+        self.send(sql, Protocol::Simple).await.unwrap_or_else(|error| panic!("{sql}: {error}"))
+    }
+
+    /// Runs a statement.
+    pub async fn send(&mut self, sql: &str, protocol: Protocol) -> io::Result<Answer> {
+        let mut request = BytesMut::new();
+        if protocol == Protocol::Simple {
+            frontend::query(sql, &mut request)?;
+        } else {
+            let format = i16::from(protocol == Protocol::Binary);
+            frontend::parse("", sql, [], &mut request)?;
+            frontend::bind("", "", [], [(); 0], |(), _| Ok(IsNull::Yes), [format], &mut request)
+                .map_err(|_| io::Error::other("cannot encode Bind"))?;
+            frontend::describe(b'P', "", &mut request)?;
+            frontend::execute("", 0, &mut request)?;
+            frontend::sync(&mut request);
+        }
+        self.exchange(&request).await
+    }
+
+    /// Sends any messages, and reads up to `ReadyForQuery`, or up to an error after which the server hangs up.
+    pub async fn exchange(&mut self, request: &[u8]) -> io::Result<Answer> {
+        self.socket.write_all(request).await?;
+        let mut answer = Answer::default();
+        loop {
+            let (kind, mut body) = match self.message().await {
+                Err(_) if answer.failure.is_some() => return Ok(answer),
+                message => message?,
+            };
+            match kind {
+                b'T' => answer.columns = (0..body.get_u16()).map(|_| column(&mut body)).collect(),
+                b'D' => answer.rows.push((0..body.get_u16()).map(|_| cell(&mut body)).collect()),
+                b'C' => answer.tags.push(string(&mut body)),
+                b'E' => answer.failure = Some(failure(body)),
+                b'Z' => return Ok(Answer { status: body.get_u8().into(), ..answer }),
+                _ => {}
+            }
+        }
+    }
+
+    async fn message(&mut self) -> io::Result<(u8, Bytes)> {
+        loop {
+            let length = self.received.get(1..5).map(|mut length| length.get_u32() as usize);
+            if let Some(length) = length.filter(|length| self.received.len() > *length) {
+                let message = self.received.split_to(1 + length).freeze();
+                return Ok((message[0], message.slice(5..)));
+            }
+            self.received.reserve(8192);
+            if self.socket.read_buf(&mut self.received).await? == 0 {
+                return Err(io::Error::new(io::ErrorKind::UnexpectedEof, "the server hung up"));
+            }
+        }
+    }
+}
+
+fn string(body: &mut Bytes) -> String {
+    let text = body.split_to(body.iter().position(|byte| *byte == 0).unwrap());
+    body.advance(1);
+    String::from_utf8_lossy(&text).into_owned()
+}
+
+fn column(body: &mut Bytes) -> Column {
+    let name = string(body);
+    let (_table, _number) = (body.get_u32(), body.get_i16());
+    let (ty, _length, modifier, _format) = (body.get_u32(), body.get_i16(), body.get_i32(), body.get_i16());
+    Column { name, ty: if ty < 16_384 { ty } else { 0 }, modifier }
+}
+
+fn cell(body: &mut Bytes) -> Option<Bytes> {
+    usize::try_from(body.get_i32()).ok().map(|length| body.split_to(length))
+}
+
+fn failure(mut body: Bytes) -> Failure {
+    let mut failure = Failure::default();
+    loop {
+        match body.get_u8() {
+            0 => return failure,
+            b'C' => failure.state = string(&mut body),
+            b'M' => failure.message = string(&mut body),
+            _ => drop(string(&mut body)),
+        }
+    }
+}

@@ -1,0 +1,87 @@
+//! Checks kv-sql against PostgreSQL. It starts the servers that it needs.
+
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::time::Instant;
+
+use clap::Parser;
+use sql_tests::{Oracle, Protocol, corpus, generate, script};
+
+/// The failures of one file of the corpus that are shown.
+const SHOWN: usize = 10;
+
+/// Checks kv-sql against PostgreSQL.
+#[derive(Parser)]
+enum Command {
+    /// Runs SQL scripts on both, and prints the differences.
+    Compare {
+        /// The scripts.
+        #[arg(required = true)]
+        files: Vec<PathBuf>,
+    },
+    /// Runs generated statements on both, and prints the differences.
+    Generate {
+        /// The first seed.
+        #[arg(long, default_value_t = 0)]
+        first: u64,
+        /// The number of seeds. Each has 1,000 statements.
+        #[arg(long, default_value_t = 1000)]
+        seeds: u64,
+    },
+    /// Runs files of SQLite's sqllogictest. kv-sql must pass 99 % of what PostgreSQL passes.
+    Corpus {
+        /// A .test or .test.gz file, or a folder with such files.
+        path: PathBuf,
+    },
+}
+
+#[tokio::main(flavor = "current_thread")]
+async fn main() -> ExitCode {
+    let passed = match Command::parse() {
+        Command::Compare { files } => compare(&files).await,
+        Command::Generate { first, seeds } => generate(first, seeds).await,
+        Command::Corpus { path } => corpus(&path).await,
+    };
+    if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+async fn compare(files: &[PathBuf]) -> bool {
+    let (oracle, mut total) = (Oracle::start().await, 0);
+    for file in files {
+        let differences = script::run(&oracle, file, Protocol::Simple).await;
+        differences.iter().for_each(|difference| println!("{difference}"));
+        total += differences.len();
+    }
+    println!("{total} differences");
+    total == 0
+}
+
+async fn generate(first: u64, seeds: u64) -> bool {
+    let (oracle, mut total) = (Oracle::start().await, generate::Tally::default());
+    for seed in first..first.saturating_add(seeds) {
+        let shown = total.differences.len();
+        generate::run(&oracle, seed, &mut total).await;
+        total.differences[shown..].iter().for_each(|difference| println!("{difference}"));
+    }
+    println!("{total}");
+    total.differences.is_empty()
+}
+
+async fn corpus(path: &Path) -> bool {
+    let files = corpus::files(path);
+    if files.is_empty() {
+        println!("sqllogictest: SKIPPED, there are no .test or .test.gz files in {}", path.display());
+        return true;
+    }
+    let (oracle, mut counted, mut failed) = (Oracle::start().await, 0, 0);
+    for file in files {
+        let began = Instant::now();
+        let score = corpus::run(&oracle, &file).await;
+        score.failures.iter().take(SHOWN).for_each(|failure| println!("{failure}"));
+        let (passed, seconds) = (score.counted - score.failures.len(), began.elapsed().as_secs());
+        println!("{}: {passed} of {} in {seconds} s", file.display(), score.counted);
+        (counted, failed) = (counted + score.counted, failed + score.failures.len());
+    }
+    println!("kv-sql passes {} of the {counted} records that PostgreSQL passes", counted - failed);
+    failed * 100 <= counted
+}

@@ -1,0 +1,114 @@
+//! Runs statements on PostgreSQL and on kv-sql, and compares the answers.
+
+use std::fmt::Write;
+
+use testing::Cluster;
+
+use crate::{Answer, Connection, Gateway, Postgres, Protocol};
+
+/// The rows of an answer that a report shows.
+const SHOWN: usize = 8;
+
+/// Both servers.
+#[derive(Debug)]
+pub struct Oracle {
+    /// The server that is right.
+    pub postgres: Postgres,
+    /// The server under test.
+    pub gateway: Gateway,
+    _cluster: Cluster,
+}
+
+impl Oracle {
+    /// Starts both.
+    pub async fn start() -> Self {
+        let (postgres, (cluster, gateway)) = tokio::join!(Postgres::start(), Gateway::with_node(&[]));
+        Self { postgres, gateway, _cluster: cluster }
+    }
+
+    /// Empties both databases, and connects to them.
+    pub async fn fresh(&self) -> Pair {
+        let mut pair =
+            Pair { postgres: self.postgres.connect().await, gateway: self.gateway.connect().await };
+        let schemas = "SELECT quote_ident(nspname) FROM pg_namespace \
+            WHERE left(nspname, 3) <> 'pg_' AND nspname <> 'information_schema'";
+        for connection in [&mut pair.postgres, &mut pair.gateway] {
+            for schema in connection.rows(schemas).await {
+                connection.rows(&format!("DROP SCHEMA {schema} CASCADE")).await;
+            }
+            connection.rows("CREATE SCHEMA public").await;
+        }
+        pair
+    }
+}
+
+/// A connection to each server.
+#[derive(Debug)]
+pub struct Pair {
+    /// The connection to PostgreSQL.
+    pub postgres: Connection,
+    /// The connection to kv-sql.
+    pub gateway: Connection,
+}
+
+impl Pair {
+    /// Returns the answer of PostgreSQL, and then that of kv-sql. Panics if a connection breaks.
+    pub async fn answers(&mut self, sql: &str, protocol: Protocol) -> [Answer; 2] {
+        let both = tokio::join!(self.postgres.send(sql, protocol), self.gateway.send(sql, protocol));
+        [both.0, both.1].map(|answer| answer.unwrap_or_else(|error| panic!("{sql}: {error}")))
+    }
+
+    /// Runs a statement on both. Returns their common answer, or a description of the difference.
+    pub async fn compare(&mut self, sql: &str, protocol: Protocol) -> Result<Answer, String> {
+        let [mut expected, mut got] = self.answers(sql, protocol).await;
+        if !is_ordered(sql) {
+            expected.rows.sort();
+            got.rows.sort();
+        }
+        // What comes before an error depends on the plan.
+        let is_same = match expected.state() {
+            Some(state) => got.state() == Some(state) && got.status == expected.status,
+            None => expected == got,
+        };
+        if is_same {
+            return Ok(expected);
+        }
+        let (wanted, found) = (describe(&expected, &got), describe(&got, &expected));
+        Err(format!("{sql}\n  PostgreSQL: {wanted}\n  kv-sql:     {found}"))
+    }
+}
+
+/// Returns whether the statement has an `ORDER BY` outside parentheses, or fetches from a cursor.
+fn is_ordered(sql: &str) -> bool {
+    let mut depth = 0;
+    let outside = sql.chars().filter(|letter| {
+        depth += i32::from(*letter == '(') - i32::from(*letter == ')');
+        depth == 0
+    });
+    let outside = outside.collect::<String>().to_uppercase();
+    outside.contains("ORDER BY") || outside.starts_with("FETCH")
+}
+
+/// Describes what an answer does not have in common with another.
+fn describe(answer: &Answer, other: &Answer) -> String {
+    let mut text = String::new();
+    if answer.status != other.status {
+        write!(text, "status {} ", answer.status).unwrap();
+    }
+    if let Some(failure) = &answer.failure {
+        return format!("{text}{} {}", failure.state, failure.message);
+    }
+    write!(text, "{} ", answer.tags.join(", ")).unwrap();
+    for (index, column) in answer.columns.iter().enumerate() {
+        if other.failure.is_none() && other.columns.get(index) != Some(column) {
+            write!(text, "column {index} {:?} type {} ({}) ", column.name, column.ty, column.modifier)
+                .unwrap();
+        }
+    }
+    let same = answer.rows.iter().zip(&other.rows).take_while(|(a, b)| a == b).count();
+    if same > 0 {
+        write!(text, "after {same} equal rows: ").unwrap();
+    }
+    let rows = answer.lines().into_iter().skip(same).take(SHOWN);
+    text + &format!("{:?}", Vec::from_iter(rows.map(|row| row.chars().take(400).collect::<String>())))
+}

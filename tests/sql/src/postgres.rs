@@ -1,0 +1,91 @@
+//! A PostgreSQL server that belongs to one test.
+
+use std::fs::{self, File};
+use std::net::SocketAddr;
+use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command};
+use std::sync::LazyLock;
+
+use rustix::process::{Pid, Signal, geteuid, kill_process};
+use tempfile::TempDir;
+use testing::{free_address, wait_until};
+
+use crate::Connection;
+
+/// PostgreSQL refuses to run as root.
+const NOBODY: u32 = 65_534;
+
+/// The folder with the programs: the value of `POSTGRES_BIN`, or what `dev/tool` installs.
+static PROGRAMS: LazyLock<PathBuf> = LazyLock::new(|| {
+    if let Some(folder) = std::env::var_os("POSTGRES_BIN") {
+        return folder.into();
+    }
+    let here = std::env::current_dir().unwrap();
+    let tool = here.ancestors().map(|folder| folder.join("dev/tool")).find(|tool| tool.exists());
+    let output = Command::new(tool.expect("run this in a checkout")).arg("postgres").output().unwrap();
+    let problem = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{problem}Set POSTGRES_BIN to the programs of PostgreSQL 18.");
+    String::from_utf8(output.stdout).unwrap().trim_end().into()
+});
+
+/// A server on loopback, with the collation `C` and without syncs. It stops when this is dropped.
+#[derive(Debug)]
+pub struct Postgres {
+    /// Where it listens.
+    pub address: SocketAddr,
+    child: Child,
+    _folder: TempDir,
+}
+
+impl Postgres {
+    /// Creates a database, and waits until the server accepts connections.
+    pub async fn start() -> Self {
+        let folder = TempDir::new().unwrap();
+        if geteuid().is_root() {
+            std::os::unix::fs::chown(folder.path(), Some(NOBODY), Some(NOBODY)).unwrap();
+        }
+        let log = folder.path().join("log");
+        let mut initdb = command("initdb", folder.path());
+        initdb.args(["--username=postgres", "--locale=C", "--encoding=UTF8", "--no-sync", "--auth=trust"]);
+        assert!(initdb.status().unwrap().success(), "{}", fs::read_to_string(&log).unwrap());
+
+        let address = free_address();
+        let mut server = command("postgres", folder.path());
+        server.args(["-F", "-k", "", "-h", &address.ip().to_string(), "-p", &address.port().to_string()]);
+        // Statistics would change plans at unpredictable times.
+        server.args(["--autovacuum=off", "--jit=off", "--log-min-messages=fatal"]);
+        let mut postgres = Self { address, child: server.spawn().unwrap(), _folder: folder };
+        wait_until("PostgreSQL accepts connections", async || {
+            assert!(postgres.child.try_wait().unwrap().is_none(), "{}", fs::read_to_string(&log).unwrap());
+            Connection::open(address).await.ok()
+        })
+        .await;
+        postgres
+    }
+
+    /// Opens a connection.
+    pub async fn connect(&self) -> Connection {
+        Connection::open(self.address).await.unwrap()
+    }
+}
+
+fn command(program: &str, folder: &Path) -> Command {
+    let log = File::options().create(true).append(true).open(folder.join("log")).unwrap();
+    let mut command = Command::new(PROGRAMS.join(program));
+    command.env_clear().current_dir(folder).args(["-D", "data"]);
+    command.stdout(log.try_clone().unwrap()).stderr(log);
+    if geteuid().is_root() {
+        command.uid(NOBODY).gid(NOBODY);
+    }
+    command
+}
+
+impl Drop for Postgres {
+    fn drop(&mut self) {
+        // Unlike KILL, this also ends the processes of its connections.
+        if kill_process(Pid::from_child(&self.child), Signal::QUIT).is_ok() {
+            drop(self.child.wait());
+        }
+    }
+}

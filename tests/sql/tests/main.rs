@@ -1,0 +1,5 @@
+//! Tests of kv-sql as a process.
+
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test may fail")]
+
+mod oracle;

@@ -1,0 +1,56 @@
+//! kv-sql gives the same answers as PostgreSQL.
+
+use std::path::Path;
+
+use sql_tests::{Oracle, Protocol, corpus, generate, script};
+
+#[tokio::test]
+async fn scripts_agree() {
+    let mut files = Vec::from_iter(Path::new("cases").read_dir().unwrap().map(|file| file.unwrap().path()));
+    files.sort();
+    assert!(!files.is_empty());
+    let (oracle, mut differences) = (Oracle::start().await, Vec::new());
+    for file in files {
+        differences.extend(script::run(&oracle, &file, Protocol::Simple).await);
+    }
+    assert!(differences.is_empty(), "{}", differences.join("\n"));
+}
+
+#[tokio::test]
+async fn generated_statements_agree() {
+    let (oracle, mut tally) = (Oracle::start().await, generate::Tally::default());
+    for seed in 0..15 {
+        generate::run(&oracle, seed, &mut tally).await;
+    }
+    assert!(tally.differences.is_empty(), "{}", tally.differences.join("\n"));
+    assert!(tally.with_rows * 2 > tally.statements, "most statements should return rows: {tally}");
+    assert!(tally.refused * 100 < tally.statements, "{tally}");
+}
+
+#[tokio::test]
+async fn a_difference_is_noticed() {
+    let oracle = Oracle::start().await;
+    let mut pair = oracle.fresh().await;
+    pair.postgres
+        .rows("CREATE TABLE t (a int, b int, c int, d int); INSERT INTO t VALUES (1, 1, 1, 1)")
+        .await;
+    pair.gateway.rows("CREATE TABLE t (a int, b int, c int8); INSERT INTO t VALUES (1, 2, 1)").await;
+    assert!(pair.compare("SELECT a FROM t", Protocol::Simple).await.is_ok());
+    for sql in ["SELECT b FROM t", "SELECT c FROM t", "SELECT d FROM t", "DELETE FROM t WHERE b = 1"] {
+        assert!(pair.compare(sql, Protocol::Simple).await.is_err(), "{sql}");
+    }
+}
+
+#[tokio::test]
+async fn the_corpus_of_sqlite_passes() {
+    let folder = std::env::var_os("SQLLOGICTEST").unwrap_or_default();
+    let files = corpus::files(folder.as_ref());
+    if files.is_empty() {
+        return println!("sqllogictest: SKIPPED, SQLLOGICTEST does not name a folder with its files");
+    }
+    let oracle = Oracle::start().await;
+    for file in files {
+        let score = corpus::run(&oracle, &file).await;
+        assert!(score.failures.len() * 100 <= score.counted, "{}", score.failures.join("\n"));
+    }
+}
