@@ -77,6 +77,12 @@ impl Error {
         Self::new(SqlState::DATA_CORRUPTED, format!("{what} is damaged, or was written by a newer kv-sql"))
     }
 
+    /// Reports a division by zero.
+    #[must_use]
+    pub fn division_by_zero() -> Self {
+        Self::new(SqlState::DIVISION_BY_ZERO, "division by zero")
+    }
+
     /// Adds a detail.
     #[must_use]
     pub fn with_detail(mut self, detail: impl Into<String>) -> Self {

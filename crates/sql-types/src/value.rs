@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::datetime::{Date, Interval, Time, Timestamp};
 use crate::json::Json;
-use crate::{Error, Numeric, Result, Type};
+use crate::{Error, Numeric, Result, Type, error};
 
 /// A value of any type. Clones are cheap.
 ///
@@ -26,7 +26,7 @@ pub enum Value {
     Float(f64),
     /// `numeric`.
     Numeric(Numeric),
-    /// `text`, `varchar`, `name`, `"char"`, `json` and `unknown`.
+    /// `text`, `varchar`, `name`, `json` and `unknown`. A `"char"` has its byte as a code point, or nothing for 0.
     Text(Arc<str>),
     /// `char(n)`, whose trailing spaces do not count in comparisons.
     Bpchar(Arc<str>),
@@ -119,9 +119,53 @@ impl Value {
         Self::Text(text.into())
     }
 
+    /// Returns a `"char"`.
+    #[must_use]
+    pub fn from_char(byte: u8) -> Self {
+        if byte == 0 { Self::text("") } else { Self::text(char::from(byte).to_string()) }
+    }
+
+    /// Returns the byte of a `"char"`, or an internal error.
+    pub fn as_char(&self) -> Result<u8> {
+        Ok(self.as_text()?.chars().next().map_or(0, |first| first as u8))
+    }
+
     /// Returns an array whose first subscript is 1.
     pub fn array(elements: impl IntoIterator<Item = Self>) -> Self {
         Self::Array(Arc::new(Array { lower_bound: 1, elements: elements.into_iter().collect() }))
+    }
+
+    /// Like [`Value::array`], but stops at the first error, and refuses an array beyond [`Value::MAX_BYTES`].
+    pub fn try_array(elements: impl IntoIterator<Item = Result<Self>>) -> Result<Self> {
+        Self::try_array_from(1, elements)
+    }
+
+    /// Like [`Value::try_array`], with the subscript of the first element.
+    pub fn try_array_from(
+        lower_bound: i32,
+        elements: impl IntoIterator<Item = Result<Self>>,
+    ) -> Result<Self> {
+        let (mut size, mut all) = (0, Vec::new());
+        for element in elements {
+            let element = element?;
+            size += element.size();
+            Self::check_size(size)?;
+            all.push(element);
+        }
+        if lower_bound.checked_add(all.len() as i32).is_none() {
+            return Err(error!(PROGRAM_LIMIT_EXCEEDED, "array lower bound is too large: {lower_bound}"));
+        }
+        let lower_bound = if all.is_empty() { 1 } else { lower_bound };
+        Ok(Self::Array(Arc::new(Array { lower_bound, elements: all })))
+    }
+
+    /// Refuses a value of more than [`Value::MAX_BYTES`].
+    pub fn check_size(bytes: usize) -> Result<()> {
+        if bytes > Self::MAX_BYTES {
+            return Err(error!(PROGRAM_LIMIT_EXCEEDED, "value is too large")
+                .with_detail(format!("A value may take up to {} MiB.", Self::MAX_BYTES >> 20)));
+        }
+        Ok(())
     }
 
     /// Returns whether this is NULL.
@@ -132,20 +176,111 @@ impl Value {
 
     /// Returns whether nothing can tell the two apart. `1.0` and `1.00` are equal, but not identical.
     #[must_use]
-    pub fn is_identical(&self, _other: &Self) -> bool {
-        todo!()
+    pub fn is_identical(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Float(a), Self::Float(b)) => a.to_bits() == b.to_bits() || a.is_nan() && b.is_nan(),
+            (Self::Numeric(a), Self::Numeric(b)) => a.scale() == b.scale() && a == b,
+            (Self::Bpchar(a), Self::Bpchar(b)) => a == b,
+            (Self::Interval(a), Self::Interval(b)) => a == b,
+            (Self::Enum(a), Self::Enum(b)) => a == b,
+            // Only the scales of their numbers can differ, which their texts show.
+            (Self::Jsonb(a), Self::Jsonb(b)) => Arc::ptr_eq(a, b) || a == b && json_text(a) == json_text(b),
+            (Self::Array(a), Self::Array(b)) => {
+                a.shape() == b.shape() && a.elements.iter().zip(&b.elements).all(|(a, b)| a.is_identical(b))
+            }
+            (Self::Record(a), Self::Record(b)) => {
+                let same = |(a, b): (&Field, &Field)| {
+                    a.name == b.name && a.ty == b.ty && a.value.is_identical(&b.value)
+                };
+                a.len() == b.len() && a.iter().zip(b.iter()).all(same)
+            }
+            _ => self.rank() == other.rank() && self == other,
+        }
     }
 
     /// Returns roughly how many bytes of memory the value takes, including itself.
     #[must_use]
     pub fn size(&self) -> usize {
-        todo!()
+        /// The counters of an `Arc`.
+        const SHARED: usize = 16;
+
+        size_of::<Self>()
+            + match self {
+                Self::Numeric(number) => number.size(),
+                Self::Text(text) | Self::Bpchar(text) => SHARED + text.len(),
+                Self::Bytea(bytes) => bytes.len(),
+                Self::Jsonb(json) => SHARED + json.size(),
+                Self::Array(array) => {
+                    SHARED + size_of::<Array>() + array.elements.iter().map(Self::size).sum::<usize>()
+                }
+                Self::Record(fields) => {
+                    let label = size_of::<Field>() - size_of::<Self>();
+                    SHARED + fields.iter().map(|field| label + field.value.size()).sum::<usize>()
+                }
+                _ => 0,
+            }
+    }
+
+    /// Orders values of different variants. Apart from NULL, they only meet as the fields of records.
+    fn rank(&self) -> u8 {
+        match self {
+            Self::Bool(_) => 0,
+            Self::Int(_) => 1,
+            Self::Float(_) => 2,
+            Self::Numeric(_) => 3,
+            Self::Text(_) => 4,
+            Self::Bpchar(_) => 5,
+            Self::Bytea(_) => 6,
+            Self::Uuid(_) => 7,
+            Self::Date(_) => 8,
+            Self::Time(_) => 9,
+            Self::Timestamp(_) => 10,
+            Self::Interval(_) => 11,
+            Self::Jsonb(_) => 12,
+            Self::Enum(_) => 13,
+            Self::Array(_) => 14,
+            Self::Record(_) => 15,
+            Self::Null => 16,
+        }
     }
 }
 
+impl Array {
+    /// Returns the number of elements and the first subscript. All empty arrays are alike.
+    pub(crate) fn shape(&self) -> (usize, i32) {
+        (self.elements.len(), if self.elements.is_empty() { 1 } else { self.lower_bound })
+    }
+}
+
+pub(crate) fn json_text(json: &Json) -> String {
+    let mut text = String::new();
+    json.write(&mut text);
+    text
+}
+
 impl Ord for Value {
-    fn cmp(&self, _other: &Self) -> Ordering {
-        todo!()
+    fn cmp(&self, other: &Self) -> Ordering {
+        match (self, other) {
+            (Self::Bool(a), Self::Bool(b)) => a.cmp(b),
+            (Self::Int(a), Self::Int(b)) => a.cmp(b),
+            (Self::Float(a), Self::Float(b)) => a.partial_cmp(b).unwrap_or(a.is_nan().cmp(&b.is_nan())),
+            (Self::Numeric(a), Self::Numeric(b)) => a.cmp(b),
+            (Self::Text(a), Self::Text(b)) => a.cmp(b),
+            (Self::Bpchar(a), Self::Bpchar(b)) => a.trim_end_matches(' ').cmp(b.trim_end_matches(' ')),
+            (Self::Bytea(a), Self::Bytea(b)) => a.cmp(b),
+            (Self::Uuid(a), Self::Uuid(b)) => a.cmp(b),
+            (Self::Date(a), Self::Date(b)) => a.cmp(b),
+            (Self::Time(a), Self::Time(b)) => a.cmp(b),
+            (Self::Timestamp(a), Self::Timestamp(b)) => a.cmp(b),
+            (Self::Interval(a), Self::Interval(b)) => a.span().cmp(&b.span()),
+            (Self::Jsonb(a), Self::Jsonb(b)) => a.cmp(b),
+            (Self::Enum(a), Self::Enum(b)) => a.order.total_cmp(&b.order),
+            (Self::Array(a), Self::Array(b)) => a.elements.cmp(&b.elements).then(a.shape().cmp(&b.shape())),
+            (Self::Record(a), Self::Record(b)) => {
+                a.iter().map(|field| &field.value).cmp(b.iter().map(|field| &field.value))
+            }
+            _ => self.rank().cmp(&other.rank()),
+        }
     }
 }
 

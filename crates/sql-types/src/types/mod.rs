@@ -1,8 +1,9 @@
 //! The types of values.
 
-use serde::{Deserialize, Serialize};
+mod built_in;
+mod modifier;
 
-use crate::{Names, Result};
+use serde::{Deserialize, Serialize};
 
 /// The id of a type or of another object, as clients see it.
 pub type Oid = u32;
@@ -124,64 +125,6 @@ impl Type {
     #[must_use]
     pub const fn base(self) -> Self {
         Self { modifier: -1, ..self }
-    }
-
-    /// Returns the built-in types that are not arrays.
-    pub fn built_in() -> impl Iterator<Item = Self> {
-        std::iter::from_fn(|| todo!())
-    }
-
-    /// Returns the built-in type with this `typname`, such as `int4` or `_text`. `string` is `text`.
-    #[must_use]
-    pub fn named(_name: &str) -> Option<Self> {
-        todo!()
-    }
-
-    /// Returns the built-in type with this oid.
-    #[must_use]
-    pub fn with_oid(_oid: Oid) -> Option<Self> {
-        todo!()
-    }
-
-    /// Returns this type with the numbers that follow its name, as in `numeric(10, 2)`.
-    pub fn with_arguments(self, _arguments: &[i32]) -> Result<Self> {
-        todo!()
-    }
-
-    /// Returns the oid.
-    #[must_use]
-    pub fn oid(self) -> Oid {
-        todo!()
-    }
-
-    /// Returns `typlen`.
-    #[must_use]
-    pub fn length(self) -> i16 {
-        todo!()
-    }
-
-    /// Returns `typcategory`.
-    #[must_use]
-    pub fn category(self) -> char {
-        todo!()
-    }
-
-    /// Returns `typispreferred`.
-    #[must_use]
-    pub fn is_preferred(self) -> bool {
-        todo!()
-    }
-
-    /// Returns `typname`.
-    #[must_use]
-    pub fn name(self, _names: &dyn Names) -> String {
-        todo!()
-    }
-
-    /// Returns the name as `format_type` and error messages have it, such as `character varying(10)[]`.
-    #[must_use]
-    pub fn describe(self, _names: &dyn Names) -> String {
-        todo!()
     }
 
     /// Returns whether values can be compared, and so be sorted, grouped and indexed. `json` cannot.
