@@ -3,7 +3,6 @@
 use bytes::Bytes;
 
 use crate::datetime::{Date, Interval, Time, Timestamp};
-use crate::value::json_text;
 use crate::{Array, Context, Error, Numeric, Result, Scalar, Type, Value, bail, error, text};
 
 /// The first byte of a `jsonb`.
@@ -139,7 +138,7 @@ pub fn write(value: &Value, ty: Type, context: Context<'_>, out: &mut Vec<u8>) -
         }
         (Value::Jsonb(json), _) => {
             out.push(JSONB_VERSION);
-            out.extend_from_slice(json_text(json).as_bytes());
+            out.extend_from_slice(json.text().as_bytes());
         }
         (Value::Enum(label), _) => out.extend_from_slice(label.name.as_bytes()),
         (Value::Array(array), _) => write_array(array, ty, context, out)?,

@@ -24,8 +24,7 @@ use bytes::Bytes;
 
 use crate::datetime::{Date, Interval, Time, Timestamp};
 use crate::json::Json;
-use crate::value::json_text;
-use crate::{Error, Names, Numeric, Oid, Result, Scalar, Type, Value};
+use crate::{Array, Error, Names, Numeric, Oid, Result, Scalar, Type, Value};
 
 const FORMAT: u8 = 1;
 
@@ -94,7 +93,7 @@ fn write_cell(value: &Value, out: &mut Vec<u8>) {
         Value::Text(text) | Value::Bpchar(text) => out.extend_from_slice(text.as_bytes()),
         Value::Bytea(bytes) => out.extend_from_slice(bytes),
         Value::Uuid(bytes) => out.extend_from_slice(bytes),
-        Value::Jsonb(json) => out.extend_from_slice(json_text(json).as_bytes()),
+        Value::Jsonb(json) => out.extend_from_slice(json.text().as_bytes()),
         Value::Array(array) => {
             write_cell(&Value::Int(array.shape().1.into()), out);
             array.elements.iter().for_each(|element| write_cell(element, out));
@@ -119,7 +118,7 @@ fn read_value(mut bytes: &[u8], ty: Type, names: &dyn Names) -> Option<Value> {
             (!bytes.is_empty()).then(|| Cell::read(&mut bytes).ok_or_else(damaged)?.decode(element, names))
         });
         let elements = elements.collect::<Result<_>>().ok()?;
-        return Some(Value::Array(Arc::new(crate::Array { lower_bound, elements })));
+        return Some(Value::Array(Arc::new(Array { lower_bound, elements })));
     }
     match ty.scalar {
         Text | Varchar | Bpchar | Name | Char | Scalar::Json | Unknown | Bytea => {

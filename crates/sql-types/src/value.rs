@@ -184,7 +184,7 @@ impl Value {
             (Self::Interval(a), Self::Interval(b)) => a == b,
             (Self::Enum(a), Self::Enum(b)) => a == b,
             // Only the scales of their numbers can differ, which their texts show.
-            (Self::Jsonb(a), Self::Jsonb(b)) => Arc::ptr_eq(a, b) || a == b && json_text(a) == json_text(b),
+            (Self::Jsonb(a), Self::Jsonb(b)) => Arc::ptr_eq(a, b) || a == b && a.text() == b.text(),
             (Self::Array(a), Self::Array(b)) => {
                 a.shape() == b.shape() && a.elements.iter().zip(&b.elements).all(|(a, b)| a.is_identical(b))
             }
@@ -250,12 +250,6 @@ impl Array {
     pub(crate) fn shape(&self) -> (usize, i32) {
         (self.elements.len(), if self.elements.is_empty() { 1 } else { self.lower_bound })
     }
-}
-
-pub(crate) fn json_text(json: &Json) -> String {
-    let mut text = String::new();
-    json.write(&mut text);
-    text
 }
 
 impl Ord for Value {
