@@ -48,7 +48,7 @@ impl Client {
     ///
     /// # Errors
     /// Returns [`Error::Conflict`] if the conflicts last until the deadline. Returns [`Error::TooLarge`] if a
-    /// transaction that writes has more than 1,000 reads, 1,000 writes or 4 MiB (by default). Nothing was changed,
+    /// transaction that writes has more than 10,000 reads, 10,000 writes or 4 MiB (by default). Nothing was changed,
     /// unless [`Error::outcome_unknown`] is true: [settle](Client::settle) an [`Error::CommitUnknown`] before you
     /// repeat the transaction.
     pub async fn transaction<T>(

@@ -110,10 +110,10 @@ async fn only_changes_in_what_was_read_are_conflicts() {
 #[tokio::test]
 async fn limits_are_named() {
     let (_cluster, client) = one().await;
-    let keys = Vec::from_iter((0..1_001).map(|key| key.to_string()));
+    let keys = Vec::from_iter((0..10_001).map(|key| key.to_string()));
     for (reads, writes, end, named) in [
-        (1_001, 0, "z", "reads is too large: 1001"),
-        (0, 1_000, "z", "writes is too large: 1001"),
+        (10_001, 0, "z", "reads is too large: 10001"),
+        (0, 10_000, "z", "writes is too large: 10001"),
         (0, 1, "a", "swap"),
     ] {
         let refused = client.transaction(async |t| {
@@ -126,7 +126,7 @@ async fn limits_are_named() {
         assert!(refused.contains(named), "{refused}");
     }
     let read = client.read_transaction(async |t| t.get_many(keys).await).await.unwrap();
-    assert_eq!(read.value, vec![None; 1_001]);
+    assert_eq!(read.value, vec![None; 10_001]);
 }
 
 /// Moves 1 between two keys. The closure borrows, and must be `Send` nevertheless.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tracing_subscriber::EnvFilter;
 
 use super::error::ConfigError;
-use super::layers::Effective;
+use super::layers::{Effective, Origin};
 use super::settings::Config;
 use super::value::{Size, TlsMode};
 use super::{Budget, MIN_MEMORY, PEER_MESSAGE_BYTES};
@@ -16,6 +16,8 @@ use crate::store_loop::MAX_THREADS;
 const AROUND_AN_ENTRY: usize = 1 << 20;
 /// The overhead of an operation or a condition in a log entry, beyond its keys and values.
 const HEAD: usize = 64;
+/// The default of `batch_operations` in version 0.1.0.
+const FORMER_BATCH_OPERATIONS: usize = 1_000;
 /// The store keeps old versions for at least this long.
 const MIN_RETENTION: Duration = Duration::from_secs(60);
 /// If this were shorter than a write takes on a slow disk, every write would be refused.
@@ -33,6 +35,16 @@ impl Effective {
             }
         }
         self.config.log_level = spelling::log_filter(&self.config.log_level);
+    }
+
+    /// Lowers the default of `batch_operations` to what fits into a log entry, so that configurations which were written
+    /// for its former default stay valid.
+    pub(super) fn fit_batch_operations(&mut self) {
+        if self.origin("batch_operations") == Origin::Default {
+            let Config { entry_bytes, request_bytes, batch_operations, .. } = &mut self.config;
+            let room = entry_bytes.0.saturating_sub(request_bytes.0) / (2 * HEAD);
+            *batch_operations = room.clamp(FORMER_BATCH_OPERATIONS, *batch_operations);
+        }
     }
 
     /// Checks all settings.

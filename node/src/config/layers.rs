@@ -72,6 +72,7 @@ impl Effective {
             effective.set(&name, &value, origin)?;
         }
         effective.tidy();
+        effective.fit_batch_operations();
         effective.check()?;
         Ok(effective)
     }
@@ -210,6 +211,17 @@ mod tests {
         fs::write(&path, file).unwrap();
         let loaded = Effective::load(Some(&path), pairs(environment), pairs(flags));
         loaded.map_err(|error| error.to_string())
+    }
+
+    #[test]
+    fn sizes_that_were_chosen_for_1000_operations_stay_valid() {
+        let load =
+            |flags| Effective::load(None, [], pairs(flags)).map(|loaded| loaded.config.batch_operations);
+        assert_eq!(load(&[]).unwrap(), 10_000);
+        assert_eq!(load(&[("entry_bytes", "5MiB")]).unwrap(), 8_192);
+        assert_eq!(load(&[("entry_bytes", "4221KiB")]).unwrap(), 1_000);
+        assert!(load(&[("entry_bytes", "4220KiB")]).is_err());
+        assert!(load(&[("entry_bytes", "5MiB"), ("batch_operations", "10000")]).is_err());
     }
 
     #[test]

@@ -193,7 +193,8 @@ settings! {
     entry_bytes: Size = Size(8 << 20);
     /// Maximum size of a message from a client or another node.
     message_bytes: Size = Size(16 << 20);
-    /// Maximum number of operations in one write, which must be on distinct keys.
+    /// Maximum number of operations in one write, which must be on distinct keys. The default shrinks to as little
+    /// as 1000 if `entry_bytes` has no room for more.
     batch_operations: usize = 10_000;
     /// Maximum number of keys that one DeleteRange removes.
     delete_range_keys: usize = 10_000;

@@ -78,8 +78,8 @@ async fn requests_at_a_limit_succeed_and_errors_name_the_limit() {
         let operations = (0..count).map(|number| putting(&format!("key {number}"), "")).collect();
         WriteRequest { operations, ..Default::default() }
     };
-    kv.write(write(1_000)).await.unwrap();
-    assert_eq!(large(&kv.write(write(1_001)).await.unwrap_err()), (1_001, 1_000));
+    kv.write(write(10_000)).await.unwrap();
+    assert_eq!(large(&kv.write(write(10_001)).await.unwrap_err()), (10_001, 10_000));
     let megabyte = "v".repeat(1 << 20);
     let operations = (0..5).map(|number| putting(&number.to_string(), &megabyte)).collect();
     let refused = kv.write(WriteRequest { operations, ..Default::default() }).await.unwrap_err();
