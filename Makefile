@@ -26,7 +26,7 @@ test-e2e: ## run all tests on Kubernetes, on the same cluster as the demo
 
 test-elle: ## look for anomalies in transactions on real processes, with FAULTS=50 kills and partitions
 	@dev/build
-	@KVCLUSTER_ELLE_FAULTS=$(FAULTS) dev/cargo test --workspace --locked --test integration elle:: -- --include-ignored
+	@KVCLUSTER_ELLE_FAULTS=$(FAULTS) dev/cargo test --workspace --locked --features e2e-tests/kubernetes --test integration elle:: -- --include-ignored
 
 soak: ## run SEEDS=100000 simulations; resumes where the last run stopped
 	@dev/soak $(SEEDS)

@@ -24,8 +24,8 @@ impl NodeProcess {
 
 impl Cluster {
     /// Makes a range start at `key`.
-    pub async fn split(&self, key: &str) {
-        let request = SplitRangeRequest { key: key.to_owned().into() };
+    pub async fn split(&self, key: impl AsRef<[u8]>) {
+        let request = SplitRangeRequest { key: key.as_ref().to_vec().into() };
         self.ask_all("the range is split", async |mut node| node.split_range(request.clone()).await).await;
     }
 
@@ -53,9 +53,10 @@ impl Cluster {
     }
 
     /// Makes node `to` the leader of the range that starts at `start`. The cluster may move it again after a while.
-    pub async fn lead_range(&self, start: &str, to: u64) {
+    pub async fn lead_range(&self, start: impl AsRef<[u8]>, to: u64) {
         wait_until("the node leads the range", async || {
-            let range = self.node(to).list_ranges().await?.into_iter().find(|range| range.start == start)?;
+            let range =
+                self.node(to).list_ranges().await?.into_iter().find(|range| range.start == start.as_ref())?;
             if ![0, to].contains(&range.leader) {
                 // The leader refuses while a transfer is in progress.
                 let request = TransferRangeRequest { range: range.id, to };

@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering::SeqCst;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::time::Duration;
 
+use elle::{History, Id, Outcome, Transaction};
 use proto::v1::error_detail::Kind;
 use proto::v1::kv_client::KvClient;
 use proto::v1::{self, condition, consistency, operation};
@@ -13,8 +14,6 @@ use testing::{Cluster, wait_until};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use tonic::transport::Channel;
-
-use crate::elle::history::{History, Id, Outcome, Transaction};
 
 const CLIENTS: usize = 9;
 /// The number of keys in use at a time. They begin with the digits below it.

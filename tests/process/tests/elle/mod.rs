@@ -1,23 +1,16 @@
 //! Looks for anomalies in transactions on real nodes, by the method of Jepsen's Elle.
 
-mod check;
 mod clients;
-mod history;
-mod known;
 
+use elle::{Dependency, History, Kind, Outcome, check};
 use process_tests::{Proxies, say};
 use testing::{Cluster, NodeProcess, Options};
-use tokio::sync::Mutex;
 
-use check::{Dependency, Kind, check};
+use crate::faults::alone;
 use clients::{Clients, Mistake};
-use history::{History, Outcome};
 
 /// Commits during a fault, and between two faults.
 const BETWEEN: u64 = 100;
-
-/// Only one cluster runs at a time.
-static MACHINE: Mutex<()> = Mutex::const_new(());
 
 #[derive(Clone, Copy)]
 enum Fault {
@@ -55,7 +48,7 @@ fn summary(history: &History) -> String {
 async fn kills_and_partitions_cause_no_anomaly() {
     let faults = std::env::var("KVCLUSTER_ELLE_FAULTS")
         .map_or(FAULTS.len(), |text| text.parse().expect("a number of faults"));
-    let _alone = MACHINE.lock().await;
+    let _alone = alone().await;
     let mut cluster = Cluster::start(3, Options::default()).await;
     let proxies = Proxies::between(&mut cluster).await;
     let clients = Clients::start(&cluster, None);
@@ -66,7 +59,7 @@ async fn kills_and_partitions_cause_no_anomaly() {
         let clock = cluster.leader().await.node;
         let node = if number % 2 == 1 { clock } else { clock % 3 + 1 };
         if number % 7 == 0 {
-            cluster.split(&rand::random_range(1..10).to_string()).await;
+            cluster.split(rand::random_range(1..10).to_string()).await;
         }
         match fault {
             Fault::Kill => {
@@ -100,7 +93,7 @@ async fn kills_and_partitions_cause_no_anomaly() {
 #[tokio::test]
 #[ignore = "slow: make test-elle"]
 async fn mistakes_of_clients_are_found() {
-    let _alone = MACHINE.lock().await;
+    let _alone = alone().await;
     for (mistake, dependency) in
         [(Mistake::UntestedReads, Dependency::ReadWrite), (Mistake::OldSnapshots, Dependency::RealTime)]
     {

@@ -26,7 +26,7 @@ const SYNC_ERROR: Option<i32> = Some(71);
 static MACHINE: Mutex<()> = Mutex::const_new(());
 
 /// Waits until no other test is running.
-async fn alone() -> MutexGuard<'static, ()> {
+pub async fn alone() -> MutexGuard<'static, ()> {
     MACHINE.lock().await
 }
 

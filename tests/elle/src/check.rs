@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use petgraph::algo::{astar, kosaraju_scc};
 use petgraph::graph::DiGraph;
 
-use crate::elle::history::{History, Id, Outcome};
+use crate::history::{History, Id, Outcome};
 
 /// Why one transaction comes before another.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -21,6 +21,7 @@ pub enum Dependency {
     RealTime,
 }
 
+/// What is wrong with a history.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Kind {
     /// Neither of two lists of a key begins with the other.

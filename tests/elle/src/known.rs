@@ -1,8 +1,8 @@
 //! Tests the checker on small histories with known anomalies.
 
-use crate::elle::check::Dependency::{ReadWrite, RealTime, WriteRead, WriteWrite};
-use crate::elle::check::{Kind, check};
-use crate::elle::history::{Outcome, Transaction};
+use crate::check::Dependency::{ReadWrite, RealTime, WriteRead, WriteWrite};
+use crate::check::{Kind, check};
+use crate::history::{Outcome, Transaction};
 
 /// Transactions are numbered from 1. Those between two `;` are concurrent. `x12` reads the list [1, 2], `+x` appends,
 /// `!` is aborted, and `?` is unknown.
