@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test may fail")]
 
+pub mod bench;
 mod connection;
 pub mod corpus;
 mod gateway;

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use std::time::Instant;
 
 use clap::Parser;
-use sql_tests::{Oracle, Protocol, corpus, generate, script};
+use sql_tests::{Oracle, Protocol, bench, corpus, generate, script};
 
 /// The failures of one file of the corpus that are shown.
 const SHOWN: usize = 10;
@@ -13,6 +13,8 @@ const SHOWN: usize = 10;
 /// Checks kv-sql against PostgreSQL.
 #[derive(Parser)]
 enum Command {
+    /// Measures the speed of both, with pgbench and sysbench.
+    Bench(bench::Settings),
     /// Runs SQL scripts on both, and prints the differences.
     Compare {
         /// The scripts.
@@ -38,6 +40,10 @@ enum Command {
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
     let passed = match Command::parse() {
+        Command::Bench(settings) => {
+            bench::run(&settings).await;
+            true
+        }
         Command::Compare { files } => compare(&files).await,
         Command::Generate { first, seeds } => generate(first, seeds).await,
         Command::Corpus { path } => corpus(&path).await,

@@ -16,6 +16,9 @@ use crate::Connection;
 /// PostgreSQL refuses to run as root.
 const NOBODY: u32 = 65_534;
 
+const INITDB: &[&str] =
+    &["initdb", "--username=postgres", "--locale=C", "--encoding=UTF8", "--no-sync", "--auth=trust"];
+
 /// The folder with the programs: the value of `POSTGRES_BIN`, or what `dev/tool` installs.
 static PROGRAMS: LazyLock<PathBuf> = LazyLock::new(|| {
     if let Some(folder) = std::env::var_os("POSTGRES_BIN") {
@@ -29,7 +32,7 @@ static PROGRAMS: LazyLock<PathBuf> = LazyLock::new(|| {
     String::from_utf8(output.stdout).unwrap().trim_end().into()
 });
 
-/// A server on loopback, with the collation `C` and without syncs. It stops when this is dropped.
+/// A server on loopback, with the collation `C`. It stops when this is dropped.
 #[derive(Debug)]
 pub struct Postgres {
     /// Where it listens.
@@ -39,22 +42,35 @@ pub struct Postgres {
 }
 
 impl Postgres {
-    /// Creates a database, and waits until the server accepts connections.
+    /// Starts a server that does not sync.
     pub async fn start() -> Self {
+        // Statistics would change plans at unpredictable times.
+        Self::serve(INITDB, &["--fsync=off", "--autovacuum=off", "--jit=off"]).await
+    }
+
+    /// Starts a server and two standbys, of which one must confirm each commit.
+    pub async fn replicated() -> (Self, [Self; 2]) {
+        let memory = "--shared-buffers=1GB";
+        let primary = Self::serve(INITDB, &["--synchronous-standby-names=ANY 1 (*)", memory]).await;
+        let source = format!("--dbname=postgresql://postgres@{}", primary.address);
+        let copy = ["pg_basebackup", &source, "--write-recovery-conf", "--checkpoint=fast"];
+        (primary, [Self::serve(&copy, &[memory]).await, Self::serve(&copy, &[memory]).await])
+    }
+
+    /// Creates the data folder with a command, and waits until the server accepts connections.
+    async fn serve(create: &[&str], settings: &[&str]) -> Self {
         let folder = TempDir::new().unwrap();
         if geteuid().is_root() {
             std::os::unix::fs::chown(folder.path(), Some(NOBODY), Some(NOBODY)).unwrap();
         }
         let log = folder.path().join("log");
-        let mut initdb = command("initdb", folder.path());
-        initdb.args(["--username=postgres", "--locale=C", "--encoding=UTF8", "--no-sync", "--auth=trust"]);
-        assert!(initdb.status().unwrap().success(), "{}", fs::read_to_string(&log).unwrap());
+        let created = command(create[0], folder.path()).args(&create[1..]).status().unwrap();
+        assert!(created.success(), "{}", fs::read_to_string(&log).unwrap());
 
         let address = free_address();
         let mut server = command("postgres", folder.path());
-        server.args(["-F", "-k", "", "-h", &address.ip().to_string(), "-p", &address.port().to_string()]);
-        // Statistics would change plans at unpredictable times.
-        server.args(["--autovacuum=off", "--jit=off", "--log-min-messages=fatal"]);
+        server.args(["-k", "", "-h", &address.ip().to_string(), "-p", &address.port().to_string()]);
+        server.arg("--log-min-messages=fatal").args(settings);
         let mut postgres = Self { address, child: server.spawn().unwrap(), _folder: folder };
         wait_until("PostgreSQL accepts connections", async || {
             assert!(postgres.child.try_wait().unwrap().is_none(), "{}", fs::read_to_string(&log).unwrap());
@@ -70,9 +86,14 @@ impl Postgres {
     }
 }
 
-fn command(program: &str, folder: &Path) -> Command {
+/// Returns the path of one of PostgreSQL's programs.
+pub(crate) fn program(name: &str) -> PathBuf {
+    PROGRAMS.join(name)
+}
+
+fn command(name: &str, folder: &Path) -> Command {
     let log = File::options().create(true).append(true).open(folder.join("log")).unwrap();
-    let mut command = Command::new(PROGRAMS.join(program));
+    let mut command = Command::new(program(name));
     command.env_clear().current_dir(folder).args(["-D", "data"]);
     command.stdout(log.try_clone().unwrap()).stderr(log);
     if geteuid().is_root() {

@@ -115,7 +115,7 @@ impl NodeProcess {
             .args(["--peer-listen", &self.peer.to_string()])
             .args(["--http-listen", &self.http.to_string()])
             .args(["--termination-log".as_ref(), self.termination_log().as_os_str()])
-            .args(["--memory-bytes", "256MiB"])
+            .env("KV_NODE_MEMORY_BYTES", "256MiB")
             .args(&self.options.flags)
             .envs(self.options.environment.iter().map(|(name, value)| (name, value)))
             .stdin(Stdio::null())
