@@ -7,6 +7,6 @@ mod function;
 mod library;
 pub mod resolve;
 
-pub use environment::Environment;
+pub use environment::{Environment, PreparedStatement, Setting};
 pub use function::{Body, Call, Function, Rows, SequenceCall, Slot, Volatility};
 pub use library::FUNCTIONS;

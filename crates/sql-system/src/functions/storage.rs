@@ -1,0 +1,37 @@
+//! The functions about sizes. The gateway does not know how large anything is, and says so with NULL, since listings
+//! such as psql's `\d+` ask for sizes among other things.
+
+use sql_functions::{Call, Function, Slot};
+use sql_types::{Error, Result, Type, Value};
+
+use super::{INT8, NAME, OID, REGCLASS, TEXT, null, stable};
+
+pub(super) static FUNCTIONS: &[Function] = &[
+    stable("pg_relation_size", &[REGCLASS], INT8, null),
+    stable("pg_relation_size", &[REGCLASS, TEXT], INT8, null),
+    stable("pg_table_size", &[REGCLASS], INT8, null),
+    stable("pg_indexes_size", &[REGCLASS], INT8, null),
+    stable("pg_total_relation_size", &[REGCLASS], INT8, null),
+    stable("pg_database_size", &[NAME], INT8, null),
+    stable("pg_database_size", &[OID], INT8, null),
+    stable("pg_tablespace_size", &[OID], INT8, null),
+    stable("pg_tablespace_location", &[OID], TEXT, |_, _| Ok(Value::text(""))),
+    Function::scalar("pg_size_pretty", &[INT8], TEXT, size_pretty),
+    Function::scalar("pg_size_pretty", &[Slot::Is(Type::NUMERIC)], TEXT, size_pretty),
+];
+
+/// Returns a size in the smallest unit in which it is below 10,240.
+fn size_pretty(call: Call<'_>, arguments: &[Value]) -> Result<Value> {
+    let text = sql_types::text::format(&arguments[0], call.arguments[0], call.environment.context())?;
+    let Ok(bytes) = text.parse::<i128>() else {
+        return Err(Error::unsupported(format!("the size {text}")));
+    };
+    let (mut size, mut unit) = (bytes.unsigned_abs(), "bytes");
+    for (shift, larger) in [(10, "kB"), (20, "MB"), (30, "GB"), (40, "TB"), (50, "PB")] {
+        if size < 10_240 {
+            break;
+        }
+        (size, unit) = ((bytes.unsigned_abs() >> (shift - 1)).div_ceil(2), larger);
+    }
+    Ok(Value::text(format!("{}{size} {unit}", if bytes < 0 { "-" } else { "" })))
+}

@@ -1,0 +1,162 @@
+//! What does not come from the catalog: the database, roles, functions, and the state of the session.
+
+use sql_catalog::PG_CATALOG;
+use sql_functions::{Body, Volatility};
+use sql_types::{Oid, Type, Value};
+
+use super::{BTREE, HEAP};
+use crate::procedure::{PROCEDURES, support_function};
+use crate::table::{NULL, table, vector};
+use crate::{SystemTable, role};
+
+/// The id of the only database.
+pub(crate) const DATABASE: Oid = 5;
+const DEFAULT_TABLESPACE: Oid = 1663;
+const INTERNAL_LANGUAGE: Oid = 12;
+/// The number of the encoding `UTF8`.
+const UTF8: i32 = 6;
+
+pub(in crate::tables) static TABLES: &[SystemTable] = &[
+    table!("pg_database", 1262, |scope| for name in [scope.database()] => {
+        oid: OID = DATABASE,
+        datname: NAME = name,
+        datdba: OID = role::USER,
+        encoding: INT4 = UTF8,
+        datlocprovider: CHAR = 'c',
+        datistemplate: BOOL = false,
+        datallowconn: BOOL = true,
+        dathasloginevt: BOOL = false,
+        datconnlimit: INT4 = -1,
+        datfrozenxid: OID = 0,
+        datminmxid: OID = 0,
+        dattablespace: OID = DEFAULT_TABLESPACE,
+        datcollate: TEXT = "C",
+        datctype: TEXT = "C",
+        datlocale: TEXT = NULL,
+        daticurules: TEXT = NULL,
+        datcollversion: TEXT = NULL,
+        datacl: [TEXT] = NULL,
+    }),
+    table!("pg_tablespace", 1213, |_| for (id, name) in [(DEFAULT_TABLESPACE, "pg_default"), (1664, "pg_global")] => {
+        oid: OID = id,
+        spcname: NAME = name,
+        spcowner: OID = role::USER,
+        spcacl: [TEXT] = NULL,
+        spcoptions: [TEXT] = NULL,
+    }),
+    table!("pg_am", 2601, |_| for (id, name, handler) in [(HEAP, "heap", "heap_tableam"), (BTREE, "btree", "bt")] => {
+        oid: OID = id,
+        amname: NAME = name,
+        amhandler: REGPROC = support_function(handler, "handler"),
+        amtype: CHAR = if id == HEAP { 't' } else { 'i' },
+    }),
+    table!("pg_roles", 12000, |scope| for (id, name) in role::all(scope.environment) => {
+        rolname: NAME = name,
+        rolsuper: BOOL = id == role::USER,
+        rolinherit: BOOL = true,
+        rolcreaterole: BOOL = id == role::USER,
+        rolcreatedb: BOOL = id == role::USER,
+        rolcanlogin: BOOL = id == role::USER,
+        rolreplication: BOOL = id == role::USER,
+        rolconnlimit: INT4 = -1,
+        rolpassword: TEXT = "********",
+        rolvaliduntil: TIMESTAMPTZ = NULL,
+        rolbypassrls: BOOL = id == role::USER,
+        rolconfig: [TEXT] = NULL,
+        oid: OID = id,
+    }),
+    table!("pg_user", 12014, |scope| for name in [scope.environment.user()] => {
+        usename: NAME = name,
+        usesysid: OID = role::USER,
+        usecreatedb: BOOL = true,
+        usesuper: BOOL = true,
+        userepl: BOOL = true,
+        usebypassrls: BOOL = true,
+        passwd: TEXT = "********",
+        valuntil: TIMESTAMPTZ = NULL,
+        useconfig: [TEXT] = NULL,
+    }),
+    table!("pg_language", 2612, |_| for name in ["internal"] => {
+        oid: OID = INTERNAL_LANGUAGE,
+        lanname: NAME = name,
+        lanowner: OID = role::USER,
+        lanispl: BOOL = false,
+        lanpltrusted: BOOL = false,
+        lanplcallfoid: OID = 0,
+        laninline: OID = 0,
+        lanvalidator: OID = 0,
+        lanacl: [TEXT] = NULL,
+    }),
+    table!("pg_proc", 1255, |scope| for (it, body) in PROCEDURES.iter().filter(|it| scope.includes(it.id)).map(|it| {
+        (it, it.function.map(|function| function.body))
+    }) => {
+        oid: OID = it.id,
+        proname: NAME = it.name,
+        pronamespace: OID = PG_CATALOG,
+        proowner: OID = role::USER,
+        prolang: OID = INTERNAL_LANGUAGE,
+        procost: FLOAT4 = 1_f32,
+        prorows: FLOAT4 = if matches!(body, Some(Body::Set(_))) { 1000_f32 } else { 0.0 },
+        provariadic: OID = it.function.filter(|function| function.variadic).and(it.parameters.last()).map_or(0, |&ty| ty),
+        prosupport: REGPROC = 0,
+        prokind: CHAR = if matches!(body, Some(Body::Aggregate(_))) { 'a' } else { 'f' },
+        prosecdef: BOOL = false,
+        proleakproof: BOOL = false,
+        proisstrict: BOOL = it.function.is_none_or(|function| function.strict),
+        proretset: BOOL = matches!(body, Some(Body::Set(_))),
+        provolatile: CHAR = match it.function.map(|function| function.volatility) {
+            None | Some(Volatility::Immutable) => 'i',
+            Some(Volatility::Stable) => 's',
+            Some(Volatility::Volatile) => 'v',
+        },
+        proparallel: CHAR = 's',
+        pronargs: INT2 = it.parameters.len(),
+        pronargdefaults: INT2 = 0,
+        prorettype: OID = it.result,
+        proargtypes: OIDVECTOR = vector(it.parameters.iter().copied()),
+        proallargtypes: [OID] = NULL,
+        proargmodes: [CHAR] = NULL,
+        proargnames: [TEXT] = NULL,
+        proargdefaults: TEXT = NULL,
+        protrftypes: [OID] = NULL,
+        prosrc: TEXT = it.name,
+        probin: TEXT = NULL,
+        prosqlbody: TEXT = NULL,
+        proconfig: [TEXT] = NULL,
+        proacl: [TEXT] = NULL,
+    })
+    .keyed_by(&["oid"]),
+    table!("pg_settings", 12104, |scope| for setting in scope.environment.settings() => {
+        name: TEXT = &setting.name,
+        setting: TEXT = &setting.value,
+        unit: TEXT = setting.unit,
+        category: TEXT = NULL,
+        short_desc: TEXT = NULL,
+        extra_desc: TEXT = NULL,
+        context: TEXT = NULL,
+        vartype: TEXT = NULL,
+        source: TEXT = if setting.value == setting.default { "default" } else { "session" },
+        min_val: TEXT = NULL,
+        max_val: TEXT = NULL,
+        enumvals: [TEXT] = NULL,
+        boot_val: TEXT = &setting.default,
+        reset_val: TEXT = &setting.default,
+        sourcefile: TEXT = NULL,
+        sourceline: INT4 = NULL,
+        pending_restart: BOOL = false,
+    }),
+    table!("pg_prepared_statements", 12095, |scope| for statement in scope.environment.prepared_statements() => {
+        name: TEXT = &statement.name,
+        statement: TEXT = &statement.text,
+        prepare_time: TIMESTAMPTZ = Value::Timestamp(statement.time),
+        parameter_types: [REGTYPE] = ids(&statement.parameters),
+        result_types: [REGTYPE] = statement.results.as_deref().map(ids),
+        from_sql: BOOL = statement.from_sql,
+        generic_plans: INT8 = NULL,
+        custom_plans: INT8 = NULL,
+    }),
+];
+
+fn ids(types: &[Type]) -> Vec<Oid> {
+    types.iter().map(|ty| ty.oid()).collect()
+}

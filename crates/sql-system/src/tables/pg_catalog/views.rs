@@ -1,0 +1,45 @@
+//! The views that list relations by name.
+
+use crate::SystemTable;
+use crate::relation::{Relation, Source, index_definition, indexes, view_definition};
+use crate::table::{NULL, objects, table};
+
+pub(in crate::tables) static TABLES: &[SystemTable] = &[
+    table!("pg_tables", 12033, |scope| for table in Relation::all(scope).filter(|it| it.kind() == 'r') => {
+        schemaname: NAME = scope.schema_name(table.schema)?,
+        tablename: NAME = table.name,
+        tableowner: NAME = scope.environment.user(),
+        tablespace: NAME = NULL,
+        hasindexes: BOOL = table.has_indexes(),
+        hasrules: BOOL = false,
+        hastriggers: BOOL = table.has_triggers(),
+        rowsecurity: BOOL = false,
+    }),
+    table!("pg_views", 12028, |scope| for view in Relation::all(scope).filter(|it| it.kind() == 'v') => {
+        schemaname: NAME = scope.schema_name(view.schema)?,
+        viewname: NAME = view.name,
+        viewowner: NAME = scope.environment.user(),
+        definition: TEXT = match view.source { Source::View(view) => Some(view_definition(view)), _ => None },
+    }),
+    table!("pg_indexes", 12043, |scope| for (table, index) in scope.tables().flat_map(indexes) => {
+        schemaname: NAME = scope.schema_name(table.schema)?,
+        tablename: NAME = &table.name,
+        indexname: NAME = &index.name,
+        tablespace: NAME = NULL,
+        indexdef: TEXT = index_definition(scope.lookup(), table, index, false),
+    }),
+    table!("pg_sequences", 12048, |scope| for sequence in objects!(scope, Sequence) => {
+        schemaname: NAME = scope.schema_name(sequence.schema)?,
+        sequencename: NAME = &sequence.name,
+        sequenceowner: NAME = scope.environment.user(),
+        data_type: REGTYPE = sequence.ty.oid(),
+        start_value: INT8 = sequence.start,
+        min_value: INT8 = sequence.min,
+        max_value: INT8 = sequence.max,
+        increment_by: INT8 = sequence.increment,
+        cycle: BOOL = sequence.cycle,
+        cache_size: INT8 = sequence.cache,
+        // The value is not in the catalog. PostgreSQL also has NULL for users who may not read it.
+        last_value: INT8 = NULL,
+    }),
+];
