@@ -31,6 +31,15 @@ impl Span {
         self.end.split_last() == Some((&0, &self.start))
     }
 
+    /// Returns the part that a scan has covered when `rest` remains.
+    pub(crate) fn before(&self, rest: Option<&Self>, reverse: bool) -> Self {
+        match rest {
+            Some(rest) if reverse => Self { start: rest.end.clone(), end: self.end.clone() },
+            Some(rest) => Self { start: self.start.clone(), end: rest.start.clone() },
+            None => self.clone(),
+        }
+    }
+
     /// Returns a span with the same keys of at most `key_bytes`, whose bounds are no longer than that.
     pub(crate) fn fit(self, key_bytes: usize) -> Self {
         let fit = |bound: Bytes| {

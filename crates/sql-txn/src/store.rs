@@ -34,8 +34,13 @@ pub trait Store: Send + Sync {
     /// Asks again about a write whose outcome was unknown. After an error, it is as unknown as before.
     fn settle(&self, write: String) -> BoxFuture<'_, Result<Outcome>>;
 
-    /// Waits for a transaction's turn at a span, and returns a fresh timestamp.
-    fn claim(&self, priority: Priority, span: Span, shared: bool) -> BoxFuture<'_, Result<u64>>;
+    /// Waits for a transaction's turn at the start of a span. Returns a fresh timestamp, and what remains to be claimed.
+    fn claim(
+        &self,
+        priority: Priority,
+        span: Span,
+        shared: bool,
+    ) -> BoxFuture<'_, Result<(u64, Option<Span>)>>;
 
     /// Ends the claims that begin at these keys, in the background.
     fn release(&self, priority: Priority, keys: Vec<Bytes>);

@@ -1,0 +1,31 @@
+//! Bugs that can be planted, one at a time, for the simulation to catch. Without the feature `canary`, none of them
+//! exists in the binary.
+
+canaries::canaries! {
+    /// A commit does not test the version of the catalog.
+    CommitIgnoresVersion,
+    /// The first read does not check the version of the catalog.
+    ReadIgnoresVersion,
+    /// A transaction that starts over uses the newest catalog, and not that of its snapshot.
+    OldSnapshotUsesNewestCatalog,
+    /// A transaction shares a read of the version that was sent before it asked.
+    SharesEarlierProbe,
+    /// The snapshot is moved back to a time before the value of the first read was written.
+    SnapshotPrecedesRead,
+    /// A commit whose outcome is unknown counts as a conflict.
+    UnknownOutcomeIsReplayed,
+    /// A commit does not test the keys that were assumed to be absent.
+    AssumptionIsNotTested,
+    /// A commit does not test that the parents of its rows exist.
+    ParentIsNotTested,
+    /// Rolling back to a savepoint forgets the reads.
+    RollbackForgetsReads,
+    /// A scan counts only the keys that it found as read.
+    ScanIgnoresGaps,
+    /// Two spans that were read are merged into the first.
+    CoarseningLosesReads,
+    /// A block of a counter is taken without a condition.
+    BlockIsTakenBlindly,
+}
+
+canaries::planting!();

@@ -1,0 +1,188 @@
+//! The cached catalog, and until when it is known to be the present one.
+//!
+//! A transaction picks the cached catalog before it has a snapshot, so that version was committed before the snapshot.
+//! Versions only grow. So the catalog is that of the snapshot if its version is seen again at the same time or later.
+
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::{Relaxed, SeqCst};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::FutureExt;
+use futures_util::future::{BoxFuture, Shared, try_join};
+use futures_util::lock::Mutex as AsyncMutex;
+use sql_catalog::{Catalog, keys};
+use sql_types::Result;
+
+use super::{decode_number, encode_number};
+use crate::canary::{Canary, planted};
+use crate::{Condition, Span, Store, lock};
+
+const VERSION: Bytes = Bytes::from_static(keys::VERSION);
+
+/// The version of the catalog at a timestamp.
+#[derive(Clone, Copy)]
+pub(crate) struct Sighting {
+    pub version: u64,
+    pub timestamp: u64,
+}
+
+/// A linearizable read of the version, which all sessions share that ask before it is sent.
+struct Probe {
+    answer: Shared<BoxFuture<'static, Result<Sighting>>>,
+    is_sent: Arc<AtomicBool>,
+}
+
+struct Cached {
+    catalog: Arc<Catalog>,
+    /// The latest timestamp at which its version was seen.
+    until: u64,
+}
+
+pub(crate) struct Catalogs {
+    store: Arc<dyn Store>,
+    cached: Mutex<Cached>,
+    probe: Mutex<Option<Probe>>,
+    /// Whether the last snapshot was no later than `until`, as happens while nobody writes.
+    is_quiet: AtomicBool,
+    /// Lets one session load a catalog for all.
+    loading: AsyncMutex<()>,
+}
+
+impl Catalogs {
+    pub fn new(store: Arc<dyn Store>) -> Self {
+        let cached = Mutex::new(Cached { catalog: Arc::new(Catalog::new()), until: 0 });
+        Self { store, cached, probe: Mutex::default(), is_quiet: false.into(), loading: AsyncMutex::new(()) }
+    }
+
+    pub fn cached(&self) -> Arc<Catalog> {
+        lock(&self.cached).catalog.clone()
+    }
+
+    /// Returns whether a version that was picked before a snapshot is known to be that of the snapshot.
+    fn holds(&self, version: u64, snapshot: u64) -> bool {
+        let cached = lock(&self.cached);
+        cached.catalog.version() == version && snapshot <= cached.until
+    }
+
+    /// Notes that a version was the present one at a timestamp.
+    pub fn saw(&self, sighting: Sighting) {
+        let mut cached = lock(&self.cached);
+        if cached.catalog.version() == sighting.version {
+            cached.until = cached.until.max(sighting.timestamp);
+        }
+    }
+
+    /// Caches the catalog of a timestamp, unless a newer one is cached.
+    pub fn install(&self, catalog: Arc<Catalog>, timestamp: u64) {
+        let version = catalog.version();
+        let mut cached = lock(&self.cached);
+        if cached.catalog.version() < version {
+            *cached = Cached { catalog, until: timestamp };
+        } else if cached.catalog.version() == version {
+            cached.until = cached.until.max(timestamp);
+        }
+    }
+
+    /// Returns the version at a fresh timestamp.
+    pub async fn probe(&self) -> Result<Sighting> {
+        let sighting = self.join_probe().await?;
+        self.saw(sighting);
+        Ok(sighting)
+    }
+
+    fn join_probe(&self) -> Shared<BoxFuture<'static, Result<Sighting>>> {
+        let mut probe = lock(&self.probe);
+        if let Some(Probe { answer, is_sent }) = &*probe
+            && (!is_sent.load(SeqCst) || planted(Canary::SharesEarlierProbe) && answer.peek().is_none())
+        {
+            return answer.clone();
+        }
+        let (store, is_sent) = (self.store.clone(), Arc::new(AtomicBool::new(false)));
+        let sending = is_sent.clone();
+        let answer = async move {
+            // The other sessions that are ready to run can join meanwhile.
+            store.sleep(Duration::ZERO).await;
+            sending.store(true, SeqCst);
+            read_version(&*store, None).await
+        };
+        probe.insert(Probe { answer: answer.boxed().shared(), is_sent }).answer.clone()
+    }
+
+    /// Makes the first read of a transaction, whose result has a `timestamp`. Unless that is likely to be needless, a
+    /// probe is sent beside it, which saves [`Catalogs::at`] a round trip.
+    pub async fn beside_probe<T>(
+        &self,
+        read: impl Future<Output = Result<T>>,
+        timestamp: impl Fn(&T) -> u64,
+    ) -> Result<(T, Option<Sighting>)> {
+        let until = lock(&self.cached).until;
+        let (result, sighting) = if self.is_quiet.load(Relaxed) {
+            (read.await?, None)
+        } else {
+            try_join(read, self.probe().map(|sighting| sighting.map(Some))).await?
+        };
+        self.is_quiet.store(timestamp(&result) <= until, Relaxed);
+        Ok((result, sighting))
+    }
+
+    /// Returns the catalog of a snapshot. That is usually the one that was `picked` before the snapshot was taken.
+    pub async fn at(&self, snapshot: u64, picked: &Arc<Catalog>) -> Result<Arc<Catalog>> {
+        let version = picked.version();
+        if self.holds(version, snapshot) {
+            return Ok(picked.clone());
+        }
+        let present = self.probe().await?;
+        if present.version == version && present.timestamp >= snapshot {
+            return Ok(picked.clone());
+        }
+        // The box keeps this rare case from making the future of every read larger.
+        Box::pin(async { self.load(read_version(&*self.store, Some(snapshot)).await?).await }).await
+    }
+
+    /// Returns the catalog at a fresh timestamp.
+    pub async fn present(&self) -> Result<Arc<Catalog>> {
+        self.load(self.probe().await?).await
+    }
+
+    /// Returns the catalog whose version was seen, from the cache or from the store.
+    pub async fn load(&self, Sighting { version, timestamp }: Sighting) -> Result<Arc<Catalog>> {
+        let cached = || Some(self.cached()).filter(|cached| cached.version() == version);
+        if let Some(catalog) = cached() {
+            return Ok(catalog);
+        }
+        let _turn = self.loading.lock().await;
+        if let Some(catalog) = cached() {
+            return Ok(catalog);
+        }
+        let mut catalog = Catalog::new();
+        catalog.set_version(version);
+        let mut rest = Some(Span::prefix(keys::DESCRIPTORS));
+        while let Some(span) = rest {
+            let (page, _) = self.store.scan(span, false, usize::MAX, Some(timestamp)).await?;
+            page.rows.iter().try_for_each(|(key, value)| catalog.load(key, value))?;
+            rest = page.rest;
+        }
+        let catalog = Arc::new(catalog);
+        self.install(catalog.clone(), timestamp);
+        Ok(catalog)
+    }
+}
+
+async fn read_version(store: &dyn Store, at: Option<u64>) -> Result<Sighting> {
+    let read = store.get(VERSION, at).await?;
+    let version = read.value.as_deref().map_or(Ok(0), decode_number)?.cast_unsigned();
+    Ok(Sighting { version, timestamp: read.timestamp })
+}
+
+/// Returns the key and the value that store a version. Version 0 is not stored.
+pub(crate) fn version_value(version: u64) -> (Bytes, Option<Bytes>) {
+    (VERSION, (version > 0).then(|| encode_number(version.cast_signed())))
+}
+
+/// Returns the condition that the catalog has a version.
+pub(crate) fn version_is(version: u64) -> Condition {
+    let (key, value) = version_value(version);
+    Condition::Is(key, value)
+}

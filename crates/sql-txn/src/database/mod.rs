@@ -1,0 +1,111 @@
+//! What the sessions of one gateway share.
+
+mod catalogs;
+mod counters;
+mod gateways;
+mod jobs;
+
+use std::collections::BTreeMap;
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, Mutex};
+
+use bytes::Bytes;
+use futures_util::future::join;
+use futures_util::lock::Mutex as AsyncMutex;
+use sql_catalog::Catalog;
+use sql_types::{Budget, Error, Oid, Result};
+
+use crate::{Limits, Priority, Store, Transaction, lock};
+use catalogs::Catalogs;
+pub(crate) use catalogs::{Sighting, version_is, version_value};
+use counters::Block;
+pub(crate) use counters::Series;
+
+/// The database as one gateway sees it. Clones are cheap.
+#[derive(Clone)]
+pub struct Database(Arc<Shared>);
+
+struct Shared {
+    store: Arc<dyn Store>,
+    gateway: u64,
+    /// The number of priorities that were handed out.
+    priorities: AtomicU64,
+    catalogs: Catalogs,
+    ids: AsyncMutex<Block>,
+    row_ids: AsyncMutex<Block>,
+    /// The block of each sequence, by its storage.
+    sequences: Mutex<BTreeMap<Oid, (Oid, Arc<AsyncMutex<Block>>)>>,
+    dead_gateways: Mutex<Vec<u64>>,
+}
+
+impl Database {
+    /// Returns the database in a store. `gateway` is a random number that identifies this run of the program.
+    pub fn new(store: Arc<dyn Store>, gateway: u64) -> Self {
+        Self(Arc::new(Shared {
+            catalogs: Catalogs::new(store.clone()),
+            store,
+            gateway,
+            priorities: AtomicU64::default(),
+            ids: AsyncMutex::default(),
+            row_ids: AsyncMutex::default(),
+            sequences: Mutex::default(),
+            dead_gateways: Mutex::default(),
+        }))
+    }
+
+    /// Returns the id of this gateway, for its temporary schemas.
+    #[must_use]
+    pub fn gateway(&self) -> u64 {
+        self.0.gateway
+    }
+
+    /// Begins a transaction with the cached catalog. Its first read chooses the snapshot.
+    #[must_use]
+    pub fn begin(&self, budget: &Budget) -> Transaction {
+        Transaction::new(self.clone(), budget)
+    }
+
+    /// Brings the cached catalog up to date, and returns it.
+    pub async fn refresh(&self) -> Result<Catalog> {
+        Ok(Arc::unwrap_or_clone(self.catalogs().present().await?))
+    }
+
+    /// Runs the jobs that delete, and watches the gateways that have temporary schemas. It never returns.
+    pub async fn maintain(&self) {
+        join(jobs::run(self.store()), gateways::watch(self)).await;
+    }
+
+    /// Returns the gateways that have temporary schemas, and have been silent for a minute.
+    #[must_use]
+    pub fn dead_gateways(&self) -> Vec<u64> {
+        lock(&self.0.dead_gateways).clone()
+    }
+
+    pub(crate) fn store(&self) -> &dyn Store {
+        &*self.0.store
+    }
+
+    pub(crate) fn limits(&self) -> Limits {
+        self.0.store.limits()
+    }
+
+    pub(crate) fn catalogs(&self) -> &Catalogs {
+        &self.0.catalogs
+    }
+
+    /// Returns the priority of a transaction whose first snapshot has this timestamp.
+    pub(crate) fn priority(&self, timestamp: u64) -> Priority {
+        let id = self.0.gateway.wrapping_add(self.0.priorities.fetch_add(1, Relaxed));
+        Priority { age: timestamp.max(1), id }
+    }
+}
+
+/// Returns the stored form of a version or of a counter.
+pub(crate) fn encode_number(number: i64) -> Bytes {
+    Bytes::copy_from_slice(&number.to_be_bytes())
+}
+
+fn decode_number(value: &[u8]) -> Result<i64> {
+    value.try_into().map(i64::from_be_bytes).map_err(|_| Error::corrupt("a counter"))
+}

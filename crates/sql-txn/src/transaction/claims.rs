@@ -1,0 +1,81 @@
+//! Claims give a transaction its turn at keys. They only prevent conflicts: the commit tests what was read anyway. So a
+//! claim that fails is no error.
+
+use std::collections::BTreeMap;
+use std::mem::take;
+
+use bytes::Bytes;
+use futures_util::future::{join_all, try_join_all};
+use sql_types::Result;
+
+use super::{Mark, Transaction};
+use crate::{Priority, Span, conflict};
+
+/// The most claims of a transaction. Each is a call of the store.
+pub(super) const MAX_CLAIMS: usize = 256;
+
+/// The claims of all tries by their first key, each with its end and with whether it is shared.
+pub(super) type Claims = BTreeMap<Bytes, (Bytes, bool)>;
+
+impl Transaction {
+    /// Claims keys for `FOR UPDATE`. If one has changed since the snapshot, this fails with a conflict.
+    pub async fn claim(&mut self, mut keys: Vec<Bytes>) -> Result<()> {
+        let snapshot = self.snapshot().await?;
+        let priority = self.priority_from(snapshot);
+        keys.retain(|key| self.this.writes.get(key, Mark::LATEST).is_none());
+        keys.iter().for_each(|key| self.this.reads.add(Span::key(key.clone())));
+        let spans = Vec::from_iter(keys.into_iter().filter_map(|key| self.want(Span::key(key), false)));
+        let keys = Vec::from_iter(spans.iter().map(|(span, _)| span.start.clone()));
+        let Some(now) = self.acquire(priority, spans).await.filter(|now| *now > snapshot) else {
+            return Ok(());
+        };
+        let store = self.database.store();
+        let reads = try_join_all(keys.into_iter().map(|key| store.get(key, Some(now)))).await?;
+        // These are keys of rows that were found, so one that is missing has changed.
+        if reads.iter().all(|read| read.written.is_some_and(|written| written <= snapshot)) {
+            Ok(())
+        } else {
+            Err(conflict())
+        }
+    }
+
+    /// Notes a claim and returns it, unless there are too many. It covers any earlier one with the same start.
+    pub(super) fn want(&mut self, Span { start, end }: Span, shared: bool) -> Option<(Span, bool)> {
+        if self.claims.len() >= MAX_CLAIMS && !self.claims.contains_key(&start) {
+            return None;
+        }
+        let claim = self.claims.entry(start.clone()).or_insert((end.clone(), shared));
+        *claim = (end.max(claim.0.clone()), shared && claim.1);
+        Some((Span { start, end: claim.0.clone() }, claim.1))
+    }
+
+    /// Waits for claims. If any is granted, it returns a fresh timestamp at which all those are held.
+    pub(super) async fn acquire(&mut self, priority: Priority, mut claims: Vec<(Span, bool)>) -> Option<u64> {
+        let (mut timestamp, key_bytes) = (None, self.database.limits().key_bytes);
+        while !claims.is_empty() {
+            let store = self.database.store();
+            let calls = claims.iter().map(|(span, shared)| {
+                store.claim(
+                    priority,
+                    if span.is_key() { span.clone() } else { span.clone().fit(key_bytes) },
+                    *shared,
+                )
+            });
+            let answers = join_all(Vec::from_iter(calls)).await;
+            for (answer, (_, shared)) in answers.into_iter().zip(take(&mut claims)) {
+                let Ok((granted, rest)) = answer else { continue };
+                timestamp = timestamp.max(Some(granted));
+                claims.extend(rest.and_then(|rest| self.want(rest, shared)));
+            }
+        }
+        timestamp
+    }
+
+    pub(super) fn release_claims(&mut self) {
+        if let Some(priority) = self.priority
+            && !self.claims.is_empty()
+        {
+            self.database.store().release(priority, take(&mut self.claims).into_keys().collect());
+        }
+    }
+}

@@ -1,0 +1,137 @@
+//! A transaction, over all its tries.
+
+mod claims;
+mod commit;
+mod deferred;
+mod reading;
+mod reads;
+mod schema;
+mod sequences;
+mod writes;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use sql_catalog::Catalog;
+use sql_types::{Budget, Oid, Reservation, Result};
+
+use crate::canary::{Canary, planted};
+use crate::{Database, Priority};
+use claims::Claims;
+use deferred::Deferrals;
+pub use deferred::Deferred;
+use reads::Reads;
+use sequences::Drawn;
+use writes::Writes;
+
+/// A point in a transaction. A read from it sees the writes that the transaction made before, and no later ones.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub struct Mark(u64);
+
+impl Mark {
+    /// Sees all writes, including those of the running statement.
+    pub const LATEST: Self = Self(u64::MAX);
+}
+
+/// Reads at a snapshot, and writes that stay here until the commit. Dropping it rolls it back.
+///
+/// Any call may fail with a [`conflict`](crate::conflict). It can then [start over](Transaction::start_over).
+pub struct Transaction {
+    database: Database,
+    budget: Budget,
+    /// It is set with the first snapshot, and stays the same for all tries.
+    priority: Option<Priority>,
+    claims: Claims,
+    drawn: Drawn,
+    this: Try,
+}
+
+/// What is discarded when a transaction starts over.
+struct Try {
+    /// It is only set once `base` is known to be its catalog.
+    snapshot: Option<u64>,
+    /// The catalog without the transaction's own changes.
+    base: Arc<Catalog>,
+    /// The catalog after each of those, with the first mark that sees it.
+    catalogs: Vec<(Mark, Catalog)>,
+    /// The first mark that will see what is written now.
+    now: Mark,
+    reads: Reads,
+    writes: Writes,
+    /// Whether these keys have to exist at the commit, or be absent. Their values do not matter.
+    expected: BTreeMap<Bytes, bool>,
+    expected_memory: Reservation,
+    may_assume: bool,
+    /// Whether some of `expected` were not read.
+    has_assumed: bool,
+    /// The last values of the sequences that this try has created or restarted, by their id and storage.
+    new_sequences: BTreeMap<(Oid, Oid), i64>,
+    deferrals: Deferrals,
+}
+
+impl Try {
+    fn new(database: &Database, budget: &Budget, base: Arc<Catalog>, snapshot: Option<u64>) -> Self {
+        let limits = database.limits();
+        Self {
+            snapshot,
+            base,
+            catalogs: Vec::new(),
+            now: Mark(0),
+            reads: Reads::new(limits.operations.saturating_mul(2), budget.reserve()),
+            writes: Writes::new(limits, budget.reserve()),
+            expected: BTreeMap::new(),
+            expected_memory: budget.reserve(),
+            may_assume: false,
+            has_assumed: false,
+            new_sequences: BTreeMap::new(),
+            deferrals: Deferrals::new(budget.reserve()),
+        }
+    }
+}
+
+impl Transaction {
+    pub(crate) fn new(database: Database, budget: &Budget) -> Self {
+        let this = Try::new(&database, budget, database.catalogs().cached(), None);
+        let drawn = Drawn::new(budget.reserve());
+        Self { database, budget: budget.clone(), priority: None, claims: Claims::new(), drawn, this }
+    }
+
+    /// Returns the present point. A statement reads from the mark at its start, and a savepoint is a mark.
+    pub fn mark(&mut self) -> Mark {
+        let mark = self.this.now;
+        self.this.now.0 += 1;
+        mark
+    }
+
+    /// Undoes the writes, schema changes and deferred checks after a mark. The reads still count.
+    pub fn roll_back_to(&mut self, mark: Mark) {
+        self.this.writes.roll_back_to(mark);
+        while self.this.catalogs.pop_if(|(made, _)| *made > mark).is_some() {}
+        self.this.deferrals.roll_back_to(mark);
+        if planted(Canary::RollbackForgetsReads) {
+            self.this.reads.clear();
+        }
+    }
+
+    /// Sets a key.
+    pub fn put(&mut self, key: Bytes, value: Bytes) -> Result<()> {
+        self.this.writes.set(key, Some(value), self.this.now)
+    }
+
+    /// Deletes a key.
+    pub fn delete(&mut self, key: Bytes) -> Result<()> {
+        self.this.writes.set(key, None, self.this.now)
+    }
+
+    /// Returns the priority, which a snapshot sets if it is the first.
+    fn priority_from(&mut self, snapshot: u64) -> Priority {
+        *self.priority.get_or_insert_with(|| self.database.priority(snapshot))
+    }
+}
+
+impl Drop for Transaction {
+    fn drop(&mut self) {
+        self.release_claims();
+    }
+}

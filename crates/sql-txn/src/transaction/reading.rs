@@ -1,0 +1,227 @@
+//! Reads, which see the snapshot with the transaction's own writes on top.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use futures_util::{StreamExt, TryStreamExt, stream};
+use sql_types::Result;
+
+use super::{Mark, Transaction};
+use crate::canary::{Canary, planted};
+use crate::span::after;
+use crate::{Page, Span, conflict};
+
+/// The most gets of one transaction that are under way at once.
+const AT_ONCE: usize = 256;
+/// How many of its own changes a scan looks through for deletions, which hide keys of the page.
+const LOOK_AHEAD: usize = 1000;
+/// The memory that an expected key takes beyond its bytes.
+const OVERHEAD: usize = 96;
+
+impl Transaction {
+    /// Returns the value of a key.
+    pub async fn get(&mut self, key: Bytes, from: Mark) -> Result<Option<Bytes>> {
+        if let Some(known) = self.known(&key, from) {
+            return Ok(known);
+        }
+        let value = self.get_stored(key.clone()).await?;
+        self.this.reads.add(Span::key(key));
+        Ok(value)
+    }
+
+    /// Reads several keys concurrently, and returns their values in the same order.
+    pub async fn get_many(&mut self, keys: Vec<Bytes>, from: Mark) -> Result<Vec<Option<Bytes>>> {
+        let unknown = keys.iter().filter(|key| self.known(key, from).is_none()).cloned().collect();
+        let mut stored = self.get_all_stored(unknown).await?.into_iter();
+        let value = |key: Bytes| {
+            self.known(&key, from).unwrap_or_else(|| {
+                self.this.reads.add(Span::key(key));
+                stored.next().flatten()
+            })
+        };
+        Ok(keys.into_iter().map(value).collect())
+    }
+
+    /// Returns whether each key exists, after all writes so far. It is for keys that must: a later change of their
+    /// values is no conflict.
+    pub async fn expect_present(&mut self, keys: Vec<Bytes>) -> Result<Vec<bool>> {
+        self.expect(keys, true).await
+    }
+
+    /// Returns whether each key exists, after all writes so far. It is for keys that are about to be inserted.
+    pub async fn expect_absent(&mut self, keys: Vec<Bytes>) -> Result<Vec<bool>> {
+        self.expect(keys, false).await
+    }
+
+    /// Lets this try assume that new keys are absent and that parents exist, which the commit then tests. The client
+    /// must get no result before [`Transaction::commit`] or [`Transaction::confirm`] has succeeded.
+    pub fn allow_assumptions(&mut self) {
+        // A try that follows a conflict has a snapshot from its start, and has to look.
+        self.this.may_assume = self.this.snapshot.is_none();
+    }
+
+    async fn expect(&mut self, keys: Vec<Bytes>, exists: bool) -> Result<Vec<bool>> {
+        let mut unknown = Vec::new();
+        for key in &keys {
+            if self.exists(key).is_some() {
+                continue;
+            }
+            if self.this.may_assume && self.note_expected(key, exists) {
+                self.this.has_assumed = true;
+            } else {
+                unknown.push(key.clone());
+            }
+        }
+        unknown.sort_unstable();
+        unknown.dedup();
+        let values = self.get_all_stored(unknown.clone()).await?;
+        let found = BTreeMap::from_iter(unknown.into_iter().zip(values.iter().map(Option::is_some)));
+        for (key, &is_found) in &found {
+            if !(exists && is_found && self.note_expected(key, true)) {
+                self.this.reads.add(Span::key(key.clone()));
+            }
+        }
+        Ok(keys
+            .iter()
+            .map(|key| self.exists(key).or_else(|| found.get(key).copied()) == Some(true))
+            .collect())
+    }
+
+    /// Returns whether a key exists, if that is known or expected.
+    fn exists(&self, key: &Bytes) -> Option<bool> {
+        let known = self.known(key, Mark::LATEST).map(|value| value.is_some());
+        known.or_else(|| self.this.expected.get(key).copied())
+    }
+
+    /// Makes the commit test whether a key exists. Returns false if there is no room: unlike reads, such conditions
+    /// cannot be merged.
+    fn note_expected(&mut self, key: &Bytes, exists: bool) -> bool {
+        let has_room = self.this.expected.len() < self.database.limits().operations / 2
+            && self.this.expected_memory.grow(key.len() + OVERHEAD).is_ok();
+        if has_room {
+            self.this.expected.insert(key.clone(), exists);
+        }
+        has_room
+    }
+
+    /// Reads about `limit` keys from the start of a span, or from its end. Only the part that was read can conflict.
+    pub async fn scan(&mut self, span: Span, reverse: bool, limit: usize, from: Mark) -> Result<Page> {
+        let (span, limit) = (span.fit(self.database.limits().key_bytes), limit.max(1));
+        if span.start >= span.end {
+            return Ok(Page { rows: Vec::new(), rest: None });
+        }
+        let own = in_order(self.this.writes.within(&span, from), reverse);
+        let hidden = own.take(LOOK_AHEAD).filter(|(_, change)| change.is_none()).count();
+        let Page { mut rows, mut rest } =
+            self.scan_stored(span.clone(), reverse, limit.saturating_add(hidden)).await?;
+
+        let covered = span.before(rest.as_ref(), reverse);
+        if self.this.writes.within(&covered, from).next().is_some() {
+            rows.retain(|(key, _)| self.this.writes.get(key, from).is_none());
+            let own = in_order(self.this.writes.within(&covered, from), reverse);
+            let own = own.filter_map(|(key, change)| Some((key.clone(), change.clone()?)));
+            rows.extend(own.take(limit.saturating_add(1)));
+            rows.sort_by(|(a, _), (b, _)| if reverse { b.cmp(a) } else { a.cmp(b) });
+        }
+        if rows.len() > limit {
+            rows.truncate(limit);
+            rest = rows.last().map(|(last, _)| match reverse {
+                true => Span { start: span.start.clone(), end: last.clone() },
+                false => Span { start: after(last), end: span.end.clone() },
+            });
+        }
+        if planted(Canary::ScanIgnoresGaps) {
+            rows.iter().for_each(|(key, _)| self.this.reads.add(Span::key(key.clone())));
+        } else {
+            self.this.reads.add(span.before(rest.as_ref(), reverse));
+        }
+        Ok(Page { rows, rest })
+    }
+
+    /// Fails with a conflict unless the results so far, including errors, may be sent to the client. It costs nothing
+    /// once the transaction has read something. Otherwise it checks that the catalog is the present one.
+    pub async fn confirm(&mut self) -> Result<()> {
+        if self.this.has_assumed {
+            return Err(conflict());
+        }
+        self.snapshot().await.map(drop)
+    }
+
+    /// Returns the timestamp of the snapshot, which is taken now if there is none.
+    pub(super) async fn snapshot(&mut self) -> Result<u64> {
+        if let Some(snapshot) = self.this.snapshot {
+            return Ok(snapshot);
+        }
+        let snapshot = self.database.catalogs().probe().await?.timestamp;
+        self.adopt(snapshot).await?;
+        Ok(snapshot)
+    }
+
+    /// Makes a fresh timestamp the snapshot, or fails with a conflict if that has another catalog.
+    async fn adopt(&mut self, snapshot: u64) -> Result<()> {
+        if !planted(Canary::ReadIgnoresVersion)
+            && self.database.catalogs().at(snapshot, &self.this.base).await?.version()
+                != self.this.base.version()
+        {
+            return Err(conflict());
+        }
+        self.this.snapshot = Some(snapshot);
+        Ok(())
+    }
+
+    /// Returns the value of a key if the store need not be asked.
+    fn known(&self, key: &[u8], from: Mark) -> Option<Option<Bytes>> {
+        if key.len() > self.database.limits().key_bytes {
+            return Some(None);
+        }
+        self.this.writes.get(key, from).cloned()
+    }
+
+    async fn get_stored(&mut self, key: Bytes) -> Result<Option<Bytes>> {
+        let read = self.database.store().get(key, self.this.snapshot);
+        if self.this.snapshot.is_some() {
+            return Ok(read.await?.value);
+        }
+        let (read, sighting) = self.database.catalogs().beside_probe(read, |read| read.timestamp).await?;
+        // The probe may have overtaken the read. Its timestamp is as fresh, and will do if the value was there by then.
+        let was_there = |timestamp: &u64| {
+            read.written.is_some_and(|written| written <= *timestamp) || planted(Canary::SnapshotPrecedesRead)
+        };
+        let earlier = sighting.map(|sighting| sighting.timestamp).filter(was_there);
+        self.adopt(earlier.map_or(read.timestamp, |earlier| earlier.min(read.timestamp))).await?;
+        Ok(read.value)
+    }
+
+    async fn get_all_stored(&mut self, keys: Vec<Bytes>) -> Result<Vec<Option<Bytes>>> {
+        let mut values = Vec::with_capacity(keys.len());
+        let mut keys = keys.into_iter();
+        if (self.this.snapshot.is_none() || keys.len() == 1)
+            && let Some(first) = keys.next()
+        {
+            values.push(self.get_stored(first).await?);
+        }
+        let (store, snapshot) = (self.database.store(), self.this.snapshot);
+        let mut reads = stream::iter(keys).map(|key| store.get(key, snapshot)).buffered(AT_ONCE).boxed();
+        let mut memory = self.budget.reserve();
+        while let Some(read) = reads.try_next().await? {
+            memory.grow(read.value.as_ref().map_or(0, Bytes::len))?;
+            values.push(read.value);
+        }
+        Ok(values)
+    }
+
+    async fn scan_stored(&mut self, span: Span, reverse: bool, limit: usize) -> Result<Page> {
+        let scan = self.database.store().scan(span, reverse, limit, self.this.snapshot);
+        if self.this.snapshot.is_some() {
+            return Ok(scan.await?.0);
+        }
+        let ((page, timestamp), _) =
+            self.database.catalogs().beside_probe(scan, |(_, timestamp)| *timestamp).await?;
+        self.adopt(timestamp).await?;
+        Ok(page)
+    }
+}
+
+fn in_order<T>(mut items: impl DoubleEndedIterator<Item = T>, reverse: bool) -> impl Iterator<Item = T> {
+    std::iter::from_fn(move || if reverse { items.next_back() } else { items.next() })
+}

@@ -1,0 +1,48 @@
+//! Schema changes. They are writes like any others, and their commit increments the version of the catalog.
+
+use bytes::Bytes;
+use sql_catalog::{Catalog, Object, keys};
+use sql_types::{Oid, Result};
+
+use super::Transaction;
+
+impl Transaction {
+    /// Returns the catalog of the snapshot, with the transaction's own schema changes.
+    #[must_use]
+    pub fn catalog(&self) -> &Catalog {
+        self.this.catalogs.last().map_or(&self.this.base, |(_, catalog)| catalog)
+    }
+
+    /// Returns whether it has changed the schema, so that the version of its catalog does not identify that.
+    #[must_use]
+    pub fn changes_schema(&self) -> bool {
+        !self.this.catalogs.is_empty()
+    }
+
+    /// Creates or replaces a descriptor.
+    pub fn put_object(&mut self, object: Object) -> Result<()> {
+        self.put(keys::descriptor(object.id()), object.encode()?)?;
+        self.change_catalog(|catalog| catalog.put(object));
+        Ok(())
+    }
+
+    /// Removes a descriptor.
+    pub fn remove_object(&mut self, id: Oid) -> Result<()> {
+        self.this.writes.set(keys::descriptor(id), Object::tombstone(id), self.this.now)?;
+        self.change_catalog(|catalog| catalog.remove(id));
+        Ok(())
+    }
+
+    /// Leaves a job that deletes all keys with this prefix after the commit.
+    pub fn delete_later(&mut self, prefix: Bytes) -> Result<()> {
+        self.put(keys::job(&prefix), Bytes::new())
+    }
+
+    fn change_catalog(&mut self, change: impl FnOnce(&mut Catalog)) {
+        let now = self.this.now;
+        let unseen = self.this.catalogs.pop_if(|(made, _)| *made == now);
+        let mut catalog = unseen.map_or_else(|| self.catalog().clone(), |(_, catalog)| catalog);
+        change(&mut catalog);
+        self.this.catalogs.push((now, catalog));
+    }
+}
