@@ -162,7 +162,7 @@ impl Client {
     /// Returns [`Error::Conflict`] if the condition of [`Write::when_unchanged`] does not hold. See [`Error`] for other
     /// errors.
     pub async fn write(&self, write: Write) -> Result<WriteResponse, Error> {
-        self.write_as(None, write).await.map_err(Error::of_plain_write)
+        self.commit(None, write).await.map_err(Error::of_plain_write)
     }
 
     /// Returns a timestamp at which every acknowledged write is visible, for [`Consistency::Snapshot`] and
@@ -172,6 +172,65 @@ impl Client {
     /// See [`Error`].
     pub async fn begin(&self) -> Result<u64, Error> {
         answer!(self.to_leader(Request::Begin(BeginRequest::default())), Begin).map(|begun| begun.timestamp)
+    }
+
+    /// Like [`Client::write`], for the commit of a transaction that is made without [`Client::transaction`]. With a
+    /// priority, it goes before younger transactions, and a conflict claims the keys of its operations for a moment.
+    ///
+    /// # Errors
+    /// Returns [`Error::CommitUnknown`], which names the write, in place of [`Error::OutcomeUnknown`]. Other errors are
+    /// those of [`Client::write`].
+    pub async fn commit(&self, priority: Option<Priority>, write: Write) -> Result<WriteResponse, Error> {
+        let Write { conditions, operations } = write;
+        let claims_on_conflict = priority.is_some();
+        let write = Request::Write(WriteRequest {
+            conditions,
+            operations,
+            priority,
+            claims_on_conflict,
+            ..WriteRequest::default()
+        });
+        let deadline = self.deadline();
+        loop {
+            match self.core.write(write.clone(), deadline).await {
+                // A new cluster takes a moment to learn that all its members know transactions.
+                Err(Error::NeedsUpgrade { .. }) if Instant::now() + 2 * UPGRADE_PAUSE < deadline => {}
+                Err(error) => return Err(error),
+                Ok(Answer::Write(answer)) => return WriteResponse::from_proto(answer),
+                Ok(other) => return Err(mismatch(&other)),
+            }
+            tokio::time::sleep(UPGRADE_PAUSE).await;
+        }
+    }
+
+    /// Waits for a transaction's turn at a key, or at the span from it to `end` (exclusive). Younger transactions and
+    /// other writes then wait until its [commit](Client::commit), but at most for an election timeout. Claims that are
+    /// `shared` do not wait for each other.
+    ///
+    /// The response has a timestamp to read at. If the span goes on in another range, claim the rest from its `resume`.
+    ///
+    /// # Errors
+    /// Returns [`Error::Denied`] if the caller may not write the keys. See [`Error`] for other errors.
+    pub async fn claim(
+        &self,
+        priority: Priority,
+        key: impl Into<Bytes>,
+        end: Option<Bytes>,
+        shared: bool,
+    ) -> Result<ClaimResponse, Error> {
+        let claim =
+            ClaimRequest { priority: Some(priority), key: key.into(), end, shared, keyspace: String::new() };
+        self.claim_until(claim, self.deadline()).await
+    }
+
+    /// Ends the claims that a transaction has in the range of a key, if any.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn release_claims(&self, priority: Priority, key: impl Into<Bytes>) -> Result<(), Error> {
+        let release =
+            ReleaseClaimsRequest { priority: Some(priority), key: key.into(), keyspace: String::new() };
+        answer!(self.to_leader(Request::ReleaseClaims(release)), ReleaseClaims).map(drop)
     }
 
     /// Reads one page of a range: by default, at most 1,000 keys and 1 MiB. If there may be more, the `resume` of the
@@ -288,41 +347,12 @@ impl Client {
         Instant::now() + self.deadline
     }
 
-    /// Makes a write, which commits a transaction if it has a priority.
-    pub(crate) async fn write_as(
+    pub(crate) async fn claim_until(
         &self,
-        priority: Option<Priority>,
-        write: Write,
-    ) -> Result<WriteResponse, Error> {
-        let Write { conditions, operations } = write;
-        let claims_on_conflict = priority.is_some();
-        let write = Request::Write(WriteRequest {
-            conditions,
-            operations,
-            priority,
-            claims_on_conflict,
-            ..WriteRequest::default()
-        });
-        let deadline = self.deadline();
-        loop {
-            match self.core.write(write.clone(), deadline).await {
-                // A new cluster takes a moment to learn that all its members know transactions.
-                Err(Error::NeedsUpgrade { .. }) if Instant::now() + 2 * UPGRADE_PAUSE < deadline => {}
-                Err(error) => return Err(error),
-                Ok(Answer::Write(answer)) => return WriteResponse::from_proto(answer),
-                Ok(other) => return Err(mismatch(&other)),
-            }
-            tokio::time::sleep(UPGRADE_PAUSE).await;
-        }
-    }
-
-    pub(crate) async fn claim(&self, claim: ClaimRequest, deadline: Instant) -> Result<ClaimResponse, Error> {
+        claim: ClaimRequest,
+        deadline: Instant,
+    ) -> Result<ClaimResponse, Error> {
         answer!(self.core.repeatable(Request::Claim(claim), ReadFrom::Leader, deadline), Claim)
-    }
-
-    pub(crate) async fn release_claims(&self, priority: Option<Priority>, key: Bytes) -> Result<(), Error> {
-        let release = ReleaseClaimsRequest { priority, key, keyspace: String::new() };
-        answer!(self.to_leader(Request::ReleaseClaims(release)), ReleaseClaims).map(drop)
     }
 
     async fn read_key(&self, key: Bytes, omit_timestamp: bool) -> Result<GetResponse, Error> {

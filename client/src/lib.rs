@@ -53,8 +53,8 @@ pub use client::Client;
 pub use error::{Error, status_detail, status_message};
 pub use outcome::{ConditionFailure, ConditionalPutResponse, WriteResponse};
 pub use proto::v1::{
-    ClusterMember, DeleteRangeResponse, DeleteResponse, GetClusterResponse, GetResponse, PutResponse, Row,
-    ScanResponse, VersionedValue,
+    ClaimResponse, ClusterMember, DeleteRangeResponse, DeleteResponse, GetClusterResponse, GetResponse,
+    Priority, PutResponse, Row, ScanResponse, VersionedValue,
 };
 pub use query::{Consistency, ReadFrom, Scan, Test, Write};
 pub use scan::Pages;

@@ -59,7 +59,7 @@ impl Claims {
                 shared,
                 keyspace: String::new(),
             };
-            let answer = self.client.claim(claim, deadline).await?;
+            let answer = self.client.claim_until(claim, deadline).await?;
             timestamp = timestamp.max(answer.timestamp);
             let Some(resume) = answer.resume else { return Ok(timestamp) };
             key = resume;
@@ -101,6 +101,7 @@ impl Drop for Claims {
 
 /// Releases claims. Those for which that fails expire.
 async fn release(client: Client, priority: Option<Priority>, keys: BTreeSet<Bytes>) {
+    let Some(priority) = priority else { return };
     let client = client.with_deadline(RELEASE_DEADLINE);
     join_all(keys.into_iter().map(|key| client.release_claims(priority, key))).await;
 }

@@ -177,7 +177,7 @@ impl Transaction {
         let noted = self
             .claims
             .expect(write.operations.iter().flat_map(|of| &of.kind).map(|kind| kind.key().clone()));
-        let answer = self.snapshot.client.write_as(self.claims.priority, write).await;
+        let answer = self.snapshot.client.commit(self.claims.priority, write).await;
         if !matches!(answer, Err(Error::Conflict { .. })) {
             self.claims.forget(|key| noted.contains(key));
         }

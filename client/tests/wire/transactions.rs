@@ -89,6 +89,18 @@ async fn third_try_claims_and_unused_claims_are_released() {
 }
 
 #[tokio::test]
+async fn transaction_without_a_closure_claims_and_commits_with_its_priority() {
+    let node = Node::start(serve).await;
+    let client = node.builder().connect().await.unwrap();
+    let priority = Priority { age: 7, id: 1 };
+    assert_eq!(client.claim(priority, "a", None, false).await.unwrap().timestamp, 1);
+    client.claim(priority, "b", Some("c".into()), true).await.unwrap();
+    client.commit(Some(priority), client::Write::new().put("a", "")).await.unwrap();
+    client.release_claims(priority, "b").await.unwrap();
+    assert_eq!(calls(&node), "claim a, share b, write aged 7, release b");
+}
+
+#[tokio::test]
 async fn claims_are_released_without_a_commit() {
     let node = Node::start(serve).await;
     let client = node.builder().connect().await.unwrap();
