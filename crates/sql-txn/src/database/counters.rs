@@ -70,6 +70,8 @@ pub(super) struct Block {
     size: i64,
 }
 
+pub(super) type SharedBlock = Arc<AsyncMutex<Block>>;
+
 impl Block {
     /// Hands out `count` consecutive values, if the block has them, and returns the first.
     fn take(&mut self, series: Series, count: i64) -> Option<i64> {
@@ -115,7 +117,7 @@ impl Database {
         Ok(block.last_in_use(stored.as_deref().map(decode_number).transpose()?))
     }
 
-    fn block_of(&self, sequence: &Sequence) -> Arc<AsyncMutex<Block>> {
+    fn block_of(&self, sequence: &Sequence) -> SharedBlock {
         lock(&self.0.sequences)
             .entry(sequence.storage)
             .or_insert_with(|| (sequence.id, Arc::default()))

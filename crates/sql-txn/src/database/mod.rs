@@ -19,8 +19,8 @@ use sql_types::{Budget, Error, Oid, Result};
 use crate::{Limits, Priority, Store, Transaction, lock};
 use catalogs::Catalogs;
 pub(crate) use catalogs::{Sighting, version_is, version_value};
-use counters::Block;
 pub(crate) use counters::Series;
+use counters::{Block, SharedBlock};
 
 /// The database as one gateway sees it. Clones are cheap.
 #[derive(Clone)]
@@ -34,8 +34,8 @@ struct Shared {
     catalogs: Catalogs,
     ids: AsyncMutex<Block>,
     row_ids: AsyncMutex<Block>,
-    /// The block of each sequence, by its storage.
-    sequences: Mutex<BTreeMap<Oid, (Oid, Arc<AsyncMutex<Block>>)>>,
+    /// The id and the block of each sequence, by its storage.
+    sequences: Mutex<BTreeMap<Oid, (Oid, SharedBlock)>>,
     dead_gateways: Mutex<Vec<u64>>,
 }
 

@@ -51,16 +51,10 @@ impl Transaction {
 
     /// Waits for claims. If any is granted, it returns a fresh timestamp at which all those are held.
     pub(super) async fn acquire(&mut self, priority: Priority, mut claims: Vec<(Span, bool)>) -> Option<u64> {
-        let (mut timestamp, key_bytes) = (None, self.database.limits().key_bytes);
+        let mut timestamp = None;
         while !claims.is_empty() {
             let store = self.database.store();
-            let calls = claims.iter().map(|(span, shared)| {
-                store.claim(
-                    priority,
-                    if span.is_key() { span.clone() } else { span.clone().fit(key_bytes) },
-                    *shared,
-                )
-            });
+            let calls = claims.iter().map(|(span, shared)| store.claim(priority, span.clone(), *shared));
             let answers = join_all(Vec::from_iter(calls)).await;
             for (answer, (_, shared)) in answers.into_iter().zip(take(&mut claims)) {
                 let Ok((granted, rest)) = answer else { continue };

@@ -83,8 +83,7 @@ impl Transaction {
             let count = reads.spans().len();
             reads.coarsen(count / 2);
         }
-        let spans = reads.spans().map(|span| if span.is_key() { span } else { span.fit(limits.key_bytes) });
-        conditions.extend(spans.map(|span| Condition::Unchanged(span, snapshot)));
+        conditions.extend(reads.spans().map(|span| Condition::Unchanged(span, snapshot)));
         conditions
     }
 

@@ -1,5 +1,6 @@
 //! The checks of foreign keys that wait for the commit, and `SET CONSTRAINTS`. Savepoints undo both.
 
+use bytes::Bytes;
 use sql_catalog::{Deferral, ForeignKey};
 use sql_types::{Oid, Reservation, Result, Value};
 
@@ -15,7 +16,7 @@ pub struct Deferred {
     /// Whether the key was removed from the parent. Otherwise a child was written.
     pub is_removed: bool,
     /// The key of that child. It is empty if the key was removed.
-    pub child: bytes::Bytes,
+    pub child: Bytes,
     /// The values of the key, in the order of the constraint.
     pub values: Vec<Value>,
 }

@@ -124,6 +124,18 @@ impl Transaction {
         self.this.writes.set(key, None, self.this.now)
     }
 
+    /// Returns the first mark that sees the transaction's latest write of a key, if it has written that.
+    #[must_use]
+    pub fn written_at(&self, key: &[u8]) -> Option<Mark> {
+        self.this.writes.changed_at(key)
+    }
+
+    /// Returns the memory of its session.
+    #[must_use]
+    pub fn budget(&self) -> &Budget {
+        &self.budget
+    }
+
     /// Returns the priority, which a snapshot sets if it is the first.
     fn priority_from(&mut self, snapshot: u64) -> Priority {
         *self.priority.get_or_insert_with(|| self.database.priority(snapshot))

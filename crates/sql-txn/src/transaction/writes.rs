@@ -53,6 +53,11 @@ impl Writes {
         seen_from(self.changes.get(key)?, from)
     }
 
+    /// Returns the first mark that sees the latest change of a key.
+    pub fn changed_at(&self, key: &[u8]) -> Option<Mark> {
+        Some(self.changes.get(key)?.last()?.0)
+    }
+
     /// Returns the changes in a span, in ascending order.
     pub fn within(&self, span: &Span, from: Mark) -> impl DoubleEndedIterator<Item = (&Bytes, &Change)> {
         let changes = self.changes.range::<Bytes, _>(&span.start..(&span.end).max(&span.start));

@@ -1,0 +1,187 @@
+//! The store of the gateway: a cluster, through the client library.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use client::{Client, Consistency, Scan, Test, WriteResponse};
+use futures_util::FutureExt;
+use futures_util::future::{BoxFuture, join_all};
+use sql_txn::{Condition, Limits, Outcome, Page, Priority, Read, Span, Store, Write, conflict, too_large};
+use sql_types::{Error, Result, error};
+use tokio::runtime::Handle;
+
+/// By default, claims have expired after this time, so there is no point in releasing them later.
+const RELEASE_DEADLINE: Duration = Duration::from_secs(1);
+
+/// A cluster as the store of a gateway.
+pub struct ClusterStore {
+    client: Client,
+    limits: Limits,
+}
+
+impl ClusterStore {
+    /// Returns the store. `limits` should be those of the nodes.
+    pub fn new(client: Client, limits: Limits) -> Self {
+        Self { client, limits }
+    }
+
+    fn reading(&self, at: Option<u64>) -> Client {
+        self.client.with_consistency(at.map_or(Consistency::Linearizable, Consistency::Snapshot))
+    }
+}
+
+impl Store for ClusterStore {
+    fn limits(&self) -> Limits {
+        self.limits
+    }
+
+    fn get(&self, key: Bytes, at: Option<u64>) -> BoxFuture<'_, Result<Read>> {
+        Box::pin(async move {
+            let answer = self.reading(at).get(key).await.map_err(sql_error)?;
+            let (value, written) = answer.value.map(|found| (found.value, found.version)).unzip();
+            Ok(Read { value, written, timestamp: answer.timestamp })
+        })
+    }
+
+    fn scan(
+        &self,
+        span: Span,
+        reverse: bool,
+        limit: usize,
+        at: Option<u64>,
+    ) -> BoxFuture<'_, Result<(Page, u64)>> {
+        Box::pin(async move {
+            let scan = Scan::range(span.start.clone(), span.end.clone()).limit(limit as u64);
+            let scan = if reverse { scan.reverse() } else { scan };
+            let answer = self.reading(at).scan(&scan).await.map_err(sql_error)?;
+            let rest = answer.resume.map(|resume| match reverse {
+                true => Span { end: resume, ..span },
+                false => Span { start: resume, ..span },
+            });
+            let rows = answer.rows.into_iter().map(|row| (row.key, row.value)).collect();
+            Ok((Page { rows, rest: rest.filter(|rest| rest.start < rest.end) }, answer.timestamp))
+        })
+    }
+
+    fn write(&self, Write { conditions, changes, priority }: Write) -> BoxFuture<'_, Result<Outcome>> {
+        let write = conditions.into_iter().fold(client::Write::new(), |write, condition| match condition {
+            Condition::Unchanged(span, since) if span.is_key() => write.when_unchanged(span.start, since),
+            Condition::Unchanged(span, since) => write.when_range_unchanged(span.start, span.end, since),
+            Condition::Exists(key) => write.when(key, Test::Exists),
+            Condition::Is(key, value) => write.when(key, value.map_or(Test::Absent, Test::ValueIs)),
+        });
+        let write = changes.into_iter().fold(write, |write, (key, value)| match value {
+            Some(value) => write.put(key, value),
+            None => write.delete(key),
+        });
+        Box::pin(async move {
+            match self.client.commit(priority.map(to_client), write).await {
+                Ok(answer) => Ok(outcome(&answer)),
+                Err(client::Error::Conflict { .. }) => Ok(Outcome::Rejected),
+                Err(client::Error::CommitUnknown { write, .. }) => {
+                    Ok(Outcome::Unknown(Some(write.to_string())))
+                }
+                Err(error) if error.outcome_unknown() => Ok(Outcome::Unknown(None)),
+                Err(error) => Err(sql_error(error)),
+            }
+        })
+    }
+
+    fn settle(&self, write: String) -> BoxFuture<'_, Result<Outcome>> {
+        Box::pin(async move {
+            match self.client.settle(write.parse().map_err(sql_error)?).await {
+                Ok(Some(answer)) => Ok(outcome(&answer)),
+                Ok(None) | Err(client::Error::Conflict { .. }) => Ok(Outcome::Rejected),
+                Err(client::Error::SessionExpired | client::Error::AlreadyAcknowledged) => {
+                    Ok(Outcome::Unknown(None))
+                }
+                Err(error) => Err(sql_error(error)),
+            }
+        })
+    }
+
+    fn claim(
+        &self,
+        priority: Priority,
+        span: Span,
+        shared: bool,
+    ) -> BoxFuture<'_, Result<(u64, Option<Span>)>> {
+        Box::pin(async move {
+            let end = (!span.is_key()).then(|| span.end.clone());
+            let answer =
+                self.client.claim(to_client(priority), span.start, end, shared).await.map_err(sql_error)?;
+            Ok((answer.timestamp, answer.resume.map(|start| Span { start, end: span.end })))
+        })
+    }
+
+    fn release(&self, priority: Priority, keys: Vec<Bytes>) {
+        // Claims that are not released expire.
+        let Ok(runtime) = Handle::try_current() else { return };
+        let client = self.client.with_deadline(RELEASE_DEADLINE);
+        runtime.spawn(async move {
+            join_all(keys.into_iter().map(|key| client.release_claims(to_client(priority), key))).await;
+        });
+    }
+
+    fn sleep(&self, duration: Duration) -> BoxFuture<'_, ()> {
+        if duration.is_zero() {
+            tokio::task::yield_now().boxed()
+        } else {
+            tokio::time::sleep(duration).boxed()
+        }
+    }
+}
+
+fn to_client(Priority { age, id }: Priority) -> client::Priority {
+    client::Priority { age, id }
+}
+
+fn outcome(answer: &WriteResponse) -> Outcome {
+    if answer.failure.is_some() { Outcome::Rejected } else { Outcome::Applied(answer.timestamp) }
+}
+
+/// Converts the error of a call that has changed nothing. Its class is never 08 or 57, after which pools close the
+/// connection.
+fn sql_error(error: client::Error) -> Error {
+    match error {
+        client::Error::Conflict { .. } => conflict(),
+        client::Error::TooOld { .. } => {
+            conflict().with_detail("The transaction is older than the versions that the cluster keeps.")
+        }
+        client::Error::TooLarge { what, size, limit } => too_large(format!(
+            "The cluster refused it, because {what} is {size} and the limit is {limit}. The rows that a transaction \
+             scans count too, if it writes anything."
+        )),
+        client::Error::DiskReserve { .. } => {
+            error!(DISK_FULL, "{error}").with_hint("Add disk space to the nodes.")
+        }
+        client::Error::Denied { .. } => error!(INSUFFICIENT_PRIVILEGE, "the cluster refuses kv-sql: {error}")
+            .with_hint("Grant kv-sql the rights to read and write the keys with the prefix \\xffsql/."),
+        client::Error::Busy { .. } => {
+            error!(INSUFFICIENT_RESOURCES, "{error}").with_detail("Nothing was changed.")
+        }
+        error if error.unavailable() => error!(SYSTEM_ERROR, "the cluster is unavailable: {error}")
+            .with_detail("Nothing was changed.")
+            .with_hint("Try again later. kvctl status shows the state of the cluster."),
+        error => error!(SYSTEM_ERROR, "the cluster refused a request: {error}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_conflicts_and_old_snapshots_are_replayed() {
+        let errors = [
+            client::Error::TooOld { oldest: 1 },
+            client::Error::TooLarge { what: "the request".into(), size: 2, limit: 1 },
+            client::Error::DiskReserve { nodes: vec![1] },
+            client::Error::Denied { message: String::new() },
+            client::Error::Busy { retry_after: Duration::ZERO },
+            client::Error::NoLeader,
+        ];
+        let states = errors.map(|error| sql_error(error).state.0);
+        assert_eq!(states, ["40001", "54000", "53100", "42501", "53000", "58000"]);
+    }
+}
