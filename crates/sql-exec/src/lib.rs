@@ -10,3 +10,4 @@ mod write;
 pub use eval::evaluate;
 pub use execution::Execution;
 pub use runtime::{Runtime, Sequences};
+pub use write::{check_deferred, set_constraints};

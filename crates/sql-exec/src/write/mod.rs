@@ -1,13 +1,28 @@
 //! Changes the rows of tables.
+//!
+//! Rows are changed one after the other, and each has to pass `NOT NULL`, `CHECK` and the unique indexes at once. Foreign
+//! keys are checked and acted on at the end of the statement, or at the commit.
 
-use sql_plan::{Operator, Write};
-use sql_types::{Reservation, Result, Value};
+mod actions;
+mod changer;
+mod checks;
+mod references;
+mod upsert;
+mod violation;
+
+use sql_catalog::{ColumnId, Table};
+use sql_plan::{Expr, Operator, Var, Write, WriteKind};
+use sql_types::{Error, Reservation, Result, Value};
 
 use crate::context::Context;
+use crate::operators::Cursor;
+pub(crate) use actions::{Pending, finish};
+use changer::{Change, Changer, Row};
+pub use checks::{check_deferred, set_constraints};
 
-/// What the writes of a statement leave for its end.
-#[derive(Default)]
-pub(crate) struct Pending {}
+/// The keys of this many rows are read at once, unless the rows take more than `BATCH_BYTES`.
+const BATCH_ROWS: usize = 256;
+const BATCH_BYTES: usize = 1 << 20;
 
 /// What a write has done.
 pub(crate) struct Written {
@@ -20,15 +35,127 @@ pub(crate) struct Written {
 }
 
 /// Runs a write to its end.
-pub(crate) async fn run(
-    _write: &Write<Operator>,
-    _wants_rows: bool,
-    _cx: &mut Context<'_>,
-) -> Result<Written> {
-    todo!()
+pub(crate) async fn run(write: &Write<Operator>, wants_rows: bool, cx: &mut Context<'_>) -> Result<Written> {
+    let mut written = Written { count: 0, rows: Vec::new(), memory: cx.budget.reserve() };
+    let mut changer = Changer::new(write.table.clone(), cx)?;
+    let on_conflict = match &write.kind {
+        WriteKind::Insert { on_conflict, .. } => on_conflict.as_ref(),
+        WriteKind::Update { .. } | WriteKind::Delete { .. } => None,
+    };
+    let mut cursor = Cursor::default();
+    loop {
+        let (mut batch, mut memory) = (Vec::new(), cx.budget.reserve());
+        // An error here belongs to a later row than those of the batch, so theirs come first.
+        let has_more = fill(&mut batch, &mut memory, write, &mut cursor, cx).await;
+        match on_conflict.filter(|on_conflict| on_conflict.update.is_some()) {
+            Some(on_conflict) => upsert::read_ahead(&mut changer, on_conflict, &batch, cx).await?,
+            None => changer.read_ahead(&batch, cx).await?,
+        }
+        for change in batch {
+            cx.tick().await;
+            // A statement changes a row only once, however often a join or a `WITH` query finds it.
+            if change.old.as_ref().is_some_and(|old| is_changed_by_statement(old.key(), cx)) {
+                continue;
+            }
+            let row = match (on_conflict, change) {
+                (Some(on_conflict), Change { new: Some(new), .. }) => {
+                    upsert::run(&mut changer, on_conflict, new, cx).await?
+                }
+                (_, change) => changer.apply(change, cx).await?,
+            };
+            written.count += u64::from(row.is_some());
+            if let Some(row) = row.filter(|_| wants_rows) {
+                written.memory.grow(size_of_row(&row))?;
+                written.rows.push(row);
+            }
+        }
+        if !has_more? {
+            return Ok(written);
+        }
+    }
 }
 
-/// Ends a statement, after all of its writes have run.
-pub(crate) async fn finish(_cx: &mut Context<'_>) -> Result<()> {
-    todo!()
+/// Adds the changes for the next rows of the input, and returns whether there may be more.
+async fn fill(
+    batch: &mut Vec<Change>,
+    memory: &mut Reservation,
+    write: &Write<Operator>,
+    cursor: &mut Cursor,
+    cx: &mut Context<'_>,
+) -> Result<bool> {
+    let mut bytes = 0;
+    while batch.len() < BATCH_ROWS && bytes < BATCH_BYTES {
+        if !cx.next(&write.input, cursor).await? {
+            return Ok(false);
+        }
+        let change = change_for_input(write, cx).await?;
+        let size = change.size();
+        memory.grow(size)?;
+        bytes += size;
+        batch.push(change);
+    }
+    Ok(true)
+}
+
+async fn change_for_input(write: &Write<Operator>, cx: &mut Context<'_>) -> Result<Change> {
+    let table = &*write.table;
+    let values_of =
+        |vars: &[Var], cx: &Context<'_>| Vec::from_iter(vars.iter().map(|var| cx.get(*var).clone()));
+    let (old, new) = match &write.kind {
+        WriteKind::Insert { values, .. } => {
+            let mut row = Vec::with_capacity(values.len() + 1);
+            for value in values {
+                row.push(cx.eval(value).await?);
+            }
+            if table.has_row_id() {
+                row.push(Value::Int(cx.transaction.new_row_id().await?));
+            }
+            (None, Some(row))
+        }
+        WriteKind::Update { old, assignments } => {
+            let old = values_of(old, cx);
+            let new = assign(table, old.clone(), assignments, cx).await?;
+            (Some(old), Some(new))
+        }
+        WriteKind::Delete { old } => (Some(values_of(old, cx)), None),
+    };
+    Ok(Change { old: old.map(|row| Row::new(table, row)), new: new.map(|row| Row::new(table, row)) })
+}
+
+async fn assign(
+    table: &Table,
+    mut row: Vec<Value>,
+    assignments: &[(ColumnId, Expr)],
+    cx: &mut Context<'_>,
+) -> Result<Vec<Value>> {
+    for (column, value) in assignments {
+        *cell(table, &mut row, *column)? = cx.eval(value).await?;
+    }
+    Ok(row)
+}
+
+/// Returns the place of a column in a whole row.
+fn cell<'a>(table: &Table, row: &'a mut [Value], column: ColumnId) -> Result<&'a mut Value> {
+    table
+        .position(column)
+        .and_then(|at| row.get_mut(at))
+        .ok_or_else(|| Error::internal("a row lacks a column"))
+}
+
+/// Returns the values that a whole row has in some columns.
+fn project(table: &Table, row: &[Value], columns: &[ColumnId]) -> Vec<Value> {
+    let value = |column: &ColumnId| table.position(*column).and_then(|at| row.get(at)).cloned();
+    columns.iter().map(|column| value(column).unwrap_or_default()).collect()
+}
+
+fn set_all(vars: &[Var], row: &[Value], cx: &mut Context<'_>) {
+    vars.iter().zip(row).for_each(|(var, value)| cx.set(*var, value.clone()));
+}
+
+fn size_of_row(row: &[Value]) -> usize {
+    2 * size_of::<Vec<Value>>() + row.iter().map(Value::size).sum::<usize>()
+}
+
+fn is_changed_by_statement(row_key: &[u8], cx: &Context<'_>) -> bool {
+    cx.transaction.written_at(row_key).is_some_and(|written| written > cx.mark)
 }

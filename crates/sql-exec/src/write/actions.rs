@@ -1,0 +1,193 @@
+//! What foreign keys require at the end of a statement: checks, and changes of the rows that refer to a changed key.
+
+use std::collections::BTreeMap;
+use std::mem::take;
+
+use bytes::Bytes;
+use sql_catalog::{Action, Table};
+use sql_functions::cast::{Coercion, cast};
+use sql_txn::Deferred;
+use sql_types::{Error, Reservation, Result, Value};
+
+use super::changer::{Change, Changer, Row};
+use super::checks::{self, grouped};
+use super::references::{Child, Reference};
+use super::{BATCH_ROWS, cell, project, size_of_row, violation};
+use crate::context::Context;
+
+/// What the writes of a statement leave for its end.
+#[derive(Default)]
+pub(crate) struct Pending {
+    events: Vec<Event>,
+    memory: Option<Reservation>,
+}
+
+/// A child has got a key, or a parent has lost one.
+struct Event {
+    check: Deferred,
+    /// For a child it is `NoAction`, which only checks.
+    action: Action,
+    /// The key that the parent has instead, unless it was deleted.
+    replacement: Option<Vec<Value>>,
+}
+
+/// Notes the events of a change that is about to be made. `references` are the foreign keys to its table.
+pub(super) fn note(
+    table: &Table,
+    references: &[Reference],
+    change: &Change,
+    cx: &mut Context<'_>,
+) -> Result<()> {
+    let Change { old, new } = change;
+    for reference in references {
+        let (Some(old), key) = (old, reference.key()) else { break };
+        let values = project(table, &old.values, &key.parent_columns);
+        let replacement = new.as_ref().map(|new| project(table, &new.values, &key.parent_columns));
+        let stays =
+            replacement.as_ref().is_some_and(|new| values.iter().zip(new).all(|(a, b)| a.is_identical(b)));
+        if stays || values.iter().any(Value::is_null) {
+            continue;
+        }
+        let (table, constraint) = (reference.child.id, key.id);
+        let check = Deferred { table, constraint, is_removed: true, child: Bytes::new(), values };
+        let action = if new.is_some() { key.on_update } else { key.on_delete };
+        add(Event { check, action, replacement }, cx.transaction.is_deferred(key), cx)?;
+    }
+    let Some(new) = new else { return Ok(()) };
+    // A check that is waiting for this row would not find it under its new key.
+    let has_moved = |old: &Row, cx: &Context<'_>| {
+        old.key() != new.key() && cx.transaction.written_at(old.key()).is_some()
+    };
+    for key in &table.foreign_keys {
+        let values = project(table, &new.values, &key.columns);
+        let nulls = values.iter().filter(|value| value.is_null()).count();
+        let is_exempt = if key.match_full { nulls == values.len() } else { nulls > 0 };
+        let stays = |old: &Row| project(table, &old.values, &key.columns) == values && !has_moved(old, cx);
+        if is_exempt || old.as_ref().is_some_and(stays) {
+            continue;
+        }
+        let check = Deferred {
+            table: table.id,
+            constraint: key.id,
+            is_removed: false,
+            child: new.key().clone(),
+            values,
+        };
+        add(
+            Event { check, action: Action::NoAction, replacement: None },
+            cx.transaction.is_deferred(key),
+            cx,
+        )?;
+    }
+    Ok(())
+}
+
+fn add(event: Event, is_deferred: bool, cx: &mut Context<'_>) -> Result<()> {
+    // Only checks can be deferred, and `RESTRICT` is none.
+    if is_deferred && event.action == Action::NoAction {
+        return cx.transaction.defer(event.check);
+    }
+    let size = event.check.size() + event.replacement.as_deref().map_or(0, size_of_row);
+    cx.pending.memory.get_or_insert_with(|| cx.budget.reserve()).grow(size)?;
+    cx.pending.events.push(event);
+    Ok(())
+}
+
+/// Ends a statement, after all of its writes have run. The events of cascades come after all earlier ones.
+pub(crate) async fn finish(cx: &mut Context<'_>) -> Result<()> {
+    while !cx.pending.events.is_empty() {
+        let Pending { events, memory: _memory } = take(cx.pending);
+        // Events of one kind share their reads.
+        let kind =
+            |event: &Event| (event.check.constraint, event.check.is_removed, event.replacement.is_some());
+        for events in grouped(events, kind) {
+            cx.tick().await;
+            Box::pin(handle(events, cx)).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Handles events of one kind.
+async fn handle(events: Vec<Event>, cx: &mut Context<'_>) -> Result<()> {
+    let Some(&Event { action, check: Deferred { table, constraint, .. }, .. }) = events.first() else {
+        return Ok(());
+    };
+    if action != Action::NoAction {
+        let reference = Reference::find(table, constraint, cx.transaction.catalog());
+        act(&reference.ok_or_else(|| Error::internal("a foreign key has vanished"))?, action, &events, cx)
+            .await?;
+    }
+    // The default may be the very key that was removed.
+    if matches!(action, Action::NoAction | Action::SetDefault) {
+        let checks = Vec::from_iter(events.into_iter().map(|event| event.check));
+        checks::run(&checks, cx.transaction, cx.environment).await?;
+    }
+    Ok(())
+}
+
+async fn act(reference: &Reference, action: Action, events: &[Event], cx: &mut Context<'_>) -> Result<()> {
+    let keys = Vec::from_iter(events.iter().map(|event| &event.check.values[..]));
+    let limit = if action == Action::Restrict { 1 } else { usize::MAX };
+    let mut memory = cx.budget.reserve();
+    let children = reference.children(&keys, limit, cx.transaction, cx.environment, &mut memory).await?;
+    let replacements =
+        BTreeMap::from_iter(keys.into_iter().zip(events.iter().map(|event| &event.replacement)));
+
+    let table = &*reference.child;
+    let mut changer = Changer::new(reference.child.clone(), cx)?;
+    let mut children = children.into_iter();
+    while children.len() > 0 {
+        let mut batch = Vec::new();
+        for Child { key, row } in children.by_ref().take(BATCH_ROWS) {
+            let values = match action {
+                Action::NoAction | Action::Restrict => {
+                    return Err(violation::restricted(reference, &key, cx.environment));
+                }
+                Action::Cascade => match replacements.get(&key[..]) {
+                    Some(Some(replacement)) => Some(as_child(reference, replacement, cx)?),
+                    _ => None,
+                },
+                Action::SetNull => Some(vec![Value::Null; key.len()]),
+                Action::SetDefault => Some(defaults(reference, cx).await?),
+            };
+            let new = values.map(|values| with_key(reference, row.clone(), values)).transpose()?;
+            batch.push(Change { old: Some(Row::new(table, row)), new });
+        }
+        changer.read_ahead(&batch, cx).await?;
+        for change in batch {
+            cx.tick().await;
+            changer.apply(change, cx).await?;
+        }
+    }
+    Ok(())
+}
+
+fn with_key(reference: &Reference, mut row: Vec<Value>, values: Vec<Value>) -> Result<Row> {
+    for (column, value) in reference.key().columns.iter().zip(values) {
+        *cell(&reference.child, &mut row, *column)? = value;
+    }
+    Ok(Row::new(&reference.child, row))
+}
+
+/// Converts the key of a parent as an assignment to the referencing columns does.
+fn as_child(reference: &Reference, values: &[Value], cx: &Context<'_>) -> Result<Vec<Value>> {
+    let convert =
+        |(value, (child, parent))| cast(value, parent, child, Coercion::Assignment, cx.environment.context());
+    values.iter().zip(reference.types()).map(convert).collect()
+}
+
+/// Evaluates the defaults of the referencing columns.
+async fn defaults(reference: &Reference, cx: &mut Context<'_>) -> Result<Vec<Value>> {
+    let plan = cx.plan;
+    let rules = plan.rules.iter().find(|rules| rules.table == reference.child.id);
+    let defaults = rules.map_or(&[][..], |rules| &rules.defaults);
+    let mut values = Vec::new();
+    for column in &reference.key().columns {
+        values.push(match defaults.iter().find(|(id, _)| id == column) {
+            Some((_, default)) => cx.eval(default).await?,
+            None => Value::Null,
+        });
+    }
+    Ok(values)
+}

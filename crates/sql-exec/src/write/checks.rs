@@ -1,0 +1,154 @@
+//! Checks that no row refers to a key that does not exist.
+
+use std::collections::BTreeMap;
+
+use sql_catalog::{Catalog, Deferral, Name, Object, Table};
+use sql_functions::Environment;
+use sql_txn::{Deferred, Mark, Transaction};
+use sql_types::{Oid, Result, Value, bail};
+
+use super::changer::Row;
+use super::references::Reference;
+use super::{project, violation};
+
+/// Runs the checks of foreign keys that have waited for the commit.
+pub async fn check_deferred(transaction: &mut Transaction, environment: &dyn Environment) -> Result<()> {
+    run_deferred(None, transaction, environment).await
+}
+
+/// Runs `SET CONSTRAINTS`. Without names, it is `ALL`.
+pub async fn set_constraints(
+    transaction: &mut Transaction,
+    environment: &dyn Environment,
+    names: &[Name],
+    deferred: bool,
+) -> Result<()> {
+    let mut constraints = Vec::from_iter(names.is_empty().then_some(None));
+    for name in names {
+        constraints.extend(deferrable_named(name, deferred, environment)?.into_iter().map(Some));
+    }
+    for constraint in constraints {
+        transaction.set_deferred(constraint, deferred)?;
+        if !deferred {
+            run_deferred(constraint, transaction, environment).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns the deferrable constraints with a name, from the first schema that has any constraint with it.
+fn deferrable_named(name: &Name, deferred: bool, environment: &dyn Environment) -> Result<Vec<Oid>> {
+    let catalog = environment.catalog();
+    let schemas = catalog.schemas_for(name, environment.search_path());
+    if let Some(schema) = name.schema.as_ref().filter(|_| schemas.is_empty()) {
+        bail!(INVALID_SCHEMA_NAME, "schema \"{schema}\" does not exist");
+    }
+    let name = &name.name;
+    for schema in schemas {
+        let all = tables_in(catalog, schema).flat_map(constraints_of);
+        let named = Vec::from_iter(all.filter(|(found, _)| *found == name).map(|(_, deferrable)| deferrable));
+        if deferred && named.contains(&None) {
+            bail!(WRONG_OBJECT_TYPE, "constraint \"{name}\" is not deferrable");
+        }
+        if !named.is_empty() {
+            return Ok(named.into_iter().flatten().collect());
+        }
+    }
+    bail!(UNDEFINED_OBJECT, "constraint \"{name}\" does not exist")
+}
+
+fn tables_in(catalog: &Catalog, schema: Oid) -> impl Iterator<Item = &Table> {
+    catalog.objects().filter_map(move |object| match object {
+        Object::Table(table) if table.schema == schema => Some(&**table),
+        _ => None,
+    })
+}
+
+/// Returns the name of each constraint, with its id if it can be deferred.
+fn constraints_of(table: &Table) -> impl Iterator<Item = (&String, Option<Oid>)> {
+    let others = (table.all_indexes().filter(|index| index.is_constraint()).map(|index| &index.name))
+        .chain(table.checks.iter().map(|check| &check.name))
+        .chain(table.columns.iter().flat_map(|column| &column.not_null_name));
+    let keys = table.foreign_keys.iter();
+    let keys = keys.map(|key| (&key.name, (key.deferral != Deferral::NotDeferrable).then_some(key.id)));
+    keys.chain(others.map(|name| (name, None)))
+}
+
+async fn run_deferred(
+    constraint: Option<Oid>,
+    transaction: &mut Transaction,
+    environment: &dyn Environment,
+) -> Result<()> {
+    for checks in grouped(transaction.take_deferred(constraint), |check| (check.constraint, check.is_removed))
+    {
+        run(&checks, transaction, environment).await?;
+    }
+    Ok(())
+}
+
+/// Groups items by a key. The groups are in the order of their first items.
+pub(super) fn grouped<T, K: Ord>(items: Vec<T>, key: impl Fn(&T) -> K) -> Vec<Vec<T>> {
+    let (mut groups, mut positions) = (Vec::<Vec<T>>::new(), BTreeMap::new());
+    for item in items {
+        let position = *positions.entry(key(&item)).or_insert(groups.len());
+        match groups.get_mut(position) {
+            Some(group) => group.push(item),
+            None => groups.push(vec![item]),
+        }
+    }
+    groups
+}
+
+/// Runs checks of one side of one foreign key.
+pub(super) async fn run(
+    checks: &[Deferred],
+    transaction: &mut Transaction,
+    environment: &dyn Environment,
+) -> Result<()> {
+    let Some(first) = checks.first() else { return Ok(()) };
+    let Some(reference) = Reference::find(first.table, first.constraint, transaction.catalog()) else {
+        return Ok(());
+    };
+    let failed = without_parent(&reference, checks, transaction, environment).await?;
+    if first.is_removed {
+        let keys = Vec::from_iter(failed.iter().map(|check| &check.values[..]));
+        let mut memory = transaction.budget().reserve();
+        return match reference.children(&keys, 1, transaction, environment, &mut memory).await?.first() {
+            Some(child) => Err(violation::still_referenced(&reference, &child.key, environment)),
+            None => Ok(()),
+        };
+    }
+    for check in failed {
+        // The row may have been deleted or changed since.
+        let Some(stored) = transaction.get(check.child.clone(), Mark::LATEST).await? else { continue };
+        let row = Row::decode(&reference.child, &stored, environment.context().names)?;
+        if project(&reference.child, &row, &reference.key().columns) == check.values {
+            return Err(violation::no_parent(&reference, &check.values, environment));
+        }
+    }
+    Ok(())
+}
+
+/// Returns the checks whose key the parent does not have.
+async fn without_parent<'a>(
+    reference: &Reference,
+    checks: &'a [Deferred],
+    transaction: &mut Transaction,
+    environment: &dyn Environment,
+) -> Result<Vec<&'a Deferred>> {
+    let mut keys = Vec::with_capacity(checks.len());
+    for check in checks {
+        let values: Option<Vec<Value>> = match check.is_removed {
+            true => Some(check.values.clone()),
+            false => reference.as_parent(&check.values, environment),
+        };
+        keys.push(values.map(|values| reference.parent_key(&values)).transpose()?);
+    }
+    let asked = keys.iter().flatten().cloned().collect();
+    let mut exists = transaction.expect_present(asked).await?.into_iter();
+    let checks = checks.iter().zip(keys);
+    Ok(checks
+        .filter(|(_, key)| key.is_none() || exists.next() != Some(true))
+        .map(|(check, _)| check)
+        .collect())
+}

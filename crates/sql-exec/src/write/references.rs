@@ -1,0 +1,176 @@
+//! Finds the parents and the children of a foreign key.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use sql_catalog::{Catalog, ColumnId, ForeignKey, Index, Table, keys};
+use sql_functions::Environment;
+use sql_functions::cast::{Coercion, cast, coercion};
+use sql_txn::{Mark, Span, Transaction};
+use sql_types::{Error, Oid, Reservation, Result, Scalar, Type, Value, key};
+
+use super::changer::Row;
+use super::{project, size_of_row};
+
+/// The number of keys that one call asks for while it looks for children.
+const PAGE_KEYS: usize = 1000;
+
+/// A foreign key, with both its tables.
+pub(super) struct Reference {
+    pub child: Arc<Table>,
+    pub parent: Arc<Table>,
+    /// Its position among the foreign keys of the child.
+    position: usize,
+}
+
+/// A row that refers to a key.
+pub(super) struct Child {
+    /// The key, as the parent has it.
+    pub key: Vec<Value>,
+    pub row: Vec<Value>,
+}
+
+impl Reference {
+    /// Returns a foreign key of a table, unless it has been dropped.
+    pub fn find(table: Oid, constraint: Oid, catalog: &Catalog) -> Option<Self> {
+        let child = catalog.table(table).ok()?.clone();
+        let (position, key) = child.foreign_keys.iter().enumerate().find(|(_, key)| key.id == constraint)?;
+        Some(Self { parent: catalog.table(key.parent).ok()?.clone(), child, position })
+    }
+
+    /// Returns the foreign keys that refer to a table, oldest first.
+    pub fn all_to(parent: &Arc<Table>, catalog: &Catalog) -> Result<Vec<Self>> {
+        let mut all = Vec::new();
+        for child in &parent.referenced_by {
+            let child = catalog.table(*child)?;
+            let keys = child.foreign_keys.iter().enumerate().filter(|(_, key)| key.parent == parent.id);
+            all.extend(keys.map(|(position, _)| Self {
+                child: child.clone(),
+                parent: parent.clone(),
+                position,
+            }));
+        }
+        all.sort_by_key(|reference| reference.key().id);
+        Ok(all)
+    }
+
+    pub fn key(&self) -> &ForeignKey {
+        &self.child.foreign_keys[self.position]
+    }
+
+    /// Returns the types of each referencing column and of the column that it refers to.
+    pub fn types(&self) -> impl Iterator<Item = (Type, Type)> {
+        let ty = |table: &Table, id: &ColumnId| table.column(*id).map_or(Type::UNKNOWN, |column| column.ty);
+        let columns = self.key().columns.iter().zip(&self.key().parent_columns);
+        columns.map(move |(child, parent)| (ty(&self.child, child), ty(&self.parent, parent)))
+    }
+
+    /// Converts the values of a child to the types of the parent. Returns `None` if no parent can have them.
+    pub fn as_parent(&self, values: &[Value], environment: &dyn Environment) -> Option<Vec<Value>> {
+        let convert = |(value, (from, to)): (&Value, (Type, Type))| {
+            if value.is_null() || has_same_keys(from, to) {
+                return Some(value.clone()).filter(|value| !value.is_null());
+            }
+            let (from, to, context) = (from.base(), to.base(), environment.context());
+            let converted = cast(value, from, to, Coercion::Explicit, context).ok()?;
+            let is_exact = coercion(from, to) == Some(Coercion::Implicit)
+                || cast(&converted, to, from, Coercion::Explicit, context).is_ok_and(|back| back == *value);
+            is_exact.then_some(converted)
+        };
+        values.iter().zip(self.types()).map(convert).collect()
+    }
+
+    /// Returns the key in the parent's unique index for its values of the referenced columns.
+    pub fn parent_key(&self, values: &[Value]) -> Result<Bytes> {
+        let index = self.parent.all_indexes().find(|index| index.id == self.key().parent_index);
+        let index = index.ok_or_else(|| Error::internal("a foreign key has lost its index"))?;
+        Ok(prefix(&self.parent, index, &self.key().parent_columns, values))
+    }
+
+    /// Returns up to `limit` rows that refer to any of the parent's keys `wanted`, after all writes so far.
+    pub async fn children(
+        &self,
+        wanted: &[&[Value]],
+        limit: usize,
+        transaction: &mut Transaction,
+        environment: &dyn Environment,
+        memory: &mut Reservation,
+    ) -> Result<Vec<Child>> {
+        let (table, names) = (&*self.child, environment.context().names);
+        let (index, spans) = self.spans_of_children(wanted);
+        let wanted = BTreeSet::from_iter(wanted.iter().copied());
+        let mut children = Vec::new();
+        for span in spans {
+            let (mut rest, mut page_keys) = (Some(span), limit.min(PAGE_KEYS));
+            while let Some(span) = rest {
+                let page = transaction.scan(span, false, page_keys, Mark::LATEST).await?;
+                (rest, page_keys) = (page.rest, PAGE_KEYS);
+                let rows = if index.id == table.primary.id {
+                    page.rows.into_iter().map(|(_, row)| Some(row)).collect()
+                } else {
+                    let keys =
+                        page.rows.iter().map(|(key, value)| keys::row_key(table, index, key, value, names));
+                    let keys = keys.collect::<Result<_>>()?;
+                    transaction.get_many(keys, Mark::LATEST).await?
+                };
+                for row in rows {
+                    let row = row.ok_or_else(|| Error::corrupt(format!("index \"{}\"", index.name)))?;
+                    let row = Row::decode(table, &row, names)?;
+                    let key = self.as_parent(&project(table, &row, &self.key().columns), environment);
+                    let Some(key) = key.filter(|key| wanted.contains(&key[..])) else { continue };
+                    memory.grow(size_of_row(&row) + size_of_row(&key))?;
+                    children.push(Child { key, row });
+                    if children.len() >= limit {
+                        return Ok(children);
+                    }
+                }
+            }
+        }
+        Ok(children)
+    }
+
+    /// Returns the index that begins with the most referencing columns, and its spans in which the children must be.
+    /// Without such an index, that is the whole table, once.
+    fn spans_of_children(&self, wanted: &[&[Value]]) -> (&Index, Vec<Span>) {
+        let usable = Vec::from_iter(self.types().map(|(child, parent)| has_same_keys(child, parent)));
+        let columns = only(&self.key().columns, &usable);
+        let length =
+            |index: &Index| index.columns.iter().take_while(|part| columns.contains(&part.column)).count();
+        let best =
+            self.child.indexes.iter().fold(&self.child.primary, |best, index| {
+                if length(index) > length(best) { index } else { best }
+            });
+        let mut seen = BTreeSet::new();
+        let prefixes =
+            wanted.iter().map(|values| prefix(&self.child, best, &columns, &only(values, &usable)));
+        (best, prefixes.filter(|prefix| seen.insert(prefix.clone())).map(Span::prefix).collect())
+    }
+}
+
+fn only<T: Clone>(items: &[T], keep: &[bool]) -> Vec<T> {
+    items.iter().zip(keep).filter(|(_, keep)| **keep).map(|(item, _)| item.clone()).collect()
+}
+
+/// Returns what the keys of an index begin with if some columns have these values.
+fn prefix(table: &Table, index: &Index, columns: &[ColumnId], values: &[Value]) -> Bytes {
+    let mut prefix = keys::index_prefix(table, index);
+    for part in &index.columns {
+        let Some((_, value)) = columns.iter().zip(values).find(|(column, _)| **column == part.column) else {
+            break;
+        };
+        key::write(value, part.direction, &mut prefix);
+    }
+    prefix.into()
+}
+
+/// Returns whether equal values of two types are equal as they are, and so have the same keys.
+fn has_same_keys(a: Type, b: Type) -> bool {
+    let family = |ty: Type| match ty.scalar {
+        Scalar::Int2 | Scalar::Int4 => Scalar::Int8,
+        Scalar::Float4 => Scalar::Float8,
+        Scalar::Varchar => Scalar::Text,
+        other => other,
+    };
+    family(a) == family(b) && a.is_array == b.is_array
+}
