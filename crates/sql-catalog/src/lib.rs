@@ -2,6 +2,7 @@
 
 mod catalog;
 pub mod keys;
+mod mention;
 mod object;
 mod search;
 mod stored;

@@ -1,9 +1,40 @@
 //! Runs schema changes, each as a part of an ordinary transaction.
+//!
+//! A statement edits a draft of the catalog, and hands the changed descriptors to the transaction when it ends. Indexes
+//! are filled and constraints validated with the transaction's own reads and writes, so its limits apply to them.
+
+mod alter;
+mod change;
+mod column;
+mod comment;
+mod constraint;
+mod create;
+mod dependency;
+mod draft;
+mod drop;
+mod enums;
+mod expression;
+mod foreign_key;
+mod index;
+mod lookup;
+mod naming;
+mod print;
+mod rename;
+mod retype;
+mod rows;
+mod scope;
+mod sequence;
+mod statement;
+mod syntax;
+mod temporary;
+mod truncate;
+mod view;
 
 use pg_query::protobuf::Node;
-use sql_exec::Runtime;
-use sql_txn::Transaction;
-use sql_types::{Notice, Oid, Result, Type, Value};
+use sql_types::{Type, Value};
+
+pub use statement::{is_schema_change, run};
+pub use temporary::{before_commit, drop_temporary_schema};
 
 /// A schema change, and where it comes from.
 #[derive(Clone, Copy, Debug)]
@@ -23,29 +54,4 @@ pub struct Request<'a> {
     /// The name of the session's temporary schema, which no other session has and which begins with `pg_temp_`. The first
     /// temporary object creates the schema.
     pub temporary_schema: &'a str,
-}
-
-/// Returns whether a statement is for [`run`]. That includes `SELECT INTO`, and the changes that it refuses.
-#[must_use]
-pub fn is_schema_change(_node: &Node) -> bool {
-    todo!()
-}
-
-/// Runs a schema change, and returns its command tag.
-pub async fn run(
-    _request: Request<'_>,
-    _runtime: &mut Runtime<'_>,
-    _notices: &mut Vec<Notice>,
-) -> Result<String> {
-    todo!()
-}
-
-/// Drops a temporary schema with all that is in it, if it still exists.
-pub fn drop_temporary_schema(_schema: Oid, _transaction: &mut Transaction) -> Result<()> {
-    todo!()
-}
-
-/// Drops or empties the tables of a temporary schema as their `ON COMMIT` says. Call it right before each commit.
-pub async fn before_commit(_schema: Oid, _transaction: &mut Transaction) -> Result<()> {
-    todo!()
 }

@@ -1,0 +1,114 @@
+//! The catalog as a statement has changed it so far.
+
+use std::collections::BTreeSet;
+use std::mem::take;
+use std::ops::Deref;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use sql_catalog::{Catalog, Column, ColumnId, Enum, Index, Object, Schema, Sequence, Table, View, keys};
+use sql_txn::Transaction;
+use sql_types::{Error, Oid, Result};
+
+/// A catalog with edits. A descriptor is encoded once, however often a statement edits it.
+pub(crate) struct Draft {
+    catalog: Catalog,
+    changed: BTreeSet<Oid>,
+    /// The prefixes of the keys that are no longer needed.
+    garbage: Vec<Bytes>,
+    /// The storage ids of the sequences whose state is no longer needed.
+    sequences: Vec<Oid>,
+}
+
+/// Declares methods that edit a descriptor, and return what the closure does.
+macro_rules! editors {
+    ($($name:ident: $getter:ident -> $variant:ident;)*) => {$(
+        pub fn $name<T>(&mut self, id: Oid, edit: impl FnOnce(&mut $variant) -> T) -> Result<T> {
+            let mut descriptor = $variant::clone(self.catalog.$getter(id)?);
+            let result = edit(&mut descriptor);
+            self.put(Object::$variant(Arc::new(descriptor)));
+            Ok(result)
+        }
+    )*};
+}
+
+impl Draft {
+    pub fn new(catalog: &Catalog) -> Self {
+        Self {
+            catalog: catalog.clone(),
+            changed: BTreeSet::new(),
+            garbage: Vec::new(),
+            sequences: Vec::new(),
+        }
+    }
+
+    pub fn put(&mut self, object: Object) {
+        self.changed.insert(object.id());
+        self.catalog.put(object);
+    }
+
+    pub fn remove(&mut self, id: Oid) {
+        self.changed.insert(id);
+        self.catalog.remove(id);
+    }
+
+    /// Has all keys with a prefix deleted after the commit.
+    pub fn discard(&mut self, prefix: impl Into<Bytes>) {
+        self.garbage.push(prefix.into());
+    }
+
+    /// Has the state of a sequence deleted.
+    pub fn discard_sequence(&mut self, storage: Oid) {
+        self.sequences.push(storage);
+    }
+
+    editors! {
+        edit_schema: schema -> Schema;
+        edit_table: table -> Table;
+        edit_view: view -> View;
+        edit_sequence: sequence -> Sequence;
+        edit_enum: enumeration -> Enum;
+    }
+
+    pub fn edit_column(&mut self, table: Oid, id: ColumnId, edit: impl FnOnce(&mut Column)) -> Result<()> {
+        self.edit_table(table, |table| table.columns.iter_mut().find(|column| column.id == id).map(edit))?
+            .ok_or_else(|| Error::internal(format!("table {table} has no column {id}")))
+    }
+
+    pub fn edit_index(&mut self, id: Oid, edit: impl FnOnce(&mut Index)) -> Result<()> {
+        let table = self.owner(id)?.id;
+        self.edit_table(table, |table| indexes_mut(table).find(|index| index.id == id).map(edit))?
+            .ok_or_else(|| Error::internal(format!("there is no index {id}")))
+    }
+
+    /// Returns the table of an index, a constraint or a column.
+    pub fn owner(&self, part: Oid) -> Result<&Arc<Table>> {
+        self.table_of(part).ok_or_else(|| Error::internal(format!("no table has the part {part}")))
+    }
+
+    /// Hands the edits to the transaction.
+    pub fn flush(&mut self, transaction: &mut Transaction) -> Result<()> {
+        for id in take(&mut self.changed) {
+            match (self.catalog.object(id), transaction.catalog().object(id)) {
+                (new, old) if new == old => {}
+                (Some(object), _) => transaction.put_object(object.clone())?,
+                (None, _) => transaction.remove_object(id)?,
+            }
+        }
+        self.sequences.drain(..).try_for_each(|storage| transaction.delete(keys::sequence(storage)))?;
+        self.garbage.drain(..).try_for_each(|prefix| transaction.delete_later(prefix))
+    }
+}
+
+impl Deref for Draft {
+    type Target = Catalog;
+
+    fn deref(&self) -> &Catalog {
+        &self.catalog
+    }
+}
+
+/// Like [`Table::all_indexes`], to change them.
+pub(crate) fn indexes_mut(table: &mut Table) -> impl Iterator<Item = &mut Index> {
+    std::iter::once(&mut table.primary).chain(&mut table.indexes)
+}

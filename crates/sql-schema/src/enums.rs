@@ -1,0 +1,117 @@
+//! Creates and alters enums.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use pg_query::protobuf::{AlterEnumStmt, CreateEnumStmt};
+use sql_catalog::{Catalog, Enum, Object, View};
+use sql_types::text::quote_literal;
+use sql_types::{Label, Oid, Result, Scalar, bail, error};
+
+use crate::change::Change;
+use crate::naming::MAX_NAME;
+use crate::syntax::{optional, range_var, refuse, strings};
+
+impl Change<'_> {
+    pub async fn create_enum(&mut self, statement: &CreateEnumStmt) -> Result<()> {
+        let relation = range_var(&strings(&statement.type_name)?)?;
+        let (schema, name) = (self.schema_for(&relation).await?, relation.relname);
+        // A permanent table could use it, and would lose columns when the session ends.
+        refuse(&[(self.is_temporary(schema), "a temporary type")])?;
+        self.check_no_type(schema, &name)?;
+        let (mut labels, mut seen) = (Vec::new(), BTreeSet::new());
+        for (label, order) in strings(&statement.vals)?.into_iter().zip(1_u32..) {
+            check_label(label)?;
+            if !seen.insert(label) {
+                bail!(UNIQUE_VIOLATION, "enum label \"{label}\" used more than once");
+            }
+            labels.push(Arc::new(Label { name: label.to_owned(), order: order.into() }));
+        }
+        let id = self.new_ids(2).await?;
+        self.draft.put(Object::Enum(Arc::new(Enum { id, schema, name, labels, comment: None })));
+        Ok(())
+    }
+
+    pub fn alter_enum(&mut self, statement: &AlterEnumStmt) -> Result<()> {
+        let id = self.enum_named(&strings(&statement.type_name)?)?;
+        let (labels, name) = (self.draft.enumeration(id)?.labels.clone(), statement.new_val.clone());
+        check_label(&name)?;
+        let position = |name: &str| {
+            let position = labels.iter().position(|label| label.name == name);
+            position
+                .ok_or_else(|| error!(INVALID_PARAMETER_VALUE, "\"{name}\" is not an existing enum label"))
+        };
+        let (renames, has_neighbor) = self.enum_clauses(statement);
+        let renamed = renames.then(|| position(&statement.old_val)).transpose()?;
+        if position(&name).is_ok() {
+            let error = error!(DUPLICATE_OBJECT, "enum label \"{name}\" already exists");
+            return self.skip_or_fail(statement.skip_if_new_val_exists, error);
+        }
+        if let Some(at) = renamed {
+            let in_view = |it: &Object| matches!(it, Object::View(view) if may_spell(&self.draft, view, id, &statement.old_val));
+            refuse(&[(self.draft.objects().any(in_view), "renaming an enum label that a view may use")])?;
+            let before = Catalog::clone(&self.draft);
+            self.draft
+                .edit_enum(id, |ty| ty.labels[at] = Arc::new(Label { name, order: labels[at].order }))?;
+            return self.reprint(&before);
+        }
+        let mut at = labels.len();
+        if has_neighbor {
+            at = position(&statement.new_val_neighbor)? + usize::from(statement.new_val_is_after);
+        }
+        let (lower, higher) = labels.split_at(at);
+        let order = between(lower.last().map(|label| label.order), higher.first().map(|label| label.order))?;
+        self.draft.edit_enum(id, |ty| ty.labels.insert(at, Arc::new(Label { name, order })))
+    }
+
+    /// Returns whether the statement says `RENAME VALUE`, and whether it says `BEFORE` or `AFTER`. The parse tree does
+    /// not tell an empty label from none, but both forms have a second string.
+    fn enum_clauses(&self, statement: &AlterEnumStmt) -> (bool, bool) {
+        use pg_query::protobuf::Token;
+        if optional(&statement.old_val).or(optional(&statement.new_val_neighbor)).is_some() {
+            return (!statement.old_val.is_empty(), statement.old_val.is_empty());
+        }
+        let tokens = pg_query::scan_tokens(self.request.text).unwrap_or_default();
+        let after_label = tokens.iter().map(|it| it.token()).skip_while(|token| *token != Token::Sconst);
+        let after_label: Vec<Token> = after_label.collect();
+        let has = |token| after_label.contains(&token);
+        (has(Token::To), has(Token::Before) || has(Token::After))
+    }
+}
+
+fn check_label(label: &str) -> Result<()> {
+    if label.len() > MAX_NAME {
+        return Err(error!(INVALID_NAME, "invalid enum label \"{label}\"")
+            .with_detail(format!("Labels must be {MAX_NAME} bytes or less.")));
+    }
+    Ok(())
+}
+
+/// Returns the order for a new label between its neighbors.
+fn between(lower: Option<f64>, higher: Option<f64>) -> Result<f64> {
+    let (Some(lower), Some(higher)) = (lower, higher) else {
+        return Ok(lower
+            .map(|order| order.floor() + 1.0)
+            .or(higher.map(|order| order.ceil() - 1.0))
+            .unwrap_or(1.0));
+    };
+    // A number with few decimals comes back from the JSON of a descriptor exactly.
+    let middle = (f64::midpoint(lower, higher) * 1e9).round() / 1e9;
+    if middle <= lower || middle >= higher {
+        bail!(PROGRAM_LIMIT_EXCEEDED, "too many enum labels were inserted at this place");
+    }
+    Ok(middle)
+}
+
+/// Returns whether the text of a view may have a label of an enum, alone or in an array.
+fn may_spell(catalog: &Catalog, view: &View, ty: Oid, label: &str) -> bool {
+    let is_it = |scalar| scalar == Scalar::Enum(ty);
+    let sees_type = view.types.iter().any(|(_, id)| *id == ty)
+        || view.sources.iter().any(|source| match catalog.object(source.id) {
+            Some(Object::Table(table)) => table.columns.iter().any(|column| is_it(column.ty.scalar)),
+            Some(Object::View(inner)) => inner.columns.iter().any(|column| is_it(column.ty.scalar)),
+            _ => false,
+        });
+    let is_hidden = view.query.contains(['{', '$', '\\']);
+    sees_type && (is_hidden || view.query.contains(&quote_literal(label)))
+}

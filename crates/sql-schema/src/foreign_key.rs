@@ -1,0 +1,243 @@
+//! Adds and validates foreign keys.
+
+use bytes::Bytes;
+use pg_query::protobuf::{AtAlterConstraint, Constraint, Node};
+use sql_catalog::{Action, ColumnId, Deferral, ForeignKey, Index, Kind, Table, keys};
+use sql_functions::Environment;
+use sql_functions::cast::{Coercion, coercion};
+use sql_txn::Mark;
+use sql_types::{Error, Result, Scalar, Type, Value, bail, error, key};
+
+use crate::change::Change;
+use crate::column::column;
+use crate::index::MAX_KEY_COLUMNS;
+use crate::naming::{Rule, rule_name, rule_named};
+use crate::rows::{Scan, key_text};
+use crate::syntax::{refuse, required, strings};
+
+/// How many parents are looked up at once.
+const BATCH: usize = 256;
+
+impl Change<'_> {
+    pub async fn add_foreign_key(&mut self, table: &Table, constraint: &Constraint) -> Result<()> {
+        refuse(&[
+            (constraint.fk_with_period || constraint.pk_with_period, "PERIOD in a foreign key"),
+            (!constraint.fk_del_set_cols.is_empty(), "a list of columns after ON DELETE SET"),
+        ])?;
+        let name =
+            rule_name(&self.draft, table, &constraint.conname, &strings(&constraint.fk_attrs)?, "fkey")?;
+        let parent = self.table(self.relation_of(Kind::Table, required(&constraint.pktable)?)?)?;
+        self.check_persistence(table, &parent)?;
+        let columns = key_columns(table, &constraint.fk_attrs)?;
+        let (index, parent_columns) = referenced(&parent, &constraint.pk_attrs)?;
+        if columns.len() != parent_columns.len() {
+            bail!(
+                INVALID_FOREIGN_KEY,
+                "number of referencing and referenced columns for foreign key disagree"
+            );
+        }
+        let key = ForeignKey {
+            id: self.new_ids(1).await?,
+            name,
+            columns,
+            parent: parent.id,
+            parent_columns,
+            parent_index: index.id,
+            match_full: constraint.fk_matchtype == "f",
+            on_delete: action(&constraint.fk_del_action),
+            on_update: action(&constraint.fk_upd_action),
+            deferral: deferral(constraint.deferrable, constraint.initdeferred),
+            validated: constraint.initially_valid || self.new_table.is_some(),
+            comment: None,
+        };
+        self.check_key_types(table, &key)?;
+        if !constraint.skip_validation {
+            self.validate_foreign_key(table, &key).await?;
+        }
+        self.draft.edit_table(table.id, |table| table.foreign_keys.push(key))?;
+        if !parent.referenced_by.contains(&table.id) {
+            self.draft.edit_table(parent.id, |parent| parent.referenced_by.push(table.id))?;
+        }
+        Ok(())
+    }
+
+    /// Fails if a table could outlive the one that it references, or be seen by more sessions.
+    pub fn check_persistence(&self, table: &Table, parent: &Table) -> Result<()> {
+        if self.is_temporary(table.schema) != self.is_temporary(parent.schema)
+            || parent.unlogged && !table.unlogged
+        {
+            let kind = if self.is_temporary(table.schema) { "temporary" } else { "permanent" };
+            bail!(INVALID_TABLE_DEFINITION, "constraints on {kind} tables may reference only {kind} tables");
+        }
+        Ok(())
+    }
+
+    /// Fails unless each value of a referencing column is, as it stands, a key of the referenced one.
+    pub fn check_key_types(&self, table: &Table, key: &ForeignKey) -> Result<()> {
+        let parent = self.draft.table(key.parent)?;
+        for (own, other) in key.columns.iter().zip(&key.parent_columns) {
+            let (own, other) = (column(table, *own)?, column(parent, *other)?);
+            let (from, to) = (own.ty.base(), other.ty.base());
+            if key_family(from) == key_family(to) {
+                continue;
+            }
+            let types = format!("{} and {}", self.type_text(from), self.type_text(to));
+            let is_date = |ty: Type| matches!(ty, Type::DATE | Type::TIMESTAMP | Type::TIMESTAMPTZ);
+            if !from.is_array && coercion(from, to) == Some(Coercion::Implicit)
+                || is_date(from) && is_date(to)
+            {
+                return Err(Error::unsupported(format!("a foreign key between the types {types}")));
+            }
+            let (own, other) = (&own.name, &other.name);
+            return Err(error!(
+                DATATYPE_MISMATCH,
+                "foreign key constraint \"{}\" cannot be implemented", key.name
+            )
+            .with_detail(format!(
+                "Key columns \"{own}\" and \"{other}\" are of incompatible types: {types}."
+            )));
+        }
+        Ok(())
+    }
+
+    pub async fn validate_foreign_key(&mut self, table: &Table, key: &ForeignKey) -> Result<()> {
+        let (parent, scope) = (self.table(key.parent)?, self.scope());
+        let index = parent.all_indexes().find(|index| index.id == key.parent_index);
+        let index = index.ok_or_else(|| Error::internal("a foreign key has lost its index"))?;
+        let violation = error!(
+            FOREIGN_KEY_VIOLATION,
+            "insert or update on table \"{}\" violates foreign key constraint \"{}\"", table.name, key.name
+        );
+        let violation =
+            violation.in_table(&self.draft.schema(table.schema)?.name, &table.name).in_constraint(&key.name);
+        let mut scan = Scan::of_columns(self, table, key.columns.clone());
+        loop {
+            let (mut batch, mut memory) = (Vec::new(), self.budget.reserve());
+            while batch.len() < BATCH
+                && let Some(row) = scan.next(self.transaction).await?
+            {
+                if !row.iter().any(Value::is_null) {
+                    memory.grow(row.iter().map(Value::size).sum())?;
+                    batch.push(row);
+                } else if key.match_full && !row.iter().all(Value::is_null) {
+                    return Err(violation
+                        .with_detail("MATCH FULL does not allow mixing of null and nonnull key values."));
+                }
+            }
+            if batch.is_empty() {
+                return Ok(());
+            }
+            let wanted = batch.iter().map(|row| parent_key(&parent, index, key, row)).collect();
+            let found = self.transaction.get_many(wanted, Mark::LATEST).await?;
+            if let Some((row, _)) = batch.iter().zip(found).find(|(_, found)| found.is_none()) {
+                let text = key_text(table, key.columns.iter().copied().zip(row), scope.context())?;
+                return Err(
+                    violation.with_detail(format!("{text} is not present in table \"{}\".", parent.name))
+                );
+            }
+        }
+    }
+
+    /// `ALTER CONSTRAINT`.
+    pub fn alter_constraint(&mut self, table: &Table, change: &AtAlterConstraint) -> Result<()> {
+        refuse(&[
+            (change.alter_enforceability && !change.is_enforced, "NOT ENFORCED"),
+            (change.alter_inheritability, "changing the inheritance of a constraint"),
+        ])?;
+        let Rule::ForeignKey(id) = rule_named(table, &change.conname)? else {
+            let (name, table) = (&change.conname, &table.name);
+            bail!(
+                WRONG_OBJECT_TYPE,
+                "constraint \"{name}\" of relation \"{table}\" is not a foreign key constraint"
+            );
+        };
+        self.draft.edit_table(table.id, |table| {
+            for key in table.foreign_keys.iter_mut().filter(|key| key.id == id && change.alter_deferrability)
+            {
+                key.deferral = deferral(change.deferrable, change.initdeferred);
+            }
+        })
+    }
+}
+
+/// Returns one type for all those whose values have the same keys.
+fn key_family(ty: Type) -> Type {
+    match ty.scalar {
+        _ if ty.is_array => ty,
+        Scalar::Int2 | Scalar::Int4 => Type::INT8,
+        Scalar::Float4 => Type::FLOAT8,
+        Scalar::Varchar => Type::TEXT,
+        _ => ty,
+    }
+}
+
+/// Returns the key in the parent's index for the values of the referencing columns.
+fn parent_key(parent: &Table, index: &Index, foreign: &ForeignKey, values: &[Value]) -> Bytes {
+    let mut out = keys::index_prefix(parent, index);
+    for part in &index.columns {
+        if let Some((_, value)) =
+            foreign.parent_columns.iter().zip(values).find(|(id, _)| **id == part.column)
+        {
+            key::write(value, part.direction, &mut out);
+        }
+    }
+    out.into()
+}
+
+fn key_columns(table: &Table, names: &[Node]) -> Result<Vec<ColumnId>> {
+    if names.len() > MAX_KEY_COLUMNS {
+        bail!(TOO_MANY_COLUMNS, "cannot have more than {MAX_KEY_COLUMNS} keys in a foreign key");
+    }
+    let id = |name| match table.column_named(name) {
+        Some(column) => Ok(column.id),
+        None => {
+            bail!(UNDEFINED_COLUMN, "column \"{name}\" referenced in foreign key constraint does not exist")
+        }
+    };
+    strings(names)?.into_iter().map(id).collect()
+}
+
+/// Returns the referenced columns, which are those of the primary key by default, and their unique index.
+fn referenced<'t>(parent: &'t Table, names: &[Node]) -> Result<(&'t Index, Vec<ColumnId>)> {
+    let ids = |index: &Index| index.columns.iter().map(|part| part.column).collect::<Vec<_>>();
+    let name = &parent.name;
+    if names.is_empty() {
+        if parent.has_row_id() {
+            bail!(UNDEFINED_OBJECT, "there is no primary key for referenced table \"{name}\"");
+        }
+        return Ok((&parent.primary, ids(&parent.primary)));
+    }
+    let columns = key_columns(parent, names)?;
+    if (1..columns.len()).any(|at| columns[..at].contains(&columns[at])) {
+        bail!(INVALID_FOREIGN_KEY, "foreign key referenced-columns list must not contain duplicates");
+    }
+    let fits = |index: &&Index| {
+        let own = ids(index);
+        index.is_unique() && own.len() == columns.len() && columns.iter().all(|id| own.contains(id))
+    };
+    match parent.all_indexes().filter(fits).min_by_key(|index| index.id) {
+        Some(index) => Ok((index, columns)),
+        None => bail!(
+            INVALID_FOREIGN_KEY,
+            "there is no unique constraint matching given keys for referenced table \"{name}\""
+        ),
+    }
+}
+
+fn action(code: &str) -> Action {
+    match code {
+        "r" => Action::Restrict,
+        "c" => Action::Cascade,
+        "n" => Action::SetNull,
+        "d" => Action::SetDefault,
+        _ => Action::NoAction,
+    }
+}
+
+fn deferral(deferrable: bool, initially_deferred: bool) -> Deferral {
+    match (deferrable, initially_deferred) {
+        (_, true) => Deferral::InitiallyDeferred,
+        (true, false) => Deferral::InitiallyImmediate,
+        (false, false) => Deferral::NotDeferrable,
+    }
+}

@@ -1,0 +1,169 @@
+//! Reads the existing rows of a table, and writes them to new indexes.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use sql_catalog::{ColumnId, Index, Table, keys};
+use sql_functions::Environment;
+use sql_plan::Expr;
+use sql_system::Namespace;
+use sql_txn::{Mark, Span, Transaction};
+use sql_types::text::{self, quote_identifier};
+use sql_types::{Context, Error, Reservation, Result, SqlState, Value, error};
+
+use crate::change::Change;
+use crate::column::column;
+use crate::draft::indexes_mut;
+use crate::scope::Scope;
+
+/// How many keys are read at once.
+pub(crate) const PAGE: usize = 1000;
+
+/// Reads some columns of all rows.
+pub(crate) struct Scan<'t> {
+    table: &'t Table,
+    columns: Vec<ColumnId>,
+    names: Namespace,
+    page: std::vec::IntoIter<(Bytes, Bytes)>,
+    rest: Option<Span>,
+    memory: Reservation,
+}
+
+impl<'t> Scan<'t> {
+    /// Reads whole rows.
+    pub fn new(change: &Change<'_>, table: &'t Table) -> Self {
+        Self::of_columns(change, table, table.row_columns().collect())
+    }
+
+    pub fn of_columns(change: &Change<'_>, table: &'t Table, columns: Vec<ColumnId>) -> Self {
+        let has_rows = change.new_table != Some(table.id);
+        let rest = has_rows.then(|| Span::prefix(keys::index_prefix(table, &table.primary)));
+        let (names, memory) = (change.scope().names, change.budget.reserve());
+        Self { table, columns, names, page: Vec::new().into_iter(), rest, memory }
+    }
+
+    pub async fn next(&mut self, transaction: &mut Transaction) -> Result<Option<Vec<Value>>> {
+        loop {
+            if let Some((_, stored)) = self.page.next() {
+                let mut row = Vec::with_capacity(self.columns.len());
+                keys::decode_row(self.table, &stored, &self.columns, &self.names, |_, value| {
+                    row.push(value)
+                })?;
+                return Ok(Some(row));
+            }
+            let Some(span) = self.rest.take() else { return Ok(None) };
+            let page = transaction.scan(span, false, PAGE, Mark::LATEST).await.map_err(with_advice)?;
+            self.memory.clear();
+            self.memory.grow(page.rows.iter().map(|(key, value)| key.len() + value.len()).sum())?;
+            (self.page, self.rest) = (page.rows.into_iter(), page.rest);
+        }
+    }
+}
+
+/// Writes rows to indexes that were empty, so it finds duplicates without reading.
+pub(crate) struct Loader<'a> {
+    table: Arc<Table>,
+    scope: Scope<'a>,
+    /// The keys in unique indexes so far. They share their bytes with the writes of the transaction, which bounds them.
+    unique: BTreeSet<Bytes>,
+}
+
+impl<'a> Loader<'a> {
+    pub fn new(change: &Change<'a>, table: Arc<Table>) -> Self {
+        Self { table, scope: change.scope(), unique: BTreeSet::new() }
+    }
+
+    /// Adds a whole row to all indexes.
+    pub fn add_row(&mut self, transaction: &mut Transaction, row: &[Value]) -> Result<()> {
+        self.table.clone().all_indexes().try_for_each(|index| self.add_entry(transaction, index, row))
+    }
+
+    fn add_entry(&mut self, transaction: &mut Transaction, index: &Index, row: &[Value]) -> Result<()> {
+        let table = &self.table;
+        let (key, value) = keys::entry(table, index, row);
+        if index.is_unique() && !self.unique.insert(key.clone()) {
+            let values =
+                index.columns.iter().filter_map(|it| Some((it.column, row.get(table.position(it.column)?)?)));
+            return Err(error!(UNIQUE_VIOLATION, "could not create unique index \"{}\"", index.name)
+                .with_detail(format!("{} is duplicated.", key_text(table, values, self.scope.context())?))
+                .in_table(&self.scope.catalog().schema(table.schema)?.name, &table.name)
+                .in_constraint(&index.name));
+        }
+        transaction.put(key, value).map_err(with_advice)
+    }
+}
+
+impl Change<'_> {
+    pub async fn fill_index(&mut self, table: &Arc<Table>, index: &Index) -> Result<()> {
+        let (mut scan, mut loader) = (Scan::new(self, table), Loader::new(self, table.clone()));
+        while let Some(row) = scan.next(self.transaction).await? {
+            loader.add_entry(self.transaction, index, &row)?;
+        }
+        Ok(())
+    }
+
+    /// Copies the rows that `old` describes to new storage, as the draft describes them. Both have the same columns.
+    /// One of these may get the value of an expression for the old row.
+    pub async fn rewrite(&mut self, old: &Table, computed: Option<(ColumnId, &Expr)>) -> Result<()> {
+        if self.new_table == Some(old.id) {
+            return Ok(());
+        }
+        self.replace_storage(old).await?;
+        // The expression may use a sequence that this statement has created.
+        self.draft.flush(self.transaction)?;
+        let (new, scope) = (self.table(old.id)?, self.scope());
+        let (mut scan, mut loader) = (Scan::new(self, old), Loader::new(self, new.clone()));
+        while let Some(mut row) = scan.next(self.transaction).await? {
+            if let Some((id, expr)) = computed {
+                let value = self.evaluate(expr, &row, &scope).await?;
+                let place = new.position(id).and_then(|at| row.get_mut(at));
+                *place.ok_or_else(|| Error::internal("a row lacks a column"))? = value;
+            }
+            row.truncate(new.columns.len());
+            if new.has_row_id() {
+                row.push(Value::Int(self.transaction.new_row_id().await?));
+            }
+            loader.add_row(self.transaction, &row)?;
+        }
+        Ok(())
+    }
+
+    /// Gives all indexes of a table new, empty storage, and discards that of its descriptor `old`.
+    pub async fn replace_storage(&mut self, old: &Table) -> Result<()> {
+        old.all_indexes().for_each(|index| self.draft.discard(keys::index_prefix(old, index)));
+        let count = self.draft.table(old.id)?.all_indexes().count();
+        let first = self.new_ids(u32::try_from(count).map_err(Error::internal)?).await?;
+        self.draft.edit_table(old.id, |table| {
+            indexes_mut(table).zip(first..).for_each(|(index, storage)| index.storage = storage);
+            table.columns.iter_mut().for_each(|column| column.missing = None);
+        })
+    }
+}
+
+/// Returns `Key (a, b)=(1, 2)`.
+pub(crate) fn key_text<'v>(
+    table: &Table,
+    key: impl Iterator<Item = (ColumnId, &'v Value)>,
+    context: Context<'_>,
+) -> Result<String> {
+    let (mut names, mut values) = (Vec::new(), Vec::new());
+    for (id, value) in key {
+        let column = column(table, id)?;
+        names.push(quote_identifier(&column.name));
+        values.push(if value.is_null() {
+            "null".to_owned()
+        } else {
+            text::format(value, column.ty, context)?
+        });
+    }
+    Ok(format!("Key ({})=({})", names.join(", "), values.join(", ")))
+}
+
+/// Says what to do about a table that is too large for one transaction.
+fn with_advice(error: Error) -> Error {
+    if error.state != SqlState::PROGRAM_LIMIT_EXCEEDED {
+        return error;
+    }
+    error.with_hint("Create the columns, indexes and constraints of a large table before loading its rows.")
+}

@@ -1,0 +1,67 @@
+//! The session, with the catalog as a statement has changed it.
+
+use sql_catalog::{Catalog, SearchPath};
+use sql_functions::{Environment, PreparedStatement, Setting};
+use sql_system::Namespace;
+use sql_types::datetime::Timestamp;
+use sql_types::{Context, Result};
+
+/// A session with another catalog than the one at the start of its statement.
+pub(crate) struct Scope<'a> {
+    pub session: &'a dyn Environment,
+    pub names: Namespace,
+}
+
+impl Environment for Scope<'_> {
+    fn catalog(&self) -> &Catalog {
+        &self.names.catalog
+    }
+
+    fn search_path(&self) -> &SearchPath {
+        &self.names.search_path
+    }
+
+    fn context(&self) -> Context<'_> {
+        Context { names: &self.names, ..self.session.context() }
+    }
+
+    fn statement_time(&self) -> Timestamp {
+        self.session.statement_time()
+    }
+
+    fn clock_time(&self) -> Timestamp {
+        self.session.clock_time()
+    }
+
+    fn random(&self) -> u64 {
+        self.session.random()
+    }
+
+    fn setting(&self, name: &str) -> Option<String> {
+        self.session.setting(name)
+    }
+
+    fn set_setting(&self, name: &str, value: Option<&str>, local: bool) -> Result<String> {
+        self.session.set_setting(name, value, local)
+    }
+
+    fn settings(&self) -> Vec<Setting> {
+        self.session.settings()
+    }
+
+    fn prepared_statements(&self) -> Vec<PreparedStatement> {
+        self.session.prepared_statements()
+    }
+
+    fn user(&self) -> &str {
+        self.session.user()
+    }
+
+    fn database(&self) -> &str {
+        self.session.database()
+    }
+
+    fn process_id(&self) -> i32 {
+        self.session.process_id()
+    }
+}

@@ -1,0 +1,156 @@
+//! Tells schema changes from other statements, and runs or refuses them.
+
+use pg_query::NodeEnum as N;
+use pg_query::protobuf::{Node, ObjectType};
+use sql_exec::Runtime;
+use sql_types::{Error, Notice, Result};
+
+use crate::Request;
+use crate::change::Change;
+use crate::create::into_clause;
+use crate::syntax::keyword;
+
+/// Returns whether a statement is for [`run`]. That includes `SELECT INTO`, and the changes that it refuses.
+#[must_use]
+pub fn is_schema_change(node: &Node) -> bool {
+    match &node.node {
+        Some(N::SelectStmt(select)) => into_clause(select).is_some(),
+        Some(
+            N::CreateStmt(_)
+            | N::CreateTableAsStmt(_)
+            | N::AlterTableStmt(_)
+            | N::IndexStmt(_)
+            | N::ViewStmt(_)
+            | N::CreateSeqStmt(_)
+            | N::AlterSeqStmt(_)
+            | N::CreateEnumStmt(_)
+            | N::AlterEnumStmt(_)
+            | N::CreateSchemaStmt(_)
+            | N::CommentStmt(_)
+            | N::DropStmt(_)
+            | N::TruncateStmt(_)
+            | N::RenameStmt(_)
+            | N::AlterObjectSchemaStmt(_),
+        ) => true,
+        Some(other) => refused(other).is_some(),
+        None => false,
+    }
+}
+
+/// Runs a schema change, and returns its command tag.
+pub async fn run(
+    request: Request<'_>,
+    runtime: &mut Runtime<'_>,
+    notices: &mut Vec<Notice>,
+) -> Result<String> {
+    let mut change = Change::new(request, runtime, notices);
+    let tag = dispatch(&mut change, request.node).await?;
+    change.draft.flush(change.transaction)?;
+    Ok(tag)
+}
+
+async fn dispatch(change: &mut Change<'_>, node: &Node) -> Result<String> {
+    let tag = |verb: &str, object| format!("{verb} {}", keyword(object));
+    let (done, tag) = match &node.node {
+        Some(N::SelectStmt(select)) => return change.select_into(select).await,
+        Some(N::CreateTableAsStmt(it)) => return change.create_table_as(it).await,
+        Some(N::CreateStmt(it)) => (change.create_table(it).await, "CREATE TABLE".into()),
+        Some(N::AlterTableStmt(it)) => (change.alter_table(it).await, tag("ALTER", it.objtype())),
+        Some(N::IndexStmt(it)) => (change.create_index(it).await, "CREATE INDEX".into()),
+        Some(N::ViewStmt(it)) => (change.create_view(it).await, "CREATE VIEW".into()),
+        Some(N::CreateSeqStmt(it)) => (change.create_sequence(it).await, "CREATE SEQUENCE".into()),
+        Some(N::AlterSeqStmt(it)) => (change.alter_sequence(it).await, "ALTER SEQUENCE".into()),
+        Some(N::CreateEnumStmt(it)) => (change.create_enum(it).await, "CREATE TYPE".into()),
+        Some(N::AlterEnumStmt(it)) => (change.alter_enum(it), "ALTER TYPE".into()),
+        Some(N::CreateSchemaStmt(it)) => (change.create_schema(it).await, "CREATE SCHEMA".into()),
+        Some(N::CommentStmt(it)) => (change.comment(it), "COMMENT".into()),
+        Some(N::DropStmt(it)) => (change.drop_objects(it).await, tag("DROP", it.remove_type())),
+        Some(N::TruncateStmt(it)) => (change.truncate(it).await, "TRUNCATE TABLE".into()),
+        Some(N::AlterObjectSchemaStmt(it)) => (change.set_schema(it), tag("ALTER", it.object_type())),
+        Some(N::RenameStmt(it)) => {
+            let object = match it.rename_type() {
+                ObjectType::ObjectColumn => it.relation_type(),
+                ObjectType::ObjectTabconstraint => ObjectType::ObjectTable,
+                other => other,
+            };
+            (change.rename(it), tag("ALTER", object))
+        }
+        other => {
+            return Err(Error::unsupported(other.as_ref().and_then(refused).unwrap_or("this statement")));
+        }
+    };
+    done.map(|()| tag)
+}
+
+/// Returns the name of a schema change that only PostgreSQL can make.
+fn refused(node: &N) -> Option<&'static str> {
+    Some(match node {
+        N::CreateTrigStmt(_) => "CREATE TRIGGER",
+        N::CreateEventTrigStmt(_) | N::AlterEventTrigStmt(_) => "an event trigger",
+        N::CreateFunctionStmt(it) if it.is_procedure => "CREATE PROCEDURE",
+        N::CreateFunctionStmt(_) => "CREATE FUNCTION",
+        N::AlterFunctionStmt(_) => "ALTER FUNCTION",
+        N::CreatePlangStmt(_) => "CREATE LANGUAGE",
+        N::CreateRoleStmt(_) => "CREATE ROLE",
+        N::AlterRoleStmt(_) | N::AlterRoleSetStmt(_) => "ALTER ROLE",
+        N::DropRoleStmt(_) => "DROP ROLE",
+        N::GrantStmt(_) | N::GrantRoleStmt(_) => "GRANT or REVOKE",
+        N::AlterDefaultPrivilegesStmt(_) => "ALTER DEFAULT PRIVILEGES",
+        N::AlterOwnerStmt(_) | N::ReassignOwnedStmt(_) => "changing an owner",
+        N::DropOwnedStmt(_) => "DROP OWNED",
+        N::CreatePolicyStmt(_) | N::AlterPolicyStmt(_) => "row-level security",
+        N::SecLabelStmt(_) => "SECURITY LABEL",
+        N::CreateDomainStmt(_) | N::AlterDomainStmt(_) => "a domain",
+        N::CompositeTypeStmt(_) => "a composite type",
+        N::CreateRangeStmt(_) => "a range type",
+        N::AlterTypeStmt(_) => "ALTER TYPE ... SET",
+        N::DefineStmt(it) => match it.kind() {
+            ObjectType::ObjectAggregate => "CREATE AGGREGATE",
+            ObjectType::ObjectOperator => "CREATE OPERATOR",
+            ObjectType::ObjectCollation => "CREATE COLLATION",
+            ObjectType::ObjectType => "a base type",
+            _ => "text search",
+        },
+        N::AlterTsdictionaryStmt(_) | N::AlterTsconfigurationStmt(_) => "text search",
+        N::AlterCollationStmt(_) => "ALTER COLLATION",
+        N::AlterOperatorStmt(_) => "ALTER OPERATOR",
+        N::CreateOpClassStmt(_) => "CREATE OPERATOR CLASS",
+        N::CreateOpFamilyStmt(_) | N::AlterOpFamilyStmt(_) => "an operator family",
+        N::CreateCastStmt(_) => "CREATE CAST",
+        N::CreateConversionStmt(_) => "CREATE CONVERSION",
+        N::CreateTransformStmt(_) => "CREATE TRANSFORM",
+        N::CreateAmStmt(_) => "CREATE ACCESS METHOD",
+        N::RuleStmt(_) => "CREATE RULE",
+        N::RefreshMatViewStmt(_) => "a materialized view",
+        N::CreateStatsStmt(_) | N::AlterStatsStmt(_) => "a statistics object",
+        N::CreatedbStmt(_) => "CREATE DATABASE",
+        N::DropdbStmt(_) => "DROP DATABASE",
+        N::AlterDatabaseStmt(_) | N::AlterDatabaseSetStmt(_) | N::AlterDatabaseRefreshCollStmt(_) => {
+            "ALTER DATABASE"
+        }
+        N::AlterSystemStmt(_) => "ALTER SYSTEM",
+        N::CreateExtensionStmt(_) => "CREATE EXTENSION",
+        N::AlterExtensionStmt(_) | N::AlterExtensionContentsStmt(_) | N::AlterObjectDependsStmt(_) => {
+            "an extension"
+        }
+        N::CreateTableSpaceStmt(_)
+        | N::DropTableSpaceStmt(_)
+        | N::AlterTableSpaceOptionsStmt(_)
+        | N::AlterTableMoveAllStmt(_) => "a tablespace",
+        N::CreateFdwStmt(_)
+        | N::AlterFdwStmt(_)
+        | N::CreateForeignServerStmt(_)
+        | N::AlterForeignServerStmt(_)
+        | N::CreateForeignTableStmt(_)
+        | N::CreateUserMappingStmt(_)
+        | N::AlterUserMappingStmt(_)
+        | N::DropUserMappingStmt(_)
+        | N::ImportForeignSchemaStmt(_) => "foreign data",
+        N::CreatePublicationStmt(_)
+        | N::AlterPublicationStmt(_)
+        | N::CreateSubscriptionStmt(_)
+        | N::AlterSubscriptionStmt(_)
+        | N::DropSubscriptionStmt(_) => "logical replication",
+        _ => return None,
+    })
+}

@@ -1,0 +1,47 @@
+//! What happens to temporary objects at the end of a transaction or of a session.
+
+use sql_catalog::{OnCommit, keys};
+use sql_txn::{Mark, Span, Transaction};
+use sql_types::{Oid, Result};
+
+use crate::dependency::{Closure, Item};
+use crate::draft::Draft;
+use crate::rows::PAGE;
+
+/// Drops a temporary schema with all that is in it, if it still exists.
+pub fn drop_temporary_schema(schema: Oid, transaction: &mut Transaction) -> Result<()> {
+    drop_with_dependents(&[Item::Object(schema)], transaction)
+}
+
+/// Drops or empties the tables of a temporary schema as their `ON COMMIT` says. Call it right before each commit.
+pub async fn before_commit(schema: Oid, transaction: &mut Transaction) -> Result<()> {
+    let (catalog, mut dropped) = (transaction.catalog().clone(), Vec::new());
+    let tables: Vec<_> = catalog.relations_in(schema).filter_map(|(_, id)| catalog.table(id).ok()).collect();
+    for table in tables {
+        match table.on_commit {
+            OnCommit::PreserveRows => {}
+            OnCommit::Drop => dropped.push(Item::Object(table.id)),
+            // Unlike `TRUNCATE`, this leaves the catalog alone, and so disturbs no other session.
+            OnCommit::DeleteRows => {
+                delete_all(Span::prefix(keys::table_prefix(table.id)), transaction).await?
+            }
+        }
+    }
+    if dropped.is_empty() { Ok(()) } else { drop_with_dependents(&dropped, transaction) }
+}
+
+fn drop_with_dependents(targets: &[Item], transaction: &mut Transaction) -> Result<()> {
+    let mut draft = Draft::new(transaction.catalog());
+    Closure::of(&draft, targets).remove(&mut draft)?;
+    draft.flush(transaction)
+}
+
+async fn delete_all(span: Span, transaction: &mut Transaction) -> Result<()> {
+    let mut rest = Some(span);
+    while let Some(span) = rest {
+        let page = transaction.scan(span, false, PAGE, Mark::LATEST).await?;
+        page.rows.into_iter().try_for_each(|(key, _)| transaction.delete(key))?;
+        rest = page.rest;
+    }
+    Ok(())
+}
