@@ -147,6 +147,12 @@ impl Function {
     pub const fn with_columns(self, columns: &'static [(&'static str, Type)]) -> Self {
         Self { columns, ..self }
     }
+
+    /// Returns whether it is one of the six operators that compare by the order of values.
+    #[must_use]
+    pub fn is_comparison(&self) -> bool {
+        matches!(self.name, "=" | "<>" | "<" | "<=" | ">" | ">=")
+    }
 }
 
 impl PartialEq for Function {

@@ -135,6 +135,12 @@ impl Numeric {
     }
 }
 
+impl Default for Numeric {
+    fn default() -> Self {
+        Self::zero(0)
+    }
+}
+
 impl From<i32> for Numeric {
     fn from(number: i32) -> Self {
         Self::new(number.into(), 0)
