@@ -1,1 +1,35 @@
 //! SQL sessions: transaction blocks, replay, portals and settings.
+//!
+//! A [`Session`] takes the messages of PostgreSQL's protocol, and answers through a [`Client`]. It does no I/O of its own
+//! and reads no clock, so it runs unchanged in the simulation.
+
+mod cache;
+pub mod canary;
+mod client;
+mod gateway;
+mod inputs;
+mod portal;
+mod scope;
+mod sequences;
+mod session;
+mod settings;
+mod statement;
+mod utility;
+mod wire;
+
+pub use client::{Client, Login};
+pub use gateway::Gateway;
+pub use session::Session;
+pub use wire::{Request, fatal_message};
+
+/// Locks a mutex. What the mutexes of this crate guard stays valid if a holder panics.
+fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
+}
+
+/// Reserves memory, or fails with `53200`.
+fn reserve(budget: &sql_types::Budget, bytes: usize) -> sql_types::Result<sql_types::Reservation> {
+    let mut memory = budget.reserve();
+    memory.grow(bytes)?;
+    Ok(memory)
+}

@@ -1,0 +1,90 @@
+//! The statements that the sessions of a gateway have used lately, by their text.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+
+use sql_types::Type;
+
+use crate::lock;
+use crate::statement::{Planned, Tree};
+
+/// How many plans are kept for one text. They differ in their search paths or in the types of their parameters.
+const VARIANTS: usize = 8;
+
+/// What a text is known to be.
+#[derive(Clone)]
+pub(crate) enum Entry {
+    /// `BEGIN`, `COMMIT` or the like.
+    Control(Arc<Tree>),
+    /// A query or a write, with the types of the parameters that each plan was asked for.
+    Plans(Arc<[(Vec<Type>, Arc<Planned>)]>),
+}
+
+impl Entry {
+    fn bytes(&self) -> usize {
+        match self {
+            Self::Control(tree) => tree.bytes,
+            Self::Plans(plans) => plans.iter().map(|(_, planned)| planned.bytes).sum(),
+        }
+    }
+}
+
+/// Entries are added to the young generation, and move there when they are used. When it is full, it replaces the old.
+#[derive(Default)]
+struct Generations {
+    young: BTreeMap<Arc<str>, Entry>,
+    young_bytes: usize,
+    old: BTreeMap<Arc<str>, Entry>,
+}
+
+pub(crate) struct Cache {
+    generations: Mutex<Generations>,
+    generation_bytes: usize,
+}
+
+impl Cache {
+    pub fn new(bytes: usize) -> Self {
+        Self { generations: Mutex::default(), generation_bytes: bytes / 2 }
+    }
+
+    pub fn get(&self, text: &str) -> Option<Entry> {
+        let mut generations = lock(&self.generations);
+        if let Some(entry) = generations.young.get(text) {
+            return Some(entry.clone());
+        }
+        let entry = generations.old.remove(text)?;
+        drop(generations);
+        self.put(text, entry.clone());
+        Some(entry)
+    }
+
+    pub fn put(&self, text: &str, entry: Entry) {
+        // One large statement must not push out all others.
+        let bytes = text.len() + entry.bytes();
+        if bytes > self.generation_bytes / 8 {
+            return;
+        }
+        let mut guard = lock(&self.generations);
+        let generations = &mut *guard;
+        let replaced = generations.young.insert(text.into(), entry);
+        generations.young_bytes += bytes;
+        generations.young_bytes -= replaced.map_or(0, |entry| text.len() + entry.bytes());
+        if generations.young_bytes > self.generation_bytes {
+            generations.young_bytes = 0;
+            let evicted = std::mem::replace(&mut generations.old, std::mem::take(&mut generations.young));
+            // Freeing thousands of plans takes a while, for which other sessions need not wait.
+            drop(guard);
+            drop(evicted);
+        }
+    }
+
+    /// Adds a plan, and drops those of the same text for other versions of the catalog.
+    pub fn add_plan(&self, text: &str, types: &[Type], planned: &Arc<Planned>) {
+        let mut plans = vec![(types.to_vec(), planned.clone())];
+        if let Some(Entry::Plans(known)) = self.get(text) {
+            let is_current = |other: &Planned| other.version() == planned.version();
+            plans.extend(known.iter().filter(|(_, other)| is_current(other)).take(VARIANTS - 1).cloned());
+        }
+        self.put(text, Entry::Plans(plans.into()));
+    }
+}

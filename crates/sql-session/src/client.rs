@@ -1,0 +1,63 @@
+//! What a session needs from the program around it.
+
+use std::future::poll_fn;
+use std::pin::pin;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use sql_types::datetime::Timestamp;
+use sql_types::{Error, Result};
+
+/// The connection to a client, and the clock.
+pub trait Client: Send + Sync {
+    /// Returns the present time.
+    fn now(&self) -> Timestamp;
+
+    /// Sends the start of `bytes`, and returns its length. It fails with `08003` if the client is gone.
+    fn poll_send(&self, context: &mut Context<'_>, bytes: &[u8]) -> Poll<Result<usize>>;
+
+    /// Notes that a statement starts, which may take this long.
+    fn start_statement(&self, timeout: Option<Duration>);
+
+    /// Returns why the statement must stop. `57014` fails the statement and is returned once, and
+    /// `08003` and `57P01` end the session.
+    fn poll_interrupt(&self, context: &mut Context<'_>) -> Poll<Error>;
+}
+
+/// Who a client says it is, and what sets its session apart from others.
+#[derive(Clone, Debug, Default)]
+pub struct Login {
+    /// The name of the user.
+    pub user: String,
+    /// The name of the database.
+    pub database: String,
+    /// The settings that the session starts with, and that `RESET` returns to.
+    pub settings: Vec<(String, String)>,
+    /// The number that cancel requests name the session by.
+    pub process_id: i32,
+    /// The source of all random numbers of the session.
+    pub seed: [u8; 32],
+}
+
+/// Runs `work`, and drops it if the statement is interrupted while it waits.
+pub(crate) async fn interruptible<T>(client: &dyn Client, work: impl Future<Output = Result<T>>) -> Result<T> {
+    let mut work = pin!(work);
+    poll_fn(|context| match work.as_mut().poll(context) {
+        Poll::Pending => client.poll_interrupt(context).map(Err),
+        done => done,
+    })
+    .await
+}
+
+/// Lets other tasks run.
+pub(crate) async fn yield_now() {
+    let mut has_yielded = false;
+    poll_fn(|context| {
+        if std::mem::replace(&mut has_yielded, true) {
+            return Poll::Ready(());
+        }
+        context.waker().wake_by_ref();
+        Poll::Pending
+    })
+    .await;
+}

@@ -1,0 +1,127 @@
+//! Statements that have their parameters, and may have returned some of their rows. Cursors are portals too.
+
+use std::sync::Arc;
+
+use sql_exec::Execution;
+use sql_types::{Budget, Reservation, Result, Type, Value};
+
+use crate::statement::Command;
+use crate::wire::{Column, Formats};
+
+/// Rows in memory.
+pub(crate) struct Rows {
+    pub rows: Vec<Vec<Value>>,
+    memory: Reservation,
+}
+
+impl Rows {
+    pub fn new(budget: &Budget) -> Self {
+        Self { rows: Vec::new(), memory: budget.reserve() }
+    }
+
+    pub fn push(&mut self, row: Vec<Value>) -> Result<()> {
+        self.memory.grow(2 * size_of::<Vec<Value>>() + row.iter().map(Value::size).sum::<usize>())?;
+        self.rows.push(row);
+        Ok(())
+    }
+}
+
+/// Where the next rows come from.
+pub(crate) enum Source {
+    Running(Box<Execution>),
+    /// Rows, and the position of the next one.
+    Stored(Arc<Rows>, usize),
+    Exhausted,
+}
+
+/// How far a portal has come.
+pub(crate) enum Progress {
+    /// It has not started. These are the values of the parameters, and their types if it is no query.
+    Waiting(Command, Vec<Value>, Vec<Type>),
+    /// It returns rows, and then this tag.
+    Returning(Source, Tag),
+    /// It is a `FETCH` that may take this many more rows from a cursor.
+    Fetching(String, u64),
+    /// It cannot run: it is running or has failed, or it has ended and returns no rows.
+    Spent,
+}
+
+/// What a statement reports when it ends.
+#[derive(Clone)]
+pub(crate) enum Tag {
+    /// Words, which the number of rows follows.
+    Counted(&'static str, u64),
+    Plain(std::borrow::Cow<'static, str>),
+}
+
+impl From<&'static str> for Tag {
+    fn from(words: &'static str) -> Self {
+        Self::Plain(words.into())
+    }
+}
+
+impl std::fmt::Display for Tag {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Counted(words, rows) => write!(formatter, "{words} {rows}"),
+            Self::Plain(words) => formatter.write_str(words),
+        }
+    }
+}
+
+/// When a portal ends at the latest.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Lifetime {
+    Transaction,
+    /// It was declared `WITH HOLD`, and outlives its transaction if that commits.
+    UntilCommit,
+    /// It has outlived its transaction.
+    Session,
+}
+
+pub(crate) struct Portal {
+    pub progress: Progress,
+    pub columns: Option<Arc<[Column]>>,
+    pub formats: Formats,
+    pub lifetime: Lifetime,
+    /// The number of savepoints when it was made, without those that have been released.
+    pub depth: usize,
+    /// The number of rows that it has returned or skipped.
+    pub position: u64,
+    /// Whether it has looked for a row after the last one.
+    pub is_past_end: bool,
+    /// Whether it was declared `NO SCROLL`, or is no cursor.
+    pub forbids_scrolling: bool,
+    /// The memory of its plan and parameters.
+    pub memory: Arc<Reservation>,
+}
+
+impl Portal {
+    pub fn new(progress: Progress, columns: Option<Arc<[Column]>>, memory: Reservation) -> Box<Self> {
+        Box::new(Self {
+            progress,
+            columns,
+            formats: Formats::TEXT,
+            lifetime: Lifetime::Transaction,
+            depth: 0,
+            position: 0,
+            is_past_end: false,
+            forbids_scrolling: true,
+            memory: Arc::new(memory),
+        })
+    }
+
+    /// Returns a copy of a cursor that has outlived its transaction, which shares the rows.
+    pub fn copy_if_held(&self) -> Option<Box<Self>> {
+        let progress = match &self.progress {
+            _ if self.lifetime != Lifetime::Session => return None,
+            Progress::Returning(Source::Stored(rows, next), tag) => {
+                Progress::Returning(Source::Stored(rows.clone(), *next), tag.clone())
+            }
+            Progress::Returning(_, tag) => Progress::Returning(Source::Exhausted, tag.clone()),
+            _ => Progress::Spent,
+        };
+        let (columns, formats, memory) = (self.columns.clone(), self.formats.clone(), self.memory.clone());
+        Some(Box::new(Self { progress, columns, formats, memory, ..*self }))
+    }
+}

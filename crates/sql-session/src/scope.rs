@@ -1,0 +1,105 @@
+//! What a statement sees of its session.
+
+use std::sync::{Arc, Mutex};
+
+use imbl::OrdMap;
+use sql_catalog::{Catalog, SearchPath};
+use sql_functions::{Environment, PreparedStatement, Setting};
+use sql_system::Namespace;
+use sql_types::datetime::Timestamp;
+use sql_types::{Context, Result};
+
+use crate::inputs::Inputs;
+use crate::settings::{Settings, Values};
+use crate::statement::Prepared;
+use crate::{Client, Login, lock};
+
+/// What stays the same for a whole session.
+pub(crate) struct Identity {
+    pub login: Login,
+    pub client: Arc<dyn Client>,
+    pub inputs: Mutex<Inputs>,
+}
+
+/// The session as it was when a statement started.
+pub(crate) struct Scope {
+    pub identity: Arc<Identity>,
+    pub namespace: Namespace,
+    /// The version of the catalog, unless the transaction has changed that.
+    pub version: Option<u64>,
+    pub values: Arc<Values>,
+    /// The settings with what `set_config` has done to them.
+    pub settings: Mutex<Settings>,
+    pub prepared: OrdMap<String, Arc<Prepared>>,
+    pub transaction_time: Timestamp,
+    pub statement_time: Timestamp,
+}
+
+impl Environment for Scope {
+    fn catalog(&self) -> &Catalog {
+        &self.namespace.catalog
+    }
+
+    fn search_path(&self) -> &SearchPath {
+        &self.namespace.search_path
+    }
+
+    fn context(&self) -> Context<'_> {
+        Context {
+            names: &self.namespace,
+            time_zone: &self.values.time_zone,
+            now: self.transaction_time,
+            extra_float_digits: self.values.extra_float_digits,
+        }
+    }
+
+    fn statement_time(&self) -> Timestamp {
+        self.statement_time
+    }
+
+    fn clock_time(&self) -> Timestamp {
+        lock(&self.identity.inputs).clock(self.identity.client.now())
+    }
+
+    fn random(&self) -> u64 {
+        lock(&self.identity.inputs).random(&self.identity.login.seed)
+    }
+
+    fn setting(&self, name: &str) -> Option<String> {
+        lock(&self.settings).get(name).ok().map(|(_, value)| value.to_owned())
+    }
+
+    fn set_setting(&self, name: &str, value: Option<&str>, local: bool) -> Result<String> {
+        let mut settings = lock(&self.settings);
+        settings.check_late_change(name, value)?;
+        settings.set(name, value, local)
+    }
+
+    fn settings(&self) -> Vec<Setting> {
+        lock(&self.settings).list().into_iter().map(|(setting, _)| setting).collect()
+    }
+
+    fn prepared_statements(&self) -> Vec<PreparedStatement> {
+        let describe = |(name, prepared): (&String, &Arc<Prepared>)| PreparedStatement {
+            name: name.clone(),
+            text: prepared.text.to_string(),
+            time: prepared.time,
+            parameters: prepared.parameters.clone(),
+            results: prepared.columns.as_ref().map(|columns| columns.iter().map(|column| column.ty).collect()),
+            from_sql: prepared.is_from_sql,
+        };
+        self.prepared.iter().map(describe).collect()
+    }
+
+    fn user(&self) -> &str {
+        &self.identity.login.user
+    }
+
+    fn database(&self) -> &str {
+        &self.identity.login.database
+    }
+
+    fn process_id(&self) -> i32 {
+        self.identity.login.process_id
+    }
+}

@@ -1,0 +1,73 @@
+//! The functions on sequences, and the values that a session remembers for them.
+
+use futures_util::future::BoxFuture;
+use imbl::OrdMap;
+use sql_catalog::Object;
+use sql_exec::Sequences;
+use sql_functions::SequenceCall;
+use sql_txn::Transaction;
+use sql_types::{Error, Oid, Result, Value, bail, error};
+
+/// What `currval` and `lastval` return. A rollback does not change it.
+#[derive(Clone, Default)]
+pub(crate) struct SequenceValues {
+    current: OrdMap<Oid, i64>,
+    last: Option<Oid>,
+    /// Whether the running statement may change only temporary objects.
+    pub is_read_only: bool,
+}
+
+impl SequenceValues {
+    async fn run(&mut self, function: SequenceCall, arguments: &[Value], transaction: &mut Transaction) -> Result<i64> {
+        let catalog = transaction.catalog();
+        let Some(id) = arguments.first() else {
+            let last = self.last.filter(|id| catalog.object(*id).is_some()).and_then(|id| self.current.get(&id));
+            let undefined = || error!(OBJECT_NOT_IN_PREREQUISITE_STATE, "lastval is not yet defined in this session");
+            return last.copied().ok_or_else(undefined);
+        };
+        let id = Oid::try_from(id.as_int()?).map_err(Error::internal)?;
+        let sequence = match catalog.object(id) {
+            Some(Object::Sequence(sequence)) => sequence,
+            _ => bail!(WRONG_OBJECT_TYPE, "relation with OID {id} is not a sequence"),
+        };
+        let name = match function {
+            SequenceCall::Nextval => "nextval",
+            SequenceCall::Setval => "setval",
+            SequenceCall::Currval | SequenceCall::Lastval => {
+                return self.current.get(&id).copied().ok_or_else(|| {
+                    let name = &sequence.name;
+                    error!(
+                        OBJECT_NOT_IN_PREREQUISITE_STATE,
+                        "currval of sequence \"{name}\" is not yet defined in this session"
+                    )
+                });
+            }
+        };
+        if self.is_read_only && catalog.schema(sequence.schema)?.gateway.is_none() {
+            bail!(READ_ONLY_SQL_TRANSACTION, "cannot execute {name}() in a read-only transaction");
+        }
+        let Some(value) = arguments.get(1) else {
+            let value = transaction.next_value(id).await?;
+            self.current.insert(id, value);
+            self.last = Some(id);
+            return Ok(value);
+        };
+        let (value, is_called) = (value.as_int()?, arguments.get(2).map_or(Ok(true), Value::as_bool)?);
+        transaction.set_value(id, value, is_called).await?;
+        if is_called {
+            self.current.insert(id, value);
+        }
+        Ok(value)
+    }
+}
+
+impl Sequences for SequenceValues {
+    fn call<'a>(
+        &'a mut self,
+        function: SequenceCall,
+        arguments: &'a [Value],
+        transaction: &'a mut Transaction,
+    ) -> BoxFuture<'a, Result<Value>> {
+        Box::pin(async move { self.run(function, arguments, transaction).await.map(Value::Int) })
+    }
+}

@@ -1,0 +1,269 @@
+//! The session of one client.
+//!
+//! Each request becomes one or more *steps*. A transaction logs its steps, and after a conflict it returns to the state
+//! at its start and runs them again.
+
+mod extended;
+mod planning;
+mod replay;
+mod run;
+mod simple;
+mod step;
+mod transaction;
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use imbl::OrdMap;
+use sql_catalog::SearchPath;
+use sql_exec::Runtime;
+use sql_system::Namespace;
+use sql_txn::Transaction;
+use sql_types::datetime::Timestamp;
+use sql_types::{Budget, Error, Notice, Oid, Result, Severity, SqlState, bail, error};
+
+use self::replay::{Fallback, Log};
+pub(crate) use self::run::{Layout, Started};
+use self::step::{Action, Skip, Step};
+pub(crate) use self::transaction::{Block, Ending, Savepoint};
+use crate::client::interruptible;
+use crate::portal::Portal;
+use crate::scope::{Identity, Scope};
+use crate::sequences::SequenceValues;
+use crate::settings::{Settings, Values};
+use crate::statement::Prepared;
+use crate::wire::Output;
+use crate::{Client, Gateway, Login, Request};
+
+pub(crate) type Portals = BTreeMap<String, Box<Portal>>;
+
+/// What a replay returns to, apart from the portals. Clones are cheap between transactions.
+#[derive(Clone)]
+pub(crate) struct State {
+    pub block: Block,
+    pub savepoints: Vec<Savepoint>,
+    pub settings: Settings,
+    pub prepared: OrdMap<String, Arc<Prepared>>,
+    pub sequences: SequenceValues,
+    /// Whether the transaction has had a statement that fixes its modes.
+    pub has_queried: bool,
+    /// Whether the transaction may have changed something.
+    pub has_written: bool,
+    unnamed: Option<Arc<Prepared>>,
+    /// When the transaction began.
+    began: Option<Timestamp>,
+    skip: Skip,
+    /// The settings that the client was last told about.
+    reported: Arc<Values>,
+}
+
+/// The session of one client.
+pub struct Session {
+    pub(crate) gateway: Arc<Gateway>,
+    pub(crate) budget: Budget,
+    pub(crate) state: State,
+    pub(crate) portals: Portals,
+    pub(crate) output: Output,
+    pub(crate) temporary_name: String,
+    /// Whether the temporary schema may exist.
+    pub(crate) has_changed_schema: bool,
+    identity: Arc<Identity>,
+    /// It begins with the first statement that needs the catalog.
+    transaction: Option<Transaction>,
+    /// Whether a conflict has ended the transaction, although the client has not rolled it back yet.
+    is_doomed: bool,
+    /// When the request of the present step arrived.
+    statement_time: Timestamp,
+    /// The text that the position of an error refers to, and where the statement starts in it.
+    source: Option<(Arc<str>, usize)>,
+    queue: VecDeque<Step>,
+    log: Log,
+    fallback: Option<Box<Fallback>>,
+}
+
+impl Session {
+    /// Starts a session. [`Session::flush`] then tells the client its settings, and that the session is ready.
+    pub fn new(gateway: Arc<Gateway>, client: Arc<dyn Client>, login: Login) -> Result<Self> {
+        let budget = gateway.budget.for_session();
+        let settings = Settings::new(&login, gateway.connections, &budget)?;
+        let mut output = Output::new(&budget);
+        settings.current.news(None).for_each(|(name, value)| output.setting(name, value));
+        output.ready(b'I');
+        output.settle();
+        let state = State {
+            block: Block::None,
+            savepoints: Vec::new(),
+            reported: settings.current.clone(),
+            settings,
+            prepared: OrdMap::new(),
+            sequences: SequenceValues::default(),
+            has_queried: false,
+            has_written: false,
+            unnamed: None,
+            began: None,
+            skip: Skip::Nothing,
+        };
+        Ok(Self {
+            temporary_name: gateway.temporary_name(),
+            has_changed_schema: false,
+            statement_time: client.now(),
+            source: None,
+            identity: Arc::new(Identity { login, client, inputs: Mutex::default() }),
+            log: Log::new(&budget),
+            gateway,
+            budget,
+            state,
+            portals: Portals::new(),
+            output,
+            transaction: None,
+            is_doomed: false,
+            queue: VecDeque::new(),
+            fallback: None,
+        })
+    }
+
+    /// Handles a message, and sends the answers if the client waits for them. An error ends the session.
+    ///
+    /// Do not drop the future: it may be committing. [`Client::poll_interrupt`] stops a statement.
+    pub async fn handle(&mut self, request: Request) -> Result<()> {
+        let (kind, time) = (request.kind, self.identity.client.now());
+        match kind {
+            b'Q' | b'F' | b'S' | b'P' | b'B' | b'D' | b'E' | b'C' | b'H' => {}
+            // A client may send the data for `COPY` before it learns that the statement has failed.
+            b'd' | b'c' | b'f' => return Ok(()),
+            _ => bail!(PROTOCOL_VIOLATION, "invalid frontend message type {kind}"),
+        }
+        self.queue.push_back(Step::new(Action::Request(request), time));
+        let ends_batch = matches!(kind, b'Q' | b'F' | b'S');
+        if ends_batch {
+            self.queue.push_back(Step::new(Action::Ready { is_sync: kind == b'S' }, time));
+        } else if kind != b'H' {
+            self.run_steps().await?;
+            if !self.output.is_full() {
+                return Ok(());
+            }
+            self.queue.push_back(Step::new(Action::Confirm, time));
+        }
+        self.run_steps().await?;
+        self.flush().await
+    }
+
+    /// Sends all answers.
+    pub async fn flush(&mut self) -> Result<()> {
+        let client = &*self.identity.client;
+        // Nothing would tell a client that does not read why its statement has stopped.
+        client.start_statement(None);
+        loop {
+            match interruptible(client, self.output.flush(client)).await {
+                Err(error) if error.state == SqlState::QUERY_CANCELED => {}
+                result => return result,
+            }
+        }
+    }
+
+    /// Returns whether no transaction is open.
+    #[must_use]
+    pub fn is_idle(&self) -> bool {
+        self.state.block == Block::None && self.state.began.is_none()
+    }
+
+    /// Returns how long the client may now be silent, and the error that ends the session after that.
+    #[must_use]
+    pub fn idle_timeout(&self) -> Option<(Duration, Error)> {
+        let values = &self.state.settings.current;
+        let (timeout, state, name) = match self.is_idle() {
+            true => (values.idle_timeout?, "57P05", "idle-session"),
+            false => (values.idle_in_transaction_timeout?, "25P03", "idle-in-transaction"),
+        };
+        Some((timeout, Error::new(SqlState(state), format!("terminating connection due to {name} timeout"))))
+    }
+
+    /// Rolls back the transaction, and drops the temporary schema. If the session is simply dropped, or if that fails,
+    /// [`Gateway::sweep`] drops the schema.
+    pub async fn close(mut self) {
+        self.roll_back();
+        self.portals.clear();
+        if self.has_changed_schema {
+            let dropped = self.gateway.drop_schema(|schema| schema.name == self.temporary_name).await;
+            self.has_changed_schema = dropped.is_err();
+        }
+    }
+
+    /// Returns the transaction, which it begins if need be.
+    pub(crate) fn transaction(&mut self) -> Result<&mut Transaction> {
+        if self.is_doomed {
+            return Err(sql_txn::conflict());
+        }
+        Ok(self.transaction.get_or_insert_with(|| self.gateway.database.begin(&self.budget)))
+    }
+
+    /// Returns the id of the temporary schema, if it exists.
+    pub(crate) fn temporary_schema(&self) -> Option<Oid> {
+        let catalog = self.transaction.as_ref().filter(|_| self.has_changed_schema)?.catalog();
+        Some(catalog.schema_named(&self.temporary_name, &SearchPath::default())?.id)
+    }
+
+    pub(crate) fn scope(&mut self) -> Result<Scope> {
+        let transaction = self.transaction()?;
+        let catalog = transaction.catalog().clone();
+        let version = Some(catalog.version()).filter(|_| !transaction.changes_schema());
+        let values = self.state.settings.current.clone();
+        let mut search_path = values.search_path.clone();
+        if let Some(schema) = self.temporary_schema() {
+            Arc::make_mut(&mut search_path).temporary = Some(schema);
+        }
+        Ok(Scope {
+            identity: self.identity.clone(),
+            namespace: Namespace { catalog, search_path },
+            version,
+            values,
+            settings: Mutex::new(self.state.settings.clone()),
+            prepared: self.state.prepared.clone(),
+            transaction_time: self.state.began.unwrap_or(self.statement_time),
+            statement_time: self.statement_time,
+        })
+    }
+
+    /// Returns what a statement runs with, and where its rows go.
+    pub(crate) fn runtime<'a>(&'a mut self, scope: &'a Scope) -> Result<(Runtime<'a>, &'a mut Output)> {
+        let transaction = self.transaction.as_mut().ok_or_else(sql_txn::conflict)?;
+        let sequences = &mut self.state.sequences;
+        sequences.is_read_only = scope.values.is_read_only;
+        Ok((Runtime { transaction, environment: scope, budget: &self.budget, sequences }, &mut self.output))
+    }
+
+    /// Takes over what a statement has done to the settings.
+    pub(crate) fn leave(&mut self, scope: Scope) {
+        self.state.settings = scope.settings.into_inner().unwrap_or_else(std::sync::PoisonError::into_inner);
+    }
+
+    pub(crate) fn notify(&mut self, notice: &Notice) {
+        if self.state.settings.current.shows(notice.severity) {
+            self.output.notice(notice, None);
+        }
+    }
+
+    pub(crate) fn warn(&mut self, state: SqlState, message: impl Into<String>) {
+        self.notify(&Notice::new(Severity::Warning, state, message));
+    }
+
+    /// Refuses a statement in a transaction block that has failed.
+    pub(crate) fn check_not_failed(&self) -> Result<()> {
+        if self.state.block != Block::Failed {
+            return Ok(());
+        }
+        Err(error!(
+            IN_FAILED_SQL_TRANSACTION,
+            "current transaction is aborted, commands ignored until end of transaction block"
+        ))
+    }
+}
+
+impl Drop for Session {
+    fn drop(&mut self) {
+        if self.has_changed_schema {
+            self.gateway.abandon(std::mem::take(&mut self.temporary_name));
+        }
+    }
+}

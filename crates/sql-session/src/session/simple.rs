@@ -1,0 +1,94 @@
+//! The simple query protocol.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use sql_types::Result;
+
+use super::step::{Action, Script, Step};
+use super::{Block, Ending, Session, Started};
+use crate::client::yield_now;
+use crate::portal::{Portal, Progress};
+use crate::reserve;
+use crate::statement::{Command, Tree};
+use crate::wire::{self, Signal};
+
+impl Session {
+    pub(super) async fn query(&mut self, body: &[u8], is_first_try: bool) -> Result<Option<Ending>> {
+        let text = wire::query(body)?;
+        self.state.unnamed = None;
+        self.portals.remove("");
+        let command = match self.cached(text, None)? {
+            Some(command) => command,
+            None => {
+                self.source = Some((text.into(), 0));
+                let (mut trees, _memory) = Tree::parse(text, &self.budget)?;
+                if trees.len() > 1 {
+                    return self.queue_script(&trees).map(|()| None);
+                }
+                trees.pop().map_or(Ok(Command::Empty), |tree| self.compile(tree, None))?
+            }
+        };
+        self.simple_statement(command, true, is_first_try).await
+    }
+
+    /// Replaces the present step by one for each statement, because a transaction may begin at any of them.
+    fn queue_script(&mut self, trees: &[Tree]) -> Result<()> {
+        let text = trees[0].text.clone();
+        let memory = reserve(&self.budget, text.len() + trees.len() * size_of::<Step>())?;
+        let script = Arc::new(Script { text, _memory: memory });
+        self.log.retract();
+        for (index, tree) in trees.iter().rev().enumerate() {
+            let action = Action::Statement { script: script.clone(), span: tree.span.clone(), is_last: index == 0 };
+            self.queue.push_front(Step::new(action, self.statement_time));
+        }
+        Ok(())
+    }
+
+    pub(super) async fn script_statement(&mut self, script: &Script, span: Range<usize>, is_last: bool) -> Result<Option<Ending>> {
+        // A long script may never have to wait for the store.
+        yield_now().await;
+        self.state.began.get_or_insert(self.statement_time);
+        if self.state.block == Block::None {
+            self.state.block = Block::Implicit;
+        }
+        if self.output.is_full() {
+            self.send_part().await?;
+        }
+        self.source = Some((script.text.clone(), span.start));
+        let text = script.text.get(span).unwrap_or_default();
+        let command = match self.cached(text, None)? {
+            Some(command) => command,
+            None => {
+                let (mut trees, _memory) = Tree::parse(text, &self.budget)?;
+                trees.pop().map_or(Ok(Command::Empty), |tree| self.compile(tree, None))?
+            }
+        };
+        self.simple_statement(command, is_last, false).await
+    }
+
+    async fn simple_statement(&mut self, command: Command, is_last: bool, may_assume: bool) -> Result<Option<Ending>> {
+        let memory = reserve(&self.budget, command.bytes())?;
+        let mut portal = Portal::new(Progress::Waiting(command, Vec::new(), Vec::new()), None, memory);
+        let tag = match self.start(&mut portal, may_assume, true).await? {
+            Started::Empty => {
+                self.output.signal(Signal::EmptyQuery);
+                None
+            }
+            Started::Ends(ending) => return Ok(Some(ending)),
+            Started::Done(tag) => Some(tag),
+            Started::Returning => {
+                if let Some(columns) = &portal.columns {
+                    self.output.columns(columns, &portal.formats);
+                }
+                self.resume(&mut portal, None).await?
+            }
+        };
+        if is_last {
+            return self.end_batch(tag).await;
+        }
+        self.confirm().await?;
+        tag.into_iter().for_each(|tag| self.output.complete(tag));
+        Ok(None)
+    }
+}

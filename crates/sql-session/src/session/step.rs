@@ -1,0 +1,176 @@
+//! Runs the steps of a session, and reports their errors.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use sql_types::datetime::Timestamp;
+use sql_types::{Error, Reservation, Result, SqlState};
+
+use super::{Block, Ending, Session};
+use crate::Request;
+use crate::client::interruptible;
+use crate::wire::Replay;
+
+/// A simple query with several statements.
+pub(super) struct Script {
+    pub text: Arc<str>,
+    pub _memory: Reservation,
+}
+
+#[derive(Clone)]
+pub(super) enum Action {
+    Request(Request),
+    /// One statement of a script.
+    Statement { script: Arc<Script>, span: Range<usize>, is_last: bool },
+    /// Makes sure that the answers until now may be sent.
+    Confirm,
+    /// Sends `ReadyForQuery`, after `Sync` or after a simple query.
+    Ready { is_sync: bool },
+}
+
+#[derive(Clone)]
+pub(super) struct Step {
+    pub action: Action,
+    /// When its request arrived.
+    pub time: Timestamp,
+    /// Whether it has run before.
+    pub is_repeated: bool,
+}
+
+impl Step {
+    pub fn new(action: Action, time: Timestamp) -> Self {
+        Self { action, time, is_repeated: false }
+    }
+}
+
+/// What is ignored because of an error.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Skip {
+    Nothing,
+    RestOfQuery,
+    UntilSync,
+}
+
+impl Session {
+    /// Runs steps until there are none. An error ends the session.
+    pub(super) async fn run_steps(&mut self) -> Result<()> {
+        while let Some(step) = self.queue.pop_front() {
+            self.log.record(&step, &self.state, &self.portals);
+            if let Err(error) = self.run_step(&step).await {
+                // This is rare, and would make the future of every request large.
+                Box::pin(self.recover(step, error)).await?;
+            }
+            self.check_replay();
+            if self.is_idle() {
+                self.forget_transaction();
+            }
+        }
+        Ok(())
+    }
+
+    async fn run_step(&mut self, step: &Step) -> Result<()> {
+        if let Action::Ready { is_sync } = step.action {
+            self.ready(is_sync);
+            return Ok(());
+        }
+        if self.state.skip != Skip::Nothing {
+            return Ok(());
+        }
+        (self.statement_time, self.source) = (step.time, None);
+        let identity = self.identity.clone();
+        // The time of a statement includes all that is repeated for it.
+        if !step.is_repeated {
+            identity.client.start_statement(self.state.settings.current.statement_timeout);
+        }
+        match interruptible(&*identity.client, self.perform(step)).await? {
+            Some(ending) => self.end(ending).await,
+            None => Ok(()),
+        }
+    }
+
+    /// Does the part of a step that can be interrupted, and returns how it ends the transaction, if it does.
+    async fn perform(&mut self, step: &Step) -> Result<Option<Ending>> {
+        let request = match &step.action {
+            Action::Request(request) if request.kind != b'H' => request,
+            Action::Statement { script, span, is_last } => {
+                return Box::pin(self.script_statement(script, span.clone(), *is_last)).await;
+            }
+            _ => return self.confirm().await.map(|()| None),
+        };
+        self.state.began.get_or_insert(step.time);
+        let body = &request.body;
+        match request.kind {
+            b'Q' => return self.query(body, !step.is_repeated).await,
+            b'E' => return self.execute(body, request.precedes_sync, !step.is_repeated).await,
+            b'S' => return self.end_batch(None).await,
+            b'P' => self.parse(body)?,
+            b'B' => self.bind(body)?,
+            b'D' => self.describe(body)?,
+            b'C' => self.close_target(body)?,
+            _ => return Err(Error::unsupported("calling a function through the fast-path interface")),
+        }
+        Ok(None)
+    }
+
+    fn ready(&mut self, is_sync: bool) {
+        if self.state.skip == Skip::UntilSync && !is_sync {
+            return;
+        }
+        self.state.skip = Skip::Nothing;
+        let values = &self.state.settings.current;
+        if !Arc::ptr_eq(values, &self.state.reported) {
+            values.news(Some(&self.state.reported)).for_each(|(name, value)| self.output.setting(name, value));
+            self.state.reported = values.clone();
+        }
+        self.output.ready(match self.state.block {
+            Block::None | Block::Implicit => b'I',
+            Block::Explicit => b'T',
+            Block::Failed => b'E',
+        });
+    }
+
+    /// Replays the transaction after a conflict, and reports other errors. It returns those that end the session.
+    async fn recover(&mut self, step: Step, mut error: Error) -> Result<()> {
+        let client = self.identity.client.clone();
+        // The error may be due to a catalog that is out of date.
+        if !is_conflict(&error) && !is_fatal(&error) {
+            error = interruptible(&*client, self.confirm()).await.err().unwrap_or(error);
+        }
+        if is_conflict(&error) && self.output.replay() != Replay::Diverged {
+            match interruptible(&*client, self.start_over()).await {
+                Ok(()) => return Ok(()),
+                Err(failure) => error = failure,
+            }
+            self.doom();
+        }
+        if is_fatal(&error) {
+            return Err(error);
+        }
+        match self.output.replay() {
+            Replay::Behind(_) if self.is_doomed || error.state == SqlState::QUERY_CANCELED => self.give_up(&error),
+            _ => self.fail(&step, &error),
+        }
+        Ok(())
+    }
+
+    /// Sends the error of a step, and fails the transaction.
+    pub(super) fn fail(&mut self, step: &Step, error: &Error) {
+        let position = error.position.zip(self.source.take()).and_then(|(position, (text, start))| {
+            Some(text.get(..start + position)?.chars().count() + 1)
+        });
+        self.output.notice(error, position);
+        self.state.skip = match &step.action {
+            Action::Request(Request { kind: b'Q' | b'F', .. }) | Action::Statement { .. } => Skip::RestOfQuery,
+            _ => Skip::UntilSync,
+        };
+        self.abort();
+    }
+}
+
+pub(super) fn is_conflict(error: &Error) -> bool {
+    error.state == SqlState::SERIALIZATION_FAILURE
+}
+
+fn is_fatal(error: &Error) -> bool {
+    matches!(error.state, SqlState::CONNECTION_DOES_NOT_EXIST | SqlState::ADMIN_SHUTDOWN)
+}

@@ -1,0 +1,155 @@
+//! Ends transactions.
+
+use std::sync::Arc;
+
+use sql_txn::Mark;
+use sql_types::{Reservation, Result};
+
+use super::Session;
+use crate::portal::{Lifetime, Tag};
+use crate::settings::Saved;
+use crate::wire::Replay;
+
+/// What ends the present transaction.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Block {
+    /// It has at most one statement until now, and ends with its batch of requests.
+    None,
+    /// It has several statements, and ends with its batch.
+    Implicit,
+    /// `COMMIT` or `ROLLBACK`.
+    Explicit,
+    /// Like `Explicit`, but a statement has failed.
+    Failed,
+}
+
+#[derive(Clone)]
+pub(crate) struct Savepoint {
+    pub name: String,
+    pub mark: Mark,
+    pub settings: Saved,
+    pub _memory: Arc<Reservation>,
+}
+
+/// How a step ends its transaction.
+pub(crate) struct Ending {
+    pub commits: bool,
+    /// What the client is told afterwards.
+    pub tag: Option<Tag>,
+    /// Whether another block with the same modes follows.
+    pub chains: bool,
+}
+
+impl Session {
+    /// Fails with a conflict unless the answers until now may be sent.
+    pub(crate) async fn confirm(&mut self) -> Result<()> {
+        match &mut self.transaction {
+            Some(transaction) => transaction.confirm().await,
+            None => Ok(()),
+        }
+    }
+
+    /// Ends a batch of requests, whose last statement has this tag. Outside a block, that ends the transaction too.
+    pub(super) async fn end_batch(&mut self, tag: Option<Tag>) -> Result<Option<Ending>> {
+        if matches!(self.state.block, Block::None | Block::Implicit) {
+            return self.prepare_commit(tag, false).await.map(Some);
+        }
+        self.confirm().await?;
+        tag.into_iter().for_each(|tag| self.output.complete(tag));
+        Ok(None)
+    }
+
+    /// Does what must precede a commit, and can still be interrupted.
+    pub(crate) async fn prepare_commit(&mut self, tag: Option<Tag>, chains: bool) -> Result<Ending> {
+        // A commit that fails ends the block too.
+        self.state.block = Block::None;
+        if self.is_doomed {
+            return Err(sql_txn::conflict());
+        }
+        if self.portals.values().any(|portal| portal.lifetime == Lifetime::UntilCommit) {
+            Box::pin(self.store_held_cursors()).await?;
+        }
+        if self.state.has_written {
+            let (scope, temporary) = (self.scope()?, self.temporary_schema());
+            let transaction = self.transaction()?;
+            Box::pin(sql_exec::check_deferred(transaction, &scope)).await?;
+            if let Some(schema) = temporary {
+                Box::pin(sql_schema::before_commit(schema, transaction)).await?;
+            }
+        }
+        Ok(Ending { commits: true, tag, chains })
+    }
+
+    pub(super) async fn end(&mut self, Ending { commits, tag, chains }: Ending) -> Result<()> {
+        if self.output.replay() != Replay::Done {
+            // The try that the client knows went on from here.
+            self.give_up(&super::replay::replay_failure());
+            return Ok(());
+        }
+        let modes = chains.then(|| self.state.settings.modes());
+        if commits {
+            self.commit().await?;
+        } else {
+            self.roll_back();
+        }
+        tag.into_iter().for_each(|tag| self.output.complete(tag));
+        self.forget_transaction();
+        if let Some(modes) = modes {
+            (self.state.block, self.state.began) = (Block::Explicit, Some(self.statement_time));
+            self.state.settings.set_modes(&modes)?;
+        }
+        Ok(())
+    }
+
+    async fn commit(&mut self) -> Result<()> {
+        if let Some(transaction) = &mut self.transaction {
+            let result = transaction.commit().await;
+            if result.as_ref().is_err_and(|error| !super::step::is_conflict(error)) {
+                // The write may have been applied, so nothing must lead to a replay.
+                self.doom();
+            }
+            result?;
+        }
+        self.state.settings.commit();
+        self.portals.retain(|_, portal| portal.lifetime != Lifetime::Transaction);
+        self.portals.values_mut().for_each(|portal| (portal.lifetime, portal.depth) = (Lifetime::Session, 0));
+        self.leave_transaction();
+        Ok(())
+    }
+
+    pub(super) fn roll_back(&mut self) {
+        self.state.settings.roll_back();
+        self.portals.retain(|_, portal| portal.lifetime == Lifetime::Session);
+        self.leave_transaction();
+    }
+
+    fn leave_transaction(&mut self) {
+        self.transaction = None;
+        let state = &mut self.state;
+        (state.block, state.began, state.has_queried, state.has_written) = (Block::None, None, false, false);
+        state.savepoints = Vec::new();
+    }
+
+    /// Fails the transaction after an error.
+    pub(super) fn abort(&mut self) {
+        if matches!(self.state.block, Block::None | Block::Implicit) {
+            return self.roll_back();
+        }
+        self.state.block = Block::Failed;
+        if self.state.savepoints.is_empty() {
+            // Nothing can save it, so its claims and its memory need not wait for the client.
+            self.doom();
+        }
+    }
+
+    /// Undoes what has happened since the last savepoint.
+    pub(crate) fn roll_back_to_savepoint(&mut self) {
+        let Some(savepoint) = self.state.savepoints.last() else { return };
+        if let Some(transaction) = &mut self.transaction {
+            transaction.roll_back_to(savepoint.mark);
+        }
+        self.state.settings.restore(savepoint.settings.clone());
+        self.portals.retain(|_, portal| portal.depth < self.state.savepoints.len());
+        self.state.block = Block::Explicit;
+    }
+}

@@ -1,0 +1,225 @@
+//! Statements on their way from a text to a plan.
+
+use std::ops::Range;
+use std::sync::{Arc, Mutex};
+
+use pg_query::NodeEnum;
+use pg_query::protobuf::{Node, TransactionStmtKind};
+use sql_catalog::SearchPath;
+use sql_plan::{Plan, Statement};
+use sql_types::datetime::Timestamp;
+use sql_types::{Budget, Error, Reservation, Result, Type, bail};
+
+use crate::reserve;
+use crate::scope::Scope;
+use crate::wire::Column;
+
+/// The most memory that parsing, binding and planning take for a token, and for a byte of the text.
+const TOKEN_BYTES: usize = 1536;
+const COPIES_OF_TEXT: usize = 8;
+/// The memory that the scanner takes for a token.
+const SCANNED_TOKEN_BYTES: usize = 64;
+/// Up to this number of tokens, a rough count will do.
+const FEW_TOKENS: usize = 1000;
+
+/// The parse tree of one statement.
+pub(crate) struct Tree {
+    pub node: Node,
+    /// The text that the locations in the tree refer to.
+    pub text: Arc<str>,
+    /// Where the statement is in the text.
+    pub span: Range<usize>,
+    /// Roughly the memory that it takes.
+    pub bytes: usize,
+}
+
+impl Tree {
+    /// Parses any number of statements. The reservation covers binding and planning them too.
+    pub fn parse(text: &str, budget: &Budget) -> Result<(Vec<Self>, Reservation)> {
+        let bytes = count_tokens(text, budget)? * TOKEN_BYTES + text.len() * COPIES_OF_TEXT;
+        let memory = reserve(budget, bytes)?;
+        let text = Arc::<str>::from(text);
+        let trees = sql_bind::parse(&text)?.into_iter();
+        let tree = |parsed: sql_bind::Parsed| Self { node: parsed.node, text: text.clone(), span: parsed.span, bytes };
+        Ok((trees.map(tree).collect(), memory))
+    }
+
+    /// Returns the text of the statement alone.
+    pub fn own_text(&self) -> &str {
+        self.text.get(self.span.clone()).unwrap_or(&self.text)
+    }
+
+    /// Returns whether the statement may run in a transaction block that has failed.
+    pub fn ends_failure(&self) -> bool {
+        use TransactionStmtKind::{TransStmtCommit, TransStmtPrepare, TransStmtRollback, TransStmtRollbackTo};
+        matches!(&self.node.node, Some(NodeEnum::TransactionStmt(statement))
+            if matches!(statement.kind(), TransStmtCommit | TransStmtPrepare | TransStmtRollback | TransStmtRollbackTo))
+    }
+}
+
+/// Returns at least the number of tokens in a text.
+fn count_tokens(text: &str, budget: &Budget) -> Result<usize> {
+    let is_in_word = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_' || !byte.is_ascii();
+    let mut previous = b' ';
+    let starts_token = |byte: &u8| {
+        let continues = is_in_word(std::mem::replace(&mut previous, *byte)) && is_in_word(*byte);
+        !continues && !byte.is_ascii_whitespace()
+    };
+    let at_most = text.bytes().filter(starts_token).count();
+    if at_most <= FEW_TOKENS {
+        return Ok(at_most);
+    }
+    // The words may be in a string, which only the scanner knows.
+    let _memory = reserve(budget, at_most * SCANNED_TOKEN_BYTES + text.len() * COPIES_OF_TEXT)?;
+    Ok(pg_query::scan_tokens(text).map_or(at_most, |tokens| tokens.len()))
+}
+
+/// The kind of a statement that has a plan.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Verb {
+    Select,
+    Insert,
+    Update,
+    Delete,
+}
+
+impl Verb {
+    pub fn of(node: &Node) -> Option<Self> {
+        match node.node.as_ref()? {
+            NodeEnum::SelectStmt(_) if !sql_schema::is_schema_change(node) => Some(Self::Select),
+            NodeEnum::InsertStmt(_) => Some(Self::Insert),
+            NodeEnum::UpdateStmt(_) => Some(Self::Update),
+            NodeEnum::DeleteStmt(_) => Some(Self::Delete),
+            _ => None,
+        }
+    }
+
+    /// Returns the command tag up to its number of rows.
+    pub fn tag(self) -> &'static str {
+        match self {
+            Self::Select => "SELECT",
+            Self::Insert => "INSERT 0",
+            Self::Update => "UPDATE",
+            Self::Delete => "DELETE",
+        }
+    }
+}
+
+/// A query or a write whose names are resolved.
+pub(crate) struct Bound {
+    pub statement: Statement,
+    pub columns: Option<Arc<[Column]>>,
+    verb: Verb,
+}
+
+impl Bound {
+    /// Binds a statement. With `None`, it may have no parameters.
+    pub fn new(node: &Node, types: Option<&[Type]>, scope: &Scope) -> Result<Self> {
+        let verb = Verb::of(node).ok_or_else(|| Error::unsupported("this kind of statement here"))?;
+        let statement = sql_bind::statement(node, types, scope)?;
+        let column = |output: &sql_plan::Output| Column {
+            name: output.name.clone(),
+            ty: output.value.ty(),
+            origin: output.origin.map_or((0, 0), |(table, column)| (table, column as i16)),
+        };
+        let columns = statement.outputs.as_ref().map(|outputs| outputs.iter().map(column).collect());
+        Ok(Self { statement, columns, verb })
+    }
+
+    pub fn plan(self, scope: &Scope) -> Result<Arc<Planned>> {
+        let Self { statement, columns, verb } = self;
+        let version = scope.version.filter(|_| !statement.is_transient);
+        let plan = Arc::new(sql_plan::plan(statement, scope)?);
+        let names = columns.iter().flat_map(|columns| &**columns).map(|column| size_of::<Column>() + column.name.len());
+        let bytes = size_of::<Planned>() + plan.size() + names.sum::<usize>();
+        let (writes, search_path) = (plan.writes(), scope.namespace.search_path.clone());
+        Ok(Arc::new(Planned { plan, columns, verb, writes, bytes, version, search_path }))
+    }
+}
+
+/// A query or a write that is ready to run.
+pub(crate) struct Planned {
+    pub plan: Arc<Plan>,
+    pub columns: Option<Arc<[Column]>>,
+    pub verb: Verb,
+    /// Whether it changes or claims rows.
+    pub writes: bool,
+    /// Roughly the memory that it takes.
+    pub bytes: usize,
+    version: Option<u64>,
+    search_path: Arc<SearchPath>,
+}
+
+impl Planned {
+    /// Returns the version of the catalog for which the plan can be used again, if there is one.
+    pub fn version(&self) -> Option<u64> {
+        self.version
+    }
+
+    /// Returns whether planning it again would give the same.
+    pub fn fits(&self, scope: &Scope) -> bool {
+        self.version.is_some() && self.version == scope.version && self.search_path == scope.namespace.search_path
+    }
+}
+
+/// What a text says to do.
+#[derive(Clone)]
+pub(crate) enum Command {
+    Empty,
+    Query(Arc<Planned>),
+    Utility(Arc<Tree>),
+}
+
+impl Command {
+    pub fn bytes(&self) -> usize {
+        match self {
+            Self::Empty => 0,
+            Self::Query(planned) => planned.bytes,
+            Self::Utility(tree) => tree.bytes,
+        }
+    }
+
+    /// Returns whether it may run in a transaction block that has failed.
+    pub fn ends_failure(&self) -> bool {
+        matches!(self, Self::Utility(tree) if tree.ends_failure())
+    }
+}
+
+/// A prepared statement. A query keeps no parse tree: after a schema change, its text is parsed again.
+pub(crate) struct Prepared {
+    pub text: Arc<str>,
+    pub parameters: Vec<Type>,
+    pub columns: Option<Arc<[Column]>>,
+    pub time: Timestamp,
+    /// Whether the text is that of a `PREPARE`.
+    pub is_from_sql: bool,
+    /// The command, unless a query could not be planned yet, and the memory of all this.
+    pub command: Mutex<(Option<Command>, Reservation)>,
+}
+
+impl Prepared {
+    /// Replaces the command.
+    pub fn keep(&self, command: Option<Command>) -> Result<()> {
+        let mut kept = crate::lock(&self.command);
+        kept.0 = None;
+        kept.1.clear();
+        let own = size_of::<Self>() + self.text.len() + size_of_val(self.parameters.as_slice());
+        kept.1.grow(own + command.as_ref().map_or(0, Command::bytes))?;
+        kept.0 = command;
+        Ok(())
+    }
+}
+
+/// Refuses a result that is not what the client was told to expect.
+pub(crate) fn check_same_result(told: Option<&[Column]>, actual: Option<&[Column]>) -> Result<()> {
+    let is_same = match (told, actual) {
+        (Some(told), Some(actual)) => {
+            told.len() == actual.len() && told.iter().zip(actual).all(|(a, b)| a.ty == b.ty && a.name == b.name)
+        }
+        (told, actual) => told.is_none() && actual.is_none(),
+    };
+    if !is_same {
+        bail!(FEATURE_NOT_SUPPORTED, "cached plan must not change result type");
+    }
+    Ok(())
+}

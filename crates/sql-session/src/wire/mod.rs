@@ -1,0 +1,13 @@
+//! The messages of PostgreSQL's protocol that follow the handshake.
+//!
+//! They are not left to `pgwire`, which replaces invalid UTF-8 in a statement where PostgreSQL refuses it.
+
+mod output;
+mod request;
+mod response;
+
+pub(crate) use output::{Output, Replay};
+pub use request::Request;
+pub(crate) use request::{Bind, Execute, Formats, Parse, Target, query};
+pub(crate) use response::{Column, Signal};
+pub use response::fatal_message;

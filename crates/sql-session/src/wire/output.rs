@@ -1,0 +1,180 @@
+//! The answers for a client, and what it has seen of the present transaction.
+//!
+//! A replay produces all answers of its transaction again. Those that the client never got are simply replaced. Those
+//! that it got are not sent twice, but compared by their hash.
+
+use std::future::poll_fn;
+
+use sql_types::{Budget, Reservation, Result};
+
+use super::response::set_length;
+use crate::Client;
+use crate::canary::{Canary, planted};
+
+/// How many bytes are collected before they are sent unasked. A buffer of this size counts as part of its connection.
+const BUFFER_BYTES: usize = 32 << 10;
+
+/// How far a replay has come.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Replay {
+    /// There is none, or it has repeated all that the client has seen.
+    Done,
+    /// It must repeat this many more messages.
+    Behind(u64),
+    /// It gave other answers.
+    Diverged,
+}
+
+pub(crate) struct Output {
+    buffer: Vec<u8>,
+    /// The end of what the connection has taken.
+    written: usize,
+    /// Where the messages start that a replay may replace. Those before are on their way, or of earlier transactions.
+    replaceable: usize,
+    /// The number of messages from there on.
+    unsent: u64,
+    /// The number of the transaction's messages that the client may have seen.
+    sent: u64,
+    sent_hash: blake3::Hasher,
+    replay: Replay,
+    replay_hash: blake3::Hasher,
+    /// The text of one value.
+    scratch: String,
+    memory: Reservation,
+    /// The size of `memory`.
+    reserved: usize,
+}
+
+impl Output {
+    pub fn new(budget: &Budget) -> Self {
+        Self {
+            buffer: Vec::new(),
+            written: 0,
+            replaceable: 0,
+            unsent: 0,
+            sent: 0,
+            sent_hash: blake3::Hasher::new(),
+            replay: Replay::Done,
+            replay_hash: blake3::Hasher::new(),
+            scratch: String::new(),
+            memory: budget.reserve(),
+            reserved: 0,
+        }
+    }
+
+    /// Adds a message of a bounded size.
+    pub(super) fn message(&mut self, kind: u8, body: impl FnOnce(&mut Vec<u8>)) {
+        let start = self.open(kind);
+        body(&mut self.buffer);
+        self.close(start);
+    }
+
+    /// Adds a message that counts against the budget, or nothing if that fails.
+    pub(super) fn large_message(
+        &mut self,
+        kind: u8,
+        body: impl FnOnce(&mut Vec<u8>, &mut String) -> Result<()>,
+    ) -> Result<()> {
+        let start = self.open(kind);
+        let result = body(&mut self.buffer, &mut self.scratch).and_then(|()| self.reserve());
+        if self.scratch.capacity() > BUFFER_BYTES {
+            self.scratch = String::new();
+        }
+        match result {
+            Ok(()) => self.close(start),
+            Err(_) => {
+                self.buffer.truncate(start);
+                self.buffer.shrink_to(2 * BUFFER_BYTES);
+            }
+        }
+        result
+    }
+
+    fn reserve(&mut self) -> Result<()> {
+        let more = self.buffer.capacity().saturating_sub(2 * BUFFER_BYTES + self.reserved);
+        if more > 0 {
+            self.memory.grow(more)?;
+            self.reserved += more;
+        }
+        Ok(())
+    }
+
+    fn open(&mut self, kind: u8) -> usize {
+        let start = self.buffer.len();
+        self.buffer.extend([kind, 0, 0, 0, 0]);
+        start
+    }
+
+    fn close(&mut self, start: usize) {
+        set_length(&mut self.buffer, start + 1, 0);
+        match self.replay {
+            Replay::Done => return self.unsent += 1,
+            Replay::Diverged => {}
+            Replay::Behind(messages) => {
+                self.replay_hash.update(&self.buffer[start..]);
+                self.replay = if messages > 1 {
+                    Replay::Behind(messages - 1)
+                } else if self.replay_hash.finalize() == self.sent_hash.finalize()
+                    || planted(Canary::ReplayIgnoresHash)
+                {
+                    Replay::Done
+                } else {
+                    Replay::Diverged
+                };
+            }
+        }
+        self.buffer.truncate(start);
+    }
+
+    pub fn is_full(&self) -> bool {
+        self.buffer.len() - self.written >= BUFFER_BYTES
+    }
+
+    /// Sends all messages. If the future is dropped, the next call sends the rest.
+    pub async fn flush(&mut self, client: &dyn Client) -> Result<()> {
+        if self.unsent > 0 {
+            self.sent_hash.update(&self.buffer[self.replaceable..]);
+            self.sent += std::mem::take(&mut self.unsent);
+        }
+        self.replaceable = self.buffer.len();
+        while self.written < self.buffer.len() {
+            self.written += poll_fn(|context| client.poll_send(context, &self.buffer[self.written..])).await?;
+        }
+        self.buffer.clear();
+        (self.written, self.replaceable) = (0, 0);
+        if self.buffer.capacity() > 2 * BUFFER_BYTES {
+            self.buffer = Vec::new();
+            self.memory.clear();
+            self.reserved = 0;
+        }
+        Ok(())
+    }
+
+    /// Makes all messages until now final, because their transaction has ended.
+    pub fn settle(&mut self) {
+        (self.replaceable, self.unsent) = (self.buffer.len(), 0);
+        if std::mem::take(&mut self.sent) > 0 {
+            self.sent_hash.reset();
+        }
+    }
+
+    pub fn replay(&self) -> Replay {
+        self.replay
+    }
+
+    /// Starts a replay, and returns the messages that it replaces.
+    pub fn rewind(&mut self) -> Vec<u8> {
+        self.replay = if self.sent > 0 { Replay::Behind(self.sent) } else { Replay::Done };
+        self.replay_hash.reset();
+        self.unsent = 0;
+        self.buffer.split_off(self.replaceable)
+    }
+
+    /// Ends a replay that has failed, and puts back what [`Output::rewind`] returned.
+    pub fn restore(&mut self, unsent: &[u8]) {
+        self.replay = Replay::Done;
+        self.buffer.truncate(self.replaceable);
+        self.buffer.extend(unsent);
+        self.settle();
+    }
+}
