@@ -1,2 +1,56 @@
 //! kv-sql, the gateway that speaks the protocol of PostgreSQL.
-fn main() {}
+
+mod args;
+mod connection;
+mod handshake;
+mod link;
+mod reader;
+mod registry;
+mod server;
+mod store;
+
+use std::io::{IsTerminal, Write};
+use std::process::ExitCode;
+
+use clap::Parser;
+use tracing_subscriber::EnvFilter;
+
+use crate::args::Args;
+
+/// Rows are allocated on one thread and freed on another, which is slow with the allocator of the C library.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
+/// The stack of a thread, in bytes. Parsing, binding and running a statement recurse as deeply as it is nested. Only the
+/// part that has been used takes memory.
+const STACK_BYTES: usize = 64 << 20;
+
+fn main() -> ExitCode {
+    let args = Args::parse();
+    tracing_subscriber::fmt()
+        .with_env_filter(EnvFilter::new(spelling::log_filter(&args.log_level)))
+        .with_writer(std::io::stderr)
+        .with_ansi(std::io::stderr().is_terminal())
+        .log_internal_errors(false)
+        .init();
+    match run(args) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(failure) => {
+            // Standard error may be closed.
+            let _ = writeln!(std::io::stderr(), "kv-sql: {failure}");
+            ExitCode::FAILURE
+        }
+    }
+}
+
+fn run(args: Args) -> Result<(), server::Failure> {
+    let runtime = tokio::runtime::Builder::new_multi_thread().thread_stack_size(STACK_BYTES).enable_all().build()?;
+    let result = runtime.block_on(server::run(args));
+    runtime.shutdown_background();
+    result
+}
+
+/// Locks a mutex. What the mutexes of this program guard stays valid if a holder panics.
+fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
+}

@@ -127,25 +127,34 @@ impl Session {
     ///
     /// Do not drop the future: it may be committing. [`Client::poll_interrupt`] stops a statement.
     pub async fn handle(&mut self, request: Request) -> Result<()> {
-        let (kind, time) = (request.kind, self.identity.client.now());
-        match kind {
-            b'Q' | b'F' | b'S' | b'P' | b'B' | b'D' | b'E' | b'C' | b'H' => {}
+        self.answer(request.kind, Action::Request(request)).await
+    }
+
+    /// Like [`Session::handle`], for a message of this kind that fails before it is read.
+    pub async fn refuse(&mut self, kind: u8, error: Error) -> Result<()> {
+        self.answer(kind, Action::Refusal { kind, error }).await?;
+        self.flush().await
+    }
+
+    async fn answer(&mut self, kind: u8, action: Action) -> Result<()> {
+        let time = self.identity.client.now();
+        let next = match kind {
+            b'Q' | b'F' | b'S' => Some(Action::Ready { is_sync: kind == b'S' }),
+            b'P' | b'B' | b'D' | b'E' | b'C' | b'H' => None,
             // A client may send the data for `COPY` before it learns that the statement has failed.
             b'd' | b'c' | b'f' => return Ok(()),
             _ => bail!(PROTOCOL_VIOLATION, "invalid frontend message type {kind}"),
-        }
-        self.queue.push_back(Step::new(Action::Request(request), time));
-        let ends_batch = matches!(kind, b'Q' | b'F' | b'S');
-        if ends_batch {
-            self.queue.push_back(Step::new(Action::Ready { is_sync: kind == b'S' }, time));
-        } else if kind != b'H' {
-            self.run_steps().await?;
+        };
+        let is_awaited = next.is_some() || kind == b'H';
+        self.queue.extend([action].into_iter().chain(next).map(|action| Step::new(action, time)));
+        self.run_steps().await?;
+        if !is_awaited {
             if !self.output.is_full() {
                 return Ok(());
             }
             self.queue.push_back(Step::new(Action::Confirm, time));
+            self.run_steps().await?;
         }
-        self.run_steps().await?;
         self.flush().await
     }
 
@@ -166,6 +175,12 @@ impl Session {
     #[must_use]
     pub fn is_idle(&self) -> bool {
         self.state.block == Block::None && self.state.began.is_none()
+    }
+
+    /// Returns whether the client may have got only a part of a message.
+    #[must_use]
+    pub fn is_sending(&self) -> bool {
+        self.output.is_sending()
     }
 
     /// Returns how long the client may now be silent, and the error that ends the session after that.

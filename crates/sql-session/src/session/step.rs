@@ -20,6 +20,8 @@ pub(super) struct Script {
 #[derive(Clone)]
 pub(super) enum Action {
     Request(Request),
+    /// A message that was not read.
+    Refusal { kind: u8, error: Error },
     /// One statement of a script.
     Statement { script: Arc<Script>, span: Range<usize>, is_last: bool },
     /// Makes sure that the answers until now may be sent.
@@ -95,6 +97,7 @@ impl Session {
             Action::Statement { script, span, is_last } => {
                 return Box::pin(self.script_statement(script, span.clone(), *is_last)).await;
             }
+            Action::Refusal { error, .. } => return Err(error.clone()),
             _ => return self.confirm().await.map(|()| None),
         };
         self.state.began.get_or_insert(step.time);
@@ -160,7 +163,7 @@ impl Session {
         });
         self.output.notice(error, position);
         self.state.skip = match &step.action {
-            Action::Request(Request { kind: b'Q' | b'F', .. }) | Action::Statement { .. } => Skip::RestOfQuery,
+            Action::Request(Request { kind: b'Q' | b'F', .. }) | Action::Refusal { kind: b'Q' | b'F', .. } | Action::Statement { .. } => Skip::RestOfQuery,
             _ => Skip::UntilSync,
         };
         self.abort();

@@ -130,6 +130,10 @@ impl Output {
         self.buffer.len() - self.written >= BUFFER_BYTES
     }
 
+    pub fn is_sending(&self) -> bool {
+        self.written > 0
+    }
+
     /// Sends all messages. If the future is dropped, the next call sends the rest.
     pub async fn flush(&mut self, client: &dyn Client) -> Result<()> {
         if self.unsent > 0 {

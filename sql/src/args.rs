@@ -1,0 +1,172 @@
+//! Command-line arguments and help.
+
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::builder::BoolishValueParser;
+use clap::{Parser, ValueHint};
+use client::{Builder, Client};
+
+/// The least memory with which the gateway works, in bytes.
+const LEAST_MEMORY: usize = 64 << 20;
+
+const EXAMPLES: &str = "\
+Examples:
+  kv-sql                                    serve the cluster of `kv-node dev`; connect with `psql -h 127.0.0.1`
+  kv-sql --listen 127.0.0.1:5433            use another port
+  kv-sql --endpoints kv-1:7400,kv-2:7400    serve another cluster
+
+Any user and any database name are accepted, without a password. All of them see the same tables.";
+
+/// Serve SQL on a KvCluster, for the clients of PostgreSQL
+#[derive(Parser, Debug)]
+#[command(name = "kv-sql", version, after_help = EXAMPLES)]
+pub struct Args {
+    /// Accept clients at this loopback address. Port 0 picks a free one
+    #[arg(long, value_name = "ADDRESS", env = "KV_SQL_LISTEN", value_parser = loopback, default_value = "127.0.0.1:5432")]
+    pub listen: SocketAddr,
+    /// Addresses of nodes as host:port, separated by commas
+    #[arg(short, long, env = "KV_SQL_ENDPOINTS", value_parser = endpoints, default_value = "127.0.0.1:7400")]
+    endpoints: Vec<Endpoints>,
+    /// Stay within this much memory, such as 512MiB. Statements share half of it, and one session gets a quarter
+    #[arg(long, value_name = "SIZE", env = "KV_SQL_MEMORY_BYTES", value_parser = memory, default_value = "1GiB")]
+    pub memory_bytes: usize,
+    /// Accept this many clients at once
+    #[arg(
+        long,
+        value_name = "NUMBER",
+        env = "KV_SQL_CONNECTIONS",
+        value_parser = clap::value_parser!(u32).range(1..=1_000_000),
+        default_value_t = 500
+    )]
+    pub connections: u32,
+    /// After SIGTERM, give open transactions this long to finish
+    #[arg(long, value_name = "TIME", env = "KV_SQL_SHUTDOWN_TIMEOUT", value_parser = spelling::duration, default_value = "10s")]
+    pub shutdown_timeout: Duration,
+    /// What to log: error, warn, info or debug
+    #[arg(long, value_name = "LEVEL", env = "KV_SQL_LOG_LEVEL", default_value = "info")]
+    pub log_level: String,
+    #[command(flatten)]
+    tls: Tls,
+}
+
+/// How to encrypt the connections to the nodes. Any of the files or the name turns TLS on.
+#[derive(clap::Args, Debug)]
+#[command(next_help_heading = "Connections to the nodes")]
+struct Tls {
+    /// Connect with TLS. By default, the certificate of a node must be signed by an authority that this machine trusts
+    #[arg(long = "tls", env = "KV_SQL_TLS", value_parser = BoolishValueParser::new())]
+    on: bool,
+    /// Trust only the authorities in this PEM file
+    #[arg(long = "tls-ca-file", value_name = "FILE", env = "KV_SQL_TLS_CA_FILE", value_hint = ValueHint::FilePath)]
+    ca_file: Option<PathBuf>,
+    /// Show the certificate in this PEM file
+    #[arg(long = "tls-cert-file", value_name = "FILE", env = "KV_SQL_TLS_CERT_FILE", requires = "key_file")]
+    cert_file: Option<PathBuf>,
+    /// PEM file with the key of that certificate
+    #[arg(long = "tls-key-file", value_name = "FILE", env = "KV_SQL_TLS_KEY_FILE", requires = "cert_file")]
+    key_file: Option<PathBuf>,
+    /// Expect this name in the certificates of all nodes, for connections through a tunnel
+    #[arg(long = "tls-name", value_name = "NAME", env = "KV_SQL_TLS_NAME")]
+    name: Option<String>,
+    /// Show the token of a Kubernetes ServiceAccount in this file
+    #[arg(long, value_name = "FILE", env = "KV_SQL_TOKEN_FILE")]
+    token_file: Option<PathBuf>,
+}
+
+/// The addresses in one flag.
+#[derive(Clone, Debug)]
+struct Endpoints(Vec<String>);
+
+impl Args {
+    /// Returns the addresses of the nodes.
+    pub fn endpoints(&self) -> Vec<String> {
+        self.endpoints.iter().flat_map(|list| list.0.clone()).collect()
+    }
+
+    /// Returns how to connect to the cluster.
+    pub fn cluster(&self) -> Builder {
+        let builder = Client::builder(self.endpoints());
+        let Tls { on, ca_file, cert_file, key_file, name, token_file } = &self.tls;
+        if !on && ca_file.is_none() && cert_file.is_none() && name.is_none() && token_file.is_none() {
+            return builder;
+        }
+        let mut tls = client::Tls::new();
+        if let Some(file) = ca_file {
+            tls = tls.authorities(file);
+        }
+        if let Some((certificate, key)) = cert_file.as_ref().zip(key_file.as_ref()) {
+            tls = tls.identity(certificate, key);
+        }
+        if let Some(name) = name {
+            tls = tls.server_name(name.trim());
+        }
+        token_file.iter().fold(builder.tls(tls), Builder::token_file)
+    }
+}
+
+fn endpoints(text: &str) -> Result<Endpoints, String> {
+    let addresses = spelling::list(text).flat_map(str::split_whitespace).map(spelling::address);
+    match addresses.map(|address| address.map(str::to_owned)).collect::<Result<Vec<_>, _>>() {
+        // A shell variable may not be set, and the default may be another cluster.
+        Ok(list) if list.is_empty() => Err("name a node as host:port".to_owned()),
+        list => list.map(Endpoints).map_err(|error| error.to_string()),
+    }
+}
+
+fn loopback(text: &str) -> Result<SocketAddr, &'static str> {
+    let text = text.trim();
+    let port = text.strip_prefix("localhost:").unwrap_or(text).parse();
+    let address = port.map(|port| SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), port)).or_else(|_| text.parse());
+    match address {
+        Ok(address) if address.ip().is_loopback() => Ok(address),
+        Ok(_) => Err("kv-sql asks for no password and has no TLS, so it listens only on loopback, such as 127.0.0.1:5432"),
+        Err(_) => Err("use an IP address and a port, as in 127.0.0.1:5432 or [::1]:5432"),
+    }
+}
+
+fn memory(text: &str) -> Result<usize, String> {
+    let text = text.trim();
+    let (number, unit) = text.split_at(text.find(|letter: char| letter.is_alphabetic()).unwrap_or(text.len()));
+    let size = match unit.to_ascii_lowercase().trim_end_matches('b') {
+        "" => Some(1_u64),
+        "k" => Some(1_000),
+        "m" => Some(1_000_000),
+        "g" => Some(1_000_000_000),
+        "ki" => Some(1 << 10),
+        "mi" => Some(1 << 20),
+        "gi" => Some(1 << 30),
+        _ => None,
+    };
+    match number.trim().parse::<f64>().ok().zip(size).map(|(number, size)| (number * size as f64) as usize) {
+        Some(bytes) if bytes >= LEAST_MEMORY => Ok(bytes),
+        Some(_) => Err(format!("kv-sql needs at least {}MiB", LEAST_MEMORY >> 20)),
+        None => Err("use a number of bytes, or one with a unit, as in 512MiB or 2GiB".to_owned()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_loopback_is_accepted() {
+        for text in ["127.0.0.1:5432", " localhost:5432\n", "5432", "[::1]:5432"] {
+            assert_eq!(loopback(text).map(|address| address.port()), Ok(5432), "{text:?}");
+        }
+        for text in ["0.0.0.0:5432", "[::]:5432", "192.0.2.1:5432"] {
+            assert!(loopback(text).unwrap_err().contains("no password"), "{text:?}");
+        }
+    }
+
+    #[test]
+    fn memory_has_many_spellings() {
+        for text in ["536870912", "512MiB", " 512 mi ", "0.5GiB"] {
+            assert_eq!(memory(text), Ok(512 << 20), "{text:?}");
+        }
+        for text in ["", "512", "-1GiB", "GiB", "1 parsec"] {
+            assert!(memory(text).is_err(), "{text:?}");
+        }
+    }
+}

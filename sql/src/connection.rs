@@ -1,0 +1,121 @@
+//! Serves one client.
+
+use std::future::poll_fn;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::SeqCst;
+use std::task::Poll;
+use std::time::Duration;
+
+use pgwire::messages::startup::Startup;
+use sql_session::{Gateway, Session, fatal_message};
+use sql_types::{Budget, Error, Reservation, Result, error};
+use tokio::io::AsyncWriteExt;
+use tokio::net::TcpStream;
+use tokio::net::tcp::OwnedWriteHalf;
+use tokio::time::timeout;
+
+use crate::handshake::{self, Greeting};
+use crate::link::{Link, disconnected};
+use crate::reader::{Incoming, Reader};
+use crate::registry::{Registry, Seat, Signals, shutdown};
+
+/// How long a client may take to say who it is.
+const STARTUP_TIME: Duration = Duration::from_secs(10);
+/// The memory of an idle session with its buffers, in bytes.
+const SESSION_BYTES: usize = 96 << 10;
+
+/// What all connections use.
+pub struct Shared {
+    pub gateway: Arc<Gateway>,
+    pub budget: Budget,
+    pub registry: Registry,
+}
+
+pub async fn serve(socket: TcpStream, shared: Arc<Shared>) {
+    // Without this, answers are only slower.
+    let _ = socket.set_nodelay(true);
+    let (reader, mut socket) = socket.into_split();
+    let mut reader = Reader::new(reader, &shared.budget);
+    let startup = match timeout(STARTUP_TIME, handshake::greeting(&mut reader, &mut socket)).await {
+        Ok(Ok(Greeting::Start(startup))) => startup,
+        Ok(Ok(Greeting::Cancel(request))) => {
+            return request.secret_key.as_i32().into_iter().for_each(|secret| shared.registry.cancel(request.pid, secret));
+        }
+        Ok(Err(error)) => return say_why(&socket, &error),
+        Err(_) => return,
+    };
+    let (seat, _memory) = match admit(&startup, &mut socket, &shared).await {
+        Ok(admitted) => admitted,
+        Err(error) => return say_why(&socket, &error),
+    };
+    let link = Arc::new(Link::new(socket, seat.signals.clone()));
+    let login = handshake::login(&startup, seat.process_id);
+    let mut session = match login.and_then(|login| Session::new(shared.gateway.clone(), link.clone(), login)) {
+        Ok(session) => session,
+        Err(error) => return say_why(&link.socket, &error),
+    };
+    if let Err(error) = converse(&mut session, &mut reader, &seat.signals).await
+        && !session.is_sending()
+    {
+        say_why(&link.socket, &error);
+    }
+    // A client that connects again at once must find its place free.
+    drop((seat, reader));
+    session.close().await;
+}
+
+async fn admit<'a>(startup: &Startup, socket: &mut OwnedWriteHalf, shared: &'a Shared) -> Result<(Seat<'a>, Reservation)> {
+    let (seat, mut memory) = (shared.registry.admit()?, shared.budget.reserve());
+    memory.grow(SESSION_BYTES).map_err(|_| {
+        error!(TOO_MANY_CONNECTIONS, "sorry, too many clients already")
+            .with_hint("The other sessions use all memory. Try again later, or raise --memory-bytes of kv-sql.")
+    })?;
+    let welcome = handshake::welcome(startup, &seat).map_err(Error::internal)?;
+    socket.write_all(&welcome).await.map_err(|_| disconnected())?;
+    Ok((seat, memory))
+}
+
+/// Answers requests until the client leaves.
+async fn converse(session: &mut Session, reader: &mut Reader, signals: &Signals) -> Result<()> {
+    session.flush().await?;
+    loop {
+        let must_wait = reader.is_empty();
+        let incoming = next(session, reader, signals).await?;
+        if must_wait {
+            // A cancel request that found the session idle is not for the next statement.
+            signals.is_canceled.store(false, SeqCst);
+        }
+        match incoming {
+            Incoming::Request(request) if request.kind == b'X' => return Ok(()),
+            Incoming::Request(request) => session.handle(request).await?,
+            Incoming::Refused(kind, error) => Box::pin(session.refuse(kind, error)).await?,
+        }
+    }
+}
+
+/// Waits for the next message, unless the gateway stops or the client is silent for too long.
+async fn next(session: &mut Session, reader: &mut Reader, signals: &Signals) -> Result<Incoming> {
+    let must_end = if session.is_idle() { &signals.is_draining } else { &signals.is_stopping };
+    let stopped = poll_fn(|context| {
+        signals.waker.register(context.waker());
+        if must_end.load(SeqCst) { Poll::Ready(shutdown()) } else { Poll::Pending }
+    });
+    let idle_timeout = session.idle_timeout();
+    let incoming = async {
+        match idle_timeout {
+            Some((duration, error)) => timeout(duration, reader.next()).await.unwrap_or(Err(error)),
+            None => reader.next().await,
+        }
+    };
+    tokio::select! {
+        biased;
+        error = stopped => Err(error),
+        incoming = incoming => incoming,
+    }
+}
+
+/// Tells a client why its connection ends, if that needs no waiting.
+fn say_why(socket: &OwnedWriteHalf, error: &Error) {
+    tracing::debug!(%error, "closing a connection");
+    let _ = socket.try_write(&fatal_message(error));
+}

@@ -1,0 +1,101 @@
+//! Sends a session's answers, and watches for reasons to stop its statement.
+
+use std::io;
+use std::pin::Pin;
+use std::sync::atomic::Ordering::SeqCst;
+use std::sync::{Arc, Mutex};
+use std::task::{Context, Poll, ready};
+use std::time::{Duration, SystemTime};
+
+use futures_util::FutureExt;
+use sql_session::Client;
+use sql_types::datetime::Timestamp;
+use sql_types::{Error, Result, error};
+use tokio::io::Interest;
+use tokio::net::tcp::OwnedWriteHalf;
+use tokio::time::{Instant, Sleep, sleep};
+
+use crate::lock;
+use crate::registry::{Signals, shutdown};
+
+/// How often a running statement checks that its client is still there.
+const CHECK_PERIOD: Duration = Duration::from_millis(250);
+/// The time from 1970 to 2000, from which SQL counts, in microseconds.
+const EPOCH_MICROS: i64 = 946_684_800_000_000;
+
+pub fn disconnected() -> Error {
+    error!(CONNECTION_DOES_NOT_EXIST, "connection to client lost")
+}
+
+/// One timer serves all statements of a session, so that a quick statement need not set one.
+struct Watch {
+    timer: Pin<Box<Sleep>>,
+    started: Instant,
+    deadline: Option<Instant>,
+}
+
+pub struct Link {
+    pub socket: OwnedWriteHalf,
+    signals: Arc<Signals>,
+    watch: Mutex<Watch>,
+}
+
+impl Link {
+    pub fn new(socket: OwnedWriteHalf, signals: Arc<Signals>) -> Self {
+        let watch = Watch { timer: Box::pin(sleep(CHECK_PERIOD)), started: Instant::now(), deadline: None };
+        Self { socket, signals, watch: Mutex::new(watch) }
+    }
+
+    fn is_closed(&self) -> bool {
+        let readiness = self.socket.ready(Interest::READABLE).now_or_never();
+        readiness.is_some_and(|readiness| readiness.map_or(true, |readiness| readiness.is_read_closed()))
+    }
+}
+
+impl Client for Link {
+    fn now(&self) -> Timestamp {
+        let micros = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_micros();
+        Timestamp(micros as i64 - EPOCH_MICROS)
+    }
+
+    fn poll_send(&self, context: &mut Context<'_>, bytes: &[u8]) -> Poll<Result<usize>> {
+        loop {
+            match ready!(self.socket.as_ref().poll_write_ready(context)).and_then(|()| self.socket.try_write(bytes)) {
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
+                result => return Poll::Ready(result.map_err(|_| disconnected())),
+            }
+        }
+    }
+
+    fn start_statement(&self, timeout: Option<Duration>) {
+        let (mut watch, now) = (lock(&self.watch), Instant::now());
+        (watch.started, watch.deadline) = (now, timeout.map(|timeout| now + timeout));
+        if let Some(deadline) = watch.deadline.filter(|deadline| *deadline < watch.timer.deadline()) {
+            watch.timer.as_mut().reset(deadline);
+        }
+    }
+
+    fn poll_interrupt(&self, context: &mut Context<'_>) -> Poll<Error> {
+        self.signals.waker.register(context.waker());
+        if self.signals.is_stopping.load(SeqCst) {
+            return Poll::Ready(shutdown());
+        }
+        if self.signals.is_canceled.swap(false, SeqCst) {
+            return Poll::Ready(error!(QUERY_CANCELED, "canceling statement due to user request"));
+        }
+        let mut watch = lock(&self.watch);
+        loop {
+            ready!(watch.timer.poll_unpin(context));
+            let now = Instant::now();
+            if watch.deadline.take_if(|deadline| *deadline <= now).is_some() {
+                return Poll::Ready(error!(QUERY_CANCELED, "canceling statement due to statement timeout"));
+            }
+            // A client may send a quick statement and leave without waiting for the answer.
+            if now >= watch.started + CHECK_PERIOD && self.is_closed() {
+                return Poll::Ready(disconnected());
+            }
+            let next = watch.deadline.into_iter().fold(now + CHECK_PERIOD, Instant::min);
+            watch.timer.as_mut().reset(next);
+        }
+    }
+}
