@@ -118,17 +118,21 @@ fn endpoints(text: &str) -> Result<Endpoints, String> {
 fn loopback(text: &str) -> Result<SocketAddr, &'static str> {
     let text = text.trim();
     let port = text.strip_prefix("localhost:").unwrap_or(text).parse();
-    let address = port.map(|port| SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), port)).or_else(|_| text.parse());
+    let address =
+        port.map(|port| SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), port)).or_else(|_| text.parse());
     match address {
         Ok(address) if address.ip().is_loopback() => Ok(address),
-        Ok(_) => Err("kv-sql asks for no password and has no TLS, so it listens only on loopback, such as 127.0.0.1:5432"),
+        Ok(_) => Err(
+            "kv-sql asks for no password and has no TLS, so it listens only on loopback, such as 127.0.0.1:5432",
+        ),
         Err(_) => Err("use an IP address and a port, as in 127.0.0.1:5432 or [::1]:5432"),
     }
 }
 
 fn memory(text: &str) -> Result<usize, String> {
     let text = text.trim();
-    let (number, unit) = text.split_at(text.find(|letter: char| letter.is_alphabetic()).unwrap_or(text.len()));
+    let (number, unit) =
+        text.split_at(text.find(|letter: char| letter.is_alphabetic()).unwrap_or(text.len()));
     let size = match unit.to_ascii_lowercase().trim_end_matches('b') {
         "" => Some(1_u64),
         "k" => Some(1_000),

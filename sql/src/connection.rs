@@ -39,7 +39,11 @@ pub async fn serve(socket: TcpStream, shared: Arc<Shared>) {
     let startup = match timeout(STARTUP_TIME, handshake::greeting(&mut reader, &mut socket)).await {
         Ok(Ok(Greeting::Start(startup))) => startup,
         Ok(Ok(Greeting::Cancel(request))) => {
-            return request.secret_key.as_i32().into_iter().for_each(|secret| shared.registry.cancel(request.pid, secret));
+            return request
+                .secret_key
+                .as_i32()
+                .into_iter()
+                .for_each(|secret| shared.registry.cancel(request.pid, secret));
         }
         Ok(Err(error)) => return say_why(&socket, &error),
         Err(_) => return,
@@ -50,7 +54,8 @@ pub async fn serve(socket: TcpStream, shared: Arc<Shared>) {
     };
     let link = Arc::new(Link::new(socket, seat.signals.clone()));
     let login = handshake::login(&startup, seat.process_id);
-    let mut session = match login.and_then(|login| Session::new(shared.gateway.clone(), link.clone(), login)) {
+    let mut session = match login.and_then(|login| Session::new(shared.gateway.clone(), link.clone(), login))
+    {
         Ok(session) => session,
         Err(error) => return say_why(&link.socket, &error),
     };
@@ -64,11 +69,16 @@ pub async fn serve(socket: TcpStream, shared: Arc<Shared>) {
     session.close().await;
 }
 
-async fn admit<'a>(startup: &Startup, socket: &mut OwnedWriteHalf, shared: &'a Shared) -> Result<(Seat<'a>, Reservation)> {
+async fn admit<'a>(
+    startup: &Startup,
+    socket: &mut OwnedWriteHalf,
+    shared: &'a Shared,
+) -> Result<(Seat<'a>, Reservation)> {
     let (seat, mut memory) = (shared.registry.admit()?, shared.budget.reserve());
     memory.grow(SESSION_BYTES).map_err(|_| {
-        error!(TOO_MANY_CONNECTIONS, "sorry, too many clients already")
-            .with_hint("The other sessions use all memory. Try again later, or raise --memory-bytes of kv-sql.")
+        error!(TOO_MANY_CONNECTIONS, "sorry, too many clients already").with_hint(
+            "The other sessions use all memory. Try again later, or raise --memory-bytes of kv-sql.",
+        )
     })?;
     let welcome = handshake::welcome(startup, &seat).map_err(Error::internal)?;
     socket.write_all(&welcome).await.map_err(|_| disconnected())?;

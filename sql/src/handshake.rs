@@ -3,7 +3,9 @@
 use bytes::BytesMut;
 use pgwire::error::PgWireResult;
 use pgwire::messages::cancel::CancelRequest;
-use pgwire::messages::startup::{Authentication, BackendKeyData, NegotiateProtocolVersion, SecretKey, Startup};
+use pgwire::messages::startup::{
+    Authentication, BackendKeyData, NegotiateProtocolVersion, SecretKey, Startup,
+};
 use pgwire::messages::{DecodeContext, Message, PgWireFrontendMessage, SslNegotiationMetaMessage};
 use sql_session::Login;
 use sql_types::{Error, Result, bail, error};
@@ -32,12 +34,16 @@ pub async fn greeting(reader: &mut Reader, socket: &mut OwnedWriteHalf) -> Resul
     let mut context = DecodeContext::default();
     loop {
         let message = PgWireFrontendMessage::decode(&mut reader.buffer, &context);
-        match message.map_err(|_| error!(PROTOCOL_VIOLATION, "invalid startup packet: kv-sql speaks protocol 3"))? {
+        match message
+            .map_err(|_| error!(PROTOCOL_VIOLATION, "invalid startup packet: kv-sql speaks protocol 3"))?
+        {
             None => reader.fill().await?,
             Some(PgWireFrontendMessage::SslNegotiation(SslNegotiationMetaMessage::None)) => {
                 context.awaiting_frontend_ssl = false;
             }
-            Some(PgWireFrontendMessage::SslNegotiation(_)) => socket.write_all(b"N").await.map_err(|_| disconnected())?,
+            Some(PgWireFrontendMessage::SslNegotiation(_)) => {
+                socket.write_all(b"N").await.map_err(|_| disconnected())?
+            }
             Some(PgWireFrontendMessage::CancelRequest(request)) => return Ok(Greeting::Cancel(request)),
             Some(PgWireFrontendMessage::Startup(startup)) => return Ok(Greeting::Start(startup)),
             Some(_) => bail!(PROTOCOL_VIOLATION, "invalid startup packet"),
@@ -55,16 +61,25 @@ pub fn login(startup: &Startup, process_id: i32) -> Result<Login> {
         return Err(Error::unsupported("replication"));
     }
     let mut settings = options(given("options").unwrap_or_default())?;
-    let is_setting = |key: &str| !["user", "database", "options", "replication"].contains(&key) && !key.starts_with(EXTENSION);
+    let is_setting = |key: &str| {
+        !["user", "database", "options", "replication"].contains(&key) && !key.starts_with(EXTENSION)
+    };
     settings.extend(startup.parameters.clone().into_iter().filter(|(key, _)| is_setting(key)));
     let cut = |name: &str| name[..name.floor_char_boundary(NAME_BYTES)].to_owned();
-    Ok(Login { user: cut(user), database: cut(given("database").unwrap_or(user)), settings, process_id, seed: rand::random() })
+    Ok(Login {
+        user: cut(user),
+        database: cut(given("database").unwrap_or(user)),
+        settings,
+        process_id,
+        seed: rand::random(),
+    })
 }
 
 /// Returns the messages that accept a client.
 pub fn welcome(startup: &Startup, seat: &Seat<'_>) -> PgWireResult<BytesMut> {
     let mut out = BytesMut::new();
-    let extensions = Vec::from_iter(startup.parameters.keys().filter(|key| key.starts_with(EXTENSION)).cloned());
+    let extensions =
+        Vec::from_iter(startup.parameters.keys().filter(|key| key.starts_with(EXTENSION)).cloned());
     if startup.protocol_number_minor > NEWEST_MINOR || !extensions.is_empty() {
         let version = 3 << 16 | i32::from(startup.protocol_number_minor.min(NEWEST_MINOR));
         NegotiateProtocolVersion::new(version, extensions).encode(&mut out)?;

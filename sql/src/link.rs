@@ -60,7 +60,9 @@ impl Client for Link {
 
     fn poll_send(&self, context: &mut Context<'_>, bytes: &[u8]) -> Poll<Result<usize>> {
         loop {
-            match ready!(self.socket.as_ref().poll_write_ready(context)).and_then(|()| self.socket.try_write(bytes)) {
+            match ready!(self.socket.as_ref().poll_write_ready(context))
+                .and_then(|()| self.socket.try_write(bytes))
+            {
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
                 result => return Poll::Ready(result.map_err(|_| disconnected())),
             }

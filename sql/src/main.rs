@@ -44,7 +44,8 @@ fn main() -> ExitCode {
 }
 
 fn run(args: Args) -> Result<(), server::Failure> {
-    let runtime = tokio::runtime::Builder::new_multi_thread().thread_stack_size(STACK_BYTES).enable_all().build()?;
+    let runtime =
+        tokio::runtime::Builder::new_multi_thread().thread_stack_size(STACK_BYTES).enable_all().build()?;
     let result = runtime.block_on(server::run(args));
     runtime.shutdown_background();
     result

@@ -90,7 +90,10 @@ impl Reader {
     fn admit(&mut self, length: usize) -> Result<()> {
         if length > MESSAGE_BYTES {
             return Err(error!(PROGRAM_LIMIT_EXCEEDED, "a message of {length} bytes is too large")
-                .with_detail(format!("A statement, or its parameters, may have {} MiB.", MESSAGE_BYTES >> 20)));
+                .with_detail(format!(
+                    "A statement, or its parameters, may have {} MiB.",
+                    MESSAGE_BYTES >> 20
+                )));
         }
         self.memory.grow(length)
     }

@@ -65,8 +65,10 @@ impl Registry {
             bail!(CANNOT_CONNECT_NOW, "the database system is shutting down");
         }
         if sessions.by_id.len() >= self.limit {
-            return Err(error!(TOO_MANY_CONNECTIONS, "sorry, too many clients already")
-                .with_hint(format!("Close a connection, or raise --connections of kv-sql, which is {}.", self.limit)));
+            return Err(error!(TOO_MANY_CONNECTIONS, "sorry, too many clients already").with_hint(format!(
+                "Close a connection, or raise --connections of kv-sql, which is {}.",
+                self.limit
+            )));
         }
         let (secret, signals) = (rand::random(), Arc::<Signals>::default());
         loop {
@@ -81,7 +83,9 @@ impl Registry {
 
     /// Cancels the statement of a session, if the secret is right.
     pub fn cancel(&self, process_id: i32, secret: i32) {
-        if let Some((_, signals)) = lock(&self.sessions).by_id.get(&process_id).filter(|(own, _)| *own == secret) {
+        if let Some((_, signals)) =
+            lock(&self.sessions).by_id.get(&process_id).filter(|(own, _)| *own == secret)
+        {
             signals.is_canceled.store(true, SeqCst);
             signals.waker.wake();
         }

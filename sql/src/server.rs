@@ -41,7 +41,9 @@ pub enum Failure {
     PortTaken(SocketAddr),
     #[error("cannot listen on {0}: {1}")]
     Listen(SocketAddr, io::Error),
-    #[error("cannot reach the cluster at {0}: {1}\nStart one with `kv-node dev`, or name its nodes with --endpoints.")]
+    #[error(
+        "cannot reach the cluster at {0}: {1}\nStart one with `kv-node dev`, or name its nodes with --endpoints."
+    )]
     Cluster(String, Box<client::Error>),
     #[error("cannot read the catalog: {}", .0.message)]
     Catalog(sql_types::Error),

@@ -40,7 +40,10 @@ pub struct Login {
 }
 
 /// Runs `work`, and drops it if the statement is interrupted while it waits.
-pub(crate) async fn interruptible<T>(client: &dyn Client, work: impl Future<Output = Result<T>>) -> Result<T> {
+pub(crate) async fn interruptible<T>(
+    client: &dyn Client,
+    work: impl Future<Output = Result<T>>,
+) -> Result<T> {
     let mut work = pin!(work);
     poll_fn(|context| match work.as_mut().poll(context) {
         Poll::Pending => client.poll_interrupt(context).map(Err),

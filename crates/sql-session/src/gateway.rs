@@ -37,8 +37,9 @@ impl Gateway {
         if names.is_empty() && dead.is_empty() {
             return Ok(());
         }
-        let is_over =
-            |schema: &Schema| schema.gateway.is_some_and(|id| dead.contains(&id) || names.contains(&schema.name));
+        let is_over = |schema: &Schema| {
+            schema.gateway.is_some_and(|id| dead.contains(&id) || names.contains(&schema.name))
+        };
         while self.drop_schema(is_over).await? {}
         lock(&self.abandoned).retain(|name| !names.contains(name));
         Ok(())
@@ -66,7 +67,9 @@ impl Gateway {
                 sql_schema::drop_temporary_schema(schema, &mut transaction)?;
             }
             match transaction.commit().await {
-                Err(error) if error.state == SqlState::SERIALIZATION_FAILURE => transaction.start_over().await?,
+                Err(error) if error.state == SqlState::SERIALIZATION_FAILURE => {
+                    transaction.start_over().await?
+                }
                 result => return result.map(|()| found.is_some()),
             }
         }

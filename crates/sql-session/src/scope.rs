@@ -85,7 +85,10 @@ impl Environment for Scope {
             text: prepared.text.to_string(),
             time: prepared.time,
             parameters: prepared.parameters.clone(),
-            results: prepared.columns.as_ref().map(|columns| columns.iter().map(|column| column.ty).collect()),
+            results: prepared
+                .columns
+                .as_ref()
+                .map(|columns| columns.iter().map(|column| column.ty).collect()),
             from_sql: prepared.is_from_sql,
         };
         self.prepared.iter().map(describe).collect()

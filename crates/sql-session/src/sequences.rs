@@ -18,11 +18,18 @@ pub(crate) struct SequenceValues {
 }
 
 impl SequenceValues {
-    async fn run(&mut self, function: SequenceCall, arguments: &[Value], transaction: &mut Transaction) -> Result<i64> {
+    async fn run(
+        &mut self,
+        function: SequenceCall,
+        arguments: &[Value],
+        transaction: &mut Transaction,
+    ) -> Result<i64> {
         let catalog = transaction.catalog();
         let Some(id) = arguments.first() else {
-            let last = self.last.filter(|id| catalog.object(*id).is_some()).and_then(|id| self.current.get(&id));
-            let undefined = || error!(OBJECT_NOT_IN_PREREQUISITE_STATE, "lastval is not yet defined in this session");
+            let last =
+                self.last.filter(|id| catalog.object(*id).is_some()).and_then(|id| self.current.get(&id));
+            let undefined =
+                || error!(OBJECT_NOT_IN_PREREQUISITE_STATE, "lastval is not yet defined in this session");
             return last.copied().ok_or_else(undefined);
         };
         let id = Oid::try_from(id.as_int()?).map_err(Error::internal)?;

@@ -40,7 +40,12 @@ impl Tree {
         let memory = reserve(budget, bytes)?;
         let text = Arc::<str>::from(text);
         let trees = sql_bind::parse(&text)?.into_iter();
-        let tree = |parsed: sql_bind::Parsed| Self { node: parsed.node, text: text.clone(), span: parsed.span, bytes };
+        let tree = |parsed: sql_bind::Parsed| Self {
+            node: parsed.node,
+            text: text.clone(),
+            span: parsed.span,
+            bytes,
+        };
         Ok((trees.map(tree).collect(), memory))
     }
 
@@ -51,7 +56,9 @@ impl Tree {
 
     /// Returns whether the statement may run in a transaction block that has failed.
     pub fn ends_failure(&self) -> bool {
-        use TransactionStmtKind::{TransStmtCommit, TransStmtPrepare, TransStmtRollback, TransStmtRollbackTo};
+        use TransactionStmtKind::{
+            TransStmtCommit, TransStmtPrepare, TransStmtRollback, TransStmtRollbackTo,
+        };
         matches!(&self.node.node, Some(NodeEnum::TransactionStmt(statement))
             if matches!(statement.kind(), TransStmtCommit | TransStmtPrepare | TransStmtRollback | TransStmtRollbackTo))
     }
@@ -130,7 +137,10 @@ impl Bound {
         let Self { statement, columns, verb } = self;
         let version = scope.version.filter(|_| !statement.is_transient);
         let plan = Arc::new(sql_plan::plan(statement, scope)?);
-        let names = columns.iter().flat_map(|columns| &**columns).map(|column| size_of::<Column>() + column.name.len());
+        let names = columns
+            .iter()
+            .flat_map(|columns| &**columns)
+            .map(|column| size_of::<Column>() + column.name.len());
         let bytes = size_of::<Planned>() + plan.size() + names.sum::<usize>();
         let (writes, search_path) = (plan.writes(), scope.namespace.search_path.clone());
         Ok(Arc::new(Planned { plan, columns, verb, writes, bytes, version, search_path }))
@@ -158,7 +168,9 @@ impl Planned {
 
     /// Returns whether planning it again would give the same.
     pub fn fits(&self, scope: &Scope) -> bool {
-        self.version.is_some() && self.version == scope.version && self.search_path == scope.namespace.search_path
+        self.version.is_some()
+            && self.version == scope.version
+            && self.search_path == scope.namespace.search_path
     }
 }
 
@@ -214,7 +226,8 @@ impl Prepared {
 pub(crate) fn check_same_result(told: Option<&[Column]>, actual: Option<&[Column]>) -> Result<()> {
     let is_same = match (told, actual) {
         (Some(told), Some(actual)) => {
-            told.len() == actual.len() && told.iter().zip(actual).all(|(a, b)| a.ty == b.ty && a.name == b.name)
+            told.len() == actual.len()
+                && told.iter().zip(actual).all(|(a, b)| a.ty == b.ty && a.name == b.name)
         }
         (told, actual) => told.is_none() && actual.is_none(),
     };

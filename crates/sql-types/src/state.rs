@@ -8,6 +8,7 @@ pub struct SqlState(pub &'static str);
 impl SqlState {
     pub const SUCCESSFUL_COMPLETION: Self = Self("00000");
     pub const WARNING: Self = Self("01000");
+    pub const CONNECTION_DOES_NOT_EXIST: Self = Self("08003");
     pub const CONNECTION_FAILURE: Self = Self("08006");
     pub const TRANSACTION_RESOLUTION_UNKNOWN: Self = Self("08007");
     pub const PROTOCOL_VIOLATION: Self = Self("08P01");
@@ -86,6 +87,7 @@ impl SqlState {
     pub const AMBIGUOUS_PARAMETER: Self = Self("42P08");
     pub const AMBIGUOUS_ALIAS: Self = Self("42P09");
     pub const INVALID_COLUMN_REFERENCE: Self = Self("42P10");
+    pub const INVALID_CURSOR_DEFINITION: Self = Self("42P11");
     pub const INVALID_TABLE_DEFINITION: Self = Self("42P16");
     pub const INVALID_OBJECT_DEFINITION: Self = Self("42P17");
     pub const INDETERMINATE_DATATYPE: Self = Self("42P18");

@@ -34,7 +34,9 @@ impl Session {
                     _ if !trees.is_empty() => {
                         bail!(SYNTAX_ERROR, "cannot insert multiple commands into a prepared statement")
                     }
-                    Some(tree) if Verb::of(&tree.node).is_some() => self.prepare_query(text, &tree.node, &types, false)?,
+                    Some(tree) if Verb::of(&tree.node).is_some() => {
+                        self.prepare_query(text, &tree.node, &types, false)?
+                    }
                     Some(tree) => self.prepare_known(text, self.utility_command(tree), types)?,
                     None => self.prepare_known(text, Command::Empty, types)?,
                 }
@@ -46,7 +48,8 @@ impl Session {
     }
 
     fn parameter_type(&mut self, oid: Oid) -> Result<Type> {
-        let enumeration = |catalog: &Catalog, id| catalog.enumeration(id).ok().map(|_| Type::of(Scalar::Enum(id)));
+        let enumeration =
+            |catalog: &Catalog, id| catalog.enumeration(id).ok().map(|_| Type::of(Scalar::Enum(id)));
         if let Some(ty) = if oid == 0 { Some(Type::UNKNOWN) } else { Type::with_oid(oid) } {
             return Ok(ty);
         }
@@ -113,11 +116,16 @@ impl Session {
             && let Some(formats) = bind.result_formats.misfit(columns.len())
         {
             let columns = columns.len();
-            bail!(PROTOCOL_VIOLATION, "bind message has {formats} result formats but query has {columns} columns");
+            bail!(
+                PROTOCOL_VIOLATION,
+                "bind message has {formats} result formats but query has {columns} columns"
+            );
         }
         let progress = match (command, &scope) {
             // A query does not see what is written after this message.
-            (Command::Query(planned), Some(scope)) if !planned.writes => self.begin_execution(&planned, parameters, scope)?,
+            (Command::Query(planned), Some(scope)) if !planned.writes => {
+                self.begin_execution(&planned, parameters, scope)?
+            }
             (command, _) => Progress::Waiting(command, parameters, types),
         };
         let mut portal = Portal::new(progress, columns, memory);
@@ -151,7 +159,12 @@ impl Session {
         Ok(())
     }
 
-    pub(super) async fn execute(&mut self, body: &[u8], is_last: bool, is_first_try: bool) -> Result<Option<Ending>> {
+    pub(super) async fn execute(
+        &mut self,
+        body: &[u8],
+        is_last: bool,
+        is_first_try: bool,
+    ) -> Result<Option<Ending>> {
         let Execute { portal: name, limit } = Execute::decode(body)?;
         let name = cut(name);
         let mut portal = self.portals.remove(name).ok_or_else(|| no_portal(name))?;

@@ -64,7 +64,13 @@ impl Session {
     }
 
     /// Prepares a query or a write. The errors of the planner are left for when it runs, as in PostgreSQL.
-    pub(crate) fn prepare_query(&mut self, text: &str, node: &Node, types: &[Type], is_from_sql: bool) -> Result<Prepared> {
+    pub(crate) fn prepare_query(
+        &mut self,
+        text: &str,
+        node: &Node,
+        types: &[Type],
+        is_from_sql: bool,
+    ) -> Result<Prepared> {
         let bound = self.bind_query(node, Some(types))?;
         let (parameters, columns) = (bound.statement.parameters.clone(), bound.columns.clone());
         let planned = bound.plan(&self.scope()?).ok();
@@ -114,7 +120,11 @@ impl Session {
     }
 
     /// Returns the command of a prepared statement. A query is planned again if its plan no longer fits.
-    pub(crate) fn command_of(&mut self, prepared: &Prepared, scope: Option<&crate::scope::Scope>) -> Result<Command> {
+    pub(crate) fn command_of(
+        &mut self,
+        prepared: &Prepared,
+        scope: Option<&crate::scope::Scope>,
+    ) -> Result<Command> {
         let kept = lock(&prepared.command).0.clone();
         match kept {
             Some(Command::Query(planned)) if !scope.is_some_and(|scope| planned.fits(scope)) => {}

@@ -62,7 +62,10 @@ impl Log {
 }
 
 fn held_cursors(portals: &Portals) -> Portals {
-    portals.iter().filter_map(|(name, portal)| portal.copy_if_held().map(|copy| (name.clone(), copy))).collect()
+    portals
+        .iter()
+        .filter_map(|(name, portal)| portal.copy_if_held().map(|copy| (name.clone(), copy)))
+        .collect()
 }
 
 /// The session as the client knows it, for the case that a replay gives other answers.
@@ -94,7 +97,8 @@ impl Session {
         let portals = std::mem::replace(&mut self.portals, held_cursors(portals));
         let unsent = self.output.rewind();
         if self.output.replay() != Replay::Done && self.fallback.is_none() {
-            self.fallback = Some(Box::new(Fallback { state, portals, unsent, step, queue: self.queue.clone() }));
+            self.fallback =
+                Some(Box::new(Fallback { state, portals, unsent, step, queue: self.queue.clone() }));
         }
         self.log.steps.drain(..).rev().for_each(|step| self.queue.push_front(step));
         self.log.memory.clear();

@@ -44,7 +44,12 @@ impl Session {
 
     /// Starts a portal unless it has started. With `may_assume`, the end of the batch follows at once. With `is_simple`,
     /// the client has not been told the columns yet.
-    pub(super) async fn start(&mut self, portal: &mut Portal, may_assume: bool, is_simple: bool) -> Result<Started> {
+    pub(super) async fn start(
+        &mut self,
+        portal: &mut Portal,
+        may_assume: bool,
+        is_simple: bool,
+    ) -> Result<Started> {
         match &portal.progress {
             Progress::Waiting(Command::Empty, ..) => return Ok(Started::Empty),
             Progress::Waiting(command, ..) if command.ends_failure() => {}
@@ -82,7 +87,12 @@ impl Session {
         Ok(Started::Returning)
     }
 
-    pub(crate) fn begin_execution(&mut self, planned: &Planned, parameters: Vec<Value>, scope: &Scope) -> Result<Progress> {
+    pub(crate) fn begin_execution(
+        &mut self,
+        planned: &Planned,
+        parameters: Vec<Value>,
+        scope: &Scope,
+    ) -> Result<Progress> {
         if planned.writes && scope.values.is_read_only {
             check_only_temporary(planned, scope)?;
         }
@@ -117,8 +127,14 @@ impl Session {
     }
 
     /// Sends or skips up to `limit` rows of a portal. Returns their number, or for a write that of the changed rows.
-    pub(crate) async fn advance(&mut self, portal: &mut Portal, limit: u64, layout: Layout<'_>) -> Result<u64> {
-        let Progress::Returning(mut source, tag) = std::mem::replace(&mut portal.progress, Progress::Spent) else {
+    pub(crate) async fn advance(
+        &mut self,
+        portal: &mut Portal,
+        limit: u64,
+        layout: Layout<'_>,
+    ) -> Result<u64> {
+        let Progress::Returning(mut source, tag) = std::mem::replace(&mut portal.progress, Progress::Spent)
+        else {
             bail!(OBJECT_NOT_IN_PREREQUISITE_STATE, "portal cannot be run");
         };
         let scope = self.scope()?;
@@ -192,7 +208,8 @@ impl Session {
 
 /// Refuses a write in a read-only transaction, unless it changes only temporary tables.
 fn check_only_temporary(planned: &Planned, scope: &Scope) -> Result<()> {
-    let is_temporary = |id| scope.catalog().table(id).is_ok_and(|table| Some(table.schema) == scope.search_path().temporary);
+    let is_temporary =
+        |id| scope.catalog().table(id).is_ok_and(|table| Some(table.schema) == scope.search_path().temporary);
     let rules = &planned.plan.rules;
     if !rules.is_empty() && rules.iter().all(|rules| is_temporary(rules.table)) {
         return Ok(());

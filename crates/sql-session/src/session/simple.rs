@@ -39,13 +39,19 @@ impl Session {
         let script = Arc::new(Script { text, _memory: memory });
         self.log.retract();
         for (index, tree) in trees.iter().rev().enumerate() {
-            let action = Action::Statement { script: script.clone(), span: tree.span.clone(), is_last: index == 0 };
+            let action =
+                Action::Statement { script: script.clone(), span: tree.span.clone(), is_last: index == 0 };
             self.queue.push_front(Step::new(action, self.statement_time));
         }
         Ok(())
     }
 
-    pub(super) async fn script_statement(&mut self, script: &Script, span: Range<usize>, is_last: bool) -> Result<Option<Ending>> {
+    pub(super) async fn script_statement(
+        &mut self,
+        script: &Script,
+        span: Range<usize>,
+        is_last: bool,
+    ) -> Result<Option<Ending>> {
         // A long script may never have to wait for the store.
         yield_now().await;
         self.state.began.get_or_insert(self.statement_time);
@@ -67,7 +73,12 @@ impl Session {
         self.simple_statement(command, is_last, false).await
     }
 
-    async fn simple_statement(&mut self, command: Command, is_last: bool, may_assume: bool) -> Result<Option<Ending>> {
+    async fn simple_statement(
+        &mut self,
+        command: Command,
+        is_last: bool,
+        may_assume: bool,
+    ) -> Result<Option<Ending>> {
         let memory = reserve(&self.budget, command.bytes())?;
         let mut portal = Portal::new(Progress::Waiting(command, Vec::new(), Vec::new()), None, memory);
         let tag = match self.start(&mut portal, may_assume, true).await? {

@@ -21,13 +21,22 @@ pub(super) struct Script {
 pub(super) enum Action {
     Request(Request),
     /// A message that was not read.
-    Refusal { kind: u8, error: Error },
+    Refusal {
+        kind: u8,
+        error: Error,
+    },
     /// One statement of a script.
-    Statement { script: Arc<Script>, span: Range<usize>, is_last: bool },
+    Statement {
+        script: Arc<Script>,
+        span: Range<usize>,
+        is_last: bool,
+    },
     /// Makes sure that the answers until now may be sent.
     Confirm,
     /// Sends `ReadyForQuery`, after `Sync` or after a simple query.
-    Ready { is_sync: bool },
+    Ready {
+        is_sync: bool,
+    },
 }
 
 #[derive(Clone)]
@@ -122,7 +131,9 @@ impl Session {
         self.state.skip = Skip::Nothing;
         let values = &self.state.settings.current;
         if !Arc::ptr_eq(values, &self.state.reported) {
-            values.news(Some(&self.state.reported)).for_each(|(name, value)| self.output.setting(name, value));
+            values
+                .news(Some(&self.state.reported))
+                .for_each(|(name, value)| self.output.setting(name, value));
             self.state.reported = values.clone();
         }
         self.output.ready(match self.state.block {
@@ -150,7 +161,9 @@ impl Session {
             return Err(error);
         }
         match self.output.replay() {
-            Replay::Behind(_) if self.is_doomed || error.state == SqlState::QUERY_CANCELED => self.give_up(&error),
+            Replay::Behind(_) if self.is_doomed || error.state == SqlState::QUERY_CANCELED => {
+                self.give_up(&error)
+            }
             _ => self.fail(&step, &error),
         }
         Ok(())
@@ -158,12 +171,15 @@ impl Session {
 
     /// Sends the error of a step, and fails the transaction.
     pub(super) fn fail(&mut self, step: &Step, error: &Error) {
-        let position = error.position.zip(self.source.take()).and_then(|(position, (text, start))| {
-            Some(text.get(..start + position)?.chars().count() + 1)
-        });
+        let position = error
+            .position
+            .zip(self.source.take())
+            .and_then(|(position, (text, start))| Some(text.get(..start + position)?.chars().count() + 1));
         self.output.notice(error, position);
         self.state.skip = match &step.action {
-            Action::Request(Request { kind: b'Q' | b'F', .. }) | Action::Refusal { kind: b'Q' | b'F', .. } | Action::Statement { .. } => Skip::RestOfQuery,
+            Action::Request(Request { kind: b'Q' | b'F', .. })
+            | Action::Refusal { kind: b'Q' | b'F', .. }
+            | Action::Statement { .. } => Skip::RestOfQuery,
             _ => Skip::UntilSync,
         };
         self.abort();

@@ -36,8 +36,9 @@ const fn kilobytes(min: i32) -> Kind {
 pub(super) const TIMEOUT: Kind = Kind::Integer { min: 0, max: i32::MAX, unit: Some(Unit::Milliseconds) };
 const ISOLATION: Kind =
     Kind::Choice(&["serializable", "repeatable read", "read committed", "read uncommitted"]);
-const LEVEL: Kind =
-    Kind::Choice(&["debug5", "debug4", "debug3", "debug2", "debug1", "log", "info", "notice", "warning", "error"]);
+const LEVEL: Kind = Kind::Choice(&[
+    "debug5", "debug4", "debug3", "debug2", "debug1", "log", "info", "notice", "warning", "error",
+]);
 
 /// The settings that clients are told about whenever they change.
 pub(super) const REPORTED: [&str; 15] = [
@@ -84,7 +85,11 @@ pub(super) static DEFINITIONS: &[Definition] = &[
     pinned("default_tablespace", "", Kind::Text),
     pinned("default_with_oids", "off", Kind::Bool),
     pinned("exit_on_error", "off", Kind::Bool),
-    pinned("IntervalStyle", "postgres", Kind::Choice(&["postgres", "postgres_verbose", "sql_standard", "iso_8601"])),
+    pinned(
+        "IntervalStyle",
+        "postgres",
+        Kind::Choice(&["postgres", "postgres_verbose", "sql_standard", "iso_8601"]),
+    ),
     pinned("lc_messages", "C", Kind::Locale),
     pinned("lc_monetary", "C", Kind::Locale),
     pinned("lc_numeric", "C", Kind::Locale),
@@ -131,7 +136,11 @@ pub(super) static DEFINITIONS: &[Definition] = &[
     free("jit", "on", Kind::Bool),
     free("join_collapse_limit", "8", count(1, i32::MAX)),
     free("lock_timeout", "0", TIMEOUT),
-    free("log_min_duration_statement", "-1", Kind::Integer { min: -1, max: i32::MAX, unit: Some(Unit::Milliseconds) }),
+    free(
+        "log_min_duration_statement",
+        "-1",
+        Kind::Integer { min: -1, max: i32::MAX, unit: Some(Unit::Milliseconds) },
+    ),
     free("log_statement", "none", Kind::Choice(&["none", "ddl", "mod", "all"])),
     free("maintenance_work_mem", "64MB", kilobytes(64)),
     free("max_parallel_maintenance_workers", "2", count(0, 1024)),

@@ -11,7 +11,11 @@ pub(super) enum Kind {
     /// It cannot be changed.
     Constant,
     Bool,
-    Integer { min: i32, max: i32, unit: Option<Unit> },
+    Integer {
+        min: i32,
+        max: i32,
+        unit: Option<Unit>,
+    },
     /// A number that is not negative.
     Cost,
     Choice(&'static [&'static str]),
@@ -46,9 +50,13 @@ impl Unit {
             Self::Milliseconds => {
                 &[("d", 864e5), ("h", 36e5), ("min", 6e4), ("s", 1e3), ("ms", 1.0), ("us", 1e-3)]
             }
-            Self::Kilobytes => {
-                &[("TB", 1_073_741_824.0), ("GB", 1_048_576.0), ("MB", 1024.0), ("kB", 1.0), ("B", 1.0 / 1024.0)]
-            }
+            Self::Kilobytes => &[
+                ("TB", 1_073_741_824.0),
+                ("GB", 1_048_576.0),
+                ("MB", 1024.0),
+                ("kB", 1.0),
+                ("B", 1.0 / 1024.0),
+            ],
         }
     }
 }
@@ -56,7 +64,8 @@ impl Unit {
 impl Kind {
     /// Checks a value of the setting `name`, and returns it as `SHOW` spells it.
     pub fn normalize(self, name: &str, text: &str) -> Result<String> {
-        let invalid = || error!(INVALID_PARAMETER_VALUE, "invalid value for parameter \"{name}\": \"{text}\"");
+        let invalid =
+            || error!(INVALID_PARAMETER_VALUE, "invalid value for parameter \"{name}\": \"{text}\"");
         Ok(match self {
             Self::Constant => bail!(CANT_CHANGE_RUNTIME_PARAM, "parameter \"{name}\" cannot be changed"),
             Self::Bool => match boolean(text) {
@@ -73,7 +82,8 @@ impl Kind {
                 }
                 let number = f64::from(number);
                 let multiples = unit.filter(|_| number > 0.0).map(Unit::multiples).unwrap_or_default();
-                let (unit, size) = multiples.iter().find(|(_, size)| number % size == 0.0).unwrap_or(&("", 1.0));
+                let (unit, size) =
+                    multiples.iter().find(|(_, size)| number % size == 0.0).unwrap_or(&("", 1.0));
                 format!("{}{unit}", number / size)
             }
             Self::Cost => {
@@ -137,8 +147,8 @@ pub(crate) fn boolean(text: &str) -> Option<bool> {
 /// Returns the name of an encoding, or `None` if PostgreSQL has none like it.
 fn encoding(text: &str) -> Option<Result<&'static str>> {
     const OTHERS: [&str; 16] = [
-        "abc", "alt", "big5", "euc", "gb", "iso8859", "johab", "koi8", "latin", "mskanji", "mule", "shiftjis",
-        "sjis", "tcvn", "uhc", "win",
+        "abc", "alt", "big5", "euc", "gb", "iso8859", "johab", "koi8", "latin", "mskanji", "mule",
+        "shiftjis", "sjis", "tcvn", "uhc", "win",
     ];
     let letters = text.chars().filter(char::is_ascii_alphanumeric).collect::<String>().to_ascii_lowercase();
     match letters.as_str() {

@@ -73,7 +73,8 @@ impl Values {
                 }
                 let user = self.get("session_authorization").unwrap_or_default();
                 let names = kind::identifiers(text).unwrap_or_default().into_iter();
-                let schemas = names.map(|name| if name == "$user" { user.to_owned() } else { name }).collect();
+                let schemas =
+                    names.map(|name| if name == "$user" { user.to_owned() } else { name }).collect();
                 self.search_path = Arc::new(SearchPath { schemas, temporary: None });
             }
             _ => {}
@@ -149,8 +150,10 @@ impl Settings {
 
     /// Returns the name of a setting as `SHOW` spells it, and its value.
     pub fn get(&self, name: &str) -> Result<(String, &str)> {
-        let key = definitions::find(name).map_or_else(|| name.to_ascii_lowercase(), |found| found.name.to_owned());
-        let value = self.current.get(&key).or_else(|| self.initial.get(&key)).ok_or_else(|| unrecognized(name))?;
+        let key =
+            definitions::find(name).map_or_else(|| name.to_ascii_lowercase(), |found| found.name.to_owned());
+        let value =
+            self.current.get(&key).or_else(|| self.initial.get(&key)).ok_or_else(|| unrecognized(name))?;
         Ok((key, value))
     }
 
@@ -242,10 +245,15 @@ impl Settings {
     pub fn list(&self) -> Vec<(Setting, String)> {
         let mut list = Vec::from_iter(DEFINITIONS.iter().map(|definition| {
             let (name, kind) = (definition.name, definition.kind);
-            let plain = |text: &str| kind.number(text).map_or_else(|| text.to_owned(), |number| number.to_string());
-            let [shown, default] = [&self.current, &self.initial].map(|values| values.get(name).unwrap_or_default());
+            let plain =
+                |text: &str| kind.number(text).map_or_else(|| text.to_owned(), |number| number.to_string());
+            let [shown, default] =
+                [&self.current, &self.initial].map(|values| values.get(name).unwrap_or_default());
             let unit = if let Kind::Integer { unit, .. } = kind { unit.map(kind::Unit::name) } else { None };
-            (Setting { name: name.to_owned(), value: plain(shown), unit, default: plain(default) }, shown.to_owned())
+            (
+                Setting { name: name.to_owned(), value: plain(shown), unit, default: plain(default) },
+                shown.to_owned(),
+            )
         }));
         list.sort_by_cached_key(|(setting, _)| setting.name.to_ascii_lowercase());
         list
@@ -267,14 +275,16 @@ fn unrecognized(name: &str) -> Error {
 fn custom_name(name: &str) -> Result<String> {
     let is_letter = |letter: char| letter == '_' || letter.is_ascii_alphabetic() || !letter.is_ascii();
     let is_identifier = |part: &str| {
-        part.starts_with(is_letter) && part.chars().all(|next| is_letter(next) || matches!(next, '$' | '0'..='9'))
+        part.starts_with(is_letter)
+            && part.chars().all(|next| is_letter(next) || matches!(next, '$' | '0'..='9'))
     };
     if !name.contains('.') {
         return Err(unrecognized(name));
     }
     if !name.split('.').all(is_identifier) {
-        return Err(error!(INVALID_NAME, "invalid configuration parameter name \"{name}\"")
-            .with_detail("Custom parameter names must be two or more simple identifiers separated by dots."));
+        return Err(error!(INVALID_NAME, "invalid configuration parameter name \"{name}\"").with_detail(
+            "Custom parameter names must be two or more simple identifiers separated by dots.",
+        ));
     }
     Ok(name.to_ascii_lowercase())
 }

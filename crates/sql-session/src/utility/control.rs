@@ -76,7 +76,11 @@ impl Session {
     }
 
     fn check_explicit_block(&self, name: &str) -> Result<()> {
-        if matches!(self.state.block, Block::Explicit | Block::Failed) { Ok(()) } else { Err(needs_block(name)) }
+        if matches!(self.state.block, Block::Explicit | Block::Failed) {
+            Ok(())
+        } else {
+            Err(needs_block(name))
+        }
     }
 
     /// Returns the number of savepoints before the last one with this name.

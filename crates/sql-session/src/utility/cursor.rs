@@ -27,9 +27,17 @@ impl Session {
         self.portals.get(name).map(|portal| &**portal).ok_or_else(|| no_cursor(name))
     }
 
-    pub(super) fn declare(&mut self, statement: &DeclareCursorStmt, parameters: Vec<Value>, types: &[Type]) -> Result<&'static str> {
+    pub(super) fn declare(
+        &mut self,
+        statement: &DeclareCursorStmt,
+        parameters: Vec<Value>,
+        types: &[Type],
+    ) -> Result<&'static str> {
         let has = |bits: i32| statement.options & bits == bits;
-        for (bits, words) in [(SCROLL | NO_SCROLL, "SCROLL and NO SCROLL"), (ASENSITIVE | INSENSITIVE, "ASENSITIVE and INSENSITIVE")] {
+        for (bits, words) in [
+            (SCROLL | NO_SCROLL, "SCROLL and NO SCROLL"),
+            (ASENSITIVE | INSENSITIVE, "ASENSITIVE and INSENSITIVE"),
+        ] {
             if has(bits) {
                 bail!(INVALID_CURSOR_DEFINITION, "cannot specify both {words}");
             }
@@ -66,10 +74,14 @@ impl Session {
             FetchDirection::FetchForward if count > 0 => (0, distance),
             FetchDirection::FetchBackward if count < 0 => (0, distance),
             FetchDirection::FetchRelative if count > 0 => (distance - 1, 1),
-            FetchDirection::FetchAbsolute if count > 0 && distance > cursor.position => (distance - cursor.position - 1, 1),
+            FetchDirection::FetchAbsolute if count > 0 && distance > cursor.position => {
+                (distance - cursor.position - 1, 1)
+            }
             FetchDirection::FetchAbsolute if count == 0 && is_at_start => (0, 0),
             FetchDirection::FetchAbsolute => return Err(no_scrolling(cursor)),
-            _ if count == 0 && statement.ismove => return Ok(Outcome::Done(Tag::Counted("MOVE", is_on_row.into()))),
+            _ if count == 0 && statement.ismove => {
+                return Ok(Outcome::Done(Tag::Counted("MOVE", is_on_row.into())));
+            }
             _ if count == 0 && !is_on_row => (0, 0),
             _ => return Err(no_scrolling(cursor)),
         };

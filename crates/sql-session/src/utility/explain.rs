@@ -8,7 +8,12 @@ use super::{Outcome, child, constant_text, contents, is_on, options};
 use crate::Session;
 
 impl Session {
-    pub(super) async fn explain(&mut self, statement: &ExplainStmt, parameters: Vec<Value>, types: &[Type]) -> Result<Outcome> {
+    pub(super) async fn explain(
+        &mut self,
+        statement: &ExplainStmt,
+        parameters: Vec<Value>,
+        types: &[Type],
+    ) -> Result<Outcome> {
         check_options(statement)?;
         let query = child(&statement.query)?;
         let (planned, parameters) = match contents(query)? {
@@ -26,7 +31,8 @@ fn check_options(statement: &ExplainStmt) -> Result<()> {
         match name {
             // There is one form of plan, and it has no costs.
             "costs" | "verbose" => drop(is_on(option)?),
-            "analyze" | "buffers" | "generic_plan" | "memory" | "serialize" | "settings" | "summary" | "timing" | "wal" => {
+            "analyze" | "buffers" | "generic_plan" | "memory" | "serialize" | "settings" | "summary"
+            | "timing" | "wal" => {
                 if is_on(option).unwrap_or(true) {
                     return Err(Error::unsupported(format!("EXPLAIN with {}", name.to_ascii_uppercase())));
                 }
@@ -36,10 +42,15 @@ fn check_options(statement: &ExplainStmt) -> Result<()> {
                 Some(format @ ("json" | "xml" | "yaml")) => {
                     return Err(Error::unsupported(format!("EXPLAIN in the format {format}")));
                 }
-                Some(format) => bail!(INVALID_PARAMETER_VALUE, "unrecognized value for EXPLAIN option \"format\": \"{format}\""),
+                Some(format) => bail!(
+                    INVALID_PARAMETER_VALUE,
+                    "unrecognized value for EXPLAIN option \"format\": \"{format}\""
+                ),
                 None => bail!(SYNTAX_ERROR, "format requires a parameter"),
             },
-            _ => return Err(error!(SYNTAX_ERROR, "unrecognized EXPLAIN option \"{name}\"").at(option.location)),
+            _ => {
+                return Err(error!(SYNTAX_ERROR, "unrecognized EXPLAIN option \"{name}\"").at(option.location));
+            }
         }
     }
     Ok(())

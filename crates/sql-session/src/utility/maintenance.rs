@@ -63,7 +63,8 @@ impl Session {
         let mut analyzes = !statement.is_vacuumcmd;
         for option in options(&statement.options) {
             let name = option.defname.as_str();
-            if !(ANALYZE_OPTIONS.contains(&name) || statement.is_vacuumcmd && VACUUM_OPTIONS.contains(&name)) {
+            if !(ANALYZE_OPTIONS.contains(&name) || statement.is_vacuumcmd && VACUUM_OPTIONS.contains(&name))
+            {
                 return Err(error!(SYNTAX_ERROR, "unrecognized {tag} option \"{name}\"").at(option.location));
             }
             analyzes |= name == "analyze" && is_on(option)?;
@@ -75,7 +76,10 @@ impl Session {
         for node in &statement.rels {
             let NodeEnum::VacuumRelation(relation) = contents(node)? else { continue };
             if !analyzes && !relation.va_cols.is_empty() {
-                bail!(FEATURE_NOT_SUPPORTED, "ANALYZE option must be specified when a column list is provided");
+                bail!(
+                    FEATURE_NOT_SUPPORTED,
+                    "ANALYZE option must be specified when a column list is provided"
+                );
             }
             check_exists(relation, &scope)?;
         }

@@ -28,7 +28,12 @@ pub(crate) enum Outcome {
 }
 
 impl Session {
-    pub(crate) async fn utility(&mut self, tree: &Tree, parameters: Vec<Value>, types: &[Type]) -> Result<Outcome> {
+    pub(crate) async fn utility(
+        &mut self,
+        tree: &Tree,
+        parameters: Vec<Value>,
+        types: &[Type],
+    ) -> Result<Outcome> {
         let tag = match contents(&tree.node)? {
             NodeEnum::TransactionStmt(statement) => return self.control(statement).await,
             NodeEnum::VariableShowStmt(statement) => return self.show(&statement.name),
@@ -74,9 +79,12 @@ impl Session {
 
     /// Returns the columns of a statement's result, if it has one.
     pub(crate) fn utility_columns(&self, node: &Node) -> Result<Option<Arc<[Column]>>> {
-        let texts = |names: &[&str]| Some(names.iter().map(|name| Column::computed(name, Type::TEXT)).collect());
+        let texts =
+            |names: &[&str]| Some(names.iter().map(|name| Column::computed(name, Type::TEXT)).collect());
         Ok(match contents(node)? {
-            NodeEnum::VariableShowStmt(show) if show.name == "all" => texts(&["name", "setting", "description"]),
+            NodeEnum::VariableShowStmt(show) if show.name == "all" => {
+                texts(&["name", "setting", "description"])
+            }
             NodeEnum::VariableShowStmt(show) => texts(&[&self.state.settings.get(&show.name)?.0]),
             NodeEnum::ExplainStmt(_) => texts(&["QUERY PLAN"]),
             NodeEnum::FetchStmt(fetch) if !fetch.ismove => {
@@ -89,7 +97,12 @@ impl Session {
         })
     }
 
-    async fn change_schema(&mut self, tree: &Tree, parameters: &[Value], parameter_types: &[Type]) -> Result<String> {
+    async fn change_schema(
+        &mut self,
+        tree: &Tree,
+        parameters: &[Value],
+        parameter_types: &[Type],
+    ) -> Result<String> {
         if self.state.settings.current.is_read_only {
             let name = command_name(tree.own_text());
             bail!(READ_ONLY_SQL_TRANSACTION, "cannot execute {name} in a read-only transaction");
@@ -143,8 +156,20 @@ fn command_name(text: &str) -> String {
     let mut name = words.next().unwrap_or_default().to_ascii_uppercase();
     let is_unfinished = |name: &str| {
         let last = name.rsplit(' ').next().unwrap_or_default();
-        ["CREATE", "ALTER", "DROP", "OR", "REPLACE", "TEMP", "TEMPORARY", "UNIQUE", "MATERIALIZED", "FOREIGN", "REFRESH"]
-            .contains(&last)
+        [
+            "CREATE",
+            "ALTER",
+            "DROP",
+            "OR",
+            "REPLACE",
+            "TEMP",
+            "TEMPORARY",
+            "UNIQUE",
+            "MATERIALIZED",
+            "FOREIGN",
+            "REFRESH",
+        ]
+        .contains(&last)
     };
     while let Some(word) = words.next().filter(|_| is_unfinished(&name)) {
         name = format!("{name} {}", word.to_ascii_uppercase());

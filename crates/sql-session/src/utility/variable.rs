@@ -25,7 +25,9 @@ impl Session {
                 self.warn_outside_block("SET TRANSACTION");
                 self.set_modes(args, "", true)?;
             }
-            Kind::VarSetMulti if name == "SESSION CHARACTERISTICS" => self.set_modes(args, "default_", *is_local)?,
+            Kind::VarSetMulti if name == "SESSION CHARACTERISTICS" => {
+                self.set_modes(args, "default_", *is_local)?
+            }
             Kind::VarResetAll => self.state.settings.reset_all()?,
             Kind::VarSetMulti | Kind::Undefined => return Err(Error::unsupported(format!("SET {name}"))),
         }
@@ -54,7 +56,10 @@ impl Session {
             return self.returns("SHOW", [vec![Value::text(self.state.settings.get(name)?.1)]]);
         }
         let list = self.state.settings.list().into_iter();
-        self.returns("SHOW", list.map(|(setting, shown)| vec![Value::text(setting.name), Value::text(shown), Value::Null]))
+        self.returns(
+            "SHOW",
+            list.map(|(setting, shown)| vec![Value::text(setting.name), Value::text(shown), Value::Null]),
+        )
     }
 }
 

@@ -9,5 +9,5 @@ mod response;
 pub(crate) use output::{Output, Replay};
 pub use request::Request;
 pub(crate) use request::{Bind, Execute, Formats, Parse, Target, query};
-pub(crate) use response::{Column, Signal};
 pub use response::fatal_message;
+pub(crate) use response::{Column, Signal};

@@ -142,7 +142,8 @@ impl Output {
         }
         self.replaceable = self.buffer.len();
         while self.written < self.buffer.len() {
-            self.written += poll_fn(|context| client.poll_send(context, &self.buffer[self.written..])).await?;
+            self.written +=
+                poll_fn(|context| client.poll_send(context, &self.buffer[self.written..])).await?;
         }
         self.buffer.clear();
         (self.written, self.replaceable) = (0, 0);

@@ -27,7 +27,9 @@ struct Fields<'a>(&'a [u8]);
 
 impl<'a> Fields<'a> {
     fn bytes(&mut self, length: usize) -> Result<&'a [u8]> {
-        self.0.split_off(..length).ok_or_else(|| error!(PROTOCOL_VIOLATION, "insufficient data left in message"))
+        self.0
+            .split_off(..length)
+            .ok_or_else(|| error!(PROTOCOL_VIOLATION, "insufficient data left in message"))
     }
 
     fn array<const N: usize>(&mut self) -> Result<[u8; N]> {
@@ -112,7 +114,8 @@ impl<'a> Parse<'a> {
     pub fn decode(body: &'a [u8]) -> Result<Self> {
         let mut fields = Fields(body);
         let (name, text) = (fields.string()?, fields.string()?);
-        let types = (0..fields.count()?).map(|_| fields.array().map(Oid::from_be_bytes)).collect::<Result<_>>()?;
+        let types =
+            (0..fields.count()?).map(|_| fields.array().map(Oid::from_be_bytes)).collect::<Result<_>>()?;
         fields.end(Self { name, text, types })
     }
 }

@@ -77,7 +77,13 @@ impl Output {
         });
     }
 
-    pub fn row(&mut self, row: &[Value], columns: &[Column], formats: &Formats, context: Context<'_>) -> Result<()> {
+    pub fn row(
+        &mut self,
+        row: &[Value],
+        columns: &[Column],
+        formats: &Formats,
+        context: Context<'_>,
+    ) -> Result<()> {
         self.large_message(b'D', |out, scratch| {
             let start = out.len();
             out.put_u16(row.len() as u16);
