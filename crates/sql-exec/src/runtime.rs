@@ -18,7 +18,7 @@ pub struct Runtime<'a> {
 }
 
 /// The functions on sequences, which need the store and the state of the session.
-pub trait Sequences: Send {
+pub trait Sequences: Send + Sync {
     /// Calls one with its arguments from SQL, none of which is NULL. The first, if any, is the id of the sequence.
     fn call<'a>(
         &'a mut self,
