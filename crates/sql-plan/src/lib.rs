@@ -4,14 +4,19 @@
 //! statement has one register for each. So rows are never put together, and a correlated subquery simply reads the
 //! registers of the query around it.
 
+mod eval;
+mod explain;
 mod expr;
 mod operator;
+mod plan;
 mod planner;
 mod relation;
 mod statement;
 
+pub use eval::{Evaluator, Junction};
 pub use expr::{Application, Comparison, Expr, Subquery, SubqueryId, Var};
-pub use operator::Operator;
-pub use planner::{Plan, plan};
+pub use operator::{Cache, Constraint, FullJoin, Group, Lookup, Operator, Scan};
+pub use plan::{Plan, Subplan};
+pub use planner::plan;
 pub use relation::{Aggregate, CteId, JoinKind, Ranking, Relation, SetOperator, SortKey};
 pub use statement::{ConflictAction, OnConflict, Output, RowRules, Statement, Write, WriteKind};

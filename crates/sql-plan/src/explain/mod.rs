@@ -1,0 +1,123 @@
+//! `EXPLAIN`: a line for each operator, with its inputs indented below it.
+
+mod expr;
+mod keys;
+
+use sql_functions::Environment;
+use sql_types::text::quote_identifier;
+use sql_types::{Result, Value};
+
+use crate::{Expr, Operator, Plan, Ranking, Scan, WriteKind};
+
+impl Plan {
+    /// Returns the lines of `EXPLAIN`. Parameters without a value are shown by their numbers.
+    pub fn explain(&self, parameters: &[Value], environment: &dyn Environment) -> Result<Vec<String>> {
+        let printer = Printer { plan: self, parameters, environment };
+        let mut lines = Vec::new();
+        printer.tree(&self.root, 0, &mut lines);
+        for (title, subplans) in [("With", &self.ctes), ("Subquery", &self.subqueries)] {
+            for (position, subplan) in subplans.iter().enumerate() {
+                if let Some(subplan) = subplan {
+                    lines.push(format!("{title} {}", position + 1));
+                    printer.tree(&subplan.root, 1, &mut lines);
+                }
+            }
+        }
+        Ok(lines)
+    }
+}
+
+struct Printer<'a> {
+    plan: &'a Plan,
+    parameters: &'a [Value],
+    environment: &'a dyn Environment,
+}
+
+impl Printer<'_> {
+    fn tree(&self, operator: &Operator, mut depth: usize, lines: &mut Vec<String>) {
+        let indented = |depth: usize, line| format!("{}{line}", "  ".repeat(depth));
+        if let Some(line) = self.line(operator) {
+            lines.push(indented(depth, line));
+            depth += 1;
+        }
+        operator.inputs().into_iter().for_each(|input| self.tree(input, depth, lines));
+        if let Operator::Lookup(lookup) = operator {
+            lines.push(indented(depth, self.scan(&lookup.scan)));
+        }
+    }
+
+    /// Describes an operator, unless it does too little to be of interest.
+    fn line(&self, operator: &Operator) -> Option<String> {
+        let left = |outer| if outer { "Left " } else { "" };
+        Some(match operator {
+            Operator::Scan(scan) => self.scan(scan),
+            Operator::System { table, .. } => format!("Catalog {}", table.name),
+            Operator::Values { rows, .. } if rows.len() == 1 => "Values (1 row)".to_owned(),
+            Operator::Values { rows, .. } => format!("Values ({} rows)", rows.len()),
+            Operator::Functions { calls, .. } => {
+                format!("Function {}", self.list(calls.iter().map(|(call, _)| call)))
+            }
+            Operator::Cte(id) => format!("Read With {}", id.0 + 1),
+            Operator::Filter { condition, .. } => format!("Filter {}", self.expr(condition)),
+            Operator::Gate { condition, .. } => format!("Only If {}", self.expr(condition)),
+            Operator::Compute { .. } => return None,
+            Operator::Append(inputs) if inputs.len() == 1 => return None,
+            Operator::Append(_) => "Append".to_owned(),
+            Operator::Cache(cache) if cache.keys.is_empty() => "Cache".to_owned(),
+            Operator::Cache(cache) => format!("Hash {}", self.equalities(&cache.keys, &cache.probes)),
+            Operator::Join { outer, .. } => format!("{}Join", left(outer.is_some())),
+            Operator::Lookup(lookup) => {
+                format!("{}Lookup Join{}", left(lookup.outer), self.on(&lookup.condition))
+            }
+            Operator::FullJoin(join) => {
+                format!("Full Join {}{}", self.equalities(&join.keys, &join.probes), self.on(&join.condition))
+            }
+            Operator::Group(group) if group.keys.is_empty() => "Aggregate".to_owned(),
+            Operator::Group(group) => {
+                let keys = self.list(group.keys.iter().map(|(_, key)| key));
+                format!("Group By {keys}{}", if group.streams { " (streamed)" } else { "" })
+            }
+            Operator::Window { ranking: Ranking::RowNumber, .. } => "Window row_number".to_owned(),
+            Operator::Window { ranking: Ranking::Rank, .. } => "Window rank".to_owned(),
+            Operator::Window { ranking: Ranking::DenseRank, .. } => "Window dense_rank".to_owned(),
+            Operator::Distinct { keys, .. } => format!("Distinct {}", self.list(keys)),
+            Operator::Sort { keys, limit, .. } => {
+                let keys: Vec<_> = keys.iter().map(|key| self.sort_key(key)).collect();
+                format!("{}Sort {}", if limit.is_some() { "Top " } else { "" }, keys.join(", "))
+            }
+            Operator::Limit { limit, offset, .. } => {
+                let limit = limit.as_ref().map_or("ALL".to_owned(), |limit| self.expr(limit));
+                let offset = offset.as_ref().map(|offset| format!(" Offset {}", self.expr(offset)));
+                format!("Limit {limit}{}", offset.unwrap_or_default())
+            }
+            Operator::Match { intersect, all, .. } => {
+                format!(
+                    "{}{}",
+                    if *intersect { "Intersect" } else { "Except" },
+                    if *all { " All" } else { "" }
+                )
+            }
+            Operator::Claim { .. } => "Claim".to_owned(),
+            Operator::Write { write, .. } => match &write.kind {
+                WriteKind::Insert { values, .. } => format!("Insert {}", self.inserted(write, values)),
+                WriteKind::Update { .. } => format!("Update {}", quote_identifier(&write.table.name)),
+                WriteKind::Delete { .. } => format!("Delete {}", quote_identifier(&write.table.name)),
+            },
+        })
+    }
+
+    fn scan(&self, scan: &Scan) -> String {
+        let verb = if scan.is_point() { "Get" } else { "Scan" };
+        format!("{verb} {}{}", self.keys(scan), if scan.reverse { " (backwards)" } else { "" })
+    }
+
+    fn on(&self, condition: &Option<Expr>) -> String {
+        condition.as_ref().map(|condition| format!(" Where {}", self.expr(condition))).unwrap_or_default()
+    }
+
+    fn equalities(&self, keys: &[Expr], probes: &[Expr]) -> String {
+        let pairs =
+            keys.iter().zip(probes).map(|(key, probe)| format!("{} = {}", self.expr(key), self.expr(probe)));
+        pairs.collect::<Vec<_>>().join(" AND ")
+    }
+}

@@ -1,0 +1,76 @@
+//! A statement that is ready to run.
+
+use sql_types::Type;
+
+use crate::{Operator, Output, RowRules};
+
+/// How to run a statement. It can run any number of times, with any values of its parameters.
+#[derive(Debug)]
+pub struct Plan {
+    /// The rows.
+    pub root: Operator,
+    /// What the client gets for each row. It is `None` for a write without `RETURNING`.
+    pub outputs: Option<Vec<Output>>,
+    /// The subqueries, except those that turned out not to be needed.
+    pub subqueries: Vec<Option<Subplan>>,
+    /// The `WITH` queries, likewise.
+    pub ctes: Vec<Option<Subplan>>,
+    /// The types of the parameters.
+    pub parameters: Vec<Type>,
+    /// The rules of the tables that it may change.
+    pub rules: Vec<RowRules>,
+    /// A name for each variable.
+    pub vars: Vec<String>,
+    /// The number of [caches](crate::Cache).
+    pub caches: usize,
+    /// Whether it changes a table.
+    pub modifies: bool,
+    /// Whether any of its expressions [waits](crate::Expr::waits).
+    pub waits: bool,
+    pub(crate) claims: bool,
+    pub(crate) size: usize,
+}
+
+/// The plan of a subquery or of a `WITH` query.
+#[derive(Debug)]
+pub struct Subplan {
+    /// The rows.
+    pub root: Operator,
+    /// For an `IN` whose values can be collected once: the side of its equality that has them.
+    pub members: Option<usize>,
+    /// Whether it changes a table, and so must run even if nothing reads it.
+    pub modifies: bool,
+}
+
+impl Plan {
+    /// Returns a plan without rows, in which to evaluate expressions that belong to no statement.
+    #[must_use]
+    pub fn empty() -> Self {
+        Self {
+            root: Operator::Append(Vec::new()),
+            outputs: None,
+            subqueries: Vec::new(),
+            ctes: Vec::new(),
+            parameters: Vec::new(),
+            rules: Vec::new(),
+            vars: Vec::new(),
+            caches: 0,
+            modifies: false,
+            waits: true,
+            claims: false,
+            size: 0,
+        }
+    }
+
+    /// Returns whether it changes a table, or claims rows.
+    #[must_use]
+    pub fn writes(&self) -> bool {
+        self.modifies || self.claims
+    }
+
+    /// Returns roughly how many bytes of memory it takes.
+    #[must_use]
+    pub fn size(&self) -> usize {
+        self.size
+    }
+}

@@ -1,0 +1,165 @@
+//! Finds what a condition says about one column, in a form from which a scan can compute its spans.
+
+use sql_types::{Scalar, Type, Value};
+
+use super::analysis::Analysis;
+use super::walk::Vars;
+use crate::{Comparison, Constraint, Expr, Subquery, Var};
+
+/// The number of values that an array or a subquery is taken to have, if that is not known.
+const UNKNOWN_LIST: f64 = 5.0;
+
+/// A column of a table that is to be scanned.
+pub(super) struct Column<'a> {
+    pub analysis: &'a Analysis,
+    pub var: Var,
+    /// The variables of the table, none of which is known when the scan starts.
+    pub table: &'a Vars,
+}
+
+/// The values that a condition allows, and whether it is true for all of them.
+pub(super) struct Found {
+    pub constraint: Constraint,
+    pub exact: bool,
+}
+
+impl Column<'_> {
+    pub fn constraint(&self, condition: &Expr) -> Option<Found> {
+        let exact = |constraint| Some(Found { constraint, exact: true });
+        let is = |value| {
+            exact(Constraint::Compare(Comparison::Equal, Expr::Const(Value::Bool(value), Type::BOOL)))
+        };
+        match condition {
+            Expr::Compare(comparison, sides) => self.comparison(*comparison, sides),
+            Expr::NotDistinct(sides) => {
+                let equal = self.comparison(Comparison::Equal, sides)?.constraint;
+                Some(Found { constraint: Constraint::Any(vec![equal, Constraint::Null]), exact: false })
+            }
+            Expr::Var(..) if self.is(condition) => is(true),
+            Expr::IsNull(operand) if self.is(operand) => exact(Constraint::Null),
+            Expr::Not(operand) => match &**operand {
+                Expr::IsNull(operand) if self.is(operand) => exact(Constraint::NotNull),
+                operand if self.is(operand) => is(false),
+                _ => None,
+            },
+            Expr::And(terms) => {
+                let found: Vec<_> = terms.iter().filter_map(|term| self.constraint(term)).collect();
+                let exact = found.len() == terms.len() && found.iter().all(|found| found.exact);
+                Some(Found {
+                    constraint: all(found.into_iter().map(|found| found.constraint).collect())?,
+                    exact,
+                })
+            }
+            Expr::Or(arms) => {
+                let found: Vec<_> = arms.iter().map(|arm| self.constraint(arm)).collect::<Option<_>>()?;
+                let exact = found.iter().all(|found| found.exact);
+                let constraint = Constraint::Any(found.into_iter().map(|found| found.constraint).collect());
+                Some(Found { constraint, exact })
+            }
+            Expr::Quantified { all: false, array, element, test } => {
+                let Found { constraint, exact } = self.constraint(test).filter(|_| self.is_known(array))?;
+                Some(Found {
+                    constraint: Constraint::Elements((**array).clone(), *element, constraint.into()),
+                    exact,
+                })
+            }
+            Expr::Subquery(id, usage) => {
+                let Subquery::Any(test) = &**usage else { return None };
+                let Found { constraint, exact } = self.constraint(test)?;
+                let subquery = self.analysis.subquery(*id);
+                let is_known =
+                    subquery.free.is_empty() || !subquery.volatile && subquery.free.is_disjoint(self.table);
+                (is_known && constraint.points().is_some())
+                    .then(|| Found { constraint: Constraint::Rows(*id, constraint.into()), exact })
+            }
+            Expr::Call(call) if call.function.name == "~~" => match &call.arguments[..] {
+                [_, Expr::Const(Value::Text(pattern), _)] if pattern.starts_with(['%', '_']) => None,
+                [text, pattern]
+                    if self.is(text) && text.ty().base() == Type::TEXT && self.is_known(pattern) =>
+                {
+                    Some(Found { constraint: Constraint::Like(pattern.clone()), exact: false })
+                }
+                _ => None,
+            },
+            _ => None,
+        }
+    }
+
+    fn comparison(&self, comparison: Comparison, [left, right]: &[Expr; 2]) -> Option<Found> {
+        if comparison == Comparison::NotEqual {
+            return None;
+        }
+        [(left, comparison, right), (right, comparison.mirrored(), left)].into_iter().find_map(
+            |(column, comparison, value)| {
+                let (constraint, exact): (fn(_, _) -> _, _) = match column {
+                    _ if self.is(column) => (Constraint::Compare, true),
+                    Expr::Cast(column, to, _) if self.is(column) && keeps_integers(column.ty(), *to) => {
+                        (Constraint::Rounded, false)
+                    }
+                    _ => return None,
+                };
+                self.is_known(value)
+                    .then(|| Found { constraint: constraint(comparison, value.clone()), exact })
+            },
+        )
+    }
+
+    fn is(&self, expr: &Expr) -> bool {
+        matches!(expr, Expr::Var(var, _) if *var == self.var)
+    }
+
+    fn is_known(&self, expr: &Expr) -> bool {
+        self.analysis.is_independent(expr, self.table)
+    }
+}
+
+/// Returns whether a cast is from integers to a type that can represent them all.
+fn keeps_integers(from: Type, to: Type) -> bool {
+    match from.scalar {
+        Scalar::Int2 | Scalar::Int4 => to == Type::NUMERIC || to == Type::FLOAT8,
+        Scalar::Int8 => to == Type::NUMERIC,
+        _ => false,
+    }
+}
+
+/// Returns the intersection, unless there is nothing to intersect.
+pub(super) fn all(mut constraints: Vec<Constraint>) -> Option<Constraint> {
+    if constraints.len() > 1 { Some(Constraint::All(constraints)) } else { constraints.pop() }
+}
+
+impl Constraint {
+    /// Guesses the number of values, if they are single ones and not ranges.
+    pub(super) fn points(&self) -> Option<f64> {
+        match self {
+            Self::Compare(Comparison::Equal, _) | Self::Rounded(Comparison::Equal, _) | Self::Null => {
+                Some(1.0)
+            }
+            Self::Compare(..) | Self::Rounded(..) | Self::Like(_) | Self::NotNull => None,
+            Self::All(parts) => parts.iter().filter_map(Self::points).reduce(f64::min),
+            Self::Any(parts) => parts.iter().map(Self::points).sum(),
+            Self::Elements(array, _, each) => Some(length(array) * each.points()?),
+            Self::Rows(_, each) => Some(UNKNOWN_LIST * each.points()?),
+        }
+    }
+
+    /// Guesses the share of rows that it allows.
+    pub(super) fn share(&self) -> f64 {
+        match self {
+            Self::NotNull => 0.9,
+            Self::All(parts) => parts.iter().map(Self::share).product::<f64>().max(0.005),
+            Self::Any(parts) => parts.iter().map(Self::share).sum::<f64>().min(0.3),
+            Self::Elements(array, _, each) => (length(array) * each.share()).min(0.3),
+            Self::Like(_) => 0.01,
+            _ if self.points().is_some() => 0.005,
+            _ => 0.1,
+        }
+    }
+}
+
+fn length(array: &Expr) -> f64 {
+    match array {
+        Expr::Const(Value::Array(array), _) => array.elements.len() as f64,
+        Expr::Array(elements, _) => elements.len() as f64,
+        _ => UNKNOWN_LIST,
+    }
+}
