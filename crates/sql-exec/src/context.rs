@@ -1,12 +1,79 @@
 //! What the operators of a running statement share.
 
-use sql_functions::Environment;
-use sql_plan::{Expr, Operator, Plan, Var};
-use sql_txn::{Mark, Transaction};
-use sql_types::{Budget, Result, Value};
+use std::collections::BTreeMap;
+use std::task::Poll;
 
-use crate::operators::Cursor;
-use crate::{Sequences, write};
+use sql_functions::Environment;
+use sql_plan::{Evaluator, Plan, SubqueryId, Var};
+use sql_txn::{Mark, Transaction};
+use sql_types::{Budget, Value};
+
+use crate::canary::{Canary, planted};
+use crate::operators::CacheSlot;
+use crate::subquery::Members;
+use crate::{Runtime, Sequences, write};
+
+/// After this many steps, a statement lets other tasks run.
+const STEPS_PER_TURN: u32 = 512;
+
+/// The values of some variables.
+pub(crate) type Row = Box<[Value]>;
+
+/// Returns roughly the bytes that these values take as an entry of a collection.
+pub(crate) fn size_of_row(values: &[Value]) -> usize {
+    48 + values.iter().map(Value::size).sum::<usize>()
+}
+
+/// The state of a running statement.
+pub(crate) struct Frame {
+    pub registers: Vec<Value>,
+    parameters: Vec<Value>,
+    mark: Mark,
+    pending: write::Pending,
+    shared: Shared,
+}
+
+/// What a statement keeps beyond a single run of an operator.
+#[derive(Default)]
+pub(crate) struct Shared {
+    pub caches: Vec<CacheSlot>,
+    pub members: BTreeMap<SubqueryId, Members>,
+    /// The number of rows for the command tag.
+    pub changed: u64,
+    steps: u32,
+}
+
+impl Frame {
+    pub fn new(plan: &Plan, parameters: Vec<Value>, mark: Mark) -> Self {
+        let caches = std::iter::repeat_with(CacheSlot::default).take(plan.caches).collect();
+        Self {
+            registers: vec![Value::Null; plan.vars.len()],
+            parameters,
+            mark,
+            pending: write::Pending::default(),
+            shared: Shared { caches, ..Shared::default() },
+        }
+    }
+
+    pub fn changed(&self) -> u64 {
+        self.shared.changed
+    }
+
+    pub fn context<'a>(&'a mut self, plan: &'a Plan, runtime: &'a mut Runtime<'_>) -> Context<'a> {
+        Context {
+            plan,
+            transaction: runtime.transaction,
+            environment: runtime.environment,
+            budget: runtime.budget,
+            sequences: runtime.sequences,
+            mark: self.mark,
+            pending: &mut self.pending,
+            shared: &mut self.shared,
+            registers: &mut self.registers,
+            parameters: &self.parameters,
+        }
+    }
+}
 
 /// A running statement, with what its session has lent it.
 pub(crate) struct Context<'a> {
@@ -19,36 +86,77 @@ pub(crate) struct Context<'a> {
     pub mark: Mark,
     /// What the writes of the statement leave for its end.
     pub pending: &'a mut write::Pending,
+    pub shared: &'a mut Shared,
+    registers: &'a mut [Value],
+    parameters: &'a [Value],
 }
 
 impl Context<'_> {
     /// Returns the value of a variable.
-    pub fn get(&self, _var: Var) -> &Value {
-        todo!()
+    pub fn get(&self, var: Var) -> &Value {
+        &self.registers[var.0 as usize]
     }
 
     /// Sets a variable.
-    pub fn set(&mut self, _var: Var, _value: Value) {
-        todo!()
+    pub fn set(&mut self, var: Var, value: Value) {
+        self.registers[var.0 as usize] = value;
     }
 
-    /// Evaluates an expression.
-    pub async fn eval(&mut self, _expr: &Expr) -> Result<Value> {
-        todo!()
+    /// Returns the values of variables.
+    pub fn save(&self, vars: &[Var]) -> Row {
+        vars.iter().map(|var| self.get(*var).clone()).collect()
     }
 
-    /// Returns whether a condition is true, and so neither false nor NULL.
-    pub async fn test(&mut self, _condition: &Expr) -> Result<bool> {
-        todo!()
+    /// Sets variables.
+    pub fn restore(&mut self, vars: &[Var], values: impl IntoIterator<Item = Value>) {
+        vars.iter().zip(values).for_each(|(var, value)| self.set(*var, value));
     }
 
-    /// Sets the variables of an operator to its next row, and returns whether there is one.
-    pub async fn next(&mut self, _operator: &Operator, _cursor: &mut Cursor) -> Result<bool> {
-        todo!()
+    /// Sets variables to NULL.
+    pub fn clear(&mut self, vars: &[Var]) {
+        self.restore(vars, std::iter::repeat(Value::Null));
+    }
+
+    /// Returns the number of rows in the variable of a limit, if there is a limit.
+    pub fn limit(&self, var: Option<Var>) -> Option<usize> {
+        match self.get(var?) {
+            Value::Int(rows) => usize::try_from(*rows).ok(),
+            _ => None,
+        }
+    }
+
+    pub fn evaluator(&mut self) -> Evaluator<'_> {
+        Evaluator { registers: self.registers, parameters: self.parameters, environment: self.environment }
+    }
+
+    /// Returns the point from which scans read.
+    pub fn scan_mark(&self) -> Mark {
+        if planted(Canary::StatementSeesItsOwnWrites) { Mark::LATEST } else { self.mark }
+    }
+
+    /// Counts a step, and returns whether it is time to [`pause`].
+    pub fn step(&mut self) -> bool {
+        self.shared.steps = (self.shared.steps + 1) % STEPS_PER_TURN;
+        self.shared.steps == 0
     }
 
     /// Counts a step of a long loop, and now and then lets other tasks run.
     pub async fn tick(&mut self) {
-        todo!()
+        if self.step() {
+            pause().await;
+        }
     }
+}
+
+/// Lets other tasks run, and gives the session a chance to cancel the statement.
+pub(crate) async fn pause() {
+    let mut paused = false;
+    std::future::poll_fn(|task| {
+        if std::mem::replace(&mut paused, true) {
+            return Poll::Ready(());
+        }
+        task.waker().wake_by_ref();
+        Poll::Pending
+    })
+    .await;
 }

@@ -5,28 +5,78 @@ use std::sync::Arc;
 use sql_plan::Plan;
 use sql_types::{Result, Value};
 
-use crate::Runtime;
+use crate::context::{Context, Frame};
+use crate::operators::Cursor;
+use crate::{Runtime, write};
 
 /// One run of a plan. It borrows nothing between calls, so a portal or a cursor can keep it.
-pub struct Execution {}
+pub struct Execution {
+    plan: Arc<Plan>,
+    frame: Frame,
+    cursor: Cursor,
+    stage: Stage,
+    row: Vec<Value>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Stage {
+    New,
+    Running,
+    Done,
+}
 
 impl Execution {
     /// Prepares a run, which sees what the transaction has written until now.
-    pub fn new(_plan: Arc<Plan>, _parameters: Vec<Value>, _runtime: &mut Runtime<'_>) -> Self {
-        todo!()
+    pub fn new(plan: Arc<Plan>, parameters: Vec<Value>, runtime: &mut Runtime<'_>) -> Self {
+        let frame = Frame::new(&plan, parameters, runtime.transaction.mark());
+        Self { plan, frame, cursor: Cursor::default(), stage: Stage::New, row: Vec::new() }
     }
 
     /// Returns the next row, with a value for each of [`Plan::outputs`]. The first call makes all the writes.
     ///
     /// Long work yields to other tasks now and then. To cancel it, drop the future. After that or after an error, the
     /// execution must be dropped too.
-    pub async fn next(&mut self, _runtime: &mut Runtime<'_>) -> Result<Option<&[Value]>> {
-        todo!()
+    pub async fn next(&mut self, runtime: &mut Runtime<'_>) -> Result<Option<&[Value]>> {
+        if self.stage == Stage::Done {
+            return Ok(None);
+        }
+        let plan = &*self.plan;
+        let mut cx = self.frame.context(plan, runtime);
+        let has_row = cx.next(&plan.root, &mut self.cursor).await?;
+        self.row.clear();
+        if has_row && let Some(outputs) = &plan.outputs {
+            for output in outputs {
+                self.row.push(cx.eval(&output.value).await?);
+            }
+        }
+        if self.stage == Stage::New && plan.modifies {
+            Box::pin(finish_writes(&mut cx)).await?;
+        }
+        if has_row {
+            self.stage = Stage::Running;
+            return Ok(Some(&self.row));
+        }
+        // A portal may stay open for long, and should not hold memory meanwhile.
+        cx.shared.caches.clear();
+        cx.shared.members.clear();
+        (self.stage, self.cursor) = (Stage::Done, Cursor::default());
+        Ok(None)
     }
 
     /// Returns the number of rows that an `INSERT`, `UPDATE` or `DELETE` has changed.
     #[must_use]
     pub fn changed(&self) -> u64 {
-        todo!()
+        self.frame.changed()
     }
+}
+
+/// Runs the writes in `WITH` that nothing has read yet, in PostgreSQL's order. The others are found in their caches.
+async fn finish_writes(cx: &mut Context<'_>) -> Result<()> {
+    let plan = cx.plan;
+    for cte in plan.ctes.iter().rev().flatten() {
+        if cte.modifies {
+            cx.next(&cte.root, &mut Cursor::default()).await?;
+        }
+    }
+    write::finish(cx).await
 }

@@ -1,10 +1,12 @@
 //! Runs the plans of queries and writes.
 
+pub mod canary;
 mod context;
 mod eval;
 mod execution;
 mod operators;
 mod runtime;
+mod subquery;
 mod write;
 
 pub use eval::evaluate;

@@ -1,0 +1,9 @@
+//! Bugs that can be planted, one at a time, for the simulation to catch. Without the feature `canary`, none of them
+//! exists in the binary.
+
+canaries::canaries! {
+    /// A scan reads what its own statement has written, so that an `UPDATE` meets a row again.
+    StatementSeesItsOwnWrites,
+}
+
+canaries::planting!();

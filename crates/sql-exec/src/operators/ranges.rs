@@ -1,0 +1,264 @@
+//! Computes the keys and spans that a scan reads, from the constraints on the columns of its index.
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use sql_catalog::keys::prefix_end;
+use sql_functions::cast::{Coercion, cast};
+use sql_plan::{Comparison, Constraint, Scan};
+use sql_txn::Span;
+use sql_types::key::{self, Direction};
+use sql_types::{Reservation, Result, Type, Value};
+
+use super::Cursor;
+use crate::context::Context;
+
+/// Lists of values for several columns multiply. Beyond this many combinations, the later columns are only filtered.
+const MAX_COMBINATIONS: usize = 4096;
+
+/// Something to read.
+pub(super) enum Target {
+    Key(Bytes),
+    Span(Span),
+}
+
+/// The encoded values from `start` (inclusive) to `end` (exclusive). Each has a zero byte in front, so that a single
+/// byte of 1 can stand for the end of all values.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Range {
+    start: Vec<u8>,
+    end: Vec<u8>,
+    kind: Kind,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Kind {
+    /// One value, which is not NULL.
+    Value,
+    Null,
+    Many,
+}
+
+impl Range {
+    fn everything() -> Self {
+        Self { start: vec![0], end: vec![1], kind: Kind::Many }
+    }
+
+    fn size(&self) -> usize {
+        size_of::<Self>() + self.start.len() + self.end.len()
+    }
+
+    /// Narrows this range, which is a single value, by the range of the next column.
+    fn followed_by(&self, next: &Self) -> Self {
+        let extended = |bytes: &[u8]| match bytes {
+            [0, rest @ ..] => [&self.start, rest].concat(),
+            _ => self.end.clone(),
+        };
+        Self { start: extended(&next.start), end: extended(&next.end), kind: self.kind.max(next.kind) }
+    }
+}
+
+/// Returns what to read of the keys with this prefix, in ascending order.
+pub(super) async fn targets(
+    scan: &Scan,
+    prefix: Vec<u8>,
+    memory: &mut Reservation,
+    cx: &mut Context<'_>,
+) -> Result<Vec<Target>> {
+    let index = scan.index();
+    let mut ranges = vec![Range { end: prefix_end(&prefix), start: prefix, kind: Kind::Value }];
+    let mut depth = scan.equal.len();
+    for (constraint, key) in scan.constraints.iter().zip(&index.columns[depth..]) {
+        if ranges.iter().any(|range| range.kind == Kind::Many) {
+            break;
+        }
+        let values = Column { direction: key.direction, memory }.ranges(constraint, cx).await?;
+        if ranges.len() > 1
+            && values.len() > 1
+            && ranges.len().saturating_mul(values.len()) > MAX_COMBINATIONS
+        {
+            break;
+        }
+        let mut longer = Vec::new();
+        for range in &ranges {
+            for value in &values {
+                let range = range.followed_by(value);
+                memory.grow(range.size())?;
+                longer.push(range);
+            }
+        }
+        (ranges, depth) = (longer, depth + 1);
+    }
+    let is_whole_key = index.is_unique() && depth == index.columns.len();
+    let target = |Range { start, end, kind }| match kind {
+        Kind::Value if is_whole_key => Target::Key(start.into()),
+        _ => Target::Span(Span { start: start.into(), end: end.into() }),
+    };
+    Ok(ranges.into_iter().filter(|range| range.start < range.end).map(target).collect())
+}
+
+/// Computes the ranges of one column. They are always in ascending order, and do not overlap.
+struct Column<'a> {
+    direction: Direction,
+    memory: &'a mut Reservation,
+}
+
+impl Column<'_> {
+    fn ranges<'a>(
+        &'a mut self,
+        constraint: &'a Constraint,
+        cx: &'a mut Context<'_>,
+    ) -> BoxFuture<'a, Result<Vec<Range>>> {
+        Box::pin(async move {
+            cx.tick().await;
+            let mut all = Vec::new();
+            match constraint {
+                Constraint::Compare(comparison, expr) => {
+                    return Ok(self.compared(*comparison, &cx.eval(expr).await?));
+                }
+                Constraint::Rounded(comparison, expr) => {
+                    let value = cx.eval(expr).await?;
+                    let rounded =
+                        cast(&value, expr.ty(), Type::INT8, Coercion::Explicit, cx.environment.context());
+                    return Ok(self.near(*comparison, rounded.ok()));
+                }
+                Constraint::Like(pattern) => {
+                    let pattern = cx.eval(pattern).await?;
+                    return Ok(if pattern.is_null() { all } else { self.like(pattern.as_text()?) });
+                }
+                Constraint::Null => return Ok(vec![self.point(&Value::Null)]),
+                Constraint::NotNull => return Ok(vec![self.not_null()]),
+                Constraint::All(parts) => {
+                    all.push(Range::everything());
+                    for part in parts {
+                        all = intersection(&all, &self.ranges(part, cx).await?);
+                    }
+                }
+                Constraint::Any(parts) => {
+                    for part in parts {
+                        self.add(part, &mut all, cx).await?;
+                    }
+                }
+                Constraint::Elements(array, element, each) => {
+                    let Value::Array(array) = cx.eval(array).await? else { return Ok(all) };
+                    for value in &array.elements {
+                        cx.set(*element, value.clone());
+                        self.add(each, &mut all, cx).await?;
+                    }
+                }
+                Constraint::Rows(id, each) => {
+                    let (root, mut cursor) = (&cx.subplan(*id)?.root, Cursor::default());
+                    while cx.next(root, &mut cursor).await? {
+                        self.add(each, &mut all, cx).await?;
+                    }
+                }
+            }
+            Ok(union(all))
+        })
+    }
+
+    async fn add(
+        &mut self,
+        constraint: &Constraint,
+        all: &mut Vec<Range>,
+        cx: &mut Context<'_>,
+    ) -> Result<()> {
+        for range in self.ranges(constraint, cx).await? {
+            self.memory.grow(range.size())?;
+            all.push(range);
+        }
+        Ok(())
+    }
+
+    fn point(&self, value: &Value) -> Range {
+        let mut start = vec![0];
+        key::write(value, self.direction, &mut start);
+        Range { end: prefix_end(&start), start, kind: if value.is_null() { Kind::Null } else { Kind::Value } }
+    }
+
+    fn not_null(&self) -> Range {
+        let null = self.point(&Value::Null);
+        if self.direction.nulls_first {
+            Range { start: null.end, ..Range::everything() }
+        } else {
+            Range { end: null.start, ..Range::everything() }
+        }
+    }
+
+    fn compared(&self, comparison: Comparison, value: &Value) -> Vec<Range> {
+        if value.is_null() {
+            return Vec::new();
+        }
+        let point = self.point(value);
+        let below = |end| Range { end, ..self.not_null() };
+        let above = |start| Range { start, ..self.not_null() };
+        match if self.direction.descending { comparison.mirrored() } else { comparison } {
+            Comparison::Equal => vec![point],
+            Comparison::NotEqual => vec![below(point.start), above(point.end)],
+            Comparison::Less => vec![below(point.start)],
+            Comparison::LessOrEqual => vec![below(point.end)],
+            Comparison::Greater => vec![above(point.end)],
+            Comparison::GreaterOrEqual => vec![above(point.start)],
+        }
+    }
+
+    /// Returns the integers that may compare like this to a number, given that number rounded, if it is in range.
+    fn near(&self, comparison: Comparison, rounded: Option<Value>) -> Vec<Range> {
+        match (comparison, rounded) {
+            (Comparison::Equal, rounded) => self.compared(comparison, &rounded.unwrap_or_default()),
+            (Comparison::NotEqual, _) | (_, None) => vec![self.not_null()],
+            (Comparison::Less | Comparison::LessOrEqual, Some(bound)) => {
+                self.compared(Comparison::LessOrEqual, &bound)
+            }
+            (_, Some(bound)) => self.compared(Comparison::GreaterOrEqual, &bound),
+        }
+    }
+
+    /// Returns the strings that begin with the literal start of a pattern.
+    fn like(&self, pattern: &str) -> Vec<Range> {
+        let mut prefix = String::new();
+        let mut characters = pattern.chars();
+        while let Some(character) = characters.next().filter(|character| !matches!(character, '%' | '_')) {
+            prefix.extend(if character == '\\' { characters.next() } else { Some(character) });
+        }
+        let from = self.compared(Comparison::GreaterOrEqual, &Value::text(prefix.as_str()));
+        while let Some(last) = prefix.pop() {
+            if let Some(next) = (last..=char::MAX).nth(1) {
+                prefix.push(next);
+                return intersection(&from, &self.compared(Comparison::Less, &Value::text(prefix)));
+            }
+        }
+        from
+    }
+}
+
+fn union(mut ranges: Vec<Range>) -> Vec<Range> {
+    ranges.sort_unstable();
+    ranges.dedup_by(|next, last| {
+        let overlaps = next.start < last.end;
+        if overlaps {
+            last.kind = last.kind.max(next.kind);
+            if next.end > last.end {
+                last.end = std::mem::take(&mut next.end);
+            }
+        }
+        overlaps
+    });
+    ranges
+}
+
+fn intersection(mut first: &[Range], mut second: &[Range]) -> Vec<Range> {
+    let mut ranges = Vec::new();
+    while let ([one, after_one @ ..], [other, after_other @ ..]) = (first, second) {
+        let (start, end) = (Ord::max(&one.start, &other.start), Ord::min(&one.end, &other.end));
+        if start < end {
+            // A range never ends within a single value, so that is either wholly in it or not at all.
+            ranges.push(Range { start: start.clone(), end: end.clone(), kind: one.kind.min(other.kind) });
+        }
+        if one.end < other.end {
+            first = after_one;
+        } else {
+            second = after_other;
+        }
+    }
+    ranges
+}
