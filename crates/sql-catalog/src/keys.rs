@@ -5,7 +5,7 @@
 //! | letter | followed by | value |
 //! |---|---|---|
 //! | `c` | the id of an object (4 bytes) | its descriptor |
-//! | `g` | the id of a gateway (8 bytes) | its sign of life |
+//! | `g` | the id of a gateway, or the owner of a build (8 bytes) | its sign of life |
 //! | `i` | | the counter of ids |
 //! | `j` | the prefix of the keys to delete | a job that deletes them |
 //! | `r` | | the counter of row ids |
@@ -76,6 +76,12 @@ pub fn index_prefix(table: &Table, index: &Index) -> Vec<u8> {
     let mut prefix = table_prefix(table.id);
     prefix.extend_from_slice(&index.storage.to_be_bytes());
     prefix
+}
+
+/// Returns the key that a writer sets if it finds a duplicate in a unique index that is being built. That fails the build.
+#[must_use]
+pub fn duplicate_mark(table: &Table, index: &Index) -> Bytes {
+    index_prefix(table, index).into()
 }
 
 /// Returns the first key after all keys with this prefix, which must have a byte below `0xff`.

@@ -12,6 +12,6 @@ pub use catalog::{Catalog, FIRST_USER_OID, INFORMATION_SCHEMA, PG_CATALOG, PUBLI
 pub use object::{Enum, Kind, Object, Schema, Sequence, View, ViewColumn, ViewSource};
 pub use search::{Name, SearchPath};
 pub use table::{
-    Action, Check, Column, ColumnDefault, ColumnId, Deferral, ForeignKey, Identity, Index, IndexKind,
+    Action, Build, Check, Column, ColumnDefault, ColumnId, Deferral, ForeignKey, Identity, Index, IndexKind,
     KeyColumn, OnCommit, OperatorClass, Table,
 };

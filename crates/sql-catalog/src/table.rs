@@ -24,6 +24,8 @@ pub struct Table {
     pub primary: Index,
     /// The other indexes.
     pub indexes: Vec<Index>,
+    /// The indexes that are being filled. Writers maintain them, and nothing else sees them.
+    pub builds: Vec<Build>,
     /// The `CHECK` constraints, in the order of their names.
     pub checks: Vec<Check>,
     /// The foreign keys of this table.
@@ -170,6 +172,15 @@ impl Index {
     pub fn is_constraint(&self) -> bool {
         matches!(self.kind, IndexKind::PrimaryKey | IndexKind::UniqueConstraint)
     }
+}
+
+/// An index that is being filled, in many transactions.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct Build {
+    /// The index. If it is unique, writers do not enforce that yet: see [`crate::keys::duplicate_mark`].
+    pub index: Index,
+    /// A random number, under which the build keeps a record as a gateway does. If that stops changing, it is dropped.
+    pub owner: u64,
 }
 
 /// What an index enforces, and how it was declared.

@@ -87,6 +87,7 @@ impl Change<'_> {
             next_column: 1,
             primary: self.row_id_index().await?,
             indexes: Vec::new(),
+            builds: Vec::new(),
             checks: Vec::new(),
             foreign_keys: Vec::new(),
             referenced_by: Vec::new(),

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use sql_catalog::{Catalog, ColumnDefault, ColumnId, Object, Table, keys};
+use sql_catalog::{Catalog, ColumnDefault, ColumnId, KeyColumn, Object, Table, keys};
 use sql_types::{Oid, Result, Scalar, Type};
 
 use crate::draft::Draft;
@@ -85,6 +85,8 @@ impl Closure {
                 let dropped =
                     table.indexes.iter().filter(|index| self.items.contains(&Item::Index(index.id)));
                 dropped.for_each(|index| draft.discard(keys::index_prefix(&table, index)));
+                let is_dropped = |part: &KeyColumn| self.items.contains(&Item::Column(id, part.column));
+                draft.cancel_builds(id, |build| build.index.columns.iter().any(is_dropped))?;
                 draft.edit_table(id, |table| self.remove_parts(table))?;
             }
         }

@@ -6,7 +6,9 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use sql_catalog::{Catalog, Column, ColumnId, Enum, Index, Object, Schema, Sequence, Table, View, keys};
+use sql_catalog::{
+    Build, Catalog, Column, ColumnId, Enum, Index, Object, Schema, Sequence, Table, View, keys,
+};
 use sql_txn::Transaction;
 use sql_types::{Error, Oid, Result};
 
@@ -79,6 +81,16 @@ impl Draft {
         let table = self.owner(id)?.id;
         self.edit_table(table, |table| indexes_mut(table).find(|index| index.id == id).map(edit))?
             .ok_or_else(|| Error::internal(format!("there is no index {id}")))
+    }
+
+    /// Drops some builds of a table. Their statements then run again.
+    pub fn cancel_builds(&mut self, table: Oid, is_cancelled: impl Fn(&Build) -> bool) -> Result<()> {
+        let table = self.table(table)?.clone();
+        for build in table.builds.iter().filter(|build| is_cancelled(build)) {
+            self.discard(keys::index_prefix(&table, &build.index));
+            self.edit_table(table.id, |table| table.builds.retain(|other| other != build))?;
+        }
+        Ok(())
     }
 
     /// Returns the table of an index, a constraint or a column.

@@ -70,7 +70,11 @@ impl Change<'_> {
         if index.kind == IndexKind::PrimaryKey {
             self.set_primary(table.id, index).await?;
         } else {
-            self.fill_index(&table, &index).await?;
+            if matches!(self.request.node.node, Some(N::IndexStmt(_))) && !self.request.in_block {
+                index = self.fill_or_build(&table, index).await?;
+            } else {
+                self.fill_index(&table, &index).await?;
+            }
             self.draft.edit_table(table.id, |table| table.indexes.push(index))?;
         }
         Ok(id)

@@ -2,8 +2,10 @@
 //!
 //! A statement edits a draft of the catalog, and hands the changed descriptors to the transaction when it ends. Indexes
 //! are filled and constraints validated with the transaction's own reads and writes, so its limits apply to them.
+//! Only a lone `CREATE INDEX` can go beyond these.
 
 mod alter;
+mod build;
 mod change;
 mod column;
 mod comment;
@@ -33,6 +35,7 @@ mod view;
 use pg_query::protobuf::Node;
 use sql_types::{Type, Value};
 
+pub use build::drop_builds;
 pub use statement::{is_schema_change, run};
 pub use temporary::{before_commit, drop_temporary_schema};
 

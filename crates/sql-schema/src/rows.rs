@@ -83,12 +83,7 @@ impl<'a> Loader<'a> {
         let table = &self.table;
         let (key, value) = keys::entry(table, index, row);
         if index.is_unique() && !self.unique.insert(key.clone()) {
-            let values =
-                index.columns.iter().filter_map(|it| Some((it.column, row.get(table.position(it.column)?)?)));
-            return Err(error!(UNIQUE_VIOLATION, "could not create unique index \"{}\"", index.name)
-                .with_detail(format!("{} is duplicated.", key_text(table, values, self.scope.context())?))
-                .in_table(&self.scope.catalog().schema(table.schema)?.name, &table.name)
-                .in_constraint(&index.name));
+            return Err(duplicate(table, index, Some(row), &self.scope)?);
         }
         transaction.put(key, value).map_err(with_advice)
     }
@@ -132,6 +127,7 @@ impl Change<'_> {
     /// Gives all indexes of a table new, empty storage, and discards that of its descriptor `old`.
     pub async fn replace_storage(&mut self, old: &Table) -> Result<()> {
         old.all_indexes().for_each(|index| self.draft.discard(keys::index_prefix(old, index)));
+        self.draft.cancel_builds(old.id, |_| true)?;
         let count = self.draft.table(old.id)?.all_indexes().count();
         let first = self.new_ids(u32::try_from(count).map_err(Error::internal)?).await?;
         self.draft.edit_table(old.id, |table| {
@@ -139,6 +135,22 @@ impl Change<'_> {
             table.columns.iter_mut().for_each(|column| column.missing = None);
         })
     }
+}
+
+/// Returns the error for a new unique index in which two rows have the same key. One of them may be known.
+pub(crate) fn duplicate(
+    table: &Table,
+    index: &Index,
+    row: Option<&[Value]>,
+    scope: &Scope<'_>,
+) -> Result<Error> {
+    let error = error!(UNIQUE_VIOLATION, "could not create unique index \"{}\"", index.name)
+        .in_table(&scope.catalog().schema(table.schema)?.name, &table.name)
+        .in_constraint(&index.name);
+    let Some(row) = row else { return Ok(error.with_detail("Duplicate keys exist.")) };
+    let values =
+        index.columns.iter().filter_map(|it| Some((it.column, row.get(table.position(it.column)?)?)));
+    Ok(error.with_detail(format!("{} is duplicated.", key_text(table, values, scope.context())?)))
 }
 
 /// Returns `Key (a, b)=(1, 2)`.
@@ -165,5 +177,5 @@ fn with_advice(error: Error) -> Error {
     if error.state != SqlState::PROGRAM_LIMIT_EXCEEDED {
         return error;
     }
-    error.with_hint("Create the columns, indexes and constraints of a large table before loading its rows.")
+    error.with_hint("Define a large table before loading its rows. Only CREATE INDEX outside a transaction block works at any size.")
 }

@@ -31,7 +31,8 @@ impl Gateway {
         Arc::new(Self { database, budget, cache: Cache::new(cache_bytes), connections, sessions, abandoned })
     }
 
-    /// Drops the temporary schemas of sessions that could not do so, and those of dead gateways. Call it now and then.
+    /// Drops the temporary schemas of sessions that could not do so, those of dead gateways, and the builds of indexes
+    /// that have stopped. Call it now and then.
     pub async fn sweep(&self) -> Result<()> {
         let (names, dead) = (lock(&self.abandoned).clone(), self.database.dead_gateways());
         if names.is_empty() && dead.is_empty() {
@@ -41,6 +42,7 @@ impl Gateway {
             schema.gateway.is_some_and(|id| dead.contains(&id) || names.contains(&schema.name))
         };
         while self.drop_schema(is_over).await? {}
+        sql_schema::drop_builds(&dead, &self.database, &self.budget).await?;
         lock(&self.abandoned).retain(|name| !names.contains(name));
         Ok(())
     }

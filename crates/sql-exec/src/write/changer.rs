@@ -179,6 +179,26 @@ impl Changer {
                 self.known.entry(key.clone()).and_modify(|known| *known = Some(value.clone()));
             }
         }
+        for build in &self.table.builds {
+            self.maintain(&build.index, [&old, &new], cx).await?;
+        }
         Ok(new.or(old).map(|row| row.values))
+    }
+
+    /// Replaces the entry of a row in an index that is being built, and so may lack the old one.
+    async fn maintain(&self, index: &Index, rows: [&Option<Row>; 2], cx: &mut Context<'_>) -> Result<()> {
+        let [old, new] = rows.map(|row| row.as_ref().map(|row| keys::entry(&self.table, index, &row.values)));
+        if old == new {
+            return Ok(());
+        }
+        // A unique key may belong to another row, whose entry this change would destroy.
+        for (key, _) in old.iter().chain(&new).filter(|(_, value)| !value.is_empty()) {
+            let holder = cx.transaction.get(key.clone(), Mark::LATEST).await?;
+            if holder.is_some_and(|holder| old.as_ref().is_none_or(|(_, own)| *own != holder)) {
+                cx.transaction.put(keys::duplicate_mark(&self.table, index), Bytes::new())?;
+            }
+        }
+        old.into_iter().try_for_each(|(key, _)| cx.transaction.delete(key))?;
+        new.into_iter().try_for_each(|(key, value)| cx.transaction.put(key, value))
     }
 }

@@ -1,7 +1,7 @@
 //! Finds the gateways that have died and left temporary schemas.
 //!
 //! A gateway that has such schemas keeps changing its record. The others count their own rounds in which it has not, so
-//! clocks need not agree.
+//! clocks need not agree. The build of an index has a record too, and counts as a gateway of its own.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -36,9 +36,10 @@ async fn round(database: &Database, beat: i64, records: &mut Records) -> Result<
     let store = database.store();
     let catalog = database.catalogs().present().await?;
     database.discard_old_blocks();
-    let mut owners = BTreeSet::from_iter(catalog.objects().filter_map(|object| match object {
-        Object::Schema(schema) => schema.gateway,
-        _ => None,
+    let mut owners = BTreeSet::from_iter(catalog.objects().flat_map(|object| match object {
+        Object::Schema(schema) => Vec::from_iter(schema.gateway),
+        Object::Table(table) => table.builds.iter().map(|build| build.owner).collect(),
+        _ => Vec::new(),
     }));
     if owners.remove(&database.gateway()) {
         let changes = vec![(keys::gateway(database.gateway()), Some(encode_number(beat)))];

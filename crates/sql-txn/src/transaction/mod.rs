@@ -130,6 +130,12 @@ impl Transaction {
         self.this.writes.changed_at(key)
     }
 
+    /// Returns its database.
+    #[must_use]
+    pub fn database(&self) -> &Database {
+        &self.database
+    }
+
     /// Returns the memory of its session.
     #[must_use]
     pub fn budget(&self) -> &Budget {

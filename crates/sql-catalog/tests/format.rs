@@ -1,0 +1,112 @@
+//! What existing databases have stored. A change that fails these tests would make them unreadable.
+
+use sql_catalog::{Catalog, Kind, Object, PUBLIC, SearchPath, keys};
+use sql_types::{NoNames, Result, SqlState, Value};
+
+/// One descriptor of each kind.
+const DESCRIPTORS: &str = include_str!("descriptors.jsonl");
+
+fn stored(json: &str) -> Vec<u8> {
+    [&[1], json.as_bytes()].concat()
+}
+
+fn catalog() -> Result<Catalog> {
+    let mut catalog = Catalog::new();
+    for (json, id) in DESCRIPTORS.lines().zip([16384, 16385, 16400, 16401, 16402]) {
+        catalog.load(&keys::descriptor(id), &stored(json))?;
+    }
+    Ok(catalog)
+}
+
+#[test]
+fn descriptors_keep_their_format() {
+    let catalog = catalog().unwrap();
+    let objects = catalog.objects().filter(|object| object.id() >= 16384);
+    let encoded: Vec<_> = objects.map(|object| object.encode().unwrap()).collect();
+    assert_eq!(encoded, DESCRIPTORS.lines().map(stored).collect::<Vec<_>>());
+}
+
+#[test]
+fn unknown_descriptors_are_refused() {
+    let schema = DESCRIPTORS.lines().next().unwrap();
+    for (id, value) in
+        [(16384, [&[2], schema.as_bytes()].concat()), (16385, stored(schema)), (16384, stored("{"))]
+    {
+        let error = Catalog::new().load(&keys::descriptor(id), &value).unwrap_err();
+        assert_eq!(error.state, SqlState::DATA_CORRUPTED);
+    }
+}
+
+#[test]
+fn public_stays_dropped() {
+    let (mut catalog, tombstone) = (Catalog::new(), Object::tombstone(PUBLIC).unwrap());
+    assert_eq!(tombstone, b"\x01null"[..]);
+    catalog.load(&keys::descriptor(PUBLIC), &tombstone).unwrap();
+    assert_eq!(catalog.schema_named("public", &SearchPath::default()), None);
+    assert_eq!(Object::tombstone(16384), None);
+}
+
+#[test]
+fn keys_keep_their_layout() {
+    assert_eq!([keys::VERSION, keys::IDS, keys::ROW_IDS], [b"\xffsql/v", b"\xffsql/i", b"\xffsql/r"]);
+    assert_eq!(keys::descriptor(0x4001), b"\xffsql/c\0\0\x40\x01"[..]);
+    assert_eq!(keys::sequence(0x4001), b"\xffsql/s\0\0\x40\x01"[..]);
+    assert_eq!(keys::gateway(7), b"\xffsql/g\0\0\0\0\0\0\0\x07"[..]);
+    assert_eq!(keys::job(&keys::table_prefix(0x4001)), b"\xffsql/j\xffsql/t\0\0\x40\x01"[..]);
+    assert_eq!(keys::prefix_end(b"a\xff\xff"), b"b");
+}
+
+#[test]
+fn entries_keep_their_layout_and_lead_to_their_rows() {
+    let catalog = catalog().unwrap();
+    let table = catalog.table(16385).unwrap();
+    let mut entries = Vec::new();
+    for name in [Value::text("a"), Value::Null] {
+        let row = [Value::Int(10), name, Value::Int(5)];
+        let (row_key, _) = keys::entry(table, &table.primary, &row);
+        for index in table.all_indexes() {
+            let (key, value) = keys::entry(table, index, &row);
+            entries.push(format!("{} = {}", key.escape_ascii(), value.escape_ascii()).trim_end().to_owned());
+            if index != &table.primary {
+                assert_eq!(keys::row_key(table, index, &key, &value, &NoNames).unwrap(), row_key);
+            }
+        }
+    }
+    assert_eq!(entries, include_str!("entries.txt").lines().collect::<Vec<_>>());
+}
+
+#[test]
+fn old_rows_lose_dropped_columns_and_gain_added_ones() {
+    let catalog = catalog().unwrap();
+    let row = sql_types::row::encode([(1, &Value::Int(10)), (2, &Value::Null), (3, &Value::Bool(true))]);
+    let mut values = Vec::new();
+    keys::decode_row(catalog.table(16385).unwrap(), &row, &[4, 2, 1], &NoNames, |_, value| {
+        values.push(value)
+    })
+    .unwrap();
+    assert_eq!(values, [Value::Int(5), Value::Null, Value::Int(10)]);
+}
+
+#[test]
+fn objects_can_swap_their_names() {
+    let mut catalog = catalog().unwrap();
+    let lines: Vec<_> = DESCRIPTORS.lines().collect();
+    let [view, sequence] = [(2, r#""name":"v""#, r#""name":"s""#), (3, r#""name":"s""#, r#""name":"v""#)]
+        .map(|(line, old, new)| stored(&lines[line].replace(old, new)));
+    catalog.load(&keys::descriptor(16400), &view).unwrap();
+    catalog.load(&keys::descriptor(16401), &sequence).unwrap();
+    assert_eq!(catalog.relation_in(PUBLIC, "s"), Some((Kind::View, 16400)));
+    assert_eq!(catalog.relation_in(PUBLIC, "v"), Some((Kind::Sequence, 16401)));
+}
+
+#[test]
+fn only_names_are_shortened() {
+    let (catalog, path) =
+        (catalog().unwrap(), SearchPath { schemas: vec!["public".into()], temporary: None });
+    let text =
+        r#"f('a'::public.mood, '::public.mood', "::public.mood", 'public.s'::regclass, 'public.s'::text)"#;
+    assert_eq!(catalog.mentioned(text), [16402, 16401]);
+    assert_eq!(catalog.shorten(text, &SearchPath::default()), text);
+    let short = r#"f('a'::mood, '::public.mood', "::public.mood", 's'::regclass, 'public.s'::text)"#;
+    assert_eq!(catalog.shorten(text, &path), short);
+}
