@@ -1,67 +1,91 @@
 //! Parses SQL, and resolves its names and types.
 
-use pg_query::protobuf::{Node, RangeVar, TypeName};
+/// Returns from the function with an error at a location of the parser.
+macro_rules! fail {
+    ($location:expr, $state:ident, $($message:tt)+) => {
+        return Err(sql_types::error!($state, $($message)+).at($location))
+    };
+}
+
+/// Returns the contents of a node whose kind the grammar fixes.
+macro_rules! contents {
+    ($node:expr, $kind:ident) => {
+        match &$node.node {
+            Some(pg_query::NodeEnum::$kind(contents)) => Ok(contents),
+            _ => Err(sql_types::Error::internal(concat!("a node is not ", stringify!($kind)))),
+        }
+    };
+}
+
+mod binder;
+mod expr;
+mod link;
+mod names;
+mod parse;
+mod query;
+mod same;
+mod scope;
+mod stored;
+mod tree;
+mod walk;
+mod write;
+
+use pg_query::protobuf::Node;
 use sql_catalog::{Name, Table, ViewColumn, ViewSource};
 use sql_functions::Environment;
 use sql_plan::{Expr, Statement};
 use sql_types::{Oid, Result, Type};
 
-/// One statement of a text.
-#[derive(Clone, Debug)]
-pub struct Parsed {
-    /// The parse tree.
-    pub node: Node,
-    /// Where the statement is in the text, in bytes.
-    pub span: std::ops::Range<usize>,
-}
-
-/// Parses any number of statements.
-pub fn parse(_text: &str) -> Result<Vec<Parsed>> {
-    todo!()
-}
+use crate::binder::Binder;
+pub use crate::names::{relation_name, type_name};
+pub use crate::parse::{Parsed, parse};
+use crate::query::Usage;
 
 /// Binds a `SELECT`, `INSERT`, `UPDATE` or `DELETE`. The types of parameters that are `unknown` or not listed are
 /// inferred. With `None`, it may have no parameters.
 pub fn statement(
-    _node: &Node,
-    _parameters: Option<&[Type]>,
-    _environment: &dyn Environment,
+    node: &Node,
+    parameters: Option<&[Type]>,
+    environment: &dyn Environment,
 ) -> Result<Statement> {
-    todo!()
+    let mut binder = Binder::new(environment, parameters);
+    let (root, targets) = binder.statement(node)?;
+    binder.finish(root, targets)
 }
 
-/// Binds the `CHECK` of a table. `Var(n)` is the column at position `n` of [`Table::columns`].
-pub fn check(_node: &Node, _table: &Table, _environment: &dyn Environment) -> Result<Expr> {
-    todo!()
+/// Binds the `CHECK` of a table. `Var(n)` is the column at position `n` of [`Table::columns`]. Higher numbers belong to
+/// [`Expr::Let`] and [`Expr::Quantified`].
+pub fn check(node: &Node, table: &Table, environment: &dyn Environment) -> Result<Expr> {
+    let mut binder = Binder::new(environment, None);
+    binder.show_row(table)?;
+    binder.check(node)
 }
 
 /// Binds the `DEFAULT` of a column, or an argument of `EXECUTE`, with an assignment cast to its type.
-pub fn constant(_node: &Node, _column: &str, _ty: Type, _environment: &dyn Environment) -> Result<Expr> {
-    todo!()
+pub fn constant(node: &Node, column: &str, ty: Type, environment: &dyn Environment) -> Result<Expr> {
+    Binder::new(environment, None).default_expression(node, column, ty)
 }
 
 /// What the query of a view returns and uses.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct ViewQuery {
     /// The columns of the result.
     pub columns: Vec<ViewColumn>,
-    /// The relations that it names.
+    /// The relations that it names, without system tables. One that is spelled in two ways appears twice.
     pub sources: Vec<ViewSource>,
     /// The enums that it names.
     pub types: Vec<(Name, Oid)>,
 }
 
 /// Binds the query of a new view.
-pub fn view(_node: &Node, _environment: &dyn Environment) -> Result<ViewQuery> {
-    todo!()
-}
-
-/// Resolves the name of a type, with its modifier.
-pub fn type_name(_name: &TypeName, _environment: &dyn Environment) -> Result<Type> {
-    todo!()
-}
-
-/// Returns the name of a relation.
-pub fn relation_name(_relation: &RangeVar, _environment: &dyn Environment) -> Result<Name> {
-    todo!()
+pub fn view(node: &Node, environment: &dyn Environment) -> Result<ViewQuery> {
+    let mut binder = Binder::new(environment, None);
+    binder.new_view = Some(ViewQuery::default());
+    let query = binder.subselect(node, Usage::default())?;
+    let columns = query.targets.iter().map(|target| ViewColumn {
+        name: target.name.to_string(),
+        ty: target.value.ty(),
+        comment: None,
+    });
+    Ok(ViewQuery { columns: columns.collect(), ..binder.new_view.unwrap_or_default() })
 }

@@ -1,0 +1,69 @@
+//! Constants.
+
+use pg_query::protobuf::AConst;
+use pg_query::protobuf::a_const::Val;
+use sql_catalog::{FIRST_USER_OID, Name, ViewSource};
+use sql_plan::Expr;
+use sql_types::{Error, Oid, Result, Scalar, Type, Value, text};
+
+use crate::binder::Binder;
+
+impl Binder<'_> {
+    pub(super) fn literal(&mut self, constant: &AConst) -> Result<Expr> {
+        Ok(match &constant.val {
+            None => Expr::Const(Value::Null, Type::UNKNOWN),
+            Some(Val::Ival(number)) => Expr::Const(Value::Int(number.ival.into()), Type::INT4),
+            Some(Val::Fval(number)) => {
+                self.number(&number.fval).map_err(|error| error.at(constant.location))?
+            }
+            Some(Val::Boolval(truth)) => super::boolean(truth.boolval),
+            Some(Val::Sval(string)) => Expr::Const(Value::text(string.sval.as_str()), Type::UNKNOWN),
+            Some(Val::Bsval(_)) => return Err(Error::unsupported("a bit string").at(constant.location)),
+        })
+    }
+
+    /// Gives a number the narrowest of `integer`, `bigint` and `numeric` that can hold it.
+    fn number(&self, digits: &str) -> Result<Expr> {
+        let context = self.environment.context();
+        if !digits.contains('.')
+            && let Ok(Value::Int(number)) = text::parse(digits, Type::INT8, context)
+        {
+            let ty = if i32::try_from(number).is_ok() { Type::INT4 } else { Type::INT8 };
+            return Ok(Expr::Const(Value::Int(number), ty));
+        }
+        Ok(Expr::Const(text::parse(digits, Type::NUMERIC, context)?, Type::NUMERIC))
+    }
+
+    /// Reads a quoted literal, once its context has given it a type.
+    pub(super) fn read_literal(&mut self, literal: &str, ty: Type) -> Result<Value> {
+        if ty == Type::REGCLASS {
+            return self.read_relation(literal);
+        }
+        self.is_transient |= match ty.scalar {
+            Scalar::TimestampTz => true,
+            Scalar::Date | Scalar::Time | Scalar::Timestamp => {
+                let literal = literal.to_ascii_lowercase();
+                ["now", "today", "tomorrow", "yesterday"].iter().any(|word| literal.contains(word))
+            }
+            _ => false,
+        };
+        text::parse(literal, ty, self.environment.context())
+    }
+
+    /// A view depends on a relation that it names in a literal, as in `nextval('s')`, and follows its renames.
+    fn read_relation(&mut self, literal: &str) -> Result<Value> {
+        // No name in FROM has an empty schema.
+        let name = Name { schema: Some(String::new()), name: literal.to_owned() };
+        if let Some(source) =
+            self.view.iter().flat_map(|view| &view.sources).find(|source| source.name == name)
+        {
+            return Ok(Value::Int(source.id.into()));
+        }
+        let value = text::parse(literal, Type::REGCLASS, self.environment.context())?;
+        let id = Oid::try_from(value.as_int()?).unwrap_or(0);
+        if id >= FIRST_USER_OID && self.catalog().object(id).is_some() {
+            self.note_source(name, |name| ViewSource { name, id, columns: Vec::new(), used: Vec::new() });
+        }
+        Ok(value)
+    }
+}

@@ -1,0 +1,130 @@
+//! `WITH` queries. Each is bound once, where it is defined.
+
+use std::mem;
+
+use pg_query::NodeEnum;
+use pg_query::protobuf::{CommonTableExpr, CteMaterialize, WithClause};
+use sql_plan::{CteId, Expr, Relation};
+use sql_types::{Error, Result, bail};
+
+use super::Target;
+use crate::binder::{Binder, Role, Use};
+use crate::scope::{Column, Item};
+use crate::tree::{required, strings};
+
+/// How many one statement may have. Their names are searched in turn.
+const MAX_CTES: usize = 1_000;
+
+pub(crate) struct Cte {
+    pub relation: Relation,
+    /// `None` for a write without `RETURNING`.
+    pub targets: Option<Vec<Target>>,
+    /// Its references to the queries around it.
+    correlation: Vec<Use>,
+    /// Whether it has effects, or was declared as `MATERIALIZED`.
+    runs_once: bool,
+    references: usize,
+    height: usize,
+}
+
+impl Cte {
+    /// One that uses an outer query has to run again for each row of that.
+    pub(crate) fn is_inlined(&self) -> bool {
+        self.references == 1 && (!self.runs_once || !self.correlation.is_empty())
+    }
+}
+
+impl Binder<'_> {
+    pub(crate) fn with_clause(&mut self, with: Option<&WithClause>) -> Result<()> {
+        let Some(with) = with else { return Ok(()) };
+        if self.ctes.len() + with.ctes.len() > MAX_CTES {
+            bail!(STATEMENT_TOO_COMPLEX, "a statement can have at most {MAX_CTES} WITH queries");
+        }
+        let queries: Vec<_> =
+            with.ctes.iter().map(|node| contents!(node, CommonTableExpr)).collect::<Result<_>>()?;
+        for (position, query) in queries.iter().enumerate() {
+            if queries.iter().take(position).any(|other| other.ctename == query.ctename) {
+                fail!(
+                    query.location,
+                    DUPLICATE_ALIAS,
+                    "WITH query name \"{}\" specified more than once",
+                    query.ctename
+                );
+            }
+        }
+        if with.recursive {
+            self.level.ctes.extend(queries.iter().map(|query| (query.ctename.clone(), None)));
+        }
+        for query in queries {
+            let cte = self.cte(query).map_err(|error| error.at(query.location))?;
+            self.level.ctes.push((query.ctename.clone(), Some(self.ctes.len())));
+            self.ctes.push(cte);
+        }
+        Ok(())
+    }
+
+    fn cte(&mut self, query: &CommonTableExpr) -> Result<Cte> {
+        let node = required(query.ctequery.as_deref())?;
+        let writes = !matches!(node.node, Some(NodeEnum::SelectStmt(_)));
+        if writes && self.new_view.is_some() {
+            bail!(FEATURE_NOT_SUPPORTED, "views must not contain data-modifying statements in WITH");
+        }
+        if writes && self.level_number() > 1 {
+            bail!(
+                FEATURE_NOT_SUPPORTED,
+                "WITH clause containing a data-modifying statement must be at the top level"
+            );
+        }
+        let (mark, volatile_calls) = (self.uses.len(), self.volatile_calls);
+        let deepest = mem::replace(&mut self.deepest, self.depth);
+        let (relation, mut targets) = self.statement(node)?;
+        let height = self.deepest - self.depth;
+        self.deepest = self.deepest.max(deepest);
+        if query.search_clause.is_some() || query.cycle_clause.is_some() {
+            bail!(SYNTAX_ERROR, "WITH query is not recursive");
+        }
+        let (available, specified) = (targets.as_ref().map_or(0, Vec::len), query.aliascolnames.len());
+        if specified > available {
+            bail!(
+                INVALID_COLUMN_REFERENCE,
+                "WITH query \"{}\" has {available} columns available but {specified} columns specified",
+                query.ctename
+            );
+        }
+        for (target, name) in targets.iter_mut().flatten().zip(strings(&query.aliascolnames)) {
+            target.name = name.into();
+        }
+        let correlation = self.uses_since(mark).filter(|it| it.level <= self.level_number()).collect();
+        let runs_once = writes
+            || self.volatile_calls > volatile_calls
+            || query.ctematerialized() == CteMaterialize::Always;
+        Ok(Cte { relation, targets, correlation, runs_once, references: 0, height })
+    }
+
+    /// Binds a name in `FROM`, if it is that of a `WITH` query.
+    pub(super) fn cte_reference(&mut self, name: &str) -> Result<Option<(Relation, Item)>> {
+        let found = self.levels().flat_map(|level| level.ctes.iter().rev()).find(|(known, _)| known == name);
+        let Some(&(_, position)) = found else { return Ok(None) };
+        let position =
+            position.ok_or_else(|| Error::unsupported("a recursive or forward reference to a WITH query"))?;
+        let cte = &mut self.ctes[position];
+        cte.references += 1;
+        if cte.references > 1 && !cte.correlation.is_empty() {
+            return Err(Error::unsupported("a second reference to a WITH query that uses an outer query"));
+        }
+        let Some(targets) = cte.targets.take() else {
+            bail!(FEATURE_NOT_SUPPORTED, "WITH query \"{name}\" does not have a RETURNING clause")
+        };
+        self.uses.extend(&cte.correlation);
+        let height = cte.height;
+        let (vars, columns) = self.nested(height, |binder| {
+            let column = |Target { name, value, .. }: &Target| {
+                let var = binder.var_for(name.clone(), Role::Column, value)?;
+                Ok((var, Column { name: name.clone(), value: Expr::Var(var, value.ty()) }))
+            };
+            targets.iter().map(column).collect()
+        })?;
+        self.ctes[position].targets = Some(targets);
+        Ok(Some((Relation::Cte { id: CteId(position), columns: vars }, Item::new(Some(name), columns))))
+    }
+}

@@ -1,0 +1,131 @@
+//! The SQL that descriptors store as text: defaults and checks.
+
+use std::collections::BTreeSet;
+use std::mem;
+
+use pg_query::protobuf::Node;
+use sql_catalog::{Action, Column, ColumnDefault, Table};
+use sql_functions::cast::Coercion;
+use sql_plan::{Expr, RowRules, Var};
+use sql_types::{Error, Oid, Result, Type, Value, error};
+
+use crate::binder::Binder;
+use crate::expr::{Clause, Operand};
+use crate::parse::parse;
+use crate::scope::Item;
+use crate::tree::required;
+
+/// About how many bytes of SQL make one node of a tree.
+pub(crate) const BYTES_PER_NODE: usize = 4;
+
+/// What a statement or a cascade does to the rows of a table.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Change {
+    Insert,
+    Update,
+    Delete,
+}
+
+impl Binder<'_> {
+    /// Binds stored text in a level of its own. Positions in that text would mean nothing to the client.
+    pub(crate) fn in_isolation<T>(&mut self, bind: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
+        let (mark, level) = (self.uses.len(), self.level_number() + 1);
+        let floor = mem::replace(&mut self.floor, level);
+        let result = self.in_new_level(bind);
+        self.floor = floor;
+        self.uses.truncate(mark);
+        result.map_err(|error| Error::new(error.state, &error.message))
+    }
+
+    fn parse_expression(
+        &mut self,
+        text: &str,
+        bind: impl FnOnce(&mut Self, &Node) -> Result<Expr>,
+    ) -> Result<Expr> {
+        self.expand(text.len() / BYTES_PER_NODE)?;
+        let parsed = parse(&format!("SELECT {text}"))?;
+        let select = contents!(required(parsed.first())?.node, SelectStmt)?;
+        let target = contents!(required(select.target_list.first())?, ResTarget)?;
+        bind(self, required(target.val.as_deref())?)
+    }
+
+    /// Makes the columns of a table visible, as its checks see them.
+    pub(crate) fn show_row(&mut self, table: &Table) -> Result<Vec<Var>> {
+        let (vars, columns) = self.new_columns(table.columns.iter().map(|it| (it.name.as_str(), it.ty)))?;
+        let item = Item::new(Some(&table.name), columns);
+        self.level.items.push(Item { schema: Some(table.schema), ..item });
+        Ok(vars)
+    }
+
+    pub(crate) fn check(&mut self, node: &Node) -> Result<Expr> {
+        self.level.clause = Clause::Check;
+        self.condition(node, "CHECK")
+    }
+
+    pub(crate) fn default_expression(&mut self, node: &Node, column: &str, ty: Type) -> Result<Expr> {
+        self.level.clause = Clause::Default;
+        let operand = self.operand(node)?;
+        let from = operand.ty();
+        self.coerce(operand, ty, Coercion::Assignment)?.ok_or_else(|| {
+            let (ty, from) = (self.describe(ty), self.describe(from));
+            error!(
+                DATATYPE_MISMATCH,
+                "column \"{column}\" is of type {ty} but default expression is of type {from}"
+            )
+            .with_hint("You will need to rewrite or cast the expression.")
+        })
+    }
+
+    /// Returns what a column gets in place of a value.
+    pub(crate) fn default_of(&mut self, column: &Column) -> Result<Expr> {
+        match &column.default {
+            None => Ok(Expr::Const(Value::Null, column.ty)),
+            Some(ColumnDefault::Expression(text)) => self.in_isolation(|binder| {
+                binder.parse_expression(text, |binder, node| {
+                    binder.default_expression(node, &column.name, column.ty)
+                })
+            }),
+            Some(ColumnDefault::Sequence(id) | ColumnDefault::Identity(_, id)) => {
+                let sequence = Expr::Const(Value::Int((*id).into()), Type::REGCLASS);
+                let next = self.call_built_in("nextval", vec![Operand::implied(sequence)])?;
+                self.convert(Operand::implied(next), column.ty, Coercion::Assignment)
+            }
+        }
+    }
+
+    /// Returns the rules of the tables that the statement changes, and of those that its cascades can reach.
+    pub(crate) fn rules(&mut self) -> Result<Vec<RowRules>> {
+        let catalog = self.catalog();
+        let mut pending = mem::take(&mut self.changes);
+        let mut reached = BTreeSet::new();
+        while let Some((parent, change)) = pending.pop() {
+            if !reached.insert((parent, change)) || change == Change::Insert {
+                continue;
+            }
+            for &child in &catalog.table(parent)?.referenced_by {
+                for key in catalog.table(child)?.foreign_keys.iter().filter(|key| key.parent == parent) {
+                    match if change == Change::Delete { key.on_delete } else { key.on_update } {
+                        Action::NoAction | Action::Restrict => {}
+                        Action::Cascade => pending.push((child, change)),
+                        Action::SetNull | Action::SetDefault => pending.push((child, Change::Update)),
+                    }
+                }
+            }
+        }
+        let tables: BTreeSet<Oid> = reached.into_iter().map(|(table, _)| table).collect();
+        tables.into_iter().map(|id| self.in_isolation(|binder| binder.rules_of(catalog.table(id)?))).collect()
+    }
+
+    fn rules_of(&mut self, table: &Table) -> Result<RowRules> {
+        let row = self.show_row(table)?;
+        let checks = table.checks.iter().map(|check| self.parse_expression(&check.expression, Self::check));
+        let checks = checks.collect::<Result<_>>()?;
+        let resetting =
+            table.foreign_keys.iter().filter(|it| [it.on_delete, it.on_update].contains(&Action::SetDefault));
+        let reset: BTreeSet<_> = resetting.flat_map(|key| &key.columns).collect();
+        let columns = table.columns.iter().filter(|column| reset.contains(&column.id));
+        let defaults =
+            columns.map(|column| Ok((column.id, self.default_of(column)?))).collect::<Result<_>>()?;
+        Ok(RowRules { table: table.id, row, checks, defaults })
+    }
+}
