@@ -77,6 +77,8 @@ pub struct Application {
     pub types: Vec<Type>,
     /// The type of the result.
     pub result: Type,
+    /// Whether it was written with keywords, as `CURRENT_TIMESTAMP` is. That only matters for showing it again.
+    pub has_keywords: bool,
 }
 
 /// A comparison.

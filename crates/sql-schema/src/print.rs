@@ -14,6 +14,7 @@ use sql_types::datetime::TimeZone;
 use sql_types::text::{self, quote_identifier};
 use sql_types::{Context, Error, Oid, Result, Scalar, Type, Value, bail};
 
+use crate::expression::without_implicit_casts;
 use crate::lookup::place;
 
 /// The length of the longest text, in bytes. Nested `BETWEEN`s double it at each level.
@@ -54,14 +55,21 @@ impl Printer<'_> {
                 Expr::Const(value, from) if *from == ty.base() && !value.is_null() => {
                     format!("{}::{}", self.literal(value, *from)?.0, self.ty(*ty)?)
                 }
+                Expr::Call(call)
+                    if call.has_keywords
+                        && call.arguments.is_empty()
+                        && takes_precision(call.result, *ty) =>
+                {
+                    format!("{}({})", self.call(call)?, ty.modifier)
+                }
                 _ => format!("({})::{}", self.expr(inner)?, self.ty(*ty)?),
             },
-            Expr::Compare(comparison, sides) => self.infix(&**sides, symbol(*comparison))?,
+            Expr::Compare(comparison, sides) => self.compare(sides, symbol(*comparison))?,
             Expr::NotDistinct(sides) => match &**sides {
                 [value, Expr::Const(Value::Bool(truth), _)] => {
                     format!("({} IS {})", self.expr(value)?, keyword(*truth))
                 }
-                sides => format!("(NOT {})", self.infix(sides, "IS DISTINCT FROM")?),
+                sides => format!("(NOT {})", self.compare(sides, "IS DISTINCT FROM")?),
             },
             Expr::Not(inner) => match &**inner {
                 Expr::IsNull(value) => format!("({} IS NOT NULL)", self.expr(value)?),
@@ -69,7 +77,7 @@ impl Printer<'_> {
                     [value, Expr::Const(Value::Bool(truth), _)] => {
                         format!("({} IS NOT {})", self.expr(value)?, keyword(*truth))
                     }
-                    sides => self.infix(sides, "IS DISTINCT FROM")?,
+                    sides => self.compare(sides, "IS DISTINCT FROM")?,
                 },
                 _ => format!("(NOT {})", self.expr(inner)?),
             },
@@ -77,14 +85,17 @@ impl Printer<'_> {
             Expr::And(parts) => self.infix(parts, "AND")?,
             Expr::Or(parts) => self.infix(parts, "OR")?,
             Expr::IsNull(value) => format!("({} IS NULL)", self.expr(value)?),
-            Expr::Case(arms, otherwise, _) => self.case(arms, otherwise)?,
+            Expr::Case(arms, otherwise, _) => self.case(arms, otherwise, None)?,
             Expr::Coalesce(parts, _) => format!("COALESCE({})", self.list(parts, ", ")?),
             Expr::Extreme(true, parts, _) => format!("GREATEST({})", self.list(parts, ", ")?),
             Expr::Extreme(false, parts, _) => format!("LEAST({})", self.list(parts, ", ")?),
             Expr::Let(var, parts) => {
                 let value = self.expr(&parts[0])?;
                 self.bound.insert(*var, value);
-                self.expr(&parts[1])?
+                match &parts[1] {
+                    Expr::Case(arms, otherwise, _) => self.case(arms, otherwise, Some(*var))?,
+                    body => self.expr(body)?,
+                }
             }
             Expr::Array(elements, ty) if elements.is_empty() => format!("ARRAY[]::{}", self.ty(*ty)?),
             Expr::Array(elements, _) => format!("ARRAY[{}]", self.list(elements, ", ")?),
@@ -107,20 +118,40 @@ impl Printer<'_> {
         Ok(format!("({})", self.list(parts, &format!(" {operator} "))?))
     }
 
-    fn case(&mut self, arms: &[(Expr, Expr)], otherwise: &Expr) -> Result<String> {
-        let mut out = "\nCASE".to_owned();
-        for (when, then) in arms {
+    /// The binder compares `varchar` as it is, where PostgreSQL casts it to `text`.
+    fn side(&mut self, side: &Expr) -> Result<String> {
+        let text = self.expr(side)?;
+        Ok(if side.ty().base() == Type::VARCHAR { format!("({text})::text") } else { text })
+    }
+
+    fn compare(&mut self, [left, right]: &[Expr; 2], operator: &str) -> Result<String> {
+        Ok(format!("({} {operator} {})", self.side(left)?, self.side(right)?))
+    }
+
+    /// Prints `CASE` or `NULLIF`. A `subject` is computed once, so it must be printed once: it may be volatile.
+    fn case(&mut self, arms: &[(Expr, Expr)], otherwise: &Expr, subject: Option<Var>) -> Result<String> {
+        if let [(Expr::Compare(Comparison::Equal, sides), Expr::Const(Value::Null, _))] = arms
+            && sides[0] == *otherwise
+        {
+            return Ok(format!("NULLIF({})", self.list(&**sides, ", ")?));
+        }
+        let is_subject =
+            |side| matches!(without_implicit_casts(side), Expr::Var(var, _) if Some(*var) == subject);
+        let values = arms.iter().map(|(when, _)| match when {
+            Expr::Compare(Comparison::Equal, sides) if is_subject(&sides[0]) => Some(&sides[1]),
+            _ => None,
+        });
+        let (mut out, whens) = match (subject.and_then(|var| self.bound.get(&var)), values.collect()) {
+            (Some(subject), Some(values)) => (format!("\nCASE {subject}"), values),
+            _ => ("\nCASE".to_owned(), Vec::from_iter(arms.iter().map(|(when, _)| when))),
+        };
+        for (when, (_, then)) in whens.into_iter().zip(arms) {
             out = bounded(out + &format!("\n    WHEN {} THEN {}", self.expr(when)?, self.expr(then)?))?;
         }
         Ok(format!("{out}\n    ELSE {}\nEND", self.expr(otherwise)?))
     }
 
-    fn quantified(&mut self, all: bool, array: &Expr, element: Var, mut test: &Expr) -> Result<String> {
-        while let Expr::Let(var, parts) = test {
-            let value = self.expr(&parts[0])?;
-            self.bound.insert(*var, value);
-            test = &parts[1];
-        }
+    fn quantified(&mut self, all: bool, array: &Expr, element: Var, test: &Expr) -> Result<String> {
         let (operator, sides) = match test {
             Expr::Compare(comparison, sides) => (symbol(*comparison), &sides[..]),
             Expr::Call(call) if is_operator(call) => (call.function.name, &call.arguments[..]),
@@ -129,25 +160,44 @@ impl Printer<'_> {
         let mut array = self.expr(array)?;
         let [left, right] = sides else { return Err(refusal()) };
         match right {
+            Expr::Var(var, ty) if *var == element && ty.base() == Type::VARCHAR => {
+                array = format!("({array})::text[]")
+            }
             Expr::Var(var, _) if *var == element => {}
             Expr::Cast(inner, ty, _) if matches!(**inner, Expr::Var(var, _) if var == element) => {
                 array = format!("({array})::{}", self.ty(ty.array())?);
             }
             _ => return Err(refusal()),
         }
-        Ok(format!("({} {operator} {} ({array}))", self.expr(left)?, if all { "ALL" } else { "ANY" }))
+        Ok(format!("({} {operator} {} ({array}))", self.side(left)?, if all { "ALL" } else { "ANY" }))
     }
 
     fn call(&mut self, call: &Application) -> Result<String> {
         let name = call.function.name;
+        if call.has_keywords
+            && let Some(text) = self.with_keywords(name, &call.arguments)?
+        {
+            return Ok(text);
+        }
         Ok(match (name, &call.arguments[..]) {
             (_, [operand]) if is_operator(call) => format!("({name} {})", self.expr(operand)?),
             (_, operands) if is_operator(call) => self.infix(operands, name)?,
-            (
-                "current_timestamp" | "current_date" | "localtimestamp" | "localtime" | "current_user"
-                | "session_user",
-                [],
-            ) => name.to_uppercase(),
+            ("array_subscript" | "array_slice" | "jsonb_subscript", [base, subscripts @ ..]) => match base {
+                Expr::Var(var, _) if !self.bound.contains_key(var) => {
+                    format!("{}[{}]", self.expr(base)?, self.list(subscripts, ":")?)
+                }
+                _ => format!("({})[{}]", self.expr(base)?, self.list(subscripts, ":")?),
+            },
+            (_, arguments) => format!("{}({})", quote_identifier(name), self.list(arguments, ", ")?),
+        })
+    }
+
+    /// Returns a call in the syntax that SQL has for this function, if there is one.
+    fn with_keywords(&mut self, name: &str, arguments: &[Expr]) -> Result<Option<String>> {
+        Ok(Some(match (name, arguments) {
+            ("now", []) => "CURRENT_TIMESTAMP".to_owned(),
+            ("current_database", []) => "CURRENT_CATALOG".to_owned(),
+            (_, []) => name.to_uppercase(),
             ("timezone", [zone, time]) => format!("({} AT TIME ZONE {})", self.expr(time)?, self.expr(zone)?),
             ("extract", [Expr::Const(Value::Text(field), _), time])
                 if !field.is_empty() && field.bytes().all(|byte| byte.is_ascii_lowercase()) =>
@@ -157,14 +207,26 @@ impl Printer<'_> {
             ("position", [text, part]) => {
                 format!("POSITION(({}) IN ({}))", self.expr(part)?, self.expr(text)?)
             }
-            (_, arguments) => format!("{}({})", quote_identifier(name), self.list(arguments, ", ")?),
-        })
+            ("substring", [text, bounds @ ..]) if bounds.iter().all(|bound| bound.ty() == Type::INT4) => {
+                format!("SUBSTRING({} FROM {})", self.expr(text)?, self.list(bounds, " FOR ")?)
+            }
+            ("btrim" | "ltrim" | "rtrim", [text, characters @ ..]) => {
+                let side = match name {
+                    "ltrim" => "LEADING",
+                    "rtrim" => "TRAILING",
+                    _ => "BOTH",
+                };
+                let gap = if characters.is_empty() { "" } else { " " };
+                format!("TRIM({side}{gap}{} FROM {})", self.list(characters, "")?, self.expr(text)?)
+            }
+            _ => return Ok(None),
+        }))
     }
 
     fn constant(&self, value: &Value, ty: Type) -> Result<String> {
         Ok(match self.literal(value, ty)? {
             (literal, true) => literal,
-            (literal, false) => format!("{literal}::{}", self.ty(ty)?),
+            (literal, false) => format!("{literal}::{}", self.ty(ty.base())?),
         })
     }
 
@@ -237,6 +299,11 @@ fn refusal() -> Error {
 
 fn is_operator(call: &Application) -> bool {
     !call.function.name.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')
+}
+
+/// Returns whether a cast only sets the precision of a time, as `CURRENT_TIMESTAMP(3)` does.
+fn takes_precision(from: Type, to: Type) -> bool {
+    matches!(from, Type::TIME | Type::TIMESTAMP | Type::TIMESTAMPTZ) && to.base() == from && to.modifier >= 0
 }
 
 fn keyword(truth: bool) -> &'static str {

@@ -1,7 +1,7 @@
 //! Calls of functions.
 
 use pg_query::NodeEnum;
-use pg_query::protobuf::{FuncCall, SqlValueFunction, SqlValueFunctionOp};
+use pg_query::protobuf::{CoercionForm, FuncCall, SqlValueFunction, SqlValueFunctionOp};
 use sql_catalog::Name;
 use sql_functions::cast::Coercion;
 use sql_functions::resolve::{self, Resolved};
@@ -55,7 +55,8 @@ impl Binder<'_> {
         if call.func_variadic && !resolved.function.variadic {
             return Err(Error::unsupported(format!("VARIADIC in a call of {name}")));
         }
-        let application = self.apply(resolved, arguments)?;
+        let has_keywords = call.funcformat() == CoercionForm::CoerceSqlSyntax;
+        let application = Application { has_keywords, ..self.apply(resolved, arguments)? };
         if let Body::Aggregate(_) = application.function.body {
             return self.aggregate(call, application, mark);
         }
@@ -149,7 +150,7 @@ impl Binder<'_> {
             operands.into_iter().zip(&types).map(|(it, ty)| self.convert(it, *ty, Coercion::Implicit));
         let arguments = arguments.collect::<Result<_>>()?;
         self.volatile_calls += usize::from(function.volatility == Volatility::Volatile);
-        Ok(Application { function, arguments, types, result })
+        Ok(Application { function, arguments, types, result, has_keywords: false })
     }
 
     /// Calls a function that stands behind some syntax.
@@ -176,7 +177,10 @@ impl Binder<'_> {
                     .at(function.location));
             }
         };
-        let value = self.call_built_in(name, Vec::new())?;
+        let mut value = self.call_built_in(name, Vec::new())?;
+        if let Expr::Call(call) = &mut value {
+            call.has_keywords = true;
+        }
         if function.typmod < 0 {
             return Ok(value);
         }
