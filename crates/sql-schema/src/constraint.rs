@@ -211,16 +211,17 @@ impl Change<'_> {
         let mut scan = Scan::of_columns(self, table, vec![column.id]);
         while let Some(row) = scan.next(self.transaction).await? {
             if row.iter().any(Value::is_null) {
-                return Err(error!(
-                    NOT_NULL_VIOLATION,
-                    "{} contains null values",
-                    column_text(table, column)
-                )
-                .in_table(&self.draft.schema(table.schema)?.name, &table.name)
-                .in_column(&column.name));
+                return Err(self.null_violation(table, column)?);
             }
         }
         Ok(())
+    }
+
+    /// Returns the error for a column that is to be `NOT NULL`, but has a NULL.
+    pub fn null_violation(&self, table: &Table, column: &Column) -> Result<Error> {
+        Ok(error!(NOT_NULL_VIOLATION, "{} contains null values", column_text(table, column))
+            .in_table(&self.draft.schema(table.schema)?.name, &table.name)
+            .in_column(&column.name))
     }
 
     pub fn drop_not_null(&mut self, table: &Table, column: &Column) -> Result<()> {

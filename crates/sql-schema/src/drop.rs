@@ -126,6 +126,14 @@ impl Change<'_> {
                 self.check_settled(id, "DROP TABLE")?;
             }
         }
+        for item in &closure.items {
+            if let Item::Constraint(id) = *item
+                && let Some(key) = self.draft.owner(id)?.foreign_keys.iter().find(|key| key.id == id)
+                && targets.contains(item)
+            {
+                self.check_settled(key.parent, "ALTER TABLE")?;
+            }
+        }
         for table in closure.rekeyed(&self.draft) {
             self.check_settled(table, "ALTER TABLE")?;
             let index = self.row_id_index().await?;

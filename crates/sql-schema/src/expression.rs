@@ -128,7 +128,13 @@ pub(crate) fn without_implicit_casts(mut expr: &Expr) -> &Expr {
 /// Returns an expression and all that are below it.
 fn descendants(expr: &Expr) -> impl Iterator<Item = &Expr> {
     let mut stack = vec![expr];
-    std::iter::from_fn(move || stack.pop().inspect(|next| stack.extend(next.children())))
+    std::iter::from_fn(move || {
+        stack.pop().inspect(|next| match next {
+            // In SQL, the array comes last.
+            Expr::Quantified { array, test, .. } => stack.extend([&**test, &**array]),
+            _ => stack.extend(next.children()),
+        })
+    })
 }
 
 pub(crate) fn is_volatile(expr: &Expr) -> bool {

@@ -112,6 +112,10 @@ impl Change<'_> {
         while let Some(mut row) = scan.next(self.transaction).await? {
             if let Some((id, expr)) = computed {
                 let value = self.evaluate(expr, &row, &scope).await?;
+                let column = column(&new, id)?;
+                if column.not_null && value.is_null() {
+                    return Err(self.null_violation(&new, column)?);
+                }
                 let place = new.position(id).and_then(|at| row.get_mut(at));
                 *place.ok_or_else(|| Error::internal("a row lacks a column"))? = value;
             }

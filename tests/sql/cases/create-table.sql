@@ -98,7 +98,7 @@ CREATE INDEX ON model (b DESC, a);
 COMMENT ON COLUMN model.b IS 'bee';
 CREATE TABLE plain (first int, LIKE model, last int);
 CREATE TABLE whole (first int, LIKE model INCLUDING ALL);
-SELECT table_name, column_name, ordinal_position, is_nullable, column_default, is_identity FROM information_schema.columns WHERE table_name IN ('plain', 'whole');
+SELECT table_name, column_name, ordinal_position, is_nullable::text, column_default, is_identity::text FROM information_schema.columns WHERE table_name IN ('plain', 'whole');
 SELECT conrelid::regclass::text, conname, pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid IN ('plain'::regclass, 'whole'::regclass);
 SELECT indexdef, col_description('whole'::regclass, 4) FROM pg_indexes WHERE tablename = 'whole';
 INSERT INTO whole DEFAULT VALUES RETURNING *;

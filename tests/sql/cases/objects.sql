@@ -76,6 +76,7 @@ ALTER TYPE mood RENAME VALUE 'happy' TO 'glad';
 ALTER TYPE mood RENAME VALUE 'nothing' TO 'x';
 ALTER TYPE mood RENAME VALUE 'ok' TO 'meh';
 ALTER TYPE int4 ADD VALUE 'x';
+-- unsupported
 ALTER TYPE people ADD VALUE 'x';
 ALTER TYPE nothing ADD VALUE 'x';
 SELECT enumlabel, enumsortorder FROM pg_enum ORDER BY 2;
@@ -92,6 +93,7 @@ DROP TYPE feeling, other CASCADE;
 SELECT * FROM people;
 DROP TYPE feeling;
 DROP TYPE IF EXISTS feeling;
+-- unsupported
 DROP TYPE people;
 
 -- Views.
