@@ -72,7 +72,8 @@ impl Session {
                 Box::pin(self.recover(step, error)).await?;
             }
             self.check_replay();
-            if self.is_idle() {
+            // A replay begins from an idle state, but has to keep the random numbers and clock readings of its transaction.
+            if self.is_idle() && !self.queue.front().is_some_and(|step| step.is_repeated) {
                 self.forget_transaction();
             }
         }

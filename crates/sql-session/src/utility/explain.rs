@@ -49,7 +49,9 @@ fn check_options(statement: &ExplainStmt) -> Result<()> {
                 None => bail!(SYNTAX_ERROR, "format requires a parameter"),
             },
             _ => {
-                return Err(error!(SYNTAX_ERROR, "unrecognized EXPLAIN option \"{name}\"").at(option.location));
+                return Err(
+                    error!(SYNTAX_ERROR, "unrecognized EXPLAIN option \"{name}\"").at(option.location)
+                );
             }
         }
     }
