@@ -7,7 +7,7 @@ use sql_functions::resolve::{self, Resolved};
 use sql_plan::{Comparison, Expr};
 use sql_types::{Error, Result, Scalar, Type};
 
-use super::{Operand, Shared, all, any, record};
+use super::{Clause, Operand, Shared, all, any, record};
 use crate::binder::Binder;
 use crate::tree::{required, strings};
 
@@ -57,12 +57,14 @@ pub(super) fn are_numbers_of_one_kind(left: Type, right: Type) -> bool {
     kind(left).is_some() && kind(left) == kind(right)
 }
 
-/// Returns whether a cast would leave a value as it is. A comparison does without it, and so can use an index.
-pub(super) fn compares_as(from: Type, to: Type) -> bool {
-    are_numbers_of_one_kind(from, to) || (from.base() == Type::VARCHAR && to == Type::TEXT)
-}
-
 impl Binder<'_> {
+    /// Returns whether a comparison does without a cast that would leave the value as it is, and so can use an index.
+    /// Checks and defaults keep such casts of text, because `pg_get_expr` shows them.
+    pub(super) fn compares_as(&self, from: Type, to: Type) -> bool {
+        let is_stored = matches!(self.level.clause, Clause::Check | Clause::Default);
+        are_numbers_of_one_kind(from, to) || (from.base() == Type::VARCHAR && to == Type::TEXT && !is_stored)
+    }
+
     pub(super) fn operation(&mut self, operation: &AExpr) -> Result<Expr> {
         let location = operation.location;
         let name = self.operator_name(&operation.name).map_err(|error| error.at(location))?;
@@ -160,7 +162,7 @@ impl Binder<'_> {
             return self.apply(resolved, operands).map(|call| Expr::Call(Box::new(call)));
         };
         let sides = operands.into_iter().zip(resolved.arguments).map(|(operand, to)| match operand.ty() {
-            from if compares_as(from, to) => Ok(operand.value),
+            from if self.compares_as(from, to) => Ok(operand.value),
             _ => self.convert(operand, to, Coercion::Implicit),
         });
         let sides: Vec<_> = sides.collect::<Result<_>>()?;

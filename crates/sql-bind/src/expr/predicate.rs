@@ -8,7 +8,7 @@ use sql_plan::Expr;
 use sql_types::{Error, Result, Type};
 
 use super::coerce::can_coerce;
-use super::operator::{Side, compares_as};
+use super::operator::Side;
 use super::{Operand, Shared, all, any, boolean, not_if};
 use crate::binder::{Binder, Role};
 use crate::tree::required;
@@ -41,7 +41,8 @@ impl Binder<'_> {
                 self.describe(wanted)
             );
         }
-        let (array, ty) = if array.ty().is_array && !compares_as(given, wanted) || given == Type::UNKNOWN {
+        let (array, ty) = if array.ty().is_array && !self.compares_as(given, wanted) || given == Type::UNKNOWN
+        {
             (self.convert(array, wanted.array(), Coercion::Implicit)?, wanted)
         } else {
             (array.value, given)

@@ -1,0 +1,182 @@
+-- GROUP BY, HAVING, aggregates, windows, DISTINCT, ORDER BY and LIMIT.
+CREATE TABLE t (id int PRIMARY KEY, a int, b int, s varchar(5), j json);
+CREATE TABLE u (id int, t int, v numeric(5, 2));
+INSERT INTO t VALUES (1, 1, 1, 'x'), (2, 1, 2, 'y'), (3, 2, 2, 'x'), (4, NULL, 3, NULL), (5, 2, 2, 'z');
+INSERT INTO u VALUES (1, 1, 1.5), (2, 1, 2.5), (3, 3, NULL);
+
+SELECT a, count(*) FROM t GROUP BY a;
+SELECT a, count(*) FROM t GROUP BY 1;
+SELECT a AS k, s, count(*) FROM t GROUP BY k, s, a, 1;
+SELECT a AS b FROM t GROUP BY b;
+SELECT a + b, (a + b) * 2 FROM t GROUP BY a + b;
+SELECT b + a FROM t GROUP BY a + b;
+SELECT a FROM t GROUP BY a + b;
+SELECT t.a FROM t GROUP BY a;
+SELECT a, b FROM t GROUP BY (a, b);
+SELECT a, b FROM t GROUP BY ROW(a, b);
+SELECT 1 FROM t GROUP BY ();
+SELECT 1 FROM t WHERE false GROUP BY 1;
+SELECT 'k', count(*) FROM t GROUP BY 1;
+SELECT a FROM t GROUP BY DISTINCT a;
+SELECT a FROM t GROUP BY 2;
+SELECT a FROM t GROUP BY 0;
+SELECT a FROM t GROUP BY 'a';
+SELECT a FROM t GROUP BY true;
+SELECT a AS k, b AS k FROM t GROUP BY k;
+SELECT count(*) FROM t GROUP BY 1;
+SELECT 1 FROM t GROUP BY count(*);
+SELECT 1 FROM t GROUP BY j;
+SELECT * FROM t GROUP BY id;
+SELECT * FROM u GROUP BY id;
+SELECT * FROM (SELECT id, a FROM t) z GROUP BY id;
+SELECT x FROM (SELECT a, a AS x FROM t) z GROUP BY a;
+SELECT t.s, sum(v) FROM t LEFT JOIN u ON u.t = t.id GROUP BY t.id;
+SELECT t.s, v FROM t LEFT JOIN u ON u.t = t.id GROUP BY t.id;
+SELECT row_to_json(t) FROM u LEFT JOIN t ON u.id + 3 = t.id GROUP BY t.id;
+SELECT id, s FROM t JOIN u USING (id) GROUP BY t.id;
+SELECT id FROM t FULL JOIN u USING (id) GROUP BY id;
+SELECT a + 1 IN (2, 4), count(*) FROM t GROUP BY a + 1 IN (2, 4);
+SELECT CASE a + b WHEN 2 THEN 'two' END FROM t GROUP BY CASE a + b WHEN 2 THEN 'two' END;
+SELECT a + b BETWEEN 1 AND 3 FROM t GROUP BY a + b;
+SELECT a + 1.0 FROM t GROUP BY a + 1.00;
+SELECT s || 'x', s = 'x', upper(s) FROM t GROUP BY s;
+SELECT s::text = 'x', s = 'x', upper(s) FROM t GROUP BY s::text;
+SELECT a::bigint + 1 FROM t GROUP BY a::bigint;
+SELECT (SELECT max(v) FROM u WHERE u.t = t.a), count(*) FROM t GROUP BY (SELECT max(v) FROM u WHERE u.t = t.a);
+SELECT (SELECT min(v) FROM u WHERE u.t = t.a) FROM t GROUP BY (SELECT max(v) FROM u WHERE u.t = t.a);
+SELECT a, (SELECT count(*) FROM u WHERE u.t = t.a) FROM t GROUP BY a;
+SELECT a, (SELECT count(*) FROM u WHERE u.t = t.b) FROM t GROUP BY a;
+SELECT (SELECT a + b) FROM t GROUP BY a + b;
+SELECT a + b IN (SELECT id FROM u) FROM t GROUP BY a + b;
+SELECT (SELECT s) FROM t GROUP BY id;
+-- unsupported
+SELECT a FROM t GROUP BY ROLLUP (a);
+
+SELECT a FROM t GROUP BY a HAVING count(*) > 1;
+SELECT a FROM t GROUP BY a HAVING b > 1;
+SELECT 1 FROM t HAVING true;
+SELECT 1 HAVING false;
+SELECT a FROM t HAVING true;
+SELECT count(*) AS n FROM t HAVING n > 1;
+SELECT a FROM t GROUP BY a HAVING EXISTS (SELECT FROM u WHERE u.id = max(t.b) AND u.t = a);
+
+-- Aggregates.
+SELECT count(*), count(a), count(DISTINCT a), count(1), count(NULL), count('a'), sum(a), max(s), min('a') FROM t;
+SELECT count(*) FILTER (WHERE a = 1), sum(b) FILTER (WHERE s = 'x'), count(*) FROM t;
+SELECT string_agg(s, ',' ORDER BY id DESC), array_agg(a ORDER BY a NULLS FIRST, id) FROM t;
+SELECT string_agg(DISTINCT s, ',' ORDER BY s DESC), array_agg(DISTINCT a) FROM t;
+SELECT array_agg(DISTINCT a ORDER BY b) FROM t;
+SELECT count(DISTINCT j) FROM t;
+SELECT count(DISTINCT (a, b)) FROM t;
+SELECT count() FROM t;
+SELECT sum(*) FROM t;
+SELECT a, count(*) FROM t;
+SELECT count(*) FROM t ORDER BY a;
+SELECT sum(count(*)) FROM t;
+SELECT count(*) FILTER (WHERE count(*) > 0) FROM t;
+SELECT count(*) FILTER (WHERE a) FROM t;
+SELECT 1 FROM t WHERE count(*) > 0;
+SELECT 1 FROM t LIMIT count(*);
+VALUES (count(*));
+SELECT abs(DISTINCT 1);
+SELECT abs(1 ORDER BY 1);
+SELECT abs(1) FILTER (WHERE true);
+SELECT pi(*);
+SELECT abs(1) OVER ();
+SELECT (SELECT max(t.a)) FROM t;
+SELECT (SELECT max(t.a) + min(u.id) FROM u) FROM t;
+SELECT (SELECT max(t.a + u.id) FROM u) FROM t;
+SELECT a, (SELECT max(t.b)) FROM t;
+SELECT (SELECT count(*) FILTER (WHERE t.a = 1)) FROM t;
+SELECT 1 FROM t WHERE (SELECT max(t.a)) > 0;
+SELECT sum((SELECT max(t.a))) FROM t;
+SELECT sum((SELECT max(u.id) FROM u WHERE u.t = t.id)) FROM t;
+SELECT (SELECT m FROM (SELECT max(t.a) AS m) z) FROM t;
+-- unsupported
+SELECT percentile_disc(0.5) WITHIN GROUP (ORDER BY a) FROM t;
+
+-- Windows.
+SELECT id, row_number() OVER (ORDER BY id DESC), rank() OVER (ORDER BY a), dense_rank() OVER (ORDER BY b + 1) FROM t;
+SELECT id, row_number() OVER (PARTITION BY a ORDER BY id), rank() OVER () FROM t;
+SELECT id, rank() OVER w, rank() OVER (w ORDER BY b) FROM t WINDOW w AS (PARTITION BY a);
+SELECT id, rank() OVER v FROM t WINDOW w AS (PARTITION BY a), v AS (w ORDER BY b DESC);
+SELECT id, rank() OVER (ORDER BY a ROWS BETWEEN UNBOUNDED PRECEDING AND CURRENT ROW) FROM t;
+SELECT a, rank() OVER (ORDER BY sum(b) DESC, a) FROM t GROUP BY a;
+SELECT a, rank() OVER (ORDER BY b) FROM t GROUP BY a;
+SELECT DISTINCT rank() OVER (ORDER BY a + 1) FROM t ORDER BY rank() OVER (ORDER BY a + 1);
+SELECT id FROM (SELECT id, row_number() OVER (PARTITION BY a ORDER BY id) AS n FROM t) z WHERE n = 1 AND id > 1;
+SELECT rank() FROM t;
+SELECT rank() OVER w FROM t;
+SELECT 1 FROM t WINDOW w AS (), w AS ();
+SELECT 1 FROM t WINDOW w AS (ORDER BY missing);
+SELECT rank() OVER (w PARTITION BY a) FROM t WINDOW w AS ();
+SELECT rank() OVER (w ORDER BY a) FROM t WINDOW w AS (ORDER BY b);
+SELECT rank() OVER (w) FROM t WINDOW w AS (ROWS CURRENT ROW);
+SELECT rank() OVER (GROUPS CURRENT ROW) FROM t;
+SELECT rank() OVER (ROWS UNBOUNDED FOLLOWING) FROM t;
+SELECT 1 FROM t WHERE rank() OVER () = 1;
+SELECT rank() OVER () FROM t GROUP BY 1;
+SELECT sum(rank() OVER ()) FROM t;
+SELECT rank() OVER (ORDER BY rank() OVER ()) FROM t;
+-- unsupported
+SELECT lag(a) OVER () FROM t;
+
+-- ORDER BY, DISTINCT and LIMIT.
+SELECT id FROM t ORDER BY a DESC, b NULLS FIRST, id DESC;
+SELECT id, a FROM t ORDER BY 2 NULLS FIRST, 1 USING >;
+SELECT -id AS id FROM t ORDER BY id;
+SELECT -id AS id FROM t ORDER BY t.id;
+SELECT -id AS id FROM t ORDER BY id + 0;
+SELECT -id AS k FROM t ORDER BY k + 0;
+SELECT id, id FROM t ORDER BY id, id DESC;
+SELECT id AS k, a AS k FROM t ORDER BY k;
+SELECT id FROM t ORDER BY 2;
+SELECT id FROM t ORDER BY -1;
+SELECT id FROM t ORDER BY 1.0;
+SELECT id FROM t ORDER BY NULL;
+SELECT id FROM t ORDER BY j;
+SELECT id FROM t ORDER BY id USING =;
+SELECT id FROM t ORDER BY (b, -id);
+SELECT a FROM t GROUP BY a ORDER BY sum(id), a;
+SELECT (SELECT count(*) FROM u WHERE u.t = t.id) AS n, id FROM t ORDER BY n DESC, id;
+SELECT DISTINCT a, b + 1 FROM t ORDER BY b + 1 DESC, a;
+SELECT DISTINCT a FROM t ORDER BY b;
+SELECT DISTINCT j FROM t;
+SELECT DISTINCT 'a', NULL FROM t;
+SELECT DISTINCT count(*) FROM t GROUP BY a ORDER BY count(*);
+SELECT DISTINCT ON (a) a, id FROM t ORDER BY a, id DESC;
+SELECT DISTINCT ON (b, a) id FROM t ORDER BY a, b, id;
+SELECT DISTINCT ON (a, b) a, b FROM t WHERE b <> 1 ORDER BY a;
+SELECT DISTINCT ON (1) id % 2, id FROM t ORDER BY id % 2 DESC, id LIMIT 1;
+SELECT DISTINCT ON (a) id FROM t ORDER BY id, a;
+SELECT DISTINCT ON (a, b) id FROM t ORDER BY a, id;
+SELECT id FROM t ORDER BY id LIMIT 2 OFFSET 1;
+SELECT id FROM t ORDER BY id LIMIT ALL OFFSET NULL;
+SELECT id FROM t ORDER BY id LIMIT '2';
+SELECT id FROM t ORDER BY id LIMIT 1.5;
+SELECT id FROM t ORDER BY id OFFSET 1 ROW FETCH FIRST ROW ONLY;
+SELECT id FROM t ORDER BY id LIMIT (SELECT count(*) FROM u);
+SELECT id, ARRAY(SELECT id FROM u ORDER BY id LIMIT t.a) FROM t;
+SELECT id FROM t LIMIT a;
+SELECT id FROM t LIMIT (SELECT a);
+SELECT id FROM t LIMIT true;
+SELECT id FROM t LIMIT -1;
+SELECT id FROM t OFFSET -1;
+-- unsupported
+SELECT a FROM t ORDER BY a FETCH FIRST 1 ROW WITH TIES;
+
+-- Locking.
+SELECT id FROM t WHERE id = 1 FOR UPDATE;
+SELECT t.id FROM t LEFT JOIN u ON u.t = t.id FOR SHARE OF t;
+SELECT * FROM (SELECT id FROM t ORDER BY id LIMIT 2) z FOR NO KEY UPDATE;
+SELECT 1 FOR UPDATE;
+SELECT t.id FROM t LEFT JOIN u ON u.t = t.id FOR UPDATE;
+SELECT id FROM t FOR UPDATE OF u;
+SELECT id FROM t FOR UPDATE OF public.t;
+SELECT count(*) FROM t FOR UPDATE;
+SELECT DISTINCT a FROM t FOR UPDATE;
+SELECT id FROM t UNION SELECT 1 FOR UPDATE;
+-- unsupported
+SELECT id FROM t FOR UPDATE SKIP LOCKED;
+-- unsupported
+SELECT id FROM t FOR UPDATE NOWAIT;
