@@ -50,5 +50,6 @@ pub static FUNCTIONS: &[&[Function]] = &[
     patterns::like::FUNCTIONS,
     strings::FUNCTIONS,
     strings::format::FUNCTIONS,
+    strings::numbers::FUNCTIONS,
     uuid::FUNCTIONS,
 ];

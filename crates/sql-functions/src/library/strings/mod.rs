@@ -1,6 +1,7 @@
 //! Functions on text. Positions count characters from 1, and only ASCII letters have a case.
 
 pub(super) mod format;
+pub(super) mod numbers;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
