@@ -99,7 +99,7 @@ impl Scan {
 pub enum Constraint {
     /// The values that compare like this to the expression.
     Compare(Comparison, Expr),
-    /// At least the integers that compare like this to a `numeric` or a float.
+    /// At least the values that compare like this to one of a finer type, such as integers to a `numeric`.
     Rounded(Comparison, Expr),
     /// At least the strings that match a pattern of `LIKE`.
     Like(Expr),

@@ -6,8 +6,9 @@ use sql_catalog::keys::prefix_end;
 use sql_functions::cast::{Coercion, cast};
 use sql_plan::{Comparison, Constraint, Scan};
 use sql_txn::Span;
+use sql_types::datetime::{DAY, Timestamp};
 use sql_types::key::{self, Direction};
-use sql_types::{Reservation, Result, Type, Value};
+use sql_types::{Reservation, Result, Scalar, Type, Value};
 
 use super::Cursor;
 use crate::context::Context;
@@ -71,7 +72,8 @@ pub(super) async fn targets(
         if ranges.iter().any(|range| range.kind == Kind::Many) {
             break;
         }
-        let values = Column { direction: key.direction, memory }.ranges(constraint, cx).await?;
+        let ty = scan.table.column(key.column).map_or(Type::INT8, |column| column.ty.base());
+        let values = Column { ty, direction: key.direction, memory }.ranges(constraint, cx).await?;
         if ranges.len() > 1
             && values.len() > 1
             && ranges.len().saturating_mul(values.len()) > MAX_COMBINATIONS
@@ -98,6 +100,7 @@ pub(super) async fn targets(
 
 /// Computes the ranges of one column. They are always in ascending order, and do not overlap.
 struct Column<'a> {
+    ty: Type,
     direction: Direction,
     memory: &'a mut Reservation,
 }
@@ -117,9 +120,7 @@ impl Column<'_> {
                 }
                 Constraint::Rounded(comparison, expr) => {
                     let value = cx.eval(expr).await?;
-                    let rounded =
-                        cast(&value, expr.ty(), Type::INT8, Coercion::Explicit, cx.environment.context());
-                    return Ok(self.near(*comparison, rounded.ok()));
+                    return Ok(self.near(*comparison, self.rounded(&value, expr.ty(), cx)));
                 }
                 Constraint::Like(pattern) => {
                     let pattern = cx.eval(pattern).await?;
@@ -201,15 +202,43 @@ impl Column<'_> {
         }
     }
 
-    /// Returns the integers that may compare like this to a number, given that number rounded, if it is in range.
-    fn near(&self, comparison: Comparison, rounded: Option<Value>) -> Vec<Range> {
-        match (comparison, rounded) {
-            (Comparison::Equal, rounded) => self.compared(comparison, &rounded.unwrap_or_default()),
-            (Comparison::NotEqual, _) | (_, None) => vec![self.not_null()],
-            (Comparison::Less | Comparison::LessOrEqual, Some(bound)) => {
-                self.compared(Comparison::LessOrEqual, &bound)
+    /// Returns the least and the greatest value of the column that may stand for one of a finer type, if there are any.
+    fn rounded(&self, value: &Value, ty: Type, cx: &Context<'_>) -> Option<[Value; 2]> {
+        let round =
+            |value: &Value| cast(value, ty, self.ty, Coercion::Explicit, cx.environment.context()).ok();
+        let rounded = round(value)?;
+        if let Value::Timestamp(time) = value
+            && ty.scalar == Scalar::TimestampTz
+            && time.is_finite()
+        {
+            // Local times are out of order around a change of the offset, by a day at most.
+            let after = |days: i64| round(&Value::Timestamp(Timestamp(time.0 + days * DAY).checked().ok()?));
+            let bounds = [after(-2)?, after(2)?];
+            if !matches!(&bounds, [Value::Timestamp(low), Value::Timestamp(high)] if high.0 - low.0 == 4 * DAY)
+            {
+                return Some(bounds);
             }
-            (_, Some(bound)) => self.compared(Comparison::GreaterOrEqual, &bound),
+        }
+        Some([rounded.clone(), rounded])
+    }
+
+    /// Returns the values that may compare like this to one that is known to be within the bounds.
+    fn near(&self, comparison: Comparison, bounds: Option<[Value; 2]>) -> Vec<Range> {
+        let Some([low, high]) = bounds else {
+            return if comparison == Comparison::Equal && self.ty.category() == 'N' {
+                Vec::new()
+            } else {
+                vec![self.not_null()]
+            };
+        };
+        let from = self.compared(Comparison::GreaterOrEqual, &low);
+        let to = self.compared(Comparison::LessOrEqual, &high);
+        match comparison {
+            Comparison::Equal if low == high => self.compared(comparison, &low),
+            Comparison::Equal => intersection(&from, &to),
+            Comparison::NotEqual => vec![self.not_null()],
+            Comparison::Less | Comparison::LessOrEqual => to,
+            Comparison::Greater | Comparison::GreaterOrEqual => from,
         }
     }
 

@@ -78,10 +78,10 @@ impl Analysis {
         expr.children().into_iter().for_each(|child| self.visit_expr(child, statement));
     }
 
-    /// Takes note of the subquery of a new `EXISTS`.
-    pub fn add_exists(&mut self, relation: &Relation) {
+    /// Takes note of a new subquery.
+    pub fn add_subquery(&mut self, relation: &Relation, usage: &Subquery) {
         self.subqueries.push(Some(self.summary(relation)));
-        self.usages.push(Some(Subquery::Exists));
+        self.usages.push(Some(usage.clone()));
     }
 
     pub fn subquery(&self, id: SubqueryId) -> &Summary {

@@ -254,7 +254,10 @@ impl Planner {
 fn forget_limit(operator: &mut Operator, limit: Option<Var>) {
     match operator {
         Operator::Scan(scan) if scan.expected == limit => scan.expected = None,
-        Operator::Lookup(lookup) => forget_limit(&mut lookup.left, limit),
+        Operator::Lookup(lookup) => {
+            lookup.scan.expected = None;
+            forget_limit(&mut lookup.left, limit);
+        }
         Operator::Filter { input, .. }
         | Operator::Gate { input, .. }
         | Operator::Compute { input, .. }

@@ -7,7 +7,7 @@ use sql_types::{Type, Value};
 use super::Planner;
 use super::fold::junction;
 use super::walk::{Vars, is_simple, own_vars, substitute};
-use crate::{Comparison, Expr, Operator, Relation, Subquery, SubqueryId, Var};
+use crate::{Comparison, Expr, Operator, Relation, Subquery, Var};
 
 /// Searching an `OR` for common terms takes quadratic time, so it is only done if its first arm has at most this many.
 const MAX_COMMON_TERMS: usize = 16;
@@ -197,7 +197,7 @@ impl Planner {
     /// Returns one condition for all of these, which tests the cheap ones first.
     pub(super) fn conjunction(&mut self, mut conditions: Vec<Expr>) -> Option<Expr> {
         conditions.sort_by_cached_key(Expr::waits);
-        conditions.iter_mut().for_each(|condition| self.any_to_exists(condition));
+        conditions.iter_mut().for_each(|condition| self.speed_up_membership(condition));
         (!conditions.is_empty()).then(|| junction(false, conditions))
     }
 
@@ -205,23 +205,6 @@ impl Planner {
         match self.conjunction(conditions) {
             Some(condition) => Operator::Filter { input: Box::new(input), condition },
             None => input,
-        }
-    }
-
-    /// Where NULL counts as false, the test of an `IN` can move into its subquery, and there use an index or a cache.
-    fn any_to_exists(&mut self, condition: &mut Expr) {
-        if let Expr::Subquery(id, usage) = condition
-            && let Subquery::Any(test) = &**usage
-            && terms(test).iter().all(|term| matches!(term, Expr::Compare(Comparison::Equal, _)))
-            && self.analysis.members(*id).is_none()
-            && !self.analysis.subquery(*id).volatile
-            && !self.analysis.is_volatile(test)
-            && let Some(input) = self.subqueries[id.0].clone()
-        {
-            let relation = Relation::Filter { input: Box::new(input), condition: test.clone() };
-            self.analysis.add_exists(&relation);
-            *condition = Expr::Subquery(SubqueryId(self.subqueries.len()), Box::new(Subquery::Exists));
-            self.subqueries.push(Some(relation));
         }
     }
 }

@@ -93,7 +93,7 @@ impl Column<'_> {
             |(column, comparison, value)| {
                 let (constraint, exact): (fn(_, _) -> _, _) = match column {
                     _ if self.is(column) => (Constraint::Compare, true),
-                    Expr::Cast(column, to, _) if self.is(column) && keeps_integers(column.ty(), *to) => {
+                    Expr::Cast(column, to, _) if self.is(column) && keeps_order(column.ty(), *to) => {
                         (Constraint::Rounded, false)
                     }
                     _ => return None,
@@ -113,11 +113,12 @@ impl Column<'_> {
     }
 }
 
-/// Returns whether a cast is from integers to a type that can represent them all.
-fn keeps_integers(from: Type, to: Type) -> bool {
+/// Returns whether a cast is to a finer type, whose values can be rounded back.
+fn keeps_order(from: Type, to: Type) -> bool {
     match from.scalar {
         Scalar::Int2 | Scalar::Int4 => to == Type::NUMERIC || to == Type::FLOAT8,
         Scalar::Int8 => to == Type::NUMERIC,
+        Scalar::Date | Scalar::Timestamp => to == Type::TIMESTAMP || to == Type::TIMESTAMPTZ,
         _ => false,
     }
 }

@@ -11,7 +11,7 @@ use super::conditions::{Equalities, conjuncts, peel, rejects_null};
 use super::estimate::Estimate;
 use super::walk::{Vars, defined};
 use super::{Built, Planner, Want};
-use crate::{Expr, FullJoin, JoinKind, Lookup, Operator, Relation};
+use crate::{Expr, FullJoin, JoinKind, Lookup, Operator, Relation, Scan};
 
 /// One of the relations of an inner join.
 struct Member {
@@ -121,10 +121,10 @@ impl Planner {
                     conditions.into_iter().partition(|term| self.analysis.is_within(term, &member.vars));
                 let left = self.build(member.relation, local, &Want::default())?.operator;
                 let right = self.cache(operator, &vars, joining, Vec::new(), false);
-                nested_loop(left, right, false)
+                nested_loop(left, right, false, want)
             } else {
                 let right = self.right_side(member.relation, conditions, &vars, rows <= 1.0)?;
-                nested_loop(operator, right, false)
+                nested_loop(operator, right, false, want)
             };
             vars.extend(member.vars);
             rows *= matches;
@@ -231,7 +231,7 @@ impl Planner {
         let left = self.build(left, below, &self.of_left(want, &left_vars))?;
         let right = self.right_side(right, on, &left_vars, is_single)?;
         Ok(Built {
-            operator: self.filter(nested_loop(left.operator, right, true), above),
+            operator: self.filter(nested_loop(left.operator, right, true, want), above),
             ordered: left.ordered,
         })
     }
@@ -277,14 +277,14 @@ fn take(
     Ok((member, conditions))
 }
 
-fn nested_loop(left: Operator, right: Operator, outer: bool) -> Operator {
+fn nested_loop(left: Operator, right: Operator, outer: bool, want: &Want) -> Operator {
     let (source, condition) = match &right {
         Operator::Filter { input, condition } => (&**input, Some(condition)),
         _ => (&right, None),
     };
     match source {
         Operator::Scan(scan) if scan.is_point() => {
-            let (scan, condition) = ((**scan).clone(), condition.cloned());
+            let (scan, condition) = (Scan { expected: want.limit, ..(**scan).clone() }, condition.cloned());
             Operator::Lookup(Box::new(Lookup { left, scan, condition, outer, columns: Vec::new() }))
         }
         _ => Operator::Join { left: Box::new(left), right: Box::new(right), outer: outer.then(Vec::new) },

@@ -13,6 +13,7 @@ mod estimate;
 mod fold;
 mod group;
 mod join;
+mod membership;
 mod prune;
 mod walk;
 
