@@ -1,0 +1,85 @@
+-- Casts, and the text of booleans, strings, bytea, uuid, arrays and records.
+SELECT 2.5::int, 3.5::int, (-2.5)::int2, 2.5::float8::int, 3.5::float4::int8, 0.1::float8::numeric, (1 / 3::float8)::numeric;
+SELECT 0.1::float4::numeric, 1234567::float4::numeric, 1e20::float8::numeric, 'nan'::float8::numeric, '-inf'::float4::numeric, 0::float8::numeric;
+SELECT 32768::int2;
+SELECT 2147483647.5::int;
+SELECT 2147483647.5::float8::int;
+SELECT 9223372036854775807::float8::int8;
+SELECT 'nan'::float8::int;
+-- unsupported
+SELECT 'nan'::numeric::int;
+SELECT 1e39::float8::float4;
+SELECT 1e-50::float8::float4;
+SELECT 1e400::float8;
+SELECT 1e-400::float8;
+SELECT true::int, 2::bool, 0::bool, true::text, true::varchar(2), false::char(6), true::name;
+SELECT 1::int8::bool;
+SELECT true::numeric;
+SELECT 1.0::bool;
+SELECT (-1)::oid, (-1)::int2::oid, 4294967295::oid::int, 4294967295::oid::int8, 0::regclass, 23::regtype, 'int4'::regtype::oid, 99999999::regclass;
+SELECT 4294967296::oid;
+SELECT (-1)::int8::oid;
+SELECT 1::oid::int2;
+SELECT 1.0::oid;
+SELECT 1::oid::numeric;
+SELECT 258::int2::bytea, (-2)::bytea, 1::int8::bytea, '\xff'::bytea::int2, '\xffff'::bytea::int2, ''::bytea::int;
+SELECT '\x010203'::bytea::int2;
+SELECT 65::"char", 'abc'::"char", ''::"char", 'é'::"char", 'é'::"char"::int, '\101'::"char", (-1)::"char"::text, 'a'::"char" < 'é'::"char";
+SELECT 128::"char";
+
+SELECT 'abc'::varchar(2), 'éèê'::varchar(2), 'a'::char(3), 'abc'::char, 123::varchar(2), 'a  '::char(3)::text || '|', 'a  '::char(3)::varchar || '|';
+SELECT 'a '::bpchar = 'a'::bpchar, 'a '::varchar = 'a'::bpchar, 'a '::text = 'a'::bpchar, ' 1 '::char(5)::int, repeat('é', 40)::name;
+SELECT 'a'::varchar(0);
+SELECT 'a'::char(10485761);
+SELECT 'a'::text(3);
+SELECT '1'::int4(3);
+CREATE TABLE fitted (v varchar(3), c char(3), n numeric(3, 1), a varchar(2)[], t text, i int2);
+INSERT INTO fitted VALUES ('abc   ', 'a', 1.25, '{ab,"c   "}', 1.50, 2.5);
+INSERT INTO fitted (v) VALUES ('abcd');
+INSERT INTO fitted (c) VALUES (1234);
+INSERT INTO fitted (a) VALUES ('{abc}');
+INSERT INTO fitted (n) VALUES (100);
+INSERT INTO fitted (i) VALUES ('1'::text);
+INSERT INTO fitted (i) VALUES (true);
+SELECT * FROM fitted;
+
+SELECT 't'::bool, ' TRUE '::bool, 'ye'::bool, 'on'::bool, '1'::bool, 'of'::bool, 'N'::bool, 'fal'::bool, '0'::bool;
+SELECT 'o'::bool;
+SELECT ''::bool;
+SELECT 'truee'::bool;
+SELECT '10'::bool;
+SELECT '\x00 fF'::bytea, 'a\\b\001é'::bytea, '\x'::bytea, 'a'::bytea::text;
+SELECT '\x0'::bytea;
+SELECT '\xzz'::bytea;
+SELECT '\x0 0'::bytea;
+SELECT 'a\b'::bytea;
+SELECT '\400'::bytea;
+SELECT 'A0EEBC99-9C0B-4EF8-BB6D-6BB9BD380A11'::uuid, '{a0eebc999c0b4ef8bb6d6bb9bd380a11}'::uuid, 'a0ee-bc99-9c0b-4ef8-bb6d-6bb9-bd38-0a11'::uuid;
+SELECT 'a0eebc99'::uuid;
+SELECT ' a0eebc999c0b4ef8bb6d6bb9bd380a11'::uuid;
+SELECT 'a0eebc999c0b4ef8bb6d6bb9bd380a11-'::uuid;
+
+SELECT ' { 1 , NULL, "3" } '::int[], '{}'::int[], '{ }'::text[], '[0:1]={1,2}'::int[], '[2]={1,2}'::int[], '1 2'::int2vector, '1 2'::oidvector::oid[];
+SELECT '{a b, "c,d" ,"",null,"null",\null,e\ ,"\"\\",é}'::text[], ARRAY['{', 'NULL', ' ', NULL], ARRAY['\x01'::bytea];
+SELECT '1'::int[];
+SELECT '{1'::int[];
+SELECT '{1,}'::int[];
+SELECT '{,1}'::int[];
+SELECT '{1}x'::int[];
+SELECT '{a}'::int[];
+SELECT '{"a"b}'::text[];
+SELECT '{a"b"}'::text[];
+SELECT '{1,{2}}'::int[];
+SELECT '[1:3]={1,2}'::int[];
+SELECT '[2:1]={}'::int[];
+SELECT '[1:1]{1}'::int[];
+SELECT '[2147483647:2147483647]={1}'::int[];
+-- unsupported
+SELECT '{{1},{2}}'::int[];
+SELECT '{1.5,NULL}'::numeric[]::int[], '[0:0]={1}'::int[]::text[], '{1.25}'::numeric(3, 1)[], '{abc}'::char(2)[], '{1}'::int[]::text, '{1}'::text::int[];
+SELECT '{1}'::int[]::uuid[];
+SELECT 1::int[];
+SELECT '{1}'::int[]::int;
+SELECT ROW(1, NULL, '', 'a b', 'a"b\c', '(', true, ARRAY[1, 2], ROW(1, 'x y')), ROW()::text, ARRAY[ROW(1, 'a')];
+-- unsupported
+SELECT '(1)'::record;

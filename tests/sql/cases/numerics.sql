@@ -1,0 +1,63 @@
+-- Numerics: input, scales of results, special values and limits.
+SELECT ' 1.50 '::numeric, '-0.00'::numeric, '.5'::numeric, '5.'::numeric, '1.50e1'::numeric, '1e-3'::numeric, '1E+3'::numeric;
+SELECT '1_000.000_1'::numeric, '0xff'::numeric, '-0b11'::numeric, 'nan'::numeric, '-inf'::numeric, '0e200000'::numeric, '1e1_0'::numeric;
+SELECT ''::numeric;
+SELECT '.'::numeric;
+SELECT '1e'::numeric;
+SELECT '1.2.3'::numeric;
+SELECT '-nan'::numeric;
+SELECT '1_.0'::numeric;
+SELECT '1._0'::numeric;
+SELECT '0x1.8'::numeric;
+SELECT length(1e131071::text), length(1e-16383::text);
+SELECT 1e131072;
+SELECT 1e-16384;
+SELECT '1e9999999999'::numeric;
+SELECT 1e131071 * 10;
+SELECT 9e131071 + 9e131071;
+
+SELECT 1.5 + 1.25, 1.50 - 1.5, 1.50 * 2.0, 1.00 * 1, 0.00 * 1.5, 0.000 + 1, -1.50, @ -1.50, 7.5 % 2, -7.5 % 2.00, div(7.5, -2);
+SELECT 1.0 / 3, 10 / 4.0, 100000 / 3.0, 1 / 30000.0, 0 / 3.0, 0.001 / 7, 2 / 2.0, 9999.0 / 1, 1e20 / 3, 1 / 3e20, 2.00000000000000000001 / 3;
+SELECT 1.0 / 0;
+SELECT 1.0 % 0;
+SELECT div(1.0, 0);
+SELECT 'inf'::numeric / 0;
+SELECT a, b, a + b, a - b, a * b, a / nullif(b, 0), a % nullif(b, 0), a < b, a = b FROM unnest('{nan,inf,-inf,0,-2.5}'::numeric[]) a, unnest('{nan,inf,-inf,0,-2.5}'::numeric[]) b;
+SELECT a, round(a), round(a, 1), round(a, -1), trunc(a), trunc(a, 3), trunc(a, -1), ceil(a), floor(a), sign(a), scale(a), min_scale(a), trim_scale(a) FROM unnest('{nan,inf,-inf,0.00,2.5,-2.5,-0.04,15.250,-995,100}'::numeric[]) a;
+SELECT round(1.5, -200000), length(round(1.5, 20000)::text), round(5, 2);
+
+SELECT 1.005::numeric(4, 2), 99.994::numeric(4, 2), 1::numeric(4, 2), 1250::numeric(2, -2), 0.00123::numeric(2, 4), 2.5::numeric(3), 'nan'::numeric(1);
+SELECT 99.995::numeric(4, 2);
+SELECT 1::numeric(2, 2);
+SELECT 0.01::numeric(2, 4);
+SELECT 'inf'::numeric(5);
+SELECT 1::numeric(0);
+SELECT 1::numeric(1001);
+SELECT 1::numeric(5, 1001);
+SELECT 1::numeric(1, 2, 3);
+
+SELECT a, sqrt(a), ln(a), log(a), log(2, a), a ^ 2, a ^ -3, a ^ 0.5, a ^ 1.25 FROM unnest('{1,2,0.5,0.9,1.1,1.0001,10,99.99,12345.678,1e-10,1e20,inf,nan}'::numeric[]) a;
+SELECT a, exp(a), 2 ^ a, 0.5 ^ a, 1.0 ^ a FROM unnest('{0,1,-1,0.001,10.5,-50,100,inf,-inf,nan}'::numeric[]) a;
+SELECT sqrt(0.0), 0.0 ^ 0, 0.0 ^ 2, 0 ^ 0.5, (-2.0) ^ 3, (-2.0) ^ -2, (-1.0) ^ 10000000001, 1.000000001 ^ 2000000000, '-inf'::numeric ^ 3;
+SELECT 10.0 ^ -2000, 0.1 ^ 5000.5, exp(-7000.0), length(exp(5999.0)::text), length((9.0 ^ 100000)::text);
+SELECT sqrt(-1.0);
+SELECT ln(0.0);
+SELECT ln(-1.0);
+SELECT log(1.0, 5);
+SELECT 0.0 ^ -1;
+SELECT (-1.0) ^ 0.5;
+SELECT exp(6000.0);
+SELECT 10.0 ^ 200000;
+SELECT 10 ^ 5000.5;
+SELECT gcd(1.20, 0.9), lcm(1.20, 0.9), gcd(0.0, 0), lcm(0, 1.5), gcd('inf'::numeric, 1), lcm('nan'::numeric, 1), factorial(0), factorial(25);
+SELECT factorial(-1);
+SELECT factorial(32178);
+SELECT width_bucket(5.35, 0.024, 10.06, 5), width_bucket(3.0, 10, 0, 5), width_bucket('inf'::numeric, 0, 1, 3);
+SELECT width_bucket(1.0, 1, 1, 1);
+SELECT * FROM generate_series(1, 2.1, 0.50);
+SELECT * FROM generate_series(1.5, 3);
+SELECT * FROM generate_series(1.0, 0, -0.5);
+SELECT * FROM generate_series(1.0, 'inf');
+SELECT * FROM generate_series(1.0, 2, 0);
+-- unsupported
+SELECT random(1.0, 2.0);
