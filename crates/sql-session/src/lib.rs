@@ -8,6 +8,7 @@ pub mod canary;
 mod client;
 mod gateway;
 mod inputs;
+mod literals;
 mod portal;
 mod scope;
 mod sequences;

@@ -3,33 +3,66 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use sql_types::Result;
+use sql_functions::Environment;
+use sql_types::{Error, Result, Value};
 
 use super::step::{Action, Script, Step};
 use super::{Block, Ending, Session, Started};
 use crate::client::yield_now;
+use crate::literals::Lifted;
 use crate::portal::{Portal, Progress};
 use crate::reserve;
 use crate::statement::{Command, Tree};
 use crate::wire::{self, Signal};
+
+/// What a text says.
+enum Meaning {
+    /// One statement, with the values of the literals that were lifted out of it.
+    One(Command, Vec<Value>),
+    Several(Vec<Tree>),
+}
 
 impl Session {
     pub(super) async fn query(&mut self, body: &[u8], is_first_try: bool) -> Result<Option<Ending>> {
         let text = wire::query(body)?;
         self.state.unnamed = None;
         self.portals.remove("");
-        let command = match self.cached(text, None)? {
+        self.source = Some((text.into(), 0));
+        match self.command_for(text)? {
+            Meaning::One(command, parameters) => self.simple_statement(command, parameters, true, is_first_try).await,
+            Meaning::Several(trees) => self.queue_script(&trees).map(|()| None),
+        }
+    }
+
+    /// Finds out what a text says.
+    fn command_for(&mut self, text: &str) -> Result<Meaning> {
+        if let Some(command) = self.cached(text, None)? {
+            return Ok(Meaning::One(command, Vec::new()));
+        }
+        // An error must be that of the text as it was sent.
+        if let Some(Ok(meaning)) = Lifted::new(text).map(|lifted| self.command_for_lifted(&lifted)) {
+            return Ok(meaning);
+        }
+        let (mut trees, _memory) = Tree::parse(text, &self.budget)?;
+        if trees.len() > 1 {
+            return Ok(Meaning::Several(trees));
+        }
+        let command = trees.pop().map_or(Ok(Command::Empty), |tree| self.compile(tree, None))?;
+        Ok(Meaning::One(command, Vec::new()))
+    }
+
+    fn command_for_lifted(&mut self, lifted: &Lifted<'_>) -> Result<Meaning> {
+        let types = Some(lifted.types.as_slice());
+        let command = match self.cached(&lifted.text, types)? {
             Some(command) => command,
             None => {
-                self.source = Some((text.into(), 0));
-                let (mut trees, _memory) = Tree::parse(text, &self.budget)?;
-                if trees.len() > 1 {
-                    return self.queue_script(&trees).map(|()| None);
-                }
-                trees.pop().map_or(Ok(Command::Empty), |tree| self.compile(tree, None))?
+                let (mut trees, _memory) = Tree::parse(&lifted.text, &self.budget)?;
+                trees.pop().map_or(Ok(Command::Empty), |tree| self.compile(tree, types))?
             }
         };
-        self.simple_statement(command, true, is_first_try).await
+        let Command::Query(planned) = &command else { return Err(Error::internal("a lifted text is no query")) };
+        let parameters = lifted.values(&planned.plan.parameters, self.scope()?.context())?;
+        Ok(Meaning::One(command, parameters))
     }
 
     /// Replaces the present step by one for each statement, because a transaction may begin at any of them.
@@ -63,24 +96,15 @@ impl Session {
         }
         self.source = Some((script.text.clone(), span.start));
         let text = script.text.get(span).unwrap_or_default();
-        let command = match self.cached(text, None)? {
-            Some(command) => command,
-            None => {
-                let (mut trees, _memory) = Tree::parse(text, &self.budget)?;
-                trees.pop().map_or(Ok(Command::Empty), |tree| self.compile(tree, None))?
-            }
+        let Meaning::One(command, parameters) = self.command_for(text)? else {
+            return Err(Error::internal("a statement of a script has split"));
         };
-        self.simple_statement(command, is_last, false).await
+        self.simple_statement(command, parameters, is_last, false).await
     }
 
-    async fn simple_statement(
-        &mut self,
-        command: Command,
-        is_last: bool,
-        may_assume: bool,
-    ) -> Result<Option<Ending>> {
+    async fn simple_statement(&mut self, command: Command, parameters: Vec<Value>, is_last: bool, may_assume: bool) -> Result<Option<Ending>> {
         let memory = reserve(&self.budget, command.bytes())?;
-        let mut portal = Portal::new(Progress::Waiting(command, Vec::new(), Vec::new()), None, memory);
+        let mut portal = Portal::new(Progress::Waiting(command, parameters, Vec::new()), None, memory);
         let tag = match self.start(&mut portal, may_assume, true).await? {
             Started::Empty => {
                 self.output.signal(Signal::EmptyQuery);

@@ -1,0 +1,184 @@
+-- Transaction blocks, their modes, and what an error does to them.
+CREATE TABLE t (id int PRIMARY KEY, v text);
+COMMIT;
+ROLLBACK;
+END;
+ABORT;
+COMMIT AND CHAIN;
+ROLLBACK AND CHAIN;
+BEGIN;
+BEGIN;
+INSERT INTO t VALUES (1, 'a');
+SELECT * FROM t;
+ROLLBACK;
+SELECT * FROM t;
+START TRANSACTION;
+INSERT INTO t VALUES (1, 'a');
+SELECT now() = transaction_timestamp(), now() <= statement_timestamp(), statement_timestamp() <= clock_timestamp();
+END TRANSACTION;
+SELECT * FROM t;
+
+-- A failed block takes nothing but its end.
+BEGIN WORK;
+INSERT INTO t VALUES (2, 'b');
+INSERT INTO t VALUES (1, 'again');
+SELECT 1;
+SELECT * FROM t;
+SELECT * FROM t WHERE id = 1;
+SELECT * FROM missing;
+SELEC;
+SHOW TimeZone;
+SET TimeZone = 'UTC';
+BEGIN;
+SAVEPOINT s;
+CREATE TABLE u (a int);
+;
+COMMIT;
+SELECT * FROM t;
+BEGIN;
+SELEC;
+SELECT 1;
+ROLLBACK;
+
+-- Schema changes are undone too.
+BEGIN;
+CREATE TABLE u (a int);
+INSERT INTO u VALUES (1);
+SELECT * FROM u;
+ALTER TABLE u ADD b int DEFAULT 2;
+SELECT * FROM u;
+ROLLBACK;
+SELECT * FROM u;
+
+-- Modes.
+BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY, DEFERRABLE;
+SHOW transaction_isolation;
+SHOW TRANSACTION ISOLATION LEVEL;
+SHOW transaction_read_only;
+SHOW transaction_deferrable;
+SELECT * FROM t;
+COMMIT AND CHAIN;
+SHOW transaction_isolation;
+INSERT INTO t VALUES (3, 'c');
+ROLLBACK AND CHAIN;
+COMMIT AND NO CHAIN;
+SHOW transaction_isolation;
+SHOW transaction_read_only;
+BEGIN;
+SET TRANSACTION ISOLATION LEVEL SERIALIZABLE;
+SELECT current_setting('transaction_isolation');
+SET TRANSACTION ISOLATION LEVEL SERIALIZABLE;
+SET TRANSACTION READ ONLY;
+SET TRANSACTION READ WRITE;
+ROLLBACK;
+BEGIN;
+SELECT 1;
+SET TRANSACTION ISOLATION LEVEL SERIALIZABLE;
+ROLLBACK;
+BEGIN;
+SELECT 1;
+SET TRANSACTION DEFERRABLE;
+ROLLBACK;
+BEGIN READ ONLY;
+SELECT set_config('transaction_read_only', 'off', true);
+ROLLBACK;
+SET TRANSACTION READ ONLY;
+SHOW transaction_read_only;
+BEGIN;
+SET default_transaction_isolation = 'serializable';
+SHOW transaction_isolation;
+COMMIT;
+SHOW transaction_isolation;
+RESET default_transaction_isolation;
+RESET transaction_isolation;
+
+CREATE SEQUENCE s;
+CREATE TEMPORARY TABLE scratch (a serial);
+SET SESSION CHARACTERISTICS AS TRANSACTION READ ONLY;
+SHOW default_transaction_read_only;
+INSERT INTO t VALUES (3, 'c');
+UPDATE t SET v = 'x' WHERE false;
+DELETE FROM t;
+WITH gone AS (DELETE FROM t RETURNING id) SELECT * FROM gone;
+SELECT * FROM t FOR UPDATE;
+SELECT nextval('s');
+SELECT setval('s', 5);
+CREATE TABLE u (a int);
+SELECT 1 AS a INTO u;
+DROP TABLE t;
+TRUNCATE t;
+INSERT INTO scratch DEFAULT VALUES RETURNING a;
+BEGIN READ WRITE;
+INSERT INTO t VALUES (3, 'c');
+COMMIT;
+SET SESSION CHARACTERISTICS AS TRANSACTION READ WRITE;
+
+-- Several statements in one message share a transaction.
+INSERT INTO t VALUES (4, 'd'); SELECT 1 / 0;
+INSERT INTO t VALUES (5, 'e'); COMMIT; INSERT INTO t VALUES (6, 'f'); SELECT 1 / 0;
+INSERT INTO t VALUES (7, 'g'); ROLLBACK; INSERT INTO t VALUES (8, 'h');
+INSERT INTO t VALUES (9, 'i'); BEGIN; INSERT INTO t VALUES (10, 'j');
+ROLLBACK;
+BEGIN; SELECT 1 / 0; ROLLBACK;
+ROLLBACK; SELECT 2;
+INSERT INTO t VALUES (11, 'k'); SELEC;
+SELECT 1; SAVEPOINT s;
+SELECT 1; VACUUM;
+SELECT 1; COMMIT AND CHAIN;
+SET LOCAL TimeZone = 'Asia/Tokyo'; SHOW TimeZone;
+SHOW TimeZone;
+CREATE TABLE w (a int CHECK (a > 0) DEFAULT 1 + 1); /* é */ CREATE VIEW wv AS SELECT a FROM w; INSERT INTO w DEFAULT VALUES; SELECT * FROM wv;
+/* first */ CREATE VIEW ww AS SELECT a + 1 AS b FROM w;
+SELECT * FROM ww;
+SELECT id FROM t ORDER BY id;
+
+-- A commit that fails ends the block.
+CREATE TABLE child (id int CONSTRAINT parent REFERENCES t DEFERRABLE INITIALLY DEFERRED);
+BEGIN;
+INSERT INTO child VALUES (100);
+COMMIT;
+INSERT INTO child VALUES (100);
+BEGIN;
+INSERT INTO child VALUES (100);
+SET CONSTRAINTS parent IMMEDIATE;
+ROLLBACK;
+BEGIN;
+SET CONSTRAINTS missing DEFERRED;
+ROLLBACK;
+SET CONSTRAINTS ALL IMMEDIATE;
+
+-- Hints.
+VACUUM;
+VACUUM (FULL, ANALYZE) t;
+VACUUM ANALYZE t (v), child;
+VACUUM t (v);
+VACUUM (speedy) t;
+VACUUM missing;
+ANALYZE;
+ANALYZE t (missing);
+ANALYZE missing.t;
+CHECKPOINT;
+UNLISTEN *;
+BEGIN;
+ANALYZE t;
+VACUUM t;
+ROLLBACK;
+-- unsupported
+PREPARE TRANSACTION 'x';
+-- unsupported
+LOCK TABLE t;
+-- unsupported
+LISTEN channel;
+-- unsupported
+NOTIFY channel;
+-- unsupported
+COPY t TO STDOUT;
+-- unsupported
+DO $$ BEGIN END $$;
+-- unsupported
+EXPLAIN ANALYZE SELECT 1;
+-- unsupported
+EXPLAIN (FORMAT JSON) SELECT 1;
+EXPLAIN (FORMAT prose) SELECT 1;
+EXPLAIN (speedy) SELECT 1;
+EXPLAIN SELECT * FROM missing;
