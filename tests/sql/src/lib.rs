@@ -10,6 +10,7 @@ pub mod generate;
 mod oracle;
 mod postgres;
 pub mod script;
+pub mod sim;
 
 pub use connection::{Answer, Column, Connection, Failure, Protocol};
 pub use gateway::Gateway;

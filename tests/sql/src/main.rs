@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use std::time::Instant;
 
 use clap::Parser;
-use sql_tests::{Oracle, Protocol, bench, corpus, generate, script};
+use sql_tests::{Oracle, Protocol, bench, corpus, generate, script, sim};
 
 /// The failures of one file of the corpus that are shown.
 const SHOWN: usize = 10;
@@ -35,6 +35,18 @@ enum Command {
         /// A .test or .test.gz file, or a folder with such files.
         path: PathBuf,
     },
+    /// Simulates three gateways under faults, and checks them against a serial execution. It needs no servers.
+    Simulate {
+        /// The first seed.
+        #[arg(long, default_value_t = 0)]
+        first: u64,
+        /// The number of seeds. Each has 60 transactions.
+        #[arg(long, default_value_t = 1000)]
+        seeds: u64,
+        /// Plants the known bug with this name.
+        #[arg(long, value_parser = sim::Bug::named)]
+        canary: Option<sim::Bug>,
+    },
 }
 
 #[tokio::main(flavor = "current_thread")]
@@ -47,6 +59,7 @@ async fn main() -> ExitCode {
         Command::Compare { files } => compare(&files).await,
         Command::Generate { first, seeds } => generate(first, seeds).await,
         Command::Corpus { path } => corpus(&path).await,
+        Command::Simulate { first, seeds, canary } => simulate(first, seeds, canary),
     };
     if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
@@ -90,4 +103,16 @@ async fn corpus(path: &Path) -> bool {
     }
     println!("kv-sql passes {} of the {counted} records that PostgreSQL passes", counted - failed);
     failed * 100 <= counted
+}
+
+fn simulate(first: u64, seeds: u64, bug: Option<sim::Bug>) -> bool {
+    let (mut total, mut failed) = (sim::Tally::default(), 0);
+    for seed in first..first.saturating_add(seeds) {
+        if let Err(failure) = sim::run(seed, bug, &mut total) {
+            println!("seed {seed}: {failure}");
+            failed += 1;
+        }
+    }
+    println!("{failed} of {seeds} seeds failed: {total}");
+    failed == 0
 }

@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test may fail")]
 
+mod commits;
 mod faults;
 mod index_builds;
 mod oracle;
+mod simulation;

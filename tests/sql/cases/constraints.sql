@@ -1,0 +1,90 @@
+-- NOT NULL, CHECK and unique indexes.
+CREATE TABLE t (id int PRIMARY KEY, u int UNIQUE, n int NOT NULL DEFAULT 7, c int CHECK (c > 0), s text);
+CREATE INDEX t_n ON t (n);
+INSERT INTO t VALUES (1, 1, 1, 1, 'a');
+INSERT INTO t VALUES (1, 2, 1, 1, 'a');
+INSERT INTO t VALUES (2, 1, 1, 1, 'a');
+INSERT INTO t VALUES (NULL, 2, 1, 1, 'a');
+INSERT INTO t VALUES (2, 2, NULL, 1, 'a');
+INSERT INTO t VALUES (2, 2, 1, 0, 'a');
+INSERT INTO t VALUES (1, 1, NULL, 0, repeat('ä', 100));
+INSERT INTO t VALUES (1, 1, 1, 0, 'a');
+INSERT INTO t (id) VALUES (2), (3) RETURNING *;
+INSERT INTO t (id) VALUES (4), (4);
+INSERT INTO t (id, u) VALUES (4, 9), (5, 9);
+-- The error of the first row wins.
+INSERT INTO t (id, n) VALUES (1, 1), (5, NULL);
+INSERT INTO t (id, n) VALUES (5, NULL), (1, 1);
+INSERT INTO t (id, n) SELECT x, 1 / (2 - x) FROM generate_series(1, 3) x;
+SELECT * FROM t;
+UPDATE t SET id = id + 1;
+UPDATE t SET id = id - 1 RETURNING id;
+UPDATE t SET id = id + 10 RETURNING id, u;
+UPDATE t SET u = 5;
+UPDATE t SET u = id WHERE u IS NULL RETURNING *;
+UPDATE t SET u = u;
+UPDATE t SET u = 11 WHERE id = 10;
+UPDATE t SET n = NULL WHERE id = 10;
+UPDATE t SET c = -1 WHERE id = 11;
+UPDATE t SET c = NULL, n = DEFAULT RETURNING *;
+UPDATE t SET n = n + 1 WHERE n >= 7;
+SELECT id FROM t WHERE n = 7;
+SELECT id FROM t WHERE n = 8;
+SELECT id FROM t WHERE u = 11;
+UPDATE t SET id = 20 WHERE u = 11;
+SELECT * FROM t WHERE u = 11;
+SELECT * FROM t WHERE n = 8;
+DELETE FROM t WHERE u = 11 RETURNING *;
+INSERT INTO t (id, u) VALUES (20, 11);
+-- A join changes a row once.
+UPDATE t SET n = n + 1 FROM generate_series(1, 3) g RETURNING id, n;
+DELETE FROM t USING generate_series(1, 3) g WHERE id = 20 RETURNING id;
+-- A statement does not see its own writes.
+INSERT INTO t (id, n) SELECT id + 100, n FROM t;
+UPDATE t SET c = (SELECT count(*) FROM t x WHERE x.c IS NULL) RETURNING id, c;
+WITH gone AS (DELETE FROM t WHERE id > 100 RETURNING *) INSERT INTO t SELECT * FROM gone RETURNING id;
+WITH new AS (INSERT INTO t (id) VALUES (500) RETURNING id) SELECT count(*), (SELECT max(id) FROM new) FROM t;
+WITH one AS (UPDATE t SET n = 1 WHERE id = 500 RETURNING id) UPDATE t SET n = 2 WHERE id IN (SELECT id FROM one);
+SELECT * FROM t;
+-- Equal values have equal keys.
+CREATE TABLE k (a numeric PRIMARY KEY, b float8 UNIQUE, c char(3) UNIQUE, d interval UNIQUE);
+INSERT INTO k VALUES (1.0, 0, 'a', '1 day');
+INSERT INTO k (a) VALUES (1.00);
+INSERT INTO k (a, b) VALUES (2, '-0');
+INSERT INTO k (a, c) VALUES (2, 'a  ');
+INSERT INTO k (a, d) VALUES (2, '24 hours');
+UPDATE k SET a = 1.000, b = '-0' RETURNING *;
+SELECT * FROM k WHERE b = 0;
+-- NULLs are distinct.
+CREATE TABLE pairs (a int, b int, UNIQUE (a, b));
+INSERT INTO pairs VALUES (1, NULL), (1, NULL), (NULL, NULL), (NULL, NULL), (1, 1);
+INSERT INTO pairs VALUES (1, 1);
+UPDATE pairs SET b = 2 WHERE b IS NULL;
+UPDATE pairs SET b = NULL;
+SELECT * FROM pairs WHERE a = 1;
+DELETE FROM pairs WHERE a IS NULL;
+-- More rows than one batch.
+CREATE TABLE many (id int PRIMARY KEY, u int UNIQUE);
+INSERT INTO many SELECT x, x FROM generate_series(1, 1500) x;
+INSERT INTO many SELECT x, x % 700 + 5000 FROM generate_series(2001, 3000) x;
+UPDATE many SET id = id - 1, u = u - 1;
+SELECT count(*), sum(id), sum(u) FROM many WHERE u >= 0;
+BEGIN;
+DELETE FROM many WHERE id < 1400;
+SELECT * FROM many ORDER BY id LIMIT 2;
+INSERT INTO many VALUES (3, 3), (2000, 2000);
+SELECT * FROM many ORDER BY u LIMIT 2;
+SELECT * FROM many ORDER BY id DESC LIMIT 2;
+SAVEPOINT s;
+INSERT INTO many VALUES (4, 4), (5, 3);
+ROLLBACK TO s;
+INSERT INTO many VALUES (4, 4);
+COMMIT;
+SELECT count(*), sum(id) FROM many;
+-- Keys that are too long to be stored can be looked for.
+CREATE TABLE words (w text PRIMARY KEY);
+INSERT INTO words VALUES ('a'), ('b'), (repeat('a', 2000));
+SELECT length(w) FROM words WHERE w = repeat('a', 9000);
+SELECT length(w) FROM words WHERE w > repeat('a', 9000);
+DELETE FROM words WHERE w < repeat('a', 9000);
+INSERT INTO words SELECT string_agg(md5(x::text), '') FROM generate_series(1, 400) x;

@@ -1,0 +1,132 @@
+//! A client with a real session.
+
+use std::future::poll_fn;
+use std::pin::pin;
+use std::sync::{Arc, Mutex};
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+
+use bytes::BytesMut;
+use postgres_protocol::message::backend::Message;
+use rand::Rng;
+use sql_session::{Gateway, Login, Request, Session};
+use sql_txn::Database;
+use sql_types::datetime::Timestamp;
+use sql_types::{Budget, Error, Result, error};
+use tokio_postgres::fallible_iterator::FallibleIterator;
+
+use super::store::{Cluster, Link};
+
+/// What a client is told about a statement.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Answer {
+    /// Its rows, and then its tag.
+    Done(Vec<String>),
+    /// The SQLSTATE of its error.
+    Failed(String),
+}
+
+impl Answer {
+    /// Returns whether it is an error that a serial execution without faults would not give.
+    pub fn is_fault(&self) -> bool {
+        matches!(self, Self::Failed(state) if ["08007", "40001", "54000", "57014", "58000"].contains(&&**state))
+    }
+}
+
+/// Starts a gateway, which has nothing cached.
+pub fn start_gateway(cluster: &Cluster, id: u64) -> (Database, Arc<Gateway>) {
+    let database = Database::new(Arc::new(Link::new(cluster)), id << 32);
+    (database.clone(), Gateway::new(database, Budget::new(64 << 20), 16 << 20, 100))
+}
+
+pub struct Client {
+    session: Session,
+    socket: Arc<Socket>,
+}
+
+struct Socket {
+    cluster: Cluster,
+    received: Mutex<BytesMut>,
+    /// When the running statement is cancelled.
+    cancel: Mutex<Option<Duration>>,
+}
+
+impl Client {
+    pub fn connect(cluster: &Cluster, gateway: &Arc<Gateway>) -> Self {
+        let socket = Arc::new(Socket {
+            cluster: cluster.clone(),
+            received: Mutex::default(),
+            cancel: Mutex::default(),
+        });
+        let seed = cluster.state().random.random();
+        let login = Login { user: "sim".into(), database: "sim".into(), seed, ..Login::default() };
+        Self { session: Session::new(gateway.clone(), socket.clone(), login).unwrap(), socket }
+    }
+
+    /// Runs a statement. A commit that it makes counts as that of `transaction`.
+    pub async fn run(&mut self, sql: &str, transaction: Option<usize>) -> Answer {
+        let (mut handled, cluster) = (pin!(self.session.handle(Request::query(sql))), &self.socket.cluster);
+        let handled = poll_fn(|context| {
+            cluster.state().running = transaction;
+            let poll = handled.as_mut().poll(context);
+            cluster.state().running = None;
+            poll
+        });
+        handled.await.expect("the session goes on");
+        decode(&mut self.socket.received.lock().unwrap())
+    }
+}
+
+fn decode(received: &mut BytesMut) -> Answer {
+    let (mut lines, mut failure) = (Vec::new(), None);
+    while let Some(message) = Message::parse(received).unwrap() {
+        match message {
+            Message::DataRow(row) => {
+                let text = |range: Option<_>| {
+                    range.map_or("NULL".into(), |range| String::from_utf8_lossy(&row.buffer()[range]))
+                };
+                let values: Vec<_> = row
+                    .ranges()
+                    .map(|range: Option<std::ops::Range<usize>>| Ok(text(range)))
+                    .collect()
+                    .unwrap();
+                lines.push(values.join("|"));
+            }
+            Message::CommandComplete(body) => lines.push(body.tag().unwrap().to_owned()),
+            Message::ErrorResponse(body) => {
+                let field = |kind| {
+                    let field = body.fields().find(|field| Ok(field.type_() == kind)).unwrap().unwrap();
+                    String::from_utf8_lossy(field.value_bytes()).into_owned()
+                };
+                let state = field(b'C');
+                assert!(!state.starts_with("XX") && state != "0A000", "{state}: {}", field(b'M'));
+                failure = Some(state);
+            }
+            _ => {}
+        }
+    }
+    failure.map_or(Answer::Done(lines), Answer::Failed)
+}
+
+impl sql_session::Client for Socket {
+    fn now(&self) -> Timestamp {
+        Timestamp(self.cluster.clock.now().as_micros().try_into().unwrap())
+    }
+
+    fn poll_send(&self, _: &mut Context<'_>, bytes: &[u8]) -> Poll<Result<usize>> {
+        self.received.lock().unwrap().extend_from_slice(bytes);
+        Poll::Ready(Ok(bytes.len()))
+    }
+
+    fn start_statement(&self, _: Option<Duration>) {
+        let cancel = self.cluster.fault(0.02).then(|| self.cluster.clock.now() + self.cluster.up_to(10));
+        *self.cancel.lock().unwrap() = cancel;
+    }
+
+    fn poll_interrupt(&self, context: &mut Context<'_>) -> Poll<Error> {
+        let mut cancel = self.cancel.lock().unwrap();
+        ready!(cancel.map_or(Poll::Pending, |time| self.cluster.clock.poll_until(time, context)));
+        *cancel = None;
+        Poll::Ready(error!(QUERY_CANCELED, "canceling statement due to user request"))
+    }
+}

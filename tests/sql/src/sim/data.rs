@@ -1,0 +1,68 @@
+//! The keys of the model store, with all their versions.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use sql_txn::{Condition, Outcome, Read, Span, Write, conflict};
+use sql_types::Result;
+
+#[derive(Default)]
+pub struct Data {
+    /// The values of each key with their timestamps, oldest first.
+    versions: BTreeMap<Bytes, Vec<(u64, Option<Bytes>)>>,
+    /// The latest timestamp.
+    pub latest: u64,
+    /// Timestamps before this are too old.
+    pub oldest: u64,
+}
+
+impl Data {
+    pub fn check_age(&self, timestamp: u64) -> Result<u64> {
+        assert!(timestamp <= self.latest, "a timestamp lies in the future");
+        if timestamp < self.oldest { Err(conflict()) } else { Ok(timestamp) }
+    }
+
+    pub fn get(&self, key: &[u8], timestamp: u64) -> Read {
+        let version =
+            self.versions.get(key).into_iter().flatten().rfind(|(written, _)| *written <= timestamp);
+        let (written, value) = version.and_then(|(written, value)| Some((*written, value.clone()?))).unzip();
+        Read { value, written, timestamp }
+    }
+
+    /// Returns the keys of a span that have ever had a value, each with the one that it has at a timestamp.
+    pub fn scan(&self, span: &Span, timestamp: u64) -> Vec<(Bytes, Option<Bytes>)> {
+        let keys = self.versions.range::<Bytes, _>(&span.start..&span.end);
+        keys.map(|(key, _)| (key.clone(), self.get(key, timestamp).value)).collect()
+    }
+
+    /// Returns the keys with a prefix that have a value at a timestamp.
+    pub fn with_prefix(&self, prefix: &[u8], timestamp: u64) -> BTreeMap<Bytes, Bytes> {
+        let keys = self.scan(&Span::prefix(prefix.to_vec()), timestamp);
+        keys.into_iter().filter_map(|(key, value)| Some((key, value?))).collect()
+    }
+
+    pub fn write(&mut self, write: &Write) -> Outcome {
+        if !write.conditions.iter().all(|condition| self.holds(condition)) {
+            return Outcome::Rejected;
+        }
+        self.latest += 1;
+        for (key, value) in &write.changes {
+            if value.is_some() || self.get(key, self.latest).value.is_some() {
+                self.versions.entry(key.clone()).or_default().push((self.latest, value.clone()));
+            }
+        }
+        Outcome::Applied(self.latest)
+    }
+
+    fn holds(&self, condition: &Condition) -> bool {
+        match condition {
+            Condition::Exists(key) => self.get(key, self.latest).value.is_some(),
+            Condition::Is(key, value) => self.get(key, self.latest).value == *value,
+            Condition::Unchanged(span, since) => {
+                let versions = self.versions.range::<Bytes, _>(&span.start..&span.end);
+                *since >= self.oldest
+                    && versions.flat_map(|(_, all)| all).all(|(written, _)| written <= since)
+            }
+        }
+    }
+}

@@ -1,0 +1,183 @@
+//! A deterministic simulation of three gateways, with real sessions on a model of the cluster.
+//!
+//! Gateways pause and die between any two calls, statements are cancelled, writes have unknown outcomes, snapshots get
+//! too old, and the schema changes meanwhile. What the clients saw must match a serial execution that respects real
+//! time, and the indexes their tables.
+
+mod bug;
+mod client;
+mod clock;
+mod data;
+mod serial;
+mod store;
+mod stored;
+mod workload;
+
+use std::cell::{Cell, RefCell};
+use std::fmt::{self, Display, Formatter};
+use std::panic::catch_unwind;
+use std::pin::pin;
+use std::time::Duration;
+
+use futures_util::future::{join, join_all, select};
+use futures_util::stream::{FuturesUnordered, StreamExt};
+use rand::Rng;
+use sql_session::Gateway;
+use sql_txn::Database;
+
+pub use bug::Bug;
+use client::{Answer, Client, start_gateway};
+use serial::Observed;
+use store::Cluster;
+
+const GATEWAYS: usize = 3;
+const SESSIONS: usize = 2;
+/// The number of transactions in a run.
+const TRANSACTIONS: usize = 60;
+/// The longest life of a gateway, in milliseconds.
+const LIFE: u64 = 1500;
+/// After this time without faults, the jobs are done and dead gateways forgotten.
+const TIDY_AFTER: Duration = Duration::from_secs(120);
+
+/// What has happened in some runs.
+#[derive(Clone, Default, PartialEq, Eq, Debug)]
+pub struct Tally {
+    /// The transactions that were begun.
+    pub transactions: usize,
+    /// Those that have committed a write.
+    pub commits: usize,
+    /// The writes with which indexes were built in the background.
+    pub build_steps: usize,
+    /// The transactions that ended with `40001`.
+    pub conflicts: usize,
+    /// Those that ended with `08007`.
+    pub unknown: usize,
+    /// The gateways that died.
+    pub deaths: usize,
+}
+
+impl Display for Tally {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        let Self { transactions, commits, build_steps, conflicts, unknown, deaths } = self;
+        write!(f, "{transactions} transactions, {commits} commits, {conflicts} serialization failures, ")?;
+        write!(f, "{unknown} unknown outcomes, {build_steps} steps of builds, {deaths} dead gateways")
+    }
+}
+
+struct Run {
+    seed: u64,
+    cluster: Cluster,
+    history: RefCell<Vec<Observed>>,
+    /// The number of gateways that were started.
+    started: Cell<u64>,
+    deaths: Cell<usize>,
+}
+
+/// Makes the run with this seed, and adds it to a tally. Returns what went wrong, if anything.
+pub fn run(seed: u64, bug: Option<Bug>, tally: &mut Tally) -> Result<(), String> {
+    let run = catch_unwind(|| {
+        let _planted = bug.map(Bug::plant);
+        let (history, started, deaths) = Default::default();
+        let run = Run { seed, cluster: Cluster::new(seed), history, started, deaths };
+        run.cluster.clock.run(run.all());
+        run
+    });
+    let Run { cluster, history, deaths, .. } = run.map_err(|_| "the run has panicked")?;
+    let (history, state) = (history.into_inner(), cluster.state());
+    let ending_in = |state: &str| {
+        history
+            .iter()
+            .filter(|observed| observed.answers.last() == Some(&Answer::Failed(state.into())))
+            .count()
+    };
+    tally.transactions += history.len();
+    tally.conflicts += ending_in("40001");
+    tally.unknown += ending_in("08007");
+    tally.deaths += deaths.get();
+
+    let mut commits = state.commits.clone();
+    commits.retain(|&(position, at)| !history[position].may_build() || stored::adds_index(&state.data, at));
+    tally.commits += commits.len();
+    tally.build_steps += state.commits.len() - commits.len();
+
+    stored::check_indexes(&state.data, commits.iter().map(|(_, timestamp)| *timestamp))?;
+    stored::check_tidy(&state.data)?;
+    serial::check(&history, &commits)
+}
+
+impl Run {
+    async fn all(&self) {
+        let mut client = Client::connect(&self.cluster, &self.start_gateway().1);
+        for statement in workload::SETUP {
+            let answer = client.run(statement, None).await;
+            assert!(matches!(answer, Answer::Done(_)), "{statement}: {answer:?}");
+        }
+        {
+            let state = &mut *self.cluster.state();
+            state.limits.operations = state.random.random_range(6..12);
+            (state.has_faults, state.is_split) = (true, state.random.random());
+        }
+        // Unlike `join_all`, this polls only the tasks that were woken.
+        FuturesUnordered::from_iter([(); GATEWAYS].map(|()| self.gateways_in_turn())).count().await;
+
+        self.cluster.state().has_faults = false;
+        let (database, gateway) = self.start_gateway();
+        select(pin!(self.maintain(&database, &gateway)), pin!(self.cluster.clock.sleep(TIDY_AFTER))).await;
+    }
+
+    fn start_gateway(&self) -> (Database, std::sync::Arc<Gateway>) {
+        self.started.set(self.started.get() + 1);
+        start_gateway(&self.cluster, self.started.get())
+    }
+
+    fn is_over(&self) -> bool {
+        self.history.borrow().len() >= TRANSACTIONS
+    }
+
+    /// Runs a gateway, and another one whenever it dies.
+    async fn gateways_in_turn(&self) {
+        while !self.is_over() {
+            let (database, gateway) = self.start_gateway();
+            let sessions =
+                join_all([(); SESSIONS].map(|()| self.session(Client::connect(&self.cluster, &gateway))));
+            let death = async {
+                self.cluster.clock.sleep(self.cluster.up_to(LIFE)).await;
+                self.deaths.set(self.deaths.get() + 1);
+            };
+            select(pin!(sessions), select(pin!(death), pin!(self.maintain(&database, &gateway)))).await;
+        }
+    }
+
+    async fn maintain(&self, database: &Database, gateway: &Gateway) {
+        let sweep = async {
+            loop {
+                self.cluster.clock.sleep(Duration::from_secs(5)).await;
+                // After a failure, the next sweep tries again.
+                let _ = gateway.sweep().await;
+            }
+        };
+        join(database.maintain(), sweep).await;
+    }
+
+    async fn session(&self, mut client: Client) {
+        let latest = || self.cluster.state().data.latest;
+        while !self.is_over() {
+            let statements = workload::transaction(self.seed, &mut self.cluster.state().random);
+            let (position, began) = (self.history.borrow().len(), latest());
+            let observed =
+                Observed { statements: statements.clone(), answers: Vec::new(), began, ended: began };
+            self.history.borrow_mut().push(observed);
+            for statement in &statements {
+                let answer = client.run(statement, Some(position)).await;
+                let is_fault = answer.is_fault();
+                self.history.borrow_mut()[position].answers.push(answer);
+                self.history.borrow_mut()[position].ended = latest();
+                if is_fault {
+                    while client.run("ROLLBACK", Some(position)).await.is_fault() {}
+                    break;
+                }
+                self.cluster.clock.sleep(self.cluster.up_to(2)).await;
+            }
+        }
+    }
+}

@@ -1,0 +1,127 @@
+//! Checks what the clients saw against a serial execution, by one gateway without faults.
+//!
+//! The transactions that have committed run in that order. Each other one must fit between two of them, at some moment
+//! between its first request and its last answer.
+
+use std::collections::BTreeSet;
+
+use super::client::{Answer, Client, start_gateway};
+use super::store::Cluster;
+use super::workload::{SETUP, TEMPORARY, TICKET};
+
+/// A transaction as its client saw it.
+#[derive(Debug)]
+pub struct Observed {
+    pub statements: Vec<String>,
+    /// They end early after a fault, or if the gateway has died.
+    pub answers: Vec<Answer>,
+    /// The latest timestamp at its first request, and at its last answer.
+    pub began: u64,
+    pub ended: u64,
+}
+
+impl Observed {
+    /// Returns the answers before any fault.
+    fn certain(&self) -> &[Answer] {
+        let faults = self.answers.last().is_some_and(Answer::is_fault);
+        &self.answers[..self.answers.len() - usize::from(faults)]
+    }
+
+    /// Returns whether the client must reckon with a commit.
+    fn may_have_committed(&self) -> bool {
+        match &self.answers[..] {
+            answers if answers.len() + 1 == self.statements.len() => {
+                !answers.last().is_some_and(Answer::is_fault)
+            }
+            answers if answers.len() != self.statements.len() => false,
+            [.., Answer::Failed(state)] => state == "08007",
+            _ => true,
+        }
+    }
+
+    /// Returns whether it may fill an index with several writes, of which only the last is its commit.
+    pub fn may_build(&self) -> bool {
+        self.statements[0].starts_with("CREATE") && self.statements[0].contains("INDEX")
+    }
+
+    fn is_serial(&self) -> bool {
+        ![TICKET, TEMPORARY].contains(&&*self.statements[0])
+    }
+}
+
+/// Checks a history. `commits` are positions in it, with their timestamps.
+pub fn check(history: &[Observed], commits: &[(usize, u64)]) -> Result<(), String> {
+    let mut tickets = BTreeSet::new();
+    for observed in history.iter().filter(|observed| observed.statements == [TICKET]) {
+        if let [Answer::Done(lines)] = &observed.answers[..]
+            && !tickets.insert(&lines[0])
+        {
+            return Err(format!("nextval has returned {} twice", lines[0]));
+        }
+    }
+    let mut committed = BTreeSet::new();
+    if let Some((twice, _)) = commits.iter().find(|(position, _)| !committed.insert(*position)) {
+        return Err(format!("a transaction has committed twice: {:?}", history[*twice]));
+    }
+    let others = history.iter().enumerate().filter(|(position, _)| !committed.contains(position));
+    let others = others.map(|(_, observed)| observed).filter(|observed| observed.is_serial()).collect();
+    let commits = commits.iter().map(|(position, timestamp)| (&history[*position], *timestamp));
+    let cluster = Cluster::new(0);
+    cluster.clock.run(execute(&cluster, commits.collect(), others))
+}
+
+async fn execute(
+    cluster: &Cluster,
+    commits: Vec<(&Observed, u64)>,
+    mut others: Vec<&Observed>,
+) -> Result<(), String> {
+    let mut client = Client::connect(cluster, &start_gateway(cluster, 1).1);
+    for statement in SETUP {
+        client.run(statement, None).await;
+    }
+    for done in 0..=commits.len() {
+        let next = commits.get(done).map_or(u64::MAX, |(_, timestamp)| *timestamp);
+        cluster.state().refuses_commits = true;
+        for observed in std::mem::take(&mut others) {
+            if observed.began >= next {
+                others.push(observed);
+                continue;
+            }
+            let answers = answers(&mut client, &observed.statements[..observed.certain().len()]).await;
+            if answers == observed.certain() {
+                continue;
+            }
+            if observed.ended < next {
+                return Err(format!("no state fits {observed:?}; the last one gives {answers:?}"));
+            }
+            others.push(observed);
+        }
+        cluster.state().refuses_commits = false;
+
+        let Some((observed, _)) = commits.get(done).filter(|(observed, _)| observed.is_serial()) else {
+            continue;
+        };
+        if !observed.may_have_committed() {
+            return Err(format!("a transaction has committed although it failed: {observed:?}"));
+        }
+        let answers = answers(&mut client, &observed.statements).await;
+        let is_late = observed.certain().len() == answers.len() && observed.ended < next;
+        if !answers.starts_with(observed.certain())
+            || matches!(answers.last(), Some(Answer::Failed(_)))
+            || is_late
+        {
+            return Err(format!("commit {done} is {observed:?}, but in that order it gives {answers:?}"));
+        }
+    }
+    Ok(())
+}
+
+/// Runs statements, and rolls back what they leave open.
+async fn answers(client: &mut Client, statements: &[String]) -> Vec<Answer> {
+    let mut answers = Vec::new();
+    for statement in statements {
+        answers.push(client.run(statement, Some(0)).await);
+    }
+    client.run("ROLLBACK", None).await;
+    answers
+}

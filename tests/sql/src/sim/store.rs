@@ -1,0 +1,236 @@
+//! A model of the cluster, with tiny limits and with everything that can go wrong on the way to it.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use rand::rngs::StdRng;
+use rand::{Rng, SeedableRng};
+use sql_catalog::keys;
+use sql_txn::{Limits, Outcome, Page, Priority, Read, Span, Store, Write};
+use sql_types::{Result, error};
+
+use super::clock::Clock;
+use super::data::Data;
+
+/// The cluster, and the source of all chance in a run. Clones share it.
+#[derive(Clone)]
+pub struct Cluster {
+    pub clock: Clock,
+    state: Arc<Mutex<State>>,
+}
+
+pub struct State {
+    pub random: StdRng,
+    pub data: Data,
+    pub limits: Limits,
+    /// Whether calls are slow, fail, and end pages early.
+    pub has_faults: bool,
+    /// Whether each read gets a timestamp of its own, as on a cluster with several ranges.
+    pub is_split: bool,
+    /// Whether the writes of `running` fail.
+    pub refuses_commits: bool,
+    /// The transaction whose session is being polled.
+    pub running: Option<usize>,
+    /// The transactions whose writes were applied, in that order, each with its timestamp.
+    pub commits: Vec<(usize, u64)>,
+    /// The writes on their way, by their arrival and their number, each with the transaction that it commits.
+    in_flight: BTreeMap<(Duration, usize), (Write, Option<usize>)>,
+    /// The outcome of each write by its number, once it has one.
+    outcomes: Vec<Option<Outcome>>,
+}
+
+impl Cluster {
+    pub fn new(seed: u64) -> Self {
+        let state = State {
+            random: StdRng::seed_from_u64(seed),
+            data: Data::default(),
+            limits: Limits::default(),
+            has_faults: false,
+            is_split: false,
+            refuses_commits: false,
+            running: None,
+            commits: Vec::new(),
+            in_flight: BTreeMap::new(),
+            outcomes: Vec::new(),
+        };
+        Self { clock: Clock::default(), state: Arc::new(Mutex::new(state)) }
+    }
+
+    /// Returns the present state. Writes arrive even if their gateway has died.
+    pub fn state(&self) -> MutexGuard<'_, State> {
+        let (mut state, now) = (self.state.lock().unwrap(), self.clock.now());
+        while let Some(first) = state.in_flight.first_entry().filter(|first| first.key().0 <= now) {
+            let ((_, number), (write, transaction)) = first.remove_entry();
+            if state.outcomes[number].is_none() {
+                let outcome = state.data.write(&write);
+                if let (Outcome::Applied(timestamp), Some(transaction)) = (&outcome, transaction) {
+                    state.commits.push((transaction, *timestamp));
+                }
+                state.outcomes[number] = Some(outcome);
+            }
+        }
+        state
+    }
+
+    /// Returns whether a fault with this probability happens.
+    pub fn fault(&self, probability: f64) -> bool {
+        let mut state = self.state();
+        state.has_faults && state.random.random_bool(probability)
+    }
+
+    /// Returns a random duration of up to `millis`.
+    pub fn up_to(&self, millis: u64) -> Duration {
+        Duration::from_micros(self.state().random.random_range(1..=millis * 1000))
+    }
+
+    /// Returns how long a message takes.
+    fn delay(&self) -> Duration {
+        self.up_to(if self.fault(0.1) { 20 } else { 1 })
+    }
+}
+
+/// The way from one gateway to the cluster.
+pub struct Link {
+    cluster: Cluster,
+    /// Until then, the gateway neither sends nor receives.
+    paused_until: Mutex<Duration>,
+}
+
+impl Link {
+    pub fn new(cluster: &Cluster) -> Self {
+        Self { cluster: cluster.clone(), paused_until: Mutex::default() }
+    }
+
+    /// Carries a request or an answer.
+    async fn travel(&self) {
+        let clock = &self.cluster.clock;
+        clock.sleep(self.cluster.delay()).await;
+        if self.cluster.fault(0.002) {
+            *self.paused_until.lock().unwrap() = clock.now() + self.cluster.up_to(200);
+        }
+        let paused_until = *self.paused_until.lock().unwrap();
+        clock.until(paused_until).await;
+    }
+
+    async fn send(&self) -> Result<()> {
+        self.travel().await;
+        if self.cluster.fault(0.002) {
+            Err(error!(SYSTEM_ERROR, "the cluster is unavailable"))
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Makes a call that reads at a timestamp, or at a fresh one.
+    async fn read<T>(&self, at: Option<u64>, read: impl FnOnce(&mut State, u64) -> T) -> Result<T> {
+        self.send().await?;
+        let compacts = self.cluster.fault(0.004);
+        let result = {
+            let state = &mut *self.cluster.state();
+            state.data.latest += u64::from(state.is_split && at.is_none());
+            if compacts {
+                state.data.oldest = state.data.latest;
+            }
+            state.data.check_age(at.unwrap_or(state.data.latest)).map(|timestamp| read(state, timestamp))
+        };
+        self.travel().await;
+        result
+    }
+}
+
+impl Store for Link {
+    fn limits(&self) -> Limits {
+        self.cluster.state().limits
+    }
+
+    fn get(&self, key: Bytes, at: Option<u64>) -> BoxFuture<'_, Result<Read>> {
+        Box::pin(self.read(at, move |state, timestamp| state.data.get(&key, timestamp)))
+    }
+
+    fn scan(
+        &self,
+        span: Span,
+        reverse: bool,
+        limit: usize,
+        at: Option<u64>,
+    ) -> BoxFuture<'_, Result<(Page, u64)>> {
+        Box::pin(self.read(at, move |state, timestamp| {
+            let mut keys = state.data.scan(&span, timestamp);
+            if reverse {
+                keys.reverse();
+            }
+            // Deleted keys count, so a page may be empty.
+            let examined = limit.min(if state.has_faults { state.random.random_range(1..16) } else { limit });
+            let rest = keys.get(examined).map(|(next, _)| match reverse {
+                true => Span { end: Span::key(next.clone()).end, ..span },
+                false => Span { start: next.clone(), ..span },
+            });
+            let rows =
+                keys.into_iter().take(examined).filter_map(|(key, value)| Some((key, value?))).collect();
+            (Page { rows, rest }, timestamp)
+        }))
+    }
+
+    fn write(&self, write: Write) -> BoxFuture<'_, Result<Outcome>> {
+        let operations = self.limits().operations;
+        assert!(write.changes.len().max(write.conditions.len()) <= operations, "a write is too large");
+        let is_commit =
+            write.changes.iter().any(|(key, _)| key == keys::VERSION || key.starts_with(&data_prefix()));
+        let transaction = self.cluster.state().running.filter(|_| is_commit);
+        Box::pin(async move {
+            self.send().await?;
+            if transaction.is_some() && self.cluster.state().refuses_commits {
+                return Err(error!(SYSTEM_ERROR, "the transaction has something to write"));
+            }
+            let is_unknown = self.cluster.fault(0.05);
+            let arrival = self.cluster.clock.now() + self.cluster.up_to(if is_unknown { 4 } else { 1 });
+            let number = {
+                let mut state = self.cluster.state();
+                let number = state.outcomes.len();
+                state.outcomes.push(None);
+                state.in_flight.insert((arrival, number), (write, transaction));
+                number
+            };
+            if is_unknown {
+                self.travel().await;
+                return Ok(Outcome::Unknown((!self.cluster.fault(0.2)).then(|| number.to_string())));
+            }
+            self.cluster.clock.until(arrival).await;
+            self.travel().await;
+            Ok(self.cluster.state().outcomes[number].clone().expect("the write has arrived"))
+        })
+    }
+
+    fn settle(&self, write: String) -> BoxFuture<'_, Result<Outcome>> {
+        let number: usize = write.parse().unwrap();
+        Box::pin(async move {
+            let outcome =
+                self.read(None, |state, _| state.outcomes[number].get_or_insert(Outcome::Rejected).clone());
+            let outcome = outcome.await?;
+            if self.cluster.fault(0.3) {
+                Err(error!(SYSTEM_ERROR, "the answer was lost"))
+            } else {
+                Ok(outcome)
+            }
+        })
+    }
+
+    /// Makes nobody wait: a claim may end at any time, so nothing may rely on it.
+    fn claim(&self, _: Priority, _: Span, _: bool) -> BoxFuture<'_, Result<(u64, Option<Span>)>> {
+        Box::pin(self.read(None, |_, timestamp| (timestamp, None)))
+    }
+
+    fn release(&self, _: Priority, _: Vec<Bytes>) {}
+
+    fn sleep(&self, duration: Duration) -> BoxFuture<'_, ()> {
+        Box::pin(self.cluster.clock.sleep(duration + Duration::from_micros(50)))
+    }
+}
+
+/// Returns what the keys of all rows and index entries begin with.
+pub fn data_prefix() -> Vec<u8> {
+    keys::table_prefix(0)[..=keys::PREFIX.len()].to_vec()
+}

@@ -1,0 +1,95 @@
+//! The transactions of the clients. They use few keys, so that they meet.
+
+use rand::Rng;
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom;
+
+/// The statements that come before all others.
+pub const SETUP: &[&str] = &[
+    "CREATE TABLE accounts (id int PRIMARY KEY, balance int NOT NULL, tag int)",
+    "CREATE TABLE cards (id int PRIMARY KEY, account int REFERENCES accounts ON DELETE CASCADE)",
+    "CREATE TABLE loans (account int REFERENCES accounts DEFERRABLE INITIALLY DEFERRED)",
+    "CREATE TABLE extra (id int PRIMARY KEY, n int)",
+    "CREATE SEQUENCE tickets",
+    "INSERT INTO accounts VALUES (0, 1, 0), (1, 2, 1), (2, 3, NULL)",
+    // With these, an index does not fit into one write in some runs.
+    "INSERT INTO accounts SELECT generate_series(-4, -1), -1",
+];
+
+/// Its values must all differ. They depend on the gateway, so the serial execution leaves it out.
+pub const TICKET: &str = "SELECT nextval('tickets')";
+/// It concerns only its session, so the serial execution leaves it out.
+pub const TEMPORARY: &str = "CREATE TEMP TABLE IF NOT EXISTS scratch AS SELECT 1";
+
+// In these, a semicolon separates the requests of a transaction, and `$a`, `$b` and `$c` are small random numbers.
+
+const TRANSFERS: &[&str] = &[
+    "UPDATE accounts SET balance = balance + 1 WHERE id = $a RETURNING balance",
+    "BEGIN; UPDATE accounts SET balance = balance - 1 WHERE id = $a; \
+     UPDATE accounts SET balance = balance + 1 WHERE id = $b; COMMIT",
+    "BEGIN; SELECT balance FROM accounts WHERE id = $a; UPDATE accounts SET balance = $c WHERE id = $b; COMMIT",
+    "BEGIN; SELECT balance FROM accounts WHERE id = $a FOR UPDATE; \
+     UPDATE accounts SET balance = balance + $b WHERE id = $a; COMMIT",
+    "BEGIN; SELECT balance FROM accounts WHERE id = $a; SELECT * FROM accounts ORDER BY id; COMMIT",
+    "BEGIN; SAVEPOINT s; UPDATE accounts SET balance = balance + 9 WHERE id = $a RETURNING balance; ROLLBACK TO s; \
+     INSERT INTO extra VALUES ($b, $c) ON CONFLICT (id) DO UPDATE SET n = extra.n + 1; COMMIT",
+    "BEGIN; SELECT sum(balance) FROM accounts WHERE id IN (-9, -8, -7, -6, -5, -4, -3, -2, -1, 0, 1, 2, 3); \
+     INSERT INTO extra VALUES ($b, $c) ON CONFLICT (id) DO UPDATE SET n = extra.n + 1; COMMIT",
+];
+
+const INSERTS: &[&str] = &[
+    "INSERT INTO accounts (id, balance, tag) VALUES ($a, $b, $c)",
+    "INSERT INTO accounts (id, balance) VALUES ($a, $b), ($c, 0) ON CONFLICT DO NOTHING",
+    "INSERT INTO accounts (id, balance) VALUES ($a, $b) ON CONFLICT (id) DO UPDATE SET tag = $c",
+    "DELETE FROM accounts WHERE id = $a",
+    "INSERT INTO cards VALUES ($a, $b)",
+    "DELETE FROM cards WHERE id = $a RETURNING *",
+    "BEGIN; INSERT INTO loans VALUES ($a); SELECT count(*) FROM loans; COMMIT",
+    "DELETE FROM loans WHERE account <= $a",
+    "INSERT INTO extra SELECT $a, count(*) FROM cards ON CONFLICT (id) DO UPDATE SET n = excluded.n RETURNING *",
+    "BEGIN; SELECT id FROM accounts ORDER BY id DESC LIMIT 2; INSERT INTO cards VALUES ($a, $b); COMMIT",
+    "BEGIN; DELETE FROM extra WHERE id > $a; INSERT INTO extra VALUES (8, 0); \
+     UPDATE extra SET n = (SELECT sum(n) FROM extra e WHERE e.id <> extra.id) % 7 RETURNING *; ROLLBACK",
+    "WITH new AS (INSERT INTO extra VALUES ($a, $b) ON CONFLICT DO NOTHING) SELECT * FROM extra ORDER BY id",
+    TICKET,
+];
+
+const SCHEMA: &[&str] = &[
+    "CREATE INDEX by_balance ON accounts (balance)",
+    "DROP INDEX by_balance",
+    "CREATE UNIQUE INDEX by_tag ON accounts (tag)",
+    "DROP INDEX by_tag",
+    "BEGIN; DROP INDEX IF EXISTS by_account; CREATE INDEX by_account ON cards (account); COMMIT",
+    "ALTER TABLE extra ADD COLUMN more int DEFAULT $a",
+    "ALTER TABLE extra DROP COLUMN more",
+    "TRUNCATE extra",
+    "DROP TABLE extra",
+    "BEGIN; DROP TABLE IF EXISTS extra; CREATE TABLE extra (id int PRIMARY KEY, n int); \
+     INSERT INTO extra VALUES ($a, $b); COMMIT",
+    TEMPORARY,
+];
+
+/// What schema changes can disturb.
+const USES: &[&str] = &[
+    "SELECT * FROM extra ORDER BY id",
+    "SELECT * FROM extra WHERE id = $a",
+    "SELECT id FROM accounts WHERE balance >= $a ORDER BY id",
+    "SELECT id FROM accounts WHERE tag = $a ORDER BY id",
+    "SELECT relname FROM pg_class WHERE relname IN ('by_tag', 'extra') ORDER BY 1",
+    "UPDATE accounts SET balance = $b, tag = $c WHERE id = $a",
+    "INSERT INTO extra VALUES ($a, $b)",
+];
+
+/// The kinds of transactions of each run, in turn. A narrow mix meets its own rare cases sooner.
+const MIXES: &[&[&[&str]]] =
+    &[&[TRANSFERS], &[INSERTS], &[SCHEMA, USES], &[TRANSFERS, INSERTS, SCHEMA, USES]];
+
+/// Returns the statements of a transaction for the run with this seed.
+pub fn transaction(seed: u64, random: &mut StdRng) -> Vec<String> {
+    let kind = MIXES[(seed % MIXES.len() as u64) as usize].choose(random).unwrap();
+    let mut text = (*kind.choose(random).unwrap()).to_owned();
+    for name in ["$a", "$b", "$c"] {
+        text = text.replace(name, &random.random_range(0..4).to_string());
+    }
+    text.split("; ").map(str::to_owned).collect()
+}
