@@ -57,6 +57,7 @@ impl Planner {
         }
         let unnest = resolve::function("unnest", &[array.ty()], &[], &NoNames).ok()?;
         let call = Expr::Call(Box::new(Application {
+            has_keywords: false,
             function: unnest.function,
             arguments: vec![(**array).clone()],
             types: unnest.arguments,
