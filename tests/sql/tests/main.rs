@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test may fail")]
 
 mod commits;
+mod dependencies;
 mod explain;
 mod faults;
 mod index_builds;
