@@ -73,7 +73,7 @@ const fn binary(name: &'static str, body: Implementation) -> Function {
 const fn arithmetic(two: &'static [Slot], result: Slot) -> [Function; 4] {
     [
         Function::scalar("+", two, result, |call, a| add(a[0].as_float()?, a[1].as_float()?, call.result)),
-        Function::scalar("-", two, result, |call, a| add(a[0].as_float()?, -a[1].as_float()?, call.result)),
+        Function::scalar("-", two, result, subtract),
         Function::scalar("*", two, result, multiply),
         Function::scalar("/", two, result, divide),
     ]
@@ -95,6 +95,11 @@ fn narrow(result: f64, ty: Type) -> f64 {
 
 pub(crate) fn add(a: f64, b: f64, ty: Type) -> Result<Value> {
     float(narrow(a + b, ty), a.is_infinite() || b.is_infinite(), true)
+}
+
+fn subtract(call: Call<'_>, arguments: &[Value]) -> Result<Value> {
+    let (a, b) = (arguments[0].as_float()?, arguments[1].as_float()?);
+    float(narrow(a - b, call.result), a.is_infinite() || b.is_infinite(), true)
 }
 
 fn multiply(call: Call<'_>, arguments: &[Value]) -> Result<Value> {
@@ -159,7 +164,9 @@ fn power(_: Call<'_>, arguments: &[Value]) -> Result<Value> {
         );
     }
     let has_infinity = base.is_infinite() || exponent.is_infinite();
-    float(base.powf(exponent), has_infinity, has_infinity || base == 0.0)
+    // The binary format shows the sign of a NaN, and here PostgreSQL's has none.
+    let result = Some(base.powf(exponent)).filter(|result| !result.is_nan()).unwrap_or(f64::NAN);
+    float(result, has_infinity, has_infinity || base == 0.0)
 }
 
 fn random(call: Call<'_>, _: &[Value]) -> Result<Value> {

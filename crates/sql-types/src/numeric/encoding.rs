@@ -119,7 +119,10 @@ impl Numeric {
         };
         let number = self.as_decimal().filter(|_| !self.is_zero());
         let (weight, digits) = number.map(|number| groups(number, 4)).unwrap_or_default();
-        let header = [digits.len() as u16, weight as u16, sign, self.scale() as u16];
+        // PostgreSQL reads the scale of an infinity from bits that belong to its sign.
+        let scale =
+            if matches!(self.0, Kind::Infinity | Kind::NegativeInfinity) { 32 } else { self.scale() as u16 };
+        let header = [digits.len() as u16, weight as u16, sign, scale];
         out.extend(header.iter().chain(&digits).flat_map(|field| field.to_be_bytes()));
     }
 
