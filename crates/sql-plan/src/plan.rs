@@ -11,6 +11,8 @@ pub struct Plan {
     pub root: Operator,
     /// What the client gets for each row. It is `None` for a write without `RETURNING`.
     pub outputs: Option<Vec<Output>>,
+    /// The type of each output. It may have a modifier that the statement did not promise.
+    pub result_types: Vec<Type>,
     /// The subqueries, except those that turned out not to be needed.
     pub subqueries: Vec<Option<Subplan>>,
     /// The `WITH` queries, likewise.
@@ -49,6 +51,7 @@ impl Plan {
         Self {
             root: Operator::Append(Vec::new()),
             outputs: None,
+            result_types: Vec::new(),
             subqueries: Vec::new(),
             ctes: Vec::new(),
             parameters: Vec::new(),

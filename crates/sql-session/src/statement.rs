@@ -141,16 +141,22 @@ impl Bound {
             .iter()
             .flat_map(|columns| &**columns)
             .map(|column| size_of::<Column>() + column.name.len());
-        let bytes = size_of::<Planned>() + plan.size() + names.sum::<usize>();
+        let bytes = size_of::<Planned>() + plan.size() + 2 * names.sum::<usize>();
+        let typed = |(column, ty): (&Column, &Type)| Column { ty: *ty, ..column.clone() };
+        let result =
+            columns.as_ref().map(|columns| columns.iter().zip(&plan.result_types).map(typed).collect());
         let (writes, search_path) = (plan.writes(), scope.namespace.search_path.clone());
-        Ok(Arc::new(Planned { plan, columns, verb, writes, bytes, version, search_path }))
+        Ok(Arc::new(Planned { plan, columns, result, verb, writes, bytes, version, search_path }))
     }
 }
 
 /// A query or a write that is ready to run.
 pub(crate) struct Planned {
     pub plan: Arc<Plan>,
+    /// The columns with which a prepared statement is described.
     pub columns: Option<Arc<[Column]>>,
+    /// Those of a portal, which differ in the modifiers that planning has found.
+    pub result: Option<Arc<[Column]>>,
     pub verb: Verb,
     /// Whether it changes or claims rows.
     pub writes: bool,

@@ -124,6 +124,15 @@ impl Connection {
         self.exchange(&request).await
     }
 
+    /// Prepares a statement, and returns its columns.
+    pub async fn describe(&mut self, sql: &str) -> io::Result<Vec<Column>> {
+        let mut request = BytesMut::new();
+        frontend::parse("", sql, [], &mut request)?;
+        frontend::describe(b'S', "", &mut request)?;
+        frontend::sync(&mut request);
+        Ok(self.exchange(&request).await?.columns)
+    }
+
     /// Sends any messages, and reads up to `ReadyForQuery`, or up to an error after which the server hangs up.
     pub async fn exchange(&mut self, request: &[u8]) -> io::Result<Answer> {
         self.socket.write_all(request).await?;

@@ -65,6 +65,14 @@ impl Pair {
             expected.rows.sort();
             got.rows.sort();
         }
+        if expected.columns != got.columns && has_inner_query(sql) && self.describe_alike(sql).await {
+            // Whether a modifier gets out of an inner query depends on the nodes that PostgreSQL's planner happens to
+            // remove. Only the description of the prepared statement is determined.
+            got.columns
+                .iter_mut()
+                .zip(&expected.columns)
+                .for_each(|(got, expected)| got.modifier = expected.modifier);
+        }
         // What comes before an error depends on the plan.
         let is_same = match expected.state() {
             Some(state) => got.state() == Some(state) && got.status == expected.status,
@@ -76,6 +84,15 @@ impl Pair {
         let (wanted, found) = (describe(&expected, &got), describe(&got, &expected));
         Err(format!("{sql}\n  PostgreSQL: {wanted}\n  kv-sql:     {found}"))
     }
+
+    async fn describe_alike(&mut self, sql: &str) -> bool {
+        let both = tokio::join!(self.postgres.describe(sql), self.gateway.describe(sql));
+        matches!(both, (Ok(expected), Ok(got)) if expected == got && !expected.is_empty())
+    }
+}
+
+fn has_inner_query(sql: &str) -> bool {
+    sql.contains("(SELECT ") || sql.contains(" UNION ")
 }
 
 /// Returns whether the statement has an `ORDER BY` outside parentheses, or fetches from a cursor.

@@ -8,6 +8,7 @@ use std::mem;
 use sql_functions::{Body, Environment, Volatility, cast};
 use sql_types::{Error, Result, Type, Value};
 
+use super::modifier::narrow;
 use super::walk::{is_simple, parts_mut, retyped, substitute};
 use crate::{Evaluator, Expr, Relation, Statement, Var};
 
@@ -77,8 +78,12 @@ impl Folder<'_> {
             }
             _ => self.operation(expr)?,
         };
-        if let Some(simpler) = simpler {
-            *expr = retyped(simpler, ty);
+        let is_conditional =
+            matches!(expr, Expr::Case(..) | Expr::Coalesce(..) | Expr::Let(..) | Expr::Extreme(..));
+        match simpler {
+            Some(simpler) if is_conditional && simpler.ty().base() == ty => *expr = simpler,
+            Some(simpler) => *expr = retyped(simpler, ty),
+            None => narrow(expr),
         }
         Ok(())
     }
@@ -86,6 +91,7 @@ impl Folder<'_> {
     /// Folds an expression all of whose children are evaluated.
     fn operation(&mut self, expr: &mut Expr) -> Result<Option<Expr>> {
         expr.children_mut().into_iter().try_for_each(|child| self.expr(child))?;
+        narrow(expr);
         let children = expr.children();
         let has_null = children.iter().any(|child| matches!(child, Expr::Const(Value::Null, _)));
         let mut is_constant = children.iter().all(|child| matches!(child, Expr::Const(..)));

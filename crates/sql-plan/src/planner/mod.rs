@@ -14,6 +14,7 @@ mod fold;
 mod group;
 mod join;
 mod membership;
+mod modifier;
 mod prune;
 mod walk;
 
@@ -28,6 +29,7 @@ use crate::{CteId, Expr, Operator, Plan, Relation, SortKey, Statement, Subplan, 
 /// Plans a statement. Like PostgreSQL, it evaluates immutable constant expressions, and fails if one does.
 pub fn plan(mut statement: Statement, environment: &dyn Environment) -> Result<Plan> {
     let failures = fold::fold(&mut statement, environment)?;
+    let result_types = modifier::result_types(&statement);
     alias::remove_aliases(&mut statement);
     let analysis = Analysis::new(&statement)?;
     let Statement { root, outputs, subqueries, ctes, parameters, vars, rules, .. } = statement;
@@ -60,7 +62,7 @@ pub fn plan(mut statement: Statement, environment: &dyn Environment) -> Result<P
     pruner.operator(&mut root)?;
 
     // What is nested comes after all that uses it, because only then are its columns known.
-    let mut plan = Plan { root, outputs, parameters, rules, ..Plan::empty() };
+    let mut plan = Plan { root, outputs, result_types, parameters, rules, ..Plan::empty() };
     loop {
         let (plans, position, mut subplan) = if let Some(id) = usage.subqueries.pop() {
             let Some(relation) = planner.subqueries[id.0].take() else { continue };

@@ -110,7 +110,8 @@ impl Session {
         }
         let (columns, types) = match &command {
             Command::Utility(tree) => (self.utility_columns(&tree.node)?, prepared.parameters.clone()),
-            _ => (prepared.columns.clone(), Vec::new()),
+            Command::Query(planned) => (planned.result.clone(), Vec::new()),
+            Command::Empty => (None, Vec::new()),
         };
         if let Some(columns) = &columns
             && let Some(formats) = bind.result_formats.misfit(columns.len())

@@ -61,7 +61,7 @@ impl Session {
                 if may_assume && planned.verb == Verb::Insert && self.state.block == Block::None {
                     self.transaction()?.allow_assumptions();
                 }
-                (self.begin_execution(&planned, parameters, &scope)?, planned.columns.clone())
+                (self.begin_execution(&planned, parameters, &scope)?, planned.result.clone())
             }
             Progress::Waiting(Command::Utility(tree), parameters, types) => {
                 if !is_simple {
