@@ -33,7 +33,7 @@ mod write;
 use pg_query::protobuf::Node;
 use sql_catalog::{Name, Table, ViewColumn, ViewSource};
 use sql_functions::Environment;
-use sql_plan::{Expr, Statement};
+use sql_plan::{Expr, Relation, Statement};
 use sql_types::{Oid, Result, Type};
 
 use crate::binder::Binder;
@@ -51,6 +51,21 @@ pub fn statement(
     let mut binder = Binder::new(environment, parameters);
     let (root, targets) = binder.statement(node)?;
     binder.finish(root, targets)
+}
+
+/// Returns the ids of the tables that a statement reads.
+#[must_use]
+pub fn tables(statement: &Statement) -> Vec<Oid> {
+    let ctes = statement.ctes.iter().map(|(relation, _)| relation);
+    let mut pending = Vec::from_iter(ctes.chain(&statement.subqueries).chain([&statement.root]));
+    let mut tables = Vec::new();
+    while let Some(relation) = pending.pop() {
+        if let Relation::Table { table, .. } = relation {
+            tables.push(table.id);
+        }
+        pending.extend(walk::parts(relation).0);
+    }
+    tables
 }
 
 /// Binds the `CHECK` of a table. `Var(n)` is the column at position `n` of [`Table::columns`]. Higher numbers belong to

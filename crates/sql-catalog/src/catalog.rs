@@ -26,6 +26,8 @@ pub struct Catalog {
     enums: Members<Oid>,
     /// The table of each index, constraint and column.
     parts: OrdMap<Oid, Oid>,
+    /// The enums that have been changed since this version, as they are in it.
+    committed_enums: OrdMap<Oid, Arc<Enum>>,
 }
 
 /// Names, by the id of their schema.
@@ -94,6 +96,7 @@ impl Catalog {
             relations: Members(OrdMap::new()),
             enums: Members(OrdMap::new()),
             parts: OrdMap::new(),
+            committed_enums: OrdMap::new(),
         };
         for (id, name, comment) in [
             (PG_CATALOG, "pg_catalog", Some("system catalog schema")),
@@ -106,9 +109,21 @@ impl Catalog {
         catalog
     }
 
-    /// Sets the version.
+    /// Sets the version, in which all objects count as committed.
     pub fn set_version(&mut self, version: u64) {
         self.version = version;
+        self.committed_enums.clear();
+    }
+
+    /// Notes how an enum was committed, before a transaction changes it.
+    pub fn keep_committed(&mut self, ty: Arc<Enum>) {
+        self.committed_enums.insert(ty.id, ty);
+    }
+
+    /// Returns whether a label has been added to an enum since that was committed.
+    #[must_use]
+    pub fn is_uncommitted(&self, ty: Oid, label: &sql_types::Label) -> bool {
+        self.committed_enums.get(&ty).is_some_and(|ty| ty.labels.iter().all(|old| old.order != label.order))
     }
 
     /// Adds an object, or replaces the one with its id.

@@ -12,4 +12,4 @@ mod write;
 pub use eval::evaluate;
 pub use execution::Execution;
 pub use runtime::{Runtime, Sequences};
-pub use write::{check_deferred, set_constraints};
+pub use write::{as_referenced, check_deferred, set_constraints};

@@ -52,6 +52,8 @@ pub struct Write<Input = Relation> {
     pub kind: WriteKind,
     /// Gets the whole row as it was written or deleted, for `RETURNING`.
     pub result: Vec<Var>,
+    /// The columns of the input that `RETURNING` uses too. The planner finds them.
+    pub kept: Vec<Var>,
 }
 
 /// What a write does for each row of its input. All values have the types of their columns, and defaults are filled in.

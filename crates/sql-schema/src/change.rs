@@ -95,8 +95,15 @@ impl<'a> Change<'a> {
         Ok(())
     }
 
-    /// Fails if a deferred foreign key has yet to check a change of this table.
+    /// Fails if a cursor is reading this table, or a deferred foreign key has yet to check a change of it.
     pub fn check_settled(&self, table: Oid, statement: &str) -> Result<()> {
+        if self.request.open_tables.contains(&table) {
+            let name = &self.draft.table(table)?.name;
+            bail!(
+                OBJECT_IN_USE,
+                "cannot {statement} \"{name}\" because it is being used by active queries in this session"
+            );
+        }
         let parent = |check: &Deferred| {
             let mut keys = self.draft.table(check.table).ok()?.foreign_keys.iter();
             keys.find(|key| key.id == check.constraint).map(|key| key.parent)

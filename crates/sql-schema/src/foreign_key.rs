@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use pg_query::protobuf::{AtAlterConstraint, Constraint, Node};
 use sql_catalog::{Action, ColumnId, Deferral, ForeignKey, Index, Kind, Table, keys};
+use sql_exec::as_referenced;
 use sql_functions::Environment;
 use sql_functions::cast::{Coercion, coercion};
 use sql_txn::Mark;
@@ -72,22 +73,18 @@ impl Change<'_> {
         Ok(())
     }
 
-    /// Fails unless each value of a referencing column is, as it stands, a key of the referenced one.
+    /// Fails unless each referencing column can be compared with the referenced one, by the order of that.
     pub fn check_key_types(&self, table: &Table, key: &ForeignKey) -> Result<()> {
         let parent = self.draft.table(key.parent)?;
         for (own, other) in key.columns.iter().zip(&key.parent_columns) {
             let (own, other) = (column(table, *own)?, column(parent, *other)?);
             let (from, to) = (own.ty.base(), other.ty.base());
-            if key_family(from) == key_family(to) {
+            let is_date = |ty: Type| matches!(ty, Type::DATE | Type::TIMESTAMP | Type::TIMESTAMPTZ);
+            let is_implicit = !from.is_array && coercion(from, to) == Some(Coercion::Implicit);
+            if key_family(from) == key_family(to) || is_implicit || is_date(from) && is_date(to) {
                 continue;
             }
             let types = format!("{} and {}", self.type_text(from), self.type_text(to));
-            let is_date = |ty: Type| matches!(ty, Type::DATE | Type::TIMESTAMP | Type::TIMESTAMPTZ);
-            if !from.is_array && coercion(from, to) == Some(Coercion::Implicit)
-                || is_date(from) && is_date(to)
-            {
-                return Err(Error::unsupported(format!("a foreign key between the types {types}")));
-            }
             let (own, other) = (&own.name, &other.name);
             return Err(error!(
                 DATATYPE_MISMATCH,
@@ -110,6 +107,19 @@ impl Change<'_> {
         );
         let violation =
             violation.in_table(&self.draft.schema(table.schema)?.name, &table.name).in_constraint(&key.name);
+        let types = key
+            .columns
+            .iter()
+            .zip(&key.parent_columns)
+            .map(|(own, other)| Ok((column(table, *own)?.ty, column(&parent, *other)?.ty)));
+        let types: Vec<_> = types.collect::<Result<_>>()?;
+        let key_of = |row: &Vec<Value>| {
+            let values = row
+                .iter()
+                .zip(&types)
+                .map(|(value, (from, to))| as_referenced(value, *from, *to, scope.context()));
+            Some(parent_key(&parent, index, key, &values.collect::<Option<Vec<_>>>()?))
+        };
         let mut scan = Scan::of_columns(self, table, key.columns.clone());
         loop {
             let (mut batch, mut memory) = (Vec::new(), self.budget.reserve());
@@ -127,9 +137,9 @@ impl Change<'_> {
             if batch.is_empty() {
                 return Ok(());
             }
-            let wanted = batch.iter().map(|row| parent_key(&parent, index, key, row)).collect();
+            let wanted = batch.iter().map_while(key_of).collect();
             let found = self.transaction.get_many(wanted, Mark::LATEST).await?;
-            if let Some((row, _)) = batch.iter().zip(found).find(|(_, found)| found.is_none()) {
+            if let Some(row) = batch.get(found.iter().take_while(|found| found.is_some()).count()) {
                 let text = key_text(table, key.columns.iter().copied().zip(row), scope.context())?;
                 return Err(
                     violation.with_detail(format!("{text} is not present in table \"{}\".", parent.name))

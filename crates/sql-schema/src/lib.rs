@@ -33,7 +33,7 @@ mod truncate;
 mod view;
 
 use pg_query::protobuf::Node;
-use sql_types::{Type, Value};
+use sql_types::{Oid, Type, Value};
 
 pub use build::drop_builds;
 pub use statement::{is_schema_change, run};
@@ -52,6 +52,8 @@ pub struct Request<'a> {
     pub parameters: &'a [Value],
     /// Whether the transaction has other statements, which `CONCURRENTLY` forbids.
     pub in_block: bool,
+    /// The tables that the session's cursors are reading.
+    pub open_tables: &'a [Oid],
     /// The id of the gateway.
     pub gateway: u64,
     /// The name of the session's temporary schema, which no other session has and which begins with `pg_temp_`. The first

@@ -28,14 +28,18 @@ impl<'a> Lifted<'a> {
         let tokens = pg_query::scan_tokens(text).ok()?;
         let mut kinds = Vec::from_iter(tokens.iter().map(ScanToken::token));
         kinds.pop_if(|last| *last == Token::Ascii59);
-        let [Token::Select | Token::Update | Token::DeleteP, rest @ ..] = kinds.as_slice() else { return None };
+        let [Token::Select | Token::Update | Token::DeleteP, rest @ ..] = kinds.as_slice() else {
+            return None;
+        };
         if rest.iter().any(|kind| prevents_lifting(*kind)) {
             return None;
         }
         let condition = kinds.iter().position(|kind| *kind == Token::Where)?;
-        let (mut lifted, mut copied) = (Self { text: String::new(), types: Vec::new(), literals: Vec::new() }, 0);
+        let (mut lifted, mut copied) =
+            (Self { text: String::new(), types: Vec::new(), literals: Vec::new() }, 0);
         for at in (condition..kinds.len()).filter(|at| is_compared(&kinds[..*at], kinds.get(at + 1))) {
-            let (start, end) = (usize::try_from(tokens[at].start).ok()?, usize::try_from(tokens[at].end).ok()?);
+            let (start, end) =
+                (usize::try_from(tokens[at].start).ok()?, usize::try_from(tokens[at].end).ok()?);
             let spelt = text.get(start..end)?;
             let quoted = spelt.strip_prefix('\'').and_then(|rest| rest.strip_suffix('\''));
             let (literal, ty) = match (kinds[at], quoted) {
@@ -67,8 +71,8 @@ fn prevents_lifting(kind: Token) -> bool {
 /// Returns whether the token between these is a whole side of a comparison with a column.
 fn is_compared(before: &[Token], after: Option<&Token>) -> bool {
     use Token::{
-        And, Ascii41, Ascii60, Ascii61, Ascii62, Between, For, GreaterEquals, Iconst, Ident, LessEquals, Limit, Or,
-        Order, Returning, Sconst,
+        And, Ascii41, Ascii60, Ascii61, Ascii62, Between, For, GreaterEquals, Iconst, Ident, LessEquals,
+        Limit, Or, Order, Returning, Sconst,
     };
     let is_whole = matches!(after, None | Some(And | Or | Ascii41 | Order | Limit | For | Returning));
     is_whole
@@ -85,8 +89,12 @@ mod tests {
 
     #[test]
     fn keys_are_lifted() {
-        let lifted = Lifted::new("SELECT 1 FROM t WHERE a='x' AND b BETWEEN 2 AND 3 ORDER BY 1 LIMIT 4;").unwrap();
-        assert_eq!(lifted.text, "SELECT 1 FROM t WHERE a= $1  AND b BETWEEN  $2  AND  $3  ORDER BY 1 LIMIT 4;");
+        let lifted =
+            Lifted::new("SELECT 1 FROM t WHERE a='x' AND b BETWEEN 2 AND 3 ORDER BY 1 LIMIT 4;").unwrap();
+        assert_eq!(
+            lifted.text,
+            "SELECT 1 FROM t WHERE a= $1  AND b BETWEEN  $2  AND  $3  ORDER BY 1 LIMIT 4;"
+        );
         assert_eq!(lifted.literals, ["x", "2", "3"]);
     }
 

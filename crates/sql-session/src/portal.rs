@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use sql_exec::Execution;
-use sql_types::{Budget, Reservation, Result, Type, Value};
+use sql_types::{Budget, Oid, Reservation, Result, Type, Value};
 
 use crate::statement::Command;
 use crate::wire::{Column, Formats};
@@ -92,6 +92,8 @@ pub(crate) struct Portal {
     pub is_past_end: bool,
     /// Whether it was declared `NO SCROLL`, or is no cursor.
     pub forbids_scrolling: bool,
+    /// The tables that it reads as a cursor, whose definitions must stay as they are meanwhile.
+    pub tables: Vec<Oid>,
     /// The memory of its plan and parameters.
     pub memory: Arc<Reservation>,
 }
@@ -107,6 +109,7 @@ impl Portal {
             position: 0,
             is_past_end: false,
             forbids_scrolling: true,
+            tables: Vec::new(),
             memory: Arc::new(memory),
         })
     }
@@ -122,6 +125,6 @@ impl Portal {
             _ => Progress::Spent,
         };
         let (columns, formats, memory) = (self.columns.clone(), self.formats.clone(), self.memory.clone());
-        Some(Box::new(Self { progress, columns, formats, memory, ..*self }))
+        Some(Box::new(Self { progress, columns, formats, memory, tables: Vec::new(), ..*self }))
     }
 }

@@ -18,3 +18,4 @@ pub use functions::FUNCTIONS;
 pub use lookup::{Found, find_relation, find_type};
 pub use namespace::Namespace;
 pub use table::SystemTable;
+pub use unsupported::missing_setting;

@@ -4,10 +4,11 @@ use std::sync::Arc;
 
 use sql_catalog::{Catalog, Enum, INFORMATION_SCHEMA, Kind, Name, Object, PG_CATALOG, SearchPath};
 use sql_functions::Environment;
-use sql_types::text::quote_identifier;
-use sql_types::{Error, Oid, Result, Scalar, Type, bail, error};
+use sql_types::datetime::{TimeZone, Timestamp};
+use sql_types::text::{self, quote_identifier};
+use sql_types::{Context, Error, NoNames, Oid, Result, Scalar, Type, bail, error};
 
-use crate::pretty::without_needless_parentheses;
+use crate::pretty::{token, without_needless_parentheses};
 use crate::relation::Relation;
 use crate::{SystemTable, name, unsupported};
 
@@ -79,11 +80,16 @@ pub fn find_type(catalog: &Catalog, path: &SearchPath, name: &Name) -> Result<Op
 pub(crate) struct Lookup<'a> {
     pub(crate) catalog: &'a Catalog,
     pub(crate) path: &'a SearchPath,
+    pub(crate) time_zone: &'a TimeZone,
 }
 
 impl<'a> Lookup<'a> {
     pub(crate) fn of(environment: &'a dyn Environment) -> Self {
-        Self { catalog: environment.catalog(), path: environment.search_path() }
+        Self {
+            catalog: environment.catalog(),
+            path: environment.search_path(),
+            time_zone: environment.context().time_zone,
+        }
     }
 
     pub(crate) fn enumeration(self, id: Oid) -> Option<&'a Arc<Enum>> {
@@ -159,7 +165,7 @@ impl<'a> Lookup<'a> {
 
     /// Returns the name of a type as SQL, with its modifier, and with its schema unless it is visible.
     pub(crate) fn type_name(self, ty: Type) -> String {
-        let Scalar::Enum(id) = ty.scalar else { return ty.describe(&sql_types::NoNames) };
+        let Scalar::Enum(id) = ty.scalar else { return ty.describe(&NoNames) };
         let name = match self.enumeration(id) {
             Some(enumeration) if self.is_type_visible(ty) => quote_identifier(&enumeration.name),
             Some(enumeration) => self.qualify(enumeration.schema, &enumeration.name),
@@ -170,8 +176,30 @@ impl<'a> Lookup<'a> {
 
     /// Returns a stored expression as `pg_get_expr` shows it.
     pub(crate) fn expression(self, stored: &str, pretty: bool) -> Result<String> {
-        let text = self.catalog.shorten(stored, self.path);
+        let text = self.shown(stored);
         if pretty { without_needless_parentheses(&text) } else { Ok(text) }
+    }
+
+    /// Returns a stored expression with the names that the session would use, and with instants in its time zone.
+    pub(crate) fn shown(self, stored: &str) -> String {
+        let text = self.catalog.shorten(stored, self.path);
+        let context =
+            Context { names: &NoNames, time_zone: self.time_zone, now: Timestamp(0), extra_float_digits: 1 };
+        let local = |token: &str, after: &str| {
+            let after =
+                after.strip_prefix("::timestamp")?.trim_start_matches(|c| matches!(c, '(' | '0'..='9' | ')'));
+            let ty = Type {
+                is_array: after.strip_prefix(" with time zone")?.starts_with("[]"),
+                ..Type::TIMESTAMPTZ
+            };
+            let value = text::parse(token.strip_prefix('\'')?.strip_suffix('\'')?, ty, context).ok()?;
+            Some(format!("'{}'", text::format(&value, ty, context).ok()?))
+        };
+        let (mut out, mut rest) = (String::new(), text.as_str());
+        while let Some(token) = token(&mut rest) {
+            out += local(token, rest).as_deref().unwrap_or(token);
+        }
+        out
     }
 
     /// Returns a name with its schema, as SQL.

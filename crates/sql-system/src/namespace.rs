@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use sql_catalog::{Catalog, SearchPath};
+use sql_types::datetime::TimeZone;
 use sql_types::text::quote_identifier;
 use sql_types::{Error, Label, Names, Oid, Result, Scalar, Type, bail};
 
@@ -22,13 +23,19 @@ pub struct Namespace {
 
 impl Namespace {
     fn lookup(&self) -> Lookup<'_> {
-        Lookup { catalog: &self.catalog, path: &self.search_path }
+        // No name depends on the time zone.
+        static UTC: TimeZone = TimeZone::UTC;
+        Lookup { catalog: &self.catalog, path: &self.search_path, time_zone: &UTC }
     }
 }
 
 impl Names for Namespace {
     fn labels(&self, ty: Oid) -> &[Arc<Label>] {
         self.lookup().enumeration(ty).map_or(&[], |ty| &ty.labels)
+    }
+
+    fn is_uncommitted(&self, ty: Oid, label: &Label) -> bool {
+        self.catalog.is_uncommitted(ty, label)
     }
 
     fn enum_name(&self, ty: Oid) -> Option<&str> {

@@ -56,7 +56,7 @@ fn is_operator(c: char) -> bool {
 }
 
 /// Takes a token from the front of a text.
-fn token<'a>(text: &mut &'a str) -> Option<&'a str> {
+pub(crate) fn token<'a>(text: &mut &'a str) -> Option<&'a str> {
     let first = text.chars().next()?;
     let end = match first {
         '\'' | '"' => text[1..].find(first).map(|quote| quote + 2),
@@ -135,7 +135,24 @@ fn needs_parentheses(child: Node, parent: Node, is_first: bool) -> bool {
     }
 }
 
+/// Returns the position of the last token of a cast, if it converts the result of an operator to or from text. Unlike
+/// a cast that calls a function, that needs parentheses of its own.
+fn cast_without_function(operand: &[Part<'_>], cast: &[Part<'_>]) -> Option<usize> {
+    use Part::Token;
+    let (name, last) = match cast {
+        [_, _, Token(name), Token(" "), Token("varying" | "precision"), ..] => (*name, 4),
+        [_, _, Token(name), ..] => (*name, 2),
+        _ => return None,
+    };
+    let is_from_text = operand.iter().any(|part| matches!(part, Token("||" | "->>" | "#>>")));
+    let is_to_text =
+        matches!(name, "text" | "character") && matches!(classify(operand), Node::Sum | Node::Product);
+    let has_more = matches!(cast.get(last + 1), Some(Part::List(_) | Token("::" | ".")));
+    ((is_from_text || is_to_text) && !has_more).then_some(last)
+}
+
 fn write(parts: &[Part<'_>], parent: Node, out: &mut String) {
+    let mut end_of_cast = None;
     for (position, part) in parts.iter().enumerate() {
         match part {
             Part::Token(token) => out.push_str(token),
@@ -150,11 +167,17 @@ fn write(parts: &[Part<'_>], parent: Node, out: &mut String) {
                 let child = classify(inner);
                 let keep = needs_parentheses(child, if is_cast { Node::Cast } else { parent }, position == 0)
                     || inner.iter().any(|part| matches!(part, Part::Token("AT" | "COLLATE")));
+                if is_cast && parent != Node::Term {
+                    end_of_cast =
+                        cast_without_function(inner, &parts[position..]).map(|last| position + last);
+                    out.extend(end_of_cast.map(|_| '('));
+                }
                 out.extend(keep.then_some('('));
                 write(inner, child, out);
                 out.extend(keep.then_some(')'));
             }
         }
+        out.extend(end_of_cast.take_if(|end| *end == position).map(|_| ')'));
     }
 }
 

@@ -203,7 +203,7 @@ impl<'a> Attribute<'a> {
     /// Returns the default as SQL.
     pub(crate) fn default_text(self, lookup: Lookup<'_>) -> Option<String> {
         match self.default? {
-            ColumnDefault::Expression(text) => Some(lookup.catalog.shorten(text, lookup.path)),
+            ColumnDefault::Expression(text) => Some(lookup.shown(text)),
             ColumnDefault::Sequence(id) => {
                 let name = lookup.relation_name(Relation::with_id(lookup.catalog, *id)?);
                 Some(format!("nextval({}::regclass)", quote_literal(&name)))

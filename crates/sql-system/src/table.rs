@@ -137,7 +137,7 @@ macro_rules! objects {
 }
 
 /// Declares a table by its name, its id, what each row is computed from, and the name, type and value of each column.
-/// `[TEXT]` is an array of `text`. A table without rows has only names and types.
+/// `[TEXT]` is an array of `text`, and `YES_OR_NO` is `varchar(3)`. A table without rows has only names and types.
 macro_rules! table {
     ($name:literal, $id:literal, |$scope:pat_param| for $item:pat in $items:expr => {
         $($column:ident: $ty:tt = $value:expr,)+
@@ -151,6 +151,9 @@ macro_rules! table {
         $crate::SystemTable::new($name, $id, &[$((stringify!($column), table!(@type $ty))),+], |_| Ok(Vec::new()))
     };
     (@type [$element:ident]) => { sql_types::Type::$element.array() };
+    (@type YES_OR_NO) => {
+        sql_types::Type { modifier: 7, ..sql_types::Type::VARCHAR }
+    };
     (@type $scalar:ident) => { sql_types::Type::$scalar };
 }
 

@@ -1,7 +1,7 @@
-//! The relations and types that only PostgreSQL has. To say that they do not exist would be a different answer.
+//! The relations, types and settings that only PostgreSQL has. To say that they do not exist would be a different answer.
 
 use sql_catalog::PG_CATALOG;
-use sql_types::Oid;
+use sql_types::{Error, Oid, error};
 
 const CATALOGS: &str = "\
     pg_aggregate pg_aios pg_amop pg_amproc pg_authid pg_available_extension_versions \
@@ -56,4 +56,16 @@ pub(crate) fn is_relation(schema: Oid, name: &str) -> bool {
 /// Returns whether only PostgreSQL has this type.
 pub(crate) fn is_type(name: &str) -> bool {
     TYPES.split(' ').any(|known| known == name)
+}
+
+/// The names of all settings of PostgreSQL, in lower case.
+const SETTINGS: &str = include_str!("settings.txt");
+
+/// Returns the error for a setting that the session does not have. It is `0A000` if PostgreSQL has it.
+#[must_use]
+pub fn missing_setting(name: &str) -> Error {
+    if SETTINGS.split_whitespace().any(|known| known.eq_ignore_ascii_case(name)) {
+        return Error::unsupported(format!("the setting \"{name}\""));
+    }
+    error!(UNDEFINED_OBJECT, "unrecognized configuration parameter \"{name}\"")
 }

@@ -5,13 +5,17 @@ use std::sync::Arc;
 use jiff::tz::TimeZone;
 
 use crate::datetime::Timestamp;
-use crate::{Error, Label, Oid, Result, Scalar};
+use crate::{Error, Label, Oid, Result, Scalar, Type, Value, error};
 
 /// The part of the catalog that types depend on.
 pub trait Names: Send + Sync {
     /// Returns the labels of an enum, in their order.
     fn labels(&self, ty: Oid) -> &[Arc<Label>];
 
+    /// Returns whether the present transaction has added a label to an enum that existed before.
+    fn is_uncommitted(&self, _ty: Oid, _label: &Label) -> bool {
+        false
+    }
     /// Returns the name of an enum, without schema or quotes.
     fn enum_name(&self, ty: Oid) -> Option<&str>;
 
@@ -20,6 +24,21 @@ pub trait Names: Send + Sync {
 
     /// Returns the value of a `reg` type for a text that is not a number.
     fn oid_of(&self, kind: Scalar, name: &str) -> Result<Oid>;
+}
+
+impl dyn Names + '_ {
+    /// Returns the value for a label of an enum. As in PostgreSQL, a new label cannot be used before its commit.
+    pub fn enum_value(&self, ty: Oid, label: &Arc<Label>) -> Result<Value> {
+        if self.is_uncommitted(ty, label) {
+            let ty = Type::of(Scalar::Enum(ty)).describe(self);
+            return Err(error!(
+                UNSAFE_NEW_ENUM_VALUE_USAGE,
+                "unsafe use of new value \"{}\" of enum type {ty}", label.name
+            )
+            .with_hint("New enum values must be committed before they can be used."));
+        }
+        Ok(Value::Enum(label.clone()))
+    }
 }
 
 /// An empty catalog.

@@ -34,7 +34,9 @@ SELECT 'nan'::float8 / 0, 'inf'::float8 - 'inf', 'inf'::float8 * 0, 1 / 'inf'::f
 SELECT 'nan'::float8 = 'nan', 'nan'::float8 > 'inf', 0::float8 = '-0', 0.1::float4 = 0.1::float8, 0.1::float4 = 0.1, 0.1::float4 = '0.1';
 
 SELECT round(2.5::float8), round(3.5::float8), round(-0.4::float8), trunc(-1.9::float8), ceil(-0.5::float8), floor(-0.5::float4);
-SELECT sign(-2::float8), sign('nan'::float8), sign('-0'::float8), sqrt(2::float8), |/ 9, ||/ 27, cbrt(-8), cbrt(10), pi();
+SELECT sign(-2::float8), sign('nan'::float8), sign('-0'::float8), sqrt(2::float8), |/ 9, cbrt(-8), pi();
+-- The last digit of a cube root depends on the C library under PostgreSQL.
+SELECT (||/ 27)::numeric(14, 12), cbrt(10)::numeric(14, 12);
 SELECT exp(1::float8), exp('-inf'::float8), ln(10::float8), log(1000::float8), log10(2), ln('inf'::float8), ln('nan'::float8);
 SELECT round(1.5::float8, 1);
 SELECT sqrt(-1);

@@ -55,7 +55,6 @@ VALUES (1), (true);
 VALUES (1), ('a');
 VALUES (DEFAULT);
 SELECT * FROM (VALUES (1, 2)) v (x);
--- unsupported
 SELECT 1 AS one INTO copied;
 
 -- WITH.

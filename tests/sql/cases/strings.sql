@@ -29,7 +29,9 @@ SELECT format('%0$s', 1);
 SELECT format('%I', NULL);
 SELECT md5('a'), md5('\x00'::bytea), sha224('a'), sha256('a'), sha384('a'), sha512('a');
 SELECT '\x01'::bytea || '\x02', length('\x0102'::bytea), substring('\x010203'::bytea, 2, 1), position('\xff'::bytea IN '\x01c3ff'), overlay('abc'::bytea PLACING 'x' FROM 2), btrim('\x000100'::bytea, '\x00');
-SELECT get_byte('\x01ff', 1), set_byte('\x0102', 0, 511), get_bit('\x0102', 9), reverse('\x0102'::bytea);
+SELECT get_byte('\x01ff', 1), set_byte('\x0102', 0, 511), get_bit('\x0102'::bytea, 9), reverse('\x0102'::bytea);
+-- unsupported
+SELECT get_bit('01', 1);
 SELECT get_byte('\x01', 1);
 SELECT encode('\x00ff5c41', 'hex'), encode('\x00ff5c41', 'escape'), encode('ab', 'BASE64'), encode(repeat('a', 57)::bytea, 'base64'), encode(repeat('a', 100)::bytea, 'base64');
 SELECT decode('00 FF', 'hex'), decode('YW I=', 'base64'), decode('a\000\\', 'escape');

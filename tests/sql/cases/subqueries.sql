@@ -72,6 +72,7 @@ SELECT 100 / x + NULL FROM a;
 WITH t AS (SELECT * FROM a WHERE id > 1) SELECT * FROM t, t u WHERE t.id = u.id + 1;
 WITH t AS MATERIALIZED (SELECT id, x + 1 AS z FROM a), u AS MATERIALIZED (SELECT z FROM t) SELECT * FROM t JOIN u USING (z);
 WITH t AS (SELECT random() AS r) SELECT (SELECT r FROM t) = (SELECT r FROM t);
+-- unsupported
 SELECT id, (WITH t AS MATERIALIZED (SELECT y FROM b WHERE b.a = a.id) SELECT count(*) FROM t, t u) FROM a;
 WITH t AS (INSERT INTO nothing VALUES (1), (2) RETURNING id) SELECT *, (SELECT count(*) FROM nothing) FROM t LIMIT 0;
 WITH t AS (DELETE FROM nothing RETURNING id) INSERT INTO nothing SELECT id + 10 FROM t;

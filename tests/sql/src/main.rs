@@ -20,6 +20,9 @@ enum Command {
         /// The scripts.
         #[arg(required = true)]
         files: Vec<PathBuf>,
+        /// Uses the extended protocol, with binary results.
+        #[arg(long)]
+        binary: bool,
     },
     /// Runs generated statements on both, and prints the differences.
     Generate {
@@ -56,7 +59,9 @@ async fn main() -> ExitCode {
             bench::run(&settings).await;
             true
         }
-        Command::Compare { files } => compare(&files).await,
+        Command::Compare { files, binary } => {
+            compare(&files, if binary { Protocol::Binary } else { Protocol::Simple }).await
+        }
         Command::Generate { first, seeds } => generate(first, seeds).await,
         Command::Corpus { path } => corpus(&path).await,
         Command::Simulate { first, seeds, canary } => simulate(first, seeds, canary),
@@ -64,10 +69,10 @@ async fn main() -> ExitCode {
     if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-async fn compare(files: &[PathBuf]) -> bool {
+async fn compare(files: &[PathBuf], protocol: Protocol) -> bool {
     let (oracle, mut total) = (Oracle::start().await, 0);
     for file in files {
-        let differences = script::run(&oracle, file, Protocol::Simple).await;
+        let differences = script::run(&oracle, file, protocol).await;
         differences.iter().for_each(|difference| println!("{difference}"));
         total += differences.len();
     }

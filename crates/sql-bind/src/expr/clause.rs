@@ -52,6 +52,11 @@ impl Clause {
         }
     }
 
+    /// Returns whether its expression is printed, and kept in a descriptor.
+    pub(super) fn is_stored(self) -> bool {
+        matches!(self, Self::Check | Self::Default)
+    }
+
     pub(super) fn allows_windows(self) -> bool {
         matches!(self, Self::Select | Self::OrderBy | Self::DistinctOn)
     }

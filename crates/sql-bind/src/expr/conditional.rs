@@ -18,7 +18,10 @@ impl Binder<'_> {
         if let Some(node) = case.arg.as_deref() {
             let operand = self.operand(node)?;
             let value = self.settle(operand)?;
-            subject = Some(self.share(Operand { value, location: tree::location(node) }, &mut shared)?);
+            let operand = Operand { value, location: tree::location(node) };
+            // The variable tells the printer of a stored expression which form of CASE it was.
+            let share = if self.level.clause.is_stored() { Self::bind_once } else { Self::share };
+            subject = Some(share(self, operand, &mut shared)?);
         }
         let (mut conditions, mut results) = (Vec::new(), Vec::new());
         for node in &case.args {

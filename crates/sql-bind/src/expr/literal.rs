@@ -4,6 +4,7 @@ use pg_query::protobuf::AConst;
 use pg_query::protobuf::a_const::Val;
 use sql_catalog::{FIRST_USER_OID, Name, ViewSource};
 use sql_plan::Expr;
+use sql_types::datetime::Interval;
 use sql_types::{Error, Oid, Result, Scalar, Type, Value, text};
 
 use crate::binder::Binder;
@@ -38,6 +39,9 @@ impl Binder<'_> {
     pub(super) fn read_literal(&mut self, literal: &str, ty: Type) -> Result<Value> {
         if ty == Type::REGCLASS {
             return self.read_relation(literal);
+        }
+        if ty.base() == Type::INTERVAL {
+            return Interval::parse_with_modifier(literal, ty.modifier).map(Value::Interval);
         }
         self.is_transient |= match ty.scalar {
             Scalar::TimestampTz => true,

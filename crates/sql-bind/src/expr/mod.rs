@@ -151,9 +151,10 @@ impl Binder<'_> {
 
     /// Returns a stand-in for an operand that can be repeated within [`Shared::around`].
     fn share(&mut self, operand: Operand, shared: &mut Shared) -> Result<Operand> {
-        if is_trivial(&operand.value) {
-            return Ok(operand);
-        }
+        if is_trivial(&operand.value) { Ok(operand) } else { self.bind_once(operand, shared) }
+    }
+
+    fn bind_once(&mut self, operand: Operand, shared: &mut Shared) -> Result<Operand> {
         self.nested(shared.0.len(), |binder| {
             let var = binder.var_for("value", Role::Temporary, &operand.value)?;
             let value = Expr::Var(var, operand.ty());

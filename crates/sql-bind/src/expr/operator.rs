@@ -7,7 +7,7 @@ use sql_functions::resolve::{self, Resolved};
 use sql_plan::{Comparison, Expr};
 use sql_types::{Error, Result, Scalar, Type};
 
-use super::{Clause, Operand, Shared, all, any, record};
+use super::{Operand, Shared, all, any, record};
 use crate::binder::Binder;
 use crate::tree::{required, strings};
 
@@ -61,7 +61,7 @@ impl Binder<'_> {
     /// Returns whether a comparison does without a cast that would leave the value as it is, and so can use an index.
     /// Checks and defaults keep such casts of text, because `pg_get_expr` shows them.
     pub(super) fn compares_as(&self, from: Type, to: Type) -> bool {
-        let is_stored = matches!(self.level.clause, Clause::Check | Clause::Default);
+        let is_stored = self.level.clause.is_stored();
         are_numbers_of_one_kind(from, to) || (from.base() == Type::VARCHAR && to == Type::TEXT && !is_stored)
     }
 

@@ -2,7 +2,7 @@
 
 use sql_functions::Volatility;
 use sql_plan::{Application, Expr, JoinKind, Relation, Var};
-use sql_types::{Result, Type, bail};
+use sql_types::{Result, bail};
 
 use crate::binder::{Binder, Role};
 use crate::query::{MAX_TARGETS, join};
@@ -10,9 +10,8 @@ use crate::walk;
 
 pub(crate) struct SetCall {
     pub call: Expr,
-    pub columns: Vec<Var>,
     /// What stands for the call in expressions.
-    pub value: Expr,
+    pub result: Var,
     /// How deeply other such calls are nested in its arguments.
     nesting: usize,
 }
@@ -20,8 +19,10 @@ pub(crate) struct SetCall {
 /// Repeats each row for the results of the calls.
 pub(crate) fn join_sets(mut relation: Relation, mut sets: Vec<SetCall>) -> Relation {
     while let Some(nesting) = sets.iter().map(|set| set.nesting).min() {
-        let calls =
-            sets.extract_if(.., |set| set.nesting == nesting).map(|set| (set.call, set.columns)).collect();
+        let calls = sets
+            .extract_if(.., |set| set.nesting == nesting)
+            .map(|set| (set.call, vec![set.result]))
+            .collect();
         relation = join(JoinKind::Inner, relation, Relation::Functions { calls, ordinality: None }, None);
     }
     relation
@@ -42,7 +43,7 @@ impl Binder<'_> {
         let repeated = sets
             .iter()
             .find(|set| function.volatility != Volatility::Volatile && self.same(&set.call, &call));
-        if let Some(value) = repeated.map(|set| set.value.clone()) {
+        if let Some(value) = repeated.map(|set| Expr::Var(set.result, ty)) {
             self.note_use(&value, location);
             return Ok(value);
         }
@@ -52,21 +53,15 @@ impl Binder<'_> {
         let mut nesting = 0;
         walk::vars(&call, &mut |var| {
             if self.info(var).role == Role::Set
-                && let Some(inner) = sets.iter().find(|set| set.columns.contains(&var))
+                && let Some(inner) = sets.iter().find(|set| set.result == var)
             {
                 nesting = nesting.max(inner.nesting + 1);
             }
         });
-        let (columns, value) = if ty == Type::RECORD && !function.columns.is_empty() {
-            let (vars, columns) = self.new_columns(function.columns.iter().copied())?;
-            vars.iter().for_each(|var| self.info_mut(*var).role = Role::Set);
-            (vars, Expr::Record(columns.into_iter().map(|column| (column.name, column.value)).collect()))
-        } else {
-            let var = self.new_var(function.name, Role::Set)?;
-            (vec![var], Expr::Var(var, ty))
-        };
+        let result = self.var_for(function.name, Role::Set, &call)?;
+        let value = Expr::Var(result, ty);
         self.note_use(&value, location);
-        self.level.sets.push(SetCall { call, columns, value: value.clone(), nesting });
+        self.level.sets.push(SetCall { call, result, nesting });
         Ok(value)
     }
 

@@ -57,7 +57,11 @@ impl Binder<'_> {
         let value = self.settle(operand)?;
         let call = match self.level.sets.pop() {
             None => value,
-            Some(set) if set.value == value && self.level.sets.is_empty() => set.call,
+            Some(set)
+                if matches!(value, Expr::Var(var, _) if var == set.result) && self.level.sets.is_empty() =>
+            {
+                set.call
+            }
             Some(_) => fail!(
                 tree::location(node),
                 FEATURE_NOT_SUPPORTED,

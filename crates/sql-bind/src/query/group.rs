@@ -6,7 +6,7 @@ use std::mem;
 use pg_query::NodeEnum;
 use pg_query::protobuf::{CoercionForm, GroupingSetKind, Node};
 use sql_plan::{Expr, Relation, Var};
-use sql_types::{Error, Result};
+use sql_types::{Error, Result, Type};
 
 use super::Target;
 use super::select::SelectList;
@@ -92,13 +92,13 @@ impl Binder<'_> {
         let mut needed = BTreeSet::new();
         keys.iter().for_each(|(_, key)| walk::vars(key, &mut |var| needed.extend([var])));
         for set in self.level.sets.iter().rev() {
-            if set.columns.iter().any(|var| needed.contains(var)) {
+            if needed.contains(&set.result) {
                 walk::vars(&set.call, &mut |var| needed.extend([var]));
             }
         }
-        let is_needed = |set: &mut SetCall| set.columns.iter().any(|var| needed.contains(var));
+        let is_needed = |set: &mut SetCall| needed.contains(&set.result);
         let sets: Vec<_> = self.level.sets.extract_if(.., is_needed).collect();
-        sets.iter().flat_map(|set| &set.columns).for_each(|var| self.info_mut(*var).role = Role::Column);
+        sets.iter().for_each(|set| self.info_mut(set.result).role = Role::Column);
         sets
     }
 }
@@ -137,6 +137,15 @@ impl<'a> Grouping<'a> {
             return Ok(());
         }
         match value {
+            // A comparison leaves out the cast of a `varchar` to `text`, which a key may have.
+            Expr::Compare(_, sides) | Expr::NotDistinct(sides) => {
+                for side in sides.iter_mut().filter(|side| side.ty().base() == Type::VARCHAR) {
+                    let is_its_text = |key: &Expr| matches!(key, Expr::Cast(inner, Type::TEXT, _) if self.binder.same(inner, side));
+                    if let Some((var, _)) = self.keys.iter().find(|(_, key)| is_its_text(key)) {
+                        *side = Expr::Var(*var, Type::TEXT);
+                    }
+                }
+            }
             Expr::Var(var, _) => {
                 let info = self.binder.info(*var);
                 if info.level == self.binder.level_number() && info.role == Role::Column && !self.keep(*var) {

@@ -85,6 +85,7 @@ impl Binder<'_> {
             let (left, right) = (take_column(left, &name, "left")?, take_column(right, &name, "right")?);
             self.note_use(&left.value, -1);
             self.note_use(&right.value, -1);
+            tests.push(self.binary("=", left.clone(), right.clone(), -1)?);
             let (mut values, ty) = self.unify("JOIN/USING", vec![left.clone(), right.clone()])?;
             // Of an inner join, either side would do, so one that needs no cast is taken.
             let value = match node.jointype() {
@@ -94,7 +95,7 @@ impl Binder<'_> {
                 _ => values.swap_remove(0),
             };
             let value = self.cast(Operand::implied(value), ty)?;
-            tests.push(self.binary("=", left, right, -1)?);
+
             merged.push(Column { name, value });
         }
         Ok((merged, tests))

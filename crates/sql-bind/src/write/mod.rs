@@ -34,7 +34,7 @@ struct Destination<'a> {
 
 impl Destination<'_> {
     fn write(self, input: Relation, kind: WriteKind, result: Vec<Var>) -> Relation {
-        Relation::Write(Box::new(Write { table: self.table.clone(), input, kind, result }))
+        Relation::Write(Box::new(Write { table: self.table.clone(), input, kind, result, kept: Vec::new() }))
     }
 }
 

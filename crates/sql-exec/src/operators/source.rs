@@ -55,7 +55,10 @@ pub(super) async fn written(
         }
         cursor.start(Computed { rows: rows.into_iter(), _memory: memory });
     }
-    next_computed(&write.result, cursor, cx)
+    let Some(mut row) = cursor.state::<Computed>()?.rows.next() else { return Ok(false) };
+    cx.restore(&write.kept, row.split_off(row.len() - write.kept.len()));
+    cx.restore(&write.result, row);
+    Ok(true)
 }
 
 pub(super) async fn cte(id: CteId, cursor: &mut Cursor, cx: &mut Context<'_>) -> Result<bool> {

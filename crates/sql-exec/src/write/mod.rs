@@ -19,6 +19,7 @@ use crate::operators::Cursor;
 pub(crate) use actions::{Pending, finish};
 use changer::{Change, Changer, Row};
 pub use checks::{check_deferred, set_constraints};
+pub use references::as_referenced;
 
 /// The keys of this many rows are read at once, unless the rows take more than `BATCH_BYTES`.
 const BATCH_ROWS: usize = 256;
@@ -28,7 +29,7 @@ const BATCH_BYTES: usize = 1 << 20;
 pub(crate) struct Written {
     /// The number of rows that it changed.
     pub count: u64,
-    /// The whole rows, if they were wanted.
+    /// The whole rows, each followed by the values of [`Write::kept`], if they were wanted.
     pub rows: Vec<Vec<Value>>,
     /// The memory of `rows`.
     pub memory: Reservation,
@@ -44,14 +45,14 @@ pub(crate) async fn run(write: &Write<Operator>, wants_rows: bool, cx: &mut Cont
     };
     let mut cursor = Cursor::default();
     loop {
-        let (mut batch, mut memory) = (Vec::new(), cx.budget.reserve());
+        let (mut batch, mut kept, mut memory) = (Vec::new(), Vec::new(), cx.budget.reserve());
         // An error here belongs to a later row than those of the batch, so theirs come first.
-        let has_more = fill(&mut batch, &mut memory, write, &mut cursor, cx).await;
+        let has_more = fill(&mut batch, &mut kept, &mut memory, write, &mut cursor, cx).await;
         match on_conflict.filter(|on_conflict| on_conflict.update.is_some()) {
             Some(on_conflict) => upsert::read_ahead(&mut changer, on_conflict, &batch, cx).await?,
             None => changer.read_ahead(&batch, cx).await?,
         }
-        for change in batch {
+        for (change, kept) in batch.into_iter().zip(kept) {
             cx.tick().await;
             // A statement changes a row only once, however often a join or a `WITH` query finds it.
             if change.old.as_ref().is_some_and(|old| is_changed_by_statement(old.key(), cx)) {
@@ -64,7 +65,8 @@ pub(crate) async fn run(write: &Write<Operator>, wants_rows: bool, cx: &mut Cont
                 (_, change) => changer.apply(change, cx).await?,
             };
             written.count += u64::from(row.is_some());
-            if let Some(row) = row.filter(|_| wants_rows) {
+            if let Some(mut row) = row.filter(|_| wants_rows) {
+                row.extend(kept);
                 written.memory.grow(size_of_row(&row))?;
                 written.rows.push(row);
             }
@@ -78,6 +80,7 @@ pub(crate) async fn run(write: &Write<Operator>, wants_rows: bool, cx: &mut Cont
 /// Adds the changes for the next rows of the input, and returns whether there may be more.
 async fn fill(
     batch: &mut Vec<Change>,
+    kept: &mut Vec<Vec<Value>>,
     memory: &mut Reservation,
     write: &Write<Operator>,
     cursor: &mut Cursor,
@@ -89,18 +92,19 @@ async fn fill(
             return Ok(false);
         }
         let change = change_for_input(write, cx).await?;
-        let size = change.size();
+        let values = values_of(&write.kept, cx);
+        let size = change.size() + size_of_row(&values);
         memory.grow(size)?;
         bytes += size;
         batch.push(change);
+        kept.push(values);
     }
     Ok(true)
 }
 
 async fn change_for_input(write: &Write<Operator>, cx: &mut Context<'_>) -> Result<Change> {
     let table = &*write.table;
-    let values_of =
-        |vars: &[Var], cx: &Context<'_>| Vec::from_iter(vars.iter().map(|var| cx.get(*var).clone()));
+
     let (old, new) = match &write.kind {
         WriteKind::Insert { values, .. } => {
             let mut row = Vec::with_capacity(values.len() + 1);
@@ -146,6 +150,10 @@ fn cell<'a>(table: &Table, row: &'a mut [Value], column: ColumnId) -> Result<&'a
 fn project(table: &Table, row: &[Value], columns: &[ColumnId]) -> Vec<Value> {
     let value = |column: &ColumnId| table.position(*column).and_then(|at| row.get(at)).cloned();
     columns.iter().map(|column| value(column).unwrap_or_default()).collect()
+}
+
+fn values_of(vars: &[Var], cx: &Context<'_>) -> Vec<Value> {
+    vars.iter().map(|var| cx.get(*var).clone()).collect()
 }
 
 fn set_all(vars: &[Var], row: &[Value], cx: &mut Context<'_>) {

@@ -8,7 +8,7 @@ use sql_catalog::{Catalog, ColumnId, ForeignKey, Index, Table, keys};
 use sql_functions::Environment;
 use sql_functions::cast::{Coercion, cast, coercion};
 use sql_txn::{Mark, Span, Transaction};
-use sql_types::{Error, Oid, Reservation, Result, Scalar, Type, Value, key};
+use sql_types::{Context, Error, Oid, Reservation, Result, Scalar, Type, Value, key};
 
 use super::changer::Row;
 use super::{project, size_of_row};
@@ -68,16 +68,7 @@ impl Reference {
 
     /// Converts the values of a child to the types of the parent. Returns `None` if no parent can have them.
     pub fn as_parent(&self, values: &[Value], environment: &dyn Environment) -> Option<Vec<Value>> {
-        let convert = |(value, (from, to)): (&Value, (Type, Type))| {
-            if value.is_null() || has_same_keys(from, to) {
-                return Some(value.clone()).filter(|value| !value.is_null());
-            }
-            let (from, to, context) = (from.base(), to.base(), environment.context());
-            let converted = cast(value, from, to, Coercion::Explicit, context).ok()?;
-            let is_exact = coercion(from, to) == Some(Coercion::Implicit)
-                || cast(&converted, to, from, Coercion::Explicit, context).is_ok_and(|back| back == *value);
-            is_exact.then_some(converted)
-        };
+        let convert = |(value, (from, to))| as_referenced(value, from, to, environment.context());
         values.iter().zip(self.types()).map(convert).collect()
     }
 
@@ -146,6 +137,19 @@ impl Reference {
             wanted.iter().map(|values| prefix(&self.child, best, &columns, &only(values, &usable)));
         (best, prefixes.filter(|prefix| seen.insert(prefix.clone())).map(Span::prefix).collect())
     }
+}
+
+/// Converts a value of a referencing column to the type of the referenced one, unless no value of that equals it.
+#[must_use]
+pub fn as_referenced(value: &Value, from: Type, to: Type, context: Context<'_>) -> Option<Value> {
+    if value.is_null() || has_same_keys(from, to) {
+        return Some(value.clone()).filter(|value| !value.is_null());
+    }
+    let (from, to) = (from.base(), to.base());
+    let converted = cast(value, from, to, Coercion::Explicit, context).ok()?;
+    let is_exact = coercion(from, to) == Some(Coercion::Implicit)
+        || cast(&converted, to, from, Coercion::Explicit, context).is_ok_and(|back| back == *value);
+    is_exact.then_some(converted)
 }
 
 fn only<T: Clone>(items: &[T], keep: &[bool]) -> Vec<T> {

@@ -57,15 +57,17 @@ pub(super) const FUNCTIONS: &[Function] = &[
     Function::scalar("num_nonnulls", &[Any], Is(Type::INT4), |_, a| count(a, false))
         .variadic()
         .called_on_null(),
-    Function::scalar("enum_first", &[AnyEnum], AnyEnum, |call, _| end(labels(call).next()))
+    Function::scalar("enum_first", &[AnyEnum], AnyEnum, |call, _| end(call, labels(call).next()))
         .called_on_null()
         .stable(),
-    Function::scalar("enum_last", &[AnyEnum], AnyEnum, |call, _| end(labels(call).last()))
+    Function::scalar("enum_last", &[AnyEnum], AnyEnum, |call, _| end(call, labels(call).last()))
         .called_on_null()
         .stable(),
-    Function::scalar("enum_range", &[AnyEnum], AnyArray, |call, _| Ok(Value::array(labels(call))))
-        .called_on_null()
-        .stable(),
+    Function::scalar("enum_range", &[AnyEnum], AnyArray, |call, _| {
+        enum_range(call, &[Value::Null, Value::Null])
+    })
+    .called_on_null()
+    .stable(),
     Function::scalar("enum_range", &[AnyEnum, AnyEnum], AnyArray, enum_range).called_on_null().stable(),
 ];
 
@@ -82,14 +84,22 @@ fn labels(call: Call<'_>) -> impl Iterator<Item = Value> {
     labels.iter().cloned().map(Value::Enum)
 }
 
-fn end(label: Option<Value>) -> Result<Value> {
+/// Fails for a label that the transaction has added.
+fn usable(call: Call<'_>, value: Value) -> Result<Value> {
+    match (&value, call.result.scalar) {
+        (Value::Enum(label), Scalar::Enum(oid)) => call.environment.context().names.enum_value(oid, label),
+        _ => Ok(value),
+    }
+}
+
+fn end(call: Call<'_>, label: Option<Value>) -> Result<Value> {
     let Some(label) = label else { bail!(OBJECT_NOT_IN_PREREQUISITE_STATE, "enum contains no values") };
-    Ok(label)
+    usable(call, label)
 }
 
 /// A bound that is NULL is open. For the upper one that follows from the order of values.
 fn enum_range(call: Call<'_>, bounds: &[Value]) -> Result<Value> {
-    Ok(Value::array(
-        labels(call).filter(|label| (bounds[0].is_null() || *label >= bounds[0]) && *label <= bounds[1]),
-    ))
+    let labels =
+        labels(call).filter(|label| (bounds[0].is_null() || *label >= bounds[0]) && *label <= bounds[1]);
+    Value::try_array_from(1, labels.map(|label| usable(call, label)))
 }

@@ -45,14 +45,17 @@ pub fn function(
     let more: Vec<_> = more.map(Signature::of).collect();
     let built_in = signature::named(name);
     let mut signatures: Vec<_> = more.iter().chain(built_in.unwrap_or_default()).collect();
-    if built_in.is_some() && signatures.iter().all(|signature| signature.function.is_none()) {
+    // A function of PostgreSQL that is not overloaded is listed without its signature.
+    if built_in.is_some() && signatures.is_empty() {
         return Err(Error::unsupported(call()));
     }
+    let is_foreign = signatures.iter().all(|signature| signature.function.is_none());
     signatures.retain(|signature| signature.takes(arguments.len()));
     signatures.sort_by_key(|signature| (signature.function.is_none(), signature.variadic));
     match choose::best(&signatures, arguments) {
         Ok(signature) => apply(signature, arguments, names)?.ok_or_else(|| Error::unsupported(call())),
         Err(Failure::NoMatch) => Err(no_match("function", format!("{} does not exist", call()))),
+        Err(Failure::Ambiguous) if is_foreign => Err(Error::unsupported(call())),
         Err(Failure::Ambiguous) => Err(ambiguous("function", format!("{} is not unique", call()))),
     }
 }

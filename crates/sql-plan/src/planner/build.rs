@@ -74,9 +74,9 @@ impl Planner {
                 Operator::Window { input, ranking, partition, order, result }
             }
             Relation::Write(write) => {
-                let Write { table, input, kind, result } = *write;
+                let Write { table, input, kind, result, kept } = *write;
                 let input = self.claiming(input, Vec::new(), &Want::default())?.operator;
-                let write = Box::new(Write { table, input, kind, result });
+                let write = Box::new(Write { table, input, kind, result, kept });
                 Operator::Write { write, counts: !self.in_cte, returns: true }
             }
             _ => return Err(Error::internal("a relation has no plan")),

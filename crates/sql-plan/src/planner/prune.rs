@@ -150,6 +150,7 @@ impl Pruner<'_> {
                 input
             }
             Operator::Write { write, .. } => {
+                write.kept = self.used_of(&write.input);
                 self.exprs(write_exprs(&write.kind));
                 if let WriteKind::Update { old, .. } | WriteKind::Delete { old } = &write.kind {
                     self.usage.vars.extend(old);
@@ -240,7 +241,7 @@ fn outputs(operator: &Operator, vars: &mut Vars) {
             vars.extend(group.keys.iter().map(|(var, _)| var).chain(&group.columns));
             return vars.extend(group.aggregates.iter().map(|aggregate| aggregate.result));
         }
-        Operator::Write { write, .. } => return vars.extend(&write.result),
+        Operator::Write { write, .. } => vars.extend(&write.result),
         _ => {}
     }
     operator.inputs().into_iter().for_each(|input| outputs(input, vars));

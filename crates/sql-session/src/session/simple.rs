@@ -29,7 +29,9 @@ impl Session {
         self.portals.remove("");
         self.source = Some((text.into(), 0));
         match self.command_for(text)? {
-            Meaning::One(command, parameters) => self.simple_statement(command, parameters, true, is_first_try).await,
+            Meaning::One(command, parameters) => {
+                self.simple_statement(command, parameters, true, is_first_try).await
+            }
             Meaning::Several(trees) => self.queue_script(&trees).map(|()| None),
         }
     }
@@ -60,7 +62,9 @@ impl Session {
                 trees.pop().map_or(Ok(Command::Empty), |tree| self.compile(tree, types))?
             }
         };
-        let Command::Query(planned) = &command else { return Err(Error::internal("a lifted text is no query")) };
+        let Command::Query(planned) = &command else {
+            return Err(Error::internal("a lifted text is no query"));
+        };
         let parameters = lifted.values(&planned.plan.parameters, self.scope()?.context())?;
         Ok(Meaning::One(command, parameters))
     }
@@ -102,7 +106,13 @@ impl Session {
         self.simple_statement(command, parameters, is_last, false).await
     }
 
-    async fn simple_statement(&mut self, command: Command, parameters: Vec<Value>, is_last: bool, may_assume: bool) -> Result<Option<Ending>> {
+    async fn simple_statement(
+        &mut self,
+        command: Command,
+        parameters: Vec<Value>,
+        is_last: bool,
+        may_assume: bool,
+    ) -> Result<Option<Ending>> {
         let memory = reserve(&self.budget, command.bytes())?;
         let mut portal = Portal::new(Progress::Waiting(command, parameters, Vec::new()), None, memory);
         let tag = match self.start(&mut portal, may_assume, true).await? {

@@ -152,8 +152,11 @@ impl Settings {
     pub fn get(&self, name: &str) -> Result<(String, &str)> {
         let key =
             definitions::find(name).map_or_else(|| name.to_ascii_lowercase(), |found| found.name.to_owned());
-        let value =
-            self.current.get(&key).or_else(|| self.initial.get(&key)).ok_or_else(|| unrecognized(name))?;
+        let value = self
+            .current
+            .get(&key)
+            .or_else(|| self.initial.get(&key))
+            .ok_or_else(|| sql_system::missing_setting(name))?;
         Ok((key, value))
     }
 
@@ -233,6 +236,14 @@ impl Settings {
         Saved { current: self.current, lasting: self.lasting } = saved;
     }
 
+    /// Keeps the changes since a savepoint, except that a transaction is only read-only up to the end of that.
+    pub fn release(&mut self, saved: &Saved) -> Result<()> {
+        if self.current.is_read_only && !saved.current.is_read_only {
+            self.set("transaction_read_only", Some("off"), true)?;
+        }
+        Ok(())
+    }
+
     pub fn commit(&mut self) {
         (self.current, self.committed) = (self.lasting.clone(), self.lasting.clone());
     }
@@ -267,10 +278,6 @@ fn counted(name: &str, text: String, budget: &Budget) -> Result<Arc<Text>> {
     Ok(Arc::new(Text { text, _memory: memory }))
 }
 
-fn unrecognized(name: &str) -> Error {
-    error!(UNDEFINED_OBJECT, "unrecognized configuration parameter \"{name}\"")
-}
-
 /// Checks the name of a setting that an application makes up, and returns it in lower case.
 fn custom_name(name: &str) -> Result<String> {
     let is_letter = |letter: char| letter == '_' || letter.is_ascii_alphabetic() || !letter.is_ascii();
@@ -279,7 +286,7 @@ fn custom_name(name: &str) -> Result<String> {
             && part.chars().all(|next| is_letter(next) || matches!(next, '$' | '0'..='9'))
     };
     if !name.contains('.') {
-        return Err(unrecognized(name));
+        return Err(sql_system::missing_setting(name));
     }
     if !name.split('.').all(is_identifier) {
         return Err(error!(INVALID_NAME, "invalid configuration parameter name \"{name}\"").with_detail(

@@ -38,6 +38,7 @@ impl Session {
             }
             Kind::TransStmtRelease => {
                 let depth = self.find_savepoint("RELEASE SAVEPOINT", name)?;
+                self.state.settings.release(&self.state.savepoints[depth].settings)?;
                 self.state.savepoints.truncate(depth);
                 self.portals.values_mut().for_each(|portal| portal.depth = portal.depth.min(depth));
                 "RELEASE"

@@ -42,7 +42,10 @@ impl Session {
                 bail!(INVALID_CURSOR_DEFINITION, "cannot specify both {words}");
             }
         }
-        let planned = self.plan(child(&statement.query)?, Some(types).filter(|types| !types.is_empty()))?;
+        let bound =
+            self.bind_query(child(&statement.query)?, Some(types).filter(|types| !types.is_empty()))?;
+        let tables = sql_bind::tables(&bound.statement);
+        let planned = bound.plan(&self.scope()?)?;
         if !planned.plan.rules.is_empty() {
             bail!(FEATURE_NOT_SUPPORTED, "DECLARE CURSOR must not contain data-modifying statements in WITH");
         }
@@ -57,6 +60,7 @@ impl Session {
         let (memory, scope) = (reserve(&self.budget, bytes)?, self.scope()?);
         let progress = self.begin_execution(&planned, parameters, &scope)?;
         let mut cursor = Portal::new(progress, planned.columns.clone(), memory);
+        cursor.tables = tables;
         cursor.formats = Formats::All(has(BINARY));
         cursor.forbids_scrolling = has(NO_SCROLL);
         cursor.lifetime = if has(HOLD) { Lifetime::UntilCommit } else { Lifetime::Transaction };

@@ -14,7 +14,7 @@ use pg_query::protobuf::{DefElem, KeywordKind, Node, a_const};
 use sql_types::{Error, Result, Type, Value, bail};
 
 use crate::Session;
-use crate::portal::{Progress, Rows, Source, Tag};
+use crate::portal::{Lifetime, Progress, Rows, Source, Tag};
 use crate::session::{Block, Ending};
 use crate::settings::boolean;
 use crate::statement::{Tree, Verb};
@@ -44,7 +44,7 @@ impl Session {
             NodeEnum::ConstraintsSetStmt(statement) => self.set_constraints(statement).await?,
             NodeEnum::DeclareCursorStmt(statement) => self.declare(statement, parameters, types)?,
             NodeEnum::ClosePortalStmt(statement) => self.close_cursor(&statement.portalname)?,
-            NodeEnum::PrepareStmt(statement) => self.prepare(statement, tree.own_text())?,
+            NodeEnum::PrepareStmt(statement) => self.prepare(statement, tree)?,
             NodeEnum::DeallocateStmt(statement) => self.deallocate(statement)?,
             NodeEnum::DiscardStmt(statement) => self.discard(statement.target())?,
             NodeEnum::VacuumStmt(statement) => self.vacuum(statement)?,
@@ -109,7 +109,10 @@ impl Session {
         }
         (self.has_changed_schema, self.state.has_queried, self.state.has_written) = (true, true, true);
         let (scope, temporary_schema, mut notices) = (self.scope()?, self.temporary_name.clone(), Vec::new());
+        let cursors = self.portals.values().filter(|portal| portal.lifetime != Lifetime::Session);
+        let open_tables = Vec::from_iter(cursors.flat_map(|cursor| cursor.tables.iter().copied()));
         let request = sql_schema::Request {
+            open_tables: &open_tables,
             node: &tree.node,
             text: tree.own_text(),
             parameter_types,

@@ -8,16 +8,18 @@ use sql_types::{Error, Result, Type, Value, error};
 
 use super::{Outcome, child, contents};
 use crate::Session;
-use crate::statement::{Command, Planned};
+use crate::statement::{Command, Planned, Tree};
 
 impl Session {
-    pub(super) fn prepare(&mut self, statement: &PrepareStmt, text: &str) -> Result<&'static str> {
+    pub(super) fn prepare(&mut self, statement: &PrepareStmt, tree: &Tree) -> Result<&'static str> {
         let scope = self.scope()?;
         let types = statement.argtypes.iter().map(|node| match contents(node)? {
             NodeEnum::TypeName(name) => sql_bind::type_name(name, &scope).map(Type::base),
             _ => Err(Error::internal("a parameter has no type")),
         });
         let types = types.collect::<Result<Vec<_>>>()?;
+        // PostgreSQL shows the whole message. Only its first statement keeps that here, so that there is one copy.
+        let text = if tree.span.start == 0 { &*tree.text } else { tree.own_text() };
         let prepared = self.prepare_query(text, child(&statement.query)?, &types, true)?;
         self.add_prepared(&statement.name, prepared).map(|()| "PREPARE")
     }

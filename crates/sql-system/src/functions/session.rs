@@ -69,7 +69,7 @@ fn user(call: Call<'_>, _: &[Value]) -> Result<Value> {
 
 /// Returns the schemas of the search path that exist, and perhaps those that are searched without being listed.
 fn schemas<'a>(call: Call<'a>, with_implicit: bool) -> Result<Vec<&'a str>> {
-    let Lookup { catalog, path } = Lookup::of(call.environment);
+    let Lookup { catalog, path, .. } = Lookup::of(call.environment);
     let is_listed =
         |id| path.schemas.iter().any(|name| catalog.schema_named(name, path).is_some_and(|it| it.id == id));
     let mut names = Vec::new();
@@ -85,11 +85,12 @@ fn schemas<'a>(call: Call<'a>, with_implicit: bool) -> Result<Vec<&'a str>> {
 
 fn current_setting(call: Call<'_>, arguments: &[Value]) -> Result<Value> {
     let name = arguments[0].as_text()?;
-    match call.environment.setting(name) {
-        Some(value) => Ok(value.value()),
-        None if matches!(arguments.get(1), Some(Value::Bool(true))) => Ok(NULL),
-        None => bail!(UNDEFINED_OBJECT, "unrecognized configuration parameter \"{name}\""),
+    if let Some(value) = call.environment.setting(name) {
+        return Ok(value.value());
     }
+    let error = crate::missing_setting(name);
+    let may_be_missing = matches!(arguments.get(1), Some(Value::Bool(true)));
+    if may_be_missing && error.state == sql_types::SqlState::UNDEFINED_OBJECT { Ok(NULL) } else { Err(error) }
 }
 
 fn set_config(call: Call<'_>, arguments: &[Value]) -> Result<Value> {

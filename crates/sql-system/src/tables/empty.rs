@@ -105,7 +105,7 @@ pub(super) static TABLES: &[SystemTable] = &[
     }),
     table!("domain_constraints", 13431, {
         constraint_catalog: NAME, constraint_schema: NAME, constraint_name: NAME, domain_catalog: NAME,
-        domain_schema: NAME, domain_name: NAME, is_deferrable: VARCHAR, initially_deferred: VARCHAR,
+        domain_schema: NAME, domain_name: NAME, is_deferrable: YES_OR_NO, initially_deferred: YES_OR_NO,
     }),
     table!("domains", 13440, {
         domain_catalog: NAME, domain_schema: NAME, domain_name: NAME, data_type: VARCHAR,

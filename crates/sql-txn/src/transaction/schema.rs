@@ -22,6 +22,9 @@ impl Transaction {
     /// Creates or replaces a descriptor.
     pub fn put_object(&mut self, object: Object) -> Result<()> {
         self.put(keys::descriptor(object.id()), object.encode()?)?;
+        if let Some(Object::Enum(committed)) = self.this.base.object(object.id()).cloned() {
+            self.change_catalog(|catalog| catalog.keep_committed(committed));
+        }
         self.change_catalog(|catalog| catalog.put(object));
         Ok(())
     }

@@ -102,7 +102,10 @@ pub(super) fn named(name: &str) -> Result<Option<TimeZone>> {
     if let Ok(zone) = TimeZone::posix(&name.to_ascii_uppercase()) {
         return Ok(Some(zone));
     }
-    let offset = name.trim_start_matches(|c: char| !c.is_ascii_digit() && !matches!(c, '+' | '-' | ','));
+    // An abbreviation in angle brackets can have digits and signs.
+    let offset =
+        name.strip_prefix('<').and_then(|name| name.split_once('>')).map_or(name, |(_, offset)| offset);
+    let offset = offset.trim_start_matches(|c: char| !c.is_ascii_digit() && !matches!(c, '+' | '-' | ','));
     let digits = offset.strip_prefix(['+', '-']).unwrap_or(offset);
     let end = digits.find(|c: char| !c.is_ascii_digit() && c != ':').unwrap_or(digits.len());
     let parts: Option<Vec<u8>> = digits[..end].split(':').map(|part| part.parse().ok()).collect();

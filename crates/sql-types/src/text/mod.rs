@@ -74,7 +74,7 @@ fn parse_enum(text: &str, oid: Oid, context: Context<'_>) -> Result<Value> {
         let name = Type::of(Scalar::Enum(oid)).describe(context.names);
         bail!(INVALID_TEXT_REPRESENTATION, "invalid input value for enum {name}: \"{text}\"");
     };
-    Ok(Value::Enum(label.clone()))
+    context.names.enum_value(oid, label)
 }
 
 fn parse_object(text: &str, kind: Scalar, context: Context<'_>) -> Result<Oid> {

@@ -21,10 +21,10 @@ pub(in crate::tables) static TABLES: &[SystemTable] = &[
             Rule::Unique(_) => "UNIQUE",
             Rule::ForeignKey(_) => "FOREIGN KEY",
         },
-        is_deferrable: VARCHAR = yes_or_no(constraint.deferral() != Deferral::NotDeferrable),
-        initially_deferred: VARCHAR = yes_or_no(constraint.deferral() == Deferral::InitiallyDeferred),
-        enforced: VARCHAR = "YES",
-        nulls_distinct: VARCHAR = matches!(constraint.rule, Rule::Unique(_)).then_some("YES"),
+        is_deferrable: YES_OR_NO = yes_or_no(constraint.deferral() != Deferral::NotDeferrable),
+        initially_deferred: YES_OR_NO = yes_or_no(constraint.deferral() == Deferral::InitiallyDeferred),
+        enforced: YES_OR_NO = "YES",
+        nulls_distinct: YES_OR_NO = matches!(constraint.rule, Rule::Unique(_)).then_some("YES"),
     }),
     table!("check_constraints", 13381, |scope| for (constraint, clause) in constraints(scope).filter_map(|it| {
         match it.rule {
