@@ -264,7 +264,7 @@ impl Printer<'_> {
             Value::Array(array) => {
                 let elements =
                     array.elements.iter().map(|element| self.with_present_labels(element, ty)).collect();
-                Value::Array(Arc::new(sql_types::Array { lower_bound: array.lower_bound, elements }))
+                Value::Array(Arc::new(sql_types::Array::new(array.lower_bound, elements)))
             }
             _ => value.clone(),
         }

@@ -208,5 +208,5 @@ impl<T: Cell> Cell for Vec<T> {
 /// Returns an `int2vector` or an `oidvector`.
 pub(crate) fn vector(elements: impl IntoIterator<Item: Cell>) -> Value {
     let elements = elements.into_iter().map(Cell::value).collect();
-    Value::Array(sql_types::Array { lower_bound: 0, elements }.into())
+    Value::Array(sql_types::Array::new(0, elements).into())
 }

@@ -157,7 +157,7 @@ fn write_array(array: &Array, ty: Type, context: Context<'_>, out: &mut Vec<u8>)
     let element = ty.element().ok_or_else(|| Error::internal("an array has the type of a scalar"))?;
     // A vector has one dimension even if it is empty, and always starts at 0.
     let dimensions = i32::from(!ty.is_array || !array.elements.is_empty());
-    let has_nulls = array.elements.iter().any(Value::is_null);
+    let has_nulls = array.may_have_nulls();
     out.extend([dimensions, has_nulls.into(), element.oid() as i32].map(i32::to_be_bytes).as_flattened());
     if dimensions == 1 {
         let lower_bound = if ty.is_array { array.lower_bound } else { 0 };

@@ -118,7 +118,7 @@ fn read_value(mut bytes: &[u8], ty: Type, names: &dyn Names) -> Option<Value> {
             (!bytes.is_empty()).then(|| Cell::read(&mut bytes).ok_or_else(damaged)?.decode(element, names))
         });
         let elements = elements.collect::<Result<_>>().ok()?;
-        return Some(Value::Array(Arc::new(Array { lower_bound, elements })));
+        return Some(Value::Array(Arc::new(Array::new(lower_bound, elements))));
     }
     match ty.scalar {
         Text | Varchar | Bpchar | Name | Char | Scalar::Json | Unknown | Bytea => {

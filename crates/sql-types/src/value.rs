@@ -68,6 +68,8 @@ pub struct Array {
     pub lower_bound: i32,
     /// The elements.
     pub elements: Vec<Value>,
+    /// Whether it was cut from an array with NULLs. PostgreSQL's binary format then says that it may have some.
+    pub had_nulls: bool,
 }
 
 /// A field of a record.
@@ -132,7 +134,7 @@ impl Value {
 
     /// Returns an array whose first subscript is 1.
     pub fn array(elements: impl IntoIterator<Item = Self>) -> Self {
-        Self::Array(Arc::new(Array { lower_bound: 1, elements: elements.into_iter().collect() }))
+        Self::Array(Arc::new(Array::new(1, elements.into_iter().collect())))
     }
 
     /// Like [`Value::array`], but stops at the first error, and refuses an array beyond [`Value::MAX_BYTES`].
@@ -156,7 +158,7 @@ impl Value {
             return Err(error!(PROGRAM_LIMIT_EXCEEDED, "array lower bound is too large: {lower_bound}"));
         }
         let lower_bound = if all.is_empty() { 1 } else { lower_bound };
-        Ok(Self::Array(Arc::new(Array { lower_bound, elements: all })))
+        Ok(Self::Array(Arc::new(Array::new(lower_bound, all))))
     }
 
     /// Refuses a value of more than [`Value::MAX_BYTES`].
@@ -246,6 +248,18 @@ impl Value {
 }
 
 impl Array {
+    /// Returns an array whose first element has this subscript.
+    #[must_use]
+    pub fn new(lower_bound: i32, elements: Vec<Value>) -> Self {
+        Self { lower_bound, elements, had_nulls: false }
+    }
+
+    /// Returns the flag for NULLs of the binary format.
+    #[must_use]
+    pub fn may_have_nulls(&self) -> bool {
+        self.had_nulls || self.elements.iter().any(Value::is_null)
+    }
+
     /// Returns the number of elements and the first subscript. All empty arrays are alike.
     pub(crate) fn shape(&self) -> (usize, i32) {
         (self.elements.len(), if self.elements.is_empty() { 1 } else { self.lower_bound })

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::iter::repeat_n;
+use std::sync::Arc;
 
 use sql_types::{Error, Result, Type, Value, bail};
 
@@ -71,6 +72,22 @@ fn build<'a>(lower_bound: i64, elements: impl IntoIterator<Item = &'a Value>) ->
     Value::try_array_from(lower_bound as i32, elements.into_iter().cloned().map(Ok))
 }
 
+/// Like [`build`], for elements that PostgreSQL copies from the `sources` along with their flag for NULLs.
+fn copy<'a>(
+    lower_bound: i64,
+    elements: impl IntoIterator<Item = &'a Value>,
+    sources: &[Value],
+) -> Result<Value> {
+    let mut result = build(lower_bound, elements)?;
+    if let Value::Array(array) = &mut result
+        && !array.elements.is_empty()
+    {
+        Arc::make_mut(array).had_nulls =
+            sources.iter().any(|it| matches!(it, Value::Array(it) if it.may_have_nulls()));
+    }
+    Ok(result)
+}
+
 fn element_type(call: Call<'_>) -> Result<Type> {
     call.arguments[0].element().ok_or_else(|| Error::internal("an argument is not an array"))
 }
@@ -94,7 +111,8 @@ fn subscript(_: Call<'_>, arguments: &[Value]) -> Result<Value> {
 fn slice(_: Call<'_>, arguments: &[Value]) -> Result<Value> {
     let (low, elements) = parts(&arguments[0])?;
     let offset = |subscript: i64| (subscript - low).clamp(0, elements.len() as i64) as usize;
-    build(1, elements.get(offset(arguments[1].as_int()?)..offset(arguments[2].as_int()? + 1)).unwrap_or(&[]))
+    let part = elements.get(offset(arguments[1].as_int()?)..offset(arguments[2].as_int()? + 1));
+    copy(1, part.unwrap_or(&[]), arguments)
 }
 
 /// Assigns to an element. The array grows to reach it, by NULLs.
@@ -116,18 +134,18 @@ fn concatenate(_: Call<'_>, arguments: &[Value]) -> Result<Value> {
     match (parts(&arguments[0])?, parts(&arguments[1])?) {
         ((_, []), _) if !arguments[1].is_null() => Ok(arguments[1].clone()),
         (_, (_, [])) => Ok(arguments[0].clone()),
-        ((low, left), (_, right)) => build(low, left.iter().chain(right)),
+        ((low, left), (_, right)) => copy(low, left.iter().chain(right), arguments),
     }
 }
 
 fn append(_: Call<'_>, arguments: &[Value]) -> Result<Value> {
     let (low, elements) = parts(&arguments[0])?;
-    build(low, elements.iter().chain([&arguments[1]]))
+    copy(low, elements.iter().chain([&arguments[1]]), arguments)
 }
 
 fn prepend(_: Call<'_>, arguments: &[Value]) -> Result<Value> {
     let (low, elements) = parts(&arguments[1])?;
-    build(low, [&arguments[0]].into_iter().chain(elements))
+    copy(low, [&arguments[0]].into_iter().chain(elements), arguments)
 }
 
 /// Returns for each element of `wanted` whether `all` has it. NULL is never found.
@@ -186,6 +204,9 @@ fn replace(call: Call<'_>, arguments: &[Value]) -> Result<Value> {
         return Ok(arguments[0].clone());
     }
     check_equality(call)?;
+    if !elements.contains(&arguments[1]) {
+        return Ok(arguments[0].clone());
+    }
     build(
         low,
         elements.iter().filter_map(|old| if *old == arguments[1] { arguments.get(2) } else { Some(old) }),
