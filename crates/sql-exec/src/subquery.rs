@@ -5,12 +5,13 @@ use std::collections::BTreeSet;
 use sql_plan::{Expr, Junction, Operator, Subplan, Subquery, SubqueryId};
 use sql_types::{Error, Reservation, Result, Value, bail};
 
-use crate::context::{Context, size_of_row};
+use crate::context::{Context, Row, size_of_row};
 use crate::operators::Cursor;
 
-/// The values on the right of an `IN`.
+/// The rows on the right of an `IN`.
 pub(crate) struct Members {
-    values: BTreeSet<Value>,
+    complete: BTreeSet<Row>,
+    with_nulls: BTreeSet<Row>,
     memory: Reservation,
 }
 
@@ -24,11 +25,11 @@ impl<'a> Context<'a> {
     }
 
     pub async fn subquery(&mut self, id: SubqueryId, usage: &Subquery) -> Result<Value> {
-        let Subplan { root, members, .. } = self.subplan(id)?;
+        let Subplan { root, has_members, .. } = self.subplan(id)?;
         let cursor = &mut Cursor::default();
-        match (usage, members) {
-            (Subquery::Exists, _) => Ok(Value::Bool(self.next(root, cursor).await?)),
-            (Subquery::Scalar(value), _) => {
+        match usage {
+            Subquery::Exists => Ok(Value::Bool(self.next(root, cursor).await?)),
+            Subquery::Scalar(value) => {
                 if !self.next(root, cursor).await? {
                     return Ok(Value::Null);
                 }
@@ -41,7 +42,7 @@ impl<'a> Context<'a> {
                 }
                 Ok(value)
             }
-            (Subquery::Array(value), _) => {
+            Subquery::Array(value) => {
                 let (mut elements, mut memory) = (Vec::new(), self.budget.reserve());
                 while self.next(root, cursor).await? {
                     let element = self.eval(value).await?;
@@ -50,10 +51,8 @@ impl<'a> Context<'a> {
                 }
                 Value::try_array(elements.into_iter().map(Ok))
             }
-            (Subquery::Any(Expr::Compare(_, sides)), Some(side)) => {
-                self.is_member(id, root, &sides[*side], &sides[1 - side]).await
-            }
-            (Subquery::Any(test), _) => {
+            Subquery::Any(test) if *has_members => self.is_member(id, root, test.terms()).await,
+            Subquery::Any(test) => {
                 let mut junction = Junction::new(true);
                 while self.next(root, cursor).await? && !junction.add(&self.eval(test).await?) {}
                 Ok(junction.finish())
@@ -61,35 +60,59 @@ impl<'a> Context<'a> {
         }
     }
 
-    async fn is_member(
-        &mut self,
-        id: SubqueryId,
-        root: &Operator,
-        member: &Expr,
-        sought: &Expr,
-    ) -> Result<Value> {
+    async fn is_member(&mut self, id: SubqueryId, root: &Operator, equalities: &[Expr]) -> Result<Value> {
         if !self.shared.members.contains_key(&id) {
-            let mut members = Members { values: BTreeSet::new(), memory: self.budget.reserve() };
-            let mut cursor = Cursor::default();
-            while self.next(root, &mut cursor).await? {
-                let value = self.eval(member).await?;
-                let size = size_of_row(std::slice::from_ref(&value));
-                if members.values.insert(value) {
-                    members.memory.grow(size)?;
-                }
-            }
+            let members = self.members(root, equalities).await?;
             self.shared.members.insert(id, members);
         }
-        if self.shared.members[&id].values.is_empty() {
+        let Members { complete, with_nulls, .. } = &self.shared.members[&id];
+        if complete.is_empty() && with_nulls.is_empty() {
             return Ok(Value::Bool(false));
         }
-        let sought = self.eval(sought).await?;
-        let values = &self.shared.members[&id].values;
-        Ok(match sought {
-            Value::Null => Value::Null,
-            _ if values.contains(&sought) => Value::Bool(true),
-            _ if values.last().is_some_and(Value::is_null) => Value::Null,
-            _ => Value::Bool(false),
-        })
+        let sought = self.sides(equalities, 0).await?;
+        let Members { complete, with_nulls, .. } = &self.shared.members[&id];
+        if complete.contains(&sought) {
+            return Ok(Value::Bool(true));
+        }
+        // The result is NULL if a row differs only where one side has a NULL.
+        let mut candidates =
+            with_nulls.iter().chain(has_null(&sought).then_some(complete).into_iter().flatten());
+        let mut steps = 0;
+        let is_unknown = candidates.any(|row| {
+            steps += 1;
+            row.iter().zip(&sought).all(|(a, b)| a.is_null() || b.is_null() || a == b)
+        });
+        for _ in 0..steps {
+            self.tick().await;
+        }
+        Ok(if is_unknown { Value::Null } else { Value::Bool(false) })
     }
+
+    async fn members(&mut self, root: &Operator, equalities: &[Expr]) -> Result<Members> {
+        let memory = self.budget.reserve();
+        let mut members = Members { complete: BTreeSet::new(), with_nulls: BTreeSet::new(), memory };
+        let mut cursor = Cursor::default();
+        while self.next(root, &mut cursor).await? {
+            let row = self.sides(equalities, 1).await?;
+            let size = size_of_row(&row);
+            if (if has_null(&row) { &mut members.with_nulls } else { &mut members.complete }).insert(row) {
+                members.memory.grow(size)?;
+            }
+        }
+        Ok(members)
+    }
+
+    /// Evaluates the left (0) or the right (1) side of each equality.
+    async fn sides(&mut self, equalities: &[Expr], side: usize) -> Result<Row> {
+        let mut values = Vec::with_capacity(equalities.len());
+        for equality in equalities {
+            let Expr::Compare(_, sides) = equality else { return Err(Error::internal("IN has no equality")) };
+            values.push(self.eval(&sides[side]).await?);
+        }
+        Ok(values.into())
+    }
+}
+
+fn has_null(row: &[Value]) -> bool {
+    row.iter().any(Value::is_null)
 }

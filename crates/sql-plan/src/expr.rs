@@ -138,6 +138,15 @@ impl Expr {
         }
     }
 
+    /// Returns the operands of an `AND`, or else the condition itself.
+    #[must_use]
+    pub fn terms(&self) -> &[Self] {
+        match self {
+            Self::And(terms) => terms,
+            _ => std::slice::from_ref(self),
+        }
+    }
+
     /// Returns the expressions directly below this one.
     pub fn children(&self) -> Vec<&Self> {
         match self {

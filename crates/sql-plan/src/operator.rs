@@ -43,8 +43,9 @@ pub enum Operator {
     Window { input: Box<Operator>, ranking: Ranking, partition: Vec<Expr>, order: Vec<Expr>, result: Var },
     /// Keeps the first row for each value of the keys.
     Distinct { input: Box<Operator>, keys: Vec<Expr> },
-    /// Sorts, and keeps no more rows than the variable `limit` says.
-    Sort { input: Box<Operator>, keys: Vec<SortKey>, limit: Option<Var>, columns: Vec<Var> },
+    /// Sorts, and keeps no more rows than the variable `limit` says. If the input is `presorted` by the first key, it
+    /// stops reading once it has those.
+    Sort { input: Box<Operator>, keys: Vec<SortKey>, limit: Option<Var>, presorted: bool, columns: Vec<Var> },
     /// Keeps some of the rows. It tells the operators below in `total` how many it reads at most.
     Limit { input: Box<Operator>, limit: Option<Expr>, offset: Option<Expr>, total: Var },
     /// The rows of each input in turn. They all set the same variables.
@@ -115,6 +116,11 @@ pub enum Constraint {
     Elements(Expr, Var, Box<Constraint>),
     /// The union over the rows of a subquery.
     Rows(SubqueryId, Box<Constraint>),
+    /// All values if a condition on the parameters is true, and otherwise none.
+    When(Expr),
+    /// A constraint that only holds where the column before this one equals the expression. It comes second and last,
+    /// and may concern the primary key with which an index entry ends.
+    Tie(Expr, Box<Constraint>),
 }
 
 /// Reads its input once, and returns the rows whose `keys` equal the `probes`. Under a join, this is a hash join.

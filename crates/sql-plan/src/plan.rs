@@ -38,8 +38,8 @@ pub struct Plan {
 pub struct Subplan {
     /// The rows.
     pub root: Operator,
-    /// For an `IN` whose values can be collected once: the side of its equality that has them.
-    pub members: Option<usize>,
+    /// Whether it is that of an `IN` whose rows can be collected once. They are the right sides of its equalities.
+    pub has_members: bool,
     /// Whether it changes a table, and so must run even if nothing reads it.
     pub modifies: bool,
 }

@@ -38,7 +38,7 @@ async fn conditions_become_keys_and_spans() {
         ("SELECT * FROM merchants WHERE active", "Filter active|  Scan /merchants/*"),
         ("SELECT * FROM log", "Scan /log/*"),
         ("SELECT * FROM payments WHERE merchant = 1", "Scan /payments@merchant_idx/1/*"),
-        ("SELECT * FROM totals WHERE merchant = 1", "Group By merchant (streamed)|  Scan /payments@merchant_idx/1/*"),
+        ("SELECT * FROM totals WHERE merchant = 1", "Group By payments.merchant (streamed)|  Scan /payments@merchant_idx/1/*"),
         (
             "SELECT * FROM merchants WHERE id = 1 OR token = 'a'",
             "Filter (id = 1) OR (token = 'a')|  Distinct key|    Append|      Get /merchants/1|      Get /merchants@token_idx/'a'",
@@ -63,6 +63,14 @@ async fn indexes_save_sorts() {
             "SELECT max(at) FROM payments WHERE merchant = 1",
             "Aggregate|  Limit 1|    Scan /payments@merchant_idx/1/(..)",
         ),
+        (
+            "SELECT * FROM payments ORDER BY merchant, amount LIMIT 3",
+            "Limit 3|  Top Sort merchant, amount (presorted)|    Scan /payments@merchant_idx/*",
+        ),
+        (
+            "SELECT * FROM payments WHERE (merchant, at) > (1, '2000-01-01')",
+            "Filter (merchant > 1) OR (at > '2000-01-01 00:00:00')|  Scan /payments@merchant_idx/[1..)/(('2000-01-01 00:00:00'..) at 1)",
+        ),
         ("SELECT * FROM merchants ORDER BY id LIMIT 1 FOR UPDATE", "Claim|  Limit 1|    Scan /merchants/*"),
     ])
     .await;
@@ -73,19 +81,19 @@ async fn joins_and_subqueries_use_indexes() {
     assert_plans(&[
         (
             "SELECT * FROM merchants m JOIN payments p ON p.merchant = m.id",
-            "Lookup Join|  Scan /payments/*|  Get /merchants/merchant",
+            "Lookup Join|  Scan /payments/*|  Get /merchants/p.merchant",
         ),
         (
             "SELECT * FROM payments p LEFT JOIN merchants m ON p.merchant = m.id WHERE m.token = 'a'",
-            "Join|  Get /merchants@token_idx/'a'|  Scan /payments@merchant_idx/id/*",
+            "Join|  Get /merchants@token_idx/'a'|  Scan /payments@merchant_idx/m.id/*",
         ),
         (
             "SELECT * FROM log a LEFT JOIN log b USING (line)",
-            "Left Join|  Scan /log/*|  Hash line = line|    Scan /log/*",
+            "Left Join|  Scan /log/*|  Hash b.line = a.line|    Scan /log/*",
         ),
         (
             "SELECT * FROM merchants m WHERE EXISTS (SELECT FROM payments WHERE merchant = m.id)",
-            "Filter EXISTS (Subquery 1)|  Scan /merchants/*|Subquery 1|  Limit 1|    Scan /payments@merchant_idx/id/*",
+            "Filter EXISTS (Subquery 1)|  Scan /merchants/*|Subquery 1|  Limit 1|    Scan /payments@merchant_idx/m.id/*",
         ),
         (
             "SELECT * FROM merchants WHERE id IN (SELECT merchant FROM payments WHERE id < 9)",

@@ -92,7 +92,9 @@ impl Context<'_> {
             Operator::Window { input, ranking, partition, order, result } => {
                 run!(sort::window, input, *ranking, partition, order, *result)
             }
-            Operator::Sort { input, keys, limit, columns } => run!(sort::sort, input, keys, *limit, columns),
+            Operator::Sort { input, keys, limit, presorted, columns } => {
+                run!(sort::sort, input, keys, *limit, *presorted, columns)
+            }
             Operator::Distinct { input, keys } => run!(set::distinct, input, keys),
             Operator::Append(inputs) => run!(set::append, inputs),
             Operator::Match { intersect, all, inputs, columns } => {

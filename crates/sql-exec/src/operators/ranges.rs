@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use sql_catalog::KeyColumn;
 use sql_catalog::keys::prefix_end;
 use sql_functions::cast::{Coercion, cast};
 use sql_plan::{Comparison, Constraint, Scan};
@@ -66,14 +67,27 @@ pub(super) async fn targets(
     cx: &mut Context<'_>,
 ) -> Result<Vec<Target>> {
     let index = scan.index();
-    let mut ranges = vec![Range { end: prefix_end(&prefix), start: prefix, kind: Kind::Value }];
+    let whole = Range { end: prefix_end(&prefix), start: prefix, kind: Kind::Value };
+    let mut ranges = vec![whole.clone()];
     let mut depth = scan.equal.len();
-    for (constraint, key) in scan.constraints.iter().zip(&index.columns[depth..]) {
+    let columns = index.columns[depth..].iter().chain(&scan.table.primary.columns);
+    for (constraint, key) in scan.constraints.iter().zip(columns) {
+        if let Constraint::Tie(value, constraint) = constraint {
+            let value = cx.eval(value).await?;
+            let tie = Column::new(scan, &index.columns[scan.equal.len()], memory).point(&value);
+            let tie = whole.followed_by(&tie);
+            let values = Column::new(scan, key, memory).ranges(constraint, cx).await?;
+            let mut allowed = vec![Range { end: tie.start.clone(), ..whole.clone() }];
+            allowed.extend(values.iter().map(|value| tie.followed_by(value)));
+            allowed.push(Range { start: tie.end, ..whole });
+            ranges = intersection(&ranges, &allowed);
+            ranges.iter_mut().for_each(|range| range.kind = Kind::Many);
+            break;
+        }
         if ranges.iter().any(|range| range.kind == Kind::Many) {
             break;
         }
-        let ty = scan.table.column(key.column).map_or(Type::INT8, |column| column.ty.base());
-        let values = Column { ty, direction: key.direction, memory }.ranges(constraint, cx).await?;
+        let values = Column::new(scan, key, memory).ranges(constraint, cx).await?;
         if ranges.len() > 1
             && values.len() > 1
             && ranges.len().saturating_mul(values.len()) > MAX_COMBINATIONS
@@ -105,7 +119,12 @@ struct Column<'a> {
     memory: &'a mut Reservation,
 }
 
-impl Column<'_> {
+impl<'m> Column<'m> {
+    fn new(scan: &Scan, key: &KeyColumn, memory: &'m mut Reservation) -> Self {
+        let ty = scan.table.column(key.column).map_or(Type::INT8, |column| column.ty.base());
+        Self { ty, direction: key.direction, memory }
+    }
+
     fn ranges<'a>(
         &'a mut self,
         constraint: &'a Constraint,
@@ -128,6 +147,8 @@ impl Column<'_> {
                 }
                 Constraint::Null => return Ok(vec![self.point(&Value::Null)]),
                 Constraint::NotNull => return Ok(vec![self.not_null()]),
+                Constraint::When(condition) => all.extend(cx.test(condition).await?.then(Range::everything)),
+                Constraint::Tie(..) => all.push(Range::everything()),
                 Constraint::All(parts) => {
                     all.push(Range::everything());
                     for part in parts {

@@ -52,6 +52,7 @@ pub(super) async fn sort(
     input: &Operator,
     keys: &[SortKey],
     limit: Option<Var>,
+    presorted: bool,
     columns: &[Var],
     cursor: &mut Cursor,
     cx: &mut Context<'_>,
@@ -63,6 +64,11 @@ pub(super) async fn sort(
         while cx.next(input, &mut rows).await? {
             let key = sort_key(keys, cx).await?;
             if sorted.len() >= limit {
+                if presorted
+                    && sorted.last_key_value().is_none_or(|((last, _), _)| key.first() > last.first())
+                {
+                    break;
+                }
                 let Some(last) = sorted.last_entry().filter(|last| key < last.key().0) else { continue };
                 let ((key, _), row) = last.remove_entry();
                 memory.shrink(size_of_entry(&key, &row));

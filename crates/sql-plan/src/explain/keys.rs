@@ -74,6 +74,10 @@ impl Printer<'_> {
                     elements.iter().take(MAX_VALUES).map(|value| self.constraint(each, &[(*element, value)]));
                 set(shown.collect(), elements.len())
             }
+            Constraint::When(condition) => format!("* if {}", self.expr(condition)),
+            Constraint::Tie(value, constraint) => {
+                format!("({} at {})", self.constraint(constraint, bindings), self.key_value(value, bindings))
+            }
             Constraint::Rows(id, _) => format!("{{Subquery {}}}", id.0 + 1),
         }
     }

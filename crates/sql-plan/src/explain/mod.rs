@@ -81,9 +81,10 @@ impl Printer<'_> {
             Operator::Window { ranking: Ranking::Rank, .. } => "Window rank".to_owned(),
             Operator::Window { ranking: Ranking::DenseRank, .. } => "Window dense_rank".to_owned(),
             Operator::Distinct { keys, .. } => format!("Distinct {}", self.list(keys)),
-            Operator::Sort { keys, limit, .. } => {
+            Operator::Sort { keys, limit, presorted, .. } => {
                 let keys: Vec<_> = keys.iter().map(|key| self.sort_key(key)).collect();
-                format!("{}Sort {}", if limit.is_some() { "Top " } else { "" }, keys.join(", "))
+                let top = if limit.is_some() { "Top " } else { "" };
+                format!("{top}Sort {}{}", keys.join(", "), if *presorted { " (presorted)" } else { "" })
             }
             Operator::Limit { limit, offset, .. } => {
                 let limit = limit.as_ref().map_or("ALL".to_owned(), |limit| self.expr(limit));

@@ -6,7 +6,7 @@ use sql_catalog::{ColumnId, Index, KeyColumn, Table};
 use sql_system::SystemTable;
 use sql_types::{Scalar, Type};
 
-use super::conditions::{rejects_null, terms};
+use super::conditions::rejects_null;
 use super::constraint::{Column, Found, all};
 use super::walk::Vars;
 use super::{Built, Planner, Want};
@@ -30,6 +30,8 @@ pub(super) struct Path {
     pub implied: Vec<usize>,
     /// Whether it goes backwards, if it has the wanted order.
     order: Option<bool>,
+    /// The number of combinations of values, if it has lists for several columns, and otherwise 0.
+    combinations: f64,
     read: f64,
     cost: f64,
 }
@@ -71,15 +73,17 @@ impl<'a> Source<'a> {
         let best = self.best_path(conditions, want);
         // An arm reads at least one row.
         let unions = conditions.iter().enumerate().filter_map(|(position, condition)| match condition {
-            Expr::Or(arms) if (arms.len() as f64) < best.read => Some((position, arms)),
+            Expr::Or(arms) if (arms.len() as f64) < best.read.max(best.combinations) => {
+                Some((position, arms))
+            }
             _ => None,
         });
         for (position, arms) in unions.take(MAX_UNIONS) {
             let mut others = conditions.to_vec();
             others.remove(position);
-            let mut budget = best.cost / SORT_COST;
-            let path = |arm| {
-                let conditions: Vec<_> = terms(arm).iter().chain(others.iter().copied()).collect();
+            let mut budget = best.cost.max(best.combinations) / SORT_COST;
+            let path = |arm: &Expr| {
+                let conditions: Vec<_> = arm.terms().iter().chain(others.iter().copied()).collect();
                 let path = self.best_path(&conditions, &Want::default());
                 budget -= path.cost;
                 (budget > 0.0).then_some(path)
@@ -140,6 +144,9 @@ impl<'a> Source<'a> {
                 constraints.push(constraint);
                 let Some(count) = count else {
                     rows *= share;
+                    if constraints.len() == 1 {
+                        constraints.extend(self.tie(index, depth, &column, conditions));
+                    }
                     break;
                 };
                 points *= count;
@@ -153,7 +160,23 @@ impl<'a> Source<'a> {
         if order.is_none() && !want.order.is_empty() {
             cost *= if want.order_is_optional { 1.01 } else { SORT_COST };
         }
-        Path { secondary, equal, constraints, implied, order, read, cost }
+        let lists =
+            constraints.iter().filter(|constraint| constraint.points().is_some_and(|count| count > 1.0));
+        let combinations = if lists.count() > 1 { points } else { 0.0 };
+        Path { secondary, equal, constraints, implied, order, combinations, read, cost }
+    }
+
+    /// Returns a [`Constraint::Tie`] for what follows the `column` at this depth of the keys of an index.
+    fn tie(
+        &self,
+        index: &Index,
+        depth: usize,
+        column: &Column<'_>,
+        conditions: &[&Expr],
+    ) -> Option<Constraint> {
+        let suffix = self.table.primary.columns.first().filter(|_| !index.is_unique());
+        let next = Column { var: self.var(index.columns.get(depth + 1).or(suffix)?.column)?, ..*column };
+        conditions.iter().find_map(|condition| column.tie(&next, condition))
     }
 
     /// Guesses how many of these rows have one value in a column. A column that is joined on tends to have many values.

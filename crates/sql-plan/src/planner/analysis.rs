@@ -96,16 +96,15 @@ impl Analysis {
         self.usages[id.0].as_ref()
     }
 
-    /// If the subquery is that of an `IN` whose values never change, returns the side of the equality that has them.
-    pub fn members(&self, id: SubqueryId) -> Option<usize> {
-        let Some(Subquery::Any(Expr::Compare(Comparison::Equal, sides))) = self.usage(id) else {
-            return None;
-        };
+    /// Returns whether the subquery is that of an `IN` whose rows never change.
+    pub fn has_members(&self, id: SubqueryId) -> bool {
+        let Some(Subquery::Any(test)) = self.usage(id) else { return false };
         let Summary { free, defined, .. } = self.subquery(id);
-        let has_members = |side: &usize| {
-            self.uses(&sides[*side]).is_subset(defined) && self.uses(&sides[1 - side]).is_disjoint(defined)
+        let compares_member = |term: &Expr| {
+            matches!(term, Expr::Compare(Comparison::Equal, sides)
+                if self.uses(&sides[0]).is_disjoint(defined) && self.uses(&sides[1]).is_subset(defined))
         };
-        [1, 0].into_iter().find(has_members).filter(|_| free.is_empty())
+        free.is_empty() && test.terms().iter().all(compares_member)
     }
 
     pub fn summary(&self, relation: &Relation) -> Summary {

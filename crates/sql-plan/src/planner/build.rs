@@ -11,7 +11,8 @@ use crate::{Cache, Expr, Operator, Relation, SetOperator, SortKey, Var, Write};
 impl Planner {
     /// Plans the rows of a relation for which all conditions are true.
     pub(super) fn build(&mut self, relation: Relation, conditions: Vec<Expr>, want: &Want) -> Result<Built> {
-        let (relation, conditions) = peel(relation, conditions);
+        let (relation, mut conditions) = peel(relation, conditions);
+        self.orient_subqueries(&relation, &mut conditions);
         let vars = if conditions.is_empty() { Vars::new() } else { defined(&relation) };
         let (gates, conditions): (_, Vec<_>) =
             conditions.into_iter().partition(|condition| self.analysis.is_independent(condition, &vars));
@@ -50,6 +51,14 @@ impl Planner {
             }
             Relation::Distinct { input, keys } => self.distinct(*input, keys, below, &want),
             Relation::Sort { input, keys } => self.sort(*input, keys, below, &want),
+            Relation::Window { input, ranking, partition, order, result } => {
+                let by_partition =
+                    |value: &Expr| SortKey { value: value.clone(), direction: Direction::default() };
+                let keys = partition.iter().map(by_partition).chain(order.iter().cloned()).collect();
+                let input = Box::new(self.sort(*input, keys, below, &Want::default())?.operator);
+                let order = order.into_iter().map(|key| key.value).collect();
+                Ok(Operator::Window { input, ranking, partition, order, result }.into())
+            }
             Relation::Limit { input, limit, offset } => self.limit(*input, limit, offset).map(Built::from),
             _ => self.as_it_is(relation).map(Built::from),
         }?;
@@ -64,14 +73,6 @@ impl Planner {
             Relation::Cte { id, columns } => {
                 let columns = columns.into_iter().zip(self.cte_columns[id.0].iter().cloned()).collect();
                 Operator::Compute { input: Box::new(Operator::Cte(id)), columns }
-            }
-            Relation::Window { input, ranking, partition, order, result } => {
-                let by_partition =
-                    |value: &Expr| SortKey { value: value.clone(), direction: Direction::default() };
-                let keys = partition.iter().map(by_partition).chain(order.iter().cloned()).collect();
-                let input = Box::new(self.sort(*input, keys, Vec::new(), &Want::default())?.operator);
-                let order = order.into_iter().map(|key| key.value).collect();
-                Operator::Window { input, ranking, partition, order, result }
             }
             Relation::Write(write) => {
                 let Write { table, input, kind, result, kept } = *write;
@@ -117,14 +118,23 @@ impl Planner {
     ) -> Result<Built> {
         let ordered = !want.order.is_empty() && keys.starts_with(&want.order);
         let postponed = self.postpone(&mut input, &keys, &conditions);
-        let wanted = Want { order: keys, order_is_optional: false, ..want.loosely() };
-        let input = self.build(input, conditions, &wanted)?;
-        let mut operator = input.operator;
-        if !input.ordered && !wanted.order.is_empty() {
-            forget_limit(&mut operator, want.limit);
-            let limit = want.limit.filter(|_| want.limit_is_exact);
+        let limit = want.limit.filter(|_| want.limit_is_exact);
+        let mut wanted = Want { order: keys.clone(), order_is_optional: false, ..want.loosely() };
+        if limit.is_some() && keys.len() > 1 {
+            // If an index has at least the first key, the sort need not see all rows.
+            let first = Want { order: keys[..1].to_vec(), ..wanted.clone() };
+            let conditions: Vec<_> = conditions.iter().collect();
+            if !self.has_order(&input, &conditions, &wanted) && self.has_order(&input, &conditions, &first) {
+                wanted = first;
+            }
+        }
+        let Built { mut operator, ordered: presorted } = self.build(input, conditions, &wanted)?;
+        if !keys.is_empty() && (!presorted || wanted.order.len() < keys.len()) {
+            if !presorted {
+                forget_limit(&mut operator, want.limit);
+            }
             operator =
-                Operator::Sort { input: Box::new(operator), keys: wanted.order, limit, columns: Vec::new() };
+                Operator::Sort { input: Box::new(operator), keys, limit, presorted, columns: Vec::new() };
         }
         if !postponed.is_empty() {
             operator = Operator::Compute { input: Box::new(operator), columns: postponed };

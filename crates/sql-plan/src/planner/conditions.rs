@@ -12,14 +12,6 @@ use crate::{Comparison, Expr, Operator, Relation, Subquery, Var};
 /// Searching an `OR` for common terms takes quadratic time, so it is only done if its first arm has at most this many.
 const MAX_COMMON_TERMS: usize = 16;
 
-/// Returns the operands of an `AND`, or else the condition itself.
-pub(super) fn terms(condition: &Expr) -> &[Expr] {
-    match condition {
-        Expr::And(terms) => terms,
-        _ => std::slice::from_ref(condition),
-    }
-}
-
 /// Splits a condition into those that must all be true.
 pub(super) fn conjuncts(condition: Expr) -> Vec<Expr> {
     match condition {
@@ -33,16 +25,17 @@ pub(super) fn conjuncts(condition: Expr) -> Vec<Expr> {
 /// Turns `(a AND b) OR (a AND c)` into `a` and `b OR c`.
 fn factor(arms: Vec<Expr>) -> Vec<Expr> {
     let candidates =
-        arms.first().map(terms).filter(|terms| terms.len() <= MAX_COMMON_TERMS).unwrap_or_default();
+        arms.first().map(Expr::terms).filter(|terms| terms.len() <= MAX_COMMON_TERMS).unwrap_or_default();
     let is_common = |term: &&Expr| {
         matches!(term, Expr::Compare(_, sides) if sides.iter().all(is_simple))
-            && arms.iter().all(|arm| terms(arm).contains(term))
+            && arms.iter().all(|arm| arm.terms().contains(term))
     };
     let mut common: Vec<_> = candidates.iter().filter(is_common).cloned().collect();
     if common.is_empty() {
         return vec![Expr::Or(arms)];
     }
-    let rest = |arm| junction(false, terms(arm).iter().filter(|term| !common.contains(term)).cloned());
+    let rest =
+        |arm: &Expr| junction(false, arm.terms().iter().filter(|term| !common.contains(term)).cloned());
     let rest = junction(true, arms.iter().map(rest));
     common.push(rest);
     common
@@ -82,6 +75,10 @@ fn is_null(expr: &Expr, vars: &Vars) -> bool {
     }
 }
 
+fn may_fail(expr: &Expr) -> bool {
+    matches!(expr, Expr::Call(_) | Expr::Cast(..)) || expr.children().into_iter().any(may_fail)
+}
+
 /// The equalities by which rows can be found in memory, and the other conditions.
 #[derive(Default)]
 pub(super) struct Equalities {
@@ -102,8 +99,9 @@ impl Planner {
             Relation::Group { keys, .. } if !keys.is_empty() => {
                 self.rewrite(condition, keys, &own_vars(relation))
             }
-            Relation::Distinct { input, keys } => {
+            Relation::Distinct { input, keys } | Relation::Window { input, partition: keys, .. } => {
                 let mut others = super::walk::defined(input);
+                others.extend(own_vars(relation));
                 others.retain(|var| !keys.iter().any(|key| matches!(key, Expr::Var(key, _) if key == var)));
                 self.analysis.is_independent(condition, &others).then(|| condition.clone())
             }
@@ -194,9 +192,10 @@ impl Planner {
         }
     }
 
-    /// Returns one condition for all of these, which tests the cheap ones first.
+    /// Returns one condition for all of these, which tests the cheap ones first. As in PostgreSQL, `x <> 0` thus guards
+    /// `1 / x > 0` even if it is written after it.
     pub(super) fn conjunction(&mut self, mut conditions: Vec<Expr>) -> Option<Expr> {
-        conditions.sort_by_cached_key(Expr::waits);
+        conditions.sort_by_cached_key(|condition| (condition.waits(), may_fail(condition)));
         conditions.iter_mut().for_each(|condition| self.speed_up_membership(condition));
         (!conditions.is_empty()).then(|| junction(false, conditions))
     }

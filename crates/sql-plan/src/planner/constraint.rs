@@ -51,7 +51,12 @@ impl Column<'_> {
                 })
             }
             Expr::Or(arms) => {
-                let found: Vec<_> = arms.iter().map(|arm| self.constraint(arm)).collect::<Option<_>>()?;
+                // Optional filters are written as `$1 IS NULL OR id = $1`.
+                let is_switch = |arm: &Expr| !arm.waits() && self.analysis.is_within(arm, &Vars::new());
+                let of_arm = |arm: &Expr| {
+                    if is_switch(arm) { exact(Constraint::When(arm.clone())) } else { self.constraint(arm) }
+                };
+                let found: Vec<_> = arms.iter().map(of_arm).collect::<Option<_>>()?;
                 let exact = found.iter().all(|found| found.exact);
                 let constraint = Constraint::Any(found.into_iter().map(|found| found.constraint).collect());
                 Some(Found { constraint, exact })
@@ -83,6 +88,22 @@ impl Column<'_> {
             },
             _ => None,
         }
+    }
+
+    /// Finds what a condition such as `a > 1 OR b > 2` says about the `next` column, where this one is 1. That is how
+    /// rows are compared, and how clients ask for the page after a row.
+    pub fn tie(&self, next: &Self, condition: &Expr) -> Option<Constraint> {
+        let Expr::Or(arms) = condition else { return None };
+        let excluded = |arm: &Expr| match self.constraint(arm)?.constraint {
+            Constraint::Compare(Comparison::Less | Comparison::Greater, value) => Some(value),
+            _ => None,
+        };
+        let value = arms.iter().find_map(excluded)?;
+        let others = arms.iter().filter(|arm| excluded(arm).as_ref() != Some(&value));
+        let mut parts: Vec<_> =
+            others.map(|arm| Some(next.constraint(arm)?.constraint)).collect::<Option<_>>()?;
+        let union = if parts.len() > 1 { Constraint::Any(parts) } else { parts.pop()? };
+        Some(Constraint::Tie(value, Box::new(union)))
     }
 
     fn comparison(&self, comparison: Comparison, [left, right]: &[Expr; 2]) -> Option<Found> {
@@ -135,7 +156,12 @@ impl Constraint {
             Self::Compare(Comparison::Equal, _) | Self::Rounded(Comparison::Equal, _) | Self::Null => {
                 Some(1.0)
             }
-            Self::Compare(..) | Self::Rounded(..) | Self::Like(_) | Self::NotNull => None,
+            Self::Compare(..)
+            | Self::Rounded(..)
+            | Self::Like(_)
+            | Self::NotNull
+            | Self::When(_)
+            | Self::Tie(..) => None,
             Self::All(parts) => parts.iter().filter_map(Self::points).reduce(f64::min),
             Self::Any(parts) => parts.iter().map(Self::points).sum(),
             Self::Elements(array, _, each) => Some(length(array) * each.points()?),
@@ -151,6 +177,7 @@ impl Constraint {
             Self::Any(parts) => parts.iter().map(Self::share).sum::<f64>().min(0.3),
             Self::Elements(array, _, each) => (length(array) * each.share()).min(0.3),
             Self::Like(_) => 0.01,
+            Self::When(_) => 0.25,
             _ if self.points().is_some() => 0.005,
             _ => 0.1,
         }

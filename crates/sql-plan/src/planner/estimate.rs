@@ -1,7 +1,6 @@
 //! Guesses how much a relation reads under some conditions, without planning it.
 
 use super::access::{Access, Source, TABLE_ROWS};
-use super::conditions::terms;
 use super::walk::defined;
 use super::{Planner, Want};
 use crate::{Comparison, Expr, JoinKind, Relation, SetOperator};
@@ -51,16 +50,17 @@ impl Planner {
             Relation::System { table, columns } if self.system_id(table, columns, conditions).is_some() => {
                 Estimate::of(5.0)
             }
-            Relation::System { .. } | Relation::Cte { .. } | Relation::Window { .. } | Relation::Write(_) => {
+            Relation::System { .. } | Relation::Cte { .. } | Relation::Write(_) => {
                 Estimate::of(TABLE_ROWS / 2.0).filtered(conditions)
             }
             Relation::Filter { input, condition } => self.estimate(
                 input,
-                &terms(condition).iter().chain(conditions.iter().copied()).collect::<Vec<_>>(),
+                &condition.terms().iter().chain(conditions.iter().copied()).collect::<Vec<_>>(),
             ),
             Relation::Group { keys, .. } if keys.is_empty() => Estimate::of(1.0),
             Relation::Compute { input, .. }
             | Relation::Group { input, .. }
+            | Relation::Window { input, .. }
             | Relation::Distinct { input, .. }
             | Relation::Sort { input, .. } => {
                 let (below, above) = self.push_down(relation, conditions.iter().copied().cloned().collect());
@@ -72,7 +72,7 @@ impl Planner {
                 Estimate::of(TABLE_ROWS).filtered(conditions)
             }
             Relation::Join { kind, left, right, condition } => {
-                let on = condition.iter().filter(|_| *kind == JoinKind::Inner).flat_map(terms);
+                let on = condition.iter().filter(|_| *kind == JoinKind::Inner).flat_map(Expr::terms);
                 let side = |side, other| {
                     let other = defined(other);
                     let own = on.clone().chain(conditions.iter().copied());
@@ -115,9 +115,13 @@ impl Planner {
             Relation::Table { table, columns, .. } => {
                 Source::new(self, table, columns).access(conditions, want).is_ordered()
             }
-            Relation::Filter { input, .. }
-            | Relation::Compute { input, .. }
-            | Relation::Join { kind: JoinKind::Left, left: input, .. } => self.has_order(input, &[], want),
+            Relation::Filter { input, condition } => {
+                let all: Vec<_> = condition.terms().iter().chain(conditions.iter().copied()).collect();
+                self.has_order(input, &all, want)
+            }
+            Relation::Compute { input, .. } | Relation::Join { kind: JoinKind::Left, left: input, .. } => {
+                self.has_order(input, &[], want)
+            }
             _ => false,
         }
     }

@@ -16,6 +16,7 @@ mod join;
 mod membership;
 mod modifier;
 mod prune;
+mod semijoin;
 mod walk;
 
 use sql_functions::Environment;
@@ -157,7 +158,7 @@ impl Planner {
         let rows = self.claiming(relation, Vec::new(), &Want::default())?.operator;
         Ok(Subplan {
             root: self.cache(rows, &Vars::new(), Vec::new(), depends, false),
-            members: None,
+            has_members: false,
             modifies,
         })
     }
@@ -169,15 +170,15 @@ impl Planner {
             Some(Subquery::Scalar(_)) if !is_single_row(&relation) => limited(relation, 2),
             _ => relation,
         };
-        let (members, summary) = (self.analysis.members(id), self.analysis.subquery(id));
+        let (has_members, summary) = (self.analysis.has_members(id), self.analysis.subquery(id));
         // The members of an `IN` are kept as a set anyway.
-        let is_cached = summary.free.is_empty() && (members.is_none() || summary.volatile);
+        let is_cached = summary.free.is_empty() && (!has_members || summary.volatile);
         self.repeated = !summary.free.is_empty();
         let mut root = self.claiming(relation, Vec::new(), &Want::default())?.operator;
         if is_cached {
             root = self.cache(root, &Vars::new(), Vec::new(), Vec::new(), false);
         }
-        Ok(Subplan { root, members, modifies: false })
+        Ok(Subplan { root, has_members, modifies: false })
     }
 }
 

@@ -171,15 +171,18 @@ impl Pruner<'_> {
 
     fn constraint(&mut self, constraint: &Constraint) {
         match constraint {
-            Constraint::Compare(_, value) | Constraint::Rounded(_, value) | Constraint::Like(value) => {
+            Constraint::Compare(_, value)
+            | Constraint::Rounded(_, value)
+            | Constraint::Like(value)
+            | Constraint::When(value) => {
                 self.exprs([value]);
             }
             Constraint::Null | Constraint::NotNull => {}
             Constraint::All(parts) | Constraint::Any(parts) => {
                 parts.iter().for_each(|part| self.constraint(part))
             }
-            Constraint::Elements(array, _, each) => {
-                self.exprs([array]);
+            Constraint::Elements(value, _, each) | Constraint::Tie(value, each) => {
+                self.exprs([value]);
                 self.constraint(each);
             }
             Constraint::Rows(id, each) => {
