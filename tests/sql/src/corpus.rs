@@ -17,7 +17,9 @@ const DIALECT: &str = "postgresql";
 /// The result of a file. Records that PostgreSQL fails do not count.
 #[derive(Debug, Default)]
 pub struct Score {
-    /// The records that PostgreSQL passes.
+    /// The records for our dialect.
+    pub records: usize,
+    /// Those that PostgreSQL passes.
     pub counted: usize,
     /// Those of them that kv-sql fails.
     pub failures: Vec<String>,
@@ -41,9 +43,11 @@ pub async fn run(oracle: &Oracle, path: &Path) -> Score {
     for record in records(path) {
         let (Record::Statement { loc, sql, .. } | Record::Query { loc, sql, .. }) = &record else { continue };
         let [expected, got] = pair.answers(sql, Protocol::Simple).await;
+        score.records += 1;
         if passes(&record, &expected) {
             score.counted += 1;
-            if !passes(&record, &got) {
+            // The corpus does not say which error it expects, and a refusal must not pass for one.
+            if !passes(&record, &got) || got.state() != expected.state() {
                 let problem = got.failure.map_or("wrong rows".to_owned(), |failure| failure.message);
                 score.failures.push(format!("{}:{}: {problem}\n{sql}", path.display(), loc.line()));
             }
@@ -60,6 +64,7 @@ fn records(path: &Path) -> Vec<Record<DefaultColumnType>> {
     // The parser knows no comments after a condition.
     let lines = text.lines().map(|line| match line.split_once('#') {
         Some((condition, _)) if line.starts_with("skipif ") || line.starts_with("onlyif ") => condition,
+        _ if line.trim().is_empty() => "",
         _ => line,
     });
     let parsed = sqllogictest::parse(&Vec::from_iter(lines).join("\n"));
@@ -79,7 +84,8 @@ fn records(path: &Path) -> Vec<Record<DefaultColumnType>> {
 
 fn passes(record: &Record<DefaultColumnType>, answer: &Answer) -> bool {
     match record {
-        Record::Statement { expected: StatementExpect::Error(_), .. } => answer.failure.is_some(),
+        Record::Statement { expected: StatementExpect::Error(_), .. }
+        | Record::Query { expected: QueryExpect::Error(_), .. } => answer.failure.is_some(),
         Record::Query { expected: QueryExpect::Results { types, sort_mode, results, .. }, .. } => {
             let row = |row: &Vec<Option<Bytes>>| Vec::from_iter(row.iter().zip(types).map(render));
             let mut rows = Vec::from_iter(answer.rows.iter().map(row));
@@ -90,7 +96,10 @@ fn passes(record: &Record<DefaultColumnType>, answer: &Answer) -> bool {
             if *sort_mode == Some(SortMode::ValueSort) {
                 values.sort();
             }
-            answer.failure.is_none() && (values == *results || *results == [hash(&values)])
+            // `hash-threshold` only says which of the two forms the author of the file got.
+            answer.failure.is_none()
+                && answer.columns.len() == types.len()
+                && (values == *results || *results == [hash(&values)])
         }
         _ => answer.failure.is_none(),
     }

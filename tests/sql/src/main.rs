@@ -103,7 +103,12 @@ async fn corpus(path: &Path) -> bool {
         let score = corpus::run(&oracle, &file).await;
         score.failures.iter().take(SHOWN).for_each(|failure| println!("{failure}"));
         let (passed, seconds) = (score.counted - score.failures.len(), began.elapsed().as_secs());
-        println!("{}: {passed} of {} in {seconds} s", file.display(), score.counted);
+        let uncounted = score.records - score.counted;
+        println!(
+            "{}: {passed} of {} in {seconds} s (PostgreSQL fails {uncounted} more)",
+            file.display(),
+            score.counted
+        );
         (counted, failed) = (counted + score.counted, failed + score.failures.len());
     }
     println!("kv-sql passes {} of the {counted} records that PostgreSQL passes", counted - failed);
