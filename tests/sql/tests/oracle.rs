@@ -23,7 +23,7 @@ async fn generated_statements_agree() {
         generate::run(&oracle, seed, &mut tally).await;
     }
     assert!(tally.differences.is_empty(), "{}", tally.differences.join("\n"));
-    assert!(tally.with_rows * 2 > tally.statements, "most statements should return rows: {tally}");
+    assert!(tally.with_rows * 5 > tally.statements * 2, "many statements should return rows: {tally}");
     assert!(tally.refused * 100 < tally.statements, "{tally}");
 }
 

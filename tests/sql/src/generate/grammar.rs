@@ -46,7 +46,7 @@ impl Generator {
         format!("SELECT {}{CONSTANT}", self.constant("any", depth))
     }
 
-    fn constant(&mut self, name: &str, depth: u32) -> String {
+    pub(super) fn constant(&mut self, name: &str, depth: u32) -> String {
         let values = CONSTANTS.get(&*format!("{name} value"));
         match (CONSTANTS.get(name), values) {
             (Some(choices), None) => {

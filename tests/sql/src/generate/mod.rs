@@ -4,7 +4,9 @@
 //! spelling for each value. Expressions that can fail have only constants.
 
 mod grammar;
+mod keys;
 mod query;
+mod session;
 mod table;
 mod write;
 
@@ -46,8 +48,11 @@ impl fmt::Display for Tally {
 /// Runs the statements of a seed on empty databases. It stops once their data may differ.
 pub async fn run(oracle: &Oracle, seed: u64, tally: &mut Tally) {
     let mut pair = oracle.fresh().await;
-    let mut generator = Generator { random: StdRng::seed_from_u64(seed), scope: Vec::new(), aliases: 0 };
+    let mut generator =
+        Generator { random: StdRng::seed_from_u64(seed), scope: Vec::new(), aliases: 0, key_kind: "" };
     let mut script = generator.tables();
+    script.extend(generator.keyed_table());
+    script.push(generator.numbered_table());
     let end = script.len() + STATEMENTS;
     while script.len() < end {
         script.extend(generator.statements());
@@ -79,15 +84,21 @@ struct Generator {
     /// The columns that an expression can use.
     scope: Vec<(String, Kind)>,
     aliases: usize,
+    /// The rule in constants.txt for the columns of the table `keyed`.
+    key_kind: &'static str,
 }
 
 impl Generator {
     fn statements(&mut self) -> Vec<String> {
         (self.scope, self.aliases) = (Vec::new(), 0);
         match self.random.random_range(0..100) {
-            0..45 => vec![self.constant_query()],
-            45..85 => vec![self.query()],
-            85..97 => vec![self.write()],
+            0..38 => vec![self.constant_query()],
+            38..75 => vec![self.query()],
+            75..81 => vec![self.keyed_statement()],
+            81..83 => vec![self.numbered_statement()],
+            83..85 => self.prepared(),
+            85 => self.cursor(),
+            86..97 => vec![self.write()],
             97..99 => self.transaction(),
             _ => vec![self.index_change()],
         }

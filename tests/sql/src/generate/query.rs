@@ -24,12 +24,12 @@ impl Generator {
         format!("WITH w AS ({inner}) SELECT * FROM w{joined}")
     }
 
-    fn kinds(&mut self) -> Vec<Kind> {
+    pub(super) fn kinds(&mut self) -> Vec<Kind> {
         self.several(3, |this| this.pick(KINDS))
     }
 
     /// Returns a query whose columns are named `c0`, `c1` and so on. It is only limited after a sort by all of them.
-    fn rows(&mut self, kinds: &[Kind], depth: u32) -> String {
+    pub(super) fn rows(&mut self, kinds: &[Kind], depth: u32) -> String {
         let mut query = self.select(kinds, depth);
         if self.chance(12) {
             let operator =
@@ -164,7 +164,7 @@ impl Generator {
         let other = if is_number { self.pick(&["int", "numeric", "float"]) } else { kind };
         let [first, second] = [(); 2].map(|()| self.literal(other));
         let (compare, not) = (self.literal("compare"), self.pick(&["", "", "NOT "]));
-        match self.random.random_range(0..20) {
+        match self.random.random_range(0..24) {
             0..4 => format!("{column} {compare} {first}"),
             4 => format!("{first} {compare} {column}"),
             5 => format!("{column} {not}BETWEEN {first} AND {second}"),
@@ -181,7 +181,41 @@ impl Generator {
                     self.rows(&[other], depth - 1)
                 )
             }
+            16 | 17 => self.row_condition(&column, kind, depth),
+            18 | 19 if depth > 0 => format!("{not}EXISTS ({})", self.correlated(&column, kind)),
             _ => self.expression("bool", 2),
         }
+    }
+
+    /// Returns a condition on a column and an integer together.
+    fn row_condition(&mut self, column: &str, kind: Kind, depth: u32) -> String {
+        let second = self.expression("int", 0);
+        let (value, number) = (self.literal(kind), self.literal("int"));
+        let (compare, not) = (self.literal("compare"), self.pick(&["", "", "NOT "]));
+        match self.random.random_range(0..6) {
+            0 | 1 if depth > 0 => {
+                format!("({column}, {second}) {not}IN ({})", self.rows(&[kind, "int"], depth - 1))
+            }
+            2 => {
+                let rows =
+                    self.several(30, |this| format!("({}, {})", this.literal(kind), this.literal("int")));
+                format!("({column}, {second}) {not}IN ({})", rows.join(", "))
+            }
+            3 => format!("{column} {not}IN ({})", self.several(30, |this| this.literal(kind)).join(", ")),
+            4 => {
+                let strict = self.pick(&["<", ">"]);
+                format!("({column} {strict} {value} OR {column} = {value} AND {second} {compare} {number})")
+            }
+            _ => format!("({column}, {second}) {compare} ({value}, {number})"),
+        }
+    }
+
+    /// Returns a query that is tied to the one around it by a single equality.
+    fn correlated(&mut self, column: &str, kind: Kind) -> String {
+        let (around, alias, table) = (std::mem::take(&mut self.scope), self.alias(), self.pick(TABLES));
+        self.enter(&alias);
+        let (key, condition) = (self.expression(kind, 0), self.condition(0));
+        self.scope = around;
+        format!("SELECT 1 FROM {table} AS {alias} WHERE {key} = {column} AND {condition}")
     }
 }

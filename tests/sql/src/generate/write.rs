@@ -9,7 +9,7 @@ impl Generator {
     pub(super) fn write(&mut self) -> String {
         let table = self.pick(TABLES);
         self.scope.clear();
-        let statement = match self.random.random_range(0..20) {
+        let statement = match self.random.random_range(0..22) {
             0..8 => self.insert(table),
             8..10 => self.insert(table) + " ON CONFLICT DO NOTHING",
             10..12 => {
@@ -24,6 +24,20 @@ impl Generator {
                 format!("UPDATE {table} SET {} WHERE {}", self.assignment(table), self.condition(1))
             }
             17 => format!("UPDATE t1 SET id = {} WHERE id = {}", self.id(), self.id()),
+            // At most one row of t1 joins each row, so the new values are determined.
+            18 | 19 => {
+                self.enter("x");
+                self.enter("y");
+                let (assignment, condition) = (self.assignment(table), self.condition(0));
+                match self.chance(80) {
+                    true => format!(
+                        "UPDATE {table} AS x SET {assignment} FROM t1 AS y WHERE y.id = x.a AND {condition}"
+                    ),
+                    false => {
+                        format!("DELETE FROM {table} AS x USING t1 AS y WHERE y.id = x.a AND {condition}")
+                    }
+                }
+            }
             _ => {
                 self.enter(table);
                 format!("DELETE FROM {table} WHERE {} AND id % 4 = {}", self.condition(1), self.id() % 4)
