@@ -90,6 +90,8 @@ pub struct ViewQuery {
     pub sources: Vec<ViewSource>,
     /// The enums that it names.
     pub types: Vec<(Name, Oid)>,
+    /// The primary indexes without which it would use ungrouped columns.
+    pub keys: Vec<Oid>,
 }
 
 /// Binds the query of a new view.

@@ -5,6 +5,7 @@ use std::iter;
 use std::sync::Arc;
 
 use pg_query::protobuf::{Alias, ColumnRef};
+use sql_functions::resolve;
 use sql_plan::{Aggregate, Expr, Var};
 use sql_types::{Error, Oid, Result, Type, Value, bail, error};
 
@@ -207,7 +208,14 @@ impl Binder<'_> {
         };
         if let Some(table) = qualifier.last() {
             let column = self.require_item(qualifier)?.column(name)?;
-            return column.ok_or_else(|| error!(UNDEFINED_COLUMN, "column {table}.{name} does not exist"));
+            return column.ok_or_else(|| {
+                match resolve::function(name, &[Type::RECORD], sql_system::FUNCTIONS, self.names()) {
+                    Ok(_) => {
+                        Error::unsupported(format!("writing the call {name}({table}) as {table}.{name}"))
+                    }
+                    Err(_) => error!(UNDEFINED_COLUMN, "column {table}.{name} does not exist"),
+                }
+            });
         }
         for level in self.levels() {
             if let Some(value) = level.column(name)? {

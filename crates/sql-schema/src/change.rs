@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use sql_catalog::{Catalog, SearchPath, Table};
+use sql_catalog::{Catalog, ColumnId, SearchPath, Table};
 use sql_exec::{Runtime, Sequences};
 use sql_functions::Environment;
 use sql_plan::Expr;
@@ -26,6 +26,8 @@ pub(crate) struct Change<'a> {
     pub path: Arc<SearchPath>,
     /// The table that the statement is creating, which has no rows to look at.
     pub new_table: Option<Oid>,
+    /// The columns whose types the statement has changed so far.
+    pub retyped: Vec<ColumnId>,
     notices: &'a mut Vec<Notice>,
 }
 
@@ -40,6 +42,7 @@ impl<'a> Change<'a> {
             budget: runtime.budget,
             sequences: runtime.sequences,
             new_table: None,
+            retyped: Vec::new(),
             notices,
         }
     }

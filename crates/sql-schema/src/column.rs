@@ -262,6 +262,7 @@ impl Change<'_> {
         column: &Column,
         identity: &Constraint,
     ) -> Result<()> {
+        crate::sequence::bounds(column.ty)?;
         let problem = match column.default {
             _ if !column.not_null => "must be declared NOT NULL before identity can be added",
             Some(ColumnDefault::Identity(..)) => "is already an identity column",

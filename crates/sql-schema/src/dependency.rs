@@ -164,6 +164,7 @@ fn users(catalog: &Catalog) -> BTreeMap<Item, Vec<(Item, bool)>> {
                 let types = view.columns.iter().filter_map(|column| enum_of(column.ty));
                 let types = types.chain(view.types.iter().map(|(_, id)| *id));
                 types.chain([view.schema]).for_each(|id| add(this, Item::Object(id), false));
+                view.keys.iter().for_each(|id| add(this, Item::Index(*id), false));
                 for source in &view.sources {
                     add(this, named(source.id), false);
                     source.used.iter().for_each(|column| add(this, Item::Column(source.id, *column), false));

@@ -10,7 +10,7 @@ use crate::column::column;
 use crate::dependency::{Closure, Item};
 use crate::lookup::{is_missing, kind_of};
 use crate::sequence::is_identity;
-use crate::syntax::{dotted, keyword, range_var, refuse};
+use crate::syntax::{dotted, keyword, malformed, range_var, refuse};
 
 /// How many dependent objects a message lists.
 const MAX_LISTED: usize = 100;
@@ -27,7 +27,7 @@ impl Change<'_> {
         }
         let mut targets = Vec::new();
         for name in &statement.objects {
-            match self.target(statement.remove_type(), name) {
+            match self.target(statement.remove_type(), name, statement.missing_ok) {
                 Ok(item) => targets.push(item),
                 Err(error) => self.skip_or_fail(statement.missing_ok && is_missing(&error), error)?,
             }
@@ -35,7 +35,7 @@ impl Change<'_> {
         self.drop_items(targets, cascade).await
     }
 
-    fn target(&self, object: ObjectType, name: &Node) -> Result<Item> {
+    fn target(&self, object: ObjectType, name: &Node, if_exists: bool) -> Result<Item> {
         match object {
             ObjectType::ObjectSchema => {
                 let id = self.schema_named(&dotted(name)?.concat())?;
@@ -58,6 +58,19 @@ impl Change<'_> {
                     }
                     _ => error,
                 })
+            }
+            // There are none of these, but scripts drop them to be sure, with IF EXISTS.
+            ObjectType::ObjectTrigger | ObjectType::ObjectPolicy if if_exists => {
+                let parts = dotted(name)?;
+                let (name, table) = parts.split_last().ok_or_else(malformed)?;
+                self.relation(&range_var(table)?)?;
+                let (noun, table) = (keyword(object).to_lowercase(), table.join("."));
+                bail!(UNDEFINED_OBJECT, "{noun} \"{name}\" for relation \"{table}\" does not exist")
+            }
+            ObjectType::ObjectMatview if if_exists => {
+                let relation = range_var(&dotted(name)?)?;
+                self.relation(&relation)?;
+                bail!(WRONG_OBJECT_TYPE, "\"{}\" is not a materialized view", relation.relname)
             }
             _ => {
                 let kind =

@@ -1,6 +1,6 @@
-//! `RENAME` and `SET SCHEMA`.
+//! `RENAME`, `SET SCHEMA` and `OWNER TO`.
 
-use pg_query::protobuf::{AlterObjectSchemaStmt, ObjectType, RenameStmt};
+use pg_query::protobuf::{AlterObjectSchemaStmt, AlterOwnerStmt, ObjectType, RenameStmt};
 use sql_catalog::{Catalog, Kind};
 use sql_types::{Oid, Result, bail};
 
@@ -114,6 +114,17 @@ impl Change<'_> {
             names.filter(|name| *name == old).for_each(|name| name.clone_from(&new));
             table.checks.sort_by(|a, b| a.name.cmp(&b.name));
         })
+    }
+
+    /// Everything belongs to the session's user already, so this only checks the names.
+    pub fn set_owner(&self, statement: &AlterOwnerStmt) -> Result<()> {
+        self.check_owner(required(&statement.newowner)?)?;
+        let name = || dotted(required(&statement.object)?);
+        match statement.object_type() {
+            ObjectType::ObjectSchema => self.schema_named(&name()?.concat()).map(drop),
+            ObjectType::ObjectType => self.enum_named(&name()?).map(drop),
+            other => refuse(&[(true, &format!("ALTER {}", keyword(other)))]),
+        }
     }
 
     pub fn set_schema(&mut self, statement: &AlterObjectSchemaStmt) -> Result<()> {

@@ -10,7 +10,7 @@ use sql_types::{Error, Oid, Result, Scalar, Type, bail, error};
 
 use crate::change::Change;
 use crate::column::{check_column_type, column};
-use crate::expression::{bind_check, without_implicit_casts};
+use crate::expression::{bind_check, used_columns, without_implicit_casts};
 use crate::rows::Scan;
 use crate::syntax::{check_collation, malformed, required};
 
@@ -25,6 +25,15 @@ impl Change<'_> {
             Some(using) => self.bind_using(using, table, old, ty)?,
             None => itself.clone(),
         };
+        // In PostgreSQL, all conversions of a statement see the row as it was before.
+        let mut used = used_columns(&source, table).into_iter().chain([old]);
+        if used.any(|column| self.retyped.contains(&column.id)) {
+            return Err(Error::unsupported("using a column whose type the same statement has changed"));
+        }
+        self.retyped.push(old.id);
+        if let Some(ColumnDefault::Identity(_, sequence)) = old.default {
+            self.set_sequence_type(sequence, ty)?;
+        }
         let Some(conversion) = assigned(source, ty) else {
             let (name, ty) = (&old.name, self.type_text(ty));
             return Err(error!(
@@ -77,9 +86,9 @@ impl Change<'_> {
     /// Changes the type in the descriptor, and that of the default.
     fn set_type(&mut self, table: Oid, old: &Column, ty: Type) -> Result<()> {
         let mut new = Column { ty, ..old.clone() };
-        if let Some(ColumnDefault::Identity(_, sequence)) = old.default {
-            self.set_sequence_type(sequence, ty)?;
-        } else if let Some(default) = self.bind_default(old, &self.scope())? {
+        if !matches!(old.default, Some(ColumnDefault::Identity(..)))
+            && let Some(default) = self.bind_default(old, &self.scope())?
+        {
             let Some(default) = assigned(without_implicit_casts(&default).clone(), ty) else {
                 let (name, ty) = (&old.name, self.type_text(ty));
                 bail!(

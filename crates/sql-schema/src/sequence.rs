@@ -38,7 +38,8 @@ impl<'a> Options<'a> {
     }
 }
 
-fn bounds(ty: Type) -> Result<(i64, i64)> {
+/// Returns the lowest and the highest value of a type, which must be one for a sequence.
+pub(crate) fn bounds(ty: Type) -> Result<(i64, i64)> {
     match ty {
         Type::INT2 => Ok((i16::MIN.into(), i16::MAX.into())),
         Type::INT4 => Ok((i32::MIN.into(), i32::MAX.into())),

@@ -30,6 +30,7 @@ pub fn is_schema_change(node: &Node) -> bool {
             | N::DropStmt(_)
             | N::TruncateStmt(_)
             | N::RenameStmt(_)
+            | N::AlterOwnerStmt(_)
             | N::AlterObjectSchemaStmt(_),
         ) => true,
         Some(other) => refused(other).is_some(),
@@ -67,6 +68,7 @@ async fn dispatch(change: &mut Change<'_>, node: &Node) -> Result<String> {
         Some(N::DropStmt(it)) => (change.drop_objects(it).await, tag("DROP", it.remove_type())),
         Some(N::TruncateStmt(it)) => (change.truncate(it).await, "TRUNCATE TABLE".into()),
         Some(N::AlterObjectSchemaStmt(it)) => (change.set_schema(it), tag("ALTER", it.object_type())),
+        Some(N::AlterOwnerStmt(it)) => (change.set_owner(it), tag("ALTER", it.object_type())),
         Some(N::RenameStmt(it)) => {
             let object = match it.rename_type() {
                 ObjectType::ObjectColumn => it.relation_type(),
@@ -96,7 +98,7 @@ fn refused(node: &N) -> Option<&'static str> {
         N::DropRoleStmt(_) => "DROP ROLE",
         N::GrantStmt(_) | N::GrantRoleStmt(_) => "GRANT or REVOKE",
         N::AlterDefaultPrivilegesStmt(_) => "ALTER DEFAULT PRIVILEGES",
-        N::AlterOwnerStmt(_) | N::ReassignOwnedStmt(_) => "changing an owner",
+        N::ReassignOwnedStmt(_) => "REASSIGN OWNED",
         N::DropOwnedStmt(_) => "DROP OWNED",
         N::CreatePolicyStmt(_) | N::AlterPolicyStmt(_) => "row-level security",
         N::SecLabelStmt(_) => "SECURITY LABEL",

@@ -21,7 +21,7 @@ impl Change<'_> {
         if relation.relpersistence == "u" {
             bail!(SYNTAX_ERROR, "views cannot be unlogged because they do not have storage");
         }
-        let sql_bind::ViewQuery { mut columns, sources, types } =
+        let sql_bind::ViewQuery { mut columns, sources, types, keys } =
             sql_bind::view(required(&statement.query)?, &self.scope())?;
         name_columns(&mut columns, &strings(&statement.aliases)?)?;
         let is_temporary = |id| place(&self.draft, id).is_ok_and(|(schema, _)| self.is_temporary(schema));
@@ -51,6 +51,7 @@ impl Change<'_> {
             query,
             sources,
             types,
+            keys,
             comment,
         })));
         Ok(())

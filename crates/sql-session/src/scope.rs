@@ -50,6 +50,7 @@ impl Environment for Scope {
             time_zone: &self.values.time_zone,
             now: self.transaction_time,
             extra_float_digits: self.values.extra_float_digits,
+            has_iso_intervals: self.values.has_iso_intervals,
         }
     }
 

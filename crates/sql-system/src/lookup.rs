@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use sql_catalog::{Catalog, Enum, INFORMATION_SCHEMA, Kind, Name, Object, PG_CATALOG, SearchPath};
 use sql_functions::Environment;
-use sql_types::datetime::{TimeZone, Timestamp};
+
 use sql_types::text::{self, quote_identifier};
 use sql_types::{Context, Error, NoNames, Oid, Result, Scalar, Type, bail, error};
 
-use crate::pretty::{token, without_needless_parentheses};
+use crate::pretty::{is_word, token, without_needless_parentheses};
 use crate::relation::Relation;
 use crate::{SystemTable, name, unsupported};
 
@@ -58,12 +58,18 @@ pub fn find_type(catalog: &Catalog, path: &SearchPath, name: &Name) -> Result<Op
     let element = name.name.strip_prefix('_');
     for schema in catalog.schemas_for(name, path) {
         if schema == PG_CATALOG {
-            if let Some(ty) = Type::named(&name.name) {
+            // PostgreSQL has no type `string`, so a user's enum with that name comes first.
+            let is_taken = || {
+                catalog.schemas_for(name, path).into_iter().any(|id| catalog.enum_in(id, "string").is_some())
+            };
+            if let Some(ty) = Type::named(&name.name).filter(|_| name.name != "string" || !is_taken()) {
                 return Ok(Some(ty));
             }
             if unsupported::is_type(element.unwrap_or(&name.name)) {
                 return Err(Error::unsupported(format!("the type {}", name.name)));
             }
+        } else if schema == INFORMATION_SCHEMA && unsupported::DOMAINS.contains(&name.name.as_str()) {
+            return Err(Error::unsupported(format!("the domain {}", name.name)));
         } else if let Some(ty) = catalog.enum_in(schema, &name.name) {
             return Ok(Some(Type::of(Scalar::Enum(ty.id))));
         } else if let Some((Kind::Table | Kind::View, _)) = catalog.relation_in(schema, &name.name) {
@@ -80,7 +86,8 @@ pub fn find_type(catalog: &Catalog, path: &SearchPath, name: &Name) -> Result<Op
 pub(crate) struct Lookup<'a> {
     pub(crate) catalog: &'a Catalog,
     pub(crate) path: &'a SearchPath,
-    pub(crate) time_zone: &'a TimeZone,
+    /// How the session writes values, if that is known.
+    pub(crate) context: Option<Context<'a>>,
 }
 
 impl<'a> Lookup<'a> {
@@ -88,7 +95,7 @@ impl<'a> Lookup<'a> {
         Self {
             catalog: environment.catalog(),
             path: environment.search_path(),
-            time_zone: environment.context().time_zone,
+            context: Some(environment.context()),
         }
     }
 
@@ -180,18 +187,22 @@ impl<'a> Lookup<'a> {
         if pretty { without_needless_parentheses(&text) } else { Ok(text) }
     }
 
-    /// Returns a stored expression with the names that the session would use, and with instants in its time zone.
+    /// Returns a stored expression with names, instants and intervals as the session would write them.
     pub(crate) fn shown(self, stored: &str) -> String {
         let text = self.catalog.shorten(stored, self.path);
-        let context =
-            Context { names: &NoNames, time_zone: self.time_zone, now: Timestamp(0), extra_float_digits: 1 };
         let local = |token: &str, after: &str| {
-            let after =
-                after.strip_prefix("::timestamp")?.trim_start_matches(|c| matches!(c, '(' | '0'..='9' | ')'));
-            let ty = Type {
-                is_array: after.strip_prefix(" with time zone")?.starts_with("[]"),
-                ..Type::TIMESTAMPTZ
+            let (context, name) = (self.context?, after.strip_prefix("::")?);
+            let (ty, after) = match name.strip_prefix("timestamp") {
+                Some(after) => {
+                    let after = after.trim_start_matches(|c| matches!(c, '(' | '0'..='9' | ')'));
+                    (Type::TIMESTAMPTZ, after.strip_prefix(" with time zone")?)
+                }
+                None => (
+                    Type::INTERVAL,
+                    name.strip_prefix("interval").filter(|after| !after.starts_with(is_word))?,
+                ),
             };
+            let ty = Type { is_array: after.starts_with("[]"), ..ty };
             let value = text::parse(token.strip_prefix('\'')?.strip_suffix('\'')?, ty, context).ok()?;
             Some(format!("'{}'", text::format(&value, ty, context).ok()?))
         };

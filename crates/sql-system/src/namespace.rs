@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use sql_catalog::{Catalog, SearchPath};
-use sql_types::datetime::TimeZone;
+
 use sql_types::text::quote_identifier;
 use sql_types::{Error, Label, Names, Oid, Result, Scalar, Type, bail};
 
@@ -23,9 +23,7 @@ pub struct Namespace {
 
 impl Namespace {
     fn lookup(&self) -> Lookup<'_> {
-        // No name depends on the time zone.
-        static UTC: TimeZone = TimeZone::UTC;
-        Lookup { catalog: &self.catalog, path: &self.search_path, time_zone: &UTC }
+        Lookup { catalog: &self.catalog, path: &self.search_path, context: None }
     }
 }
 

@@ -47,7 +47,7 @@ pub(crate) fn without_needless_parentheses(mut text: &str) -> Result<String> {
     Ok(out)
 }
 
-fn is_word(c: char) -> bool {
+pub(crate) fn is_word(c: char) -> bool {
     c.is_alphanumeric() || c == '_' || c == '$'
 }
 
@@ -88,12 +88,12 @@ fn parse<'a>(text: &mut &'a str, close: &str, depth: usize) -> Result<(Vec<Part<
             }
         };
         let follows_name = match parts.as_slice() {
-            [.., Part::Token("ANY" | "ALL"), Part::Token(" ")] => true,
+            [.., Part::Token("ANY" | "ALL" | "IN"), Part::Token(" ")] => true,
             [.., Part::Token(last)] => last.ends_with(|c| is_word(c) || c == '"'),
             _ => false,
         };
         let (mut inner, closed) = parse(text, closing, depth + 1)?;
-        if open == "(" && !follows_name && !text.starts_with(['[', '.']) {
+        if open == "(" && !follows_name && !text.starts_with(['[', '.']) && !text.starts_with(" IN ") {
             parts.push(Part::Group(inner));
         } else {
             inner.insert(0, Part::Token(open));

@@ -36,6 +36,10 @@ const INFORMATION_SCHEMA: &str = "\
     user_defined_types user_mapping_options user_mappings view_column_usage view_routine_usage \
     view_table_usage";
 
+/// The types of `information_schema`.
+pub(crate) const DOMAINS: [&str; 5] =
+    ["cardinal_number", "character_data", "sql_identifier", "time_stamp", "yes_or_no"];
+
 const TYPES: &str = "\
     aclitem any anyarray anycompatible anycompatiblearray anycompatiblemultirange anycompatiblenonarray \
     anycompatiblerange anyelement anyenum anymultirange anynonarray anyrange bit box cid cidr circle \

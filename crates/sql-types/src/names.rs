@@ -74,4 +74,6 @@ pub struct Context<'a> {
     pub now: Timestamp,
     /// The setting `extra_float_digits`.
     pub extra_float_digits: i32,
+    /// Whether the setting `IntervalStyle` is `iso_8601`, and not `postgres`.
+    pub has_iso_intervals: bool,
 }

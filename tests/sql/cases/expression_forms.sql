@@ -36,7 +36,6 @@ SELECT ROW(1)::int;
 SELECT NULL::t;
 SELECT s COLLATE "C", 'a' COLLATE "POSIX" < 'B', s COLLATE pg_catalog.default FROM t;
 SELECT 1 COLLATE "C";
--- unsupported
 SELECT 'a' COLLATE ucs_basic;
 
 -- Operators and functions.

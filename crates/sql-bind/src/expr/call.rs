@@ -51,6 +51,13 @@ impl Binder<'_> {
             forbid_aggregate_syntax(call, name)?;
             return self.cast(operand, to);
         }
+        if resolved.is_err()
+            && schema.is_none()
+            && let [row] = &arguments[..]
+            && self.fields(&row.value).is_some_and(|fields| fields.iter().any(|(field, _)| &**field == name))
+        {
+            return Err(Error::unsupported(format!("writing the column {name} as a call")));
+        }
         let resolved = resolved?;
         if call.func_variadic && !resolved.function.variadic {
             return Err(Error::unsupported(format!("VARIADIC in a call of {name}")));

@@ -116,7 +116,7 @@ impl Binder<'_> {
             );
         }
         match self.qualified(&strings(&collate.collname))? {
-            (None | Some("pg_catalog"), "C" | "POSIX" | "default") => Ok(value),
+            (None | Some("pg_catalog"), "C" | "POSIX" | "ucs_basic" | "default") => Ok(value),
             (_, name) => Err(Error::unsupported(format!("the collation \"{name}\"")).at(collate.location)),
         }
     }

@@ -2,6 +2,8 @@
 
 use pg_query::NodeEnum;
 use pg_query::protobuf::{AExprKind, MinMaxOp, Node, SqlValueFunctionOp, SubLinkType};
+use sql_catalog::Name;
+use sql_types::Type;
 
 use crate::binder::Binder;
 use crate::tree::string;
@@ -9,7 +11,15 @@ use crate::tree::string;
 impl Binder<'_> {
     /// Returns the name of a column with this expression, which has been bound.
     pub(crate) fn label<'n>(&'n self, node: &'n Node) -> &'n str {
-        self.own_name(node).or_else(|| fallback(node)).unwrap_or("?column?")
+        // Like `integer`, whose column is called `int4`, `string` is only another spelling.
+        let is_text = |name: &str| {
+            let name = Name { schema: None, name: name.to_owned() };
+            sql_system::find_type(self.catalog(), self.environment.search_path(), &name)
+                == Ok(Some(Type::TEXT))
+        };
+        let of_type =
+            || fallback(node).map(|name| if name == "string" && is_text(name) { "text" } else { name });
+        self.own_name(node).or_else(of_type).unwrap_or("?column?")
     }
 
     /// Returns a name that survives a cast or a `CASE` around it.

@@ -17,13 +17,16 @@ use crate::tree::{self, required, strings};
 impl Binder<'_> {
     pub(super) fn function_item(&mut self, node: &RangeFunction) -> Result<(Relation, Item)> {
         (self.level.clause, self.level.hidden) = (Clause::FromFunction, 0);
+        if !node.coldeflist.is_empty() {
+            return self.record_item(node);
+        }
         let alias = alias_name(node.alias.as_ref());
         let mut functions = Vec::new();
         for entry in &node.functions {
             let parts = &contents!(entry, List)?.items;
             let has_definitions = matches!(parts.get(1), Some(Node { node: Some(NodeEnum::List(_)) }));
-            if has_definitions || !node.coldeflist.is_empty() {
-                return Err(Error::unsupported("a column definition list"));
+            if has_definitions {
+                return Err(Error::unsupported("a column definition list in ROWS FROM"));
             }
             let function = required(parts.first())?;
             match separate_unnests(function) {

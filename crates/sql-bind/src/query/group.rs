@@ -81,10 +81,24 @@ impl Binder<'_> {
         for argument in sets.iter_mut().flat_map(|set| set.call.children_mut()) {
             grouping.rewrite(argument)?;
         }
-        let dependents = grouping.dependents.into_iter().collect();
+        let dependents = Vec::from_iter(grouping.dependents);
+        self.note_primary_keys(&keys, &dependents);
         (self.level.windows, self.level.sets) = (windows, sets);
         let aggregates = mem::take(&mut self.level.aggregates);
         Ok(Relation::Group { input: Box::new(input), keys, dependents, aggregates })
+    }
+
+    /// Records for a new view which primary keys make columns other than the keys constant.
+    fn note_primary_keys(&mut self, keys: &[(Var, Expr)], dependents: &[Var]) {
+        let is_key = |var: &Var| keys.iter().any(|(_, key)| matches!(key, Expr::Var(it, _) if it == var));
+        for var in dependents.iter().filter(|var| !is_key(var)) {
+            let table = self.info(*var).origin.and_then(|(table, _)| self.catalog().table(table).ok());
+            if let Some((table, view)) = table.zip(self.dependencies())
+                && !view.keys.contains(&table.primary.id)
+            {
+                view.keys.push(table.primary.id);
+            }
+        }
     }
 
     /// Removes the set-returning calls that the keys need. They run before the grouping, like items of `FROM`.

@@ -6,6 +6,7 @@ mod group;
 mod joins;
 mod locking;
 mod order;
+mod records;
 mod select;
 mod set;
 mod table;

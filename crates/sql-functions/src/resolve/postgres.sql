@@ -13,7 +13,7 @@ WITH ours AS (
     ) AS is_helper
     FROM pg_proc p
     WHERE pronamespace = 'pg_catalog'::regnamespace AND proname !~ '^binary_upgrade' AND NOT EXISTS (
-        SELECT FROM unnest(proargtypes::oid[] || prorettype) t WHERE t::regtype::text ~ 'internal|cstring|handler|trigger'
+        SELECT FROM unnest(proargtypes::oid[] || prorettype) t WHERE t::regtype::text ~ 'internal|handler|trigger'
     )
 ), signatures AS (
     SELECT proname AS name, provariadic <> 0 AS is_variadic,
@@ -33,8 +33,7 @@ WITH ours AS (
 ), lines AS (
     SELECT name || ' ' || list AS line FROM overloaded
     UNION ALL
-    SELECT string_agg(DISTINCT proname, ' ') FROM functions
-    WHERE proname NOT IN (SELECT name FROM overloaded) AND (NOT is_helper OR proargtypes::oid[] <@ ARRAY(TABLE ours))
+    SELECT string_agg(DISTINCT proname, ' ') FROM functions WHERE proname NOT IN (SELECT name FROM overloaded)
 )
 SELECT rtrim(piece[1]) FROM lines, regexp_matches(line || ' ', '.{1,119} ', 'g') WITH ORDINALITY m(piece, n)
 ORDER BY line COLLATE "C", n;

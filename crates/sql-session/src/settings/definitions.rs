@@ -70,6 +70,11 @@ pub(super) static DEFINITIONS: &[Definition] = &[
     free("extra_float_digits", "1", count(-15, 3)),
     free("idle_in_transaction_session_timeout", "0", TIMEOUT),
     free("idle_session_timeout", "0", TIMEOUT),
+    free(
+        "IntervalStyle",
+        "postgres",
+        Kind::Choice(&["postgres", "postgres_verbose", "sql_standard", "iso_8601"]),
+    ),
     free("search_path", "\"$user\", public", Kind::Schemas),
     free("statement_timeout", "5min", TIMEOUT),
     free("TimeZone", "UTC", Kind::TimeZone),
@@ -85,11 +90,6 @@ pub(super) static DEFINITIONS: &[Definition] = &[
     pinned("default_tablespace", "", Kind::Text),
     pinned("default_with_oids", "off", Kind::Bool),
     pinned("exit_on_error", "off", Kind::Bool),
-    pinned(
-        "IntervalStyle",
-        "postgres",
-        Kind::Choice(&["postgres", "postgres_verbose", "sql_standard", "iso_8601"]),
-    ),
     pinned("lc_messages", "C", Kind::Locale),
     pinned("lc_monetary", "C", Kind::Locale),
     pinned("lc_numeric", "C", Kind::Locale),

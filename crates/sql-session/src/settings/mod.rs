@@ -40,6 +40,7 @@ pub(crate) struct Values {
     /// It lacks the temporary schema.
     pub search_path: Arc<SearchPath>,
     pub extra_float_digits: i32,
+    pub has_iso_intervals: bool,
     pub is_read_only: bool,
     pub statement_timeout: Option<Duration>,
     pub idle_timeout: Option<Duration>,
@@ -64,6 +65,10 @@ impl Values {
         match name {
             "TimeZone" => self.time_zone = datetime::time_zone(text)?.0,
             "extra_float_digits" => self.extra_float_digits = text.parse().map_err(Error::internal)?,
+            "IntervalStyle" if matches!(text, "postgres" | "iso_8601") => {
+                self.has_iso_intervals = text == "iso_8601"
+            }
+            "IntervalStyle" => return Err(Error::unsupported(format!("setting {name} to \"{text}\""))),
             "statement_timeout" => self.statement_timeout = timeout(),
             "idle_session_timeout" => self.idle_timeout = timeout(),
             "idle_in_transaction_session_timeout" => self.idle_in_transaction_timeout = timeout(),
@@ -127,6 +132,7 @@ impl Settings {
             time_zone: TimeZone::UTC,
             search_path: Arc::default(),
             extra_float_digits: 1,
+            has_iso_intervals: false,
             is_read_only: false,
             statement_timeout: None,
             idle_timeout: None,

@@ -84,6 +84,11 @@ impl Sum {
 /// Reads the tokens from the last to the first, so that a unit is known before its number.
 fn read_tokens(tokens: &[Token<'_>], modifier: i32) -> Parsed<Sum> {
     let (tokens, ago) = match tokens {
+        [.., Token { kind: Kind::Number | Kind::Signed, text, .. }, Token { text: "ago", .. }]
+            if !text.contains([':', '-']) =>
+        {
+            return Err(Fault::Syntax);
+        }
         [tokens @ .., Token { text: "ago", .. }] => (tokens, true),
         _ => (tokens, false),
     };

@@ -1,4 +1,4 @@
-//! Dates and times as text, in the `DateStyle` ISO and the `IntervalStyle` postgres.
+//! Dates and times as text, in the `DateStyle` ISO and the `IntervalStyle` postgres or iso_8601.
 
 use std::fmt::Write;
 
@@ -88,6 +88,29 @@ impl Interval {
             write_clock(self.micros, out);
         }
     }
+
+    /// Appends the text as in ISO 8601, such as `P1Y2DT3.5S`.
+    pub fn write_iso(self, out: &mut String) {
+        if !self.is_finite() {
+            return write_infinity(self.days < 0, out);
+        }
+        let write_parts = |parts: &[(i64, char)], out: &mut String| {
+            for (count, unit) in parts.iter().filter(|(count, _)| *count != 0) {
+                let _ = write!(out, "{count}{unit}");
+            }
+        };
+        let (months, is_zero) = (i64::from(self.months), self == Self::default());
+        out.push('P');
+        write_parts(&[(months / 12, 'Y'), (months % 12, 'M'), (self.days.into(), 'D')], out);
+        out.extend((self.micros != 0 || is_zero).then_some('T'));
+        write_parts(&[(self.micros / HOUR, 'H'), (self.micros / MINUTE % 60, 'M')], out);
+        let rest = self.micros % MINUTE;
+        if rest != 0 || is_zero {
+            let _ = write!(out, "{}{}", if rest < 0 { "-" } else { "" }, rest.abs() / SECOND);
+            write_fraction(rest.abs() % SECOND, out);
+            out.push('S');
+        }
+    }
 }
 
 fn write_infinity(negative: bool, out: &mut String) {
@@ -99,6 +122,11 @@ fn write_clock(micros: i64, out: &mut String) {
     let [hours, minutes, seconds, fraction] =
         [micros / HOUR, micros / MINUTE % 60, micros / SECOND % 60, micros % SECOND].map(i64::abs);
     let _ = write!(out, "{hours:02}:{minutes:02}:{seconds:02}");
+    write_fraction(fraction, out);
+}
+
+/// Appends the microseconds of a second, without zeros at the end.
+fn write_fraction(fraction: i64, out: &mut String) {
     if fraction != 0 {
         let _ = write!(out, ".{fraction:06}");
         out.truncate(out.trim_end_matches('0').len());

@@ -106,6 +106,7 @@ pub fn write(value: &Value, ty: Type, context: Context<'_>, out: &mut String) ->
         (Value::Time(time), _) => time.write(out),
         (Value::Timestamp(timestamp), Scalar::TimestampTz) => timestamp.write_zoned(context.time_zone, out),
         (Value::Timestamp(timestamp), _) => timestamp.write(out),
+        (Value::Interval(interval), _) if context.has_iso_intervals => interval.write_iso(out),
         (Value::Interval(interval), _) => interval.write(out),
         (Value::Jsonb(json), _) => json.write(out),
         (Value::Enum(label), _) => out.push_str(&label.name),

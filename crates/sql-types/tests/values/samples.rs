@@ -37,7 +37,13 @@ impl Names for Moods {
 
 pub fn context() -> Context<'static> {
     static UTC: TimeZone = TimeZone::UTC;
-    Context { names: &Moods, time_zone: &UTC, now: Timestamp(0), extra_float_digits: 1 }
+    Context {
+        names: &Moods,
+        time_zone: &UTC,
+        now: Timestamp(0),
+        extra_float_digits: 1,
+        has_iso_intervals: false,
+    }
 }
 
 pub fn value(text: &str, ty: Type) -> Value {

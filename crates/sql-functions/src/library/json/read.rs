@@ -3,9 +3,11 @@
 use std::sync::Arc;
 
 use sql_types::json::{Json, Outline};
-use sql_types::{Error, Field, Result, Scalar, Type, Value, error};
+use sql_types::{Context, Error, Field, Result, Scalar, Type, Value, error};
 
 use super::{index, jsonb, strings, subscript};
+use crate::Slot::AnyElement;
+use crate::cast::{Coercion, cast};
 use crate::library::results::{count, rows, text};
 use crate::library::slots::{INT4, JSON, JSONB, RECORD, TEXT, TEXT_ARRAY};
 use crate::{Body, Call, Function, Rows};
@@ -28,6 +30,12 @@ pub(in crate::library) const FUNCTIONS: &[Function] = &[
     Function::scalar("jsonb_extract_path", &[JSONB, TEXT], JSONB, at_steps).variadic(),
     Function::scalar("json_extract_path_text", &[JSON, TEXT], TEXT, at_steps).variadic(),
     Function::scalar("jsonb_extract_path_text", &[JSONB, TEXT], TEXT, at_steps).variadic(),
+    Function::scalar("json_record_field", &[JSON, TEXT, AnyElement], AnyElement, field)
+        .called_on_null()
+        .stable(),
+    Function::scalar("json_record_field", &[JSONB, TEXT, AnyElement], AnyElement, field)
+        .called_on_null()
+        .stable(),
     Function::scalar("json_typeof", &[JSON], TEXT, kind),
     Function::scalar("jsonb_typeof", &[JSONB], TEXT, kind),
     Function::scalar("json_array_length", &[JSON], INT4, length),
@@ -141,6 +149,27 @@ impl<'a> Node<'a> {
             (Self::Text(raw), _) => text(raw),
         }
     }
+
+    /// Returns it as a column of any type, as `json_to_record` does.
+    fn column(self, ty: Type, context: Context<'_>) -> Result<Value> {
+        let text = match (self.kind(), self) {
+            ("null", _) => return Ok(Value::Null),
+            ("array", _) if ty.is_array => {
+                let element = |node: Self| match node.kind() {
+                    "array" => Err(sql_types::text::several_dimensions()),
+                    _ => node.column(Type { is_array: false, ..ty }, context),
+                };
+                return Value::try_array_from(1, self.elements()?.into_iter().map(element));
+            }
+            (kind, _) if ty.is_array && kind != "string" => {
+                return Err(error!(INVALID_TEXT_REPRESENTATION, "expected JSON array"));
+            }
+            (_, Self::Tree(json)) if ty == Type::JSON || ty == Type::JSONB => text(json.text())?,
+            (_, Self::Text(raw)) if ty == Type::JSON || ty == Type::JSONB => text(raw)?,
+            _ => self.value(Type::TEXT)?,
+        };
+        cast(&text, Type::UNKNOWN, ty, Coercion::Assignment, context)
+    }
 }
 
 fn child(call: Call<'_>, arguments: &[Value]) -> Result<Value> {
@@ -172,6 +201,19 @@ fn at_steps(call: Call<'_>, arguments: &[Value]) -> Result<Value> {
         &arguments[0],
         arguments[1..].iter().map(|step| step.as_text().map(Some)).collect::<Result<_>>()?,
     )
+}
+
+/// Returns a column of `json_to_record` or of its like. The last argument only gives the type.
+fn field(call: Call<'_>, arguments: &[Value]) -> Result<Value> {
+    if arguments[0].is_null() || arguments[1].is_null() {
+        return Ok(Value::Null);
+    }
+    let node = Node::of(&arguments[0])?;
+    if node.kind() != "object" {
+        return Err(node.wrong_kind("a record"));
+    }
+    let child = node.child(Some(arguments[1].as_text()?), None)?;
+    child.map_or(Ok(Value::Null), |child| child.column(call.result, call.environment.context()))
 }
 
 fn kind(_: Call<'_>, arguments: &[Value]) -> Result<Value> {
