@@ -147,8 +147,9 @@ impl Session {
     /// Replays the transaction after a conflict, and reports other errors. It returns those that end the session.
     async fn recover(&mut self, step: Step, mut error: Error) -> Result<()> {
         let client = self.identity.client.clone();
-        // The error may be due to a catalog that is out of date.
-        if !is_conflict(&error) && !is_fatal(&error) {
+        // The error may be due to a catalog that is out of date, or to an assumption. A cancellation never is, and a
+        // replay would run without it.
+        if !is_conflict(&error) && !is_fatal(&error) && error.state != SqlState::QUERY_CANCELED {
             error = interruptible(&*client, self.confirm()).await.err().unwrap_or(error);
         }
         if is_conflict(&error) && self.output.replay() != Replay::Diverged {
