@@ -4,6 +4,8 @@
 canaries::canaries! {
     /// A scan reads what its own statement has written, so that an `UPDATE` meets a row again.
     StatementSeesItsOwnWrites,
+    /// During the build of a unique index, a delete does not check whose entry it removes.
+    DeleteRemovesEntryOfOtherRow,
 }
 
 canaries::planting!();

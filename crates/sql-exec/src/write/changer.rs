@@ -10,6 +10,7 @@ use sql_types::{Error, Names, Reservation, Result, Value};
 
 use super::references::Reference;
 use super::{actions, set_all, size_of_row, violation};
+use crate::canary::{Canary, planted};
 use crate::context::Context;
 
 /// A whole row, with its key and value in each of [`Table::all_indexes`].
@@ -76,13 +77,18 @@ pub(super) struct Changer {
     pub table: Arc<Table>,
     /// The foreign keys that refer to it.
     references: Vec<Reference>,
-    /// The present values of the keys that were read ahead. They are empty if only their existence was asked for.
+    /// The values of the keys that were read ahead. They are empty if only their existence was asked for.
     known: BTreeMap<Bytes, Option<Bytes>>,
     memory: Reservation,
 }
 
 impl Changer {
     pub fn new(table: Arc<Table>, cx: &Context<'_>) -> Result<Self> {
+        // A portal keeps its plan, so it would not maintain an index that its transaction has created since.
+        let present = cx.transaction.catalog().table(table.id);
+        if !present.is_ok_and(|present| Arc::ptr_eq(present, &table) || *present == table) {
+            return Err(Error::unsupported("changing a table between Bind and Execute of a write to it"));
+        }
         let references = Reference::all_to(&table, cx.transaction.catalog())?;
         Ok(Self { table, references, known: BTreeMap::new(), memory: cx.budget.reserve() })
     }
@@ -115,7 +121,8 @@ impl Changer {
     }
 
     pub async fn get(&self, key: &Bytes, cx: &mut Context<'_>) -> Result<Option<Bytes>> {
-        match self.known.get(key) {
+        // A `WITH` query may have written it since, if an expression was the first to ask for its rows.
+        match self.known.get(key).filter(|_| cx.transaction.written_at(key).is_none()) {
             Some(value) => Ok(value.clone()),
             None => cx.transaction.get(key.clone(), Mark::LATEST).await,
         }
@@ -171,12 +178,10 @@ impl Changer {
             let [old, new] = [&old, &new].map(|row| row.as_ref().and_then(|row| row.entries.get(at)));
             if let Some((key, _)) = old.filter(|old| new.is_none_or(|new| new.0 != old.0)) {
                 cx.transaction.delete(key.clone())?;
-                self.known.entry(key.clone()).and_modify(|known| *known = None);
             }
             // The row is written even if it stays the same, which marks it as changed by this statement.
             if let Some((key, value)) = new.filter(|_| at == 0 || new != old) {
                 cx.transaction.put(key.clone(), value.clone())?;
-                self.known.entry(key.clone()).and_modify(|known| *known = Some(value.clone()));
             }
         }
         for build in &self.table.builds {
@@ -192,7 +197,8 @@ impl Changer {
             return Ok(());
         }
         // A unique key may belong to another row, whose entry this change would destroy.
-        for (key, _) in old.iter().chain(&new).filter(|(_, value)| !value.is_empty()) {
+        let removed = old.iter().filter(|_| !planted(Canary::DeleteRemovesEntryOfOtherRow));
+        for (key, _) in removed.chain(&new).filter(|(_, value)| !value.is_empty()) {
             let holder = cx.transaction.get(key.clone(), Mark::LATEST).await?;
             if holder.is_some_and(|holder| old.as_ref().is_none_or(|(_, own)| *own != holder)) {
                 cx.transaction.put(keys::duplicate_mark(&self.table, index), Bytes::new())?;

@@ -73,6 +73,10 @@ pub(super) async fn run(
         return Ok(None);
     }
     let updated = assign(&table, existing.clone(), &action.assignments, cx).await?;
+    // These expressions may have run a `WITH` query that changes the row.
+    if is_changed_by_statement(&key, cx) {
+        return Ok(None);
+    }
     changer
         .apply(Change { old: Some(Row::new(&table, existing)), new: Some(Row::new(&table, updated)) }, cx)
         .await
