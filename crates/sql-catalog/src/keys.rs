@@ -78,7 +78,7 @@ pub fn index_prefix(table: &Table, index: &Index) -> Vec<u8> {
     prefix
 }
 
-/// Returns the key that a writer sets if it finds a duplicate in a unique index that is being built. That fails the build.
+/// Returns the key that a writer sets if it finds a duplicate in a unique index that is being built. The build then starts over.
 #[must_use]
 pub fn duplicate_mark(table: &Table, index: &Index) -> Bytes {
     index_prefix(table, index).into()

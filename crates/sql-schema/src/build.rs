@@ -16,6 +16,7 @@ use sql_functions::Environment;
 use sql_txn::{Database, Mark, Span, Transaction, conflict};
 use sql_types::{Budget, Error, Oid, Result, SqlState};
 
+use crate::canary::{Canary, planted};
 use crate::change::Change;
 use crate::draft::Draft;
 use crate::rows::duplicate;
@@ -34,10 +35,8 @@ impl Change<'_> {
         if let Some(build) = table.builds.iter().find(|build| build.owner == owner && is_same(&build.index)) {
             let wanted = vec![keys::gateway(owner), keys::duplicate_mark(table, &build.index)];
             match &self.transaction.get_many(wanted, Mark::LATEST).await?[..] {
-                [_, Some(_)] => {
-                    let error = duplicate(table, &index, None, &self.scope())?;
-                    return self.abandon(owner, error).await;
-                }
+                // Entries may be missing. Whether the duplicate is still there, or was ever committed, a new build shows.
+                [_, Some(_)] => return self.abandon(owner, conflict()).await,
                 [Some(record), None] if *record == FILLED => {
                     self.draft.edit_table(table.id, |table| table.builds.retain(|other| other != build))?;
                     return Ok(Index { storage: build.index.storage, ..index });
@@ -47,6 +46,8 @@ impl Change<'_> {
         }
         match self.fill_index(table, &index).await {
             Err(error) if is_too_large(&error) => {}
+            // The commit also needs room for the descriptor, and for what it tests.
+            Ok(()) if self.transaction.is_half_full() => {}
             result => return result.map(|()| index),
         }
         self.begin_anew();
@@ -67,7 +68,7 @@ impl Change<'_> {
     async fn abandon(&mut self, owner: u64, error: Error) -> Result<Index> {
         self.begin_anew();
         // If this fails too, the build is dropped once its silence is noticed.
-        let _ = drop_builds(&[owner], self.transaction.database(), self.budget).await;
+        let _ = drop_builds(owner, self.transaction.database(), self.budget).await;
         self.begin_anew();
         // An unconfirmed transaction could meet a newer catalog, which would run the statement again.
         while self.transaction.confirm().await.is_err_and(|error| is_conflict(&error)) {
@@ -92,8 +93,12 @@ impl Change<'_> {
         let (mut rest, mut rows, mut steps) = (None, MAX_STEP, 0_u64);
         self.begin_anew();
         loop {
-            let table = self.transaction.catalog().table(table.id).ok().cloned();
-            let Some(table) = table.filter(|table| table.builds.contains(&build)) else {
+            let catalog = self.transaction.catalog();
+            let is_wanted = |table: &Arc<Table>| {
+                table.builds.contains(&build)
+                    && catalog.relation_in(table.schema, &build.index.name).is_none()
+            };
+            let Some(table) = catalog.table(table.id).ok().cloned().filter(is_wanted) else {
                 return Err(conflict());
             };
             steps += 1;
@@ -152,7 +157,9 @@ impl Change<'_> {
         steps: u64,
     ) -> Result<Option<Span>> {
         let (index, scope) = (&build.index, self.scope_of(self.transaction.catalog()));
-        let page = self.transaction.scan(span, false, rows, Mark::LATEST).await?;
+        let mut other =
+            planted(Canary::BuildDoesNotTestRows).then(|| self.transaction.database().begin(self.budget));
+        let page = other.as_mut().unwrap_or(self.transaction).scan(span, false, rows, Mark::LATEST).await?;
         let (columns, mut memory) = (Vec::from_iter(table.row_columns()), self.budget.reserve());
         let mut unique = BTreeMap::new();
         for (_, stored) in &page.rows {
@@ -163,13 +170,13 @@ impl Change<'_> {
             if value.is_empty() {
                 self.transaction.put(key, value)?;
             } else if let Some((_, row)) = unique.insert(key, (value, row)) {
-                return Err(duplicate(table, index, Some(&row), &scope)?);
+                return Err(duplicate(table, index, &row, &scope)?);
             }
         }
         let found = self.transaction.get_many(unique.keys().cloned().collect(), Mark::LATEST).await?;
         for ((key, (value, row)), found) in unique.into_iter().zip(found) {
             if found.is_some_and(|other| other != value) {
-                return Err(duplicate(table, index, Some(&row), &scope)?);
+                return Err(duplicate(table, index, &row, &scope)?);
             }
             self.transaction.put(key, value)?;
         }
@@ -180,21 +187,21 @@ impl Change<'_> {
     }
 }
 
-/// Drops the builds of indexes whose [`Build::owner`] is one of these, in a transaction of its own.
-pub async fn drop_builds(owners: &[u64], database: &Database, budget: &Budget) -> Result<()> {
+/// Drops the builds of indexes with this [`Build::owner`], in a transaction of its own.
+pub async fn drop_builds(owner: u64, database: &Database, budget: &Budget) -> Result<()> {
     let mut transaction = database.begin(budget);
     loop {
-        match try_drop(owners, &mut transaction).await {
+        match try_drop(owner, &mut transaction).await {
             Err(error) if is_conflict(&error) => transaction.start_over().await?,
             result => return result,
         }
     }
 }
 
-async fn try_drop(owners: &[u64], transaction: &mut Transaction) -> Result<()> {
+async fn try_drop(owner: u64, transaction: &mut Transaction) -> Result<()> {
     let mut draft = Draft::new(transaction.catalog());
     for table in tables_with_builds(transaction.catalog()) {
-        draft.cancel_builds(table, |build| owners.contains(&build.owner))?;
+        draft.cancel_builds(table, |build| build.owner == owner)?;
     }
     draft.flush(transaction)?;
     transaction.commit().await

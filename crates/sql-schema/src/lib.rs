@@ -6,6 +6,7 @@
 
 mod alter;
 mod build;
+pub mod canary;
 mod change;
 mod column;
 mod comment;
@@ -37,7 +38,7 @@ use sql_types::{Oid, Type, Value};
 
 pub use build::drop_builds;
 pub use statement::{is_schema_change, run};
-pub use temporary::{before_commit, drop_temporary_schema};
+pub use temporary::{before_commit, drop_temporary_schema, shrink_temporary_schema};
 
 /// A schema change, and where it comes from.
 #[derive(Clone, Copy, Debug)]

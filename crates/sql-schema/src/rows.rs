@@ -83,7 +83,7 @@ impl<'a> Loader<'a> {
         let table = &self.table;
         let (key, value) = keys::entry(table, index, row);
         if index.is_unique() && !self.unique.insert(key.clone()) {
-            return Err(duplicate(table, index, Some(row), &self.scope)?);
+            return Err(duplicate(table, index, row, &self.scope)?);
         }
         transaction.put(key, value).map_err(with_advice)
     }
@@ -141,17 +141,11 @@ impl Change<'_> {
     }
 }
 
-/// Returns the error for a new unique index in which two rows have the same key. One of them may be known.
-pub(crate) fn duplicate(
-    table: &Table,
-    index: &Index,
-    row: Option<&[Value]>,
-    scope: &Scope<'_>,
-) -> Result<Error> {
+/// Returns the error for a new unique index in which two rows have the same key. This is one of them.
+pub(crate) fn duplicate(table: &Table, index: &Index, row: &[Value], scope: &Scope<'_>) -> Result<Error> {
     let error = error!(UNIQUE_VIOLATION, "could not create unique index \"{}\"", index.name)
         .in_table(&scope.catalog().schema(table.schema)?.name, &table.name)
         .in_constraint(&index.name);
-    let Some(row) = row else { return Ok(error.with_detail("Duplicate keys exist.")) };
     let values =
         index.columns.iter().filter_map(|it| Some((it.column, row.get(table.position(it.column)?)?)));
     Ok(error.with_detail(format!("{} is duplicated.", key_text(table, values, scope.context())?)))

@@ -13,6 +13,19 @@ pub fn drop_temporary_schema(schema: Oid, transaction: &mut Transaction) -> Resu
     drop_with_dependents(&[Item::Object(schema)], transaction)
 }
 
+/// Drops some of what is in a temporary schema, and the schema with the last of it. One commit may be too small for all.
+pub fn shrink_temporary_schema(schema: Oid, transaction: &mut Transaction) -> Result<()> {
+    let catalog = transaction.catalog();
+    let objects = catalog.relations_in(schema).map(|(_, id)| id).filter(|id| catalog.object(*id).is_some());
+    // An object takes two changes, and so does each sequence that goes with a table.
+    let at_once = transaction.database().limits().operations / 32 + 1;
+    let mut targets = Vec::from_iter(objects.take(at_once + 1).map(Item::Object));
+    if targets.len() <= at_once {
+        targets.push(Item::Object(schema));
+    }
+    drop_with_dependents(&targets, transaction)
+}
+
 /// Drops or empties the tables of a temporary schema as their `ON COMMIT` says. Call it right before each commit.
 pub async fn before_commit(schema: Oid, transaction: &mut Transaction) -> Result<()> {
     let (catalog, mut dropped) = (transaction.catalog().clone(), Vec::new());

@@ -41,8 +41,10 @@ impl Gateway {
         let is_over = |schema: &Schema| {
             schema.gateway.is_some_and(|id| dead.contains(&id) || names.contains(&schema.name))
         };
-        while self.drop_schema(is_over).await? {}
-        sql_schema::drop_builds(&dead, &self.database, &self.budget).await?;
+        self.drop_schemas(is_over).await?;
+        for owner in &dead {
+            sql_schema::drop_builds(*owner, &self.database, &self.budget).await?;
+        }
         lock(&self.abandoned).retain(|name| !names.contains(name));
         Ok(())
     }
@@ -57,8 +59,8 @@ impl Gateway {
         lock(&self.abandoned).insert(name);
     }
 
-    /// Drops the first temporary schema that passes a test, and returns whether there was one.
-    pub(crate) async fn drop_schema(&self, is_over: impl Fn(&Schema) -> bool) -> Result<bool> {
+    /// Drops the temporary schemas that pass a test, in as many transactions as that takes.
+    pub(crate) async fn drop_schemas(&self, is_over: impl Fn(&Schema) -> bool) -> Result<()> {
         let mut transaction = self.database.begin(&self.budget);
         loop {
             let found = transaction.catalog().objects().find_map(|object| match object {
@@ -66,13 +68,14 @@ impl Gateway {
                 _ => None,
             });
             if let Some(schema) = found {
-                sql_schema::drop_temporary_schema(schema, &mut transaction)?;
+                sql_schema::shrink_temporary_schema(schema, &mut transaction)?;
             }
             match transaction.commit().await {
                 Err(error) if error.state == SqlState::SERIALIZATION_FAILURE => {
                     transaction.start_over().await?
                 }
-                result => return result.map(|()| found.is_some()),
+                Ok(()) if found.is_some() => transaction = self.database.begin(&self.budget),
+                result => return result,
             }
         }
     }

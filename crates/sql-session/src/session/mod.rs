@@ -200,7 +200,7 @@ impl Session {
         self.roll_back();
         self.portals.clear();
         if self.has_changed_schema {
-            let dropped = self.gateway.drop_schema(|schema| schema.name == self.temporary_name).await;
+            let dropped = self.gateway.drop_schemas(|schema| schema.name == self.temporary_name).await;
             self.has_changed_schema = dropped.is_err();
         }
     }

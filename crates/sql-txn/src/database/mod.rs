@@ -86,7 +86,9 @@ impl Database {
         &*self.0.store
     }
 
-    pub(crate) fn limits(&self) -> Limits {
+    /// Returns the limits of one commit.
+    #[must_use]
+    pub fn limits(&self) -> Limits {
         self.0.store.limits()
     }
 

@@ -130,6 +130,12 @@ impl Transaction {
         self.this.writes.changed_at(key)
     }
 
+    /// Returns whether its writes take more than half of what a commit may have.
+    #[must_use]
+    pub fn is_half_full(&self) -> bool {
+        self.this.writes.is_half_full()
+    }
+
     /// Returns its database.
     #[must_use]
     pub fn database(&self) -> &Database {

@@ -44,6 +44,10 @@ impl Writes {
         self.changes.is_empty()
     }
 
+    pub fn is_half_full(&self) -> bool {
+        self.changes.len() > self.limits.operations / 2 || self.bytes > self.limits.request_bytes / 2
+    }
+
     /// Returns the bytes that a commit has left for the conditions of the transaction.
     pub fn spare_bytes(&self) -> usize {
         self.limits.request_bytes.saturating_sub(self.bytes + VERSION_BYTES)
