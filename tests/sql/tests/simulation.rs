@@ -2,9 +2,9 @@
 
 use sql_tests::sim::{self, Bug, Tally};
 
-const SEEDS: u64 = 40;
+const SEEDS: u64 = 64;
 /// A planted bug has to show within this many seeds.
-const PATIENCE: u64 = 400;
+const PATIENCE: u64 = 1000;
 
 #[test]
 fn gateways_are_strictly_serializable_under_faults() {
@@ -13,14 +13,14 @@ fn gateways_are_strictly_serializable_under_faults() {
         sim::run(seed, None, &mut tally).unwrap_or_else(|failure| panic!("seed {seed}: {failure}"));
     }
     assert!(tally.commits > tally.transactions / 5, "{tally}");
-    assert!(tally.conflicts > 0 && tally.unknown > 0 && tally.deaths > 0, "{tally}");
+    assert!(tally.conflicts > 0 && tally.unknown > 0 && tally.deaths > 0 && tally.build_steps > 0, "{tally}");
 }
 
 #[test]
 fn seed_decides_everything() {
     let tally = || {
         let mut tally = Tally::default();
-        (0..4).try_for_each(|seed| sim::run(seed, None, &mut tally)).map(|()| tally)
+        (0..8).try_for_each(|seed| sim::run(seed, None, &mut tally)).map(|()| tally)
     };
     assert_eq!(tally(), tally());
 }

@@ -9,6 +9,8 @@ pub enum Bug {
     Txn(sql_txn::canary::Canary),
     /// One of the executor.
     Exec(sql_exec::canary::Canary),
+    /// One of schema changes.
+    Schema(sql_schema::canary::Canary),
     /// One of sessions.
     Session(sql_session::canary::Canary),
 }
@@ -18,6 +20,7 @@ impl Bug {
     pub fn all() -> impl Iterator<Item = Self> {
         (sql_txn::canary::Canary::ALL.iter().copied().map(Self::Txn))
             .chain(sql_exec::canary::Canary::ALL.iter().copied().map(Self::Exec))
+            .chain(sql_schema::canary::Canary::ALL.iter().copied().map(Self::Schema))
             .chain(sql_session::canary::Canary::ALL.iter().copied().map(Self::Session))
     }
 
@@ -32,6 +35,7 @@ impl Bug {
         match self {
             Self::Txn(canary) => Box::new(sql_txn::canary::Planted::new(Some(canary))),
             Self::Exec(canary) => Box::new(sql_exec::canary::Planted::new(Some(canary))),
+            Self::Schema(canary) => Box::new(sql_schema::canary::Planted::new(Some(canary))),
             Self::Session(canary) => Box::new(sql_session::canary::Planted::new(Some(canary))),
         }
     }
@@ -42,6 +46,7 @@ impl Display for Bug {
         f.write_str(match self {
             Self::Txn(canary) => canary.name(),
             Self::Exec(canary) => canary.name(),
+            Self::Schema(canary) => canary.name(),
             Self::Session(canary) => canary.name(),
         })
     }

@@ -1,5 +1,6 @@
 //! A client with a real session.
 
+use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::{Arc, Mutex};
@@ -42,6 +43,8 @@ pub fn start_gateway(cluster: &Cluster, id: u64) -> (Database, Arc<Gateway>) {
 pub struct Client {
     session: Session,
     socket: Arc<Socket>,
+    /// The names of its prepared statements by their text, if it uses the extended protocol.
+    prepared: Option<BTreeMap<String, String>>,
 }
 
 struct Socket {
@@ -49,6 +52,8 @@ struct Socket {
     received: Mutex<BytesMut>,
     /// When the running statement is cancelled.
     cancel: Mutex<Option<Duration>>,
+    /// How long the next statement may run.
+    next_cancel: Mutex<Option<Duration>>,
 }
 
 impl Client {
@@ -57,24 +62,83 @@ impl Client {
             cluster: cluster.clone(),
             received: Mutex::default(),
             cancel: Mutex::default(),
+            next_cancel: Mutex::default(),
         });
         let seed = cluster.state().random.random();
         let login = Login { user: "sim".into(), database: "sim".into(), seed, ..Login::default() };
-        Self { session: Session::new(gateway.clone(), socket.clone(), login).unwrap(), socket }
+        Self {
+            session: Session::new(gateway.clone(), socket.clone(), login).unwrap(),
+            socket,
+            prepared: None,
+        }
+    }
+
+    /// Makes it prepare each statement once, and execute that from then on.
+    pub fn preparing(self) -> Self {
+        Self { prepared: Some(BTreeMap::new()), ..self }
+    }
+
+    /// Cancels the next statement after this time.
+    #[cfg(test)]
+    pub fn cancel_after(&self, duration: Duration) {
+        *self.socket.next_cancel.lock().unwrap() = Some(duration);
     }
 
     /// Runs a statement. A commit that it makes counts as that of `transaction`.
     pub async fn run(&mut self, sql: &str, transaction: Option<usize>) -> Answer {
-        let (mut handled, cluster) = (pin!(self.session.handle(Request::query(sql))), &self.socket.cluster);
-        let handled = poll_fn(|context| {
-            cluster.state().running = transaction;
-            let poll = handled.as_mut().poll(context);
-            cluster.state().running = None;
-            poll
-        });
-        handled.await.expect("the session goes on");
+        // The columns of a prepared statement must not change, and it cannot be a script.
+        let Some(prepared) = self.prepared.as_ref().filter(|_| !sql.contains(" *") && !sql.contains(';'))
+        else {
+            return self.send(vec![Request::query(sql)], transaction).await;
+        };
+        let known = prepared.get(sql).cloned();
+        let name =
+            known.clone().unwrap_or_else(|| self.socket.cluster.state().random.random::<u64>().to_string());
+        let parse = known.is_none().then(|| parse(&name, sql));
+        let requests = parse.into_iter().chain([bind("", &name), execute(""), sync()]);
+        let answer = self.send(requests.collect(), transaction).await;
+        if let (Some(prepared), Answer::Done(_)) = (&mut self.prepared, &answer) {
+            prepared.insert(sql.to_owned(), name);
+        }
+        answer
+    }
+
+    /// Like [`Client::run`], for any requests.
+    pub async fn send(&mut self, requests: Vec<Request>, transaction: Option<usize>) -> Answer {
+        let (mut requests, cluster) = (requests.into_iter().peekable(), &self.socket.cluster);
+        while let Some(mut request) = requests.next() {
+            request.precedes_sync = requests.peek().is_some_and(|next| next.kind == b'S');
+            let mut handled = pin!(self.session.handle(request));
+            let handled = poll_fn(|context| {
+                cluster.state().running = transaction;
+                let poll = handled.as_mut().poll(context);
+                cluster.state().running = None;
+                poll
+            });
+            handled.await.expect("the session goes on");
+        }
         decode(&mut self.socket.received.lock().unwrap())
     }
+}
+
+fn request(kind: u8, body: String) -> Request {
+    Request { kind, body: body.into(), precedes_sync: false }
+}
+
+pub fn parse(statement: &str, sql: &str) -> Request {
+    request(b'P', format!("{statement}\0{sql}\0\0\0"))
+}
+
+pub fn bind(portal: &str, statement: &str) -> Request {
+    request(b'B', format!("{portal}\0{statement}\0\0\0\0\0\0\0"))
+}
+
+pub fn execute(portal: &str) -> Request {
+    request(b'E', format!("{portal}\0\0\0\0\0"))
+}
+
+pub fn sync() -> Request {
+    request(b'S', String::new())
 }
 
 fn decode(received: &mut BytesMut) -> Answer {
@@ -99,7 +163,7 @@ fn decode(received: &mut BytesMut) -> Answer {
                     String::from_utf8_lossy(field.value_bytes()).into_owned()
                 };
                 let state = field(b'C');
-                assert!(!state.starts_with("XX") && state != "0A000", "{state}: {}", field(b'M'));
+                assert!(!state.starts_with("XX"), "{state}: {}", field(b'M'));
                 failure = Some(state);
             }
             _ => {}
@@ -119,8 +183,9 @@ impl sql_session::Client for Socket {
     }
 
     fn start_statement(&self, _: Option<Duration>) {
-        let cancel = self.cluster.fault(0.02).then(|| self.cluster.clock.now() + self.cluster.up_to(10));
-        *self.cancel.lock().unwrap() = cancel;
+        let at_random = || self.cluster.fault(0.02).then(|| self.cluster.up_to(20));
+        let after = self.next_cancel.lock().unwrap().take().or_else(at_random);
+        *self.cancel.lock().unwrap() = after.map(|after| self.cluster.clock.now() + after);
     }
 
     fn poll_interrupt(&self, context: &mut Context<'_>) -> Poll<Error> {

@@ -41,8 +41,21 @@ impl Data {
         keys.into_iter().filter_map(|(key, value)| Some((key, value?))).collect()
     }
 
+    /// Returns the number of live keys in the spans that a write has read.
+    pub fn keys_tested(&self, write: &Write) -> usize {
+        let spans = write.conditions.iter().filter_map(|condition| match condition {
+            Condition::Unchanged(span, _) => Some(span),
+            Condition::Exists(_) | Condition::Is(..) => None,
+        });
+        spans.flat_map(|span| self.scan(span, self.latest)).filter(|(_, value)| value.is_some()).count()
+    }
+
+    pub fn accepts(&self, write: &Write) -> bool {
+        write.conditions.iter().all(|condition| self.holds(condition))
+    }
+
     pub fn write(&mut self, write: &Write) -> Outcome {
-        if !write.conditions.iter().all(|condition| self.holds(condition)) {
+        if !self.accepts(write) {
             return Outcome::Rejected;
         }
         self.latest += 1;

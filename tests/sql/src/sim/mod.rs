@@ -8,6 +8,8 @@ mod bug;
 mod client;
 mod clock;
 mod data;
+#[cfg(test)]
+mod schedules;
 mod serial;
 mod store;
 mod stored;
@@ -19,7 +21,7 @@ use std::panic::catch_unwind;
 use std::pin::pin;
 use std::time::Duration;
 
-use futures_util::future::{join, join_all, select};
+use futures_util::future::{join, select};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use rand::Rng;
 use sql_session::Gateway;
@@ -31,13 +33,12 @@ use serial::Observed;
 use store::Cluster;
 
 const GATEWAYS: usize = 3;
-const SESSIONS: usize = 2;
 /// The number of transactions in a run.
 const TRANSACTIONS: usize = 60;
 /// The longest life of a gateway, in milliseconds.
-const LIFE: u64 = 1500;
+const LIFE: u64 = 600;
 /// After this time without faults, the jobs are done and dead gateways forgotten.
-const TIDY_AFTER: Duration = Duration::from_secs(120);
+const TIDY_AFTER: Duration = Duration::from_secs(160);
 
 /// What has happened in some runs.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
@@ -122,7 +123,15 @@ impl Run {
 
         self.cluster.state().has_faults = false;
         let (database, gateway) = self.start_gateway();
-        select(pin!(self.maintain(&database, &gateway)), pin!(self.cluster.clock.sleep(TIDY_AFTER))).await;
+        select(
+            pin!(maintain(&self.cluster, &database, &gateway)),
+            pin!(self.cluster.clock.sleep(TIDY_AFTER)),
+        )
+        .await;
+        let mut client = Client::connect(&self.cluster, &gateway);
+        for query in workload::CONTENTS {
+            self.transact(&mut client, vec![(*query).to_owned()]).await;
+        }
     }
 
     fn start_gateway(&self) -> (Database, std::sync::Arc<Gateway>) {
@@ -138,46 +147,52 @@ impl Run {
     async fn gateways_in_turn(&self) {
         while !self.is_over() {
             let (database, gateway) = self.start_gateway();
-            let sessions =
-                join_all([(); SESSIONS].map(|()| self.session(Client::connect(&self.cluster, &gateway))));
+            let connect = || Client::connect(&self.cluster, &gateway);
+            let sessions = join(self.session(connect()), self.session(connect().preparing()));
             let death = async {
                 self.cluster.clock.sleep(self.cluster.up_to(LIFE)).await;
                 self.deaths.set(self.deaths.get() + 1);
             };
-            select(pin!(sessions), select(pin!(death), pin!(self.maintain(&database, &gateway)))).await;
+            select(pin!(sessions), select(pin!(death), pin!(maintain(&self.cluster, &database, &gateway))))
+                .await;
         }
-    }
-
-    async fn maintain(&self, database: &Database, gateway: &Gateway) {
-        let sweep = async {
-            loop {
-                self.cluster.clock.sleep(Duration::from_secs(5)).await;
-                // After a failure, the next sweep tries again.
-                let _ = gateway.sweep().await;
-            }
-        };
-        join(database.maintain(), sweep).await;
     }
 
     async fn session(&self, mut client: Client) {
-        let latest = || self.cluster.state().data.latest;
         while !self.is_over() {
             let statements = workload::transaction(self.seed, &mut self.cluster.state().random);
-            let (position, began) = (self.history.borrow().len(), latest());
-            let observed =
-                Observed { statements: statements.clone(), answers: Vec::new(), began, ended: began };
-            self.history.borrow_mut().push(observed);
-            for statement in &statements {
-                let answer = client.run(statement, Some(position)).await;
-                let is_fault = answer.is_fault();
-                self.history.borrow_mut()[position].answers.push(answer);
-                self.history.borrow_mut()[position].ended = latest();
-                if is_fault {
-                    while client.run("ROLLBACK", Some(position)).await.is_fault() {}
-                    break;
-                }
-                self.cluster.clock.sleep(self.cluster.up_to(2)).await;
-            }
+            self.transact(&mut client, statements).await;
         }
     }
+
+    /// Runs a transaction, and adds it to the history.
+    async fn transact(&self, client: &mut Client, statements: Vec<String>) {
+        let latest = || self.cluster.state().data.latest;
+        let (position, began) = (self.history.borrow().len(), latest());
+        let observed = Observed { statements: statements.clone(), answers: Vec::new(), began, ended: began };
+        self.history.borrow_mut().push(observed);
+        for statement in &statements {
+            let answer = client.run(statement, Some(position)).await;
+            let is_fault = answer.is_fault();
+            self.history.borrow_mut()[position].answers.push(answer);
+            self.history.borrow_mut()[position].ended = latest();
+            if is_fault {
+                while client.run("ROLLBACK", Some(position)).await.is_fault() {}
+                break;
+            }
+            self.cluster.clock.sleep(self.cluster.up_to(2)).await;
+        }
+    }
+}
+
+/// Does the background work of a gateway, for ever.
+async fn maintain(cluster: &Cluster, database: &Database, gateway: &Gateway) {
+    let sweep = async {
+        loop {
+            cluster.clock.sleep(Duration::from_secs(5)).await;
+            // After a failure, the next sweep tries again.
+            let _ = gateway.sweep().await;
+        }
+    };
+    join(database.maintain(), sweep).await;
 }

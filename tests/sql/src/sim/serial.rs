@@ -59,6 +59,9 @@ pub fn check(history: &[Observed], commits: &[(usize, u64)]) -> Result<(), Strin
             return Err(format!("nextval has returned {} twice", lines[0]));
         }
     }
+    if let Some(refused) = history.iter().find(|it| it.answers.contains(&Answer::Failed("0A000".into()))) {
+        return Err(format!("a statement is not supported: {refused:?}"));
+    }
     let mut committed = BTreeSet::new();
     if let Some((twice, _)) = commits.iter().find(|(position, _)| !committed.insert(*position)) {
         return Err(format!("a transaction has committed twice: {:?}", history[*twice]));

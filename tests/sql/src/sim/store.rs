@@ -9,7 +9,7 @@ use futures_util::future::BoxFuture;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use sql_catalog::keys;
-use sql_txn::{Limits, Outcome, Page, Priority, Read, Span, Store, Write};
+use sql_txn::{Condition, Limits, Outcome, Page, Priority, Read, Span, Store, Write, too_large};
 use sql_types::{Result, error};
 
 use super::clock::Clock;
@@ -30,7 +30,7 @@ pub struct State {
     pub has_faults: bool,
     /// Whether each read gets a timestamp of its own, as on a cluster with several ranges.
     pub is_split: bool,
-    /// Whether the writes of `running` fail.
+    /// Whether the writes of `running` fail instead of being applied.
     pub refuses_commits: bool,
     /// The transaction whose session is being polled.
     pub running: Option<usize>,
@@ -175,18 +175,26 @@ impl Store for Link {
     }
 
     fn write(&self, write: Write) -> BoxFuture<'_, Result<Outcome>> {
-        let operations = self.limits().operations;
-        assert!(write.changes.len().max(write.conditions.len()) <= operations, "a write is too large");
+        check_form(&write, self.limits());
         let is_commit =
             write.changes.iter().any(|(key, _)| key == keys::VERSION || key.starts_with(&data_prefix()));
         let transaction = self.cluster.state().running.filter(|_| is_commit);
         Box::pin(async move {
             self.send().await?;
-            if transaction.is_some() && self.cluster.state().refuses_commits {
-                return Err(error!(SYSTEM_ERROR, "the transaction has something to write"));
+            {
+                let state = self.cluster.state();
+                // A blind insert has to learn that its conditions fail.
+                if transaction.is_some() && state.refuses_commits && state.data.accepts(&write) {
+                    return Err(error!(SYSTEM_ERROR, "the transaction has something to write"));
+                }
+                if state.has_faults && state.data.keys_tested(&write) > 2 * state.limits.operations {
+                    return Err(too_large("It has read too many keys.".into()));
+                }
             }
-            let is_unknown = self.cluster.fault(0.05);
-            let arrival = self.cluster.clock.now() + self.cluster.up_to(if is_unknown { 4 } else { 1 });
+            // Such a write may even arrive after later ones of its client.
+            let is_unknown = self.cluster.fault(0.08);
+            let longest = if is_unknown && self.cluster.fault(0.3) { 100 } else { 2 };
+            let arrival = self.cluster.clock.now() + self.cluster.up_to(longest);
             let number = {
                 let mut state = self.cluster.state();
                 let number = state.outcomes.len();
@@ -212,15 +220,20 @@ impl Store for Link {
             let outcome = outcome.await?;
             if self.cluster.fault(0.3) {
                 Err(error!(SYSTEM_ERROR, "the answer was lost"))
+            } else if self.cluster.fault(0.1) {
+                Ok(Outcome::Unknown(None))
             } else {
                 Ok(outcome)
             }
         })
     }
 
-    /// Makes nobody wait: a claim may end at any time, so nothing may rely on it.
-    fn claim(&self, _: Priority, _: Span, _: bool) -> BoxFuture<'_, Result<(u64, Option<Span>)>> {
-        Box::pin(self.read(None, |_, timestamp| (timestamp, None)))
+    /// Makes nobody wait: a claim may end at any time, so nothing may rely on it. Any key may begin a range.
+    fn claim(&self, _: Priority, span: Span, _: bool) -> BoxFuture<'_, Result<(u64, Option<Span>)>> {
+        Box::pin(self.read(None, move |state, timestamp| {
+            let split = state.data.scan(&span, timestamp).into_iter().nth(4).filter(|_| state.is_split);
+            (timestamp, split.map(|(start, _)| Span { start, ..span }))
+        }))
     }
 
     fn release(&self, _: Priority, _: Vec<Bytes>) {}
@@ -228,6 +241,15 @@ impl Store for Link {
     fn sleep(&self, duration: Duration) -> BoxFuture<'_, ()> {
         Box::pin(self.cluster.clock.sleep(duration + Duration::from_micros(50)))
     }
+}
+
+/// Panics if the cluster would refuse a write that the gateway could have known to be wrong.
+fn check_form(Write { conditions, changes, .. }: &Write, limits: Limits) {
+    assert!(changes.len().max(conditions.len()) <= limits.operations, "a write is too large");
+    assert_eq!(BTreeMap::from_iter(changes.iter().cloned()).len(), changes.len(), "a key is written twice");
+    let is_empty =
+        |condition: &Condition| matches!(condition, Condition::Unchanged(span, _) if span.start >= span.end);
+    assert!(!changes.is_empty() && !conditions.iter().any(is_empty), "a write or a span is empty");
 }
 
 /// Returns what the keys of all rows and index entries begin with.

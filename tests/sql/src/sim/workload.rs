@@ -12,8 +12,19 @@ pub const SETUP: &[&str] = &[
     "CREATE TABLE extra (id int PRIMARY KEY, n int)",
     "CREATE SEQUENCE tickets",
     "INSERT INTO accounts VALUES (0, 1, 0), (1, 2, 1), (2, 3, NULL)",
-    // With these, an index does not fit into one write in some runs.
     "INSERT INTO accounts SELECT generate_series(-4, -1), -1",
+    // An index on this table does not fit into one write. It has a pair of duplicates, as far apart as can be.
+    "CREATE TABLE items (id int PRIMARY KEY, code int)",
+    "INSERT INTO items SELECT n, n % 11 FROM generate_series(0, 11) n",
+];
+
+/// The queries that come after all others.
+pub const CONTENTS: &[&str] = &[
+    "SELECT * FROM accounts ORDER BY id",
+    "SELECT * FROM cards ORDER BY id",
+    "SELECT * FROM loans ORDER BY account",
+    "SELECT * FROM extra ORDER BY id",
+    "SELECT * FROM items ORDER BY id",
 ];
 
 /// Its values must all differ. They depend on the gateway, so the serial execution leaves it out.
@@ -33,8 +44,12 @@ const TRANSFERS: &[&str] = &[
     "BEGIN; SELECT balance FROM accounts WHERE id = $a; SELECT * FROM accounts ORDER BY id; COMMIT",
     "BEGIN; SAVEPOINT s; UPDATE accounts SET balance = balance + 9 WHERE id = $a RETURNING balance; ROLLBACK TO s; \
      INSERT INTO extra VALUES ($b, $c) ON CONFLICT (id) DO UPDATE SET n = extra.n + 1; COMMIT",
-    "BEGIN; SELECT sum(balance) FROM accounts WHERE id IN (-9, -8, -7, -6, -5, -4, -3, -2, -1, 0, 1, 2, 3); \
-     INSERT INTO extra VALUES ($b, $c) ON CONFLICT (id) DO UPDATE SET n = extra.n + 1; COMMIT",
+    "BEGIN; DECLARE c CURSOR FOR SELECT id, balance FROM accounts WHERE id >= 0 ORDER BY id; FETCH c; \
+     UPDATE accounts SET balance = balance + 1 WHERE id = $a; FETCH 2 c; COMMIT",
+    "BEGIN; SAVEPOINT s; UPDATE accounts SET balance = 6 / (balance - $c) WHERE id = $a; ROLLBACK TO s; \
+     UPDATE accounts SET balance = $c WHERE id = $b; COMMIT",
+    // Without a space after the semicolon, this is one request.
+    "UPDATE accounts SET balance = $c WHERE id = $a;UPDATE accounts SET balance = balance + 1 WHERE id = $b",
 ];
 
 const INSERTS: &[&str] = &[
@@ -51,6 +66,7 @@ const INSERTS: &[&str] = &[
     "BEGIN; DELETE FROM extra WHERE id > $a; INSERT INTO extra VALUES (8, 0); \
      UPDATE extra SET n = (SELECT sum(n) FROM extra e WHERE e.id <> extra.id) % 7 RETURNING *; ROLLBACK",
     "WITH new AS (INSERT INTO extra VALUES ($a, $b) ON CONFLICT DO NOTHING) SELECT * FROM extra ORDER BY id",
+    "UPDATE accounts SET id = $b WHERE id = $a",
     TICKET,
 ];
 
@@ -66,6 +82,9 @@ const SCHEMA: &[&str] = &[
     "DROP TABLE extra",
     "BEGIN; DROP TABLE IF EXISTS extra; CREATE TABLE extra (id int PRIMARY KEY, n int); \
      INSERT INTO extra VALUES ($a, $b); COMMIT",
+    "BEGIN; ALTER TABLE extra DROP CONSTRAINT IF EXISTS low; ALTER TABLE extra ADD CONSTRAINT low CHECK (n < 3); COMMIT",
+    "BEGIN; ALTER TABLE extra DROP CONSTRAINT IF EXISTS known; \
+     ALTER TABLE extra ADD CONSTRAINT known FOREIGN KEY (n) REFERENCES accounts; COMMIT",
     TEMPORARY,
 ];
 
@@ -80,9 +99,63 @@ const USES: &[&str] = &[
     "INSERT INTO extra VALUES ($a, $b)",
 ];
 
+const BUILDS: &[&str] = &[
+    "CREATE INDEX by_code ON items (code)",
+    "CREATE UNIQUE INDEX by_code ON items (code)",
+    "CREATE UNIQUE INDEX by_code ON items (code)",
+    "DROP INDEX by_code",
+    "DROP INDEX by_code",
+    "ALTER TABLE items ADD COLUMN IF NOT EXISTS more int DEFAULT $a",
+];
+
+/// What can disturb a build. The last rows often duplicate the first.
+const ITEMS: &[&str] = &[
+    "DELETE FROM items WHERE id = 11",
+    "INSERT INTO items VALUES (11, $a)",
+    "UPDATE items SET code = $a + 20 WHERE id = 11",
+    "UPDATE items SET code = code + 100 WHERE id = $a * 3",
+    "DELETE FROM items WHERE id = $a + 4",
+    "BEGIN; INSERT INTO items VALUES (12, $a + 1); DELETE FROM items WHERE id = 12; COMMIT",
+    "INSERT INTO items VALUES ($a + 4, $a + 4) ON CONFLICT DO NOTHING",
+    "SELECT id FROM items WHERE code >= $a ORDER BY id",
+];
+
+/// Readers of more keys than a write has conditions, or of one key twice, and the writers of these.
+const AUDITS: &[&str] = &[
+    "UPDATE items SET code = code + 100 WHERE id = 10",
+    "BEGIN; SELECT code FROM items WHERE id = 10; SELECT code FROM items WHERE id = 10; COMMIT",
+    "BEGIN; SELECT code FROM items WHERE id = 10; SELECT sum(code) FROM items; COMMIT",
+    "BEGIN; SELECT sum(code) FROM items WHERE id IN (0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11); \
+     INSERT INTO extra VALUES ($b, $c) ON CONFLICT (id) DO UPDATE SET n = extra.n + 1; COMMIT",
+];
+
+/// A table that is replaced all the time. With the wrong catalog, it seems empty or has an old row.
+const SWAPS: &[&str] = &[
+    "TRUNCATE extra;INSERT INTO extra VALUES ($a, $b)",
+    "SELECT id, n FROM extra",
+    "SELECT id, n FROM extra",
+    "WITH new AS (INSERT INTO cards VALUES ($a, 0) ON CONFLICT DO NOTHING) SELECT id, n FROM extra",
+];
+
+/// A duplicate that comes and goes while a unique index is built.
+const DUPLICATES: &[&str] = &[
+    "CREATE UNIQUE INDEX by_code ON items (code)",
+    "DROP INDEX IF EXISTS by_code;INSERT INTO items VALUES (11, 0) ON CONFLICT DO NOTHING",
+    "DELETE FROM items WHERE id = 11",
+    "SELECT id FROM items WHERE code = 0 ORDER BY id",
+];
+
 /// The kinds of transactions of each run, in turn. A narrow mix meets its own rare cases sooner.
-const MIXES: &[&[&[&str]]] =
-    &[&[TRANSFERS], &[INSERTS], &[SCHEMA, USES], &[TRANSFERS, INSERTS, SCHEMA, USES]];
+const MIXES: &[&[&[&str]]] = &[
+    &[TRANSFERS],
+    &[INSERTS],
+    &[SCHEMA, USES],
+    &[BUILDS, ITEMS, ITEMS],
+    &[AUDITS],
+    &[SWAPS],
+    &[DUPLICATES],
+    &[TRANSFERS, INSERTS, SCHEMA, USES, BUILDS, ITEMS],
+];
 
 /// Returns the statements of a transaction for the run with this seed.
 pub fn transaction(seed: u64, random: &mut StdRng) -> Vec<String> {
