@@ -9,6 +9,13 @@ use super::{Client, Failed, Site};
 
 const TABLES: [&str; 3] = ["north", "south", "west"];
 const TOTAL: &str = "SELECT sum(balance) FROM accounts";
+const CHANGES: [&str; 5] = [
+    "CREATE INDEX IF NOT EXISTS by_source ON transfers (source)",
+    "ALTER TABLE south ADD COLUMN IF NOT EXISTS note text DEFAULT 'x'",
+    "DROP INDEX IF EXISTS north_balance_idx; CREATE INDEX ON north (balance)",
+    "ALTER TABLE south DROP COLUMN IF EXISTS note",
+    "DROP INDEX IF EXISTS by_source",
+];
 
 /// The ids of a client's transfers.
 #[derive(Default)]
@@ -31,7 +38,7 @@ async fn no_money_is_lost() {
         CREATE TABLE transfers (id bigint, source int, target int, amount int)";
     let mut site = Site::start(&schema).await;
     let clients = join_all(Vec::from_iter(site.clients().map(work)));
-    let (transfers, ()) = tokio::join!(clients, site.suffer());
+    let (transfers, ()) = tokio::join!(clients, site.suffer(&CHANGES));
 
     let mut connection = site.gateways[0].connect().await;
     assert_eq!(connection.rows(TOTAL).await, ["1200"]);
@@ -44,6 +51,7 @@ async fn no_money_is_lost() {
     let distinct = BTreeSet::from_iter(&stored);
     assert_eq!(distinct.len(), stored.len(), "a transfer was made twice");
     for Transfers { committed, refused } in transfers {
+        assert!(!committed.is_empty(), "a client has starved");
         assert!(committed.iter().all(|id| distinct.contains(id)), "a transfer was lost");
         assert!(refused.iter().all(|id| !distinct.contains(id)), "a refused transfer was made");
     }

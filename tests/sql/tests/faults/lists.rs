@@ -13,6 +13,12 @@ use super::{Client, Failed, Site};
 const KEYS: usize = 9;
 /// New keys are used after this many commits, which keeps the lists short.
 const GENERATION: u64 = 100;
+const CHANGES: [&str; 4] = [
+    "CREATE UNIQUE INDEX IF NOT EXISTS by_key ON t0 (key DESC)",
+    "ALTER TABLE t1 ADD COLUMN IF NOT EXISTS note text DEFAULT 'x'",
+    "DROP INDEX IF EXISTS by_key",
+    "ALTER TABLE t1 DROP COLUMN IF EXISTS note",
+];
 
 #[tokio::test]
 async fn kills_cause_no_anomaly() {
@@ -20,9 +26,11 @@ async fn kills_cause_no_anomaly() {
     let mut site = Site::start(&tables.collect::<String>()).await;
     let clock = AtomicU64::new(0);
     let clients = join_all(Vec::from_iter(site.clients().map(|client| work(client, &clock))));
-    let (histories, ()) = tokio::join!(clients, site.suffer());
+    let (histories, ()) = tokio::join!(clients, site.suffer(&CHANGES));
 
     let mut history = History::from_iter(histories.into_iter().flatten());
+    let has_seen_much = |of: &&Transaction| of.reads.values().filter(|list| !list.is_empty()).count() > 1;
+    assert!(history.values().filter(has_seen_much).count() > 50, "few transactions have read several lists");
     let keys = BTreeSet::from_iter(history.values().flat_map(|of| of.appends.clone()));
     let last = transact(&mut site.clients().next().unwrap(), &clock, Vec::from_iter(keys), Vec::new()).await;
     assert_eq!(last.outcome, Outcome::Committed);

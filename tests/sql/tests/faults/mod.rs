@@ -1,4 +1,4 @@
-//! Transactions through two gateways, over several ranges, while nodes and gateways are killed.
+//! Transactions through two gateways, over several ranges, while nodes and gateways are killed and the schema changes.
 
 mod bank;
 mod lists;
@@ -15,12 +15,15 @@ use testing::{Cluster, NodeProcess, Options, Signal, wait_until, wait_within};
 const CLIENTS: usize = 8;
 /// Commits during a fault, and between two faults.
 const BETWEEN: u64 = 60;
+/// Commits between two schema changes.
+const QUIET: u64 = 10;
 
 /// What the clients share.
 #[derive(Default)]
 struct Shared {
     gateways: Mutex<Vec<SocketAddr>>,
     commits: AtomicU64,
+    schema_changes: AtomicU64,
     stop: AtomicBool,
 }
 
@@ -38,6 +41,7 @@ impl Site {
         let mut connection = gateways[0].connect().await;
         connection.rows(schema).await;
         let tables = connection.rows("SELECT oid FROM pg_class WHERE relkind = 'r' AND oid >= 16384").await;
+        assert!(tables.len() >= 3, "{tables:?}");
         for (table, node) in tables.iter().zip((1..=3).cycle()) {
             let start = sql_catalog::keys::table_prefix(table.parse().unwrap());
             cluster.split(&start).await;
@@ -55,9 +59,23 @@ impl Site {
         })
     }
 
-    /// Kills each gateway, the oracle's leader, another node and then all nodes. In the end, it stops the clients.
-    async fn suffer(&mut self) {
+    /// Causes faults, and makes these schema changes in turn meanwhile. In the end, it stops the clients.
+    async fn suffer(&mut self, changes: &[&str]) {
+        let clients = Vec::from_iter(self.clients().take(2));
+        tokio::join!(change_schema(clients, changes), self.cause_faults());
+        let [commits, made] =
+            [&self.shared.commits, &self.shared.schema_changes].map(|count| count.load(SeqCst));
+        println!("{commits} commits and {made} schema changes");
+        assert!(made >= 2 * changes.len() as u64, "only {made} schema changes have committed");
+    }
+
+    /// Pauses and kills each gateway, and kills the oracle's leader, another node and then all nodes.
+    async fn cause_faults(&mut self) {
         for number in 0..2 {
+            self.more_commits().await;
+            self.gateways[number].signal(Signal::STOP);
+            self.more_commits().await;
+            self.gateways[number].signal(Signal::CONT);
             self.more_commits().await;
             self.gateways[number].signal(Signal::KILL);
             self.more_commits().await;
@@ -81,6 +99,23 @@ impl Site {
         let wanted = self.shared.commits.load(SeqCst) + BETWEEN;
         let is_done = async || (self.shared.commits.load(SeqCst) >= wanted).then_some(());
         wait_within(Duration::from_secs(60), "transactions commit", is_done).await;
+    }
+}
+
+async fn change_schema(mut clients: Vec<Client>, changes: &[&str]) {
+    let shared = Arc::clone(&clients[0].shared);
+    for change in changes.iter().cycle() {
+        let wanted = shared.commits.load(SeqCst) + QUIET;
+        let is_due =
+            async || (shared.commits.load(SeqCst) >= wanted || shared.stop.load(SeqCst)).then_some(());
+        wait_within(Duration::from_secs(60), "transactions commit", is_due).await;
+        let client = &mut clients[rand::random_range(0..2)];
+        if !client.is_running() {
+            return;
+        }
+        if client.run(change).await.is_ok() {
+            shared.schema_changes.fetch_add(1, SeqCst);
+        }
     }
 }
 
@@ -118,7 +153,7 @@ impl Client {
         // Closing the connection rolls back.
         match &*failure.state {
             "08007" => Err(Failed::Perhaps),
-            "40001" | "23514" | "57P03" | "08006" => Err(Failed::Surely),
+            "40001" | "23514" | "53000" | "58000" => Err(Failed::Surely),
             _ => panic!("{sql}: {failure:?}"),
         }
     }
