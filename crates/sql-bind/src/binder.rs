@@ -41,6 +41,8 @@ pub(crate) struct Binder<'a> {
     pub uses: Vec<Use>,
     /// The view whose query is being expanded.
     pub view: Option<Arc<View>>,
+    /// The ids of that view and of those around it.
+    pub open_views: Vec<Oid>,
     /// What a view that is being created has used so far.
     pub new_view: Option<ViewQuery>,
     /// The tables that the statement itself changes.
@@ -116,6 +118,7 @@ impl<'a> Binder<'a> {
             floor: 0,
             uses: Vec::new(),
             view: None,
+            open_views: Vec::new(),
             new_view: None,
             changes: Vec::new(),
             relations: 0,

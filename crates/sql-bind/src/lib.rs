@@ -92,6 +92,8 @@ pub struct ViewQuery {
     pub types: Vec<(Name, Oid)>,
     /// The primary indexes without which it would use ungrouped columns.
     pub keys: Vec<Oid>,
+    /// What the literals mean that depend on the time or on the time zone.
+    pub literals: Vec<(String, Type, String)>,
 }
 
 /// Binds the query of a new view.

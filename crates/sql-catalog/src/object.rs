@@ -72,6 +72,9 @@ pub struct View {
     pub sources: Vec<ViewSource>,
     /// The enums that the query names.
     pub types: Vec<(Name, Oid)>,
+    /// The literals that depend on the time or on the time zone, each with its type and what it meant at the creation.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub literals: Vec<(String, Type, String)>,
     /// The primary indexes whose keys it groups by, in order to use the other columns of their tables.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub keys: Vec<Oid>,

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use sql_catalog::{Catalog, Column};
 use sql_functions::Environment;
+use sql_functions::cast::Coercion;
 use sql_plan::{Application, Comparison, Expr, Var};
 use sql_system::Namespace;
 use sql_types::datetime::TimeZone;
@@ -29,7 +30,13 @@ pub(crate) fn print(
 ) -> Result<String> {
     let names = Namespace { catalog: catalog.clone(), search_path: Arc::default() };
     let utc = TimeZone::UTC;
-    let context = Context { names: &names, time_zone: &utc, extra_float_digits: 1, ..session.context() };
+    let context = Context {
+        names: &names,
+        time_zone: &utc,
+        extra_float_digits: 1,
+        has_iso_intervals: false,
+        ..session.context()
+    };
     Printer { columns, catalog, context, bound: BTreeMap::new() }.expr(expr)
 }
 
@@ -125,6 +132,15 @@ impl Printer<'_> {
     }
 
     fn compare(&mut self, [left, right]: &[Expr; 2], operator: &str) -> Result<String> {
+        // PostgreSQL has operators for these pairs of types, where the binder casts one side.
+        let [left, right] = [left, right].map(|side| match side {
+            Expr::Cast(inner, _, Coercion::Implicit)
+                if matches!(inner.ty().base(), Type::DATE | Type::TIMESTAMP | Type::NAME) =>
+            {
+                &**inner
+            }
+            _ => side,
+        });
         Ok(format!("({} {operator} {})", self.side(left)?, self.side(right)?))
     }
 
@@ -184,12 +200,22 @@ impl Printer<'_> {
             (_, operands) if is_operator(call) => self.infix(operands, name)?,
             ("array_subscript" | "array_slice" | "jsonb_subscript", [base, subscripts @ ..]) => match base {
                 Expr::Var(var, _) if !self.bound.contains_key(var) => {
-                    format!("{}[{}]", self.expr(base)?, self.list(subscripts, ":")?)
+                    format!("{}[{}]", self.expr(base)?, self.subscripts(subscripts)?)
                 }
-                _ => format!("({})[{}]", self.expr(base)?, self.list(subscripts, ":")?),
+                _ => format!("({})[{}]", self.expr(base)?, self.subscripts(subscripts)?),
             },
             (_, arguments) => format!("{}({})", quote_identifier(name), self.list(arguments, ", ")?),
         })
+    }
+
+    /// The binder fills the open ends of a slice with the extreme integers.
+    fn subscripts(&mut self, subscripts: &[Expr]) -> Result<String> {
+        let [low, high] = subscripts else { return self.list(subscripts, "") };
+        let mut bound = |bound: &Expr, open: i32| match bound {
+            Expr::Const(Value::Int(number), _) if *number == i64::from(open) => Ok(String::new()),
+            _ => self.expr(bound),
+        };
+        Ok(format!("{}:{}", bound(low, i32::MIN)?, bound(high, i32::MAX)?))
     }
 
     /// Returns a call in the syntax that SQL has for this function, if there is one.
@@ -207,6 +233,12 @@ impl Printer<'_> {
             ("position", [text, part]) => {
                 format!("POSITION(({}) IN ({}))", self.expr(part)?, self.expr(text)?)
             }
+            ("overlay", [text, part, bounds @ ..]) => format!(
+                "OVERLAY({} PLACING {} FROM {})",
+                self.expr(text)?,
+                self.expr(part)?,
+                self.list(bounds, " FOR ")?
+            ),
             ("substring", [text, bounds @ ..]) if bounds.iter().all(|bound| bound.ty() == Type::INT4) => {
                 format!("SUBSTRING({} FROM {})", self.expr(text)?, self.list(bounds, " FOR ")?)
             }
@@ -216,6 +248,7 @@ impl Printer<'_> {
                     "rtrim" => "TRAILING",
                     _ => "BOTH",
                 };
+                let text = without_implicit_casts(text);
                 let gap = if characters.is_empty() { "" } else { " " };
                 format!("TRIM({side}{gap}{} FROM {})", self.list(characters, "")?, self.expr(text)?)
             }

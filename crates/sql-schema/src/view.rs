@@ -21,7 +21,7 @@ impl Change<'_> {
         if relation.relpersistence == "u" {
             bail!(SYNTAX_ERROR, "views cannot be unlogged because they do not have storage");
         }
-        let sql_bind::ViewQuery { mut columns, sources, types, keys } =
+        let sql_bind::ViewQuery { mut columns, sources, types, keys, literals } =
             sql_bind::view(required(&statement.query)?, &self.scope())?;
         name_columns(&mut columns, &strings(&statement.aliases)?)?;
         let is_temporary = |id| place(&self.draft, id).is_ok_and(|(schema, _)| self.is_temporary(schema));
@@ -52,6 +52,7 @@ impl Change<'_> {
             sources,
             types,
             keys,
+            literals,
             comment,
         })));
         Ok(())

@@ -92,7 +92,6 @@ SELECT 1 FROM t WHERE (SELECT max(t.a)) > 0;
 SELECT sum((SELECT max(t.a))) FROM t;
 SELECT sum((SELECT max(u.id) FROM u WHERE u.t = t.id)) FROM t;
 SELECT (SELECT m FROM (SELECT max(t.a) AS m) z) FROM t;
--- unsupported
 SELECT percentile_disc(0.5) WITHIN GROUP (ORDER BY a) FROM t;
 
 -- Windows.

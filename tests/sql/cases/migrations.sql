@@ -134,3 +134,6 @@ DROP TRIGGER IF EXISTS t ON missing;
 ALTER TYPE missing OWNER TO CURRENT_USER;
 CREATE TYPE string AS ENUM ('a');
 SELECT 'a'::string;
+CREATE TABLE shown (v varchar(9) CHECK (length(trim(v)) > 0), d date CHECK (d <= now()), t text CHECK (overlay(t placing 'a' from 1 for 2) <> ''), a int[] CHECK (a[:2] <> a[2:]), n int CHECK (position('a' in t) > n));
+SELECT pg_get_constraintdef(oid), pg_get_constraintdef(oid, true) FROM pg_constraint WHERE conrelid = 'shown'::regclass;
+DROP MATERIALIZED VIEW IF EXISTS shown;

@@ -12,7 +12,6 @@ SELECT * FROM (SELECT *, row_number() OVER (PARTITION BY customer ORDER BY total
 SELECT id, count(*) OVER () FROM orders ORDER BY id LIMIT 2;
 -- unsupported
 SELECT id, sum(total) OVER (PARTITION BY customer ORDER BY id), lag(total) OVER (ORDER BY id) FROM orders;
--- unsupported
 SELECT percentile_cont(0.5) WITHIN GROUP (ORDER BY total) FROM orders;
 SELECT c.name, string_agg(o.id::text, ',' ORDER BY o.id DESC), array_agg(DISTINCT state), json_agg(o ORDER BY o.id) FILTER (WHERE o.id IS NOT NULL), bool_or(total > 50), jsonb_object_agg(coalesce(o.id, 0), total) FROM customers c LEFT JOIN orders o ON o.customer = c.id GROUP BY c.id;
 SELECT row_to_json(c), to_jsonb(c) - 'meta', c::text FROM customers c;
@@ -44,7 +43,6 @@ UPDATE orders o SET total = v.total FROM (VALUES (2, 1.5), (3, 2.5)) v (id, tota
 UPDATE orders SET total = total + 1 RETURNING old.total, new.total, (SELECT name FROM customers WHERE id = old.customer);
 WITH gone AS (DELETE FROM orders o USING customers c WHERE c.id = o.customer AND o.id > 5 RETURNING o.id, c.name) SELECT * FROM gone, gone g;
 UPDATE customers SET meta = jsonb_set(coalesce(meta, '{}'), '{a}', '1') || '{"b": 2}', tags = array_append(tags, 'c') RETURNING *;
--- unsupported
 UPDATE customers SET meta['c'] = '3' RETURNING meta;
 -- unsupported
 INSERT INTO customers (id, name) VALUES (1, 'x'), (9, 'y') ON CONFLICT (id) DO UPDATE SET name = excluded.name WHERE customers IS DISTINCT FROM excluded RETURNING id, old.name, new.name;
@@ -87,3 +85,17 @@ SELECT * FROM jsonb_to_record(NULL) x (a int);
 SELECT * FROM jsonb_to_record('{}'::json) x (a int);
 SELECT * FROM jsonb_to_record('{}') x (a int, a text);
 SELECT interval '1 ago';
+CREATE TABLE samples (g int, x int, j jsonb);
+INSERT INTO samples VALUES (1, 3, NULL), (1, 1, '{"a": {"b": 1}}'), (1, 10, '{}'), (1, NULL, '{"a": {}}'), (2, NULL, '[1]'), (3, 2, '1');
+SELECT g, percentile_cont(0.3) WITHIN GROUP (ORDER BY x DESC), percentile_disc(0.5) WITHIN GROUP (ORDER BY x::text), mode() WITHIN GROUP (ORDER BY x), percentile_disc(0) WITHIN GROUP (ORDER BY x) FILTER (WHERE x > 1), percentile_cont(NULL) WITHIN GROUP (ORDER BY x) FROM samples GROUP BY g;
+SELECT mode() WITHIN GROUP (ORDER BY g DESC), percentile_cont(1) WITHIN GROUP (ORDER BY g) FROM samples;
+SELECT percentile_cont(1.5) WITHIN GROUP (ORDER BY x) FROM samples;
+SELECT percentile_cont(x) WITHIN GROUP (ORDER BY x) FROM samples;
+UPDATE samples SET j['a']['c'][2] = '"x"', j['d'] = NULL WHERE g = 1 RETURNING j;
+UPDATE samples SET j[3]['0'] = '1', j[-1][1] = '2' WHERE g = 2 RETURNING j;
+UPDATE samples SET j[-9] = '1' WHERE g = 2;
+UPDATE samples SET j['a'] = '1' WHERE g = 2;
+UPDATE samples SET j[0] = '1' WHERE g = 3;
+UPDATE samples SET j['d']['e'] = '1' WHERE g = 1;
+UPDATE samples SET j[NULL] = '1';
+UPDATE samples SET j['a'] = 1;

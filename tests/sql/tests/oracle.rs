@@ -16,6 +16,48 @@ async fn scripts_agree() {
     assert!(differences.is_empty(), "{}", differences.join("\n"));
 }
 
+/// The other scripts have results with the ids of objects, which differ between any two databases.
+#[tokio::test]
+async fn binary_results_agree() {
+    let (oracle, mut differences) = (Oracle::start().await, Vec::new());
+    for name in [
+        "casts",
+        "datetime_functions",
+        "datetime_input",
+        "floats",
+        "integers",
+        "json",
+        "numerics",
+        "reports",
+        "strings",
+        "types",
+    ] {
+        differences
+            .extend(script::run(&oracle, Path::new(&format!("cases/{name}.sql")), Protocol::Binary).await);
+    }
+    assert!(differences.is_empty(), "{}", differences.join("\n"));
+}
+
+#[tokio::test]
+async fn string_is_text_wherever_a_type_can_stand() {
+    let oracle = Oracle::start().await;
+    let mut pair = oracle.fresh().await;
+    for sql in [
+        "CREATE TABLE t (a STRING PRIMARY KEY DEFAULT 1::STRING CHECK (a <> STRING ''), b STRING[], c int)",
+        "ALTER TABLE t ADD d pg_catalog.STRING ARRAY, ALTER c TYPE STRING",
+        "INSERT INTO t DEFAULT VALUES RETURNING *",
+        "SELECT column_name, data_type, udt_name, column_default FROM information_schema.columns WHERE table_name = 't' ORDER BY 1",
+        "SELECT STRING 'a', CAST(1 AS STRING), '{}'::STRING[], 'STRING'::regtype, to_regtype('STRING[]')",
+        "CREATE VIEW v AS SELECT 1::STRING; TABLE v",
+        "PREPARE p (STRING) AS SELECT $1; EXECUTE p (1)",
+        r#"SELECT * FROM json_to_record('{"a": 1}') AS r (a STRING)"#,
+    ] {
+        let expected = pair.postgres.query(&sql.replace("STRING", "text")).await;
+        assert_eq!(expected.failure, None, "{sql}");
+        assert_eq!(pair.gateway.query(sql).await, expected, "{sql}");
+    }
+}
+
 #[tokio::test]
 async fn generated_statements_agree() {
     let (oracle, mut tally) = (Oracle::start().await, generate::Tally::default());

@@ -77,7 +77,7 @@ impl Binder<'_> {
     pub(crate) fn element_type(&self, ty: Type, location: i32) -> Result<Type> {
         match ty.element() {
             Some(element) => Ok(element),
-            None if ty == Type::NAME || ty == Type::JSONB => {
+            None if ty == Type::NAME => {
                 Err(Error::unsupported(format!("this subscript of type {}", self.describe(ty))).at(location))
             }
             None => fail!(
@@ -100,6 +100,13 @@ impl Binder<'_> {
     }
 
     fn json_subscript(&mut self, json: Expr, subscript: &AIndices) -> Result<Expr> {
+        let key = self.json_key(subscript)?;
+        let key = self.convert(key, Type::TEXT, Coercion::Assignment)?;
+        self.call_built_in("jsonb_subscript", vec![Operand::implied(json), Operand::implied(key)])
+    }
+
+    /// Binds a subscript of `jsonb`, which is an integer or a string.
+    pub(crate) fn json_key(&mut self, subscript: &AIndices) -> Result<Operand> {
         if subscript.is_slice {
             fail!(-1, DATATYPE_MISMATCH, "jsonb subscript does not support slices");
         }
@@ -112,7 +119,6 @@ impl Binder<'_> {
                 self.describe(key.ty())
             );
         }
-        let key = self.convert(key, Type::TEXT, Coercion::Assignment)?;
-        self.call_built_in("jsonb_subscript", vec![Operand::implied(json), Operand::implied(key)])
+        self.settle(key).map(Operand::implied)
     }
 }

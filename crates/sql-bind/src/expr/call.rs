@@ -27,7 +27,7 @@ impl Binder<'_> {
 
     fn call_by_kind(&mut self, call: &FuncCall) -> Result<Expr> {
         if call.agg_within_group {
-            return Err(Error::unsupported("WITHIN GROUP"));
+            return self.ordered_set(call);
         }
         let (schema, name) = self.qualified(&strings(&call.funcname))?;
         let mark = self.uses.len();

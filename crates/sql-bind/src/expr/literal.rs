@@ -43,7 +43,7 @@ impl Binder<'_> {
         if ty.base() == Type::INTERVAL {
             return Interval::parse_with_modifier(literal, ty.modifier).map(Value::Interval);
         }
-        self.is_transient |= match ty.scalar {
+        let is_transient = match ty.scalar {
             Scalar::TimestampTz => true,
             Scalar::Date | Scalar::Time | Scalar::Timestamp => {
                 let literal = literal.to_ascii_lowercase();
@@ -51,7 +51,32 @@ impl Binder<'_> {
             }
             _ => false,
         };
-        text::parse(literal, ty, self.environment.context())
+        if is_transient {
+            self.read_transient(literal, ty)
+        } else {
+            text::parse(literal, ty, self.environment.context())
+        }
+    }
+
+    /// In a view, a literal such as `'now'` keeps the value that it had when the view was created.
+    fn read_transient(&mut self, literal: &str, ty: Type) -> Result<Value> {
+        let context = self.environment.context();
+        let place = |all: &[(String, Type, String)]| {
+            all.binary_search_by_key(&(literal, ty), |(text, ty, _)| (text, *ty))
+        };
+        if let Some(view) = &self.view
+            && let Ok(at) = place(&view.literals)
+        {
+            return text::parse(&view.literals[at].2, ty, context);
+        }
+        self.is_transient = true;
+        let value = text::parse(literal, ty, context)?;
+        if let Some(view) = self.dependencies()
+            && let Err(at) = place(&view.literals)
+        {
+            view.literals.insert(at, (literal.to_owned(), ty, text::format(&value, ty, context)?));
+        }
+        Ok(value)
     }
 
     /// A view depends on a relation that it names in a literal, as in `nextval('s')`, and follows its renames.

@@ -9,6 +9,7 @@ mod conditional;
 mod label;
 mod literal;
 mod operator;
+mod ordered_set;
 mod parameter;
 mod predicate;
 mod record;

@@ -6,6 +6,7 @@ use std::mem;
 use pg_query::NodeEnum;
 use pg_query::protobuf::a_const::Val;
 use pg_query::protobuf::{LimitOption, Node, SelectStmt, SortBy, SortByDir, SortByNulls};
+use sql_functions::Volatility;
 use sql_plan::{Expr, Relation, SortKey};
 use sql_types::key::Direction;
 use sql_types::{Error, Result, Type};
@@ -240,10 +241,25 @@ impl Binder<'_> {
             Distinct::Rows => sort(Relation::Distinct { input: Box::new(input), keys }),
             Distinct::On(_) => Relation::Distinct { input: Box::new(sort(input)), keys },
         };
+        if offset.is_some() {
+            // The rows that are skipped have their effects too, such as taking values from a sequence.
+            let mut effects = Vec::new();
+            for Target { name, value, .. } in targets.iter_mut().filter(|target| is_volatile(&target.value)) {
+                let (var, ty) = (self.var_for(name.clone(), Role::Temporary, value)?, value.ty());
+                effects.push((var, mem::replace(value, Expr::Var(var, ty))));
+            }
+            relation = compute(relation, effects);
+        }
         if limit.is_some() || offset.is_some() {
             relation = Relation::Limit { input: Box::new(relation), limit, offset };
         }
         targets.truncate(width);
         Ok(Query { relation, targets })
     }
+}
+
+/// Returns whether an expression calls a volatile function, outside the relations of its subqueries.
+fn is_volatile(value: &Expr) -> bool {
+    matches!(value, Expr::Call(call) if call.function.volatility == Volatility::Volatile)
+        || value.children().into_iter().any(is_volatile)
 }

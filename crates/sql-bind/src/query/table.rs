@@ -116,12 +116,21 @@ impl Binder<'_> {
 
     fn view_item(&mut self, view: &Arc<View>, is_locked: bool) -> Result<(Relation, Item)> {
         self.expand(VIEW_COST + view.query.len() / BYTES_PER_NODE)?;
+        if self.open_views.contains(&view.id) {
+            bail!(
+                INVALID_OBJECT_DEFINITION,
+                "infinite recursion detected in rules for relation \"{}\"",
+                view.name
+            );
+        }
+        self.open_views.push(view.id);
         let around = self.view.replace(view.clone());
         let query = self.in_isolation(|binder| {
             let parsed = parse(&view.query)?;
             binder.subselect(&required(parsed.first())?.node, Usage { is_locked, keeps_unknown: false })
         });
         self.view = around;
+        self.open_views.pop();
         let (relation, mut columns) = self.materialize(query?, self.level_number())?;
         for ((column, declared), id) in columns.iter_mut().zip(&view.columns).zip(1..) {
             column.name = declared.name.as_str().into();

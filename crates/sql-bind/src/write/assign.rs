@@ -162,6 +162,19 @@ impl Binder<'_> {
                 "cannot assign to field \"{field}\" of column \"{name}\" because its type {ty} is not a composite type"
             );
         }
+        if column.ty == Type::JSONB {
+            let mut arguments = vec![
+                Operand::implied(array),
+                Operand::implied(self.assign(source, &column.name, column.ty)?),
+            ];
+            for step in &target.indirection {
+                let Some(NodeEnum::AIndices(subscript)) = &step.node else {
+                    return Err(Error::unsupported("assigning to a field of jsonb"));
+                };
+                arguments.push(self.json_key(subscript)?);
+            }
+            return self.call_built_in("jsonb_assign", arguments);
+        }
         let element = self.element_type(column.ty, target.location)?;
         let position = match target.indirection.as_slice() {
             [Node { node: Some(NodeEnum::AIndices(subscript)) }] if !subscript.is_slice => {

@@ -10,6 +10,9 @@ const TEXT: Slot = Is(Type::TEXT);
 const BYTEA: Slot = Is(Type::BYTEA);
 
 pub(crate) const FUNCTIONS: &[Function] = &[
+    super::ordered_set::MODE,
+    super::ordered_set::DISCRETE,
+    super::ordered_set::CONTINUOUS,
     aggregate("string_agg", &[TEXT, TEXT], TEXT, |_| Box::new(Joined(None))),
     aggregate("string_agg", &[BYTEA, BYTEA], BYTEA, |_| Box::new(Joined(None))),
     aggregate("array_agg", &[AnyNonArray], AnyArray, |_| Box::<Elements>::default()).called_on_null(),

@@ -2,6 +2,7 @@
 
 pub(crate) mod collect;
 pub(crate) mod fold;
+mod ordered_set;
 pub(crate) mod sum;
 pub(crate) mod variance;
 

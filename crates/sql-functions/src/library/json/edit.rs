@@ -3,14 +3,19 @@
 use std::collections::BTreeSet;
 
 use sql_types::json::{Json, Outline, write_string};
-use sql_types::{Result, Value, bail, error};
+use sql_types::{Error, Result, Value, bail, error};
 
 use super::{index, jsonb, strings, subscript};
+use crate::Slot::Any;
 use crate::library::results::text;
 use crate::library::slots::{BOOL, INT4, JSON, JSONB, TEXT, TEXT_ARRAY};
 use crate::{Call, Function};
 
+/// The most nulls that an assignment pads an array with.
+const MAX_GAP: usize = 1000;
+
 pub(in crate::library) const FUNCTIONS: &[Function] = &[
+    Function::scalar("jsonb_assign", &[JSONB, JSONB, Any], JSONB, assign).variadic().called_on_null(),
     Function::scalar("||", &[JSONB, JSONB], JSONB, concatenate),
     Function::scalar("jsonb_concat", &[JSONB, JSONB], JSONB, concatenate),
     Function::scalar("-", &[JSONB, TEXT], JSONB, |_, a| delete_keys(&a[0], [a[1].as_text()?].into())),
@@ -93,6 +98,66 @@ fn insert(_: Call<'_>, arguments: &[Value]) -> Result<Value> {
             after: arguments.get(3).map_or(Ok(false), Value::as_bool)?,
         },
     )
+}
+
+/// Assigns to subscripts, which follow the document and the new value. What is missing on the way is created.
+fn assign(_: Call<'_>, arguments: &[Value]) -> Result<Value> {
+    let container = |step: &str| {
+        if subscript(step).is_some() { Json::Array(Vec::new()) } else { Json::Object(Vec::new()) }
+    };
+    let mut steps = Vec::new();
+    for step in &arguments[2..] {
+        steps.push(match step {
+            Value::Null => bail!(NULL_VALUE_NOT_ALLOWED, "jsonb subscript in assignment must not be null"),
+            Value::Int(number) => number.to_string(),
+            _ => step.as_text()?.to_owned(),
+        });
+    }
+    let mut document = match (&arguments[0], &arguments[2]) {
+        (Value::Null, Value::Int(_)) => Json::Array(Vec::new()),
+        (Value::Null, _) => Json::Object(Vec::new()),
+        (document, _) => copy(document)?,
+    };
+    let (mut json, mut is_new) = (&mut document, false);
+    for step in &steps {
+        if is_new {
+            *json = container(step);
+        }
+        (json, is_new) = slot(json, step)?;
+    }
+    *json = if arguments[1].is_null() { Json::Null } else { copy(&arguments[1])? };
+    document.checked().map(jsonb)
+}
+
+/// Returns the member or the element to assign to, and whether it had to be added.
+fn slot<'a>(json: &'a mut Json, step: &str) -> Result<(&'a mut Json, bool)> {
+    match json {
+        Json::Object(members) => {
+            let place = members.binary_search_by_key(&(step.len(), step), |(key, _)| (key.len(), key));
+            let (Ok(at) | Err(at)) = place;
+            if place.is_err() {
+                members.insert(at, (step.to_owned(), Json::Null));
+            }
+            Ok((&mut members[at].1, place.is_err()))
+        }
+        Json::Array(elements) => {
+            let Some(subscript) = subscript(step) else {
+                bail!(INVALID_TEXT_REPRESENTATION, "path element is not an integer: \"{step}\"")
+            };
+            if let Some(at) = index(subscript, elements.len()) {
+                return Ok((&mut elements[at], false));
+            }
+            let Ok(at) = usize::try_from(subscript) else {
+                bail!(INVALID_PARAMETER_VALUE, "path element is out of range: {step}")
+            };
+            if at > elements.len() + MAX_GAP {
+                return Err(Error::unsupported("assigning so far beyond the end of a JSON array"));
+            }
+            elements.resize(at + 1, Json::Null);
+            Ok((&mut elements[at], true))
+        }
+        _ => bail!(INVALID_PARAMETER_VALUE, "cannot replace existing key"),
+    }
 }
 
 fn edit(arguments: &[Value], edit: Edit) -> Result<Value> {
