@@ -129,6 +129,11 @@ pub(crate) fn check_column_type(name: &str, ty: Type) -> Result<()> {
     Ok(())
 }
 
+/// Refuses a record in the result of a query that is to become a table or a view. It may be the row of a table.
+pub(crate) fn check_result_type(ty: Type) -> Result<()> {
+    refuse(&[(ty.scalar == Scalar::Record, "a column of a row type")])
+}
+
 /// Fails unless a table can have another column with this name.
 pub(crate) fn check_column_name(table: &Table, name: &str) -> Result<()> {
     if matches!(name, "tableoid" | "ctid" | "xmin" | "xmax" | "cmin" | "cmax") {

@@ -12,6 +12,7 @@ use sql_exec::Execution;
 use sql_types::{Error, Oid, Result, Type, Value, bail};
 
 use crate::change::Change;
+use crate::column::check_result_type;
 use crate::constraint::ordered;
 use crate::index::NewIndex;
 use crate::naming::check_no_rule;
@@ -225,6 +226,7 @@ impl Change<'_> {
             self.empty_table(required(&into.rel)?, into.on_commit(), &into.options, if_not_exists).await?;
         if let Some(table) = table {
             for (name, ty) in columns {
+                check_result_type(ty)?;
                 self.push_column(table, &name, ty).await?;
             }
         }

@@ -7,7 +7,7 @@ use sql_catalog::{Kind, Object, View, ViewColumn};
 use sql_types::{Error, Result, bail};
 
 use crate::change::Change;
-use crate::column::check_column_type;
+use crate::column::{check_column_type, check_result_type};
 use crate::lookup::{place, wrong_kind};
 use crate::syntax::{malformed, refuse, required, strings};
 
@@ -92,6 +92,7 @@ fn name_columns(columns: &mut [ViewColumn], names: &[&str]) -> Result<()> {
     columns.iter_mut().zip(names).for_each(|(column, name)| column.name = (*name).to_owned());
     let mut seen = std::collections::BTreeSet::new();
     for column in &*columns {
+        check_result_type(column.ty)?;
         check_column_type(&column.name, column.ty)?;
         if !seen.insert(&column.name) {
             bail!(DUPLICATE_COLUMN, "column \"{}\" specified more than once", column.name);

@@ -118,6 +118,7 @@ CREATE TABLE renamed AS SELECT 1;
 CREATE TABLE bad (x, y) AS SELECT 1;
 CREATE TABLE bad AS SELECT 1, 2;
 CREATE TABLE bad AS SELECT 1 / (3 - n) FROM numbers;
+-- unsupported
 CREATE TABLE bad AS SELECT ROW(1, 2);
 CREATE TABLE bad AS SELECT * FROM bad;
 CREATE TABLE listed AS VALUES (1, 'a'), (2, 'b');

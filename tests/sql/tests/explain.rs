@@ -102,3 +102,9 @@ async fn joins_and_subqueries_use_indexes() {
     ])
     .await;
 }
+
+#[tokio::test]
+async fn a_value_cannot_add_a_line_to_a_plan() {
+    let query = r"SELECT id FROM merchants WHERE token = E'a\n''/\x1b'";
+    assert_plans(&[(query, r"Get /merchants@token_idx/'a\n''/\u{1b}'")]).await;
+}

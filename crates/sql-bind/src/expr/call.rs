@@ -1,13 +1,13 @@
 //! Calls of functions.
 
 use pg_query::NodeEnum;
-use pg_query::protobuf::{CoercionForm, FuncCall, SqlValueFunction, SqlValueFunctionOp};
+use pg_query::protobuf::{CoercionForm, FuncCall, Node, SqlValueFunction, SqlValueFunctionOp};
 use sql_catalog::Name;
 use sql_functions::cast::Coercion;
 use sql_functions::resolve::{self, Resolved};
 use sql_functions::{Body, Volatility};
 use sql_plan::{Application, Expr};
-use sql_types::{Error, Result, SqlState, Type, Value, bail};
+use sql_types::{Error, Result, Scalar, SqlState, Type, Value, bail};
 
 use super::coerce::can_coerce;
 use super::{Operand, window};
@@ -59,6 +59,12 @@ impl Binder<'_> {
             return Err(Error::unsupported(format!("writing the column {name} as a call")));
         }
         let resolved = resolved?;
+        if name == "pg_typeof"
+            && types.iter().any(|ty| ty.scalar == Scalar::Record)
+            && !matches!(call.args[..], [Node { node: Some(NodeEnum::RowExpr(_)) }])
+        {
+            return Err(Error::unsupported("the row type of a table"));
+        }
         if call.func_variadic && !resolved.function.variadic {
             return Err(Error::unsupported(format!("VARIADIC in a call of {name}")));
         }

@@ -166,6 +166,7 @@ impl Binder<'_> {
             _ => self.convert(operand, to, Coercion::Implicit),
         });
         let sides: Vec<_> = sides.collect::<Result<_>>()?;
+        self.check_comparable(&sides)?;
         Ok(Expr::Compare(
             comparison,
             sides.try_into().map_err(|_| Error::internal("a comparison has one side"))?,

@@ -128,6 +128,20 @@ impl Binder<'_> {
         })
     }
 
+    /// Refuses to compare records whose fields differ in type, or have no order. PostgreSQL fails once it reaches those.
+    pub(crate) fn check_comparable<'e>(&self, values: impl IntoIterator<Item = &'e Expr>) -> Result<()> {
+        let records = values.into_iter().filter(|value| value.ty() == Type::RECORD);
+        let mut all = records
+            .filter_map(|record| self.fields(record))
+            .map(|fields| Vec::from_iter(fields.iter().map(|(_, ty)| ty.base())));
+        let Some(first) = all.next() else { return Ok(()) };
+        if first.iter().any(|ty| !ty.is_ordered() || *ty == Type::UNKNOWN) || all.any(|other| other != first)
+        {
+            return Err(Error::unsupported("comparing records with fields of these types"));
+        }
+        Ok(())
+    }
+
     fn require_fields(&self, record: &Expr) -> Result<Fields> {
         self.fields(record).ok_or_else(|| Error::unsupported("selecting a field of this kind of record"))
     }

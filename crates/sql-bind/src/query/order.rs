@@ -16,6 +16,7 @@ use super::{Query, Target, compute};
 use crate::binder::{Binder, Role};
 use crate::expr::{Clause, is_trivial};
 use crate::tree::{self, required, string};
+use crate::walk;
 
 /// Positions in a [`SelectList`] to sort by.
 pub(super) type Order = Vec<(usize, Direction)>;
@@ -108,6 +109,7 @@ impl Binder<'_> {
         self.settle_target(target)?;
         let what = if clause == Clause::OrderBy { "an ordering operator" } else { "an equality operator" };
         self.require_order(target.value.ty(), what, location)?;
+        self.check_comparable([&target.value])?;
         Ok(position)
     }
 
@@ -176,6 +178,7 @@ impl Binder<'_> {
         for target in list.targets.iter_mut().take(list.width) {
             self.settle_target(target)?;
             self.require_order(target.value.ty(), "an equality operator", target.location)?;
+            self.check_comparable([&target.value])?;
         }
         Ok(Distinct::Rows)
     }
@@ -190,6 +193,16 @@ impl Binder<'_> {
                 INVALID_COLUMN_REFERENCE,
                 "SELECT DISTINCT ON expressions must match initial ORDER BY expressions"
             );
+        }
+        // Unless it sorts by them, PostgreSQL calls the functions that return sets after it has picked the rows.
+        let mut sorts_by_set = false;
+        for (position, _) in order {
+            walk::vars(&list.targets[*position].value, &mut |var| {
+                sorts_by_set |= self.info(var).role == Role::Set
+            });
+        }
+        if !self.level.sets.is_empty() && !order.is_empty() && !sorts_by_set {
+            return Err(Error::unsupported("DISTINCT ON with a set-returning function in the select list"));
         }
         Ok(Distinct::On(keys.into_iter().collect()))
     }

@@ -21,7 +21,7 @@ impl Session {
             _ => (self.plan(query, Some(types).filter(|types| !types.is_empty()))?, parameters),
         };
         let lines = planned.plan.explain(&parameters, &self.scope()?)?;
-        self.returns("EXPLAIN", lines.into_iter().map(|line| vec![Value::text(line)]))
+        self.returns("EXPLAIN", lines.into_iter().map(|line| vec![Value::text(without_controls(&line))]))
     }
 }
 
@@ -56,4 +56,13 @@ fn check_options(statement: &ExplainStmt) -> Result<()> {
         }
     }
     Ok(())
+}
+
+/// Spells out control characters, so that no name or value can add a line to a plan, or talk to a terminal.
+fn without_controls(line: &str) -> String {
+    let mut out = String::with_capacity(line.len());
+    for letter in line.chars() {
+        if letter.is_control() { out.extend(letter.escape_default()) } else { out.push(letter) }
+    }
+    out
 }
