@@ -17,7 +17,7 @@ use tokio::time::timeout;
 use crate::handshake::{self, Greeting};
 use crate::link::{Link, disconnected};
 use crate::reader::{Incoming, Reader};
-use crate::registry::{Registry, Seat, Signals, shutdown};
+use crate::registry::{Registry, Seat, Signals, shutdown, terminated};
 
 /// How long a client may take to say who it is.
 const STARTUP_TIME: Duration = Duration::from_secs(10);
@@ -108,6 +108,9 @@ async fn next(session: &mut Session, reader: &mut Reader, signals: &Signals) -> 
     let must_end = if session.is_idle() { &signals.is_draining } else { &signals.is_stopping };
     let stopped = poll_fn(|context| {
         signals.waker.register(context.waker());
+        if signals.is_terminated.load(SeqCst) {
+            return Poll::Ready(terminated());
+        }
         if must_end.load(SeqCst) { Poll::Ready(shutdown()) } else { Poll::Pending }
     });
     let idle_timeout = session.idle_timeout();

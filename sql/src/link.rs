@@ -8,7 +8,7 @@ use std::task::{Context, Poll, ready};
 use std::time::{Duration, SystemTime};
 
 use futures_util::FutureExt;
-use sql_session::Client;
+use sql_session::{Client, Pause, Signal};
 use sql_types::datetime::Timestamp;
 use sql_types::{Error, Result, error};
 use tokio::io::Interest;
@@ -16,7 +16,7 @@ use tokio::net::tcp::OwnedWriteHalf;
 use tokio::time::{Instant, Sleep, sleep};
 
 use crate::lock;
-use crate::registry::{Signals, shutdown};
+use crate::registry::{Signals, shutdown, terminated};
 
 /// How often a running statement checks that its client is still there.
 const CHECK_PERIOD: Duration = Duration::from_millis(250);
@@ -77,10 +77,26 @@ impl Client for Link {
         }
     }
 
+    fn signal(&self, signal: Signal) -> bool {
+        match signal {
+            Signal::Cancel => self.signals.is_canceled.store(true, SeqCst),
+            Signal::Terminate => self.signals.is_terminated.store(true, SeqCst),
+        }
+        self.signals.waker.wake();
+        true
+    }
+
+    fn sleep(&self, duration: Duration) -> Result<Pause> {
+        Ok(Box::pin(sleep(duration)))
+    }
+
     fn poll_interrupt(&self, context: &mut Context<'_>) -> Poll<Error> {
         self.signals.waker.register(context.waker());
         if self.signals.is_stopping.load(SeqCst) {
             return Poll::Ready(shutdown());
+        }
+        if self.signals.is_terminated.load(SeqCst) {
+            return Poll::Ready(terminated());
         }
         if self.signals.is_canceled.swap(false, SeqCst) {
             return Poll::Ready(error!(QUERY_CANCELED, "canceling statement due to user request"));

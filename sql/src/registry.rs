@@ -26,7 +26,13 @@ pub struct Signals {
     pub is_canceled: AtomicBool,
     pub is_draining: AtomicBool,
     pub is_stopping: AtomicBool,
+    /// Whether another session has ended this one.
+    pub is_terminated: AtomicBool,
     pub waker: AtomicWaker,
+}
+
+pub fn terminated() -> Error {
+    error!(ADMIN_SHUTDOWN, "terminating connection due to administrator command")
 }
 
 pub fn shutdown() -> Error {

@@ -95,7 +95,7 @@ impl Matcher<'_> {
     }
 
     fn relation(&mut self, left: &Relation, right: &Relation) -> bool {
-        use Relation::{Cte, Group, Join, Limit, Set, Sort, System, Table, Values, Window};
+        use Relation::{Cte, Group, Join, Limit, Recursion, Set, Sort, System, Table, Values, Window};
         let alike = match (left, right) {
             (Table { table: a, .. }, Table { table: b, .. }) => a.id == b.id,
             (System { table: a, .. }, System { table: b, .. }) => a.id == b.id,
@@ -109,6 +109,7 @@ impl Matcher<'_> {
             (Sort { keys: a, .. }, Sort { keys: b, .. }) => same_directions(a, b),
             (Limit { limit: a, .. }, Limit { limit: b, .. }) => a.is_some() == b.is_some(),
             (Set { operator: a, all: s, .. }, Set { operator: b, all: t, .. }) => (a, s) == (b, t),
+            (Recursion { all: a, .. }, Recursion { all: b, .. }) => a == b,
             _ => discriminant(left) == discriminant(right),
         };
         let (left, right) = (walk::parts(left), walk::parts(right));

@@ -61,7 +61,7 @@ macro_rules! parts {
                     inputs.push(input);
                     exprs.extend(limit.into_iter().chain(offset));
                 }
-                Relation::Set { inputs: sides, .. } => {
+                Relation::Set { inputs: sides, .. } | Relation::Recursion { inputs: sides, .. } => {
                     for (input, values) in &$($mutable)? **sides {
                         inputs.push(input);
                         exprs.extend(values);

@@ -1,5 +1,7 @@
-//! Evaluates expressions. Only the parts that lead to a subquery or a sequence are evaluated here, because they may
-//! wait. The rest goes to [`sql_plan::Evaluator`], which is faster.
+//! Evaluates expressions. Only the parts that lead to a subquery, a sequence or `pg_sleep` are evaluated here, because
+//! they may wait. The rest goes to [`sql_plan::Evaluator`], which is faster.
+
+use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use sql_functions::Body;
@@ -121,6 +123,14 @@ impl Context<'_> {
                     && !operands.iter().any(Value::is_null)
                 {
                     return self.sequences.call(function, &operands, self.transaction).await;
+                }
+                if let (Expr::Call(call), [Value::Float(seconds)]) = (expr, &operands[..])
+                    && let Body::Sleep = call.function.body
+                {
+                    let duration = Duration::try_from_secs_f64(seconds.max(0.0)).unwrap_or(Duration::MAX);
+                    self.environment.sleep(duration)?.await;
+                    // A `void` is not NULL, and its text is empty.
+                    return Ok(Value::text(""));
                 }
                 self.evaluator().apply(expr, &operands)
             }

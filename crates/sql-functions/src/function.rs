@@ -76,6 +76,16 @@ pub enum Body {
     Aggregate(fn(Call<'_>) -> Box<dyn Accumulator>),
     /// Needs the store, so the executor runs it.
     Sequence(SequenceCall),
+    /// `pg_sleep`, which the executor runs, too.
+    Sleep,
+}
+
+impl Body {
+    /// Returns whether a call may have to wait.
+    #[must_use]
+    pub fn waits(self) -> bool {
+        matches!(self, Self::Sequence(_) | Self::Sleep)
+    }
 }
 
 /// The functions on sequences.

@@ -7,6 +7,6 @@ mod function;
 mod library;
 pub mod resolve;
 
-pub use environment::{Environment, PreparedStatement, Setting};
+pub use environment::{Activity, Environment, Pause, PreparedStatement, SessionState, Setting, Signal};
 pub use function::{Body, Call, Function, Rows, SequenceCall, Slot, Volatility};
 pub use library::FUNCTIONS;

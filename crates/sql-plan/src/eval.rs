@@ -186,7 +186,7 @@ impl Expr {
     pub fn waits(&self) -> bool {
         match self {
             Self::Subquery(..) => true,
-            Self::Call(call) if matches!(call.function.body, Body::Sequence(_)) => true,
+            Self::Call(call) if call.function.body.waits() => true,
             _ => self.children().into_iter().any(Self::waits),
         }
     }

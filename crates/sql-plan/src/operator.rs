@@ -52,6 +52,9 @@ pub enum Operator {
     Append(Vec<Operator>),
     /// `INTERSECT`, or else `EXCEPT`. Both inputs set the `columns`.
     Match { intersect: bool, all: bool, inputs: Box<[Operator; 2]>, columns: Vec<Var> },
+    /// The rows of the first input, and those of the second for each row of the result, which is then in `previous`. Both
+    /// set the `columns`. Without `all`, duplicates are dropped.
+    Recursion { all: bool, inputs: Box<[Operator; 2]>, columns: Vec<Var>, previous: Vec<Var> },
     /// Claims the rows whose keys are in the variables `keys`.
     Claim { input: Box<Operator>, keys: Vec<Var>, columns: Vec<Var> },
     /// Changes a table. `counts` says that the client is told the number of its rows, and `returns` that they are used.
@@ -214,7 +217,7 @@ impl Operator {
             Self::FullJoin(join) => vec![&join.left, &join.right],
             Self::Group(group) => vec![&group.input],
             Self::Append(inputs) => inputs.iter().collect(),
-            Self::Match { inputs, .. } => inputs.iter().collect(),
+            Self::Match { inputs, .. } | Self::Recursion { inputs, .. } => inputs.iter().collect(),
             Self::Write { write, .. } => vec![&write.input],
         }
     }

@@ -46,6 +46,8 @@ pub enum Relation {
     Limit { input: Box<Relation>, limit: Option<Expr>, offset: Option<Expr> },
     /// A set operation, which only has its own `columns`. Each input comes with its expressions for them.
     Set { operator: SetOperator, all: bool, inputs: Box<[(Relation, Vec<Expr>); 2]>, columns: Vec<Var> },
+    /// A `UNION` whose second input runs once for each row of the result, which it finds in the variables `previous`.
+    Recursion { all: bool, inputs: Box<[(Relation, Vec<Expr>); 2]>, columns: Vec<Var>, previous: Vec<Var> },
     /// Changes a table, and has a row for each row that it changed. This is the root of a statement or of a `WITH` query.
     Write(Box<Write>),
 }

@@ -1,7 +1,9 @@
 //! The session, with the catalog as a statement has changed it.
 
+use std::time::Duration;
+
 use sql_catalog::{Catalog, SearchPath};
-use sql_functions::{Environment, PreparedStatement, Setting};
+use sql_functions::{Activity, Environment, Pause, PreparedStatement, Setting, Signal};
 use sql_system::Namespace;
 use sql_types::datetime::Timestamp;
 use sql_types::{Context, Result};
@@ -51,6 +53,18 @@ impl Environment for Scope<'_> {
 
     fn prepared_statements(&self) -> Vec<PreparedStatement> {
         self.session.prepared_statements()
+    }
+
+    fn sessions(&self) -> Vec<Activity> {
+        self.session.sessions()
+    }
+
+    fn signal(&self, process_id: i32, signal: Signal) -> bool {
+        self.session.signal(process_id, signal)
+    }
+
+    fn sleep(&self, duration: Duration) -> Result<Pause> {
+        self.session.sleep(duration)
     }
 
     fn user(&self) -> &str {

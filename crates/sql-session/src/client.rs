@@ -5,6 +5,7 @@ use std::pin::pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use sql_functions::{Pause, Signal};
 use sql_types::datetime::Timestamp;
 use sql_types::{Error, Result};
 
@@ -22,6 +23,16 @@ pub trait Client: Send + Sync {
     /// Returns why the statement must stop. `57014` fails the statement and is returned once, and
     /// `08003` and `57P01` end the session.
     fn poll_interrupt(&self, context: &mut Context<'_>) -> Poll<Error>;
+
+    /// Passes a signal from another session on to [`Client::poll_interrupt`]. Returns whether the program can do so.
+    fn signal(&self, _signal: Signal) -> bool {
+        false
+    }
+
+    /// Starts a pause, if the program has timers.
+    fn sleep(&self, _duration: Duration) -> Result<Pause> {
+        Err(Error::unsupported("pg_sleep"))
+    }
 }
 
 /// Who a client says it is, and what sets its session apart from others.

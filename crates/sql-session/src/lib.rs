@@ -21,6 +21,7 @@ mod wire;
 pub use client::{Client, Login};
 pub use gateway::Gateway;
 pub use session::Session;
+pub use sql_functions::{Pause, Signal};
 pub use wire::{Request, fatal_message};
 
 /// Locks a mutex. What the mutexes of this crate guard stays valid if a holder panics.

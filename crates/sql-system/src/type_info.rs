@@ -32,6 +32,7 @@ pub(crate) const OPERATOR_CLASSES: &[(Oid, &str, Oid, Oid)] = &[
     (10006, "bytea_ops", 428, 17),
     (10007, "char_ops", 429, 18),
     (10012, "float4_ops", 1970, 700),
+    (10015, "inet_ops", 1974, 869),
     (10022, "interval_ops", 1982, 1186),
     (10028, "name_ops", 1994, 19),
     (10032, "oidvector_ops", 1991, 30),
@@ -48,6 +49,7 @@ pub(crate) fn operator_class(ty: Type, chosen: Option<OperatorClass>) -> Oid {
         Scalar::Int2Vector => ANYARRAY,
         Scalar::Enum(_) => ANYENUM,
         Scalar::Varchar => Type::TEXT.oid(),
+        Scalar::Cidr => Type::INET.oid(),
         Scalar::RegClass | Scalar::RegType | Scalar::RegNamespace | Scalar::RegProc => Type::OID.oid(),
         _ => ty.oid(),
     };
@@ -93,7 +95,7 @@ pub(crate) fn alignment(ty: Type) -> char {
 pub(crate) fn storage(ty: Type) -> char {
     match ty.scalar {
         _ if ty.is_array => 'x',
-        Scalar::Numeric => 'm',
+        Scalar::Numeric | Scalar::Inet | Scalar::Cidr => 'm',
         Scalar::Int2Vector | Scalar::OidVector => 'p',
         _ if ty.length() == -1 => 'x',
         _ => 'p',

@@ -8,7 +8,7 @@ const CATALOGS: &str = "\
     pg_backend_memory_contexts pg_cast pg_config pg_conversion pg_cursors pg_file_settings pg_group \
     pg_hba_file_rules pg_ident_file_mappings pg_init_privs pg_largeobject pg_locks pg_operator pg_opfamily \
     pg_parameter_acl pg_replication_origin pg_replication_origin_status pg_replication_slots pg_seclabels \
-    pg_shadow pg_shdepend pg_shmem_allocations pg_shmem_allocations_numa pg_shseclabel pg_stat_activity \
+    pg_shadow pg_shdepend pg_shmem_allocations pg_shmem_allocations_numa pg_shseclabel \
     pg_stat_all_indexes pg_stat_all_tables pg_stat_archiver pg_stat_bgwriter pg_stat_checkpointer \
     pg_stat_database pg_stat_database_conflicts pg_stat_gssapi pg_stat_io pg_stat_progress_analyze \
     pg_stat_progress_basebackup pg_stat_progress_cluster pg_stat_progress_copy \
@@ -42,8 +42,8 @@ pub(crate) const DOMAINS: [&str; 5] =
 
 const TYPES: &str = "\
     aclitem any anyarray anycompatible anycompatiblearray anycompatiblemultirange anycompatiblenonarray \
-    anycompatiblerange anyelement anyenum anymultirange anynonarray anyrange bit box cid cidr circle \
-    cstring datemultirange daterange event_trigger fdw_handler gtsvector index_am_handler inet \
+    anycompatiblerange anyelement anyenum anymultirange anynonarray anyrange bit box cid circle \
+    cstring datemultirange daterange event_trigger fdw_handler gtsvector index_am_handler \
     int4multirange int4range int8multirange int8range internal jsonpath language_handler line lseg macaddr \
     macaddr8 money nummultirange numrange path pg_brin_bloom_summary pg_brin_minmax_multi_summary \
     pg_ddl_command pg_dependencies pg_lsn pg_mcv_list pg_ndistinct pg_node_tree pg_snapshot point polygon \

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 
 use crate::datetime::{Date, Interval, Time, Timestamp};
+use crate::network::Network;
 use crate::{Array, Context, Error, Numeric, Result, Scalar, Type, Value, bail, error, text};
 
 /// The first byte of a `jsonb`.
@@ -60,6 +61,7 @@ fn parse_scalar(reader: &mut Reader<'_>, ty: Type, context: Context<'_>) -> Resu
         Scalar::Numeric => Value::Numeric(Numeric::read_binary(reader)?),
         Scalar::Char => Value::from_char(u8::from_be_bytes(reader.take()?)),
         Scalar::Bytea => Value::Bytea(Bytes::copy_from_slice(reader.rest())),
+        Scalar::Inet | Scalar::Cidr => Network::read_binary(reader, ty.scalar)?.value(),
         Scalar::Uuid => Value::Uuid(reader.take()?),
         Scalar::Date => Value::Date(Date(reader.i32()?).checked()?),
         Scalar::Time => Value::Time(Time(reader.i64()?).checked()?),
@@ -125,6 +127,7 @@ pub fn write(value: &Value, ty: Type, context: Context<'_>, out: &mut Vec<u8>) -
         (Value::Numeric(number), _) => number.write_binary(out),
         (Value::Text(_), Scalar::Char) => out.push(value.as_char()?),
         (Value::Text(text) | Value::Bpchar(text), _) => out.extend_from_slice(text.as_bytes()),
+        (Value::Bytea(_), Scalar::Inet | Scalar::Cidr) => Network::of(value)?.write_binary(ty.scalar, out),
         (Value::Bytea(bytes), _) => out.extend_from_slice(bytes),
         (Value::Uuid(bytes), _) => out.extend_from_slice(bytes),
         (Value::Date(Date(days)), _) => out.extend(days.to_be_bytes()),

@@ -7,6 +7,7 @@ pub mod json;
 pub mod key;
 mod memory;
 mod names;
+pub mod network;
 pub mod numeric;
 pub mod row;
 mod state;

@@ -127,6 +127,7 @@ fn read_value(mut bytes: &[u8], ty: Type, names: &dyn Names) -> Option<Value> {
         Scalar::Float4 | Scalar::Float8 => read_float(bytes).map(Value::Float),
         Scalar::Enum(oid) => from_order(read_float(bytes)?, oid, names),
         Scalar::Numeric => Numeric::read_cell(bytes).map(Value::Numeric),
+        Scalar::Inet | Scalar::Cidr => from_string(bytes, ty.scalar),
         Scalar::Uuid => bytes.try_into().ok().map(Value::Uuid),
         Scalar::Jsonb => Some(Value::Jsonb(Arc::new(Json::parse(str::from_utf8(bytes).ok()?).ok()?))),
         Scalar::Interval => {
@@ -157,7 +158,7 @@ pub(crate) fn from_string(bytes: &[u8], scalar: Scalar) -> Option<Value> {
     match scalar {
         Text | Varchar | Name | Char | Json | Unknown => str::from_utf8(bytes).ok().map(Value::text),
         Scalar::Bpchar => Some(Value::Bpchar(str::from_utf8(bytes).ok()?.into())),
-        Scalar::Bytea => Some(Value::Bytea(Bytes::copy_from_slice(bytes))),
+        Scalar::Bytea | Scalar::Inet | Scalar::Cidr => Some(Value::Bytea(Bytes::copy_from_slice(bytes))),
         _ => None,
     }
 }

@@ -30,7 +30,7 @@ pub enum Value {
     Text(Arc<str>),
     /// `char(n)`, whose trailing spaces do not count in comparisons.
     Bpchar(Arc<str>),
-    /// `bytea`.
+    /// `bytea`, and also `inet` and `cidr`: see [`crate::network`].
     Bytea(Bytes),
     /// `uuid`.
     Uuid([u8; 16]),

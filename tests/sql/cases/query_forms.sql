@@ -74,7 +74,6 @@ SELECT (WITH w AS (SELECT t.id * 2 AS x), v AS MATERIALIZED (SELECT * FROM w) SE
 -- unsupported
 SELECT (WITH w AS (SELECT t.id AS x) SELECT p.x + q.x FROM w p, w q) FROM t;
 WITH RECURSIVE w AS (SELECT 1), v AS (SELECT * FROM w) SELECT * FROM v;
--- unsupported
 WITH RECURSIVE w (n) AS (SELECT 1 UNION SELECT n + 1 FROM w WHERE n < 3) SELECT * FROM w;
 WITH w AS (INSERT INTO log (note) VALUES ('a'), ('b') RETURNING *) SELECT * FROM w ORDER BY id LIMIT 1;
 WITH w AS (INSERT INTO log (note) VALUES ('c')) SELECT count(*) FROM log;

@@ -7,6 +7,7 @@ mod joins;
 mod locking;
 mod order;
 mod records;
+mod recursion;
 mod select;
 mod set;
 mod table;

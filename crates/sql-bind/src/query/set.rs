@@ -22,7 +22,12 @@ impl Binder<'_> {
         self.combine_queries(select, left, right)
     }
 
-    fn combine_queries(&mut self, select: &SelectStmt, left: Query, right: Query) -> Result<Query> {
+    pub(super) fn combine_queries(
+        &mut self,
+        select: &SelectStmt,
+        left: Query,
+        right: Query,
+    ) -> Result<Query> {
         let (operator, name) = match select.op() {
             SetOperation::SetopIntersect => (SetOperator::Intersect, "INTERSECT"),
             SetOperation::SetopExcept => (SetOperator::Except, "EXCEPT"),

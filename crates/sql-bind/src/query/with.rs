@@ -7,7 +7,8 @@ use pg_query::protobuf::{CommonTableExpr, CteMaterialize, WithClause};
 use sql_plan::{CteId, Expr, Relation};
 use sql_types::{Error, Result, bail};
 
-use super::Target;
+use super::recursion::union_of;
+use super::{Target, one_row};
 use crate::binder::{Binder, Role, Use};
 use crate::scope::{Column, Item};
 use crate::tree::{required, strings};
@@ -23,11 +24,17 @@ pub(crate) struct Cte {
     correlation: Vec<Use>,
     /// Whether it has effects, or was declared as `MATERIALIZED`.
     runs_once: bool,
-    references: usize,
+    pub(super) references: usize,
     height: usize,
 }
 
 impl Cte {
+    /// Returns a query with one row of values.
+    pub(super) fn row(values: Vec<Target>) -> Self {
+        let (relation, targets) = (one_row(), Some(values));
+        Self { relation, targets, correlation: Vec::new(), runs_once: false, references: 0, height: 1 }
+    }
+
     /// One that uses an outer query has to run again for each row of that.
     pub(crate) fn is_inlined(&self) -> bool {
         self.references == 1 && (!self.runs_once || !self.correlation.is_empty())
@@ -56,14 +63,14 @@ impl Binder<'_> {
             self.level.ctes.extend(queries.iter().map(|query| (query.ctename.clone(), None)));
         }
         for query in queries {
-            let cte = self.cte(query).map_err(|error| error.at(query.location))?;
+            let cte = self.cte(query, with.recursive).map_err(|error| error.at(query.location))?;
             self.level.ctes.push((query.ctename.clone(), Some(self.ctes.len())));
             self.ctes.push(cte);
         }
         Ok(())
     }
 
-    fn cte(&mut self, query: &CommonTableExpr) -> Result<Cte> {
+    fn cte(&mut self, query: &CommonTableExpr, is_recursive: bool) -> Result<Cte> {
         let node = required(query.ctequery.as_deref())?;
         let writes = !matches!(node.node, Some(NodeEnum::SelectStmt(_)));
         if writes && self.new_view.is_some() {
@@ -77,7 +84,13 @@ impl Binder<'_> {
         }
         let (mark, volatile_calls) = (self.uses.len(), self.volatile_calls);
         let deepest = mem::replace(&mut self.deepest, self.depth);
-        let (relation, mut targets) = self.statement(node)?;
+        let (relation, mut targets) = match union_of(query).filter(|_| is_recursive) {
+            Some(union) => {
+                let bound = self.in_new_level(|binder| binder.recursive_union(query, union))?;
+                (bound.relation, Some(bound.targets))
+            }
+            None => self.statement(node)?,
+        };
         let height = self.deepest - self.depth;
         self.deepest = self.deepest.max(deepest);
         if query.search_clause.is_some() || query.cycle_clause.is_some() {
@@ -105,8 +118,9 @@ impl Binder<'_> {
     pub(super) fn cte_reference(&mut self, name: &str) -> Result<Option<(Relation, Item)>> {
         let found = self.levels().flat_map(|level| level.ctes.iter().rev()).find(|(known, _)| known == name);
         let Some(&(_, position)) = found else { return Ok(None) };
-        let position =
-            position.ok_or_else(|| Error::unsupported("a recursive or forward reference to a WITH query"))?;
+        let position = position.ok_or_else(|| {
+            Error::unsupported("a forward reference to a WITH query, or recursion in this place")
+        })?;
         let cte = &mut self.ctes[position];
         cte.references += 1;
         if cte.references > 1 && !cte.correlation.is_empty() {

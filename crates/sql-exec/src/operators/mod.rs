@@ -9,6 +9,7 @@ mod cache;
 mod claim;
 mod join;
 mod ranges;
+mod recursion;
 mod scan;
 mod set;
 mod sort;
@@ -99,6 +100,9 @@ impl Context<'_> {
             Operator::Append(inputs) => run!(set::append, inputs),
             Operator::Match { intersect, all, inputs, columns } => {
                 run!(set::matches, *intersect, *all, inputs, columns)
+            }
+            Operator::Recursion { all, inputs, columns, previous } => {
+                run!(recursion::recursion, *all, inputs, columns, previous)
             }
             Operator::Claim { input, keys, columns } => run!(claim::claim, input, keys, columns),
         }

@@ -9,6 +9,7 @@ use rules::Method;
 pub(crate) use rules::is_implicit;
 pub use rules::{coercion, is_relabel, volatility};
 use sql_types::datetime::Interval;
+use sql_types::network::Network;
 use sql_types::{Context, Result, Scalar, Type, Value, bail, text};
 
 /// Where a cast is allowed. Each allows more than the one before.
@@ -67,6 +68,11 @@ fn convert(value: &Value, from: Type, to: Type, context: Context<'_>) -> Result<
     match (value, from.scalar, to.scalar) {
         (_, Scalar::Json | Scalar::Jsonb, _) => json::convert(value, from, to, context),
         _ if matches!(from.category(), 'D' | 'T') => datetime::convert(value, from, to, context),
+        (_, Scalar::Cidr, Scalar::Inet) => Ok(value.clone()),
+        (_, Scalar::Inet, Scalar::Cidr) => Ok(Network::of(value)?.masked().value()),
+        (_, Scalar::Inet | Scalar::Cidr, _) => {
+            text::parse(&Network::of(value)?.text(Scalar::Cidr), to, context)
+        }
         (Value::Bool(value), _, Scalar::Int4) => Ok(Value::Int((*value).into())),
         (Value::Bool(value), ..) => text::parse(if *value { "true" } else { "false" }, to, context),
         (Value::Text(_), Scalar::Char, Scalar::Int4) => Ok(Value::Int(value.as_char()?.cast_signed().into())),

@@ -53,6 +53,8 @@ fn direct(from: Scalar, to: Scalar) -> Option<Coercion> {
         (Int2 | Int4 | Int8, Bytea) | (Bytea, Int2 | Int4 | Int8) => Explicit,
         (Date, Timestamp | TimestampTz) | (Timestamp, TimestampTz) | (Time, Interval) => Implicit,
         (Timestamp | TimestampTz, Date | Time) | (TimestampTz, Timestamp) | (Interval, Time) => Assignment,
+        (Cidr, Inet) => Implicit,
+        (Inet, Cidr) | (Inet | Cidr, Text | Varchar | Bpchar) => Assignment,
         (Json, Jsonb) | (Jsonb, Json) => Assignment,
         (Jsonb, _) if to == Bool || width(to).is_some() => Explicit,
         _ => return None,
@@ -88,6 +90,7 @@ pub fn is_relabel(from: Type, to: Type) -> bool {
         (Int2, Int4) | (Int2 | Int4, Int8) | (Float4, Float8) | (Text | Varchar | Name, Text | Varchar) => {
             true
         }
+        (Scalar::Cidr, Scalar::Inet) => true,
         (from, to) => from == to || is_oid(from) && (is_oid(to) || to == Int8),
     };
     from == to || keeps_values && from.is_array == to.is_array && to.modifier < 0

@@ -43,6 +43,7 @@ pub(super) const OPERATORS: &[Function] = comparisons! {
     CHAR [CHAR]
     BYTEA [BYTEA]
     UUID [UUID]
+    INET [INET]
     TIME [TIME]
     INTERVAL [INTERVAL]
     JSONB [JSONB]

@@ -7,6 +7,7 @@ mod datetime;
 pub(crate) mod float;
 mod integer;
 mod json;
+mod network;
 mod numeric;
 mod patterns;
 mod results;
@@ -45,6 +46,7 @@ pub static FUNCTIONS: &[&[Function]] = &[
     json::edit::FUNCTIONS,
     json::read::FUNCTIONS,
     json::search::FUNCTIONS,
+    network::FUNCTIONS,
     numeric::FUNCTIONS,
     patterns::FUNCTIONS,
     patterns::like::FUNCTIONS,

@@ -1,7 +1,8 @@
 -- Prints postgres.txt, when run on PostgreSQL 18 with `psql -At -f postgres.sql`.
 WITH ours AS (
     SELECT oid FROM pg_type WHERE ltrim(typname, '_') = ANY ('{bool, int2, int4, int8, float4, float8, numeric, text,
-        varchar, bpchar, bytea, uuid, date, time, timestamp, timestamptz, interval, json, jsonb, name, char, oid,
+        varchar, bpchar, bytea, uuid, date, time, timestamp, timestamptz, interval, json, jsonb, inet, cidr,
+        name, char, oid,
         regclass, regtype, regnamespace, regproc, int2vector, oidvector, record, any, anyelement, anynonarray, anyenum,
         anyarray, anycompatible, anycompatiblearray}')
 ), functions AS (

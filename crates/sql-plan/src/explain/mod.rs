@@ -62,6 +62,7 @@ impl Printer<'_> {
             Operator::Gate { condition, .. } => format!("Only If {}", self.expr(condition)),
             Operator::Compute { .. } => return None,
             Operator::Append(inputs) if inputs.len() == 1 => return None,
+            Operator::Recursion { .. } => "Recursive Union".to_owned(),
             Operator::Append(_) => "Append".to_owned(),
             Operator::Cache(cache) if cache.keys.is_empty() => "Cache".to_owned(),
             Operator::Cache(cache) => format!("Hash {}", self.equalities(&cache.keys, &cache.probes)),

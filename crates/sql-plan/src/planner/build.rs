@@ -74,6 +74,17 @@ impl Planner {
                 let columns = columns.into_iter().zip(self.cte_columns[id.0].iter().cloned()).collect();
                 Operator::Compute { input: Box::new(Operator::Cte(id)), columns }
             }
+            Relation::Recursion { all, inputs, columns, previous } => {
+                let arm = |planner: &mut Self, (input, values): (Relation, Vec<Expr>)| {
+                    let columns = columns.iter().copied().zip(values).collect();
+                    let arm = Relation::Compute { input: Box::new(input), columns };
+                    planner.claiming(arm, Vec::new(), &Want::default()).map(|built| built.operator)
+                };
+                let [first, step] = *inputs;
+                let inputs =
+                    Box::new([arm(self, first)?, self.with_repeated(true, |planner| arm(planner, step))?]);
+                Operator::Recursion { all, inputs, columns, previous }
+            }
             Relation::Write(write) => {
                 let Write { table, input, kind, result, kept } = *write;
                 let input = self.claiming(input, Vec::new(), &Want::default())?.operator;

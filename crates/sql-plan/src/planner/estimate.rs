@@ -46,7 +46,9 @@ impl Planner {
                 Estimate::of(access.read()).filtered(rest.map(|(_, condition)| condition))
             }
             Relation::Values { rows, .. } => Estimate::of((rows.len() as f64).min(TABLE_ROWS / 10.0)),
-            Relation::Functions { .. } | Relation::Limit { .. } => Estimate::of(100.0).filtered(conditions),
+            Relation::Functions { .. } | Relation::Limit { .. } | Relation::Recursion { .. } => {
+                Estimate::of(100.0).filtered(conditions)
+            }
             Relation::System { table, columns } if self.system_id(table, columns, conditions).is_some() => {
                 Estimate::of(5.0)
             }

@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 use std::mem;
 
-use sql_functions::Body;
 use sql_types::{Error, Result};
 
 use super::analysis::Analysis;
@@ -41,7 +40,7 @@ impl Pruner<'_> {
                 Expr::Const(value, _) => self.usage.size += value.size(),
                 Expr::Var(var, _) => self.usage.vars.extend([*var]),
                 Expr::Subquery(id, _) => self.subquery(*id),
-                Expr::Call(call) => self.usage.waits |= matches!(call.function.body, Body::Sequence(_)),
+                Expr::Call(call) => self.usage.waits |= call.function.body.waits(),
                 _ => {}
             }
             self.exprs(expr.children());
@@ -139,7 +138,7 @@ impl Pruner<'_> {
                 input
             }
             Operator::Append(inputs) => return inputs.iter_mut().try_for_each(|input| self.operator(input)),
-            Operator::Match { inputs, columns, .. } => {
+            Operator::Match { inputs, columns, .. } | Operator::Recursion { inputs, columns, .. } => {
                 self.usage.vars.extend(&*columns);
                 return inputs.iter_mut().try_for_each(|input| self.operator(input));
             }

@@ -80,7 +80,7 @@ macro_rules! parts {
                     exprs.extend(limit);
                     exprs.extend(offset);
                 }
-                Relation::Set { inputs: arms, .. } => {
+                Relation::Set { inputs: arms, .. } | Relation::Recursion { inputs: arms, .. } => {
                     for (input, values) in &$($mut)? **arms {
                         inputs.push(input);
                         exprs.extend(values);
@@ -117,6 +117,7 @@ pub(super) fn own_vars(relation: &Relation) -> Vec<Var> {
             .map(|(var, _)| *var)
             .chain(aggregates.iter().map(|aggregate| aggregate.result))
             .collect(),
+        Relation::Recursion { columns, previous, .. } => [&columns[..], previous].concat(),
         Relation::Window { result, .. } => vec![*result],
         Relation::Write(write) => {
             let mut vars = write.result.clone();

@@ -5,6 +5,7 @@ mod keywords;
 mod objects;
 mod privileges;
 mod session;
+mod signals;
 mod storage;
 
 use sql_functions::{Call, Function, Slot};
@@ -17,6 +18,7 @@ pub static FUNCTIONS: &[&[Function]] = &[
     objects::FUNCTIONS,
     privileges::FUNCTIONS,
     session::FUNCTIONS,
+    signals::FUNCTIONS,
     storage::FUNCTIONS,
 ];
 

@@ -16,6 +16,7 @@ pub use quote::{quote_identifier, quote_literal};
 
 use crate::datetime::{Date, Interval, Time, Timestamp};
 use crate::json::{self, Json};
+use crate::network::Network;
 use crate::{Context, Error, Numeric, Oid, Result, Scalar, Type, Value, bail, error};
 
 /// The length to which a `name` is cut.
@@ -36,6 +37,7 @@ pub fn parse(text: &str, ty: Type, context: Context<'_>) -> Result<Value> {
         Scalar::Name => Value::text(&text[..text.floor_char_boundary(MAX_NAME_BYTES)]),
         Scalar::Char => Value::from_char(bytes::parse_char(text)),
         Scalar::Bytea => Value::Bytea(bytes::parse_bytea(text)?.into()),
+        Scalar::Inet | Scalar::Cidr => Network::parse(text, ty.scalar)?.value(),
         Scalar::Uuid => Value::Uuid(bytes::parse_uuid(text).ok_or_else(|| invalid("uuid", text))?),
         Scalar::Date => Value::Date(Date::parse(text, context)?),
         Scalar::Time => Value::Time(Time::parse(text, context)?),
@@ -100,6 +102,7 @@ pub fn write(value: &Value, ty: Type, context: Context<'_>, out: &mut String) ->
         (Value::Numeric(number), _) => append(number, out),
         (Value::Text(_), Scalar::Char) => bytes::write_char(value.as_char()?, out),
         (Value::Text(text) | Value::Bpchar(text), _) => out.push_str(text),
+        (Value::Bytea(_), Scalar::Inet | Scalar::Cidr) => out.push_str(&Network::of(value)?.text(ty.scalar)),
         (Value::Bytea(bytes), _) => bytes::write_bytea(bytes, out),
         (Value::Uuid(uuid), _) => bytes::write_uuid(uuid, out),
         (Value::Date(date), _) => date.write(out),

@@ -50,6 +50,8 @@ static BUILT_IN: &[Entry] = &[
     entry(Scalar::Interval, "interval", "interval", 1186, 1187, 16, 'T'),
     entry(Scalar::Json, "json", "json", 114, 199, -1, 'U'),
     entry(Scalar::Jsonb, "jsonb", "jsonb", 3802, 3807, -1, 'U'),
+    entry(Scalar::Inet, "inet", "inet", 869, 1041, -1, 'I'),
+    entry(Scalar::Cidr, "cidr", "cidr", 650, 651, -1, 'I'),
     entry(Scalar::Name, "name", "name", 19, 1003, 64, 'S'),
     entry(Scalar::Char, "char", "\"char\"", 18, 1002, 1, 'Z'),
     entry(Scalar::Oid, "oid", "oid", 26, 1028, 4, 'N'),
@@ -127,8 +129,8 @@ impl Type {
     /// Returns `typispreferred`.
     #[must_use]
     pub fn is_preferred(self) -> bool {
-        use Scalar::{Bool, Float8, Interval, Oid, Text, TimestampTz};
-        !self.is_array && matches!(self.scalar, Bool | Float8 | Interval | Oid | Text | TimestampTz)
+        use Scalar::{Bool, Float8, Inet, Interval, Oid, Text, TimestampTz};
+        !self.is_array && matches!(self.scalar, Bool | Float8 | Inet | Interval | Oid | Text | TimestampTz)
     }
 
     /// Returns `typname`.

@@ -31,6 +31,8 @@ pub enum Scalar {
     Interval,
     Json,
     Jsonb,
+    Inet,
+    Cidr,
     /// The oid of its array type is one higher.
     Enum(Oid),
     // The system catalogs need these.
@@ -83,6 +85,8 @@ impl Type {
     pub const INTERVAL: Self = Self::of(Scalar::Interval);
     pub const JSON: Self = Self::of(Scalar::Json);
     pub const JSONB: Self = Self::of(Scalar::Jsonb);
+    pub const INET: Self = Self::of(Scalar::Inet);
+    pub const CIDR: Self = Self::of(Scalar::Cidr);
     pub const NAME: Self = Self::of(Scalar::Name);
     pub const CHAR: Self = Self::of(Scalar::Char);
     pub const OID: Self = Self::of(Scalar::Oid);

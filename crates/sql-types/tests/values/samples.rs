@@ -90,6 +90,8 @@ fn values(ty: Type) -> BoxedStrategy<Value> {
         }
         Scalar::Char => any::<u8>().prop_map(Value::from_char).boxed(),
         Scalar::Bytea => parsed("\\\\x(00|01|02|ff){0,3}"),
+        Scalar::Inet => parsed("(1?[0-9]\\.){3}[0-9](/[12]?[0-9])?|[01f]{1,4}::[01f](/[1-9][0-9]?)?"),
+        Scalar::Cidr => parsed("1?[0-9]\\.[0-9]/(16|24|32)|[01f]{1,4}::/[2-9][0-9]"),
         Scalar::Uuid => parsed("(00|ff){16}"),
         Scalar::Date => integers(22).prop_map(|days| Value::Date(Date(days as i32))).boxed(),
         Scalar::Time => (0..=DAY).prop_map(|micros| Value::Time(Time(micros))).boxed(),
