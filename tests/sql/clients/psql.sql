@@ -65,6 +65,12 @@ INSERT INTO merchants (token, tags) VALUES ('MR1XAW', '{a,"b c"}') RETURNING id,
 \dp
 \du
 \db
+\dg
+\du+
+\df+
+\dP
+\dy
+\z
 \l postgres
 SELECT id, fee_rate * 2 AS double FROM merchants \gdesc
 SELECT token FROM merchants WHERE id = $1 \bind 1 \g
