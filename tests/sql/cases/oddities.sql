@@ -20,7 +20,8 @@ SELECT x = y FROM (SELECT ROW(1) x, ROW(1,2) y) z;
 SELECT x = y FROM (SELECT ROW(1) x, ROW(1::int8) y) z;
 -- unsupported
 SELECT x FROM (VALUES (ROW('{}'::json)), (ROW('{}'::json))) z(x) ORDER BY x;
-SELECT ROW(1) UNION SELECT ROW(2);
+-- unsupported
+SELECT ROW(1) UNION SELECT ROW('a'::text);
 SELECT t = t, t IS NULL, t IS NOT NULL, (t).id, (t.*).s, t.*::text FROM t;
 SELECT max(t)::text FROM t;
 -- unsupported

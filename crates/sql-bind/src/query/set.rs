@@ -45,6 +45,7 @@ impl Binder<'_> {
                 self.common_column(name, &label, vec![left.into_operand(), right.into_operand()])?;
             if !(operator == SetOperator::Union && select.all) {
                 self.require_order(ty, "an equality operator", location)?;
+                self.check_comparable(&values)?;
             }
             inputs.iter_mut().zip(values).for_each(|((_, all), value)| all.push(value));
             columns.push(var);
