@@ -1,6 +1,6 @@
 //! Splits what a client sends into messages.
 
-use bytes::{Buf, BytesMut};
+use bytes::{Buf, Bytes, BytesMut};
 use sql_session::Request;
 use sql_types::{Budget, Error, Reservation, Result, bail, error};
 use tokio::io::AsyncReadExt;
@@ -74,27 +74,37 @@ impl Reader {
             }
             self.buffer.split_to(length).freeze()
         } else {
-            if let Err(error) = self.admit(length) {
-                self.unwanted = length;
-                return Ok(Incoming::Refused(kind, error));
+            match self.large_body(length).await? {
+                Ok(body) => body,
+                Err(error) => return Ok(Incoming::Refused(kind, error)),
             }
-            // It gets memory of its own, so that the buffer stays small.
-            let (mut body, known) = (vec![0; length], length.min(self.buffer.len()));
-            self.buffer.copy_to_slice(&mut body[..known]);
-            self.socket.read_exact(&mut body[known..]).await.map_err(|_| disconnected())?;
-            body.into()
         };
         Ok(Incoming::Request(Request { kind, body, precedes_sync: self.buffer.starts_with(b"S\0\0\0\x04") }))
     }
 
-    fn admit(&mut self, length: usize) -> Result<()> {
+    /// Reads a message into memory of its own, so that the buffer stays small, or returns why it is refused. The memory
+    /// grows as the bytes arrive, so a client that stalls holds little.
+    async fn large_body(&mut self, length: usize) -> Result<Result<Bytes>> {
+        self.unwanted = length;
         if length > MESSAGE_BYTES {
-            return Err(error!(PROGRAM_LIMIT_EXCEEDED, "a message of {length} bytes is too large")
-                .with_detail(format!(
-                    "A statement, or its parameters, may have {} MiB.",
-                    MESSAGE_BYTES >> 20
-                )));
+            let detail = format!("A statement, or its parameters, may have {} MiB.", MESSAGE_BYTES >> 20);
+            return Ok(Err(error!(PROGRAM_LIMIT_EXCEEDED, "a message of {length} bytes is too large")
+                .with_detail(detail)));
         }
-        self.memory.grow(length)
+        let mut body = Vec::new();
+        while self.unwanted > 0 {
+            let (start, more) = (body.len(), body.len().max(2 * BUFFER_BYTES).min(self.unwanted));
+            if let Err(error) = self.memory.grow(more) {
+                self.memory.clear();
+                return Ok(Err(error));
+            }
+            body.reserve_exact(more);
+            body.resize(start + more, 0);
+            let (known, missing) = body[start..].split_at_mut(more.min(self.buffer.len()));
+            self.buffer.copy_to_slice(known);
+            self.socket.read_exact(missing).await.map_err(|_| disconnected())?;
+            self.unwanted -= more;
+        }
+        Ok(Ok(body.into()))
     }
 }

@@ -6,6 +6,9 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use crate::{Result, error};
 
+/// Whoever has more bytes than this must leave an eighth of the gateway's budget to the others.
+const MODEST_BYTES: usize = 256 << 10;
+
 /// A number of bytes that may be in use at once. Clones share it.
 #[derive(Clone, Debug)]
 pub struct Budget(Arc<Account>);
@@ -44,17 +47,18 @@ impl Budget {
         self.0.used.load(Relaxed)
     }
 
-    fn take(&self, bytes: usize) -> Result<()> {
+    /// Takes bytes for somebody who already `holds` some.
+    fn take(&self, bytes: usize, holds: usize) -> Result<()> {
         let Account { owner, limit, used, parent } = &*self.0;
-        if used
-            .fetch_update(Relaxed, Relaxed, |used| used.checked_add(bytes).filter(|sum| sum <= limit))
-            .is_err()
-        {
+        let is_modest = holds.saturating_add(bytes) <= MODEST_BYTES;
+        let room = if parent.is_none() && !is_modest { limit - limit / 8 } else { *limit };
+        let taken = used.fetch_update(Relaxed, Relaxed, |used| used.checked_add(bytes).filter(|sum| *sum <= room));
+        let Ok(holds) = taken else {
             return Err(error!(OUT_OF_MEMORY, "out of memory")
-                .with_detail(format!("{owner} may use {} KiB for rows, plans and writes.", limit >> 10))
+                .with_detail(format!("{owner} may use {} KiB for statements, rows and writes.", limit >> 10))
                 .with_hint("Work on fewer rows at a time, or raise --memory-bytes of kv-sql."));
-        }
-        parent.iter().try_for_each(|parent| parent.take(bytes)).inspect_err(|_| {
+        };
+        parent.iter().try_for_each(|parent| parent.take(bytes, holds)).inspect_err(|_| {
             used.fetch_sub(bytes, Relaxed);
         })
     }
@@ -77,7 +81,7 @@ pub struct Reservation {
 impl Reservation {
     /// Reserves more bytes, or fails with `53200`.
     pub fn grow(&mut self, bytes: usize) -> Result<()> {
-        self.budget.take(bytes)?;
+        self.budget.take(bytes, self.bytes)?;
         self.bytes += bytes;
         Ok(())
     }
@@ -98,5 +102,19 @@ impl Reservation {
 impl Drop for Reservation {
     fn drop(&mut self) {
         self.clear();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn large_statements_leave_room_for_small_ones() {
+        let gateway = Budget::new(16 << 20);
+        let [mut first, mut second, mut third] = [(); 3].map(|()| gateway.for_session().reserve());
+        while first.grow(1024).is_ok() | second.grow(1024).is_ok() {}
+        assert_eq!(gateway.used(), 14 << 20);
+        assert!(third.grow(MODEST_BYTES).is_ok() && third.grow(1).is_err());
     }
 }

@@ -5,7 +5,7 @@
 
 use std::future::poll_fn;
 
-use sql_types::{Budget, Reservation, Result};
+use sql_types::{Budget, Reservation, Result, Value, bail};
 
 use super::response::set_length;
 use crate::Client;
@@ -13,6 +13,8 @@ use crate::canary::{Canary, planted};
 
 /// How many bytes are collected before they are sent unasked. A buffer of this size counts as part of its connection.
 const BUFFER_BYTES: usize = 32 << 10;
+/// The size of the largest row that is sent, in bytes.
+const ROW_BYTES: usize = 4 * Value::MAX_BYTES;
 
 /// How far a replay has come.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -69,14 +71,22 @@ impl Output {
         self.close(start);
     }
 
-    /// Adds a message that counts against the budget, or nothing if that fails.
+    /// Adds a message with a number of parts. Each counts against the budget. If one fails, nothing is added.
     pub(super) fn large_message(
         &mut self,
         kind: u8,
-        body: impl FnOnce(&mut Vec<u8>, &mut String) -> Result<()>,
+        parts: usize,
+        mut part: impl FnMut(usize, &mut Vec<u8>, &mut String) -> Result<()>,
     ) -> Result<()> {
         let start = self.open(kind);
-        let result = body(&mut self.buffer, &mut self.scratch).and_then(|()| self.reserve());
+        self.buffer.extend((parts as u16).to_be_bytes());
+        let result = (0..parts).try_for_each(|position| {
+            part(position, &mut self.buffer, &mut self.scratch)?;
+            if self.buffer.len() - start > ROW_BYTES {
+                bail!(PROGRAM_LIMIT_EXCEEDED, "a row of the result exceeds {} MiB", ROW_BYTES >> 20);
+            }
+            self.reserve()
+        });
         if self.scratch.capacity() > BUFFER_BYTES {
             self.scratch = String::new();
         }
@@ -85,6 +95,9 @@ impl Output {
             Err(_) => {
                 self.buffer.truncate(start);
                 self.buffer.shrink_to(2 * BUFFER_BYTES);
+                let needed = self.buffer.capacity().saturating_sub(2 * BUFFER_BYTES).min(self.reserved);
+                self.memory.shrink(self.reserved - needed);
+                self.reserved = needed;
             }
         }
         result

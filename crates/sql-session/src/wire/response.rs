@@ -1,12 +1,10 @@
 //! Encodes the messages for clients.
 
 use bytes::BufMut;
-use sql_types::{Context, Notice, Oid, Result, Severity, Type, Value, bail, binary, text};
+use sql_types::{Context, Notice, Oid, Result, Severity, Type, Value, binary, text};
 
 use super::{Formats, Output};
 
-/// The size of the largest row that is sent, in bytes.
-const ROW_BYTES: usize = 4 * Value::MAX_BYTES;
 /// The size at which the fields of an error are cut, in bytes. They may quote a whole value.
 const FIELD_BYTES: usize = 16 << 10;
 
@@ -84,29 +82,22 @@ impl Output {
         formats: &Formats,
         context: Context<'_>,
     ) -> Result<()> {
-        self.large_message(b'D', |out, scratch| {
-            let start = out.len();
-            out.put_u16(row.len() as u16);
-            for (position, (value, column)) in row.iter().zip(columns).enumerate() {
-                let length_at = out.len();
-                if value.is_null() {
-                    // The only value of `void` is not NULL, but empty.
-                    out.put_i32(if column.ty == Type::VOID { 0 } else { -1 });
-                    continue;
-                }
-                out.put_i32(0);
-                if formats.is_binary(position) {
-                    binary::write(value, column.ty, context, out)?;
-                } else {
-                    scratch.clear();
-                    text::write(value, column.ty, context, scratch)?;
-                    out.put_slice(scratch.as_bytes());
-                }
-                if out.len() - start > ROW_BYTES {
-                    bail!(PROGRAM_LIMIT_EXCEEDED, "a row of the result exceeds {} MiB", ROW_BYTES >> 20);
-                }
-                set_length(out, length_at, 4);
+        self.large_message(b'D', row.len().min(columns.len()), |position, out, scratch| {
+            let (value, ty, length_at) = (&row[position], columns[position].ty, out.len());
+            if value.is_null() {
+                // The only value of `void` is not NULL, but empty.
+                out.put_i32(if ty == Type::VOID { 0 } else { -1 });
+                return Ok(());
             }
+            out.put_i32(0);
+            if formats.is_binary(position) {
+                binary::write(value, ty, context, out)?;
+            } else {
+                scratch.clear();
+                text::write(value, ty, context, scratch)?;
+                out.put_slice(scratch.as_bytes());
+            }
+            set_length(out, length_at, 4);
             Ok(())
         })
     }
