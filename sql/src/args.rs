@@ -17,7 +17,13 @@ Examples:
   kv-sql --listen 127.0.0.1:5433            use another port
   kv-sql --endpoints kv-1:7400,kv-2:7400    serve another cluster
 
-Any user and any database name are accepted, without a password. All of them see the same tables.";
+Any user and any database name are accepted, without a password. All of them see the same tables.
+
+Exit codes:
+  0     stopped by SIGTERM or SIGINT
+  64    wrong flags, a port in use, or a cluster that refuses the gateway
+  69    the cluster cannot be reached
+  70    the catalog is damaged, or was written by a newer kv-sql";
 
 /// Serve SQL on a KvCluster, for the clients of PostgreSQL
 #[derive(Parser, Debug)]
@@ -80,14 +86,9 @@ struct Tls {
 struct Endpoints(Vec<String>);
 
 impl Args {
-    /// Returns the addresses of the nodes.
-    pub fn endpoints(&self) -> Vec<String> {
-        self.endpoints.iter().flat_map(|list| list.0.clone()).collect()
-    }
-
     /// Returns how to connect to the cluster.
     pub fn cluster(&self) -> Builder {
-        let builder = Client::builder(self.endpoints());
+        let builder = Client::builder(self.endpoints.iter().flat_map(|list| list.0.clone()));
         let Tls { on, ca_file, cert_file, key_file, name, token_file } = &self.tls;
         if !on && ca_file.is_none() && cert_file.is_none() && name.is_none() && token_file.is_none() {
             return builder;

@@ -2,12 +2,14 @@
 
 mod args;
 mod connection;
+mod failure;
 mod handshake;
 mod link;
 mod reader;
 mod registry;
 mod server;
 mod store;
+mod witness;
 
 use std::io::{IsTerminal, Write};
 use std::process::ExitCode;
@@ -16,6 +18,7 @@ use clap::Parser;
 use tracing_subscriber::EnvFilter;
 
 use crate::args::Args;
+use crate::failure::{CONFIGURATION, Failure};
 
 /// Rows are allocated on one thread and freed on another, which is slow with the allocator of the C library.
 #[global_allocator]
@@ -24,9 +27,18 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 /// The stack of a thread, in bytes. Parsing, binding and running a statement recurse as deeply as it is nested. Only the
 /// part that has been used takes memory.
 const STACK_BYTES: usize = 64 << 20;
+/// How many threads there may be beyond one for each core, so that long computations do not hold up other sessions.
+const SPARE_THREADS: usize = 4;
 
 fn main() -> ExitCode {
-    let args = Args::parse();
+    let args = match Args::try_parse() {
+        Ok(args) => args,
+        Err(error) => {
+            // The help and the version are errors too. Their reader may be gone.
+            let _ = error.print();
+            return if error.use_stderr() { CONFIGURATION.into() } else { ExitCode::SUCCESS };
+        }
+    };
     tracing_subscriber::fmt()
         .with_env_filter(EnvFilter::new(spelling::log_filter(&args.log_level)))
         .with_writer(std::io::stderr)
@@ -38,14 +50,17 @@ fn main() -> ExitCode {
         Err(failure) => {
             // Standard error may be closed.
             let _ = writeln!(std::io::stderr(), "kv-sql: {failure}");
-            ExitCode::FAILURE
+            failure.exit_code().into()
         }
     }
 }
 
-fn run(args: Args) -> Result<(), server::Failure> {
-    let runtime =
-        tokio::runtime::Builder::new_multi_thread().thread_stack_size(STACK_BYTES).enable_all().build()?;
+fn run(args: Args) -> Result<(), Failure> {
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .thread_stack_size(STACK_BYTES)
+        .max_blocking_threads(SPARE_THREADS)
+        .enable_all()
+        .build()?;
     let result = runtime.block_on(server::run(args));
     runtime.shutdown_background();
     result

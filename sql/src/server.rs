@@ -7,9 +7,8 @@ use std::time::Duration;
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use sql_session::Gateway;
-use sql_txn::{Database, Limits};
+use sql_txn::Database;
 use sql_types::Budget;
-use thiserror::Error;
 use tokio::net::{TcpListener, TcpSocket};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::task::JoinSet;
@@ -17,6 +16,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::args::Args;
 use crate::connection::{self, Shared};
+use crate::failure::Failure;
 use crate::registry::{Phase, Registry};
 use crate::store::ClusterStore;
 
@@ -28,28 +28,10 @@ const BACKLOG: u32 = 4096;
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// How often abandoned temporary schemas are dropped.
 const SWEEP_PERIOD: Duration = Duration::from_secs(10);
+/// How often the version of the catalog is read.
+const WATCH_PERIOD: Duration = Duration::from_millis(500);
 /// How long sessions get to finish a commit and to drop their temporary schemas, once they have been told to stop.
 const STOP_TIME: Duration = Duration::from_secs(10);
-
-/// Why the gateway cannot start.
-#[derive(Debug, Error)]
-pub enum Failure {
-    #[error(
-        "cannot listen on {0}, because another program does, perhaps PostgreSQL or another kv-sql. Stop that, or choose \
-         another port, as in --listen 127.0.0.1:5433"
-    )]
-    PortTaken(SocketAddr),
-    #[error("cannot listen on {0}: {1}")]
-    Listen(SocketAddr, io::Error),
-    #[error(
-        "cannot reach the cluster at {0}: {1}\nStart one with `kv-node dev`, or name its nodes with --endpoints."
-    )]
-    Cluster(String, Box<client::Error>),
-    #[error("cannot read the catalog: {}", .0.message)]
-    Catalog(sql_types::Error),
-    #[error(transparent)]
-    System(#[from] io::Error),
-}
 
 /// SIGTERM and SIGINT.
 struct StopSignals([Signal; 2]);
@@ -66,26 +48,72 @@ impl StopSignals {
 
 /// Serves clients until a signal arrives.
 pub async fn run(args: Args) -> Result<(), Failure> {
+    let mut signals = StopSignals([signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?]);
     let listener = listen(args.listen).map_err(|error| match error.kind() {
         io::ErrorKind::AddrInUse => Failure::PortTaken(args.listen),
         _ => Failure::Listen(args.listen, error),
     })?;
-    let unreachable = |error| Failure::Cluster(args.endpoints().join(","), Box::new(error));
-    let client = args.cluster().connect().await.map_err(unreachable)?;
-    let database = Database::new(Arc::new(ClusterStore::new(client, Limits::default())), rand::random());
-    database.refresh().await.map_err(Failure::Catalog)?;
-
     // The other half is for the program, the catalog, the plans, answers of the store, and what the allocator holds back.
-    let (budget, connections) = (Budget::new(args.memory_bytes / 2), args.connections as usize);
-    let gateway = Gateway::new(database.clone(), budget.clone(), args.memory_bytes / 32, connections);
-    let shared = Arc::new(Shared { gateway: gateway.clone(), budget, registry: Registry::new(connections) });
-    tokio::spawn(async move { database.maintain().await });
-    tokio::spawn(sweep(gateway));
-
-    let mut signals = StopSignals([signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?]);
+    let budget = Budget::new(args.memory_bytes / 2);
     let mut tasks = JoinSet::new();
-    // Standard output may be closed.
-    let _ = writeln!(io::stdout(), "listening on {}", listener.local_addr()?);
+    let service = loop {
+        let service = tokio::select! {
+            service = Service::start(&args, budget.clone()) => service?,
+            () = signals.next() => return Ok(()),
+        };
+        // Standard output may be closed.
+        let _ = writeln!(io::stdout(), "listening on {}", listener.local_addr()?);
+        tokio::select! {
+            () = accept(&listener, &service.shared, args.connections as usize, &mut tasks) => {}
+            () = service.store.witness.wait() => {}
+            () = signals.next() => break service,
+        }
+        tracing::warn!(
+            "the data of SQL has been deleted or replaced; closing all connections, and starting afresh"
+        );
+        service.shared.registry.enter(Phase::Stopping);
+    };
+
+    drop(listener);
+    tracing::info!("stopping as soon as the open transactions have ended");
+    service.shared.registry.enter(Phase::Draining);
+    tokio::select! {
+        _ = timeout(args.shutdown_timeout, join(&mut tasks)) => {}
+        () = signals.next() => {}
+    }
+    service.shared.registry.enter(Phase::Stopping);
+    if timeout(STOP_TIME, join(&mut tasks)).await.is_err() {
+        tracing::warn!(sessions = tasks.len(), "stopping although sessions are still busy");
+    }
+    Ok(())
+}
+
+/// All that the gateway knows about a cluster.
+struct Service {
+    store: Arc<ClusterStore>,
+    shared: Arc<Shared>,
+    /// They end when this is dropped.
+    _chores: JoinSet<()>,
+}
+
+impl Service {
+    async fn start(args: &Args, budget: Budget) -> Result<Self, Failure> {
+        let store = Arc::new(ClusterStore::new(args.cluster().connect().await?));
+        let database = Database::new(store.clone(), rand::random());
+        database.refresh().await.map_err(Failure::Catalog)?;
+        let connections = args.connections as usize;
+        let gateway = Gateway::new(database.clone(), budget.clone(), args.memory_bytes / 32, connections);
+        let mut chores = JoinSet::new();
+        chores.spawn(sweep(gateway.clone()));
+        chores.spawn(watch(database.clone()));
+        chores.spawn(async move { database.maintain().await });
+        let shared = Arc::new(Shared { gateway, budget, registry: Registry::new(connections) });
+        Ok(Self { store, shared, _chores: chores })
+    }
+}
+
+/// Starts a task for each client. It never returns.
+async fn accept(listener: &TcpListener, shared: &Arc<Shared>, connections: usize, tasks: &mut JoinSet<()>) {
     loop {
         tokio::select! {
             accepted = listener.accept(), if tasks.len() < connections + SPARE_SOCKETS => match accepted {
@@ -96,22 +124,23 @@ pub async fn run(args: Args) -> Result<(), Failure> {
                 }
             },
             Some(_) = tasks.join_next() => {}
-            () = signals.next() => break,
         }
     }
+}
 
-    drop(listener);
-    tracing::info!("stopping as soon as the open transactions have ended");
-    shared.registry.enter(Phase::Draining);
-    tokio::select! {
-        _ = timeout(args.shutdown_timeout, join(&mut tasks)) => {}
-        () = signals.next() => {}
+/// Reads the catalog's version even while no client does, so that replaced data is noticed, and logs outages.
+async fn watch(database: Database) {
+    let mut was_readable = true;
+    loop {
+        sleep(WATCH_PERIOD).await;
+        let result = database.refresh().await;
+        match (&result, was_readable) {
+            (Err(error), true) => tracing::warn!("cannot read the catalog: {}", error.message),
+            (Ok(_), false) => tracing::info!("the catalog can be read again"),
+            _ => {}
+        }
+        was_readable = result.is_ok();
     }
-    shared.registry.enter(Phase::Stopping);
-    if timeout(STOP_TIME, join(&mut tasks)).await.is_err() {
-        tracing::warn!(sessions = tasks.len(), "stopping although sessions still wait for the cluster");
-    }
-    Ok(())
 }
 
 fn listen(address: SocketAddr) -> io::Result<TcpListener> {

@@ -1,28 +1,49 @@
 //! The store of the gateway: a cluster, through the client library.
 
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use bytes::Bytes;
 use client::{Client, Consistency, Scan, Test, WriteResponse};
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, join_all};
+use sql_catalog::keys;
 use sql_txn::{Condition, Limits, Outcome, Page, Priority, Read, Span, Store, Write, conflict, too_large};
 use sql_types::{Error, Result, error};
 use tokio::runtime::Handle;
 
+use crate::witness::{Version, Witness};
+
 /// By default, claims have expired after this time, so there is no point in releasing them later.
 const RELEASE_DEADLINE: Duration = Duration::from_secs(1);
+/// What a node calls the numbers that `batch_operations` limits.
+const COUNTS: [&str; 2] = ["the number of conditions", "the number of operations"];
+/// A write needs room for the version of the catalog, and for something else.
+const LEAST_OPERATIONS: usize = 2;
 
 /// A cluster as the store of a gateway.
 pub struct ClusterStore {
     client: Client,
-    limits: Limits,
+    /// How many operations a write may have. Nodes only tell their limit when a write exceeds it.
+    operations: AtomicUsize,
+    pub witness: Witness,
 }
 
 impl ClusterStore {
-    /// Returns the store. `limits` should be those of the nodes.
-    pub fn new(client: Client, limits: Limits) -> Self {
-        Self { client, limits }
+    pub fn new(client: Client) -> Self {
+        Self { client, operations: Limits::default().operations.into(), witness: Witness::default() }
+    }
+
+    /// Adopts the nodes' limit, which a write with this many changes has exceeded. If only its conditions did, the next
+    /// try merges its reads until they fit.
+    fn learn_limit(&self, limit: u64, changes: usize) -> Result<Outcome> {
+        let limit = usize::try_from(limit).unwrap_or(usize::MAX).max(LEAST_OPERATIONS);
+        if self.operations.fetch_min(limit, Relaxed) > limit && changes <= limit {
+            return Ok(Outcome::Rejected);
+        }
+        Err(too_large(format!("The nodes allow {limit} rows and index entries in one transaction."))
+            .with_hint("Work on fewer rows in each transaction, or upgrade the nodes and raise their batch_operations."))
     }
 
     fn reading(&self, at: Option<u64>) -> Client {
@@ -32,13 +53,18 @@ impl ClusterStore {
 
 impl Store for ClusterStore {
     fn limits(&self) -> Limits {
-        self.limits
+        Limits { operations: self.operations.load(Relaxed), ..Limits::default() }
     }
 
     fn get(&self, key: Bytes, at: Option<u64>) -> BoxFuture<'_, Result<Read>> {
         Box::pin(async move {
+            let earlier = (at.is_none() && key == keys::VERSION).then(|| self.witness.latest());
             let answer = self.reading(at).get(key).await.map_err(sql_error)?;
             let (value, written) = answer.value.map(|found| (found.value, found.version)).unzip();
+            if let Some(earlier) = earlier {
+                self.witness.saw(&earlier, Version { value: value.clone(), written });
+            }
+            self.witness.check()?;
             Ok(Read { value, written, timestamp: answer.timestamp })
         })
     }
@@ -54,6 +80,7 @@ impl Store for ClusterStore {
             let scan = Scan::range(span.start.clone(), span.end.clone()).limit(limit as u64);
             let scan = if reverse { scan.reverse() } else { scan };
             let answer = self.reading(at).scan(&scan).await.map_err(sql_error)?;
+            self.witness.check()?;
             let rest = answer.resume.map(|resume| match reverse {
                 true => Span { end: resume, ..span },
                 false => Span { start: resume, ..span },
@@ -64,6 +91,8 @@ impl Store for ClusterStore {
     }
 
     fn write(&self, Write { conditions, changes, priority }: Write) -> BoxFuture<'_, Result<Outcome>> {
+        let count = changes.len();
+        let version = changes.iter().find(|(key, _)| key == keys::VERSION).map(|(_, value)| value.clone());
         let write = conditions.into_iter().fold(client::Write::new(), |write, condition| match condition {
             Condition::Unchanged(span, since) if span.is_key() => write.when_unchanged(span.start, since),
             Condition::Unchanged(span, since) => write.when_range_unchanged(span.start, span.end, since),
@@ -75,8 +104,17 @@ impl Store for ClusterStore {
             None => write.delete(key),
         });
         Box::pin(async move {
+            self.witness.check()?;
             match self.client.commit(priority.map(to_client), write).await {
-                Ok(answer) => Ok(outcome(&answer)),
+                Ok(answer) => {
+                    if let (Some(value), None) = (version, &answer.failure) {
+                        self.witness.saw(&Version::default(), Version { value, written: None });
+                    }
+                    Ok(outcome(&answer))
+                }
+                Err(client::Error::TooLarge { what, limit, .. }) if COUNTS.contains(&&*what) => {
+                    self.learn_limit(limit, count)
+                }
                 Err(client::Error::Conflict { .. }) => Ok(Outcome::Rejected),
                 Err(client::Error::CommitUnknown { write, .. }) => {
                     Ok(Outcome::Unknown(Some(write.to_string())))
@@ -147,6 +185,9 @@ fn sql_error(error: client::Error) -> Error {
         client::Error::Conflict { .. } => conflict(),
         client::Error::TooOld { .. } => {
             conflict().with_detail("The transaction is older than the versions that the cluster keeps.")
+        }
+        client::Error::NeedsUpgrade { .. } | client::Error::SpansRanges { .. } => {
+            error!(SYSTEM_ERROR, "the cluster is too old for SQL: {error}").with_hint("Upgrade all nodes.")
         }
         client::Error::TooLarge { what, size, limit } => too_large(format!(
             "The cluster refused it, because {what} is {size} and the limit is {limit}. The rows that a transaction \
