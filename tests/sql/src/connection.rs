@@ -79,6 +79,8 @@ impl Answer {
 pub struct Connection {
     socket: TcpStream,
     received: BytesMut,
+    /// The process id and the secret of its session.
+    key: Bytes,
 }
 
 impl Connection {
@@ -86,7 +88,7 @@ impl Connection {
     pub async fn open(address: SocketAddr) -> io::Result<Self> {
         let socket = TcpStream::connect(address).await?;
         socket.set_nodelay(true)?;
-        let mut connection = Self { socket, received: BytesMut::new() };
+        let mut connection = Self { socket, received: BytesMut::new(), key: Bytes::new() };
         let mut startup = BytesMut::new();
         frontend::startup_message([("user", "postgres"), ("TimeZone", "UTC")], &mut startup)?;
         match connection.exchange(&startup).await?.failure {
@@ -133,6 +135,17 @@ impl Connection {
         Ok(self.exchange(&request).await?.columns)
     }
 
+    /// Sends any bytes without waiting for an answer. [`Connection::exchange`] reads that later.
+    pub async fn write(&mut self, request: &[u8]) {
+        self.socket.write_all(request).await.unwrap();
+    }
+
+    /// Returns the message that cancels its statement, if that is sent on another connection.
+    #[must_use]
+    pub fn cancel_request(&self) -> Vec<u8> {
+        [&(8 + self.key.len() as u32).to_be_bytes()[..], &80_877_102_u32.to_be_bytes(), &self.key].concat()
+    }
+
     /// Sends any messages, and reads up to `ReadyForQuery`, or up to an error after which the server hangs up.
     pub async fn exchange(&mut self, request: &[u8]) -> io::Result<Answer> {
         self.socket.write_all(request).await?;
@@ -145,6 +158,7 @@ impl Connection {
             match kind {
                 b'T' => answer.columns = (0..body.get_u16()).map(|_| column(&mut body)).collect(),
                 b'D' => answer.rows.push((0..body.get_u16()).map(|_| cell(&mut body)).collect()),
+                b'K' => self.key = body,
                 b'C' => answer.tags.push(string(&mut body)),
                 b'E' => answer.failure = Some(failure(body)),
                 b'Z' => return Ok(Answer { status: body.get_u8().into(), ..answer }),

@@ -36,12 +36,18 @@ impl Gateway {
         (cluster, gateway)
     }
 
-    /// Starts a gateway, and waits until it listens.
-    pub async fn start(cluster: &Cluster, flags: &[&str]) -> Self {
+    /// Returns the command that runs a gateway on a free port. Flags take precedence over that.
+    #[must_use]
+    pub fn command(cluster: &Cluster) -> Command {
         let endpoints = Vec::from_iter(cluster.nodes.iter().map(|node| node.client_address().to_string()));
         let mut command = Command::new(kv_sql());
-        command.args(["--listen", "127.0.0.1:0", "--endpoints", &endpoints.join(",")]).args(flags);
-        let mut child = command.stdout(Stdio::piped()).kill_on_drop(true).spawn().unwrap();
+        command.env("KV_SQL_LISTEN", "127.0.0.1:0").env("KV_SQL_ENDPOINTS", endpoints.join(",")).kill_on_drop(true);
+        command
+    }
+
+    /// Starts a gateway, and waits until it listens.
+    pub async fn start(cluster: &Cluster, flags: &[&str]) -> Self {
+        let mut child = Self::command(cluster).args(flags).stdout(Stdio::piped()).spawn().unwrap();
         let mut lines = BufReader::new(child.stdout.as_mut().unwrap()).lines();
         let address = loop {
             let line = lines.next_line().await.unwrap().expect("kv-sql ended before it listened");

@@ -1,0 +1,92 @@
+//! Cancel requests, timeouts, and clients that stall.
+
+use std::time::{Duration, Instant};
+
+use futures_util::future::join_all;
+use sql_tests::{Connection, Gateway};
+use tokio::time::timeout;
+
+use crate::protocol::script::{converse, encode};
+
+/// Each takes minutes, in another part of the gateway.
+const SLOW: [&str; 6] = [
+    "SELECT count(*) FROM generate_series(1, 100000) a, generate_series(1, 100000) b",
+    "SELECT count(md5(repeat('x', 4000000 + g))) FROM generate_series(1, 100000) g",
+    "SELECT count(factorial(32000 - g % 2)) FROM generate_series(1, 100000) g",
+    "SELECT repeat('a', 3000000) LIKE '%' || repeat('a_', 100000) || 'b%'",
+    "SELECT length(regexp_replace(repeat('a', 1000000), 'a*b|a', 'x', 'g'))",
+    "DECLARE c CURSOR WITH HOLD FOR SELECT g FROM generate_series(1, 1000000000) g WHERE g % 100000000 = 0",
+];
+/// What counts as soon on a busy machine.
+const SOON: Duration = Duration::from_secs(10);
+
+/// Cancels the statement of a connection. A request that overtakes its statement has no effect, so it is repeated.
+async fn cancel(gateway: &Gateway, connection: &mut Connection) -> Option<String> {
+    let request = connection.cancel_request();
+    let repeat = async {
+        loop {
+            assert_eq!(converse(gateway.address, &request).await, [""; 0]);
+        }
+    };
+    tokio::select! {
+        answer = timeout(SOON, connection.exchange(&[])) => Some(answer.ok()?.unwrap().failure?.state),
+        () = repeat => None,
+    }
+}
+
+#[tokio::test]
+async fn slow_statements_time_out() {
+    let (_cluster, gateway) = Gateway::with_node(&[]).await;
+    let mut connection = gateway.connect().await;
+    for sql in SLOW {
+        connection.rows("SET statement_timeout = '100ms'").await;
+        assert_eq!(timeout(SOON, connection.query(sql)).await.expect(sql).state(), Some("57014"), "{sql}");
+    }
+}
+
+#[tokio::test]
+async fn slow_statements_starve_nobody_and_can_be_canceled() {
+    let (_cluster, gateway) = Gateway::with_node(&[]).await;
+    let mut busy = join_all(SLOW.map(|_| gateway.connect())).await;
+    for (connection, sql) in busy.iter_mut().zip(SLOW) {
+        connection.write(&encode(&format!("Query {sql}"))).await;
+    }
+    let quick = async { gateway.connect().await.rows("CREATE TABLE t AS SELECT 1; TABLE t").await };
+    assert_eq!(timeout(SOON, quick).await.unwrap(), ["1"]);
+    for (connection, sql) in busy.iter_mut().zip(SLOW) {
+        assert_eq!(cancel(&gateway, connection).await.as_deref(), Some("57014"), "{sql}");
+    }
+}
+
+#[tokio::test]
+async fn cancel_request_needs_the_secret_and_a_statement() {
+    let (_cluster, gateway) = Gateway::with_node(&[]).await;
+    let mut connection = gateway.connect().await;
+    let mut request = connection.cancel_request();
+    converse(gateway.address, &request).await;
+    connection.rows("SET statement_timeout = '1s'; SELECT count(*) FROM generate_series(1, 2000)").await;
+    connection.write(&encode(&format!("Query {}", SLOW[0]))).await;
+    request[15] ^= 1;
+    converse(gateway.address, &request).await;
+    assert!(connection.exchange(&[]).await.unwrap().failure.unwrap().message.ends_with("statement timeout"));
+}
+
+#[tokio::test]
+async fn silent_sessions_end_and_their_writes_vanish() {
+    let (_cluster, gateway) = Gateway::with_node(&[]).await;
+    let mut other = gateway.connect().await;
+    other.rows("CREATE TABLE t (id int PRIMARY KEY)").await;
+    for (sql, state) in [
+        ("SET idle_in_transaction_session_timeout = 50; BEGIN; INSERT INTO t VALUES (1)", "25P03"),
+        ("SET idle_session_timeout = 50", "57P05"),
+    ] {
+        let (mut connection, start) = (gateway.connect().await, Instant::now());
+        connection.rows(sql).await;
+        assert_eq!(connection.exchange(&[]).await.unwrap().state(), Some(state));
+        assert!(start.elapsed() >= Duration::from_millis(50));
+    }
+    let mut deaf = gateway.connect().await;
+    deaf.rows("BEGIN; INSERT INTO t VALUES (1); SELECT * FROM t FOR UPDATE").await;
+    deaf.write(&encode("Query SELECT repeat('x', 100000) FROM generate_series(1, 1000000)")).await;
+    assert_eq!(other.rows("INSERT INTO t VALUES (1); TABLE t").await, ["1"]);
+}

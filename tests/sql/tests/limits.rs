@@ -1,0 +1,148 @@
+//! The limits of statements and connections, and the memory of a gateway that clients try to exhaust.
+
+use futures_util::future::join_all;
+use rustix::process::{Pid, Resource, Rlimit, prlimit};
+use sql_tests::{Connection, Gateway};
+use testing::{Cluster, wait_until};
+
+use crate::protocol::script::{converse, encode, encode_all, message};
+
+const MEMORY_MIB: u64 = 256;
+const ENDLESS: &str = "generate_series(1, 1000000000) g";
+
+/// Returns a figure of `/proc/PID/status`, in MiB.
+fn status(gateway: &Gateway, name: &str) -> u64 {
+    let status = std::fs::read_to_string(format!("/proc/{}/status", gateway.id())).unwrap();
+    let line = status.lines().find_map(|line| line.strip_prefix(name)).unwrap();
+    line.trim_matches(|letter: char| !letter.is_ascii_digit()).parse::<u64>().unwrap() >> 10
+}
+
+/// Starts a gateway that dies if it maps much more than its memory.
+async fn capped() -> (Cluster, Gateway) {
+    let (cluster, gateway) = Gateway::with_node(&["--memory-bytes", &format!("{MEMORY_MIB}MiB")]).await;
+    // Stacks and the reserve of the allocator count too, although they are hardly used.
+    let cap = Some((status(&gateway, "VmData") + 2 * MEMORY_MIB) << 20);
+    prlimit(Pid::from_raw(gateway.id().cast_signed()), Resource::Data, Rlimit { current: cap, maximum: cap }).unwrap();
+    (cluster, gateway)
+}
+
+fn assert_within_memory(gateway: &Gateway, after: &str) {
+    let peak = status(gateway, "VmHWM");
+    assert!(peak <= MEMORY_MIB, "{peak} MiB after {after:.200}");
+}
+
+fn list(count: usize, item: impl Fn(usize) -> String) -> String {
+    Vec::from_iter((0..count).map(item)).join(", ")
+}
+
+#[tokio::test]
+async fn large_statements_are_refused_within_the_memory() {
+    let (_cluster, gateway) = capped().await;
+    let mut connection = gateway.connect().await;
+    let values = list(60, |n| format!("repeat('x', 9000000 + g + {n})"));
+    let wide = format!("SELECT repeat('x', 1000) || g AS s FROM {ENDLESS}");
+    for (sql, state) in [
+        (format!("{wide} ORDER BY 1"), "53200"),
+        (format!("{wide} GROUP BY 1"), "53200"),
+        (format!("SELECT count(*) FROM ({wide}) a JOIN ({wide}) b USING (s)"), "53200"),
+        (format!("SELECT count(DISTINCT s) FROM ({wide}) a"), "53200"),
+        (format!("DECLARE c CURSOR WITH HOLD FOR {wide}"), "53200"),
+        (format!("SELECT string_agg(s, ',') FROM ({wide}) a"), "54000"),
+        (format!("SELECT array_agg(s) FROM ({wide}) a"), "54000"),
+        (format!("SELECT {values} FROM {ENDLESS}"), "53200"),
+        (format!("SELECT concat({values}) FROM {ENDLESS}"), "53200"),
+        (format!("SELECT {}", values.replace("+ g", "")), "53200"),
+        (format!("SELECT 1 IN ({}1)", "1,".repeat(500_000)), "53200"),
+        ("SELECT repeat('x', 2000000000)".to_owned(), "54000"),
+        ("SELECT repeat('[', 1000000)::jsonb".to_owned(), "54001"),
+        ("SELECT 'a' ~ '((a{200}){200}){200}'".to_owned(), "54001"),
+        ("SELECT 10::numeric ^ 1e9".to_owned(), "22003"),
+        (format!("SELECT {}1{}", "(".repeat(15_000), ")".repeat(15_000)), "54001"),
+        (format!("SELECT 1{}", "+1".repeat(15_000)), "54001"),
+        (format!("SELECT '{}'", "x".repeat(17 << 20)), "54000"),
+    ] {
+        assert_eq!(connection.query(&sql).await.state(), Some(state), "{sql:.200}");
+        assert_within_memory(&gateway, &sql);
+    }
+    // Values that are gone no longer count, and a result may be larger than the memory.
+    assert_eq!(connection.rows("SELECT sum(octet_length(repeat('x', 1000000 + g))) FROM generate_series(1, 300) g").await, ["300045150"]);
+    assert_eq!(connection.query("SELECT repeat('x', 1000000) FROM generate_series(1, 300)").await.rows.len(), 300);
+    let chain = list(900, |n| format!("a{} AS MATERIALIZED (SELECT x + 1 AS x FROM a{n})", n + 1));
+    assert_eq!(connection.rows(&format!("WITH a0 AS (SELECT 0 AS x), {chain} TABLE a900")).await, ["900"]);
+    assert_within_memory(&gateway, "all");
+}
+
+#[tokio::test]
+async fn what_a_session_keeps_is_limited() {
+    let (_cluster, gateway) = capped().await;
+    let text = "x".repeat(1 << 20);
+    let kinds: [&dyn Fn(usize) -> String; 5] = [
+        &|n| format!("Parse s{n} | SELECT '{text}'"),
+        &|n| format!("Bind p{n} | s | {text}"),
+        &|n| format!("Query SELECT set_config('my.s{n}', repeat('x', 1000000), false) IS NULL"),
+        &|n| format!("Query SAVEPOINT s{n}; SELECT set_config('my.s', repeat('x', 1000000), true) IS NULL"),
+        &|n| format!("Query DECLARE c{n} CURSOR FOR SELECT repeat('x', 1000000 + g) FROM {ENDLESS}; MOVE c{n}"),
+    ];
+    for line in kinds {
+        let mut connection = gateway.connect().await;
+        connection.rows("BEGIN; PREPARE s AS SELECT $1").await;
+        let mut failure = None;
+        for n in 0..100 {
+            let line = line(n);
+            let end = if line.starts_with("Query") { "Flush" } else { "Sync" };
+            failure = connection.exchange(&encode_all(&[&line, end])).await.unwrap().failure;
+            if failure.is_some() {
+                break;
+            }
+        }
+        assert_eq!(failure.map(|failure| failure.state).as_deref(), Some("53200"), "{:.50}", line(0));
+        connection.rows("ROLLBACK").await;
+        connection.rows("DISCARD ALL").await;
+        assert_within_memory(&gateway, &line(0));
+    }
+}
+
+#[tokio::test]
+async fn transaction_that_is_too_long_to_replay_still_commits() {
+    let (_cluster, gateway) = capped().await;
+    let mut connection = gateway.connect().await;
+    connection.rows("BEGIN; CREATE TABLE t (id int); PREPARE s AS SELECT $1 IS NULL OR $1 = ''").await;
+    let request = encode_all(&[&format!("Bind | s | {}", "x".repeat(4 << 20)), "Execute", "Sync"]);
+    for _ in 0..80 {
+        assert_eq!(connection.exchange(&request).await.unwrap().failure, None);
+    }
+    assert_eq!(connection.rows("COMMIT; SELECT count(*) FROM t").await, ["0"]);
+    assert_within_memory(&gateway, "the commit");
+}
+
+#[tokio::test]
+async fn many_large_messages_fit_or_are_refused() {
+    let (_cluster, gateway) = capped().await;
+    let mut stalled = join_all((0..40).map(|_| gateway.connect())).await;
+    for connection in &mut stalled {
+        connection.write(b"Q\x00\xff\x00\x00SELECT").await;
+    }
+    let bind = format!("Run SELECT octet_length($1) | 25 | {}", "x".repeat((16 << 20) - 100));
+    let request = encode_all(&[&bind, "Sync"]);
+    assert_eq!(gateway.connect().await.exchange(&request).await.unwrap().lines(), ["16777116"]);
+
+    let mut connections = join_all((0..30).map(|_| gateway.connect())).await;
+    for answer in join_all(connections.iter_mut().map(|connection| connection.exchange(&request))).await {
+        assert!(matches!(answer.unwrap().state(), None | Some("53200")));
+    }
+    assert_eq!(connections[0].rows("SELECT 1").await, ["1"]);
+    assert_within_memory(&gateway, "the messages");
+    let garbage = [encode(crate::protocol::START), b"Q\x7f\xff\xff\xff".into(), message(b"X", b"")].concat();
+    assert_eq!(converse(gateway.address, &garbage).await.last().unwrap(), "E FATAL 08P01");
+}
+
+#[tokio::test]
+async fn connections_are_limited() {
+    let (_cluster, gateway) = Gateway::with_node(&["--connections", "2"]).await;
+    let (_first, mut second) = (gateway.connect().await, gateway.connect().await);
+    assert_eq!(converse(gateway.address, &encode(crate::protocol::START)).await, ["E FATAL 53300"]);
+    // A client that vanishes gives up its place even while its statement runs.
+    second.write(&encode(&format!("Query SELECT count(*) FROM {ENDLESS}"))).await;
+    drop(second);
+    wait_until("there is a place", async || Connection::open(gateway.address).await.ok()).await;
+}

@@ -1,0 +1,105 @@
+//! Starting and stopping, and clusters that are not as the gateway expects.
+
+use client::Client;
+use sql_tests::{Connection, Gateway};
+use testing::{Cluster, Options, Signal, wait_until};
+
+use crate::protocol::script::encode;
+
+/// Returns the exit code and the message of a gateway that cannot start.
+async fn failure(cluster: &Cluster, flags: &[&str]) -> (i32, String) {
+    let output = Gateway::command(cluster).args(flags).output().await.unwrap();
+    (output.status.code().unwrap(), String::from_utf8(output.stderr).unwrap())
+}
+
+async fn client(cluster: &Cluster) -> Client {
+    Client::connect([cluster.nodes[0].client_address().to_string()]).await.unwrap()
+}
+
+#[tokio::test]
+async fn mistakes_are_explained() {
+    let (mut cluster, gateway) = Gateway::with_node(&[]).await;
+    for (flags, advice) in [
+        (["--listen", &gateway.address.to_string()], "choose another port"),
+        (["--listen", "0.0.0.0:0"], "only on loopback"),
+        (["--memory-bytes", "1MiB"], "at least 64MiB"),
+        (["--tls-ca-file", "missing.pem"], "missing.pem"),
+    ] {
+        let (code, message) = failure(&cluster, &flags).await;
+        assert!(code == 64 && message.contains(advice), "{code}: {message}");
+    }
+    client(&cluster).await.put(&b"\xffsql/c\0\0\x40\0"[..], "\x02{}").await.unwrap();
+    client(&cluster).await.put(sql_catalog::keys::VERSION, &b"\0\0\0\0\0\0\0\x01"[..]).await.unwrap();
+    let (code, message) = failure(&cluster, &[]).await;
+    assert!(code == 70 && message.contains("newer kv-sql"), "{code}: {message}");
+    assert_eq!(gateway.connect().await.query("TABLE t").await.state(), Some("XX001"));
+
+    cluster.nodes[0].kill();
+    let (code, message) = failure(&cluster, &[]).await;
+    assert!(code == 69 && message.contains("kv-node dev"), "{code}: {message}");
+}
+
+#[tokio::test]
+async fn session_outlives_an_outage() {
+    let (mut cluster, gateway) = Gateway::with_node(&[]).await;
+    let mut connection = gateway.connect().await;
+    connection.rows("CREATE TABLE t AS SELECT 1").await;
+    cluster.nodes[0].kill();
+    assert_eq!(connection.query("TABLE t").await.state(), Some("58000"));
+    cluster.nodes[0].start();
+    cluster.leader().await;
+    assert_eq!(connection.rows("INSERT INTO t VALUES (2); TABLE t").await, ["1", "2"]);
+}
+
+#[tokio::test]
+async fn replaced_data_is_noticed_although_it_has_the_same_version() {
+    let (cluster, gateway) = Gateway::with_node(&[]).await;
+    let mut old = gateway.connect().await;
+    old.rows("CREATE TABLE t (id serial PRIMARY KEY, a int)").await;
+    old.rows("INSERT INTO t (a) VALUES (1)").await;
+    old.rows("TABLE t").await;
+    gateway.signal(Signal::STOP);
+    client(&cluster).await.delete_range(&b"\xffsql/"[..], &b"\xffsql0"[..]).await.unwrap();
+    let other = Gateway::start(&cluster, &[]).await;
+    other.connect().await.rows("CREATE TABLE t (b text, id serial PRIMARY KEY); INSERT INTO t VALUES ('x')").await;
+    gateway.signal(Signal::CONT);
+    assert_eq!(old.query("TABLE t").await.state(), Some("57P01"));
+    let mut new = wait_until("it has started afresh", async || Connection::open(gateway.address).await.ok()).await;
+    assert_eq!(new.rows("TABLE t").await, ["x|1"]);
+}
+
+#[tokio::test]
+async fn smaller_limit_of_the_nodes_is_adopted() {
+    let flags = vec!["--batch-operations=1000".to_owned()];
+    let cluster = Cluster::start(1, Options { flags, ..Options::default() }).await;
+    let (first, second) = (Gateway::start(&cluster, &[]).await, Gateway::start(&cluster, &[]).await);
+    let mut connection = first.connect().await;
+    connection.rows("CREATE TABLE t (id int PRIMARY KEY)").await;
+    connection.rows("BEGIN; INSERT INTO t SELECT generate_series(1, 1001)").await;
+    let failure = connection.query("COMMIT").await.failure.unwrap();
+    assert_eq!(failure.state, "54000");
+    // It reads more keys than a write has conditions.
+    let sql = "INSERT INTO t SELECT count(*) FROM t WHERE id = ANY (ARRAY(SELECT generate_series(1, 1500)))";
+    second.connect().await.rows(sql).await;
+    assert_eq!(connection.rows("TABLE t").await, ["0"]);
+}
+
+#[tokio::test]
+async fn stopping_lets_transactions_finish() {
+    let (cluster, mut gateway) = Gateway::with_node(&["--shutdown-timeout", "1min"]).await;
+    let (mut idle, mut busy) = (gateway.connect().await, gateway.connect().await);
+    busy.rows("BEGIN; CREATE TABLE t AS SELECT 1").await;
+    gateway.signal(Signal::TERM);
+    assert_eq!(idle.exchange(&[]).await.unwrap().state(), Some("57P01"));
+    busy.rows("COMMIT").await;
+    assert!(gateway.wait().await.success());
+
+    let mut gateway = Gateway::start(&cluster, &["--shutdown-timeout", "100ms"]).await;
+    let (mut slow, mut deaf) = (gateway.connect().await, gateway.connect().await);
+    assert_eq!(slow.rows("BEGIN; DELETE FROM t RETURNING *").await, ["1"]);
+    deaf.rows("BEGIN").await;
+    deaf.write(&encode("Query SELECT repeat('x', 100000) FROM generate_series(1, 1000000)")).await;
+    gateway.signal(Signal::TERM);
+    assert_eq!(slow.exchange(&[]).await.unwrap().state(), Some("57P01"));
+    assert!(gateway.wait().await.success());
+}
