@@ -8,4 +8,5 @@ mod explain;
 mod faults;
 mod index_builds;
 mod oracle;
+mod reads;
 mod simulation;

@@ -20,6 +20,8 @@ const SECONDARY_COST: f64 = 2.0;
 const SORT_COST: f64 = 2.5;
 /// How many of the `OR`s among the conditions are tried as unions of scans.
 const MAX_UNIONS: usize = 4;
+/// Bounds the arms of a union that replaces lists for several columns, because each arm is planned.
+const MAX_COMBINATIONS: f64 = 25_000.0;
 
 /// One way through one index.
 pub(super) struct Path {
@@ -162,7 +164,7 @@ impl<'a> Source<'a> {
         }
         let lists =
             constraints.iter().filter(|constraint| constraint.points().is_some_and(|count| count > 1.0));
-        let combinations = if lists.count() > 1 { points } else { 0.0 };
+        let combinations = if lists.count() > 1 { points.min(MAX_COMBINATIONS) } else { 0.0 };
         Path { secondary, equal, constraints, implied, order, combinations, read, cost }
     }
 

@@ -33,7 +33,14 @@ impl Column<'_> {
             Expr::Compare(comparison, sides) => self.comparison(*comparison, sides),
             Expr::NotDistinct(sides) => {
                 let equal = self.comparison(Comparison::Equal, sides)?.constraint;
-                Some(Found { constraint: Constraint::Any(vec![equal, Constraint::Null]), exact: false })
+                let constraint = match sides.iter().find(|side| self.is_known(side))? {
+                    Expr::Const(value, _) if !value.is_null() => equal,
+                    value => {
+                        let is_null = Constraint::When(Expr::IsNull(Box::new(value.clone())));
+                        Constraint::Any(vec![equal, Constraint::All(vec![Constraint::Null, is_null])])
+                    }
+                };
+                Some(Found { constraint, exact: false })
             }
             Expr::Var(..) if self.is(condition) => is(true),
             Expr::IsNull(operand) if self.is(operand) => exact(Constraint::Null),

@@ -74,8 +74,9 @@ impl Planner {
         let may_be_long = match &**array {
             Expr::Const(Value::Array(list), _) => list.elements.len() > SHORT_LIST,
             Expr::Array(list, _) => list.len() > SHORT_LIST,
-            Expr::Parameter(..) | Expr::Cast(..) => true,
-            _ => false,
+            Expr::Parameter(..) => true,
+            // For `ALL`, it would still be computed for each row, to see whether it is NULL.
+            _ => !all,
         };
         if !may_be_long || !self.analysis.is_within(array, &[].into()) || self.analysis.is_volatile(test) {
             return None;

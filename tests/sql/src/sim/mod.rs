@@ -8,6 +8,7 @@ mod bug;
 mod client;
 mod clock;
 mod data;
+mod reads;
 #[cfg(test)]
 mod schedules;
 mod serial;
@@ -29,6 +30,7 @@ use sql_txn::Database;
 
 pub use bug::Bug;
 use client::{Answer, Client, start_gateway};
+pub use reads::keys_read;
 use serial::Observed;
 use store::Cluster;
 

@@ -1,0 +1,92 @@
+//! Counts the keys that statements read.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use sql_session::Gateway;
+use sql_txn::{Database, Limits, Outcome, Page, Priority, Read, Span, Store, Write};
+use sql_types::{Budget, Result};
+
+use super::client::{Answer, Client};
+use super::store::{Cluster, Link, data_prefix};
+
+/// Runs statements that must succeed, without faults. Returns how many rows and index entries each has asked for or got.
+#[must_use]
+pub fn keys_read(statements: &[&str]) -> Vec<usize> {
+    let cluster = Cluster::new(0);
+    let store = Arc::new(Counting { link: Link::new(&cluster), keys: AtomicUsize::new(0) });
+    let gateway = Gateway::new(Database::new(store.clone(), 1 << 32), Budget::new(256 << 20), 128 << 20, 100);
+    let (mut client, mut counts) = (Client::connect(&cluster, &gateway), Vec::new());
+    cluster.clock.run(async {
+        for statement in statements {
+            let answer = client.run(statement, None).await;
+            assert!(matches!(answer, Answer::Done(_)), "{statement}: {answer:?}");
+            counts.push(store.keys.swap(0, Ordering::Relaxed));
+        }
+    });
+    counts
+}
+
+struct Counting {
+    link: Link,
+    keys: AtomicUsize,
+}
+
+impl Counting {
+    fn count(&self, key: &[u8]) {
+        self.keys.fetch_add(key.starts_with(&data_prefix()).into(), Ordering::Relaxed);
+    }
+}
+
+impl Store for Counting {
+    fn limits(&self) -> Limits {
+        self.link.limits()
+    }
+
+    fn get(&self, key: Bytes, at: Option<u64>) -> BoxFuture<'_, Result<Read>> {
+        self.count(&key);
+        self.link.get(key, at)
+    }
+
+    fn scan(
+        &self,
+        span: Span,
+        reverse: bool,
+        limit: usize,
+        at: Option<u64>,
+    ) -> BoxFuture<'_, Result<(Page, u64)>> {
+        Box::pin(async move {
+            let (page, timestamp) = self.link.scan(span, reverse, limit, at).await?;
+            page.rows.iter().for_each(|(key, _)| self.count(key));
+            Ok((page, timestamp))
+        })
+    }
+
+    fn write(&self, write: Write) -> BoxFuture<'_, Result<Outcome>> {
+        self.link.write(write)
+    }
+
+    fn settle(&self, write: String) -> BoxFuture<'_, Result<Outcome>> {
+        self.link.settle(write)
+    }
+
+    fn claim(
+        &self,
+        priority: Priority,
+        span: Span,
+        shared: bool,
+    ) -> BoxFuture<'_, Result<(u64, Option<Span>)>> {
+        self.link.claim(priority, span, shared)
+    }
+
+    fn release(&self, priority: Priority, keys: Vec<Bytes>) {
+        self.link.release(priority, keys);
+    }
+
+    fn sleep(&self, duration: Duration) -> BoxFuture<'_, ()> {
+        self.link.sleep(duration)
+    }
+}
