@@ -4,15 +4,15 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::{ExitStatus, Stdio};
 
-use rustix::process::{Pid, Signal, kill_process};
-use testing::{Cluster, Options};
+use testing::{Cluster, Options, Signal};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::{Child, Command};
 
 use crate::Connection;
 
 /// Returns the value of `KV_SQL_BINARY`, or the program that cargo has built near this one.
-fn kv_sql() -> PathBuf {
+#[must_use]
+pub fn kv_sql() -> PathBuf {
     std::env::var_os("KV_SQL_BINARY").map(PathBuf::from).unwrap_or_else(|| {
         let this = std::env::current_exe().unwrap();
         let mut near = this.ancestors().take(3).map(|folder| folder.join("kv-sql"));
@@ -41,7 +41,10 @@ impl Gateway {
     pub fn command(cluster: &Cluster) -> Command {
         let endpoints = Vec::from_iter(cluster.nodes.iter().map(|node| node.client_address().to_string()));
         let mut command = Command::new(kv_sql());
-        command.env("KV_SQL_LISTEN", "127.0.0.1:0").env("KV_SQL_ENDPOINTS", endpoints.join(",")).kill_on_drop(true);
+        command
+            .env("KV_SQL_LISTEN", "127.0.0.1:0")
+            .env("KV_SQL_ENDPOINTS", endpoints.join(","))
+            .kill_on_drop(true);
         command
     }
 
@@ -71,7 +74,7 @@ impl Gateway {
 
     /// Sends a signal to the process.
     pub fn signal(&self, signal: Signal) {
-        kill_process(Pid::from_raw(self.id().cast_signed()).unwrap(), signal).unwrap();
+        testing::signal(self.id(), signal);
     }
 
     /// Waits until the process ends.

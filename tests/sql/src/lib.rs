@@ -13,6 +13,6 @@ pub mod script;
 pub mod sim;
 
 pub use connection::{Answer, Column, Connection, Failure, Protocol};
-pub use gateway::Gateway;
+pub use gateway::{Gateway, kv_sql};
 pub use oracle::{Oracle, Pair};
 pub use postgres::Postgres;

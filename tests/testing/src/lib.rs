@@ -10,6 +10,7 @@ mod placement;
 mod ports;
 mod process;
 mod ranges;
+mod signal;
 mod tokens;
 
 pub use cluster::Cluster;
@@ -18,4 +19,5 @@ pub use placement::Shares;
 pub use ports::free_address;
 pub use process::{NodeProcess, Options, kv_node, wait_until, wait_within};
 pub use rustix::process::Signal;
+pub use signal::signal;
 pub use tokens::Issuer;

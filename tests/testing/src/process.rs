@@ -13,7 +13,7 @@ use proto::admin::v1::ranges_client::RangesClient;
 use proto::admin::v1::security_client::SecurityClient;
 use proto::admin::v1::{NodeStatusRequest, NodeStatusResponse};
 use proto::v1::kv_client::KvClient;
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
 use tonic::transport::{Channel, Endpoint};
 
 use crate::http::get;
@@ -129,8 +129,7 @@ impl NodeProcess {
     /// # Panics
     /// Panics if the process is not running.
     pub fn signal(&self, signal: Signal) {
-        let child = self.child.as_ref().expect("the node is running");
-        kill_process(Pid::from_child(child), signal).unwrap();
+        crate::signal(self.id(), signal);
     }
 
     /// Returns the process id.
