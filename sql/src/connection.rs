@@ -6,15 +6,14 @@ use std::sync::atomic::Ordering::SeqCst;
 use std::task::Poll;
 use std::time::Duration;
 
-use pgwire::messages::startup::Startup;
-use sql_session::{Gateway, Session, fatal_message};
-use sql_types::{Budget, Error, Reservation, Result, error};
+use sql_session::{Gateway, Login, Session, fatal_message};
+use sql_types::{Budget, Error, Reservation, Result, SqlState, error};
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 use tokio::net::tcp::OwnedWriteHalf;
 use tokio::time::timeout;
 
-use crate::handshake::{self, Greeting};
+use crate::handshake::{self, Greeting, Startup};
 use crate::link::{Link, disconnected};
 use crate::reader::{Incoming, Reader};
 use crate::registry::{Registry, Seat, Signals, shutdown, terminated};
@@ -38,24 +37,16 @@ pub async fn serve(socket: TcpStream, shared: Arc<Shared>) {
     let mut reader = Reader::new(reader, &shared.budget);
     let startup = match timeout(STARTUP_TIME, handshake::greeting(&mut reader, &mut socket)).await {
         Ok(Ok(Greeting::Start(startup))) => startup,
-        Ok(Ok(Greeting::Cancel(request))) => {
-            return request
-                .secret_key
-                .as_i32()
-                .into_iter()
-                .for_each(|secret| shared.registry.cancel(request.pid, secret));
-        }
+        Ok(Ok(Greeting::Cancel { process_id, secret })) => return shared.registry.cancel(process_id, secret),
         Ok(Err(error)) => return say_why(&socket, &error),
         Err(_) => return,
     };
-    let (seat, _memory) = match admit(&startup, &mut socket, &shared).await {
+    let (seat, login, _memory) = match admit(&startup, &mut socket, &shared).await {
         Ok(admitted) => admitted,
         Err(error) => return say_why(&socket, &error),
     };
     let link = Arc::new(Link::new(socket, seat.signals.clone()));
-    let login = handshake::login(&startup, seat.process_id);
-    let mut session = match login.and_then(|login| Session::new(shared.gateway.clone(), link.clone(), login))
-    {
+    let mut session = match Session::new(shared.gateway.clone(), link.clone(), login) {
         Ok(session) => session,
         Err(error) => return say_why(&link.socket, &error),
     };
@@ -73,16 +64,16 @@ async fn admit<'a>(
     startup: &Startup,
     socket: &mut OwnedWriteHalf,
     shared: &'a Shared,
-) -> Result<(Seat<'a>, Reservation)> {
+) -> Result<(Seat<'a>, Login, Reservation)> {
     let (seat, mut memory) = (shared.registry.admit()?, shared.budget.reserve());
     memory.grow(SESSION_BYTES).map_err(|_| {
         error!(TOO_MANY_CONNECTIONS, "sorry, too many clients already").with_hint(
             "The other sessions use all memory. Try again later, or raise --memory-bytes of kv-sql.",
         )
     })?;
-    let welcome = handshake::welcome(startup, &seat).map_err(Error::internal)?;
-    socket.write_all(&welcome).await.map_err(|_| disconnected())?;
-    Ok((seat, memory))
+    socket.write_all(&handshake::welcome(startup, &seat)).await.map_err(|_| disconnected())?;
+    let login = handshake::login(startup, seat.process_id)?;
+    Ok((seat, login, memory))
 }
 
 /// Answers requests until the client leaves.
@@ -127,8 +118,10 @@ async fn next(session: &mut Session, reader: &mut Reader, signals: &Signals) -> 
     }
 }
 
-/// Tells a client why its connection ends, if that needs no waiting.
+/// Tells a client why its connection ends, if it is still there and that needs no waiting.
 fn say_why(socket: &OwnedWriteHalf, error: &Error) {
     tracing::debug!(%error, "closing a connection");
-    let _ = socket.try_write(&fatal_message(error));
+    if error.state != SqlState::CONNECTION_DOES_NOT_EXIST {
+        let _ = socket.try_write(&fatal_message(error));
+    }
 }

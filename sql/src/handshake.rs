@@ -1,14 +1,8 @@
 //! The first messages of a connection.
 
-use bytes::BytesMut;
-use pgwire::error::PgWireResult;
-use pgwire::messages::cancel::CancelRequest;
-use pgwire::messages::startup::{
-    Authentication, BackendKeyData, NegotiateProtocolVersion, SecretKey, Startup,
-};
-use pgwire::messages::{DecodeContext, Message, PgWireFrontendMessage, SslNegotiationMetaMessage};
+use bytes::{Buf, BufMut, Bytes};
 use sql_session::Login;
-use sql_types::{Error, Result, bail, error};
+use sql_types::{Error, Result, bail, error, text};
 use tokio::io::AsyncWriteExt;
 use tokio::net::tcp::OwnedWriteHalf;
 
@@ -18,6 +12,13 @@ use crate::registry::Seat;
 
 /// The newest minor version of protocol 3 that the gateway speaks.
 const NEWEST_MINOR: u16 = 2;
+/// The major version of first messages that start no session. The minor one says what they ask for.
+const SPECIAL: u16 = 1234;
+const CANCEL: u16 = 5678;
+const TLS: u16 = 5679;
+const GSSAPI: u16 = 5680;
+/// The size of the largest first message, in bytes.
+const PACKET_BYTES: usize = 10_000;
 /// What the names of extensions of the protocol begin with.
 const EXTENSION: &str = "_pq_.";
 /// The length of the longest name of a user or a database, in bytes.
@@ -26,37 +27,82 @@ const NAME_BYTES: usize = 63;
 /// What a client has come for.
 pub enum Greeting {
     Start(Startup),
-    Cancel(CancelRequest),
+    Cancel { process_id: i32, secret: i32 },
+}
+
+/// A request for a session.
+pub struct Startup {
+    minor_version: u16,
+    /// Of those with the same name, the last one counts.
+    parameters: Vec<(String, String)>,
+}
+
+impl Startup {
+    fn get(&self, key: &str) -> Option<&str> {
+        let found = self.parameters.iter().rfind(|(name, _)| name == key);
+        found.map(|(_, value)| value.as_str()).filter(|value| !value.is_empty())
+    }
+
+    fn user(&self) -> Result<&str> {
+        let missing = || {
+            error!(INVALID_AUTHORIZATION_SPECIFICATION, "no PostgreSQL user name specified in startup packet")
+        };
+        self.get("user").ok_or_else(missing)
+    }
 }
 
 /// Reads the first message, after declining any requests for encryption.
 pub async fn greeting(reader: &mut Reader, socket: &mut OwnedWriteHalf) -> Result<Greeting> {
-    let mut context = DecodeContext::default();
     loop {
-        let message = PgWireFrontendMessage::decode(&mut reader.buffer, &context);
-        match message
-            .map_err(|_| error!(PROTOCOL_VIOLATION, "invalid startup packet: kv-sql speaks protocol 3"))?
-        {
-            None => reader.fill().await?,
-            Some(PgWireFrontendMessage::SslNegotiation(SslNegotiationMetaMessage::None)) => {
-                context.awaiting_frontend_ssl = false;
+        let mut packet = packet(reader).await?;
+        match (packet.get_u16(), packet.get_u16()) {
+            (SPECIAL, TLS | GSSAPI) => socket.write_all(b"N").await.map_err(|_| disconnected())?,
+            (SPECIAL, CANCEL) if packet.len() == 8 => {
+                return Ok(Greeting::Cancel { process_id: packet.get_i32(), secret: packet.get_i32() });
             }
-            Some(PgWireFrontendMessage::SslNegotiation(_)) => {
-                socket.write_all(b"N").await.map_err(|_| disconnected())?
+            (3, minor_version) => {
+                let startup = Startup { minor_version, parameters: parameters(&packet)? };
+                startup.user()?;
+                return Ok(Greeting::Start(startup));
             }
-            Some(PgWireFrontendMessage::CancelRequest(request)) => return Ok(Greeting::Cancel(request)),
-            Some(PgWireFrontendMessage::Startup(startup)) => return Ok(Greeting::Start(startup)),
-            Some(_) => bail!(PROTOCOL_VIOLATION, "invalid startup packet"),
+            (major, minor) => bail!(
+                FEATURE_NOT_SUPPORTED,
+                "unsupported frontend protocol {major}.{minor}: server supports 3.0 to 3.{NEWEST_MINOR}"
+            ),
         }
+    }
+}
+
+/// Reads a first message, and returns what follows its length: at least four bytes.
+async fn packet(reader: &mut Reader) -> Result<Bytes> {
+    loop {
+        match reader.buffer.first_chunk().map(|length| u32::from_be_bytes(*length) as usize) {
+            Some(length) if !(8..=PACKET_BYTES).contains(&length) => {
+                bail!(PROTOCOL_VIOLATION, "invalid startup packet: kv-sql speaks the protocol of PostgreSQL")
+            }
+            Some(length) if length <= reader.buffer.len() => {
+                return Ok(reader.buffer.split_to(length).freeze().slice(4..));
+            }
+            _ => reader.fill().await?,
+        }
+    }
+}
+
+fn parameters(packet: &[u8]) -> Result<Vec<(String, String)>> {
+    // Each string ends with a zero byte, and an empty name ends the list.
+    let strings = packet.split(|byte| *byte == 0).map(text::from_bytes).collect::<Result<Vec<_>>>()?;
+    match strings.as_chunks() {
+        ([pairs @ .., ["", ""]], []) => {
+            Ok(pairs.iter().map(|[name, value]| ((*name).to_owned(), (*value).to_owned())).collect())
+        }
+        _ => bail!(PROTOCOL_VIOLATION, "invalid startup packet layout: expected terminator as last byte"),
     }
 }
 
 /// Returns who a client says it is, and the settings that it asks for.
 pub fn login(startup: &Startup, process_id: i32) -> Result<Login> {
-    let given = |key: &str| startup.parameters.get(key).map(String::as_str).filter(|value| !value.is_empty());
-    let Some(user) = given("user") else {
-        bail!(INVALID_AUTHORIZATION_SPECIFICATION, "no PostgreSQL user name specified in startup packet");
-    };
+    let given = |key| startup.get(key);
+    let user = startup.user()?;
     if given("replication").is_some_and(|value| !["false", "off", "no", "0"].contains(&value)) {
         return Err(Error::unsupported("replication"));
     }
@@ -76,17 +122,28 @@ pub fn login(startup: &Startup, process_id: i32) -> Result<Login> {
 }
 
 /// Returns the messages that accept a client.
-pub fn welcome(startup: &Startup, seat: &Seat<'_>) -> PgWireResult<BytesMut> {
-    let mut out = BytesMut::new();
-    let extensions =
-        Vec::from_iter(startup.parameters.keys().filter(|key| key.starts_with(EXTENSION)).cloned());
-    if startup.protocol_number_minor > NEWEST_MINOR || !extensions.is_empty() {
-        let version = 3 << 16 | i32::from(startup.protocol_number_minor.min(NEWEST_MINOR));
-        NegotiateProtocolVersion::new(version, extensions).encode(&mut out)?;
+pub fn welcome(startup: &Startup, seat: &Seat<'_>) -> Vec<u8> {
+    let mut out = Vec::new();
+    let mut send = |kind, body: &[u8]| {
+        out.put_u8(kind);
+        out.put_u32(4 + body.len() as u32);
+        out.put_slice(body);
+    };
+    let names = startup.parameters.iter().map(|(name, _)| name);
+    let extensions = Vec::from_iter(names.filter(|name| name.starts_with(EXTENSION)));
+    if startup.minor_version > NEWEST_MINOR || !extensions.is_empty() {
+        // NegotiateProtocolVersion
+        let mut body = Vec::new();
+        body.put_u16(3);
+        body.put_u16(startup.minor_version.min(NEWEST_MINOR));
+        body.put_u32(extensions.len() as u32);
+        body.extend(extensions.iter().flat_map(|name| name.bytes().chain([0])));
+        send(b'v', &body);
     }
-    Authentication::Ok.encode(&mut out)?;
-    BackendKeyData::new(seat.process_id, SecretKey::I32(seat.secret)).encode(&mut out)?;
-    Ok(out)
+    // AuthenticationOk and BackendKeyData
+    send(b'R', &[0; 4]);
+    send(b'K', [seat.process_id, seat.secret].map(i32::to_be_bytes).as_flattened());
+    out
 }
 
 /// Reads settings such as `-c a=1 --b=2`. A backslash makes the next character part of the word.

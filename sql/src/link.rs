@@ -32,6 +32,8 @@ struct Watch {
     timer: Pin<Box<Sleep>>,
     started: Instant,
     deadline: Option<Instant>,
+    /// What [`Client::check_interrupt`] has found.
+    interruption: Option<Error>,
 }
 
 pub struct Link {
@@ -42,8 +44,34 @@ pub struct Link {
 
 impl Link {
     pub fn new(socket: OwnedWriteHalf, signals: Arc<Signals>) -> Self {
-        let watch = Watch { timer: Box::pin(sleep(CHECK_PERIOD)), started: Instant::now(), deadline: None };
+        let watch = Watch {
+            timer: Box::pin(sleep(CHECK_PERIOD)),
+            started: Instant::now(),
+            deadline: None,
+            interruption: None,
+        };
         Self { socket, signals, watch: Mutex::new(watch) }
+    }
+
+    /// Returns why others want the statement to stop.
+    fn take_signal(&self) -> Option<Error> {
+        if self.signals.is_stopping.load(SeqCst) {
+            return Some(shutdown());
+        }
+        if self.signals.is_terminated.load(SeqCst) {
+            return Some(terminated());
+        }
+        let is_canceled = self.signals.is_canceled.swap(false, SeqCst);
+        is_canceled.then(|| error!(QUERY_CANCELED, "canceling statement due to user request"))
+    }
+
+    /// Returns an error if the statement has run past its deadline, or has outlived its client.
+    fn take_timeout(&self, watch: &mut Watch, now: Instant) -> Option<Error> {
+        if watch.deadline.take_if(|deadline| *deadline <= now).is_some() {
+            return Some(error!(QUERY_CANCELED, "canceling statement due to statement timeout"));
+        }
+        // A client may send a quick statement and leave without waiting for the answer.
+        (now >= watch.started + CHECK_PERIOD && self.is_closed()).then(disconnected)
     }
 
     fn is_closed(&self) -> bool {
@@ -72,48 +100,50 @@ impl Client for Link {
     fn start_statement(&self, timeout: Option<Duration>) {
         let (mut watch, now) = (lock(&self.watch), Instant::now());
         (watch.started, watch.deadline) = (now, timeout.map(|timeout| now + timeout));
+        watch.interruption = None;
         if let Some(deadline) = watch.deadline.filter(|deadline| *deadline < watch.timer.deadline()) {
             watch.timer.as_mut().reset(deadline);
         }
     }
 
-    fn signal(&self, signal: Signal) -> bool {
+    fn poll_interrupt(&self, context: &mut Context<'_>) -> Poll<Error> {
+        self.signals.waker.register(context.waker());
+        let mut watch = lock(&self.watch);
+        if let Some(error) = watch.interruption.take().or_else(|| self.take_signal()) {
+            return Poll::Ready(error);
+        }
+        loop {
+            ready!(watch.timer.poll_unpin(context));
+            let now = Instant::now();
+            if let Some(error) = self.take_timeout(&mut watch, now) {
+                return Poll::Ready(error);
+            }
+            let next = watch.deadline.into_iter().fold(now + CHECK_PERIOD, Instant::min);
+            watch.timer.as_mut().reset(next);
+        }
+    }
+
+    fn check_interrupt(&self) -> Result<()> {
+        let mut watch = lock(&self.watch);
+        if watch.interruption.is_none() {
+            watch.interruption = self.take_signal().or_else(|| self.take_timeout(&mut watch, Instant::now()));
+        }
+        watch.interruption.clone().map_or(Ok(()), Err)
+    }
+
+    fn signal(&self, signal: Signal) {
         match signal {
             Signal::Cancel => self.signals.is_canceled.store(true, SeqCst),
             Signal::Terminate => self.signals.is_terminated.store(true, SeqCst),
         }
         self.signals.waker.wake();
-        true
     }
 
-    fn sleep(&self, duration: Duration) -> Result<Pause> {
-        Ok(Box::pin(sleep(duration)))
+    fn sleep(&self, duration: Duration) -> Pause {
+        Box::pin(sleep(duration))
     }
 
-    fn poll_interrupt(&self, context: &mut Context<'_>) -> Poll<Error> {
-        self.signals.waker.register(context.waker());
-        if self.signals.is_stopping.load(SeqCst) {
-            return Poll::Ready(shutdown());
-        }
-        if self.signals.is_terminated.load(SeqCst) {
-            return Poll::Ready(terminated());
-        }
-        if self.signals.is_canceled.swap(false, SeqCst) {
-            return Poll::Ready(error!(QUERY_CANCELED, "canceling statement due to user request"));
-        }
-        let mut watch = lock(&self.watch);
-        loop {
-            ready!(watch.timer.poll_unpin(context));
-            let now = Instant::now();
-            if watch.deadline.take_if(|deadline| *deadline <= now).is_some() {
-                return Poll::Ready(error!(QUERY_CANCELED, "canceling statement due to statement timeout"));
-            }
-            // A client may send a quick statement and leave without waiting for the answer.
-            if now >= watch.started + CHECK_PERIOD && self.is_closed() {
-                return Poll::Ready(disconnected());
-            }
-            let next = watch.deadline.into_iter().fold(now + CHECK_PERIOD, Instant::min);
-            watch.timer.as_mut().reset(next);
-        }
+    fn block(&self, work: &mut dyn FnMut()) {
+        tokio::task::block_in_place(work);
     }
 }

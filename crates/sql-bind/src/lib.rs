@@ -38,7 +38,7 @@ use sql_types::{Oid, Result, Type};
 
 use crate::binder::Binder;
 pub use crate::names::{relation_name, type_name};
-pub use crate::parse::{Parsed, parse};
+pub use crate::parse::{Parsed, parse, tokens};
 use crate::query::Usage;
 
 /// Binds a `SELECT`, `INSERT`, `UPDATE` or `DELETE`. The types of parameters that are `unknown` or not listed are

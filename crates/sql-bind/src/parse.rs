@@ -37,6 +37,12 @@ pub fn parse(text: &str) -> Result<Vec<Parsed>> {
     Ok(statements.collect())
 }
 
+/// Splits a text into tokens, which include its comments.
+pub fn tokens(text: &str) -> pg_query::Result<Vec<pg_query::protobuf::ScanToken>> {
+    // The library makes a slice of a null pointer if there are no tokens.
+    if text.trim_start().is_empty() { Ok(Vec::new()) } else { pg_query::scan_tokens(text) }
+}
+
 pub(crate) fn too_deep() -> Error {
     error!(STATEMENT_TOO_COMPLEX, "the statement is nested too deeply")
         .with_hint("Each operator in a chain such as a + b + c is one level, except for AND and OR.")
@@ -97,7 +103,7 @@ fn position(message: &str, text: &str) -> Option<usize> {
     if text.len() > MAX_SEARCHED {
         return None;
     }
-    let Ok(tokens) = pg_query::scan_tokens(text) else { return text.rfind(token) };
+    let Ok(tokens) = tokens(text) else { return text.rfind(token) };
     let spans =
         tokens.iter().filter_map(|it| Some(usize::try_from(it.start).ok()?..usize::try_from(it.end).ok()?));
     let candidates: Vec<_> = spans.filter(|span| text.get(span.clone()) == Some(token)).collect();

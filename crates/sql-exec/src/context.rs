@@ -137,7 +137,7 @@ impl Context<'_> {
     /// Counts a step, and returns whether it is time to [`pause`].
     pub fn step(&mut self) -> bool {
         self.shared.steps = (self.shared.steps + 1) % STEPS_PER_TURN;
-        self.shared.steps == 0
+        self.shared.steps == 0 || self.environment.has_worked_hard()
     }
 
     /// Counts a step of a long loop, and now and then lets other tasks run.

@@ -64,7 +64,9 @@ impl Context<'_> {
 
     fn eval_waiting<'a>(&'a mut self, expr: &'a Expr) -> BoxFuture<'a, Result<Value>> {
         match expr {
-            Expr::Subquery(id, usage) => Box::pin(self.subquery(*id, usage)),
+            Expr::Subquery(id, usage) => {
+                Box::pin(async { self.environment.admit(self.subquery(*id, usage).await?) })
+            }
             _ => Box::pin(self.eval_parts(expr)),
         }
     }
@@ -128,7 +130,7 @@ impl Context<'_> {
                     && let Body::Sleep = call.function.body
                 {
                     let duration = Duration::try_from_secs_f64(seconds.max(0.0)).unwrap_or(Duration::MAX);
-                    self.environment.sleep(duration)?.await;
+                    self.environment.sleep(duration).await;
                     // A `void` is not NULL, and its text is empty.
                     return Ok(Value::text(""));
                 }

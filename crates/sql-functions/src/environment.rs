@@ -5,7 +5,12 @@ use std::time::Duration;
 
 use sql_catalog::{Catalog, SearchPath};
 use sql_types::datetime::Timestamp;
-use sql_types::{Context, Error, Result, Type};
+use sql_types::{Context, Error, Result, Type, Value};
+
+/// A smaller value is not counted, in bytes. The expression that computes it has reserved about as much.
+pub const LARGE_BYTES: usize = 4 << 10;
+/// A function may take long if an argument has this many bytes.
+const SLOW_BYTES: usize = 32 << 10;
 
 /// A future that ends after some time.
 pub type Pause = Pin<Box<dyn Future<Output = ()> + Send>>;
@@ -38,29 +43,31 @@ pub trait Environment: Send + Sync {
     fn set_setting(&self, name: &str, value: Option<&str>, local: bool) -> Result<String>;
 
     /// Returns all settings, for `pg_settings`.
-    fn settings(&self) -> Vec<Setting> {
-        Vec::new()
-    }
+    fn settings(&self) -> Vec<Setting>;
 
     /// Returns the prepared statements that have names, for `pg_prepared_statements`.
-    fn prepared_statements(&self) -> Vec<PreparedStatement> {
-        Vec::new()
-    }
+    fn prepared_statements(&self) -> Vec<PreparedStatement>;
 
     /// Returns the sessions of this gateway, for `pg_stat_activity`.
-    fn sessions(&self) -> Vec<Activity> {
-        Vec::new()
-    }
+    fn sessions(&self) -> Vec<Activity>;
 
     /// Sends a signal to a session of this gateway, and returns whether there is one with this number.
-    fn signal(&self, _process_id: i32, _signal: Signal) -> bool {
-        false
-    }
+    fn signal(&self, process_id: i32, signal: Signal) -> bool;
 
     /// Starts a pause.
-    fn sleep(&self, _duration: Duration) -> Result<Pause> {
-        Err(Error::unsupported("pg_sleep in this place"))
-    }
+    fn sleep(&self, duration: Duration) -> Pause;
+
+    /// Fails if the statement has been canceled or has timed out. It is for long loops that cannot wait.
+    fn check_interrupt(&self) -> Result<()>;
+
+    /// Runs a long computation in such a way that other sessions go on.
+    fn block(&self, work: &mut dyn FnMut());
+
+    /// Counts a new value against the memory of the session, for as long as it is used.
+    fn count_value(&self, value: &Value, bytes: usize) -> Result<()>;
+
+    /// Returns whether there was a long computation or a large value since the last call.
+    fn has_worked_hard(&self) -> bool;
 
     /// Returns the name of the user.
     fn user(&self) -> &str;
@@ -70,6 +77,29 @@ pub trait Environment: Send + Sync {
 
     /// Returns the number that cancel requests name the session by.
     fn process_id(&self) -> i32;
+}
+
+impl dyn Environment + '_ {
+    /// Runs the body of a function with these arguments.
+    pub fn run<T>(&self, arguments: &[Value], body: impl Fn() -> Result<T>) -> Result<T> {
+        if arguments.iter().all(|argument| argument.shallow_size() < SLOW_BYTES) {
+            return body();
+        }
+        self.check_interrupt()?;
+        let mut result = None;
+        self.block(&mut || result = Some(body()));
+        result.unwrap_or_else(|| Err(Error::internal("a computation did not run")))
+    }
+
+    /// Returns a value that has just been computed, or fails with `53200` if there is no room for it.
+    pub fn admit(&self, value: Value) -> Result<Value> {
+        if value.is_unique()
+            && let bytes @ LARGE_BYTES.. = value.size()
+        {
+            self.count_value(&value, bytes)?;
+        }
+        Ok(value)
+    }
 }
 
 /// A setting of a session.

@@ -7,6 +7,8 @@ mod function;
 mod library;
 pub mod resolve;
 
-pub use environment::{Activity, Environment, Pause, PreparedStatement, SessionState, Setting, Signal};
+pub use environment::{
+    Activity, Environment, LARGE_BYTES, Pause, PreparedStatement, SessionState, Setting, Signal,
+};
 pub use function::{Body, Call, Function, Rows, SequenceCall, Slot, Volatility};
 pub use library::FUNCTIONS;

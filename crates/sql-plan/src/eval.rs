@@ -139,16 +139,18 @@ impl Evaluator<'_> {
 
     /// Returns the value of an expression that always evaluates all its children, given their values.
     pub fn apply(&self, expr: &Expr, operands: &[Value]) -> Result<Value> {
-        Ok(match (expr, operands) {
+        let environment = self.environment;
+        environment.admit(match (expr, operands) {
             (Expr::Call(call), _) => match call.function.body {
                 _ if call.function.strict && operands.iter().any(Value::is_null) => Value::Null,
-                Body::Scalar(body) => body(call.context(self.environment), operands)?,
+                Body::Scalar(body) => {
+                    environment.run(operands, || body(call.context(environment), operands))?
+                }
                 _ => return Err(Error::internal(format!("{} cannot be called here", call.function.name))),
             },
             (Expr::Cast(..) | Expr::Not(_) | Expr::Field(..), [Value::Null]) => Value::Null,
-            (Expr::Cast(from, to, coercion), [value]) => {
-                cast::cast(value, from.ty(), *to, *coercion, self.environment.context())?
-            }
+            (Expr::Cast(from, to, coercion), [value]) => environment
+                .run(operands, || cast::cast(value, from.ty(), *to, *coercion, environment.context()))?,
             (Expr::Compare(comparison, _), [left, right]) => comparison.apply(left, right),
             (Expr::NotDistinct(_), [left, right]) => Value::Bool(left == right),
             (Expr::Not(_), [value]) => Value::Bool(!value.as_bool()?),

@@ -71,7 +71,7 @@ impl Change<'_> {
         if optional(&statement.old_val).or(optional(&statement.new_val_neighbor)).is_some() {
             return (!statement.old_val.is_empty(), statement.old_val.is_empty());
         }
-        let tokens = pg_query::scan_tokens(self.request.text).unwrap_or_default();
+        let tokens = sql_bind::tokens(self.request.text).unwrap_or_default();
         let after_label = tokens.iter().map(|it| it.token()).skip_while(|token| *token != Token::Sconst);
         let after_label: Vec<Token> = after_label.collect();
         let has = |token| after_label.contains(&token);

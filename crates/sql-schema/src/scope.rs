@@ -6,7 +6,7 @@ use sql_catalog::{Catalog, SearchPath};
 use sql_functions::{Activity, Environment, Pause, PreparedStatement, Setting, Signal};
 use sql_system::Namespace;
 use sql_types::datetime::Timestamp;
-use sql_types::{Context, Result};
+use sql_types::{Context, Result, Value};
 
 /// A session with another catalog than the one at the start of its statement.
 pub(crate) struct Scope<'a> {
@@ -63,8 +63,24 @@ impl Environment for Scope<'_> {
         self.session.signal(process_id, signal)
     }
 
-    fn sleep(&self, duration: Duration) -> Result<Pause> {
+    fn sleep(&self, duration: Duration) -> Pause {
         self.session.sleep(duration)
+    }
+
+    fn check_interrupt(&self) -> Result<()> {
+        self.session.check_interrupt()
+    }
+
+    fn block(&self, work: &mut dyn FnMut()) {
+        self.session.block(work);
+    }
+
+    fn count_value(&self, value: &Value, bytes: usize) -> Result<()> {
+        self.session.count_value(value, bytes)
+    }
+
+    fn has_worked_hard(&self) -> bool {
+        self.session.has_worked_hard()
     }
 
     fn user(&self) -> &str {

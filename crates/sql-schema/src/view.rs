@@ -103,7 +103,7 @@ fn name_columns(columns: &mut [ViewColumn], names: &[&str]) -> Result<()> {
 
 /// Returns the text of the query in `CREATE VIEW`, without comments around it.
 fn query_text(statement: &str) -> Result<&str> {
-    let mut tokens = pg_query::scan_tokens(statement).map_err(Error::internal)?;
+    let mut tokens = sql_bind::tokens(statement).map_err(Error::internal)?;
     tokens.retain(|it| !matches!(it.token(), Token::SqlComment | Token::CComment | Token::Ascii59));
     // After a dot, `as` is the name of the view.
     let first =

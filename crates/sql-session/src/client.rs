@@ -24,15 +24,17 @@ pub trait Client: Send + Sync {
     /// `08003` and `57P01` end the session.
     fn poll_interrupt(&self, context: &mut Context<'_>) -> Poll<Error>;
 
-    /// Passes a signal from another session on to [`Client::poll_interrupt`]. Returns whether the program can do so.
-    fn signal(&self, _signal: Signal) -> bool {
-        false
-    }
+    /// Like [`Client::poll_interrupt`], for code that cannot wait. Once it has failed, it does so until the next statement.
+    fn check_interrupt(&self) -> Result<()>;
 
-    /// Starts a pause, if the program has timers.
-    fn sleep(&self, _duration: Duration) -> Result<Pause> {
-        Err(Error::unsupported("pg_sleep"))
-    }
+    /// Passes a signal from another session on to [`Client::poll_interrupt`].
+    fn signal(&self, signal: Signal);
+
+    /// Starts a pause.
+    fn sleep(&self, duration: Duration) -> Pause;
+
+    /// Runs a long computation in such a way that other sessions go on.
+    fn block(&self, work: &mut dyn FnMut());
 }
 
 /// Who a client says it is, and what sets its session apart from others.

@@ -1,6 +1,6 @@
 //! What the sessions of one gateway share.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex};
@@ -11,6 +11,7 @@ use sql_types::{Budget, Result, SqlState};
 
 use crate::cache::Cache;
 use crate::lock;
+use crate::scope::Identity;
 
 /// The database, the memory and the plans that sessions share.
 pub struct Gateway {
@@ -18,7 +19,9 @@ pub struct Gateway {
     pub(crate) budget: Budget,
     pub(crate) cache: Cache,
     pub(crate) connections: usize,
-    sessions: AtomicU64,
+    next_session: AtomicU64,
+    /// The open sessions, by the names of their temporary schemas.
+    sessions: Mutex<BTreeMap<String, Arc<Identity>>>,
     /// The names of temporary schemas whose sessions have ended without dropping them.
     abandoned: Mutex<BTreeSet<String>>,
 }
@@ -27,8 +30,16 @@ impl Gateway {
     /// Returns a gateway that caches up to `cache_bytes` of plans. `connections` is what `max_connections` shows.
     #[must_use]
     pub fn new(database: Database, budget: Budget, cache_bytes: usize, connections: usize) -> Arc<Self> {
-        let (sessions, abandoned) = Default::default();
-        Arc::new(Self { database, budget, cache: Cache::new(cache_bytes), connections, sessions, abandoned })
+        let (next_session, sessions, abandoned) = Default::default();
+        Arc::new(Self {
+            database,
+            budget,
+            cache: Cache::new(cache_bytes),
+            connections,
+            next_session,
+            sessions,
+            abandoned,
+        })
     }
 
     /// Drops the temporary schemas of sessions that could not do so, those of dead gateways, and the builds of indexes
@@ -49,9 +60,20 @@ impl Gateway {
         Ok(())
     }
 
-    /// Returns a name for the temporary schema of a new session.
-    pub(crate) fn temporary_name(&self) -> String {
-        format!("pg_temp_{:x}_{}", self.database.gateway(), self.sessions.fetch_add(1, Relaxed))
+    /// Adds a session, and returns the name of its temporary schema.
+    pub(crate) fn register(&self, session: Arc<Identity>) -> String {
+        let name =
+            format!("pg_temp_{:x}_{}", self.database.gateway(), self.next_session.fetch_add(1, Relaxed));
+        lock(&self.sessions).insert(name.clone(), session);
+        name
+    }
+
+    pub(crate) fn unregister(&self, name: &str) {
+        lock(&self.sessions).remove(name);
+    }
+
+    pub(crate) fn sessions(&self) -> Vec<Arc<Identity>> {
+        lock(&self.sessions).values().cloned().collect()
     }
 
     /// Leaves a temporary schema to [`Gateway::sweep`].

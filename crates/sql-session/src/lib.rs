@@ -3,11 +3,13 @@
 //! A [`Session`] takes the messages of PostgreSQL's protocol, and answers through a [`Client`]. It does no I/O of its own
 //! and reads no clock, so it runs unchanged in the simulation.
 
+mod activity;
 mod cache;
 pub mod canary;
 mod client;
 mod gateway;
 mod inputs;
+mod large_values;
 mod literals;
 mod portal;
 mod scope;

@@ -25,7 +25,7 @@ impl<'a> Lifted<'a> {
         if text.len() > TEXT_BYTES {
             return None;
         }
-        let tokens = pg_query::scan_tokens(text).ok()?;
+        let tokens = sql_bind::tokens(text).ok()?;
         let mut kinds = Vec::from_iter(tokens.iter().map(ScanToken::token));
         kinds.pop_if(|last| *last == Token::Ascii59);
         let [Token::Select | Token::Update | Token::DeleteP, rest @ ..] = kinds.as_slice() else {

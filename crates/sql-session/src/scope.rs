@@ -1,24 +1,32 @@
 //! What a statement sees of its session.
 
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use imbl::OrdMap;
 use sql_catalog::{Catalog, SearchPath};
-use sql_functions::{Environment, PreparedStatement, Setting};
+use sql_functions::{Activity, Environment, Pause, PreparedStatement, Setting, Signal};
 use sql_system::Namespace;
 use sql_types::datetime::Timestamp;
-use sql_types::{Context, Result};
+use sql_types::{Context, Result, Value};
 
 use crate::inputs::Inputs;
+use crate::large_values::LargeValues;
 use crate::settings::{Settings, Values};
 use crate::statement::Prepared;
-use crate::{Client, Login, lock};
+use crate::{Client, Gateway, Login, lock};
 
 /// What stays the same for a whole session.
 pub(crate) struct Identity {
     pub login: Login,
     pub client: Arc<dyn Client>,
+    pub gateway: Arc<Gateway>,
     pub inputs: Mutex<Inputs>,
+    pub activity: Mutex<Activity>,
+    pub large_values: Mutex<LargeValues>,
+    pub has_worked_hard: AtomicBool,
 }
 
 /// The session as it was when a statement started.
@@ -93,6 +101,39 @@ impl Environment for Scope {
             from_sql: prepared.is_from_sql,
         };
         self.prepared.iter().map(describe).collect()
+    }
+
+    fn sessions(&self) -> Vec<Activity> {
+        self.identity.gateway.sessions().iter().map(|session| lock(&session.activity).clone()).collect()
+    }
+
+    fn signal(&self, process_id: i32, signal: Signal) -> bool {
+        let sessions = self.identity.gateway.sessions();
+        let session = sessions.iter().find(|session| session.login.process_id == process_id);
+        session.map(|session| session.client.signal(signal)).is_some()
+    }
+
+    fn sleep(&self, duration: Duration) -> Pause {
+        self.identity.client.sleep(duration)
+    }
+
+    fn check_interrupt(&self) -> Result<()> {
+        self.identity.client.check_interrupt()
+    }
+
+    fn block(&self, work: &mut dyn FnMut()) {
+        self.identity.has_worked_hard.store(true, Relaxed);
+        self.identity.client.block(work);
+    }
+
+    fn count_value(&self, value: &Value, bytes: usize) -> Result<()> {
+        self.identity.has_worked_hard.store(true, Relaxed);
+        lock(&self.identity.large_values).add(value, bytes)
+    }
+
+    fn has_worked_hard(&self) -> bool {
+        // It is asked for each row, and a load is much cheaper than a swap.
+        self.identity.has_worked_hard.load(Relaxed) && self.identity.has_worked_hard.swap(false, Relaxed)
     }
 
     fn user(&self) -> &str {

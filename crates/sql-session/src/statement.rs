@@ -78,7 +78,7 @@ fn count_tokens(text: &str, budget: &Budget) -> Result<usize> {
     }
     // The words may be in a string, which only the scanner knows.
     let _memory = reserve(budget, at_most * SCANNED_TOKEN_BYTES + text.len() * COPIES_OF_TEXT)?;
-    Ok(pg_query::scan_tokens(text).map_or(at_most, |tokens| tokens.len()))
+    Ok(sql_bind::tokens(text).map_or(at_most, |tokens| tokens.len()))
 }
 
 /// The kind of a statement that has a plan.

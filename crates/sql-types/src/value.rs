@@ -15,7 +15,7 @@ use crate::{Error, Numeric, Result, Type, error};
 /// `Ord` is the order of `ORDER BY`, with NULL last and equal to itself. So `1.0` equals `1.00`, and `0` equals `-0`.
 #[derive(Clone, Debug, Default)]
 pub enum Value {
-    /// NULL, and the only value of `void`.
+    /// NULL.
     #[default]
     Null,
     /// `boolean`.
@@ -26,7 +26,8 @@ pub enum Value {
     Float(f64),
     /// `numeric`.
     Numeric(Numeric),
-    /// `text`, `varchar`, `name`, `json` and `unknown`. A `"char"` has its byte as a code point, or nothing for 0.
+    /// `text`, `varchar`, `name`, `json`, `unknown`, and `void`, which is empty.
+    /// A `"char"` has its byte as a code point, or nothing for 0.
     Text(Arc<str>),
     /// `char(n)`, whose trailing spaces do not count in comparisons.
     Bpchar(Arc<str>),
@@ -221,6 +222,36 @@ impl Value {
                 }
                 _ => 0,
             }
+    }
+
+    /// Returns about as much as [`Value::size`], in constant time, because it does not look into elements.
+    #[must_use]
+    pub fn shallow_size(&self) -> usize {
+        size_of::<Self>()
+            * match self {
+                Self::Array(array) => array.elements.len(),
+                Self::Record(fields) => fields.len(),
+                Self::Jsonb(json) => match &**json {
+                    Json::Array(elements) => elements.len(),
+                    Json::Object(members) => members.len(),
+                    _ => return self.size(),
+                },
+                _ => return self.size(),
+            }
+    }
+
+    /// Returns whether dropping this value would free memory, because it has some and no clone shares it.
+    #[must_use]
+    pub fn is_unique(&self) -> bool {
+        match self {
+            Self::Numeric(number) => number.is_unique(),
+            Self::Text(text) | Self::Bpchar(text) => Arc::strong_count(text) == 1,
+            Self::Bytea(bytes) => bytes.is_unique(),
+            Self::Jsonb(json) => Arc::strong_count(json) == 1,
+            Self::Array(array) => Arc::strong_count(array) == 1,
+            Self::Record(fields) => Arc::strong_count(fields) == 1,
+            _ => false,
+        }
     }
 
     /// Orders values of different variants. Apart from NULL, they only meet as the fields of records.

@@ -22,7 +22,8 @@ async fn capped() -> (Cluster, Gateway) {
     let (cluster, gateway) = Gateway::with_node(&["--memory-bytes", &format!("{MEMORY_MIB}MiB")]).await;
     // Stacks and the reserve of the allocator count too, although they are hardly used.
     let cap = Some((status(&gateway, "VmData") + 2 * MEMORY_MIB) << 20);
-    prlimit(Pid::from_raw(gateway.id().cast_signed()), Resource::Data, Rlimit { current: cap, maximum: cap }).unwrap();
+    prlimit(Pid::from_raw(gateway.id().cast_signed()), Resource::Data, Rlimit { current: cap, maximum: cap })
+        .unwrap();
     (cluster, gateway)
 }
 
@@ -41,6 +42,7 @@ async fn large_statements_are_refused_within_the_memory() {
     let mut connection = gateway.connect().await;
     let values = list(60, |n| format!("repeat('x', 9000000 + g + {n})"));
     let wide = format!("SELECT repeat('x', 1000) || g AS s FROM {ENDLESS}");
+    let chain = list(900, |n| format!("a{} AS MATERIALIZED (SELECT x + 1 AS x FROM a{n})", n + 1));
     for (sql, state) in [
         (format!("{wide} ORDER BY 1"), "53200"),
         (format!("{wide} GROUP BY 1"), "53200"),
@@ -58,6 +60,7 @@ async fn large_statements_are_refused_within_the_memory() {
         ("SELECT 'a' ~ '((a{200}){200}){200}'".to_owned(), "54001"),
         ("SELECT 10::numeric ^ 1e9".to_owned(), "22003"),
         (format!("SELECT {}1{}", "(".repeat(15_000), ")".repeat(15_000)), "54001"),
+        (format!("WITH a0 AS (SELECT 0 AS x), {chain} TABLE a900"), "54001"),
         (format!("SELECT 1{}", "+1".repeat(15_000)), "54001"),
         (format!("SELECT '{}'", "x".repeat(17 << 20)), "54000"),
     ] {
@@ -65,10 +68,16 @@ async fn large_statements_are_refused_within_the_memory() {
         assert_within_memory(&gateway, &sql);
     }
     // Values that are gone no longer count, and a result may be larger than the memory.
-    assert_eq!(connection.rows("SELECT sum(octet_length(repeat('x', 1000000 + g))) FROM generate_series(1, 300) g").await, ["300045150"]);
-    assert_eq!(connection.query("SELECT repeat('x', 1000000) FROM generate_series(1, 300)").await.rows.len(), 300);
-    let chain = list(900, |n| format!("a{} AS MATERIALIZED (SELECT x + 1 AS x FROM a{n})", n + 1));
-    assert_eq!(connection.rows(&format!("WITH a0 AS (SELECT 0 AS x), {chain} TABLE a900")).await, ["900"]);
+    assert_eq!(
+        connection
+            .rows("SELECT sum(octet_length(repeat('x', 1000000 + g))) FROM generate_series(1, 300) g")
+            .await,
+        ["300045150"]
+    );
+    assert_eq!(
+        connection.query("SELECT repeat('x', 1000000) FROM generate_series(1, 300)").await.rows.len(),
+        300
+    );
     assert_within_memory(&gateway, "all");
 }
 
@@ -81,7 +90,9 @@ async fn what_a_session_keeps_is_limited() {
         &|n| format!("Bind p{n} | s | {text}"),
         &|n| format!("Query SELECT set_config('my.s{n}', repeat('x', 1000000), false) IS NULL"),
         &|n| format!("Query SAVEPOINT s{n}; SELECT set_config('my.s', repeat('x', 1000000), true) IS NULL"),
-        &|n| format!("Query DECLARE c{n} CURSOR FOR SELECT repeat('x', 1000000 + g) FROM {ENDLESS}; MOVE c{n}"),
+        &|n| {
+            format!("Query DECLARE c{n} CURSOR FOR SELECT repeat('x', 1000000 + g) FROM {ENDLESS}; MOVE c{n}")
+        },
     ];
     for line in kinds {
         let mut connection = gateway.connect().await;
@@ -106,7 +117,7 @@ async fn what_a_session_keeps_is_limited() {
 async fn transaction_that_is_too_long_to_replay_still_commits() {
     let (_cluster, gateway) = capped().await;
     let mut connection = gateway.connect().await;
-    connection.rows("BEGIN; CREATE TABLE t (id int); PREPARE s AS SELECT $1 IS NULL OR $1 = ''").await;
+    connection.rows("BEGIN; CREATE TABLE t (id int); PREPARE s AS SELECT $1 = ''").await;
     let request = encode_all(&[&format!("Bind | s | {}", "x".repeat(4 << 20)), "Execute", "Sync"]);
     for _ in 0..80 {
         assert_eq!(connection.exchange(&request).await.unwrap().failure, None);

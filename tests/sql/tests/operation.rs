@@ -61,10 +61,15 @@ async fn replaced_data_is_noticed_although_it_has_the_same_version() {
     gateway.signal(Signal::STOP);
     client(&cluster).await.delete_range(&b"\xffsql/"[..], &b"\xffsql0"[..]).await.unwrap();
     let other = Gateway::start(&cluster, &[]).await;
-    other.connect().await.rows("CREATE TABLE t (b text, id serial PRIMARY KEY); INSERT INTO t VALUES ('x')").await;
+    other
+        .connect()
+        .await
+        .rows("CREATE TABLE t (b text, id serial PRIMARY KEY); INSERT INTO t VALUES ('x')")
+        .await;
     gateway.signal(Signal::CONT);
     assert_eq!(old.query("TABLE t").await.state(), Some("57P01"));
-    let mut new = wait_until("it has started afresh", async || Connection::open(gateway.address).await.ok()).await;
+    let mut new =
+        wait_until("it has started afresh", async || Connection::open(gateway.address).await.ok()).await;
     assert_eq!(new.rows("TABLE t").await, ["x|1"]);
 }
 

@@ -145,6 +145,6 @@ impl Aggregating {
             memory.grow(self.accumulator.add(aggregate.call.context(cx.environment), &arguments)?)?;
             cx.tick().await;
         }
-        self.accumulator.finish(aggregate.call.context(cx.environment))
+        cx.environment.admit(self.accumulator.finish(aggregate.call.context(cx.environment))?)
     }
 }

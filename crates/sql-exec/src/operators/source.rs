@@ -128,7 +128,7 @@ async fn results_of(expr: &Expr, cx: &mut Context<'_>) -> Result<Rows> {
         if call.function.strict && arguments.iter().any(Value::is_null) {
             return Ok(Box::new(std::iter::empty()));
         }
-        return body(call.context(cx.environment), &arguments);
+        return cx.environment.run(&arguments, || body(call.context(cx.environment), &arguments));
     }
     let value = cx.eval(expr).await?;
     Ok(Box::new(std::iter::once(Ok(value))))

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::mem;
 
-use sql_functions::{Body, Environment, Volatility, cast};
+use sql_functions::{Body, Environment, LARGE_BYTES, Volatility, cast};
 use sql_types::{Error, Result, Type, Value};
 
 use super::modifier::narrow;
@@ -109,7 +109,8 @@ impl Folder<'_> {
             _ => {}
         }
         if is_constant && is_immutable(expr) {
-            return Ok(Some(Expr::Const(self.evaluator.eval(expr)?, expr.ty())));
+            let value = self.evaluator.eval(expr)?;
+            return Ok(is_worth_keeping(&value, expr).then(|| Expr::Const(value, expr.ty())));
         }
         Ok(None)
     }
@@ -208,6 +209,14 @@ fn negated(expr: Expr) -> Expr {
         }
         _ => Expr::Not(Box::new(expr)),
     }
+}
+
+/// Returns whether a plan should have this value in place of its expression. Plans are cached, so they must not be much
+/// larger than their text, as they would be with the result of `repeat`.
+fn is_worth_keeping(value: &Value, expr: &Expr) -> bool {
+    let size = |child: &Expr| if let Expr::Const(value, _) = child { value.size() } else { 0 };
+    !matches!(expr, Expr::Call(_))
+        || value.size() <= LARGE_BYTES + expr.children().into_iter().map(size).sum::<usize>()
 }
 
 /// Returns whether the result depends on nothing but the values of the children.

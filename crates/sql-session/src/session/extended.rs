@@ -75,6 +75,7 @@ impl Session {
     pub(super) fn bind(&mut self, body: &[u8]) -> Result<()> {
         let bind = Bind::decode(body)?;
         let (name, prepared) = (cut(bind.portal), self.prepared(cut(bind.statement))?);
+        self.show_active(&prepared.text);
         let (given, needed) = (bind.parameters.len(), prepared.parameters.len());
         if let Some(formats) = bind.parameter_formats.misfit(given) {
             bail!(PROTOCOL_VIOLATION, "bind message has {formats} parameter formats but {given} parameters");
@@ -152,6 +153,11 @@ impl Session {
         }
         if let Some(prepared) = prepared {
             self.output.parameters(&prepared.parameters);
+            if columns.is_some() {
+                // The schema may have changed.
+                let scope = self.scope()?;
+                self.command_of(&prepared, Some(&scope))?;
+            }
         }
         match columns {
             Some(columns) => self.output.columns(&columns, &formats),

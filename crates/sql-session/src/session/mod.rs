@@ -28,13 +28,14 @@ pub(crate) use self::run::{Layout, Started};
 use self::step::{Action, Skip, Step};
 pub(crate) use self::transaction::{Block, Ending, Savepoint};
 use crate::client::interruptible;
+use crate::large_values::LargeValues;
 use crate::portal::Portal;
 use crate::scope::{Identity, Scope};
 use crate::sequences::SequenceValues;
 use crate::settings::{Settings, Values};
 use crate::statement::Prepared;
 use crate::wire::Output;
-use crate::{Client, Gateway, Login, Request};
+use crate::{Client, Gateway, Login, Request, activity};
 
 pub(crate) type Portals = BTreeMap<String, Box<Portal>>;
 
@@ -52,7 +53,7 @@ pub(crate) struct State {
     pub has_written: bool,
     unnamed: Option<Arc<Prepared>>,
     /// When the transaction began.
-    began: Option<Timestamp>,
+    pub began: Option<Timestamp>,
     skip: Skip,
     /// The settings that the client was last told about.
     reported: Arc<Values>,
@@ -68,13 +69,13 @@ pub struct Session {
     pub(crate) temporary_name: String,
     /// Whether the temporary schema may exist.
     pub(crate) has_changed_schema: bool,
-    identity: Arc<Identity>,
+    pub(crate) identity: Arc<Identity>,
     /// It begins with the first statement that needs the catalog.
     transaction: Option<Transaction>,
     /// Whether a conflict has ended the transaction, although the client has not rolled it back yet.
     is_doomed: bool,
     /// When the request of the present step arrived.
-    statement_time: Timestamp,
+    pub(crate) statement_time: Timestamp,
     /// The text that the position of an error refers to, and where the statement starts in it.
     source: Option<(Arc<str>, usize)>,
     queue: VecDeque<Step>,
@@ -91,6 +92,15 @@ impl Session {
         settings.current.news(None).for_each(|(name, value)| output.setting(name, value));
         output.ready(b'I');
         output.settle();
+        let identity = Arc::new(Identity {
+            activity: Mutex::new(activity::new(&login, settings.get("application_name")?.1, client.now())),
+            login,
+            client,
+            gateway: gateway.clone(),
+            inputs: Mutex::default(),
+            large_values: Mutex::new(LargeValues::new(&budget)),
+            has_worked_hard: false.into(),
+        });
         let state = State {
             block: Block::None,
             savepoints: Vec::new(),
@@ -105,11 +115,11 @@ impl Session {
             skip: Skip::Nothing,
         };
         Ok(Self {
-            temporary_name: gateway.temporary_name(),
+            temporary_name: gateway.register(identity.clone()),
             has_changed_schema: false,
-            statement_time: client.now(),
+            statement_time: identity.client.now(),
             source: None,
-            identity: Arc::new(Identity { login, client, inputs: Mutex::default() }),
+            identity,
             log: Log::new(&budget),
             gateway,
             budget,
@@ -277,6 +287,7 @@ impl Session {
 
 impl Drop for Session {
     fn drop(&mut self) {
+        self.gateway.unregister(&self.temporary_name);
         if self.has_changed_schema {
             self.gateway.abandon(std::mem::take(&mut self.temporary_name));
         }

@@ -25,6 +25,7 @@ enum Meaning {
 impl Session {
     pub(super) async fn query(&mut self, body: &[u8], is_first_try: bool) -> Result<Option<Ending>> {
         let text = wire::query(body)?;
+        self.show_active(text);
         self.state.unnamed = None;
         self.portals.remove("");
         self.source = Some((text.into(), 0));

@@ -4,12 +4,12 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use sql_types::datetime::Timestamp;
-use sql_types::{Error, Reservation, Result, SqlState};
+use sql_types::{Error, Reservation, Result, SqlState, bail};
 
 use super::{Block, Ending, Session};
-use crate::Request;
 use crate::client::interruptible;
 use crate::wire::Replay;
+use crate::{Request, lock};
 
 /// A simple query with several statements.
 pub(super) struct Script {
@@ -103,7 +103,7 @@ impl Session {
     /// Does the part of a step that can be interrupted, and returns how it ends the transaction, if it does.
     async fn perform(&mut self, step: &Step) -> Result<Option<Ending>> {
         let request = match &step.action {
-            Action::Request(request) if request.kind != b'H' => request,
+            Action::Request(request) if request.kind != b'H' || !request.body.is_empty() => request,
             Action::Statement { script, span, is_last } => {
                 return Box::pin(self.script_statement(script, span.clone(), *is_last)).await;
             }
@@ -115,6 +115,7 @@ impl Session {
         match request.kind {
             b'Q' => return self.query(body, !step.is_repeated).await,
             b'E' => return self.execute(body, request.precedes_sync, !step.is_repeated).await,
+            b'S' | b'H' if !body.is_empty() => bail!(PROTOCOL_VIOLATION, "invalid message format"),
             b'S' => return self.end_batch(None).await,
             b'P' => self.parse(body)?,
             b'B' => self.bind(body)?,
@@ -130,13 +131,24 @@ impl Session {
             return;
         }
         self.state.skip = Skip::Nothing;
-        let values = &self.state.settings.current;
+        let values = match self.state.block {
+            // For the client, the settings have already been rolled back.
+            Block::Failed => {
+                self.state.settings.rolled_back(self.state.savepoints.last().map(|last| &last.settings))
+            }
+            _ => &self.state.settings.current,
+        };
         if !Arc::ptr_eq(values, &self.state.reported) {
-            values
-                .news(Some(&self.state.reported))
-                .for_each(|(name, value)| self.output.setting(name, value));
+            for (name, value) in values.news(Some(&self.state.reported)) {
+                self.output.setting(name, value);
+                if name == "application_name" {
+                    value.clone_into(&mut lock(&self.identity.activity).application);
+                }
+            }
             self.state.reported = values.clone();
         }
+        self.show_idle();
+        lock(&self.identity.large_values).sweep();
         self.output.ready(match self.state.block {
             Block::None | Block::Implicit => b'I',
             Block::Explicit => b'T',

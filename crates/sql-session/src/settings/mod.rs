@@ -258,6 +258,11 @@ impl Settings {
         (self.current, self.lasting) = (self.committed.clone(), self.committed.clone());
     }
 
+    /// Returns the values after a rollback, to a savepoint or to the start.
+    pub fn rolled_back<'a>(&'a self, savepoint: Option<&'a Saved>) -> &'a Arc<Values> {
+        savepoint.map_or(&self.committed, |saved| &saved.current)
+    }
+
     /// Returns the built-in settings in the order of their names, each also with its value as `SHOW` spells it.
     pub fn list(&self) -> Vec<(Setting, String)> {
         let mut list = Vec::from_iter(DEFINITIONS.iter().map(|definition| {

@@ -153,7 +153,7 @@ impl Session {
 
 /// Returns the keywords that say what kind of statement a text is.
 fn command_name(text: &str) -> String {
-    let tokens = pg_query::scan_tokens(text).unwrap_or_default();
+    let tokens = sql_bind::tokens(text).unwrap_or_default();
     let keywords = tokens.iter().filter(|token| token.keyword_kind() != KeywordKind::NoKeyword);
     let mut words = keywords.filter_map(|token| text.get(token.start as usize..token.end as usize));
     let mut name = words.next().unwrap_or_default().to_ascii_uppercase();

@@ -1,6 +1,6 @@
 //! The messages of PostgreSQL's protocol that follow the handshake.
 //!
-//! They are not left to `pgwire`, which replaces invalid UTF-8 in a statement where PostgreSQL refuses it.
+//! They are not left to a library such as `pgwire`, which replaces invalid UTF-8 where PostgreSQL refuses it.
 
 mod output;
 mod request;

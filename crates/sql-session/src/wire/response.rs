@@ -86,7 +86,7 @@ impl Output {
             let (value, ty, length_at) = (&row[position], columns[position].ty, out.len());
             if value.is_null() {
                 // The only value of `void` is not NULL, but empty.
-                out.put_i32(if ty == Type::VOID { 0 } else { -1 });
+                out.put_i32(-1);
                 return Ok(());
             }
             out.put_i32(0);

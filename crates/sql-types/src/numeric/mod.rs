@@ -133,6 +133,10 @@ impl Numeric {
     pub fn size(&self) -> usize {
         self.as_decimal().map_or(0, |number| 72 + bits(number) as usize / 8)
     }
+
+    pub(crate) fn is_unique(&self) -> bool {
+        matches!(&self.0, Kind::Finite(number) if Arc::strong_count(number) == 1)
+    }
 }
 
 impl Default for Numeric {

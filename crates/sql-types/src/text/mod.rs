@@ -54,7 +54,7 @@ pub fn parse(text: &str, ty: Type, context: Context<'_>) -> Result<Value> {
         Scalar::Int2Vector => composite::parse_vector(text, Type::INT2, context)?,
         Scalar::OidVector => composite::parse_vector(text, Type::OID, context)?,
         Scalar::Record => return Err(record_input()),
-        Scalar::Void => Value::Null,
+        Scalar::Void => Value::text(""),
     })
 }
 

@@ -10,7 +10,7 @@ use std::time::Duration;
 use bytes::BytesMut;
 use postgres_protocol::message::backend::Message;
 use rand::Rng;
-use sql_session::{Gateway, Login, Request, Session};
+use sql_session::{Gateway, Login, Pause, Request, Session, Signal};
 use sql_txn::Database;
 use sql_types::datetime::Timestamp;
 use sql_types::{Budget, Error, Result, error};
@@ -193,5 +193,23 @@ impl sql_session::Client for Socket {
         ready!(cancel.map_or(Poll::Pending, |time| self.cluster.clock.poll_until(time, context)));
         *cancel = None;
         Poll::Ready(error!(QUERY_CANCELED, "canceling statement due to user request"))
+    }
+
+    fn check_interrupt(&self) -> Result<()> {
+        // No time passes while a statement computes.
+        Ok(())
+    }
+
+    fn signal(&self, _: Signal) {
+        *self.cancel.lock().unwrap() = Some(self.cluster.clock.now());
+    }
+
+    fn sleep(&self, duration: Duration) -> Pause {
+        let (cluster, until) = (self.cluster.clone(), self.cluster.clock.now() + duration);
+        Box::pin(poll_fn(move |context| cluster.clock.poll_until(until, context)))
+    }
+
+    fn block(&self, work: &mut dyn FnMut()) {
+        work();
     }
 }

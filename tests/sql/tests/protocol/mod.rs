@@ -25,7 +25,8 @@ async fn conversations_are_those_of_postgresql() {
         let Some(first) = lines.first() else { continue };
         let start = if first.starts_with("Start") { Vec::new() } else { encode(START) };
         let request = [start, encode_all(&lines), encode("Raw X")].concat();
-        let (expected, actual) = tokio::join!(converse(postgres.address, &request), converse(gateway.address, &request));
+        let (expected, actual) =
+            tokio::join!(converse(postgres.address, &request), converse(gateway.address, &request));
         if expected != actual {
             let same = expected.iter().zip(&actual).take_while(|(a, b)| a == b).count().saturating_sub(2);
             let [expected, actual] = [expected, actual].map(|lines| lines[same..].join("\n    "));
@@ -44,17 +45,26 @@ async fn each_type_is_the_same_as_text_and_binary() {
         time 01:02:03.4, timestamp 2001-02-03T04:05:06, timestamptz infinity, interval P1Y2DT3S, json [1], jsonb [1.0], oid 7";
     let mut differences = Vec::new();
     for (ty, text) in samples.split(", ").map(|sample| sample.split_once(' ').unwrap()) {
-        for (ty, text) in [(ty.to_owned(), text.to_owned()), (format!("{ty}[]"), format!("{{{text},NULL}}"))] {
-            let answer = connection.send(&format!("SELECT '{text}'::{ty}"), sql_tests::Protocol::Binary).await.unwrap();
-            let binary = String::from_iter(answer.rows[0][0].as_ref().unwrap().iter().map(|byte| format!("\\x{byte:02x}")));
+        for (ty, text) in [(ty.to_owned(), text.to_owned()), (format!("{ty}[]"), format!("{{{text},NULL}}"))]
+        {
+            let answer = connection
+                .send(&format!("SELECT '{text}'::{ty}"), sql_tests::Protocol::Binary)
+                .await
+                .unwrap();
+            let binary = String::from_iter(
+                answer.rows[0][0].as_ref().unwrap().iter().map(|byte| format!("\\x{byte:02x}")),
+            );
             let (short, long) = (&binary[..binary.len() - 4], format!("{binary}\\x41"));
             let mut request = encode(START);
             for (value, format) in [(&*text, 0), ("NULL", 1), (&binary, 1), (short, 1), (&long, 1)] {
                 let run = format!("Run SELECT $1::{ty}, $1 | | {value} | {format} | 0 1");
                 request.extend(encode_all(&[&run, "Sync"]));
             }
-            let (expected, actual) = tokio::join!(converse(postgres.address, &request), converse(gateway.address, &request));
-            differences.extend(expected.iter().zip(&actual).find(|(a, b)| a != b).map(|pair| format!("{ty}: {pair:?}")));
+            let (expected, actual) =
+                tokio::join!(converse(postgres.address, &request), converse(gateway.address, &request));
+            differences.extend(
+                expected.iter().zip(&actual).find(|(a, b)| a != b).map(|pair| format!("{ty}: {pair:?}")),
+            );
             assert!(actual.iter().filter(|line| *line == "Z I").count() == 6, "{ty}: {actual:?}");
         }
     }
@@ -116,7 +126,12 @@ async fn bad_first_messages_are_refused() {
 #[tokio::test]
 async fn damaged_messages_never_end_a_connection_without_a_word() {
     let (_cluster, gateway) = Gateway::with_node(&[]).await;
-    let lines = [r"Parse s | SELECT $1, $2 | 23 25", r"Bind p | s | \x00\x00\x00\x01 a | 1 0 | 1", "Describe P | p", "Execute p | 1"];
+    let lines = [
+        r"Parse s | SELECT $1, $2 | 23 25",
+        r"Bind p | s | \x00\x00\x00\x01 a | 1 0 | 1",
+        "Describe P | p",
+        "Execute p | 1",
+    ];
     let mut request = encode(START);
     let mut batches = 0;
     for (position, line) in lines.iter().enumerate() {
@@ -126,7 +141,10 @@ async fn damaged_messages_never_end_a_connection_without_a_word() {
             let changed = [0, 0x7f, 0xff].map(|byte| [&body[..at], &[byte], &body[at + 1..]].concat());
             for body in changed.iter().map(Vec::as_slice).chain([&body[..at]]) {
                 let (before, after) = (encode_all(&lines[..position]), encode_all(&lines[position + 1..]));
-                request.extend([encode("Close S | s"), before, script::message(kind, body), after, encode("Sync")].concat());
+                request.extend(
+                    [encode("Close S | s"), before, script::message(kind, body), after, encode("Sync")]
+                        .concat(),
+                );
                 batches += 1;
             }
         }

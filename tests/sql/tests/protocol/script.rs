@@ -66,7 +66,12 @@ pub fn encode(line: &str) -> Vec<u8> {
         "Flush" => ("H", Vec::new()),
         "Run" => {
             let (parse, bind) = (format!("Parse |{}|{}", field(0), field(1)), rest.splitn(3, '|').nth(2));
-            return encode_all(&[&parse, "Describe S", &format!("Bind ||{}", bind.unwrap_or_default()), "Execute"]);
+            return encode_all(&[
+                &parse,
+                "Describe S",
+                &format!("Bind ||{}", bind.unwrap_or_default()),
+                "Execute",
+            ]);
         }
         _ => panic!("unknown line: {line}"),
     };
@@ -94,7 +99,8 @@ pub fn decode(mut answer: &[u8]) -> Vec<String> {
         let (kind, length) = (answer.get_u8(), answer.get_u32() as usize - 4);
         let mut body = answer.split_off(..length).expect("a message is cut off");
         let text = match kind {
-            b'K' => String::new(),
+            // Its place among the settings is free.
+            b'K' => continue,
             b'S' if body.starts_with(b"server_version\0") => "server_version".to_owned(),
             b'E' | b'N' => {
                 let fields = body.split(|byte| *byte == 0).filter(|field| matches!(field, [b'V' | b'C', ..]));

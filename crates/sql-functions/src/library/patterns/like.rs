@@ -27,20 +27,32 @@ pub(in crate::library) const FUNCTIONS: &[Function] = &[
     Function::scalar("similar_to_escape", &[TEXT, TEXT], TEXT, similar_to_escape),
 ];
 
-/// How many bytes one match may compare. A match cannot be cancelled, and can take the product of both lengths.
-const MAX_STEPS: usize = 16 * Value::MAX_BYTES;
+/// A match can take the product of both lengths, so it looks for an interrupt after this many steps.
+const STEPS_PER_CHECK: usize = 1 << 16;
 
-fn like<const MATCHES: bool, const IGNORE_CASE: bool>(_: Call<'_>, arguments: &[Value]) -> Result<Value> {
+fn like<const MATCHES: bool, const IGNORE_CASE: bool>(call: Call<'_>, arguments: &[Value]) -> Result<Value> {
     let is_text = !matches!(arguments[0], Value::Bytea(_));
-    Ok(Value::Bool(is_like(bytes(&arguments[0])?, bytes(&arguments[1])?, is_text, IGNORE_CASE)? == MATCHES))
+    Ok(Value::Bool(
+        is_like(call, bytes(&arguments[0])?, bytes(&arguments[1])?, is_text, IGNORE_CASE)? == MATCHES,
+    ))
 }
 
-fn is_like(mut string: &[u8], mut pattern: &[u8], is_text: bool, ignore_case: bool) -> Result<bool> {
+fn is_like(
+    call: Call<'_>,
+    mut string: &[u8],
+    mut pattern: &[u8],
+    is_text: bool,
+    ignore_case: bool,
+) -> Result<bool> {
     let width = |first: u8| if is_text { first.leading_ones().max(1) as usize } else { 1 };
     let same = |left: u8, right: u8| left == right || (ignore_case && left.eq_ignore_ascii_case(&right));
     // Only the latest `%` ever has to take more. This is what follows it in the string and in the pattern.
-    let mut retry = None;
-    for _ in 0..MAX_STEPS {
+    let (mut retry, mut steps) = (None, 0);
+    loop {
+        steps = (steps + 1) % STEPS_PER_CHECK;
+        if steps == 0 {
+            call.environment.check_interrupt()?;
+        }
         (string, pattern) = match (string, pattern) {
             ([], _) => return Ok(pattern.iter().all(|byte| *byte == b'%')),
             (_, [b'%']) => return Ok(true),
@@ -57,7 +69,6 @@ fn is_like(mut string: &[u8], mut pattern: &[u8], is_text: bool, ignore_case: bo
             },
         };
     }
-    Err(error!(STATEMENT_TOO_COMPLEX, "the LIKE pattern takes too long to match"))
 }
 
 fn escape_character(escape: &str) -> Result<Option<char>> {

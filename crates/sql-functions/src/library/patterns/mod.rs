@@ -48,9 +48,11 @@ pub(super) const FUNCTIONS: &[Function] = &[
     Function::scalar("regexp_substr", &[TEXT, TEXT, INT4, INT4], TEXT, regexp_substr),
     Function::scalar("regexp_substr", &[TEXT, TEXT, INT4, INT4, TEXT], TEXT, regexp_substr),
     Function::scalar("regexp_substr", &[TEXT, TEXT, INT4, INT4, TEXT, INT4], TEXT, regexp_substr),
-    Function::scalar("regexp_split_to_array", &[TEXT, TEXT], TEXT_ARRAY, |_, a| split(a).map(Value::array)),
-    Function::scalar("regexp_split_to_array", &[TEXT, TEXT, TEXT], TEXT_ARRAY, |_, a| {
-        split(a).map(Value::array)
+    Function::scalar("regexp_split_to_array", &[TEXT, TEXT], TEXT_ARRAY, |call, a| {
+        split(call, a).map(Value::array)
+    }),
+    Function::scalar("regexp_split_to_array", &[TEXT, TEXT, TEXT], TEXT_ARRAY, |call, a| {
+        split(call, a).map(Value::array)
     }),
     Function::new("regexp_split_to_table", &[TEXT, TEXT], TEXT, Body::Set(split_to_table)),
     Function::new("regexp_split_to_table", &[TEXT, TEXT, TEXT], TEXT, Body::Set(split_to_table)),
@@ -116,9 +118,9 @@ fn group_array(pattern: &Pattern, string: &str, found: Range<usize>) -> Result<V
     collect(groups.into_iter().map(|range| Ok(part(string, range)))).map(Value::array)
 }
 
-fn substring(_: Call<'_>, arguments: &[Value]) -> Result<Value> {
+fn substring(call: Call<'_>, arguments: &[Value]) -> Result<Value> {
     let (string, pattern) = (arguments[0].as_text()?, pattern(arguments, 2)?);
-    let found = pattern.matches(string, 0).next().transpose()?;
+    let found = pattern.matches(call, string, 0).next().transpose()?;
     group(&pattern, string, found, pattern.has_groups().into())
 }
 
@@ -126,37 +128,41 @@ fn regexp_like(_: Call<'_>, arguments: &[Value]) -> Result<Value> {
     Ok(Value::Bool(pattern(arguments, 2)?.is_match(arguments[0].as_text()?)))
 }
 
-fn regexp_match(_: Call<'_>, arguments: &[Value]) -> Result<Value> {
+fn regexp_match(call: Call<'_>, arguments: &[Value]) -> Result<Value> {
     let (string, pattern) = (arguments[0].as_text()?, pattern(arguments, 2)?);
-    let found = pattern.matches(string, 0).next();
+    let found = pattern.matches(call, string, 0).next();
     found.map_or(Ok(Value::Null), |found| group_array(&pattern, string, found?))
 }
 
-fn regexp_matches(_: Call<'_>, arguments: &[Value]) -> Result<Rows> {
+fn regexp_matches(call: Call<'_>, arguments: &[Value]) -> Result<Rows> {
     let (string, (pattern, global)) = (arguments[0].as_text()?, with_flags(arguments, arguments.get(2))?);
-    let matches = pattern.matches(string, 0).take(if global { usize::MAX } else { 1 });
+    let matches = pattern.matches(call, string, 0).take(if global { usize::MAX } else { 1 });
     rows(matches.map(|found| group_array(&pattern, string, found?)))
 }
 
-fn regexp_count(_: Call<'_>, arguments: &[Value]) -> Result<Value> {
+fn regexp_count(call: Call<'_>, arguments: &[Value]) -> Result<Value> {
     let string = arguments[0].as_text()?;
     let start = start(string, arguments.get(2))?;
-    count(pattern(arguments, 3)?.matches(string, start).try_fold(0, |count, found| found.map(|_| count + 1))?)
+    count(
+        pattern(arguments, 3)?
+            .matches(call, string, start)
+            .try_fold(0, |count, found| found.map(|_| count + 1))?,
+    )
 }
 
-fn regexp_substr(_: Call<'_>, arguments: &[Value]) -> Result<Value> {
+fn regexp_substr(call: Call<'_>, arguments: &[Value]) -> Result<Value> {
     let string = arguments[0].as_text()?;
     let (start, nth) = (start(string, arguments.get(2))?, number(arguments.get(3), "n", 1)?);
     let (wanted, pattern) = (number(arguments.get(5), "subexpr", 0)?, pattern(arguments, 4)?);
     let found = pattern
-        .matches(string, start)
+        .matches(call, string, start)
         .take(nth)
         .enumerate()
         .try_fold(None, |_, (index, found)| found.map(|found| (index + 1 == nth).then_some(found)))?;
     group(&pattern, string, found, if wanted == 1 && !pattern.has_groups() { 0 } else { wanted })
 }
 
-fn regexp_replace(_: Call<'_>, arguments: &[Value]) -> Result<Value> {
+fn regexp_replace(call: Call<'_>, arguments: &[Value]) -> Result<Value> {
     let (string, template) = (arguments[0].as_text()?, arguments[2].as_text()?);
     let (position, nth, flags) = match &arguments[3..] {
         [flags @ Value::Text(_)] => (None, None, Some(flags)),
@@ -166,7 +172,7 @@ fn regexp_replace(_: Call<'_>, arguments: &[Value]) -> Result<Value> {
     // 0 stands for all matches.
     let nth = if nth.is_some() { number(nth, "n", 0)? } else { usize::from(!global) };
     let (mut out, mut copied) = (String::new(), 0);
-    for (number, found) in (1..).zip(pattern.matches(string, start)) {
+    for (number, found) in (1..).zip(pattern.matches(call, string, start)) {
         let found = found?;
         if number >= nth {
             push(&mut out, &string[copied..found.start])?;
@@ -214,11 +220,11 @@ fn expand(
     push(out, template)
 }
 
-fn split(arguments: &[Value]) -> Result<Vec<Value>> {
+fn split(call: Call<'_>, arguments: &[Value]) -> Result<Vec<Value>> {
     let (string, pattern) = (arguments[0].as_text()?, pattern(arguments, 2)?);
     let mut start = 0;
     // An empty match at either end, or right after another match, separates nothing.
-    let parts = pattern.matches(string, 0).filter_map(|found| match found {
+    let parts = pattern.matches(call, string, 0).filter_map(|found| match found {
         Ok(found) if found.start == string.len() || found.end == start => None,
         Ok(found) => Some(text(&string[std::mem::replace(&mut start, found.end)..found.start])),
         Err(error) => Some(Err(error)),
@@ -228,6 +234,6 @@ fn split(arguments: &[Value]) -> Result<Vec<Value>> {
     Ok(parts)
 }
 
-fn split_to_table(_: Call<'_>, arguments: &[Value]) -> Result<Rows> {
-    Ok(Box::new(split(arguments)?.into_iter().map(Ok)))
+fn split_to_table(call: Call<'_>, arguments: &[Value]) -> Result<Rows> {
+    Ok(Box::new(split(call, arguments)?.into_iter().map(Ok)))
 }

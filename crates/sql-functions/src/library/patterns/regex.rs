@@ -15,6 +15,7 @@ use regex_automata::{Anchored, Input, MatchKind};
 use sql_types::{Error, Result, error};
 
 use super::syntax::{Flags, Translation, translate};
+use crate::Call;
 
 /// How many patterns each thread keeps.
 const CACHED: usize = 16;
@@ -81,10 +82,18 @@ impl Pattern {
     }
 
     /// Returns the matches from an offset on. An empty one may directly follow another match.
-    pub(super) fn matches(&self, string: &str, start: usize) -> impl Iterator<Item = Result<Range<usize>>> {
+    pub(super) fn matches(
+        &self,
+        call: Call<'_>,
+        string: &str,
+        start: usize,
+    ) -> impl Iterator<Item = Result<Range<usize>>> {
         let mut next = Some(start).filter(|start| *start <= string.len());
         std::iter::from_fn(move || {
-            let found = self.find(string, next.take()?).transpose()?;
+            let from = next.take()?;
+            // Each search may run to the end of the string.
+            let checked = if from > start { call.environment.check_interrupt() } else { Ok(()) };
+            let found = checked.and_then(|()| self.find(string, from)).transpose()?;
             next = match &found {
                 Ok(found) if found.is_empty() => {
                     string[found.end..].chars().next().map(|c| found.end + c.len_utf8())

@@ -1,7 +1,7 @@
 //! What does not come from the catalog: the database, roles, functions, and the state of the session.
 
 use sql_catalog::PG_CATALOG;
-use sql_functions::{Body, Volatility};
+use sql_functions::{Body, SessionState, Volatility};
 use sql_types::{Oid, Type, Value};
 
 use super::{BTREE, HEAP};
@@ -144,6 +144,38 @@ pub(in crate::tables) static TABLES: &[SystemTable] = &[
         sourcefile: TEXT = NULL,
         sourceline: INT4 = NULL,
         pending_restart: BOOL = false,
+    }),
+    table!("pg_stat_activity", 12226, |scope| for (session, is_active) in scope.environment.sessions().into_iter().map(|it| {
+        let is_active = it.state == SessionState::Active;
+        (it, is_active)
+    }) => {
+        datid: OID = DATABASE,
+        datname: NAME = &session.database,
+        pid: INT4 = session.process_id,
+        leader_pid: INT4 = NULL,
+        usesysid: OID = role::USER,
+        usename: NAME = &session.user,
+        application_name: TEXT = &session.application,
+        client_addr: INET = NULL,
+        client_hostname: TEXT = NULL,
+        client_port: INT4 = NULL,
+        backend_start: TIMESTAMPTZ = Value::Timestamp(session.session_start),
+        xact_start: TIMESTAMPTZ = session.transaction_start.map(Value::Timestamp),
+        query_start: TIMESTAMPTZ = session.query_start.map(Value::Timestamp),
+        state_change: TIMESTAMPTZ = Value::Timestamp(session.state_change),
+        wait_event_type: TEXT = (!is_active).then_some("Client"),
+        wait_event: TEXT = (!is_active).then_some("ClientRead"),
+        state: TEXT = match session.state {
+            SessionState::Active => "active",
+            SessionState::Idle => "idle",
+            SessionState::IdleInTransaction => "idle in transaction",
+            SessionState::IdleInFailedTransaction => "idle in transaction (aborted)",
+        },
+        backend_xid: OID = NULL,
+        backend_xmin: OID = NULL,
+        query_id: INT8 = NULL,
+        query: TEXT = &session.query,
+        backend_type: TEXT = "client backend",
     }),
     table!("pg_prepared_statements", 12095, |scope| for statement in scope.environment.prepared_statements() => {
         name: TEXT = &statement.name,
