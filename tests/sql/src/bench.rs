@@ -84,7 +84,9 @@ impl Load {
                 let script = NamedTempFile::new().unwrap();
                 let text = format!("\\set n random(1, {rows})\nSELECT c FROM sbtest1 WHERE {column} = :n;");
                 std::fs::write(&script, text).unwrap();
-                let flags = format!("-h {host} -p {port} -U postgres -n -c 64 -M {protocol} -T {seconds} -f");
+                let flags = format!(
+                    "-h {host} -p {port} -U postgres -d postgres -n -c 64 -M {protocol} -T {seconds} -f"
+                );
                 number_after(
                     "tps = ",
                     Command::new(program("pgbench")).args(flags.split(' ')).arg(script.path()),
