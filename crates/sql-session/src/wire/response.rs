@@ -85,7 +85,6 @@ impl Output {
         self.large_message(b'D', row.len().min(columns.len()), |position, out, scratch| {
             let (value, ty, length_at) = (&row[position], columns[position].ty, out.len());
             if value.is_null() {
-                // The only value of `void` is not NULL, but empty.
                 out.put_i32(-1);
                 return Ok(());
             }
