@@ -90,11 +90,17 @@ async fn packet(reader: &mut Reader) -> Result<Bytes> {
 
 fn parameters(packet: &[u8]) -> Result<Vec<(String, String)>> {
     // Each string ends with a zero byte, and an empty name ends the list.
-    let strings = packet.split(|byte| *byte == 0).map(text::from_bytes).collect::<Result<Vec<_>>>()?;
+    let strings = Vec::from_iter(packet.split(|byte| *byte == 0));
+    let decode = |[name, value]: &[&[u8]; 2]| {
+        let value = match *name {
+            // It is often the name of a file, in the encoding of the client's system.
+            b"application_name" => String::from_utf8_lossy(value).into_owned(),
+            _ => text::from_bytes(value)?.to_owned(),
+        };
+        Ok((text::from_bytes(name)?.to_owned(), value))
+    };
     match strings.as_chunks() {
-        ([pairs @ .., ["", ""]], []) => {
-            Ok(pairs.iter().map(|[name, value]| ((*name).to_owned(), (*value).to_owned())).collect())
-        }
+        ([pairs @ .., [[], []]], []) => pairs.iter().map(decode).collect(),
         _ => bail!(PROTOCOL_VIOLATION, "invalid startup packet layout: expected terminator as last byte"),
     }
 }

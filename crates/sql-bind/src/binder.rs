@@ -9,7 +9,7 @@ use pg_query::protobuf::Node;
 use sql_catalog::{Catalog, ColumnId, View};
 use sql_functions::Environment;
 use sql_plan::{Expr, Relation, Var};
-use sql_types::{Names, Oid, Result, Type, bail};
+use sql_types::{Names, Oid, Reservation, Result, Type, bail};
 
 use crate::expr::{Fields, Parameters};
 use crate::parse::too_deep;
@@ -24,6 +24,10 @@ const MAX_DEPTH: usize = 200;
 
 /// How many columns and nodes a statement may get from tables, views and defaults, which its own text does not bound.
 const MAX_EXPANSION: usize = 500_000;
+/// The memory that each of them takes until the statement is planned, in bytes.
+const EXPANSION_BYTES: usize = 512;
+/// For how many of them memory is reserved at a time.
+const EXPANSION_STEP: usize = 1024;
 
 pub(crate) struct Binder<'a> {
     pub environment: &'a dyn Environment,
@@ -56,6 +60,7 @@ pub(crate) struct Binder<'a> {
     /// The greatest `depth` so far.
     pub deepest: usize,
     expansion: usize,
+    memory: Reservation,
 }
 
 /// What is known about a variable.
@@ -127,6 +132,7 @@ impl<'a> Binder<'a> {
             depth: 0,
             deepest: 0,
             expansion: 0,
+            memory: environment.reserve(),
         }
     }
 
@@ -184,12 +190,17 @@ impl<'a> Binder<'a> {
 
     /// Accounts for columns or nodes that the text of the statement does not spell out.
     pub(crate) fn expand(&mut self, count: usize) -> Result<()> {
-        self.expansion += count;
+        let steps_before = self.expansion / EXPANSION_STEP;
+        self.expansion = self.expansion.saturating_add(count);
         if self.expansion > MAX_EXPANSION {
             bail!(
                 STATEMENT_TOO_COMPLEX,
                 "the statement is too large with its columns, views and defaults expanded"
             );
+        }
+        if let steps @ 1.. = self.expansion / EXPANSION_STEP - steps_before {
+            self.environment.check_interrupt()?;
+            self.memory.grow(steps * EXPANSION_STEP * EXPANSION_BYTES)?;
         }
         Ok(())
     }

@@ -5,12 +5,16 @@ use std::time::Duration;
 
 use sql_catalog::{Catalog, SearchPath};
 use sql_types::datetime::Timestamp;
-use sql_types::{Context, Error, Result, Type, Value};
+use sql_types::{Context, Error, Reservation, Result, Type, Value};
 
 /// A smaller value is not counted, in bytes. The expression that computes it has reserved about as much.
 pub const LARGE_BYTES: usize = 4 << 10;
-/// A function may take long if an argument has this many bytes.
+/// Before a function gets this many bytes of arguments, the statement looks for an interrupt.
+const CHECKED_BYTES: usize = 1 << 10;
+/// A function may take long if it gets this many.
 const SLOW_BYTES: usize = 32 << 10;
+/// A byte of a `numeric` counts as this many, because its arithmetic takes quadratic time.
+const NUMERIC_WEIGHT: usize = 8;
 
 /// A future that ends after some time.
 pub type Pause = Pin<Box<dyn Future<Output = ()> + Send>>;
@@ -66,7 +70,10 @@ pub trait Environment: Send + Sync {
     /// Counts a new value against the memory of the session, for as long as it is used.
     fn count_value(&self, value: &Value, bytes: usize) -> Result<()>;
 
-    /// Returns whether there was a long computation or a large value since the last call.
+    /// Returns an empty reservation of the session's memory.
+    fn reserve(&self) -> Reservation;
+
+    /// Returns whether something has looked for an interrupt since the last call, which only long computations do.
     fn has_worked_hard(&self) -> bool;
 
     /// Returns the name of the user.
@@ -81,11 +88,20 @@ pub trait Environment: Send + Sync {
 
 impl dyn Environment + '_ {
     /// Runs the body of a function with these arguments.
-    pub fn run<T>(&self, arguments: &[Value], body: impl Fn() -> Result<T>) -> Result<T> {
-        if arguments.iter().all(|argument| argument.shallow_size() < SLOW_BYTES) {
+    pub fn run<T>(&self, arguments: &[Value], mut body: impl FnMut() -> Result<T>) -> Result<T> {
+        let weight = |value: &Value| if matches!(value, Value::Numeric(_)) { NUMERIC_WEIGHT } else { 1 };
+        let bytes: usize = arguments.iter().map(|value| value.shallow_size() * weight(value)).sum();
+        if bytes >= CHECKED_BYTES {
+            self.check_interrupt()?;
+        }
+        if bytes < SLOW_BYTES {
             return body();
         }
-        self.check_interrupt()?;
+        self.run_long(body)
+    }
+
+    /// Runs a computation that may take long, in such a way that other sessions go on.
+    pub fn run_long<T>(&self, mut body: impl FnMut() -> Result<T>) -> Result<T> {
         let mut result = None;
         self.block(&mut || result = Some(body()));
         result.unwrap_or_else(|| Err(Error::internal("a computation did not run")))

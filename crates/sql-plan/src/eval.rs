@@ -5,7 +5,12 @@ use std::cmp::Ordering;
 use sql_functions::{Body, Call, Environment, cast};
 use sql_types::{Error, Field, Result, Value};
 
-use crate::{Application, Comparison, Expr};
+use crate::{Application, Comparison, Expr, Var};
+
+/// How many elements `ANY` and `ALL` test before they look for an interrupt.
+const CHECK_ELEMENTS: usize = 256;
+/// With this many elements, they may take long if each calls a function, although no single call does.
+const MANY_CALLS: usize = 32;
 
 /// What expressions are evaluated over.
 pub struct Evaluator<'a> {
@@ -61,15 +66,11 @@ impl Evaluator<'_> {
             Expr::And(operands) => self.junction(false, operands),
             Expr::Or(operands) => self.junction(true, operands),
             Expr::Quantified { all, array, element, test } => {
-                let Value::Array(array) = self.eval(array)? else { return Ok(Value::Null) };
-                let mut junction = Junction::new(!all);
-                for value in &array.elements {
-                    self.registers[element.0 as usize] = value.clone();
-                    if junction.add(&self.eval(test)?) {
-                        break;
-                    }
-                }
-                Ok(junction.finish())
+                let (values, environment) = ([self.eval(array)?], self.environment);
+                let Value::Array(array) = &values[0] else { return Ok(Value::Null) };
+                let is_long = array.elements.len() >= MANY_CALLS && !matches!(**test, Expr::Compare(..));
+                let body = || self.quantified(*all, &array.elements, *element, test);
+                if is_long { environment.run_long(body) } else { environment.run(&values, body) }
             }
             Expr::Case(arms, otherwise, _) => {
                 for (when, then) in arms {
@@ -113,6 +114,20 @@ impl Evaluator<'_> {
         let mut junction = Junction::new(any);
         for operand in operands {
             if junction.add(&self.eval(operand)?) {
+                break;
+            }
+        }
+        Ok(junction.finish())
+    }
+
+    fn quantified(&mut self, all: bool, values: &[Value], element: Var, test: &Expr) -> Result<Value> {
+        let mut junction = Junction::new(!all);
+        for (tested, value) in (1..).zip(values) {
+            if tested % CHECK_ELEMENTS == 0 {
+                self.environment.check_interrupt()?;
+            }
+            self.registers[element.0 as usize] = value.clone();
+            if junction.add(&self.eval(test)?) {
                 break;
             }
         }

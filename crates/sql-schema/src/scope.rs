@@ -6,7 +6,7 @@ use sql_catalog::{Catalog, SearchPath};
 use sql_functions::{Activity, Environment, Pause, PreparedStatement, Setting, Signal};
 use sql_system::Namespace;
 use sql_types::datetime::Timestamp;
-use sql_types::{Context, Result, Value};
+use sql_types::{Context, Reservation, Result, Value};
 
 /// A session with another catalog than the one at the start of its statement.
 pub(crate) struct Scope<'a> {
@@ -77,6 +77,10 @@ impl Environment for Scope<'_> {
 
     fn count_value(&self, value: &Value, bytes: usize) -> Result<()> {
         self.session.count_value(value, bytes)
+    }
+
+    fn reserve(&self) -> Reservation {
+        self.session.reserve()
     }
 
     fn has_worked_hard(&self) -> bool {

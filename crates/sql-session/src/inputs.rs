@@ -1,9 +1,10 @@
-//! The clock and the random numbers of a session, which give a replay the same values again.
+//! The clock, the random numbers and the signals of a session, which give a replay the same results again.
 
+use sql_functions::Signal;
 use sql_types::datetime::Timestamp;
 
-/// How many readings of the clock a transaction keeps. A replay gets new ones after these.
-const READINGS: usize = 1024;
+/// How many readings of the clock a transaction keeps, and how many signals. A replay starts afresh after these.
+const KEPT: usize = 1024;
 
 #[derive(Default)]
 pub(crate) struct Inputs {
@@ -14,11 +15,13 @@ pub(crate) struct Inputs {
     next_random: u64,
     /// The first position that no try has used.
     unused_random: u64,
+    /// The signals that were delivered, each with its session, and whether this try has asked for it.
+    signals: Vec<(i32, Signal, bool)>,
 }
 
 impl Inputs {
     pub fn clock(&mut self, now: Timestamp) -> Timestamp {
-        if self.next_reading == READINGS {
+        if self.next_reading == KEPT {
             return now;
         }
         if self.next_reading == self.readings.len() {
@@ -35,14 +38,34 @@ impl Inputs {
         u64::from_le_bytes(std::array::from_fn(|at| hash.as_bytes()[at]))
     }
 
+    /// Sends a signal, unless an earlier try has done so, and returns whether it was delivered.
+    pub fn signal(&mut self, process_id: i32, signal: Signal, send: impl FnOnce() -> bool) -> bool {
+        if let Some(sent) = self.signals.iter_mut().find(|sent| **sent == (process_id, signal, false)) {
+            sent.2 = true;
+            return true;
+        }
+        let is_delivered = send();
+        if is_delivered && self.signals.len() < KEPT {
+            self.signals.push((process_id, signal, true));
+        }
+        is_delivered
+    }
+
+    /// Lets the rest of this try read the clock anew.
+    pub fn discard_readings(&mut self) {
+        self.readings.truncate(self.next_reading);
+    }
+
     /// Returns to the start of the transaction.
     pub fn rewind(&mut self) {
+        self.signals.iter_mut().for_each(|sent| sent.2 = false);
         (self.next_reading, self.next_random) = (0, self.first_random);
     }
 
     /// Goes on to the next transaction.
     pub fn advance(&mut self) {
         self.readings.clear();
+        self.signals.clear();
         self.first_random = self.unused_random;
         self.rewind();
     }

@@ -10,7 +10,7 @@ use sql_catalog::{Catalog, SearchPath};
 use sql_functions::{Activity, Environment, Pause, PreparedStatement, Setting, Signal};
 use sql_system::Namespace;
 use sql_types::datetime::Timestamp;
-use sql_types::{Context, Result, Value};
+use sql_types::{Budget, Context, Reservation, Result, Value};
 
 use crate::inputs::Inputs;
 use crate::large_values::LargeValues;
@@ -23,6 +23,7 @@ pub(crate) struct Identity {
     pub login: Login,
     pub client: Arc<dyn Client>,
     pub gateway: Arc<Gateway>,
+    pub budget: Budget,
     pub inputs: Mutex<Inputs>,
     pub activity: Mutex<Activity>,
     pub large_values: Mutex<LargeValues>,
@@ -108,9 +109,11 @@ impl Environment for Scope {
     }
 
     fn signal(&self, process_id: i32, signal: Signal) -> bool {
-        let sessions = self.identity.gateway.sessions();
-        let session = sessions.iter().find(|session| session.login.process_id == process_id);
-        session.map(|session| session.client.signal(signal)).is_some()
+        lock(&self.identity.inputs).signal(process_id, signal, || {
+            let sessions = self.identity.gateway.sessions();
+            let session = sessions.iter().find(|session| session.login.process_id == process_id);
+            session.map(|session| session.client.signal(signal)).is_some()
+        })
     }
 
     fn sleep(&self, duration: Duration) -> Pause {
@@ -118,17 +121,21 @@ impl Environment for Scope {
     }
 
     fn check_interrupt(&self) -> Result<()> {
+        self.identity.has_worked_hard.store(true, Relaxed);
         self.identity.client.check_interrupt()
     }
 
     fn block(&self, work: &mut dyn FnMut()) {
-        self.identity.has_worked_hard.store(true, Relaxed);
         self.identity.client.block(work);
     }
 
     fn count_value(&self, value: &Value, bytes: usize) -> Result<()> {
-        self.identity.has_worked_hard.store(true, Relaxed);
+        self.check_interrupt()?;
         lock(&self.identity.large_values).add(value, bytes)
+    }
+
+    fn reserve(&self) -> Reservation {
+        self.identity.budget.reserve()
     }
 
     fn has_worked_hard(&self) -> bool {

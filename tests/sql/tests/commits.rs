@@ -45,6 +45,49 @@ async fn open_transaction_maintains_an_index_that_is_created_meanwhile() {
 }
 
 #[tokio::test]
+async fn replay_renews_only_the_values_that_the_client_has_not_seen() {
+    let (_cluster, gateways, mut a, _) = two_gateways().await;
+    let mut b = gateways[0].connect().await;
+    a.rows("CREATE SEQUENCE s; CREATE TABLE t (n bigint, at timestamptz, grew bool)").await;
+    a.rows("INSERT INTO t VALUES (0, now(), true)").await;
+    let update = "UPDATE t SET n = nextval('s'), at = clock_timestamp(), grew = clock_timestamp() > at";
+    assert_eq!(a.rows("BEGIN; SELECT nextval('s')").await, ["1"]);
+    a.rows(update).await;
+    b.rows(update).await;
+    assert_eq!(a.rows("COMMIT; SELECT n, grew FROM t").await, ["4|t"]);
+}
+
+#[tokio::test]
+async fn replay_repeats_neither_a_signal_nor_a_statement_that_timed_out() {
+    let (_cluster, gateways, mut a, mut b) = two_gateways().await;
+    a.rows("CREATE TABLE t (n int); INSERT INTO t VALUES (0)").await;
+    let mut victim = gateways[0].connect().await;
+    let pid = victim.rows("SELECT pg_backend_pid()").await.concat();
+    assert_eq!(a.rows(&format!("BEGIN; SELECT pg_terminate_backend({pid})")).await, ["t"]);
+    a.rows("UPDATE t SET n = n + 1").await;
+    let mut observer = gateways[0].connect().await;
+    while !observer.rows(&format!("SELECT 1 FROM pg_stat_activity WHERE pid = {pid}")).await.is_empty() {}
+    b.rows("UPDATE t SET n = n + 1").await;
+    assert_eq!(a.rows("COMMIT; TABLE t").await, ["2"]);
+
+    a.rows("BEGIN; UPDATE t SET n = n + 1; SAVEPOINT s; SET LOCAL statement_timeout = 50").await;
+    assert_eq!(state(&mut a, "SELECT pg_sleep(3600)").await, "57014");
+    a.rows("ROLLBACK TO s; SET LOCAL statement_timeout = '20s'").await;
+    b.rows("UPDATE t SET n = n + 1").await;
+    assert_eq!(state(&mut a, "COMMIT").await, "40001");
+}
+
+#[tokio::test]
+async fn shared_plan_follows_the_settings_of_each_session() {
+    let (_cluster, gateways, mut a, _) = two_gateways().await;
+    let sql = "SELECT 1.23456789012345::float8::text";
+    assert_eq!(a.rows(sql).await, ["1.23456789012345"]);
+    let mut b = gateways[0].connect().await;
+    b.rows("SET extra_float_digits = -5").await;
+    assert_eq!(b.rows(sql).await, ["1.23456789"]);
+}
+
+#[tokio::test]
 async fn setval_discards_the_blocks_of_all_gateways() {
     let (_cluster, _gateways, mut a, mut b) = two_gateways().await;
     a.rows("CREATE SEQUENCE s").await;

@@ -9,12 +9,16 @@ use tokio::time::timeout;
 use crate::protocol::script::{converse, encode};
 
 /// Each takes minutes, in another part of the gateway.
-const SLOW: [&str; 6] = [
+const SLOW: [&str; 9] = [
     "SELECT count(*) FROM generate_series(1, 100000) a, generate_series(1, 100000) b",
     "SELECT count(md5(repeat('x', 4000000 + g))) FROM generate_series(1, 100000) g",
     "SELECT count(factorial(32000 - g % 2)) FROM generate_series(1, 100000) g",
     "SELECT repeat('a', 3000000) LIKE '%' || repeat('a_', 100000) || 'b%'",
     "SELECT length(regexp_replace(repeat('a', 1000000), 'a*b|a', 'x', 'g'))",
+    "SELECT count(gcd(7::numeric ^ (60000 + g), 3::numeric ^ (100000 + g))) FROM generate_series(1, 5000) g",
+    "SELECT repeat('a', 30000) LIKE ANY (array_fill('%b'::text, ARRAY[200000]))",
+    "SELECT count(*) FROM generate_series(1, 100000) g \
+     WHERE repeat('a', 30000) || g LIKE ANY (array_fill('%b'::text, ARRAY[1000]))",
     "DECLARE c CURSOR WITH HOLD FOR SELECT g FROM generate_series(1, 1000000000) g WHERE g % 100000000 = 0",
 ];
 /// What counts as soon on a busy machine.
@@ -41,6 +45,20 @@ async fn slow_statements_time_out() {
     for sql in SLOW {
         connection.rows("SET statement_timeout = '100ms'").await;
         assert_eq!(timeout(SOON, connection.query(sql)).await.expect(sql).state(), Some("57014"), "{sql}");
+    }
+}
+
+#[tokio::test]
+async fn timeout_stops_binding_and_planning() {
+    let (_cluster, gateway) = Gateway::with_node(&[]).await;
+    let mut connection = gateway.connect().await;
+    connection.rows("SET statement_timeout = '100ms'").await;
+    let literals = ["'1e131071'::numeric IS NULL"; 1000].join(", ");
+    let constant = format!("'{}' LIKE '%{}b'", "a".repeat(100_000), "a".repeat(50_000));
+    for list in [literals, constant] {
+        let request = [encode(&format!("Parse | SELECT {list}")), encode("Sync")].concat();
+        let failure = connection.exchange(&request).await.unwrap().failure;
+        assert_eq!(failure.map(|failure| failure.state).as_deref(), Some("57014"), "{list:.50}");
     }
 }
 

@@ -82,16 +82,32 @@ async fn large_statements_are_refused_within_the_memory() {
 }
 
 #[tokio::test]
+async fn views_are_expanded_within_the_memory() {
+    let (_cluster, gateway) = capped().await;
+    let mut connection = gateway.connect().await;
+    let items = list(5000, |n| format!("g + {n}"));
+    connection.rows(&format!("CREATE VIEW v AS SELECT g IN ({items}) FROM generate_series(1, 2) g")).await;
+    let sql = ["TABLE v"; 25].join(" UNION ALL ");
+    assert_eq!(connection.query(&sql).await.state(), Some("53200"));
+    assert_within_memory(&gateway, &sql);
+}
+
+#[tokio::test]
 async fn what_a_session_keeps_is_limited() {
     let (_cluster, gateway) = capped().await;
     let text = "x".repeat(1 << 20);
-    let kinds: [&dyn Fn(usize) -> String; 5] = [
+    let kinds: [&dyn Fn(usize) -> String; 6] = [
         &|n| format!("Parse s{n} | SELECT '{text}'"),
         &|n| format!("Bind p{n} | s | {text}"),
         &|n| format!("Query SELECT set_config('my.s{n}', repeat('x', 1000000), false) IS NULL"),
         &|n| format!("Query SAVEPOINT s{n}; SELECT set_config('my.s', repeat('x', 1000000), true) IS NULL"),
         &|n| {
             format!("Query DECLARE c{n} CURSOR FOR SELECT repeat('x', 1000000 + g) FROM {ENDLESS}; MOVE c{n}")
+        },
+        &|n| {
+            format!(
+                "Query DECLARE c{n} CURSOR FOR SELECT string_to_table(repeat('x', 200000), NULL); MOVE c{n}"
+            )
         },
     ];
     for line in kinds {

@@ -32,7 +32,8 @@ impl Binder<'_> {
             let ty = if i32::try_from(number).is_ok() { Type::INT4 } else { Type::INT8 };
             return Ok(Expr::Const(Value::Int(number), ty));
         }
-        Ok(Expr::Const(text::parse(digits, Type::NUMERIC, context)?, Type::NUMERIC))
+        let number = self.environment.admit(text::parse(digits, Type::NUMERIC, context)?)?;
+        Ok(Expr::Const(number, Type::NUMERIC))
     }
 
     /// Reads a quoted literal, once its context has given it a type.
@@ -54,7 +55,8 @@ impl Binder<'_> {
         if is_transient {
             self.read_transient(literal, ty)
         } else {
-            text::parse(literal, ty, self.environment.context())
+            // The value can be much larger than its text, as that of `1e100000` is.
+            self.environment.admit(text::parse(literal, ty, self.environment.context())?)
         }
     }
 

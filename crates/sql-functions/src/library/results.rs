@@ -2,6 +2,8 @@
 
 use sql_types::{Result, Value};
 
+use crate::{Call, Rows};
+
 /// Appends to a result.
 pub(super) fn push(out: &mut String, text: &str) -> Result<()> {
     Value::check_size(out.len() + text.len())?;
@@ -37,7 +39,9 @@ pub(super) fn collect(values: impl IntoIterator<Item = Result<Value>>) -> Result
     counted.collect()
 }
 
-/// Returns a set that is computed at once.
-pub(super) fn rows(values: impl IntoIterator<Item = Result<Value>>) -> Result<crate::Rows> {
-    Ok(Box::new(collect(values)?.into_iter().map(Ok)))
+/// Returns a set that is computed at once. It is kept as an array, so that it counts against the session's memory.
+pub(super) fn rows(call: Call<'_>, values: impl IntoIterator<Item = Result<Value>>) -> Result<Rows> {
+    let set = call.environment.admit(Value::array(collect(values)?))?;
+    let count = set.as_array()?.elements.len();
+    Ok(Box::new((0..count).map(move |index| Ok(set.as_array()?.elements[index].clone()))))
 }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::mem;
 
 use sql_functions::{Body, Environment, LARGE_BYTES, Volatility, cast};
-use sql_types::{Error, Result, Type, Value};
+use sql_types::{Error, Result, Scalar, Type, Value};
 
 use super::modifier::narrow;
 use super::walk::{is_simple, parts_mut, retyped, substitute};
@@ -224,6 +224,13 @@ fn is_immutable(expr: &Expr) -> bool {
     match expr {
         Expr::Call(call) => {
             call.function.volatility == Volatility::Immutable && matches!(call.function.body, Body::Scalar(_))
+        }
+        // An index may have this cast, but it follows `extra_float_digits`, and sessions share their plans.
+        Expr::Cast(operand, to, _)
+            if matches!(operand.ty().scalar, Scalar::Float4 | Scalar::Float8)
+                && Type::of(to.scalar).category() == 'S' =>
+        {
+            false
         }
         Expr::Cast(operand, to, _) => cast::volatility(operand.ty(), *to) == Volatility::Immutable,
         Expr::Var(..) | Expr::Parameter(..) | Expr::Subquery(..) => false,

@@ -97,6 +97,7 @@ impl Session {
             login,
             client,
             gateway: gateway.clone(),
+            budget: budget.clone(),
             inputs: Mutex::default(),
             large_values: Mutex::new(LargeValues::new(&budget)),
             has_worked_hard: false.into(),

@@ -7,6 +7,7 @@ use pg_query::protobuf::Node;
 use sql_types::{Error, Result, Type, error};
 
 use super::Session;
+use super::step::is_interrupt;
 use crate::cache::Entry;
 use crate::lock;
 use crate::statement::{Bound, Command, Planned, Prepared, Tree, Verb, check_same_result};
@@ -73,7 +74,10 @@ impl Session {
     ) -> Result<Prepared> {
         let bound = self.bind_query(node, Some(types))?;
         let (parameters, columns) = (bound.statement.parameters.clone(), bound.columns.clone());
-        let planned = bound.plan(&self.scope()?).ok();
+        let planned = match bound.plan(&self.scope()?) {
+            Err(error) if is_interrupt(&error) => return Err(error),
+            planned => planned.ok(),
+        };
         if let Some(planned) = planned.as_ref().filter(|_| !is_from_sql) {
             self.share(text, types, planned);
         }

@@ -95,6 +95,10 @@ impl Session {
         }
         let state = std::mem::replace(&mut self.state, state.clone());
         let portals = std::mem::replace(&mut self.portals, held_cursors(portals));
+        if self.output.replay() == Replay::Done {
+            // An earlier replay of this step has caught up, and the client may have received more since.
+            self.fallback = None;
+        }
         let unsent = self.output.rewind();
         if self.output.replay() != Replay::Done && self.fallback.is_none() {
             self.fallback =
@@ -104,6 +108,15 @@ impl Session {
         self.log.memory.clear();
         lock(&self.identity.inputs).rewind();
         Ok(())
+    }
+
+    /// Lets the rest of a replay read the clock and the sequences anew, because the client has not seen what they gave.
+    /// With the old values, a row could get an earlier time or a lower number than the write that won the conflict.
+    pub(super) fn discard_unseen_values(&mut self) {
+        lock(&self.identity.inputs).discard_readings();
+        if let Some(transaction) = &mut self.transaction {
+            transaction.discard_overtaken_values();
+        }
     }
 
     /// Ends a replay that has repeated what the client saw, or that no longer can.

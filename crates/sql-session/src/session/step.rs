@@ -67,6 +67,9 @@ impl Session {
     pub(super) async fn run_steps(&mut self) -> Result<()> {
         while let Some(step) = self.queue.pop_front() {
             self.log.record(&step, &self.state, &self.portals);
+            if step.is_repeated && !self.output.has_rows_to_repeat() {
+                self.discard_unseen_values();
+            }
             if let Err(error) = self.run_step(&step).await {
                 // This is rare, and would make the future of every request large.
                 Box::pin(self.recover(step, error)).await?;
@@ -161,7 +164,7 @@ impl Session {
         let client = self.identity.client.clone();
         // The error may be due to a catalog that is out of date, or to an assumption. A cancellation never is, and a
         // replay would run without it.
-        if !is_conflict(&error) && !is_fatal(&error) && error.state != SqlState::QUERY_CANCELED {
+        if !is_conflict(&error) && !is_interrupt(&error) {
             error = interruptible(&*client, self.confirm()).await.err().unwrap_or(error);
         }
         if is_conflict(&error) && self.output.replay() != Replay::Diverged {
@@ -177,6 +180,11 @@ impl Session {
         match self.output.replay() {
             Replay::Behind(_) if self.is_doomed || error.state == SqlState::QUERY_CANCELED => {
                 self.give_up(&error)
+            }
+            _ if error.state == SqlState::QUERY_CANCELED => {
+                // After `ROLLBACK TO`, a replay would run the statement again, and nothing would stop it.
+                self.log.abandon();
+                self.fail(&step, &error);
             }
             _ => self.fail(&step, &error),
         }
@@ -202,6 +210,10 @@ impl Session {
 
 pub(super) fn is_conflict(error: &Error) -> bool {
     error.state == SqlState::SERIALIZATION_FAILURE
+}
+
+pub(super) fn is_interrupt(error: &Error) -> bool {
+    error.state == SqlState::QUERY_CANCELED || is_fatal(error)
 }
 
 fn is_fatal(error: &Error) -> bool {

@@ -15,6 +15,8 @@ use crate::canary::{Canary, planted};
 const BUFFER_BYTES: usize = 32 << 10;
 /// The size of the largest row that is sent, in bytes.
 const ROW_BYTES: usize = 4 * Value::MAX_BYTES;
+/// The type of the message that carries a row.
+pub(super) const DATA_ROW: u8 = b'D';
 
 /// How far a replay has come.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -37,6 +39,9 @@ pub(crate) struct Output {
     unsent: u64,
     /// The number of the transaction's messages that the client may have seen.
     sent: u64,
+    /// The number of the transaction's messages up to its last row, and up to the last row that was sent.
+    last_row: u64,
+    last_sent_row: u64,
     sent_hash: blake3::Hasher,
     replay: Replay,
     replay_hash: blake3::Hasher,
@@ -55,6 +60,8 @@ impl Output {
             replaceable: 0,
             unsent: 0,
             sent: 0,
+            last_row: 0,
+            last_sent_row: 0,
             sent_hash: blake3::Hasher::new(),
             replay: Replay::Done,
             replay_hash: blake3::Hasher::new(),
@@ -121,7 +128,13 @@ impl Output {
     fn close(&mut self, start: usize) {
         set_length(&mut self.buffer, start + 1, 0);
         match self.replay {
-            Replay::Done => return self.unsent += 1,
+            Replay::Done => {
+                self.unsent += 1;
+                if self.buffer[start] == DATA_ROW {
+                    self.last_row = self.sent + self.unsent;
+                }
+                return;
+            }
             Replay::Diverged => {}
             Replay::Behind(messages) => {
                 self.replay_hash.update(&self.buffer[start..]);
@@ -152,6 +165,7 @@ impl Output {
         if self.unsent > 0 {
             self.sent_hash.update(&self.buffer[self.replaceable..]);
             self.sent += std::mem::take(&mut self.unsent);
+            self.last_sent_row = self.last_row;
         }
         self.replaceable = self.buffer.len();
         while self.written < self.buffer.len() {
@@ -171,6 +185,7 @@ impl Output {
     /// Makes all messages until now final, because their transaction has ended.
     pub fn settle(&mut self) {
         (self.replaceable, self.unsent) = (self.buffer.len(), 0);
+        (self.last_row, self.last_sent_row) = (0, 0);
         if std::mem::take(&mut self.sent) > 0 {
             self.sent_hash.reset();
         }
@@ -180,11 +195,16 @@ impl Output {
         self.replay
     }
 
+    /// Returns whether a replay has yet to repeat a row that the client may have seen.
+    pub fn has_rows_to_repeat(&self) -> bool {
+        matches!(self.replay, Replay::Behind(messages) if self.sent - messages < self.last_sent_row)
+    }
+
     /// Starts a replay, and returns the messages that it replaces.
     pub fn rewind(&mut self) -> Vec<u8> {
         self.replay = if self.sent > 0 { Replay::Behind(self.sent) } else { Replay::Done };
         self.replay_hash.reset();
-        self.unsent = 0;
+        (self.unsent, self.last_row) = (0, self.last_sent_row);
         self.buffer.split_off(self.replaceable)
     }
 

@@ -3,6 +3,7 @@
 use bytes::BufMut;
 use sql_types::{Context, Notice, Oid, Result, Severity, Type, Value, binary, text};
 
+use super::output::DATA_ROW;
 use super::{Formats, Output};
 
 /// The size at which the fields of an error are cut, in bytes. They may quote a whole value.
@@ -82,7 +83,7 @@ impl Output {
         formats: &Formats,
         context: Context<'_>,
     ) -> Result<()> {
-        self.large_message(b'D', row.len().min(columns.len()), |position, out, scratch| {
+        self.large_message(DATA_ROW, row.len().min(columns.len()), |position, out, scratch| {
             let (value, ty, length_at) = (&row[position], columns[position].ty, out.len());
             if value.is_null() {
                 out.put_i32(-1);

@@ -128,6 +128,8 @@ fn null_if_missing(result: Result<Value>) -> Result<Value> {
 /// Returns the elements of an array with their positions, from 1.
 fn expand_array(call: Call<'_>, arguments: &[Value]) -> Result<Rows> {
     let columns = [("x", call.arguments[0].element().unwrap_or(Type::TEXT)), ("n", Type::INT4)];
-    let elements = arguments[0].as_array()?.elements.clone();
-    Ok(Box::new((1..).map(Value::Int).zip(elements).map(move |(n, x)| Ok(record(&columns, [x, n])))))
+    let array = arguments[0].clone();
+    Ok(Box::new((0..array.as_array()?.elements.len()).map(move |index| {
+        Ok(record(&columns, [array.as_array()?.elements[index].clone(), Value::Int(index as i64 + 1)]))
+    })))
 }

@@ -2,6 +2,7 @@
 //! holds the last value that any gateway has reserved.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering::SeqCst;
 
 use bytes::Bytes;
 use futures_util::lock::Mutex as AsyncMutex;
@@ -107,7 +108,14 @@ impl Database {
     /// Returns the next value of a sequence in a version of the catalog, unless it has ended.
     pub(crate) async fn next_value(&self, sequence: &Sequence, version: u64) -> Result<Option<i64>> {
         let key = keys::sequence(sequence.storage);
-        self.draw(&self.block_of(sequence), &key, Series::of(sequence), 1, Some(version)).await
+        let next = self.draw(&self.block_of(sequence), &key, Series::of(sequence), 1, Some(version)).await?;
+        self.0.draws.fetch_add(1, SeqCst);
+        Ok(next)
+    }
+
+    /// Returns how many values this gateway has drawn from sequences.
+    pub(crate) fn draws(&self) -> u64 {
+        self.0.draws.load(SeqCst)
     }
 
     pub(crate) async fn last_value(&self, sequence: &Sequence) -> Result<Option<i64>> {

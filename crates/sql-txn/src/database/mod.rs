@@ -36,6 +36,8 @@ struct Shared {
     row_ids: AsyncMutex<Block>,
     /// The id and the block of each sequence, by its storage.
     sequences: Mutex<BTreeMap<Oid, (Oid, SharedBlock)>>,
+    /// The number of values that were drawn from sequences.
+    draws: AtomicU64,
     dead_gateways: Mutex<Vec<u64>>,
 }
 
@@ -50,6 +52,7 @@ impl Database {
             ids: AsyncMutex::default(),
             row_ids: AsyncMutex::default(),
             sequences: Mutex::default(),
+            draws: AtomicU64::default(),
             dead_gateways: Mutex::default(),
         }))
     }

@@ -21,6 +21,8 @@ pub(super) struct Drawn {
     ids: Tape<(Oid, u32)>,
     /// The values of each sequence, by its storage.
     values: BTreeMap<Oid, Tape<i64>>,
+    /// The gateway's number of draws, unless others have drawn since the first of `values`.
+    draws: Option<u64>,
     memory: Reservation,
 }
 
@@ -44,7 +46,7 @@ impl<T: Copy> Tape<T> {
 
 impl Drawn {
     pub fn new(memory: Reservation) -> Self {
-        Self { ids: Tape::default(), values: BTreeMap::new(), memory }
+        Self { ids: Tape::default(), values: BTreeMap::new(), draws: None, memory }
     }
 
     pub fn rewind(&mut self) {
@@ -84,10 +86,19 @@ impl Transaction {
             return Ok(again);
         }
         self.drawn.memory.grow(VALUE_BYTES)?;
+        *self.drawn.draws.get_or_insert_with(|| self.database.draws()) += 1;
         let next = self.database.next_value(&sequence, self.this.base.version()).await?;
         let next = next.ok_or_else(|| ended(&sequence))?;
         self.drawn.values.entry(sequence.storage).or_default().record(next);
         Ok(next)
+    }
+
+    /// Forgets the values of earlier tries that this one has not had yet, if others may have drawn later ones.
+    /// Otherwise they are as good as new, and keeping them avoids a gap.
+    pub fn discard_overtaken_values(&mut self) {
+        if self.drawn.draws != Some(self.database.draws()) {
+            self.drawn.values.values_mut().for_each(|tape| tape.values.truncate(tape.used));
+        }
     }
 
     /// Sets a sequence, as `setval` does. This is a schema change, so that all gateways discard their blocks.

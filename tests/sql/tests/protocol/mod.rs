@@ -105,6 +105,15 @@ async fn encryption_is_declined_and_any_user_and_database_will_do() {
 }
 
 #[tokio::test]
+async fn application_name_may_be_in_another_encoding() {
+    let (_cluster, gateway) = Gateway::with_node(&[]).await;
+    let request =
+        [encode(r"Start 3.0 | user=a | application_name=caf\xe9"), script::message(b"X", &[])].concat();
+    let answers = converse(gateway.address, &request).await;
+    assert!(answers.last().is_some_and(|last| last.starts_with('Z')), "{answers:?}");
+}
+
+#[tokio::test]
 async fn bad_first_messages_are_refused() {
     let (_cluster, gateway) = Gateway::with_node(&[]).await;
     for (line, state) in [

@@ -50,13 +50,13 @@ pub(in crate::library) const FUNCTIONS: &[Function] = &[
         .with_columns(&[("value", Type::TEXT)]),
     Function::new("json_object_keys", &[JSON], TEXT, Body::Set(keys)),
     Function::new("jsonb_object_keys", &[JSONB], TEXT, Body::Set(keys)),
-    Function::new("json_each", &[JSON], RECORD, Body::Set(|_, a| each(&a[0], Type::JSON)))
+    Function::new("json_each", &[JSON], RECORD, Body::Set(|call, a| each(call, &a[0], Type::JSON)))
         .with_columns(&[("key", Type::TEXT), ("value", Type::JSON)]),
-    Function::new("jsonb_each", &[JSONB], RECORD, Body::Set(|_, a| each(&a[0], Type::JSONB)))
+    Function::new("jsonb_each", &[JSONB], RECORD, Body::Set(|call, a| each(call, &a[0], Type::JSONB)))
         .with_columns(&[("key", Type::TEXT), ("value", Type::JSONB)]),
-    Function::new("json_each_text", &[JSON], RECORD, Body::Set(|_, a| each(&a[0], Type::TEXT)))
+    Function::new("json_each_text", &[JSON], RECORD, Body::Set(|call, a| each(call, &a[0], Type::TEXT)))
         .with_columns(&[("key", Type::TEXT), ("value", Type::TEXT)]),
-    Function::new("jsonb_each_text", &[JSONB], RECORD, Body::Set(|_, a| each(&a[0], Type::TEXT)))
+    Function::new("jsonb_each_text", &[JSONB], RECORD, Body::Set(|call, a| each(call, &a[0], Type::TEXT)))
         .with_columns(&[("key", Type::TEXT), ("value", Type::TEXT)]),
 ];
 
@@ -225,19 +225,22 @@ fn length(_: Call<'_>, arguments: &[Value]) -> Result<Value> {
 }
 
 fn elements(call: Call<'_>, arguments: &[Value]) -> Result<Rows> {
-    rows(Node::of(&arguments[0])?.elements()?.into_iter().map(|element| element.value(call.result)))
+    rows(call, Node::of(&arguments[0])?.elements()?.into_iter().map(|element| element.value(call.result)))
 }
 
-fn keys(_: Call<'_>, arguments: &[Value]) -> Result<Rows> {
-    rows(Node::of(&arguments[0])?.members()?.into_iter().map(|(key, _)| text(key)))
+fn keys(call: Call<'_>, arguments: &[Value]) -> Result<Rows> {
+    rows(call, Node::of(&arguments[0])?.members()?.into_iter().map(|(key, _)| text(key)))
 }
 
-fn each(document: &Value, ty: Type) -> Result<Rows> {
+fn each(call: Call<'_>, document: &Value, ty: Type) -> Result<Rows> {
     let (key_name, value_name): (Arc<str>, Arc<str>) = ("key".into(), "value".into());
-    rows(Node::of(document)?.members()?.into_iter().map(|(key, value)| {
-        Ok(Value::Record(Arc::new([
-            Field { name: key_name.clone(), ty: Type::TEXT, value: text(key)? },
-            Field { name: value_name.clone(), ty, value: value.value(ty)? },
-        ])))
-    }))
+    rows(
+        call,
+        Node::of(document)?.members()?.into_iter().map(|(key, value)| {
+            Ok(Value::Record(Arc::new([
+                Field { name: key_name.clone(), ty: Type::TEXT, value: text(key)? },
+                Field { name: value_name.clone(), ty, value: value.value(ty)? },
+            ])))
+        }),
+    )
 }

@@ -137,7 +137,7 @@ fn regexp_match(call: Call<'_>, arguments: &[Value]) -> Result<Value> {
 fn regexp_matches(call: Call<'_>, arguments: &[Value]) -> Result<Rows> {
     let (string, (pattern, global)) = (arguments[0].as_text()?, with_flags(arguments, arguments.get(2))?);
     let matches = pattern.matches(call, string, 0).take(if global { usize::MAX } else { 1 });
-    rows(matches.map(|found| group_array(&pattern, string, found?)))
+    rows(call, matches.map(|found| group_array(&pattern, string, found?)))
 }
 
 fn regexp_count(call: Call<'_>, arguments: &[Value]) -> Result<Value> {
@@ -235,5 +235,5 @@ fn split(call: Call<'_>, arguments: &[Value]) -> Result<Vec<Value>> {
 }
 
 fn split_to_table(call: Call<'_>, arguments: &[Value]) -> Result<Rows> {
-    Ok(Box::new(split(call, arguments)?.into_iter().map(Ok)))
+    rows(call, split(call, arguments)?.into_iter().map(Ok))
 }

@@ -57,8 +57,9 @@ pub(super) const FUNCTIONS: &[Function] = &[
     Function::scalar("split_part", &[TEXT, TEXT, INT4], TEXT, split_part),
     Function::scalar("string_to_array", &[TEXT, TEXT], TEXT_ARRAY, string_to_array).called_on_null(),
     Function::scalar("string_to_array", &[TEXT, TEXT, TEXT], TEXT_ARRAY, string_to_array).called_on_null(),
-    Function::new("string_to_table", &[TEXT, TEXT], TEXT, Body::Set(|_, a| rows(split(a)?))).called_on_null(),
-    Function::new("string_to_table", &[TEXT, TEXT, TEXT], TEXT, Body::Set(|_, a| rows(split(a)?)))
+    Function::new("string_to_table", &[TEXT, TEXT], TEXT, Body::Set(|call, a| rows(call, split(a)?)))
+        .called_on_null(),
+    Function::new("string_to_table", &[TEXT, TEXT, TEXT], TEXT, Body::Set(|call, a| rows(call, split(a)?)))
         .called_on_null(),
     Function::scalar("ascii", &[TEXT], INT4, |_, a| {
         count(a[0].as_text()?.chars().next().map_or(0, |c| c as usize))
