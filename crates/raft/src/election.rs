@@ -32,7 +32,6 @@ impl Raft {
     }
 
     pub(crate) fn on_election_timeout(&mut self) {
-        let early_retry = self.early_retry;
         self.reset_election_timer();
         let me = self.me.peer.node;
         if !self.promises.allow(self.now, me) {
@@ -47,9 +46,6 @@ impl Raft {
             return;
         }
         self.start_pre_vote();
-        if let Some(pause) = early_retry {
-            self.retry_early(pause);
-        }
     }
 
     /// Returns whether this replica may campaign now. In the middle of a snapshot install it has no log to
@@ -146,7 +142,7 @@ impl Raft {
         match &self.role {
             Role::Follower(follower) => {
                 let is_leader = follower.leader.is_some_and(|leader| leader.target.node == candidate);
-                is_leader || follower.suspects_leader || !follower.heard_at.is_some_and(recent)
+                is_leader || !follower.heard_at.is_some_and(recent)
             }
             Role::Leader(leader) => {
                 let heard = leader.majority(self.now, |p| p.heard_at.unwrap_or_default(), |p| p.voter);
