@@ -16,10 +16,19 @@ pub(crate) const POLL: Duration = Duration::from_millis(100);
 pub type Shares = BTreeMap<u64, u32>;
 
 impl Cluster {
-    /// Sets how many copies each range should have.
+    /// Sets how many copies each range should have. It returns once the leader no longer reports an earlier plan, which
+    /// [`Cluster::wait_placed`] would take for the result.
+    ///
+    /// # Panics
+    /// Panics if this takes too long.
     pub async fn set_replication(&self, copies: u32) {
         let request = SetLayoutRequest { replication: Some(copies), ..SetLayoutRequest::default() };
         self.ask_all("the layout is set", async |mut node| node.set_layout(request.clone()).await).await;
+        let begun = Instant::now();
+        while self.leader().await.placement.is_some_and(|placement| placement.replication != copies) {
+            assert!(begun.elapsed() < MOVES, "the leader does not plan for {copies} copies");
+            tokio::time::sleep(POLL).await;
+        }
     }
 
     /// Starts to move all ranges off a member.
