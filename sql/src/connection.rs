@@ -6,11 +6,13 @@ use std::sync::atomic::Ordering::SeqCst;
 use std::task::Poll;
 use std::time::Duration;
 
+use bytes::BytesMut;
 use sql_session::{Gateway, Login, Session, fatal_message};
 use sql_types::{Budget, Error, Reservation, Result, SqlState, error};
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 use tokio::net::tcp::OwnedWriteHalf;
+use tokio::runtime::Handle;
 use tokio::time::timeout;
 
 use crate::handshake::{self, Greeting, Startup};
@@ -28,19 +30,35 @@ pub struct Shared {
     pub gateway: Arc<Gateway>,
     pub budget: Budget,
     pub registry: Registry,
+    /// The runtime of the sessions.
+    pub workers: Handle,
 }
 
+/// Answers a cancel request, or starts a session and waits for its end.
 pub async fn serve(socket: TcpStream, shared: Arc<Shared>) {
     // Without this, answers are only slower.
     let _ = socket.set_nodelay(true);
     let (reader, mut socket) = socket.into_split();
-    let mut reader = Reader::new(reader, &shared.budget);
+    let mut reader = Reader::new(reader, BytesMut::new(), &shared.budget);
     let startup = match timeout(STARTUP_TIME, handshake::greeting(&mut reader, &mut socket)).await {
         Ok(Ok(Greeting::Start(startup))) => startup,
         Ok(Ok(Greeting::Cancel { process_id, secret })) => return shared.registry.cancel(process_id, secret),
         Ok(Err(error)) => return say_why(&socket, &error),
         Err(_) => return,
     };
+    // A socket is polled by the runtime that has created it. Moving it only fails if it is broken.
+    let (reader, unread) = reader.into_parts();
+    if let Ok(Ok(socket)) = reader.reunite(socket).map(TcpStream::into_std) {
+        // The runtime has reported a panic already.
+        let _ = shared.workers.spawn(run_session(socket, unread, startup, shared.clone())).await;
+    }
+}
+
+async fn run_session(socket: std::net::TcpStream, unread: BytesMut, startup: Startup, shared: Arc<Shared>) {
+    let Ok((reader, mut socket)) = TcpStream::from_std(socket).map(TcpStream::into_split) else { return };
+    // Until the runtime has seen the socket to be ready, `say_why` would write nothing. The next write reports errors.
+    let _ = socket.writable().await;
+    let mut reader = Reader::new(reader, unread, &shared.budget);
     let (seat, login, _memory) = match admit(&startup, &mut socket, &shared).await {
         Ok(admitted) => admitted,
         Err(error) => return say_why(&socket, &error),

@@ -143,6 +143,11 @@ impl Client for Link {
         Box::pin(sleep(duration))
     }
 
+    fn yield_now(&self) -> Pause {
+        // A task that only wakes itself keeps the runtime busy, which then polls the sockets once in dozens of turns.
+        Box::pin(tokio::task::yield_now())
+    }
+
     fn block(&self, work: &mut dyn FnMut()) {
         tokio::task::block_in_place(work);
     }

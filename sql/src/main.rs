@@ -13,8 +13,10 @@ mod witness;
 
 use std::io::{IsTerminal, Write};
 use std::process::ExitCode;
+use std::sync::Arc;
 
 use clap::Parser;
+use tokio::runtime::Builder;
 use tracing_subscriber::EnvFilter;
 
 use crate::args::Args;
@@ -56,13 +58,15 @@ fn main() -> ExitCode {
 }
 
 fn run(args: Args) -> Result<(), Failure> {
-    let runtime = tokio::runtime::Builder::new_multi_thread()
+    let workers = Builder::new_multi_thread()
         .thread_stack_size(STACK_BYTES)
         .max_blocking_threads(SPARE_THREADS)
         .enable_all()
         .build()?;
-    let result = runtime.block_on(server::run(args));
-    runtime.shutdown_background();
+    // Signals and cancel requests have this thread to themselves, since statements may keep all others busy.
+    let reception = Builder::new_current_thread().enable_all().build()?;
+    let result = reception.block_on(server::run(Arc::new(args), workers.handle()));
+    workers.shutdown_background();
     result
 }
 

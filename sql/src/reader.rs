@@ -33,8 +33,13 @@ pub struct Reader {
 }
 
 impl Reader {
-    pub fn new(socket: OwnedReadHalf, budget: &Budget) -> Self {
-        Self { socket, buffer: BytesMut::new(), unwanted: 0, memory: budget.reserve() }
+    /// `buffer` holds what has been read from the socket already.
+    pub fn new(socket: OwnedReadHalf, buffer: BytesMut, budget: &Budget) -> Self {
+        Self { socket, buffer, unwanted: 0, memory: budget.reserve() }
+    }
+
+    pub fn into_parts(self) -> (OwnedReadHalf, BytesMut) {
+        (self.socket, self.buffer)
     }
 
     /// Reads at least one byte into the buffer.

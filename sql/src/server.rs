@@ -10,6 +10,7 @@ use sql_session::Gateway;
 use sql_txn::Database;
 use sql_types::Budget;
 use tokio::net::{TcpListener, TcpSocket};
+use tokio::runtime::Handle;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
@@ -46,8 +47,8 @@ impl StopSignals {
     }
 }
 
-/// Serves clients until a signal arrives.
-pub async fn run(args: Args) -> Result<(), Failure> {
+/// Serves clients until a signal arrives. Sessions, and all that talks to the cluster, run on `workers`.
+pub async fn run(args: Arc<Args>, workers: &Handle) -> Result<(), Failure> {
     let mut signals = StopSignals([signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?]);
     let listener = listen(args.listen).map_err(|error| match error.kind() {
         io::ErrorKind::AddrInUse => Failure::PortTaken(args.listen),
@@ -58,7 +59,9 @@ pub async fn run(args: Args) -> Result<(), Failure> {
     let mut tasks = JoinSet::new();
     let service = loop {
         let service = tokio::select! {
-            service = Service::start(&args, budget.clone()) => service?,
+            service = workers.spawn(Service::start(args.clone(), budget.clone())) => {
+                service.map_err(io::Error::from)??
+            }
             () = signals.next() => return Ok(()),
         };
         // Standard output may be closed.
@@ -97,7 +100,7 @@ struct Service {
 }
 
 impl Service {
-    async fn start(args: &Args, budget: Budget) -> Result<Self, Failure> {
+    async fn start(args: Arc<Args>, budget: Budget) -> Result<Self, Failure> {
         let store = Arc::new(ClusterStore::new(args.cluster().connect().await?));
         let database = Database::new(store.clone(), rand::random());
         database.refresh().await.map_err(Failure::Catalog)?;
@@ -107,7 +110,8 @@ impl Service {
         chores.spawn(sweep(gateway.clone()));
         chores.spawn(watch(database.clone()));
         chores.spawn(async move { database.maintain().await });
-        let shared = Arc::new(Shared { gateway, budget, registry: Registry::new(connections) });
+        let (registry, workers) = (Registry::new(connections), Handle::current());
+        let shared = Arc::new(Shared { gateway, budget, registry, workers });
         Ok(Self { store, shared, _chores: chores })
     }
 }

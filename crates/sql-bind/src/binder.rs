@@ -24,7 +24,7 @@ const MAX_DEPTH: usize = 200;
 
 /// How many columns and nodes a statement may get from tables, views and defaults, which its own text does not bound.
 const MAX_EXPANSION: usize = 500_000;
-/// The memory that each of them takes until the statement is planned, in bytes.
+/// The memory that each of them takes while the statement is bound, in bytes.
 const EXPANSION_BYTES: usize = 512;
 /// For how many of them memory is reserved at a time.
 const EXPANSION_STEP: usize = 1024;

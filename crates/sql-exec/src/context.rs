@@ -1,7 +1,6 @@
 //! What the operators of a running statement share.
 
 use std::collections::BTreeMap;
-use std::task::Poll;
 
 use sql_functions::Environment;
 use sql_plan::{Evaluator, Plan, SubqueryId, Var};
@@ -134,7 +133,7 @@ impl Context<'_> {
         if planted(Canary::StatementSeesItsOwnWrites) { Mark::LATEST } else { self.mark }
     }
 
-    /// Counts a step, and returns whether it is time to [`pause`].
+    /// Counts a step, and returns whether it is time to let other tasks run, and the session cancel the statement.
     pub fn step(&mut self) -> bool {
         self.shared.steps = (self.shared.steps + 1) % STEPS_PER_TURN;
         self.shared.steps == 0 || self.environment.has_worked_hard()
@@ -143,20 +142,7 @@ impl Context<'_> {
     /// Counts a step of a long loop, and now and then lets other tasks run.
     pub async fn tick(&mut self) {
         if self.step() {
-            pause().await;
+            self.environment.yield_now().await;
         }
     }
-}
-
-/// Lets other tasks run, and gives the session a chance to cancel the statement.
-pub(crate) async fn pause() {
-    let mut paused = false;
-    std::future::poll_fn(|task| {
-        if std::mem::replace(&mut paused, true) {
-            return Poll::Ready(());
-        }
-        task.waker().wake_by_ref();
-        Poll::Pending
-    })
-    .await;
 }

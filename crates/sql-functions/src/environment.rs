@@ -61,6 +61,9 @@ pub trait Environment: Send + Sync {
     /// Starts a pause.
     fn sleep(&self, duration: Duration) -> Pause;
 
+    /// Starts a pause that ends when other sessions have had a turn.
+    fn yield_now(&self) -> Pause;
+
     /// Fails if the statement has been canceled or has timed out. It is for long loops that cannot wait.
     fn check_interrupt(&self) -> Result<()>;
 
@@ -91,17 +94,16 @@ impl dyn Environment + '_ {
     pub fn run<T>(&self, arguments: &[Value], mut body: impl FnMut() -> Result<T>) -> Result<T> {
         let weight = |value: &Value| if matches!(value, Value::Numeric(_)) { NUMERIC_WEIGHT } else { 1 };
         let bytes: usize = arguments.iter().map(|value| value.shallow_size() * weight(value)).sum();
-        if bytes >= CHECKED_BYTES {
-            self.check_interrupt()?;
+        match bytes {
+            ..CHECKED_BYTES => body(),
+            CHECKED_BYTES..SLOW_BYTES => self.check_interrupt().and_then(|()| body()),
+            SLOW_BYTES.. => self.run_long(body),
         }
-        if bytes < SLOW_BYTES {
-            return body();
-        }
-        self.run_long(body)
     }
 
     /// Runs a computation that may take long, in such a way that other sessions go on.
     pub fn run_long<T>(&self, mut body: impl FnMut() -> Result<T>) -> Result<T> {
+        self.check_interrupt()?;
         let mut result = None;
         self.block(&mut || result = Some(body()));
         result.unwrap_or_else(|| Err(Error::internal("a computation did not run")))

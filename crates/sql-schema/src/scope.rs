@@ -67,6 +67,10 @@ impl Environment for Scope<'_> {
         self.session.sleep(duration)
     }
 
+    fn yield_now(&self) -> Pause {
+        self.session.yield_now()
+    }
+
     fn check_interrupt(&self) -> Result<()> {
         self.session.check_interrupt()
     }

@@ -33,6 +33,9 @@ pub trait Client: Send + Sync {
     /// Starts a pause.
     fn sleep(&self, duration: Duration) -> Pause;
 
+    /// Starts a pause that ends when other sessions have had a turn, including those that wait for their sockets.
+    fn yield_now(&self) -> Pause;
+
     /// Runs a long computation in such a way that other sessions go on.
     fn block(&self, work: &mut dyn FnMut());
 }

@@ -120,6 +120,10 @@ impl Environment for Scope {
         self.identity.client.sleep(duration)
     }
 
+    fn yield_now(&self) -> Pause {
+        self.identity.client.yield_now()
+    }
+
     fn check_interrupt(&self) -> Result<()> {
         self.identity.has_worked_hard.store(true, Relaxed);
         self.identity.client.check_interrupt()

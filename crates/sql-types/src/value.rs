@@ -133,6 +133,14 @@ impl Value {
         Ok(self.as_text()?.chars().next().map_or(0, |first| first as u8))
     }
 
+    /// Returns the elements of an array, or none for NULL. The array stays shared, so it still counts as used memory.
+    pub fn into_elements(self) -> impl Iterator<Item = Self> {
+        (0..).map_while(move |index| match &self {
+            Self::Array(array) => array.elements.get(index).cloned(),
+            _ => None,
+        })
+    }
+
     /// Returns an array whose first subscript is 1.
     pub fn array(elements: impl IntoIterator<Item = Self>) -> Self {
         Self::Array(Arc::new(Array::new(1, elements.into_iter().collect())))

@@ -77,6 +77,19 @@ async fn slow_statements_starve_nobody_and_can_be_canceled() {
 }
 
 #[tokio::test]
+async fn long_computations_leave_a_thread_for_cancel_requests() {
+    let (_cluster, gateway) = Gateway::with_node(&[]).await;
+    let count = std::thread::available_parallelism().unwrap().get().min(32) + 8;
+    let mut busy = join_all((0..count).map(|_| gateway.connect())).await;
+    for connection in &mut busy {
+        connection.write(&encode(&format!("Query {}", SLOW[3]))).await;
+    }
+    for connection in &mut busy {
+        assert_eq!(cancel(&gateway, connection).await.as_deref(), Some("57014"));
+    }
+}
+
+#[tokio::test]
 async fn cancel_request_needs_the_secret_and_a_statement() {
     let (_cluster, gateway) = Gateway::with_node(&[]).await;
     let mut connection = gateway.connect().await;

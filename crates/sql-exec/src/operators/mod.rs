@@ -22,7 +22,7 @@ use sql_plan::Operator;
 use sql_types::{Error, Result};
 
 pub(crate) use self::cache::CacheSlot;
-use crate::context::{Context, pause};
+use crate::context::Context;
 
 /// How far an operator has come. The default is its start.
 ///
@@ -60,7 +60,7 @@ impl Context<'_> {
     pub fn next<'a>(&'a mut self, operator: &'a Operator, cursor: &'a mut Cursor) -> Next<'a> {
         if self.step() {
             return Box::pin(async move {
-                pause().await;
+                self.environment.yield_now().await;
                 self.next(operator, cursor).await
             });
         }

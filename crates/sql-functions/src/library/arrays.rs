@@ -271,8 +271,7 @@ fn join(call: Call<'_>, arguments: &[Value]) -> Result<Value> {
 }
 
 fn unnest(_: Call<'_>, arguments: &[Value]) -> Result<Rows> {
-    let array = arguments[0].clone();
-    Ok(Box::new((0..parts(&array)?.1.len()).map(move |index| Ok(parts(&array)?.1[index].clone()))))
+    Ok(Box::new(arguments[0].clone().into_elements().map(Ok)))
 }
 
 fn subscripts(_: Call<'_>, arguments: &[Value]) -> Result<Rows> {

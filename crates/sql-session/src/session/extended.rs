@@ -29,7 +29,7 @@ impl Session {
             Some(command) => self.prepare_known(text, command, types)?,
             None => {
                 self.source = Some((text.into(), 0));
-                let (mut trees, _memory) = Tree::parse(text, &self.budget)?;
+                let (mut trees, _memory) = Tree::parse(text, &self.identity.budget)?;
                 match trees.pop() {
                     _ if !trees.is_empty() => {
                         bail!(SYNTAX_ERROR, "cannot insert multiple commands into a prepared statement")
@@ -100,7 +100,7 @@ impl Session {
         self.check_portal_name(name)?;
         let scope = if is_query || given > 0 { Some(self.scope()?) } else { None };
         let command = self.command_of(&prepared, scope.as_ref())?;
-        let mut memory = reserve(&self.budget, size_of::<Portal>() + command.bytes())?;
+        let mut memory = reserve(&self.identity.budget, size_of::<Portal>() + command.bytes())?;
         let mut parameters = Vec::with_capacity(given);
         if let Some(scope) = &scope {
             for (position, (bytes, ty)) in bind.parameters.iter().zip(&prepared.parameters).enumerate() {

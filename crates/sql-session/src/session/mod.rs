@@ -62,7 +62,6 @@ pub(crate) struct State {
 /// The session of one client.
 pub struct Session {
     pub(crate) gateway: Arc<Gateway>,
-    pub(crate) budget: Budget,
     pub(crate) state: State,
     pub(crate) portals: Portals,
     pub(crate) output: Output,
@@ -123,7 +122,6 @@ impl Session {
             identity,
             log: Log::new(&budget),
             gateway,
-            budget,
             state,
             portals: Portals::new(),
             output,
@@ -221,7 +219,7 @@ impl Session {
         if self.is_doomed {
             return Err(sql_txn::conflict());
         }
-        Ok(self.transaction.get_or_insert_with(|| self.gateway.database.begin(&self.budget)))
+        Ok(self.transaction.get_or_insert_with(|| self.gateway.database.begin(&self.identity.budget)))
     }
 
     /// Returns the id of the temporary schema, if it exists.
@@ -256,7 +254,10 @@ impl Session {
         let transaction = self.transaction.as_mut().ok_or_else(sql_txn::conflict)?;
         let sequences = &mut self.state.sequences;
         sequences.is_read_only = scope.values.is_read_only;
-        Ok((Runtime { transaction, environment: scope, budget: &self.budget, sequences }, &mut self.output))
+        Ok((
+            Runtime { transaction, environment: scope, budget: &self.identity.budget, sequences },
+            &mut self.output,
+        ))
     }
 
     /// Takes over what a statement has done to the settings.

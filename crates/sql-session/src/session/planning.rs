@@ -98,7 +98,7 @@ impl Session {
             columns,
             time: self.statement_time,
             is_from_sql: false,
-            command: Mutex::new((None, self.budget.reserve())),
+            command: Mutex::new((None, self.identity.budget.reserve())),
         };
         prepared.keep(command)?;
         Ok(prepared)
@@ -140,7 +140,7 @@ impl Session {
             Some(Command::Query(planned)) => planned,
             _ => {
                 self.source = Some((prepared.text.clone(), 0));
-                let (trees, _memory) = Tree::parse(&prepared.text, &self.budget)?;
+                let (trees, _memory) = Tree::parse(&prepared.text, &self.identity.budget)?;
                 let node = &trees.first().ok_or_else(|| Error::internal("a prepared query is empty"))?.node;
                 if let Some(NodeEnum::PrepareStmt(statement)) = &node.node {
                     self.source = None;

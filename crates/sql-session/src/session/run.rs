@@ -194,7 +194,7 @@ impl Session {
             if let Progress::Returning(source, _) = &mut portal.progress
                 && let Source::Running(execution) = source
             {
-                let mut rows = Rows::new(&self.budget);
+                let mut rows = Rows::new(&self.identity.budget);
                 while let Some(row) = execution.next(&mut self.runtime(&scope)?.0).await? {
                     rows.push(row.to_vec())?;
                 }

@@ -46,7 +46,7 @@ impl Session {
         if let Some(Ok(meaning)) = Lifted::new(text).map(|lifted| self.command_for_lifted(&lifted)) {
             return Ok(meaning);
         }
-        let (mut trees, _memory) = Tree::parse(text, &self.budget)?;
+        let (mut trees, _memory) = Tree::parse(text, &self.identity.budget)?;
         if trees.len() > 1 {
             return Ok(Meaning::Several(trees));
         }
@@ -59,7 +59,7 @@ impl Session {
         let command = match self.cached(&lifted.text, types)? {
             Some(command) => command,
             None => {
-                let (mut trees, _memory) = Tree::parse(&lifted.text, &self.budget)?;
+                let (mut trees, _memory) = Tree::parse(&lifted.text, &self.identity.budget)?;
                 trees.pop().map_or(Ok(Command::Empty), |tree| self.compile(tree, types))?
             }
         };
@@ -73,7 +73,7 @@ impl Session {
     /// Replaces the present step by one for each statement, because a transaction may begin at any of them.
     fn queue_script(&mut self, trees: &[Tree]) -> Result<()> {
         let text = trees[0].text.clone();
-        let memory = reserve(&self.budget, text.len() + trees.len() * size_of::<Step>())?;
+        let memory = reserve(&self.identity.budget, text.len() + trees.len() * size_of::<Step>())?;
         let script = Arc::new(Script { text, _memory: memory });
         self.log.retract();
         for (index, tree) in trees.iter().rev().enumerate() {
@@ -114,7 +114,7 @@ impl Session {
         is_last: bool,
         may_assume: bool,
     ) -> Result<Option<Ending>> {
-        let memory = reserve(&self.budget, command.bytes())?;
+        let memory = reserve(&self.identity.budget, command.bytes())?;
         let mut portal = Portal::new(Progress::Waiting(command, parameters, Vec::new()), None, memory);
         let tag = match self.start(&mut portal, may_assume, true).await? {
             Started::Empty => {

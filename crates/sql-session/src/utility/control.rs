@@ -31,7 +31,7 @@ impl Session {
                     name: name.to_owned(),
                     mark: self.transaction()?.mark(),
                     settings: self.state.settings.save(),
-                    _memory: Arc::new(reserve(&self.budget, SAVEPOINT_BYTES)?),
+                    _memory: Arc::new(reserve(&self.identity.budget, SAVEPOINT_BYTES)?),
                 };
                 self.state.savepoints.push(savepoint);
                 "SAVEPOINT"

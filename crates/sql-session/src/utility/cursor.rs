@@ -57,7 +57,7 @@ impl Session {
         }
         self.check_portal_name(&statement.portalname)?;
         let bytes = size_of::<Portal>() + planned.bytes + parameters.iter().map(Value::size).sum::<usize>();
-        let (memory, scope) = (reserve(&self.budget, bytes)?, self.scope()?);
+        let (memory, scope) = (reserve(&self.identity.budget, bytes)?, self.scope()?);
         let progress = self.begin_execution(&planned, parameters, &scope)?;
         let mut cursor = Portal::new(progress, planned.columns.clone(), memory);
         cursor.tables = tables;

@@ -129,7 +129,7 @@ impl Session {
 
     /// Returns the outcome of a statement whose rows are all known.
     fn returns(&self, tag: &'static str, rows: impl IntoIterator<Item = Vec<Value>>) -> Result<Outcome> {
-        let mut stored = Rows::new(&self.budget);
+        let mut stored = Rows::new(&self.identity.budget);
         rows.into_iter().try_for_each(|row| stored.push(row))?;
         Ok(Outcome::Returns(Progress::Returning(Source::Stored(Arc::new(stored), 0), tag.into())))
     }

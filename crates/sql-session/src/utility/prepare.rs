@@ -39,7 +39,7 @@ impl Session {
             return Err(error!(SYNTAX_ERROR, "wrong number of parameters for prepared statement \"{name}\"")
                 .with_detail(format!("Expected {needed} parameters but got {given}.")));
         }
-        let (mut values, mut memory) = (Vec::new(), self.budget.reserve());
+        let (mut values, mut memory) = (Vec::new(), self.identity.budget.reserve());
         for (position, (node, ty)) in statement.params.iter().zip(&prepared.parameters).enumerate() {
             let expr = sql_bind::constant(node, &format!("${}", position + 1), *ty, &scope)?;
             let value = sql_exec::evaluate(&expr, &[], &mut self.runtime(&scope)?.0).await?;

@@ -128,8 +128,6 @@ fn null_if_missing(result: Result<Value>) -> Result<Value> {
 /// Returns the elements of an array with their positions, from 1.
 fn expand_array(call: Call<'_>, arguments: &[Value]) -> Result<Rows> {
     let columns = [("x", call.arguments[0].element().unwrap_or(Type::TEXT)), ("n", Type::INT4)];
-    let array = arguments[0].clone();
-    Ok(Box::new((0..array.as_array()?.elements.len()).map(move |index| {
-        Ok(record(&columns, [array.as_array()?.elements[index].clone(), Value::Int(index as i64 + 1)]))
-    })))
+    let numbered = arguments[0].clone().into_elements().zip(1..);
+    Ok(Box::new(numbered.map(move |(element, number)| Ok(record(&columns, [element, Value::Int(number)])))))
 }

@@ -209,6 +209,17 @@ impl sql_session::Client for Socket {
         Box::pin(poll_fn(move |context| cluster.clock.poll_until(until, context)))
     }
 
+    fn yield_now(&self) -> Pause {
+        let mut has_yielded = false;
+        Box::pin(poll_fn(move |context| {
+            if std::mem::replace(&mut has_yielded, true) {
+                return Poll::Ready(());
+            }
+            context.waker().wake_by_ref();
+            Poll::Pending
+        }))
+    }
+
     fn block(&self, work: &mut dyn FnMut()) {
         work();
     }
