@@ -21,7 +21,7 @@ use sql_exec::Runtime;
 use sql_system::Namespace;
 use sql_txn::Transaction;
 use sql_types::datetime::Timestamp;
-use sql_types::{Budget, Error, Notice, Oid, Result, Severity, SqlState, bail, error};
+use sql_types::{Error, Notice, Oid, Result, Severity, SqlState, bail, error};
 
 use self::replay::{Fallback, Log};
 pub(crate) use self::run::{Layout, Started};
