@@ -219,6 +219,8 @@ struct Attempts {
     /// The timeout of the next attempt. It doubles after each timeout, because the answer may just take longer.
     timeout: Duration,
     failures: u32,
+    /// Those of the failures that were followed by the short pause of an election.
+    election_failures: u32,
     /// When an attempt first found no leader.
     leaderless_since: Option<Instant>,
     /// The node where the last attempt failed.
@@ -251,6 +253,7 @@ impl Attempts {
             ended_early: false,
             timeout,
             failures: 0,
+            election_failures: 0,
             leaderless_since: None,
             avoid: None,
             reason: None,
@@ -321,8 +324,15 @@ impl Attempts {
         let left = self.end().saturating_duration_since(now);
         let is_electing =
             is_leaderless && now < *self.leaderless_since.get_or_insert(now) + core.attempt_timeout;
-        let backoff = core.election_backoff.filter(|_| is_electing).unwrap_or(core.backoff);
-        let pause = backoff.pause_within(self.failures, left).map(|pause| pause.max(again.after));
+        // An election takes many quick attempts. They must not lengthen the first pause of a busy new leader.
+        let (backoff, failures) = match core.election_backoff.filter(|_| is_electing) {
+            Some(backoff) => {
+                self.election_failures += 1;
+                (backoff, self.election_failures)
+            }
+            None => (core.backoff, self.failures - self.election_failures),
+        };
+        let pause = backoff.pause_within(failures, left).map(|pause| pause.max(again.after));
         let Some(pause) = pause.filter(|pause| *pause < left) else {
             self.ended_early = self.end() < self.deadline;
             return Err(again.error);
