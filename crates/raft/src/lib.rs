@@ -44,7 +44,6 @@ mod settings;
 mod snapshot;
 mod split;
 mod status;
-mod suspicion;
 mod terms;
 mod transfer;
 mod types;

@@ -21,7 +21,6 @@ mod background;
 mod ballast;
 mod capacity;
 mod clock;
-mod congestion_meter;
 mod counters;
 mod cpu_meter;
 mod fault;

@@ -9,7 +9,6 @@
 
 mod address_book;
 mod channel;
-mod failure_detector;
 mod fetch;
 mod forward;
 mod hello;

@@ -4,7 +4,6 @@
 mod conformance;
 mod damage;
 mod files;
-mod filters;
 mod full;
 mod install;
 mod kill;

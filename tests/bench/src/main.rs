@@ -8,7 +8,6 @@ mod certificates;
 mod cluster;
 mod compare;
 mod disk;
-mod endure;
 mod error;
 mod failover;
 mod json;

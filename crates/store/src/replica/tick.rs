@@ -78,7 +78,9 @@ impl Replica {
             }
         }
         self.look_at_transfers(context, out);
-        out.sweeps.extend(self.gc.sweep_priority(&self.state).map(|priority| (self.state.range(), priority)));
+        if self.gc.may_have_garbage(&self.state) {
+            out.sweeps.push(self.state.range());
+        }
         self.compact(context, out)
     }
 

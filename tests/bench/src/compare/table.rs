@@ -27,7 +27,6 @@ pub fn label(protocol: Protocol) -> &'static str {
         Protocol::Etcd => "etcd",
         Protocol::Unary => "ours",
         Protocol::Batch => "stream",
-        Protocol::Client => "client",
     }
 }
 

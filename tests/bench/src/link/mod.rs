@@ -2,7 +2,6 @@
 //! code.
 
 mod batch;
-mod client;
 mod etcd;
 mod unary;
 mod wire;
@@ -14,7 +13,6 @@ use clap::ValueEnum;
 use serde::Serialize;
 use tonic::transport::{Channel, Endpoint};
 
-pub use self::client::ClientLink;
 pub use batch::BatchLink;
 pub use etcd::{EtcdLink, api as etcd_api};
 pub use unary::UnaryLink;
@@ -34,8 +32,6 @@ pub enum Protocol {
     Unary,
     /// KvCluster's gRPC API, all operations of a connection on one stream.
     Batch,
-    /// The same stream through the Rust client, with sessions and retries. Only puts and gets, and no TLS.
-    Client,
 }
 
 impl Protocol {
@@ -44,7 +40,7 @@ impl Protocol {
     pub fn system(self) -> System {
         match self {
             Protocol::Etcd => System::Etcd,
-            Protocol::Unary | Protocol::Batch | Protocol::Client => System::Ours,
+            Protocol::Unary | Protocol::Batch => System::Ours,
         }
     }
 }
@@ -64,8 +60,6 @@ pub enum Link {
     Unary(UnaryLink),
     /// See [`Protocol::Batch`].
     Batch(BatchLink),
-    /// See [`Protocol::Client`].
-    Client(ClientLink),
 }
 
 impl Link {
@@ -78,8 +72,6 @@ impl Link {
             Link::Etcd(link) => link.call(operation).await,
             Link::Unary(link) => link.call(operation).await,
             Link::Batch(link) => link.call(operation).await,
-            // The box keeps the futures of the other protocols small.
-            Link::Client(link) => Box::pin(link.call(operation)).await,
         }
     }
 }
@@ -126,10 +118,6 @@ pub fn connect(
                 Protocol::Etcd => Link::Etcd(EtcdLink::new(Wire::new(address, tls)?)),
                 Protocol::Unary => Link::Unary(UnaryLink::new(Wire::new(address, tls)?)),
                 Protocol::Batch => Link::Batch(BatchLink::new(channel(address, tls)?)),
-                Protocol::Client if tls.is_some() => {
-                    return Err(BenchError::Unable("the client is only measured without TLS".to_owned()));
-                }
-                Protocol::Client => Link::Client(ClientLink::new(address)),
             })
         })
         .collect()

@@ -2,7 +2,6 @@
 
 mod bank;
 mod disk;
-mod failover;
 mod full;
 mod growth;
 mod kill;

@@ -78,8 +78,6 @@ pub enum Event {
     Calm,
     /// The hosts have free space again.
     Space,
-    /// The compactions of a host have caught up.
-    Compacted { host: usize },
     /// A host starts.
     Boot { host: usize },
     /// A paused process resumes.
@@ -125,7 +123,6 @@ impl Event {
             | Event::Mend(_)
             | Event::Calm
             | Event::Space
-            | Event::Compacted { .. }
             | Event::Boot { .. }
             | Event::Resume { .. }
             | Event::RollBack { .. }
