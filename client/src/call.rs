@@ -39,6 +39,8 @@ pub(crate) struct Core {
     pub leaderless: Semaphore,
     pub attempt_timeout: Duration,
     pub backoff: Backoff,
+    /// The shorter pauses while there is no leader, which a new one usually ends within a moment.
+    pub election_backoff: Option<Backoff>,
 }
 
 /// One part in this many of a write's time, but at most the timeout of an attempt, is reserved for settling the write.
@@ -217,6 +219,10 @@ struct Attempts {
     /// The timeout of the next attempt. It doubles after each timeout, because the answer may just take longer.
     timeout: Duration,
     failures: u32,
+    /// Those of the failures that were followed by the short pause of an election.
+    election_failures: u32,
+    /// When an attempt first found no leader.
+    leaderless_since: Option<Instant>,
     /// The node where the last attempt failed.
     avoid: Option<Arc<Link>>,
     /// Why the last attempt failed, which says more than that the deadline has expired.
@@ -247,6 +253,8 @@ impl Attempts {
             ended_early: false,
             timeout,
             failures: 0,
+            election_failures: 0,
+            leaderless_since: None,
             avoid: None,
             reason: None,
         }
@@ -290,6 +298,7 @@ impl Attempts {
             Lane::Cluster | Lane::Member(_) => link.attempt(request, now, until).await,
         };
         let overloaded = matches!(end, End::Refused(Error::Busy { .. }));
+        let is_leaderless = end.is_leaderless();
         if matches!(end, End::TimedOut | End::Refused(Error::DeadlineExceeded)) {
             self.timeout = self.timeout.saturating_mul(2);
         }
@@ -313,7 +322,17 @@ impl Attempts {
         }
         let now = Instant::now();
         let left = self.end().saturating_duration_since(now);
-        let pause = core.backoff.pause_within(self.failures, left).map(|pause| pause.max(again.after));
+        let is_electing =
+            is_leaderless && now < *self.leaderless_since.get_or_insert(now) + core.attempt_timeout;
+        // An election takes many quick attempts. They must not lengthen the first pause of a busy new leader.
+        let (backoff, failures) = match core.election_backoff.filter(|_| is_electing) {
+            Some(backoff) => {
+                self.election_failures += 1;
+                (backoff, self.election_failures)
+            }
+            None => (core.backoff, self.failures - self.election_failures),
+        };
+        let pause = backoff.pause_within(failures, left).map(|pause| pause.max(again.after));
         let Some(pause) = pause.filter(|pause| *pause < left) else {
             self.ended_early = self.end() < self.deadline;
             return Err(again.error);

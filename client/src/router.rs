@@ -29,7 +29,7 @@ pub(crate) struct Router {
     /// The counter for round-robin.
     turn: AtomicUsize,
     /// Notified when the view may be out of date, so that the nodes are asked again.
-    pub doubt: Notify,
+    pub doubt: Arc<Notify>,
     /// Notified when a node has answered.
     pub learned: Notify,
     /// Notified when the routes may be out of date.
@@ -56,12 +56,11 @@ impl Router {
                 message: "no endpoints: name at least one node as host:port".into(),
             });
         }
-        let mut view = View::default();
+        let (mut view, doubt, learned, old_routes): (View, _, _, _) = Default::default();
         for endpoint in &endpoints {
-            view.links.push(Arc::new(Link::new(endpoint, &settings, &view.cluster)?));
+            view.links.push(Arc::new(Link::new(endpoint, &settings, &view.cluster, &doubt)?));
         }
         let view = RwLock::new(view);
-        let (doubt, learned, old_routes) = Default::default();
         Ok(Self { settings, endpoints, view, turn: AtomicUsize::new(0), doubt, learned, old_routes })
     }
 
@@ -209,7 +208,7 @@ impl Router {
         if let Some(link) = view.links.iter().find(|link| link.address() == address) {
             return Some(link.clone());
         }
-        match Link::new(address, &self.settings, &view.cluster) {
+        match Link::new(address, &self.settings, &view.cluster, &self.doubt) {
             Ok(link) => {
                 let link = Arc::new(link);
                 view.links.push(link.clone());
@@ -245,7 +244,7 @@ mod tests {
         let backoff = Backoff { first: Duration::from_millis(10), max: Duration::from_secs(1) };
         let settings = Settings {
             under_way: 8,
-            connect_timeout: Duration::from_secs(1),
+            attempt_timeout: Duration::from_secs(1),
             backoff,
             route: Default::default(),
         };
@@ -355,7 +354,7 @@ mod tests {
     async fn invalid_addresses_are_refused() {
         let backoff = Backoff { first: Duration::ZERO, max: Duration::ZERO };
         let settings =
-            Settings { under_way: 1, connect_timeout: Duration::ZERO, backoff, route: Default::default() };
+            Settings { under_way: 1, attempt_timeout: Duration::ZERO, backoff, route: Default::default() };
         for endpoint in ["", "host", "http://host:1", "host:port", ":1"] {
             let refused = Router::new(vec![endpoint.to_owned()], settings.clone()).unwrap_err();
             assert!(matches!(refused, Error::Invalid { .. }), "{endpoint}");

@@ -24,6 +24,20 @@ pub(crate) enum End {
     GivenUp,
 }
 
+impl End {
+    /// Returns true if the attempt did not get to a leader, or lost it.
+    pub(crate) fn is_leaderless(&self) -> bool {
+        let (End::Refused(error) | End::NotSent(error) | End::Lost(error)) = self else { return false };
+        matches!(
+            error,
+            Error::NoLeader
+                | Error::NotLeader { .. }
+                | Error::Unavailable { .. }
+                | Error::OutcomeUnknown { .. }
+        )
+    }
+}
+
 /// The kind of a call.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Kind {

@@ -41,6 +41,7 @@ pub struct Builder {
     deadline: Duration,
     attempt_timeout: Duration,
     backoff: Backoff,
+    election_backoff: Option<Backoff>,
     retry_share: f64,
     under_way: usize,
     #[cfg(feature = "tls")]
@@ -54,6 +55,10 @@ impl Builder {
             deadline: Duration::from_secs(5),
             attempt_timeout: Duration::from_secs(1),
             backoff: Backoff { first: Duration::from_millis(10), max: Duration::from_secs(1) },
+            election_backoff: Some(Backoff {
+                first: Duration::from_millis(10),
+                max: Duration::from_millis(60),
+            }),
             retry_share: 0.1,
             under_way: 4_096,
             #[cfg(feature = "tls")]
@@ -77,10 +82,11 @@ impl Builder {
     }
 
     /// Sets the pause between attempts. It is random, and at most `first` after the first attempt. This bound doubles
-    /// with each further attempt until it reaches `max`. The defaults are 10 ms and 1 s.
+    /// with each further attempt until it reaches `max`. The defaults are 10 ms and 1 s. Unless this is called, the
+    /// bound stays at 60 ms while a call waits for an election, for up to the timeout of an attempt.
     #[must_use]
     pub fn backoff(mut self, first: Duration, max: Duration) -> Self {
-        self.backoff = Backoff { first, max };
+        (self.backoff, self.election_backoff) = (Backoff { first, max }, None);
         self
     }
 
@@ -113,8 +119,7 @@ impl Builder {
         let route = crate::link::Route::Plain;
         let Self { endpoints, deadline, attempt_timeout, backoff, retry_share, under_way, .. } = self;
         let (deadline, attempt_timeout) = (deadline.min(LONGEST), attempt_timeout.min(LONGEST));
-        let settings =
-            Settings { under_way: under_way.max(1), connect_timeout: attempt_timeout, backoff, route };
+        let settings = Settings { under_way: under_way.max(1), attempt_timeout, backoff, route };
         let router = Arc::new(Router::new(endpoints, settings)?);
         let learned = router.learned.notified();
         tokio::pin!(learned);
@@ -129,6 +134,7 @@ impl Builder {
             leaderless: Semaphore::new((under_way / LEADERLESS_PART).max(1)),
             attempt_timeout,
             backoff,
+            election_backoff: self.election_backoff,
         };
         let client = Client::new(Arc::new(core), deadline);
         let until = Instant::now() + deadline;

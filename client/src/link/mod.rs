@@ -3,15 +3,17 @@
 mod route;
 mod shared;
 mod slab;
+mod stall;
 mod task;
 #[cfg(test)]
 mod tests;
 
 use std::path::Path;
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use proto::v1::batch_item::Request;
+use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 use tonic::transport::{Channel, Endpoint};
 
@@ -21,6 +23,7 @@ use crate::lock;
 use crate::verdict::End;
 pub(crate) use route::Route;
 use shared::Shared;
+use stall::Stall;
 use task::Closing;
 
 /// Settings that all links share.
@@ -28,8 +31,8 @@ use task::Closing;
 pub(crate) struct Settings {
     /// The maximum number of unanswered requests on a stream.
     pub under_way: usize,
-    /// The timeout for connecting.
-    pub connect_timeout: Duration,
+    /// The timeout of an attempt, and for connecting.
+    pub attempt_timeout: Duration,
     /// The pause between attempts to connect.
     pub backoff: Backoff,
     pub route: Route,
@@ -61,15 +64,19 @@ pub(crate) struct Link {
     shared: Arc<Shared>,
     channel: Channel,
     task: JoinHandle<()>,
-    reach: Mutex<Reach>,
 }
 
 impl Link {
-    /// Creates a link to the node at `host:port`.
+    /// Creates a link to the node at `host:port`. It notifies `doubt` if the node stops answering.
     ///
     /// # Errors
     /// Returns an error if `address` is not an address.
-    pub(crate) fn new(address: &str, settings: &Settings, cluster: &Cluster) -> Result<Self, Error> {
+    pub(crate) fn new(
+        address: &str,
+        settings: &Settings,
+        cluster: &Cluster,
+        doubt: &Arc<Notify>,
+    ) -> Result<Self, Error> {
         let invalid = |message| Error::Invalid { message };
         if !is_address(address) {
             return Err(invalid(format!(
@@ -78,14 +85,15 @@ impl Link {
         }
         let endpoint = Endpoint::from_shared(format!("http://{address}"))
             .map_err(|error| invalid(format!("{address:?} is not an address: {error}")))?
-            .connect_timeout(settings.connect_timeout)
+            .connect_timeout(settings.attempt_timeout)
             .tcp_nodelay(true)
             .initial_stream_window_size(WINDOWS.0)
             .initial_connection_window_size(WINDOWS.1)
             .http2_keep_alive_interval(KEEP_ALIVE.0)
             .keep_alive_timeout(KEEP_ALIVE.1);
         let (channel, token_file) = (settings.route.channel(endpoint), settings.route.token_file());
-        let shared = Arc::new(Shared::new(address.to_owned(), settings.under_way));
+        let stall = Stall::new(settings.attempt_timeout, doubt.clone());
+        let shared = Arc::new(Shared::new(address.to_owned(), settings.under_way, stall));
         let closing = Closing(shared.clone());
         let task = tokio::spawn(task::run(
             closing,
@@ -94,7 +102,7 @@ impl Link {
             token_file.map(Path::to_owned),
             settings.backoff,
         ));
-        Ok(Self { shared, channel, task, reach: Mutex::default() })
+        Ok(Self { shared, channel, task })
     }
 
     /// Returns the address of the node as `host:port`.
@@ -114,7 +122,7 @@ impl Link {
 
     /// Returns how long the node takes to answer, or `None` if that is not known or it did not answer.
     pub(crate) fn distance(&self) -> Option<Duration> {
-        match *lock(&self.reach) {
+        match *lock(&self.shared.reach) {
             Reach::Answers(distance) => Some(distance),
             Reach::Unknown | Reach::Silent => None,
         }
@@ -122,12 +130,12 @@ impl Link {
 
     /// Returns true if requests to this node would get no answer.
     pub(crate) fn is_silent(&self) -> bool {
-        *lock(&self.reach) == Reach::Silent
+        *lock(&self.shared.reach) == Reach::Silent
     }
 
     /// Records how the node responded.
     pub(crate) fn measured(&self, reach: Reach) {
-        *lock(&self.reach) = reach;
+        *lock(&self.shared.reach) = reach;
     }
 
     /// Makes one attempt. It ends at `until`, rounded up to the next tick of the clock that all attempts share.

@@ -14,7 +14,9 @@ use proto::v1::{BatchItem, BatchRequest, BatchResponse, BatchResult, ErrorDetail
 use tokio::sync::{Notify, Semaphore, oneshot};
 use tokio_stream::Stream;
 
+use super::Reach;
 use super::slab::Slab;
+use super::stall::{Stall, Verdict};
 use crate::backoff::Backoff;
 use crate::error::Error;
 use crate::lock;
@@ -34,6 +36,7 @@ pub(super) struct Shared {
     pub room: Semaphore,
     /// Wakes the task of the link when there is something to send but no stream, or when the clock must run again.
     pub demand: Notify,
+    pub reach: Mutex<Reach>,
     state: Mutex<State>,
 }
 
@@ -42,6 +45,7 @@ struct State {
     queue: Vec<BatchItem>,
     queued_bytes: usize,
     awaited: Slab<Awaited>,
+    stall: Stall,
     /// Wakes the outgoing stream, which has nothing to send.
     stream: Option<Waker>,
     /// The number of the current stream. Older streams take no requests from the queue.
@@ -80,11 +84,12 @@ struct Awaited {
 }
 
 impl Shared {
-    pub(super) fn new(address: String, room: usize) -> Self {
+    pub(super) fn new(address: String, room: usize, stall: Stall) -> Self {
         let state = State {
             queue: Vec::new(),
             queued_bytes: 0,
             awaited: Slab::new(),
+            stall,
             stream: None,
             generation: 0,
             parked: true,
@@ -92,7 +97,8 @@ impl Shared {
             down: None,
             closed: false,
         };
-        Self { address, room: Semaphore::new(room), demand: Notify::new(), state: Mutex::new(state) }
+        let (demand, reach) = Default::default();
+        Self { address, room: Semaphore::new(room), demand, reach, state: Mutex::new(state) }
     }
 
     /// Returns true if requests can be sent.
@@ -167,6 +173,7 @@ impl Shared {
     /// Delivers answers to their callers.
     pub(super) fn answer(&self, response: BatchResponse) {
         let mut state = lock(&self.state);
+        state.stall.end();
         let ends: Vec<_> = response
             .results
             .into_iter()
@@ -196,10 +203,13 @@ impl Shared {
         }
     }
 
-    /// Ends the attempts that have timed out.
+    /// Ends the attempts that have timed out, or all of them if the node has gone silent. Called at every tick.
     pub(super) fn sweep(&self, now: Instant) {
+        let reach = *lock(&self.reach);
         let mut state = lock(&self.state);
-        let late = state.awaited.ids(|awaited| awaited.until <= now);
+        let is_waiting = !state.awaited.is_empty();
+        let gives_up = state.stall.tick(is_waiting, reach) == Verdict::GiveUp;
+        let late = state.awaited.ids(|awaited| gives_up || awaited.until <= now);
         if late.is_empty() {
             return;
         }
@@ -210,6 +220,7 @@ impl Shared {
             let Some(awaited) = state.awaited.remove(id) else { continue };
             let end = match unsent.iter().any(|item| item.id == id) {
                 true => End::NotSent(self.unavailable("it does not accept requests".into())),
+                false if gives_up => End::Lost(self.unavailable("it has stopped answering".into())),
                 false => End::TimedOut,
             };
             ends.push((awaited.answer, end));

@@ -22,7 +22,7 @@ use crate::error::{status_detail, status_message};
 use crate::token::authorization;
 
 /// The precision of attempt timeouts.
-const TICK: Duration = Duration::from_millis(20);
+pub(super) const TICK: Duration = Duration::from_millis(20);
 /// After this many ticks without an answer, the clock stops if there are no unanswered requests.
 const QUIET: u32 = 50;
 /// How often the file of a token is read.

@@ -12,6 +12,7 @@ use proto::v1::{BatchItem, BatchResponse, BatchResult, PutRequest, PutResponse};
 use tokio_stream::Stream;
 
 use super::shared::{Outbound, Over, Shared};
+use super::stall::Stall;
 use crate::backoff::Backoff;
 use crate::error::Error;
 use crate::verdict::End;
@@ -19,7 +20,7 @@ use crate::verdict::End;
 const BACKOFF: Backoff = Backoff { first: Duration::from_secs(1), max: Duration::from_secs(1) };
 
 fn shared() -> Arc<Shared> {
-    let shared = Arc::new(Shared::new("a:1".into(), 8));
+    let shared = Arc::new(Shared::new("a:1".into(), 8, Stall::new(Duration::from_secs(1), Arc::default())));
     // Takes all permits, as if calls held them.
     shared.room.try_acquire_many(8).unwrap().forget();
     shared

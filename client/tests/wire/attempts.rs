@@ -1,5 +1,5 @@
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
 use client::Error;
@@ -48,6 +48,24 @@ async fn refused_writes_are_not_marked_as_retries() {
     client.put("k", "v").await.unwrap();
     let sent = node.seen(|seen| numbers(&seen.attempts()));
     assert_eq!(sent, [(1, 1, 1, false); 3]);
+}
+
+#[tokio::test]
+async fn an_election_does_not_lengthen_the_pauses_after_it() {
+    let elected = Arc::new(OnceLock::new());
+    let seen = Arc::clone(&elected);
+    let node = Node::start(move |before, _| match before {
+        ..8 => error(Kind::NoLeader(NoLeader {})),
+        8..11 => {
+            seen.get_or_init(Instant::now);
+            error(Kind::Busy(Busy { retry_after_millis: 1 }))
+        }
+        _ => done(),
+    })
+    .await;
+    node.builder().connect().await.unwrap().put("k", "v").await.unwrap();
+    // The three pauses add up to at most 70 ms. After eight other failures, each could take a second.
+    assert!(elected.get().unwrap().elapsed() < Duration::from_millis(600));
 }
 
 #[tokio::test]

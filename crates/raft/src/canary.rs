@@ -50,6 +50,8 @@ canaries::canaries! {
     LeaseBeforeNoop,
     /// A forced vote also applies to later campaigns.
     ForcedVoteOutlivesTerm,
+    /// A follower that suspects its leader forgets its promises.
+    SuspicionEndsPromise,
     /// A restarted voter forgets its promises.
     VoteAfterRestart,
     /// Disks are not checked, so that an empty one may answer under an old id.

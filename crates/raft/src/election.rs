@@ -32,6 +32,7 @@ impl Raft {
     }
 
     pub(crate) fn on_election_timeout(&mut self) {
+        let early_retry = self.early_retry;
         self.reset_election_timer();
         let me = self.me.peer.node;
         if !self.promises.allow(self.now, me) {
@@ -46,6 +47,9 @@ impl Raft {
             return;
         }
         self.start_pre_vote();
+        if let Some(pause) = early_retry {
+            self.retry_early(pause);
+        }
     }
 
     /// Returns whether this replica may campaign now. In the middle of a snapshot install it has no log to
@@ -78,6 +82,14 @@ impl Raft {
         self.end_role(old);
         self.ask_voters(self.term().next(), Body::PreVote(request));
         self.campaign_if_pre_elected();
+    }
+
+    /// Makes a pre-candidate ignore the replies to its pre-vote.
+    pub(crate) fn abandon_pre_vote(&mut self) {
+        if let Role::PreCandidate(campaign) = &mut self.role {
+            self.last_campaign = CampaignId(self.last_campaign.0 + 1);
+            *campaign = Campaign { id: self.last_campaign, answers: BTreeMap::new() };
+        }
     }
 
     fn campaign_if_pre_elected(&mut self) {
@@ -142,7 +154,7 @@ impl Raft {
         match &self.role {
             Role::Follower(follower) => {
                 let is_leader = follower.leader.is_some_and(|leader| leader.target.node == candidate);
-                is_leader || !follower.heard_at.is_some_and(recent)
+                is_leader || follower.suspects_leader || !follower.heard_at.is_some_and(recent)
             }
             Role::Leader(leader) => {
                 let heard = leader.majority(self.now, |p| p.heard_at.unwrap_or_default(), |p| p.voter);
@@ -163,6 +175,9 @@ impl Raft {
 
     pub(crate) fn on_pre_vote(&mut self, from: &ReplyTo, term: Term, request: VoteRequest) {
         let granted = term > self.term() && self.may_help(from.target.node) && self.judge_log(&request);
+        if granted {
+            self.give_way(from.target.node);
+        }
         // A refusal names this replica's own term, so that a candidate that is behind learns it.
         let term = if granted { term } else { self.term() };
         let reply = VoteReply { to_boot: from.boot, campaign: request.campaign, granted };

@@ -44,6 +44,7 @@ mod settings;
 mod snapshot;
 mod split;
 mod status;
+mod suspicion;
 mod terms;
 mod transfer;
 mod types;

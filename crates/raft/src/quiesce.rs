@@ -52,6 +52,7 @@ impl Raft {
             Role::Follower(follower) => {
                 let heard = follower.leader.and_then(|leader| heard_at(leader.target.node));
                 follower.heard_at = follower.heard_at.max(heard);
+                follower.suspects_leader &= heard.is_none();
                 let spread = self.rng.below(u64::try_from(timeout.as_nanos()).unwrap_or(u64::MAX));
                 let silent_at = follower.heard_at.unwrap_or_default() + timeout;
                 self.election_due = silent_at.max(now) + Duration::from_nanos(spread);

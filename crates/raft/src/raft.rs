@@ -43,6 +43,8 @@ pub struct Raft {
     /// After a call to `slept`, a leader does not step down before this time. Zero if the next call takes
     /// effect again.
     pub(crate) patient_until: Time,
+    /// While the leader is [suspected](Raft::suspect): how soon the next pre-vote is repeated.
+    pub(crate) early_retry: Option<Duration>,
     pub(crate) rng: Rng,
     pub(crate) settings: Arc<Settings>,
     pub(crate) out: Gathered,
@@ -110,6 +112,8 @@ pub(crate) struct Follower {
     pub(crate) leader: Option<ReplyTo>,
     /// The time at which the leader was last heard from.
     pub(crate) heard_at: Option<Time>,
+    /// Whether the leader was reported to be down since then.
+    pub(crate) suspects_leader: bool,
     /// Whether this replica is behind, as the leader last said.
     pub(crate) behind: Option<bool>,
     pub(crate) reads: ForwardedReads,
@@ -198,6 +202,7 @@ impl Raft {
             commit_due: false,
             election_due: Time::ZERO,
             patient_until: Time::ZERO,
+            early_retry: None,
             inbound: Inbound::Idle,
             confirmed_reads: Vec::new(),
             out: Gathered::default(),
@@ -752,7 +757,7 @@ impl Raft {
         let timeout = self.settings.election_timeout;
         let spread = u64::try_from(timeout.as_nanos()).unwrap_or(u64::MAX);
         self.election_due = self.now + timeout + Duration::from_nanos(self.rng.below(spread));
-        self.patient_until = Time::ZERO;
+        (self.patient_until, self.early_retry) = (Time::ZERO, None);
     }
 
     /// Returns whether this replica's oldest write has been in flight for longer than an election timeout.

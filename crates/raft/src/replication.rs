@@ -261,6 +261,7 @@ impl Raft {
             }
             follower.leader = Some(*from);
             follower.heard_at = Some(now);
+            follower.suspects_leader = false;
         }
         self.holds_more = false;
         self.reset_election_timer();

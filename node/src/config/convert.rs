@@ -1,6 +1,7 @@
 //! Converts the configuration into the settings of each part of a node.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use store::command::request::Limits;
 use store::replica::{Compaction, Settings};
@@ -10,6 +11,8 @@ use store::{snapshot, snapshot_worker};
 use super::settings::Config;
 use super::{Budget, cpu_limit};
 
+/// The default length of a lease, in percent of a heartbeat. It outlasts one heartbeat that is lost or late.
+const LEASE_PERCENT: u32 = 270;
 /// More than the tags, lengths and version of a row take in an answer.
 const AROUND_A_ROW: usize = 32;
 /// The bytes per second and core that a node sends for balancing while there are clients. With the compactions that follow
@@ -22,14 +25,14 @@ impl Config {
     /// Returns the settings of the consensus core.
     #[must_use]
     pub fn core(&self, budget: &Budget) -> raft::Settings {
-        let defaults = raft::Settings::default();
+        let (defaults, promise) = (raft::Settings::default(), self.promise());
         raft::Settings {
             heartbeat: self.heartbeat,
             election_timeout: self.election_timeout,
             // If two clusters started from copies of one disk, they practically never use the same term.
             term_steps: 1 << 16,
-            promise: self.promise,
-            longest_promise: defaults.longest_promise.max(self.promise),
+            promise,
+            longest_promise: defaults.longest_promise.max(promise),
             drift_margin_percent: self.drift_margin_percent,
             read_mode: self.read_mode,
             append_bytes: self.append_bytes.0,
@@ -44,6 +47,12 @@ impl Config {
             transfer_log_bytes: self.transfer_log_bytes.0,
             ..defaults
         }
+    }
+
+    fn promise(&self) -> Duration {
+        let usable_percent = 100_u32.saturating_sub(self.drift_margin_percent).max(1);
+        let usual = self.heartbeat.saturating_mul(LEASE_PERCENT) / usable_percent;
+        self.promise.unwrap_or(usual.min(self.election_timeout))
     }
 
     /// Returns the limits on requests.
@@ -133,6 +142,23 @@ fn tail_entries(config: &Config) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_promise_follows_the_heartbeat_unless_it_is_set() {
+        let millis = |change: fn(&mut Config)| {
+            let mut config = Config::default();
+            change(&mut config);
+            config.promise().as_millis()
+        };
+        assert_eq!(millis(|_| {}), 300);
+        assert_eq!(millis(|config| config.drift_margin_percent = 50), 540);
+        assert_eq!(
+            millis(|config| config.heartbeat = Duration::from_millis(500)),
+            1_000,
+            "the election timeout"
+        );
+        assert_eq!(millis(|config| config.promise = Some(Duration::from_millis(700))), 700);
+    }
 
     #[test]
     fn a_page_of_the_shortest_keys_fits_into_a_message() {

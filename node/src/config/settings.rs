@@ -120,9 +120,10 @@ settings! {
     heartbeat: Duration = Duration::from_millis(100);
     /// Minimum time without a leader before a node starts an election; the maximum is twice as long.
     election_timeout: Duration = Duration::from_secs(1);
-    /// How long followers promise the leader not to vote for another node, which allows leases. At most
-    /// `election_timeout`.
-    promise: Duration = Duration::from_secs(1);
+    /// How long followers promise the leader not to vote for another node, which allows leases. A leader that dies
+    /// is not replaced before that. At most `election_timeout`. Default: three heartbeats, or more with a larger drift
+    /// margin.
+    promise: Option<Duration> = None;
     /// Percentage by which leases are shorter than promises, in case clocks drift. From 1 to 90.
     drift_margin_percent: u32 = 10;
     /// A learner has caught up once it has lacked at most this many entries, and no snapshot, for an election timeout.
@@ -160,9 +161,9 @@ settings! {
     /// A range is split when it has had this many requests per second for 20 seconds, unless it is the only one. 0 for
     /// never.
     split_requests_per_second: u64 = 10_000;
-    /// From this many ranges on, their leaders are spread over the voters. Fewer are led by one node, unless it is short
-    /// of CPU time.
-    spread_ranges: usize = 32;
+    /// From this many ranges on, their leaders are spread over the voters. Fewer stay with the leader of the cluster,
+    /// until a node is short of CPU time.
+    spread_ranges: usize = 1_024;
     /// Small, quiet neighbours are merged once they have been so for this long, unless the layout turns merges off.
     merge_after: Duration = Duration::from_secs(600);
     /// The replicas of a member that has been silent for this long are replaced on other nodes. It stays a member.

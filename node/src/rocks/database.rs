@@ -98,6 +98,11 @@ impl Database {
         space.look(&self.db, &*self.tables()?, free_bytes(self.db.path())?)
     }
 
+    /// Returns whether there was room for compactions at the last look.
+    pub(super) fn has_room_to_compact(&self) -> bool {
+        self.background.as_ref().is_some_and(|background| background.space.compacts())
+    }
+
     /// Returns the current tables.
     pub(super) fn tables(&self) -> Result<Arc<Tables>, Cause> {
         self.catalog.tables(&self.db)

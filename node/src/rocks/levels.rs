@@ -6,6 +6,7 @@ use rocksdb::Range;
 use store::storage::engine::{EngineError, Span};
 
 use super::database::Database;
+use super::pieces;
 
 /// The metrics of one database.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -59,15 +60,26 @@ impl Gauge {
         tables.into_iter().map(|bytes| (bytes as f64 * factor) as u64).collect()
     }
 
+    /// Returns how far the compactions are behind. Not far above 100, the database blocks its writers.
+    #[must_use]
+    pub fn congestion_percent(&self) -> u32 {
+        // Without room for compactions it blocks nobody, and waiting would only hold up the deletes that make room.
+        if self.0.has_room_to_compact() { pieces::congestion_percent(self.youngest_files()) } else { 0 }
+    }
+
+    fn youngest_files(&self) -> u64 {
+        let files = self.0.db.property_value("rocksdb.num-files-at-level0").ok().flatten();
+        files.and_then(|files| files.parse().ok()).unwrap_or_default()
+    }
+
     /// Returns the current metrics. Those that RocksDB does not provide are zero.
     #[must_use]
     pub fn levels(&self) -> Levels {
         let value = |name: &str| self.0.db.property_int_value(name).ok().flatten().unwrap_or_default();
-        let youngest = self.0.db.property_value("rocksdb.num-files-at-level0").ok().flatten();
         Levels {
             memtable_bytes: value("rocksdb.cur-size-all-mem-tables"),
             waiting_memtables: value("rocksdb.num-immutable-mem-table"),
-            youngest_files: youngest.and_then(|files| files.parse().ok()).unwrap_or_default(),
+            youngest_files: self.youngest_files(),
             table_bytes: value("rocksdb.live-sst-files-size") + value("rocksdb.live-blob-file-size"),
             garbage_bytes: value("rocksdb.live-blob-file-garbage-size"),
             pending_compaction_bytes: value("rocksdb.estimate-pending-compaction-bytes"),

@@ -7,8 +7,8 @@ use rocksdb::Options;
 const WAITING_MEMTABLES: usize = 3;
 /// The maximum number of memtables at a time.
 pub const MEMTABLES: usize = WAITING_MEMTABLES + 1;
-/// The number of files at which the youngest level is merged into the next one.
-const MERGED_FILES: i32 = 4;
+/// The numbers of files in the youngest level between which the store slows writers down, until it refuses them.
+const CONGESTED_FILES: (u64, u64) = (20, 32);
 /// The number of files in the youngest level at which writers wait. RocksDB would slow them down earlier, for longer
 /// than a leader may be silent.
 const MAX_FILES: i32 = 36;
@@ -65,13 +65,18 @@ impl Pieces {
         options.set_blob_file_size(self.table as u64);
         options.set_max_bytes_for_level_base((LEVEL * self.table) as u64);
         options.set_max_compaction_bytes((OVERLAP * self.table) as u64);
-        options.set_level_zero_file_num_compaction_trigger(MERGED_FILES);
         options.set_level_zero_slowdown_writes_trigger(MAX_FILES);
         options.set_level_zero_stop_writes_trigger(MAX_FILES);
         // The size of older levels never blocks writers.
         options.set_soft_pending_compaction_bytes_limit(0);
         options.set_hard_pending_compaction_bytes_limit(0);
     }
+}
+
+/// Returns how close to stopping its writers a database is with this many files in the youngest level.
+pub(super) fn congestion_percent(youngest_files: u64) -> u32 {
+    let (from, to) = CONGESTED_FILES;
+    (100 * (youngest_files.clamp(from, to) - from) / (to - from)) as u32
 }
 
 /// Returns whether a writer has to wait for a flush.

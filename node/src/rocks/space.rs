@@ -33,6 +33,10 @@ impl Space {
         Self { pieces, compacts: AtomicBool::new(false) }
     }
 
+    pub(super) fn compacts(&self) -> bool {
+        self.compacts.load(Ordering::Relaxed)
+    }
+
     /// Enables or disables compactions, depending on the free space. Returns how much more than
     /// [`Pieces::compaction`] the next one can take, for example after a stall, or if the tables were created with
     /// other settings.
@@ -40,7 +44,7 @@ impl Space {
         let planned = self.pieces.compaction() as u64;
         let needed = tables.largest_compaction().max(planned).min(tables.bytes() + MARGIN);
         let fits = free >= needed;
-        if fits != self.compacts.load(Ordering::Relaxed) {
+        if fits != self.compacts() {
             db.set_options(&[("disable_auto_compactions", if fits { "false" } else { "true" })])?;
             self.compacts.store(fits, Ordering::Relaxed);
             if !fits {

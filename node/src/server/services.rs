@@ -42,6 +42,8 @@ const CLIENT_CONNECTION_WINDOW: u32 = 32 << 20;
 const PEER_WINDOW: u32 = 16 << 20;
 /// The window of a connection between peers. It leaves room for heartbeats while forwarded requests wait.
 const PEER_CONNECTION_WINDOW: u32 = 4 * PEER_WINDOW;
+/// The maximum size of an HTTP/2 frame between peers. Each frame costs the sender a system call.
+const PEER_FRAME: u32 = 256 << 10;
 
 /// The parts that the services are made of.
 pub struct Parts {
@@ -253,12 +255,13 @@ fn serve_peers(
     let passing_on = executor(config, runtime, &parts, Some(forwarder(config, &parts)));
     let forward = ForwardService::new(executor(config, runtime, &parts, None), passing_on);
     let Parts { handle, book, transport, .. } = parts;
-    let raft = RaftService::new(handle.clone(), book, Arc::clone(&transport));
+    let raft = RaftService::new(handle.clone(), book, Arc::clone(&transport), config.election_timeout);
     let snapshot = SnapshotService::new(handle, transport);
     // One stream carries frames with several appends. A window of one append would block it after each of them.
     let server = server(config)
         .initial_stream_window_size(PEER_WINDOW)
         .initial_connection_window_size(PEER_CONNECTION_WINDOW)
+        .max_frame_size(PEER_FRAME)
         .max_concurrent_streams(None);
     let others = administration
         .add_service(RaftServer::new(raft).max_decoding_message_size(most))

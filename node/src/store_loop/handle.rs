@@ -1,6 +1,7 @@
 //! The interface of the store loop to the other parts of a node.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use raft::{Header, NodeId, RangeId};
@@ -25,6 +26,11 @@ const PAGE_RANGES: usize = 256;
 
 /// The databases of a node, by name.
 pub(crate) type Databases = Arc<[(&'static str, Gauge)]>;
+
+/// Returns the database with the keys and values.
+pub(super) fn engine_among(databases: &Databases) -> Option<&Gauge> {
+    databases.iter().find(|(name, _)| *name == folders::ENGINE).map(|(_, engine)| engine)
+}
 
 /// Sends requests to the store loop; cheap to clone.
 #[derive(Clone)]
@@ -67,6 +73,11 @@ impl Handle {
     /// Reports that a peer opened a new connection. Waits as [`Handle::receive`] does.
     pub async fn connected(&self, header: Header) {
         self.inbox.send(Input::Connected(header)).await;
+    }
+
+    /// Reports that a peer seems to be down: see [`Store::suspect`](store::store::Store::suspect).
+    pub async fn suspect(&self, node: NodeId, unless_heard_within: Duration) {
+        self.inbox.send(Input::Suspect { node, unless_heard_within }).await;
     }
 
     /// Executes the call of an administrator.
@@ -151,7 +162,7 @@ impl Handle {
 
     /// Returns the database with the keys and values.
     pub(crate) fn engine(&self) -> Option<&Gauge> {
-        self.databases.iter().find(|(name, _)| *name == folders::ENGINE).map(|(_, engine)| engine)
+        engine_among(&self.databases)
     }
 
     /// Returns the counters of the threads.

@@ -46,6 +46,10 @@ const BUSY_MILLIS: u64 = 50;
 pub(crate) enum Input {
     Envelope(NodeEnvelope),
     Connected(Header),
+    Suspect {
+        node: NodeId,
+        unless_heard_within: Duration,
+    },
     Admin(AdminRequest, oneshot::Sender<Result<AdminReply, AdminCallError>>),
     Status(oneshot::Sender<NodeStatus>),
     Replica(RangeId, oneshot::Sender<Option<ReplicaStatus>>),

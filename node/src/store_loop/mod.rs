@@ -21,6 +21,7 @@ mod background;
 mod ballast;
 mod capacity;
 mod clock;
+mod congestion_meter;
 mod counters;
 mod cpu_meter;
 mod fault;

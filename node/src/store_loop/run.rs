@@ -15,6 +15,7 @@ use tokio::sync::watch;
 
 use super::background::Task;
 use super::clock;
+use super::congestion_meter::CongestionMeter;
 use super::cpu_meter::CpuMeter;
 use super::inbox::{ClientRequest, Input, SnapshotInput, Taken};
 use super::load_meter::LoadMeter;
@@ -60,6 +61,7 @@ pub(super) struct StoreLoop<L, E> {
     pub(super) pulse: Arc<Pulse>,
     pub(super) meter: LoadMeter,
     pub(super) cpu: CpuMeter,
+    pub(super) congestion: CongestionMeter,
     pub(super) sharing: Sharing,
     pub(super) shared: Shared,
 }
@@ -104,6 +106,9 @@ impl<L: LogReader + Sync, E: Engine + Sync> StoreLoop<L, E> {
         if let Some(percent) = self.cpu.read(clock::monotonic(), self.sharing.waited) {
             self.store.set_cpu_percent(percent);
             self.sharing.cores_used = self.cpu.cores_used();
+        }
+        if let Some(percent) = self.congestion.read(clock::monotonic()) {
+            self.store.set_congestion_percent(percent);
         }
         self.store.tick(now);
         if let Some(seq) = taken.persisted.take() {
@@ -158,6 +163,9 @@ impl<L: LogReader + Sync, E: Engine + Sync> StoreLoop<L, E> {
                 self.store.receive(now, envelope);
             }
             Input::Connected(header) => self.store.connected(now, &header),
+            Input::Suspect { node, unless_heard_within } => {
+                self.store.suspect(now, node, unless_heard_within)
+            }
             Input::Admin(request, answered) => {
                 let token = self.waiting.add_administrator(answered);
                 self.store.admin(now, token, request);

@@ -15,6 +15,7 @@ use tokio::sync::watch;
 use super::background::{Background, SnapshotSummary, free_bytes, free_for_snapshots};
 use super::ballast::Ballast;
 use super::capacity::Capacity;
+use super::congestion_meter::CongestionMeter;
 use super::counters::Counters;
 use super::cpu_meter::CpuMeter;
 use super::fault::{Fault, Faults};
@@ -152,6 +153,7 @@ where
         pulse: Arc::clone(&turns),
         meter: LoadMeter::new(&shared.counters),
         cpu: CpuMeter::new(cores),
+        congestion: CongestionMeter::new(&databases),
         sharing,
         shared: shared.clone(),
     };

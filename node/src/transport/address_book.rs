@@ -1,7 +1,7 @@
 //! The addresses of nodes. Configured addresses take precedence over learned ones. Learned addresses are kept in a
 //! file, so that a node finds its peers after a restart; safety does not depend on them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -100,6 +100,8 @@ struct Inner {
     /// Since when the old address of a node has been silent, while the node claims to be elsewhere.
     silent: Mutex<BTreeMap<NodeId, Instant>>,
     changed: watch::Sender<()>,
+    /// The nodes that were found to be down, and have not been heard since.
+    down: watch::Sender<BTreeSet<NodeId>>,
     /// Why this process must exit in favour of another one with the same disk.
     displaced: watch::Sender<Option<String>>,
     file: Option<PathBuf>,
@@ -149,6 +151,7 @@ impl AddressBook {
                 met: watch::Sender::default(),
                 silent: Mutex::default(),
                 changed: watch::Sender::default(),
+                down: watch::Sender::default(),
                 displaced: watch::Sender::default(),
                 file,
                 keeping: Mutex::default(),
@@ -301,6 +304,22 @@ impl AddressBook {
             // Cannot fail, because this book holds the sender.
             let _ = changes.changed().await;
         }
+    }
+
+    /// Notes that a node does not answer at its address.
+    pub(super) fn report_down(&self, node: NodeId) {
+        self.0.down.send_if_modified(|down| down.len() < MAX_NODES && down.insert(node));
+    }
+
+    /// Notes that a node has been heard.
+    pub(super) fn report_up(&self, node: NodeId) {
+        self.0.down.send_if_modified(|down| down.remove(&node));
+    }
+
+    /// Waits until a node is down.
+    pub(super) async fn down(&self, node: NodeId) {
+        // Cannot fail, because this book holds the sender.
+        let _ = self.0.down.subscribe().wait_for(|down| down.contains(&node)).await;
     }
 
     /// Returns the address of a node for clients.

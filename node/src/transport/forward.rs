@@ -301,17 +301,19 @@ impl Drop for Closing {
     }
 }
 
-/// Runs until the stream ends, or nothing was forwarded for a long time.
+/// Runs until the stream ends, its receiver is down, or nothing was forwarded for a long time.
 async fn run(link: Arc<Link>, book: AddressBook, hop: Hop, receiver: String) {
     let link = Closing(link);
     let streaming = stream_to(&link.0, &book, hop, &receiver);
-    tokio::pin!(streaming);
+    let down = book.down(hop.node);
+    tokio::pin!(streaming, down);
     let mut look = interval(LOOK);
     look.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let (mut seen, mut used) = (None, Instant::now());
     loop {
         tokio::select! {
             biased;
+            () = &mut down => return,
             () = &mut streaming => return,
             _ = look.tick() => {
                 let idle = link.0.expire();

@@ -9,6 +9,7 @@
 
 mod address_book;
 mod channel;
+mod failure_detector;
 mod fetch;
 mod forward;
 mod hello;

@@ -11,6 +11,7 @@ use store::store::NodeEnvelope;
 use tokio::time::timeout;
 use tonic::{Request, Response, Status, Streaming};
 
+use super::failure_detector::FailureDetector;
 use super::senders::TransportCounters;
 use super::{AddressBook, hello, whereabouts};
 use crate::errors::not_admitted;
@@ -27,13 +28,20 @@ pub struct RaftService {
     handle: Handle,
     book: AddressBook,
     counters: Arc<TransportCounters>,
+    detector: FailureDetector,
 }
 
 impl RaftService {
     /// Passes messages to the store of `handle`, and addresses to `book`.
     #[must_use]
-    pub fn new(handle: Handle, book: AddressBook, counters: Arc<TransportCounters>) -> Self {
-        Self { handle, book, counters }
+    pub fn new(
+        handle: Handle,
+        book: AddressBook,
+        counters: Arc<TransportCounters>,
+        election_timeout: Duration,
+    ) -> Self {
+        let detector = FailureDetector::new(handle.clone(), book.clone(), election_timeout);
+        Self { handle, book, counters, detector }
     }
 
     fn refuse(&self, status: Status) -> Status {
@@ -112,7 +120,7 @@ impl Raft for RaftService {
         if let Some(from) = from {
             self.book.see(header.from.node, from.ip());
         }
-        let mut hear_clock_at = Instant::now();
+        let (mut hear_clock_at, mut watched) = (Instant::now(), None);
         loop {
             call.renew().map_err(|refusal| self.refuse(not_admitted(refusal)))?;
             if self.book.met_boot(header.from.node).is_some_and(|met| met != header.from.boot) {
@@ -128,7 +136,9 @@ impl Raft for RaftService {
                     self.book.guard().hear_clock(header.from.node, envelope.clock_millis);
                     hear_clock_at = Instant::now() + CLOCK_PERIOD;
                 }
-                self.handle.receive(envelope).await;
+                // A stream without envelopes is only an introduction.
+                let watched = watched.get_or_insert_with(|| self.detector.watch(header.from.node));
+                watched.during(self.handle.receive(envelope)).await;
             }
             frame = match frames.message().await? {
                 Some(RaftFrame { hello: Some(_), .. }) => {

@@ -109,6 +109,16 @@ fn a_compaction_that_does_not_fit_waits_for_space() {
     let engine = RocksEngine::open(disk.path(), &settings).expect("it should open on a full disk");
     assert_eq!(engine.gauge().levels().youngest_files, 6);
     assert!(engine.view().get(&7_u64.to_be_bytes()).expect("the read should succeed").is_some());
+    for number in 0..30_u64 {
+        let mut batch = Batch::default();
+        batch.put(number.to_be_bytes().to_vec(), vec![1]);
+        engine.write(batch).and_then(|()| engine.flush()).expect("there should be room");
+    }
+    assert_eq!(
+        engine.gauge().congestion_percent(),
+        0,
+        "deletes must not wait for compactions that cannot run"
+    );
     fs::remove_file(&filler).expect("it should exist");
     wait_for_compaction(&engine);
 }

@@ -4,6 +4,7 @@
 mod conformance;
 mod damage;
 mod files;
+mod filters;
 mod full;
 mod install;
 mod kill;

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use node::config::PEER_MESSAGE_BYTES;
+use node::config::{Config, PEER_MESSAGE_BYTES};
 use node::transport::{
     AddressBook, Mine, PeerAddresses, RaftService, Senders, SnapshotService, TransportCounters,
 };
@@ -40,7 +40,12 @@ impl Member {
         let node = Node::start(data, senders);
         let handle = &node.handle;
         start_fetching(handle.clone());
-        let raft = RaftService::new(handle.clone(), book.clone(), Arc::clone(&counters));
+        let raft = RaftService::new(
+            handle.clone(),
+            book.clone(),
+            Arc::clone(&counters),
+            Config::default().election_timeout,
+        );
         let snapshot = SnapshotService::new(handle.clone(), Arc::clone(&counters));
         let routes = Routes::new(RaftServer::new(raft).max_decoding_message_size(2 * PEER_MESSAGE_BYTES))
             .add_service(SnapshotServer::new(snapshot));

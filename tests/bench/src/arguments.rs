@@ -56,7 +56,7 @@ pub struct Servers {
     /// Folder for the data of all servers, which is deleted afterwards; by default in the temporary folder.
     #[arg(long)]
     folder: Option<PathBuf>,
-    /// Delay every sync of every server by this many microseconds, using strace.
+    /// Delay every sync of every server by this many microseconds.
     #[arg(long)]
     sync_delay: Option<u64>,
     /// Encrypt the connections of clients and between servers, with the same kind of certificates for every system.
@@ -86,6 +86,7 @@ impl Servers {
         Ok(Setup {
             servers: SERVERS,
             ranges: self.ranges.unwrap_or(1),
+            splits_by_itself: false,
             replication: None,
             name: "kv-node",
             etcd: self.etcd.clone(),

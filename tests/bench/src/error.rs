@@ -71,6 +71,12 @@ pub enum BenchError {
 }
 
 impl BenchError {
+    /// Returns a function that converts the error of a plot.
+    pub fn drawing(path: &std::path::Path) -> impl FnOnce(Box<dyn std::error::Error>) -> Self {
+        let what = format!("drawing {}", path.display());
+        move |error| BenchError::Call { what, reason: error.to_string() }
+    }
+
     /// Returns a closure for `map_err` that adds the path of a file or folder to an I/O error.
     pub fn file(path: impl Into<PathBuf>) -> impl FnOnce(std::io::Error) -> BenchError {
         let path = path.into();

@@ -1,4 +1,4 @@
-//! Measures how long writes are unavailable after the leader is killed or stopped.
+//! Measures how long writes are unavailable after the leader is killed, frozen or stopped.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -10,18 +10,19 @@ use crate::bed::{Bed, Placement, unary};
 use crate::cluster::{Setup, System};
 use crate::error::BenchError;
 use crate::json::save;
-use crate::load::{Load, run};
+use crate::link::{Protocol, connect};
+use crate::load::{Load, NOT_SENT, run};
 use crate::measure::{Spread, millis};
 use crate::workload::Workload;
 
-/// Time limit for an operation, as for a client that then tries another server.
+/// Time limit for a unary call, as for a client that then tries another server.
 const ATTEMPT: Duration = Duration::from_secs(1);
 /// Operations that start later than this are dropped: too little of their time limit would be left.
 const LATE: Duration = Duration::from_millis(100);
-/// Measured time before the leader is killed or stopped.
-const BEFORE: Duration = Duration::from_secs(3);
+/// Measured time before the leader is taken down.
+const BEFORE: Duration = Duration::from_secs(1);
 /// Measured time after that.
-const AFTER: Duration = Duration::from_secs(12);
+const AFTER: Duration = Duration::from_secs(5);
 const WARM_UP: Duration = Duration::from_secs(1);
 const CLIENTS: usize = 64;
 /// Maximum number of concurrent operations at half of the peak.
@@ -37,7 +38,7 @@ pub struct Failover {
     pub setup: Setup,
     /// Systems to measure.
     pub systems: Vec<System>,
-    /// How many times to kill and how many times to stop the leader.
+    /// How many times to take the leader down in each way.
     pub tries: usize,
     /// File for the results as JSON.
     pub json: Option<PathBuf>,
@@ -51,6 +52,8 @@ pub struct Failover {
 enum Way {
     /// SIGKILL.
     Killed,
+    /// SIGSTOP, which looks like a machine that has gone silent.
+    Frozen,
     /// SIGTERM.
     Stopped,
 }
@@ -61,7 +64,8 @@ struct Figures {
     way: Way,
     /// Offered writes per second.
     rate: f64,
-    /// The longest time without a successful write in each try.
+    /// The longest time without a successful write in each try. For KvCluster, the longest write counts as well, since
+    /// other ranges may go on meanwhile.
     unavailable_millis: Vec<f64>,
     spread: Spread,
 }
@@ -79,7 +83,7 @@ impl Failover {
             let load = self.load(None, WARM_UP + BEFORE, CLIENTS);
             let peak =
                 bed.run(unary(*system), Placement::Random, CONNECTIONS, &load).await?.operations_per_second;
-            for way in [Way::Killed, Way::Stopped] {
+            for way in [Way::Killed, Way::Frozen, Way::Stopped] {
                 let rate = peak / 2.0;
                 let mut gaps = Vec::new();
                 for number in 1..=self.tries {
@@ -104,20 +108,33 @@ impl Failover {
     /// write.
     async fn take_down(&self, bed: &mut Bed, way: Way, rate: f64) -> Result<Duration, BenchError> {
         let leader = bed.cluster.settled().await?;
-        let links = bed.links(unary(bed.cluster.system), Placement::Random, CONNECTIONS, leader)?;
-        let (load, keys) = (self.load(Some(rate), BEFORE + AFTER, PACED_CLIENTS), Arc::clone(&bed.keys));
+        bed.find_leaders().await?;
+        let (mut load, keys) = (self.load(Some(rate), BEFORE + AFTER, PACED_CLIENTS), Arc::clone(&bed.keys));
+        let has_client = bed.cluster.system == System::Ours && self.setup.tls.is_none();
+        let links = if has_client {
+            // The client retries by itself.
+            load.deadline = AFTER;
+            connect(Protocol::Client, &bed.cluster.addresses(), None, 1)?.into()
+        } else {
+            bed.links(unary(bed.cluster.system), Placement::Random, CONNECTIONS, leader)?
+        };
         let server = &mut bed.cluster.servers[leader];
         let go = async {
             tokio::time::sleep(WARM_UP + BEFORE).await;
             match way {
                 Way::Killed => server.kill().await,
+                Way::Frozen => server.freeze(),
                 Way::Stopped => server.stop().await,
             }
         };
         let (outcome, ()) = tokio::join!(run(links, keys, &load, &[]), go);
-        server.restart().await?;
+        server.kill().await;
+        server.restart()?;
         bed.cluster.settled().await?;
-        Ok(outcome.recorder.longest_gap())
+        let longest_write = Duration::from_micros(outcome.recorder.latencies.max());
+        let failures = outcome.recorder.failures.iter().filter(|(kind, _)| has_client && **kind != NOT_SENT);
+        failures.for_each(|(kind, count)| println!("  {count} x {kind}"));
+        Ok(outcome.recorder.longest_gap().max(if has_client { longest_write } else { Duration::ZERO }))
     }
 
     fn load(&self, rate: Option<f64>, measure: Duration, clients: usize) -> Load {

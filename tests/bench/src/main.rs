@@ -8,6 +8,7 @@ mod certificates;
 mod cluster;
 mod compare;
 mod disk;
+mod endure;
 mod error;
 mod failover;
 mod json;

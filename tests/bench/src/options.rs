@@ -12,6 +12,7 @@ use crate::catch_up::{CatchUp, Data, Part};
 use crate::certificates::trusting;
 use crate::cluster::{Setup, System};
 use crate::compare::{Comparison, DEADLINE};
+use crate::endure::EndureOptions;
 use crate::error::BenchError;
 use crate::failover::Failover;
 use crate::json;
@@ -38,7 +39,9 @@ enum Command {
     Load(LoadOptions),
     /// Compare three KvCluster nodes with three etcd members on this machine.
     Compare(CompareOptions),
-    /// Measure how long writes are unavailable after the leader is killed or stopped.
+    /// Write for many minutes, and measure what becomes of throughput, disk space, memory and gets.
+    Endure(EndureOptions),
+    /// Measure how long writes are unavailable after the leader is killed, frozen or stopped.
     Failover(FailoverOptions),
     /// Offer ten times the peak load to servers that are limited to a fraction of a core (needs root).
     Overload(OverloadOptions),
@@ -111,7 +114,7 @@ struct CompareOptions {
     #[arg(long)]
     only: Vec<String>,
     /// Sides to run; ratios are only computed if etcd is one of them.
-    #[arg(long, value_delimiter = ',', default_value = "etcd,unary,batch", value_parser = listed::<Protocol>())]
+    #[arg(long, value_delimiter = ',', default_value = "etcd,unary,batch,client", value_parser = listed::<Protocol>())]
     sides: Vec<Protocol>,
     /// Also measure 1 to 1,000 clients, and plot throughput against latency to this SVG file.
     #[arg(long)]
@@ -125,7 +128,7 @@ struct FailoverOptions {
     /// Systems to measure.
     #[arg(long, value_delimiter = ',', default_value = "etcd,ours", value_parser = listed::<System>())]
     systems: Vec<System>,
-    /// How many times to kill and how many times to stop the leader.
+    /// How many times to take the leader down in each way.
     #[arg(long, default_value_t = 10, value_parser = positive)]
     tries: usize,
 }
@@ -193,6 +196,7 @@ impl Options {
         let servers = match &self.command {
             Command::Load(options) => return options.run().await,
             Command::Compare(options) => &options.servers,
+            Command::Endure(options) => &options.servers,
             Command::Failover(options) => &options.servers,
             Command::Overload(options) => &options.servers,
             Command::CatchUp(options) => &options.servers,
@@ -213,6 +217,7 @@ impl Options {
                 let measure = Duration::from_secs_f64(seconds);
                 Overload { setup, systems, share, measure, json, seed }.run().await
             }
+            Command::Endure(options) => options.run(&setup, seed).await,
             Command::Ranges(options) => options.run(&setup, seed).await,
             Command::Placement(options) => options.run(&setup, seed).await,
             Command::Bank(options) => options.run(&setup, seed).await,
@@ -235,11 +240,16 @@ impl Options {
 
 impl CompareOptions {
     fn comparison(self, setup: Setup, seed: u64, json: Option<PathBuf>) -> Comparison {
+        let has_tls = setup.tls.is_some();
         Comparison {
             setup,
             full: self.full,
             only: self.only,
-            protocols: self.sides,
+            protocols: self
+                .sides
+                .into_iter()
+                .filter(|side| !(has_tls && *side == Protocol::Client))
+                .collect(),
             runs: self.runs,
             warm_up: Duration::from_secs_f64(self.times.warm_up),
             measure: Duration::from_secs_f64(self.times.seconds),
@@ -320,7 +330,7 @@ mod tests {
     fn compare_runs_all_sides_by_default() {
         let options = Options::try_parse_from(["kvbench", "compare"]).unwrap();
         let Command::Compare(options) = options.command else { panic!("not the compare command") };
-        assert_eq!(options.sides, [Protocol::Etcd, Protocol::Unary, Protocol::Batch]);
+        assert_eq!(options.sides, [Protocol::Etcd, Protocol::Unary, Protocol::Batch, Protocol::Client]);
         assert!(
             Options::try_parse_from(["kvbench", "load", "--protocol=etcd", "--endpoints=a:1", "--rate=0"])
                 .is_err()

@@ -12,6 +12,8 @@ use crate::bank::{Balance, Transfer};
 
 /// Rows per scan.
 pub const SCAN_ROWS: u32 = 100;
+/// The maximum number of keys whose versions are remembered, for conditional writes.
+const MAX_VERSIONS: usize = 1 << 24;
 
 /// A mix of operations.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum, Serialize)]
@@ -25,6 +27,8 @@ pub enum Workload {
     Get,
     /// The same, but they ask for the timestamp of the state that they read.
     GetTimestamp,
+    /// Linearizable reads of keys that do not exist, between those that do.
+    GetAbsent,
     /// Linearizable scans of 100 rows, starting at a random key.
     Scan,
     /// Writes to random keys, on condition that the version is still the last one seen.
@@ -74,6 +78,8 @@ pub enum Answer {
 /// The key space of a system, with the last version seen of each key.
 #[derive(Debug)]
 pub struct Keys {
+    count: usize,
+    /// Of the first [`MAX_VERSIONS`] keys.
     versions: Vec<AtomicU64>,
     ranges: usize,
 }
@@ -82,7 +88,7 @@ impl Keys {
     /// Creates a space of `count` keys that have not been written yet.
     #[must_use]
     pub fn new(count: usize) -> Self {
-        Keys { versions: (0..count).map(|_| AtomicU64::new(0)).collect(), ranges: 1 }
+        Keys { count, versions: (0..count.min(MAX_VERSIONS)).map(|_| AtomicU64::new(0)).collect(), ranges: 1 }
     }
 
     /// Divides the keys into ranges of equal size, with at least one key each.
@@ -112,7 +118,7 @@ impl Keys {
     /// Returns the number of keys.
     #[must_use]
     pub fn count(&self) -> usize {
-        self.versions.len()
+        self.count
     }
 
     /// Remembers the version of a key, unless a newer one was seen before.
@@ -191,6 +197,7 @@ impl Source {
         let operation = match self.workload {
             Workload::Put | Workload::PutHot => Operation::Put(key(number), self.value()),
             Workload::Get => Operation::Get(key(number)),
+            Workload::GetAbsent => Operation::Get([&key(number)[..], b"+"].concat().into()),
             Workload::GetTimestamp => Operation::GetTimestamp(key(number)),
             Workload::Scan => {
                 // A page ends with its range.

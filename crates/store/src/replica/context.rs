@@ -13,6 +13,7 @@ use super::KeyOwners;
 use super::Replica;
 use super::peers::{Now, Peers};
 use super::settings::Settings;
+use super::sweeping::SweepPriority;
 use crate::command::control::ControlMessage;
 use crate::command::directory::Description;
 use crate::command::effects::SessionUse;
@@ -80,6 +81,8 @@ pub struct Outbox {
     pub applied_entries: usize,
     /// How many bytes were applied.
     pub applied_bytes: usize,
+    /// The [effort](crate::range::effort) of reading the versions that were applied.
+    pub(crate) applied_effort: usize,
     /// Whether one of them replaced the policy, or changed the members of a cluster that has one.
     pub access_changed: bool,
     /// Control messages to send.
@@ -89,9 +92,7 @@ pub struct Outbox {
     /// Ranges that need timestamps.
     pub(crate) asking: Vec<RangeId>,
     /// Ranges that may have garbage to remove, or are being scanned for their size.
-    pub(crate) sweeps: Vec<RangeId>,
-    /// Those of them whose split waits for that.
-    pub(crate) overgrown: Vec<RangeId>,
+    pub(crate) sweeps: Vec<(RangeId, SweepPriority)>,
     /// The children of the splits that were applied.
     pub(crate) split_children: Vec<RangeState>,
     /// The right halves of the merges that were applied.
@@ -146,7 +147,6 @@ impl Outbox {
             returned,
             asking,
             sweeps,
-            overgrown,
             split_children,
             absorbed,
             descriptions,
@@ -157,6 +157,7 @@ impl Outbox {
             reply_bytes: _,
             applied_entries,
             applied_bytes,
+            applied_effort,
             access_changed,
             transactions,
         } = part;
@@ -171,7 +172,6 @@ impl Outbox {
         self.returned.extend(returned);
         self.asking.extend(asking);
         self.sweeps.extend(sweeps);
-        self.overgrown.extend(overgrown);
         self.split_children.extend(split_children);
         self.absorbed.extend(absorbed);
         self.descriptions.extend(descriptions);
@@ -181,6 +181,7 @@ impl Outbox {
         self.splits.extend(splits);
         self.applied_entries += applied_entries;
         self.applied_bytes += applied_bytes;
+        self.applied_effort += applied_effort;
         self.access_changed |= access_changed;
         self.transactions += transactions;
     }

@@ -3,22 +3,19 @@
 
 use std::collections::BTreeMap;
 
+use bytes::Bytes;
 use raft::{Configuration, Time};
 
 use super::context::{Context, Outbox};
 use super::error::StoreFault;
 use super::reshape::Size;
 use super::settings::Settings;
+use super::sweeping::{Changes, SweepPriority, Sweeping};
 use crate::canary::{Canary, planted};
 use crate::range::gc::{Ages, LEAST_RETENTION, flushed_threshold, gc_batch, wanted_threshold};
-use crate::range::{Hold, RangeState, effort};
+use crate::range::{AppliedChange, Hold, RangeState, effort};
 use crate::storage::engine::{Engine, View};
 use crate::types::Timestamp;
-
-/// A sweep reads all data. The next one starts once one part in `CHANGED_PART` of the data may have changed.
-const CHANGED_PART: usize = 8;
-/// The next sweep also starts after a pause of this many times the duration of the last one.
-const PAUSE: u32 = 10;
 
 /// The approximate size of a removal in memory and in the next flush.
 const REMOVAL_BYTES: usize = 64;
@@ -55,9 +52,21 @@ impl Gc {
         }
     }
 
-    /// Counts applied changes to the engine, and the total size of their entries.
-    pub(super) fn applied(&mut self, changes: usize, bytes: usize) {
-        self.sweeping.written += changes + effort(bytes);
+    /// Counts the changes of entries that were applied up to the timestamp `newest`. Returns their effort.
+    pub(super) fn applied<L, E>(
+        &mut self,
+        context: &Context<'_, L, E>,
+        newest: Timestamp,
+        applied: &[AppliedChange],
+    ) -> usize {
+        let changes = Changes {
+            effort: applied.iter().map(|change| effort(change.value.as_ref().map_or(0, Bytes::len))).sum(),
+            deletes: applied.iter().filter(|change| change.value.is_none()).count(),
+        };
+        if !applied.is_empty() {
+            self.sweeping.applied(context.now.time, newest, changes, context.settings.retention);
+        }
+        changes.effort
     }
 
     /// Notes that a snapshot or a merge has brought data that were never swept here.
@@ -84,9 +93,9 @@ impl Gc {
         self.activity.older_than(now, settings.session_expiry)
     }
 
-    /// Returns whether the threshold has risen since the last sweep.
-    pub(super) fn may_have_garbage(&self, state: &RangeState) -> bool {
-        state.gc_threshold() > self.sweeping.done
+    /// Returns how urgently the range should be swept, if its threshold has risen since the last sweep.
+    pub(super) fn sweep_priority(&self, state: &RangeState) -> Option<SweepPriority> {
+        self.sweeping.priority(state.gc_threshold())
     }
 
     /// Removes some garbage below the flushed threshold. Returns whether the sweep has more steps.
@@ -98,28 +107,21 @@ impl Gc {
         out: &mut Outbox,
     ) -> Result<bool, StoreFault> {
         let (now, span) = (context.now.time, state.span());
-        if self.sweeping.from.is_none() {
+        if !self.sweeping.is_running() {
             let threshold = flushed_threshold(context.engine, state.range())?;
             let is_short = context.peers.spare_bytes() == 0;
-            if threshold <= self.sweeping.done || !is_short && !self.sweeping.is_worth_it(now) {
-                return Ok(false);
-            }
-            self.sweeping.begin(now, threshold, span.start.clone());
+            self.sweeping.begin(now, threshold, &span.start, context.settings.retention, is_short);
         }
-        let Some(from) = self.sweeping.from.take() else { return Ok(false) };
-        let (threshold, budget) = (self.sweeping.threshold, context.settings.sweep_versions);
-        let step = gc_batch(&context.engine.view().in_passing(), &span, &from, threshold, budget)?;
-        self.sweeping.effort += step.effort;
+        let Some((from, threshold)) = self.sweeping.next_step() else { return Ok(false) };
+        let budget = context.settings.sweep_versions;
+        let mut step = gc_batch(&context.engine.view().in_passing(), &span, &from, threshold, budget)?;
+        let goes_on = self.sweeping.stepped(now, &mut step);
         if !step.batch.is_empty() {
             out.applied_bytes += step.batch.changes.len() * REMOVAL_BYTES;
             context.engine.write(step.batch)?;
             size.swept(&from, step.bytes);
         }
-        self.sweeping.from = step.next;
-        if self.sweeping.from.is_none() {
-            self.sweeping.end(now);
-        }
-        Ok(self.sweeping.from.is_some())
+        Ok(goes_on)
     }
 
     /// Returns the holds whose duration is over in elapsed time. Timestamps are not used, because they follow clocks
@@ -130,40 +132,5 @@ impl Gc {
             holds.get(id).is_some_and(|hold| now.since(**since) >= hold.duration(**id) / part)
         };
         self.held.iter().filter(is_over).map(|(id, _)| *id).collect()
-    }
-}
-
-/// The progress of garbage removal.
-#[derive(Debug, Default)]
-struct Sweeping {
-    /// Where the next step starts. `None` between two sweeps.
-    from: Option<Vec<u8>>,
-    /// The threshold of the current sweep.
-    threshold: Timestamp,
-    /// When the current sweep started.
-    begun: Time,
-    /// The work of reading all data, as measured by [`effort`].
-    effort: usize,
-    /// Garbage below this threshold has been removed.
-    done: Timestamp,
-    /// The next sweep does not start before this, unless much has changed.
-    pauses_until: Time,
-    /// The amount of data written since the last sweep started, in the same unit as `effort`.
-    written: usize,
-}
-
-impl Sweeping {
-    fn is_worth_it(&self, now: Time) -> bool {
-        now >= self.pauses_until || self.written >= self.effort / CHANGED_PART
-    }
-
-    fn begin(&mut self, now: Time, threshold: Timestamp, from: Vec<u8>) {
-        (self.begun, self.threshold, self.from) = (now, threshold, Some(from));
-        (self.effort, self.written) = (0, 0);
-    }
-
-    fn end(&mut self, now: Time) {
-        self.done = self.threshold;
-        self.pauses_until = now + PAUSE * now.since(self.begun);
     }
 }

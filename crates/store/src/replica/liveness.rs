@@ -1,6 +1,6 @@
 //! Node liveness: which other nodes are alive, according to their [`Alive`] messages.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use raft::{Boot, MAX_MEMBERS, NodeId, Peer, Time};
@@ -9,7 +9,11 @@ use crate::command::control::Alive;
 
 /// The nodes that are alive.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Liveness(BTreeMap<NodeId, LiveNode>);
+pub(crate) struct Liveness {
+    live: BTreeMap<NodeId, LiveNode>,
+    /// The nodes that were found to be down, and have not been heard since.
+    suspected: BTreeSet<NodeId>,
+}
 
 #[derive(Clone, Copy, Debug)]
 struct LiveNode {
@@ -23,27 +27,45 @@ struct LiveNode {
 impl Liveness {
     /// Takes an [`Alive`] message. Returns whether its sender was silent before, or has restarted.
     pub(crate) fn heard(&mut self, at: Time, from: Peer, alive: Alive) -> bool {
-        let known = self.0.get(&from.node).map(|known| known.boot);
-        if known.map_or(self.0.len() >= 2 * MAX_MEMBERS, |known| known.counter > from.boot.counter) {
+        let known = self.live.get(&from.node).map(|known| known.boot);
+        if known.map_or(self.live.len() >= 2 * MAX_MEMBERS, |known| known.counter > from.boot.counter) {
             return false;
         }
-        self.0.insert(from.node, LiveNode { boot: from.boot, at, silence: Duration::ZERO, alive });
+        self.live.insert(from.node, LiveNode { boot: from.boot, at, silence: Duration::ZERO, alive });
+        self.suspected.remove(&from.node);
         known != Some(from.boot)
+    }
+
+    /// Notes that a node seems to be down. Returns whether it was alive until now.
+    pub(crate) fn suspect(&mut self, node: NodeId) -> bool {
+        let was_alive = self.live.remove(&node).is_some();
+        if was_alive {
+            // Nodes that have left the cluster never return.
+            if self.suspected.len() >= MAX_MEMBERS {
+                self.suspected.pop_first();
+            }
+            self.suspected.insert(node);
+        }
+        was_alive
+    }
+
+    pub(crate) fn suspected(&self) -> impl Iterator<Item = NodeId> {
+        self.suspected.iter().copied()
     }
 
     /// Lets time pass, and returns whether a node has now been silent for longer than `timeout`.
     pub(crate) fn expire(&mut self, elapsed: Duration, timeout: Duration) -> bool {
-        self.0.values_mut().for_each(|present| present.silence += elapsed);
-        self.0.extract_if(.., |_, present| present.silence > timeout).count() > 0
+        self.live.values_mut().for_each(|present| present.silence += elapsed);
+        self.live.extract_if(.., |_, present| present.silence > timeout).count() > 0
     }
 
     /// Returns the last [`Alive`] message of a node that is alive.
     pub(crate) fn get(&self, node: NodeId) -> Option<Alive> {
-        self.0.get(&node).map(|present| present.alive)
+        self.live.get(&node).map(|present| present.alive)
     }
 
     pub(crate) fn is_alive(&self, node: NodeId) -> bool {
-        self.0.contains_key(&node)
+        self.live.contains_key(&node)
     }
 
     pub(crate) fn is_caught_up(&self, node: NodeId) -> bool {
@@ -51,6 +73,6 @@ impl Liveness {
     }
 
     pub(crate) fn heard_at(&self, node: NodeId) -> Option<Time> {
-        self.0.get(&node).map(|present| present.at)
+        self.live.get(&node).map(|present| present.at)
     }
 }

@@ -20,6 +20,7 @@
 //!   reshape     splits, merges, and the sizes and loads that lead to them
 //!   snapshots   Snapshots: those that are sent and received
 //!   gc          Gc: MVCC garbage collection, and the expiry of sessions and holds
+//!   sweeping    Sweeping: when a sweep for garbage is worth its cost
 //!   tick        timers and periodic maintenance
 //! ```
 
@@ -37,6 +38,7 @@ mod reshape;
 mod settings;
 mod snapshots;
 mod status;
+mod sweeping;
 mod tick;
 mod txn;
 mod version;
@@ -52,6 +54,7 @@ pub use settings::{Compaction, Settings};
 pub use snapshots::History;
 pub use status::ReplicaStatus;
 pub(crate) use status::Standing;
+pub(crate) use sweeping::SweepPriority;
 
 use raft::{
     Body, Boot, Change, ChangeError, Entry, Header, LogIndex, LogPosition, LogRead, Message, NodeId, Output,
@@ -189,6 +192,13 @@ impl Replica {
     /// Notes a new connection from a peer.
     pub fn connected(&mut self, now: Now, header: &Header) {
         self.group.connected(now.time, header);
+    }
+
+    /// Notes that a node seems to be down. A quiescent range learns that when it wakes.
+    pub(crate) fn suspect(&mut self, now: Now, node: NodeId) {
+        if !self.quiescence.is_quiescent() {
+            self.group.suspect(now.time, node);
+        }
     }
 
     /// Notes that the wall clock jumped relative to the monotonic clock.
@@ -351,7 +361,7 @@ impl Replica {
         let changes_members = |entry: &Entry| matches!(entry.payload, raft::Payload::Configuration(_));
         out.access_changed |=
             self.state.policy().version != policy || policy.0 > 0 && entries.iter().any(changes_members);
-        let (changes, before) = (applied.batch.changes.len(), out.applied_bytes);
+        out.applied_effort += self.gc.applied(context, self.state.applied().timestamp, &applied.changes);
         self.pending.keys_changed(&applied.changes);
         self.size.applied(&applied.changes);
         let (torn, batch) = canary::tear(applied.batch);
@@ -362,7 +372,6 @@ impl Replica {
             out.applied_bytes += entry.size();
         }
         out.applied_entries += entries.len();
-        self.gc.applied(changes, out.applied_bytes - before);
         let index = self.state.applied().position.index;
         self.group.applied(context.now.time, index);
         self.overlay_applied(index);

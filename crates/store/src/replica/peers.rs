@@ -105,6 +105,11 @@ impl Peers {
         self.reports.insert(node, report);
     }
 
+    /// Returns whether any envelope of a node has arrived within `window`.
+    pub(crate) fn was_heard_within(&self, now: Now, node: NodeId, window: Duration) -> bool {
+        self.reports.get(&node).is_some_and(|report| now.time.since(report.at) < window)
+    }
+
     /// Returns the report of a member, if it comes from the disk that the configuration names.
     fn report(&self, now: Now, configuration: &Configuration, node: NodeId) -> Option<Report> {
         let disk = configuration.members.get(&node)?.disk;

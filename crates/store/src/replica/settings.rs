@@ -39,7 +39,7 @@ pub struct Settings {
     /// How many versions a step of a sweep examines, or a step of the prescan before a large write. Large versions
     /// count as several.
     pub sweep_versions: usize,
-    /// The minimum pause between two steps of a sweep.
+    /// The minimum pause between two steps of a sweep that writers have not paid for.
     pub sweep_pause: Duration,
     /// A range is split when its keys and values, including old versions, are larger than this. 0: never.
     pub split_bytes: u64,
@@ -88,7 +88,7 @@ impl Default for Settings {
             supported: ClusterVersion::NEWEST,
             compaction: Compaction::default(),
             flush_bytes: 32 << 20,
-            flush_entries: 50_000,
+            flush_entries: 100_000,
             retention: Duration::from_secs(600),
             session_expiry: Duration::from_secs(3_600),
             maintenance_interval: Duration::from_secs(1),
@@ -96,12 +96,11 @@ impl Default for Settings {
             answer_bytes: 4 << 20,
             catch_up_bytes_per_second: None,
             reserve_bytes: 64 << 20,
-            // Faster than clients can write.
             sweep_versions: 500,
             sweep_pause: Duration::from_millis(10),
             split_bytes: 512 << 20,
             split_requests_per_second: 10_000,
-            spread_ranges: 32,
+            spread_ranges: 1_024,
             replace_after: Duration::from_secs(300),
             merge_after: Duration::from_secs(600),
             transfers: 4,

@@ -78,9 +78,7 @@ impl Replica {
             }
         }
         self.look_at_transfers(context, out);
-        if self.gc.may_have_garbage(&self.state) {
-            out.sweeps.push(self.state.range());
-        }
+        out.sweeps.extend(self.gc.sweep_priority(&self.state).map(|priority| (self.state.range(), priority)));
         self.compact(context, out)
     }
 

@@ -10,6 +10,8 @@ use std::fmt::Debug;
 use bytes::Bytes;
 use thiserror::Error;
 
+use super::key::{after_versions, filter_prefix};
+
 /// Changes that are applied atomically and in order.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Batch {
@@ -32,6 +34,17 @@ pub enum Change {
         /// The engine key.
         key: Vec<u8>,
     },
+}
+
+impl Change {
+    /// Returns the size of the key and the value.
+    #[must_use]
+    pub fn size(&self) -> usize {
+        match self {
+            Change::Put { key, value } => key.len() + value.len(),
+            Change::Delete { key } => key.len(),
+        }
+    }
 }
 
 impl Batch {
@@ -256,6 +269,24 @@ pub trait View: Clone + 'static {
     /// # Errors
     /// Any error is fatal: the process must stop.
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, EngineError>;
+
+    /// Passes the key and the value of the first entry at or after `version` to `found`, if it is a version of the same
+    /// user key. `version` must be the [key of a version](super::key::version). An engine can answer this from filters.
+    ///
+    /// # Errors
+    /// Any error is fatal: the process must stop.
+    fn seek_version<T>(
+        &self,
+        version: Vec<u8>,
+        found: impl FnOnce(&[u8], &[u8]) -> T,
+    ) -> Result<Option<T>, EngineError> {
+        let mut end = Vec::new();
+        after_versions(filter_prefix(&version), &mut end);
+        let span = Span { start: version, end };
+        let mut cursor = self.cursor(&span);
+        cursor.seek(&span.start)?;
+        Ok(cursor.entry().map(|(key, value)| found(key, value)))
+    }
 
     /// Returns a cursor that sees only the entries in `span`. It has no position until the first seek.
     fn cursor(&self, span: &Span) -> Self::Cursor<'_>;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use raft::{Body, Header, Message, RangeId, Time};
+use raft::{Body, Entry, Header, Message, NodeId, Payload, RangeId, Time};
 
 use super::Store;
 use super::admin::{AdminError, AdminReply, AdminRequest};
@@ -71,7 +71,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             self.counters.damaged_messages += 1;
             return;
         }
-        if !self.may_elect(&message) {
+        if !self.may_elect(&message) || self.is_too_much(&message) {
             return;
         }
         match RangeKind::initial(message.range) {
@@ -96,6 +96,19 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         self.with(now, message.range, |replica, context, out| replica.step(context, header, message, out));
     }
 
+    /// Returns whether a message brings commands that the engine cannot take now. The leader will send them again. Those
+    /// of the system range are few and small, and all other ranges depend on them. And a new leader serves no reads
+    /// until it has committed the entries of earlier terms.
+    fn is_too_much(&self, message: &Message) -> bool {
+        let Body::Append(append) = &message.body else { return false };
+        let is_new_command =
+            |entry: &Entry| entry.term == message.term && matches!(entry.payload, Payload::Command(_));
+        self.throttle.is_stopped()
+            && !(message.range == FIRST_RANGE && self.replicas.is_split())
+            && !append.entries.is_empty()
+            && append.entries.iter().all(is_new_command)
+    }
+
     /// Returns whether a user range may get a message. These checks concern the whole node, so the core cannot make them.
     fn is_for_user_range(&self, header: &Header, message: &Message) -> bool {
         let may_take = match message.body {
@@ -118,6 +131,19 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         self.advance(now);
         if self.membership.is_addressed(header) {
             self.each(now, |replica, _| replica.connected(now, header));
+        }
+    }
+
+    /// Reports that a node seems to be down, so that its ranges elect new leaders as soon as their promises allow. The
+    /// report is ignored if an envelope of that node has arrived within `unless_heard_within`.
+    pub fn suspect(&mut self, now: Now, node: NodeId, unless_heard_within: Duration) {
+        self.advance(now);
+        if self.fault.is_some() || self.peers.was_heard_within(now, node, unless_heard_within) {
+            return;
+        }
+        self.each(now, |replica, _| replica.suspect(now, node));
+        if self.peers.liveness.suspect(node) && !planted(Canary::QuiescentWithoutLeader) {
+            self.unquiesce_ranges(now, None);
         }
     }
 
@@ -163,6 +189,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         }
         self.do_round(now);
         self.sweep(now);
+        self.route_delayed(now);
         for ranges in self.scheduler.take_due(now.time).chunks(WARM) {
             ranges.iter().for_each(|range| self.warm(*range));
             for range in ranges {
@@ -179,7 +206,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     #[must_use]
     pub fn next_deadline(&self) -> Option<Time> {
         let scheduled = self.scheduler.next_deadline(self.replicas.is_split());
-        scheduled.into_iter().chain(self.catch_up.due()).min()
+        scheduled.into_iter().chain(self.catch_up.due()).chain(self.throttle.due()).min()
     }
 
     /// Reports that the log batches up to `seq` are durable.
@@ -207,6 +234,11 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     /// Updates how much of the disk is free or taken by this node's own files.
     pub fn set_capacity_bytes(&mut self, capacity_bytes: u64) {
         self.peers.set_capacity_bytes(capacity_bytes);
+    }
+
+    /// Updates how far the engine's compactions are behind. Above 0, writes are delayed, and from 100 on, refused.
+    pub fn set_congestion_percent(&mut self, percent: u32) {
+        self.throttle.set_congestion(percent);
     }
 
     /// Detects a wall clock that was set. The replicas must then distrust earlier readings of the clocks.

@@ -24,7 +24,7 @@
 //! membership  whose disk this is, joining, decommissioning, the check after a restore
 //! replicas    the replicas and the keys they own: creation, snapshots, merges, removal
 //! scheduler   which range works when: deadlines, worker threads, paced background work
-//! router      requests to their ranges, admission control, requests between ranges
+//! router      requests to their ranges, admission control and throttling, requests between ranges
 //! oracle      the client of the timestamp oracle
 //! network     envelopes, and detours around cut links
 //! balancer    where replicas and leaders should be
@@ -66,7 +66,7 @@ use self::membership::{Decommission, Membership, RestoreCheck};
 use self::network::Links;
 use self::oracle::OracleClient;
 use self::replicas::Replicas;
-use self::router::{Admission, InternalRequests};
+use self::router::{Admission, InternalRequests, Throttle};
 use self::scheduler::{CatchUp, Scheduler};
 use crate::command::request::Token;
 use crate::replica::{Context, Now, Outbox, Peers, Replica, Settings, StoreFault};
@@ -101,6 +101,7 @@ pub struct Store<L, E> {
     scheduler: Scheduler,
     catch_up: CatchUp,
     admission: Admission,
+    throttle: Throttle,
     internal: InternalRequests,
     oracle: OracleClient,
     peers: Peers,
@@ -127,6 +128,7 @@ impl<L, E> Store<L, E> {
             scheduler: Scheduler::default(),
             catch_up: CatchUp::new(start.now.time, settings.catch_up_bytes_per_second),
             admission: Admission::default(),
+            throttle: Throttle::default(),
             internal: InternalRequests::default(),
             oracle: OracleClient::default(),
             peers: Peers::new(start.free_bytes, settings.reserve_bytes, settings.supported),

@@ -172,11 +172,11 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             snapshots,
             applied_entries,
             applied_bytes,
+            applied_effort,
             access_changed,
             control_messages,
             session_uses,
             sweeps,
-            overgrown,
             ..
         } = outbox;
         self.disk.applied(applied_entries, applied_bytes);
@@ -187,7 +187,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         changes.into_iter().for_each(|(token, result)| self.members_changed(now, token, result));
 
         self.scheduler.sessions_used(session_uses);
-        self.scheduler.add_sweeps(sweeps, overgrown);
+        self.scheduler.add_sweeps(sweeps, applied_effort, &self.settings);
         self.membership.record_first_voters(&mut items);
         let log = self.disk.submit(writes, items);
         let flush = self.disk.begin_flush(now.time, &self.settings, self.peers.spare_bytes() == 0);

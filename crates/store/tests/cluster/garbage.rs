@@ -107,3 +107,25 @@ fn a_hold_lasts_for_its_duration_despite_clock_jumps() {
         assert!(matches!(late, Err(RequestError::TooOld { .. })), "{late:?}");
     }
 }
+
+/// The steps that are not paid for could remove 50 versions a second here.
+#[test]
+fn writers_cannot_outrun_garbage_collection() {
+    const KEYS: usize = 200;
+    let mut world = World::new(22, 1);
+    world.crash(0);
+    let settings = &mut world.nodes[0].settings;
+    (settings.sweep_versions, settings.sweep_pause) = (50, Duration::from_secs(1));
+    world.start(0);
+    world.bootstrap(1);
+    for _ in 0..300 {
+        let put = |key: usize| Operation::Put { key: format!("{key:03}").into(), value: "v".into() };
+        for keys in (0..KEYS).collect::<Vec<_>>().chunks(50) {
+            let operations = keys.iter().copied().map(put).collect();
+            world.done(Request::Write(Write { operations, ..Write::default() }));
+        }
+        (0..50).for_each(|_| world.pass(20_000));
+    }
+    let (versions, retained) = (Versions::of(&world.nodes[0].engine.view()).count(), 61 * KEYS);
+    assert!(versions < retained * 3 / 2, "{versions} versions, of which {retained} must be kept");
+}

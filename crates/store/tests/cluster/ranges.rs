@@ -412,7 +412,7 @@ fn a_range_under_load_is_split_but_not_the_only_one() {
 fn few_leaders_spread_only_while_one_node_cannot_do_the_work() {
     let mut world = World::split_at(["h", "p"]);
     let clock = world.leader().unwrap();
-    for (own, others, led) in [(70, 90, 3), (80, 30, 1), (20, 20, 1), (15, 15, 3)] {
+    for (own, others, led) in [(70, 70, 3), (80, 30, 1), (20, 20, 1), (15, 15, 3), (30, 80, 1)] {
         for (at, node) in world.nodes.iter_mut().enumerate() {
             node.store.as_mut().unwrap().set_cpu_percent(if at == clock { own } else { others });
         }

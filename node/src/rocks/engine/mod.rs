@@ -3,6 +3,7 @@
 mod estimate;
 mod garbage;
 mod ingest;
+mod recent;
 mod references;
 mod settings;
 mod staging;
@@ -17,6 +18,7 @@ use rocksdb::{CompactOptions, FlushOptions, Options, ReadOptions, ReadTier, Writ
 use store::storage::engine::{Batch, Change, Cursor, Engine, EngineError, Estimate, IngestEntry, Span, View};
 
 use self::garbage::Collection;
+use self::recent::Recent;
 use super::database::Database;
 use super::failure::{Cause, Failed};
 use super::levels::Gauge;
@@ -24,6 +26,9 @@ use super::space::free_bytes;
 
 pub use settings::EngineSettings;
 pub use view::{RocksCursor, RocksView};
+
+/// More than RocksDB adds to each change of a batch, in bytes.
+const CHANGE_BYTES: usize = 24;
 
 /// State machine data on a disk; implements [`Engine`]. All ranges share one column family, so that a flush takes
 /// whole batches, in order.
@@ -47,6 +52,7 @@ struct Shared {
     /// Whether that file system has hard links.
     has_hard_links: bool,
     collection: Collection,
+    recent: Recent,
     failed: Failed<EngineError>,
 }
 
@@ -87,6 +93,7 @@ impl RocksEngine {
             files: AtomicU64::new(0),
             staged,
             collection: Collection::new(settings.pieces(), settings.reserve_bytes),
+            recent: Recent::default(),
             failed: Failed::default(),
         };
         Ok(Self { shared: Arc::new(shared) })
@@ -111,7 +118,8 @@ impl RocksEngine {
         change: impl FnOnce(&Shared) -> Result<T, Cause>,
     ) -> Result<T, EngineError> {
         self.shared.failed.check()?;
-        self.shared.failed.keep(change(&self.shared).map_err(|cause| cause.of_engine(action)))
+        let changed = self.shared.recent.during(|| change(&self.shared));
+        self.shared.failed.keep(changed.map_err(|cause| cause.of_engine(action)))
     }
 }
 
@@ -148,7 +156,8 @@ impl Engine for RocksEngine {
 
     fn write(&self, batch: Batch) -> Result<(), EngineError> {
         self.change("write", |shared| {
-            let mut changes = WriteBatch::default();
+            let bytes = batch.changes.iter().map(|change| change.size() + CHANGE_BYTES).sum();
+            let mut changes = WriteBatch::with_capacity_bytes(bytes);
             for change in &batch.changes {
                 match change {
                     Change::Put { key, value } => changes.put(key, value),
@@ -160,7 +169,7 @@ impl Engine for RocksEngine {
     }
 
     fn view(&self) -> RocksView {
-        RocksView::new(Arc::clone(&self.shared.database))
+        self.shared.recent.view(|| RocksView::new(Arc::clone(&self.shared.database)))
     }
 
     fn flush(&self) -> Result<(), EngineError> {

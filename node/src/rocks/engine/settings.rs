@@ -1,6 +1,7 @@
 //! The RocksDB options for state machine data.
 
-use rocksdb::{BlockBasedOptions, Cache, DBCompressionType, Options};
+use rocksdb::{BlockBasedIndexType, BlockBasedOptions, Cache, DBCompressionType, Options, SliceTransform};
+use store::storage::key::filter_prefix;
 
 use crate::rocks::database;
 use crate::rocks::failure::Cause;
@@ -40,9 +41,13 @@ impl EngineSettings {
 
     pub(super) fn options(&self) -> Result<Options, Cause> {
         let mut options = database::options(self.pieces())?;
-        // Keys in the range's own state are looked up in full; the filter avoids searching the skip list for missing
-        // keys.
-        options.set_memtable_whole_key_filtering(true);
+        // A get does not know the timestamp of its version, so the filters leave that out. Each table has this name, and
+        // its filter is only used while the name is the same.
+        options.set_prefix_extractor(SliceTransform::create(
+            "kvcluster.filter_prefix.1",
+            filter_prefix,
+            None,
+        ));
         options.set_memtable_prefix_bloom_ratio(0.02);
         let cache = Cache::new_lru_cache(self.cache_bytes);
         options.set_block_based_table_factory(&tables(&cache));
@@ -72,7 +77,11 @@ fn tables(cache: &Cache) -> BlockBasedOptions {
     tables.set_pin_l0_filter_and_index_blocks_in_cache(true);
     // One in a hundred lookups of a missing key reads a block.
     tables.set_bloom_filter(10.0, false);
-    tables.set_whole_key_filtering(true);
+    tables.set_whole_key_filtering(false);
+    // If the data are far larger than the cache, a get reads a small part of a filter or an index instead of all of it.
+    tables.set_index_type(BlockBasedIndexType::TwoLevelIndexSearch);
+    tables.set_partition_filters(true);
+    tables.set_pin_top_level_index_and_filter(true);
     // Scans are common, and larger blocks make the index a quarter of its default size.
     tables.set_block_size(16 << 10);
     tables

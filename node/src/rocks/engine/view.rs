@@ -1,6 +1,6 @@
 //! Consistent views, based on RocksDB's snapshots.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
 use rocksdb::{DBRawIterator, ReadOptions, Snapshot};
@@ -15,9 +15,22 @@ use crate::rocks::failure::Cause;
 #[derive(Clone)]
 pub struct RocksView {
     pinned: Arc<Pinned>,
-    /// Whether blocks that are read stay in the cache.
-    is_kept: bool,
+    /// `None` in a view that is read in passing. Its blocks do not stay in the cache, and it may last for long.
+    seekers: Option<Arc<Seekers>>,
 }
+
+/// The iterators that have sought a version, and can do so again.
+type Idle<'a> = Mutex<Vec<DBRawIterator<'a>>>;
+
+self_cell!(
+    /// A snapshot with its idle iterators, at most one for each thread. They keep the memtables and files of their time.
+    struct Seekers {
+        owner: Arc<Pinned>,
+
+        #[not_covariant]
+        dependent: Idle,
+    }
+);
 
 self_cell!(
     /// A snapshot, and the database that it belongs to.
@@ -32,14 +45,22 @@ self_cell!(
 impl RocksView {
     pub(super) fn new(database: Arc<Database>) -> Self {
         let pinned = Arc::new(Pinned::new(database, |database| database.db.snapshot()));
-        Self { pinned, is_kept: true }
+        let seekers = Seekers::new(Arc::clone(&pinned), |_| Idle::default());
+        Self { pinned, seekers: Some(Arc::new(seekers)) }
+    }
+
+    /// Returns an iterator that only finds versions of the user key that it seeks, and skips the tables without any.
+    fn seeker<'a>(&self, pinned: &'a Pinned) -> DBRawIterator<'a> {
+        let mut options = self.read_options();
+        options.set_prefix_same_as_start(true);
+        pinned.borrow_dependent().raw_iterator_opt(options)
     }
 
     fn read_options(&self) -> ReadOptions {
         let mut options = ReadOptions::default();
         // This is the default, but everything relies on it.
         options.set_verify_checksums(true);
-        options.fill_cache(self.is_kept);
+        options.fill_cache(self.seekers.is_some());
         // Dropping a cursor does not wait until files are deleted.
         options.set_background_purge_on_iterator_cleanup(true);
         options
@@ -50,7 +71,7 @@ impl View for RocksView {
     type Cursor<'a> = RocksCursor<'a>;
 
     fn in_passing(self) -> Self {
-        Self { is_kept: false, ..self }
+        Self { seekers: None, ..self }
     }
 
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
@@ -59,16 +80,53 @@ impl View for RocksView {
         Ok(found.map(|value| Bytes::copy_from_slice(&value)))
     }
 
+    fn seek_version<T>(
+        &self,
+        version: Vec<u8>,
+        found: impl FnOnce(&[u8], &[u8]) -> T,
+    ) -> Result<Option<T>, EngineError> {
+        let Some(seekers) = &self.seekers else {
+            return seek(&mut self.seeker(&self.pinned), &version, found);
+        };
+        seekers.with_dependent(|pinned, idle| {
+            let idle = || idle.lock().unwrap_or_else(PoisonError::into_inner);
+            let seeker = idle().pop();
+            let mut seeker = seeker.unwrap_or_else(|| self.seeker(pinned));
+            let found = seek(&mut seeker, &version, found)?;
+            idle().push(seeker);
+            Ok(found)
+        })
+    }
+
     fn cursor(&self, span: &Span) -> RocksCursor<'_> {
         // RocksDB does not accept an upper bound below the lower one.
         let within = (!span.is_empty()).then(|| {
             let mut options = self.read_options();
+            options.set_total_order_seek(true);
             options.set_iterate_lower_bound(&span.start[..]);
             options.set_iterate_upper_bound(&span.end[..]);
             self.pinned.borrow_dependent().raw_iterator_opt(options)
         });
         RocksCursor { within }
     }
+}
+
+fn seek<T>(
+    iterator: &mut DBRawIterator<'_>,
+    key: &[u8],
+    found: impl FnOnce(&[u8], &[u8]) -> T,
+) -> Result<Option<T>, EngineError> {
+    iterator.seek(key);
+    check(iterator)?;
+    Ok(iterator.item().map(|(key, value)| found(key, value)))
+}
+
+/// An iterator is invalid if there is no such entry, or because of an error.
+fn check(iterator: &DBRawIterator<'_>) -> Result<(), EngineError> {
+    if iterator.valid() {
+        return Ok(());
+    }
+    iterator.status().map_err(|error| Cause::from(error).of_engine("read"))
 }
 
 /// A position in a [`RocksView`].
@@ -78,14 +136,10 @@ pub struct RocksCursor<'a> {
 }
 
 impl RocksCursor<'_> {
-    /// Moves the cursor. It is invalid afterwards if there is no such entry, or because of an error.
     fn go(&mut self, go: impl FnOnce(&mut DBRawIterator<'_>)) -> Result<(), EngineError> {
         let Some(iterator) = &mut self.within else { return Ok(()) };
         go(iterator);
-        if iterator.valid() {
-            return Ok(());
-        }
-        iterator.status().map_err(|error| Cause::from(error).of_engine("read"))
+        check(iterator)
     }
 }
 

@@ -15,6 +15,16 @@ use super::record;
 /// frequent reads, so entries there are always deleted one by one; there are rarely many.
 const FEW: u64 = 64;
 
+/// About what an item takes apart from its entries, in bytes.
+const ITEM_BYTES: usize = 128;
+
+/// A batch that is being built.
+struct Changes {
+    batch: WriteBatch,
+    /// The buffer in which each value is encoded.
+    value: Vec<u8>,
+}
+
 /// The base index and the last index of each log.
 pub(super) type Logs = BTreeMap<RangeId, (LogIndex, LogIndex)>;
 
@@ -29,7 +39,9 @@ pub(super) fn logs(batch: &LogBatch, shape: &LogShape) -> Logs {
 
 /// Returns the changes that a valid batch makes to `logs`.
 pub(super) fn changes(batch: &LogBatch, mut logs: Logs) -> WriteBatch {
-    let mut changes = WriteBatch::default();
+    // A batch that had to grow would copy large entries again and again.
+    let bytes = batch.items.iter().map(|item| item.entry_bytes() + ITEM_BYTES).sum();
+    let mut changes = Changes { batch: WriteBatch::with_capacity_bytes(bytes), value: Vec::new() };
     for item in &batch.items {
         match item {
             LogItem::Identity(identity) => {
@@ -58,7 +70,7 @@ pub(super) fn changes(batch: &LogBatch, mut logs: Logs) -> WriteBatch {
                 let (base, last) = logs.remove(range).unwrap_or_default();
                 delete_start(&mut changes, *range, base, last);
                 for kind in [Kind::Replica, Kind::HardState, Kind::Base, Kind::Intent] {
-                    changes.delete(key::of(*range, kind));
+                    changes.batch.delete(key::of(*range, kind));
                 }
                 put(&mut changes, &key::removed(*range), |out| {
                     out.extend_from_slice(&replica.0.to_le_bytes())
@@ -69,10 +81,10 @@ pub(super) fn changes(batch: &LogBatch, mut logs: Logs) -> WriteBatch {
             }
         }
     }
-    changes
+    changes.batch
 }
 
-fn put_write(changes: &mut WriteBatch, range: RangeId, log: &mut (LogIndex, LogIndex), write: &LogWrite) {
+fn put_write(changes: &mut Changes, range: RangeId, log: &mut (LogIndex, LogIndex), write: &LogWrite) {
     let (base, last) = log;
     if let Some(hard_state) = &write.hard_state {
         put_hard_state(changes, range, hard_state);
@@ -81,7 +93,7 @@ fn put_write(changes: &mut WriteBatch, range: RangeId, log: &mut (LogIndex, LogI
         let to = moved.meta.last.index;
         delete_start(changes, range, *base, if moved.reset { *last } else { to });
         if moved.reset {
-            changes.delete(key::of(range, Kind::Intent));
+            changes.batch.delete(key::of(range, Kind::Intent));
             *last = to;
         }
         put_base(changes, range, &moved.meta);
@@ -89,7 +101,7 @@ fn put_write(changes: &mut WriteBatch, range: RangeId, log: &mut (LogIndex, LogI
     }
     if let Some(from) = write.truncate_from {
         for index in from.0..=last.0 {
-            changes.delete(key::of(range, Kind::Entry(LogIndex(index))));
+            changes.batch.delete(key::of(range, Kind::Entry(LogIndex(index))));
         }
         *last = (*last).min(from.prev());
     }
@@ -100,25 +112,26 @@ fn put_write(changes: &mut WriteBatch, range: RangeId, log: &mut (LogIndex, LogI
 }
 
 /// Deletes the entries after `base` up to `last`.
-fn delete_start(changes: &mut WriteBatch, range: RangeId, base: LogIndex, last: LogIndex) {
+fn delete_start(changes: &mut Changes, range: RangeId, base: LogIndex, last: LogIndex) {
     if last.0.saturating_sub(base.0) > FEW {
         let entry = |index| key::of(range, Kind::Entry(index));
-        changes.delete_range(entry(base.next()), entry(last.next()));
+        changes.batch.delete_range(entry(base.next()), entry(last.next()));
         return;
     }
     for index in base.0 + 1..=last.0 {
-        changes.delete(key::of(range, Kind::Entry(LogIndex(index))));
+        changes.batch.delete(key::of(range, Kind::Entry(LogIndex(index))));
     }
 }
 
-fn put_hard_state(changes: &mut WriteBatch, range: RangeId, hard_state: &HardState) {
+fn put_hard_state(changes: &mut Changes, range: RangeId, hard_state: &HardState) {
     put(changes, &key::of(range, Kind::HardState), |out| encode_hard_state(hard_state, out));
 }
 
-fn put_base(changes: &mut WriteBatch, range: RangeId, base: &SnapshotMeta) {
+fn put_base(changes: &mut Changes, range: RangeId, base: &SnapshotMeta) {
     put(changes, &key::of(range, Kind::Base), |out| encode_snapshot_meta(base, out));
 }
 
-fn put(changes: &mut WriteBatch, key: &[u8], content: impl FnOnce(&mut Vec<u8>)) {
-    changes.put(key, record::seal_with(key, content));
+fn put(changes: &mut Changes, key: &[u8], content: impl FnOnce(&mut Vec<u8>)) {
+    record::seal_into(&mut changes.value, key, content);
+    changes.batch.put(key, &changes.value);
 }

@@ -55,6 +55,8 @@ impl LogSettings {
         options.set_track_and_verify_wals_in_manifest(true);
         // Old records after the end of a recycled file could not be distinguished from damage.
         options.set_recycle_log_file_num(0);
+        // Most entries of the older memtable are deleted by the time that the next one is full.
+        options.set_min_write_buffer_number_to_merge(2);
         let mut tables = BlockBasedOptions::default();
         tables.set_block_cache(&Cache::new_lru_cache(self.cache_bytes));
         options.set_block_based_table_factory(&tables);

@@ -12,16 +12,18 @@ const CHECKSUM: usize = 4;
 
 /// Encodes a value with this content.
 pub(super) fn seal(key: &[u8], content: &[u8]) -> Vec<u8> {
-    seal_with(key, |out| out.extend_from_slice(content))
+    let mut value = Vec::new();
+    seal_into(&mut value, key, |out| out.extend_from_slice(content));
+    value
 }
 
-/// Encodes a value whose content is appended by `write`.
-pub(super) fn seal_with(key: &[u8], write: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
-    let mut value = vec![0; CHECKSUM];
-    write(&mut value);
+/// Replaces `value` with one whose content is appended by `write`.
+pub(super) fn seal_into(value: &mut Vec<u8>, key: &[u8], write: impl FnOnce(&mut Vec<u8>)) {
+    value.clear();
+    value.resize(CHECKSUM, 0);
+    write(value);
     let checksum = checksum(key, &value[CHECKSUM..]);
     value[..CHECKSUM].copy_from_slice(&checksum.to_le_bytes());
-    value
 }
 
 /// Verifies a value and returns its content.

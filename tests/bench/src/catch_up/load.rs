@@ -121,7 +121,7 @@ async fn interrupt(learner: &mut Server, bytes: u64) -> Result<u64, BenchError> 
         let received = received_by(learner).await;
         if received >= bytes {
             learner.kill().await;
-            learner.restart().await?;
+            learner.restart()?;
             return Ok(received);
         }
         learner.alive()?;

@@ -59,7 +59,7 @@ pub async fn measure(setup: &Setup, data: Data) -> Result<Returning, BenchError>
     let all = applied(System::Ours, &bed.cluster.servers[leader]).await?;
     let start = Instant::now();
     let member = &mut bed.cluster.servers[away];
-    member.restart().await?;
+    member.restart()?;
     until_applied(System::Ours, member, all, || ()).await?;
     let seconds = start.elapsed().as_secs_f64();
     let received_bytes = member.metric(System::Ours.snapshot_metric()).await.unwrap_or_default();

@@ -61,6 +61,8 @@ pub struct Setup {
     pub servers: usize,
     /// The number of ranges that the keys of a KvCluster are split into.
     pub ranges: usize,
+    /// Whether ranges split further by size and load.
+    pub splits_by_itself: bool,
     /// How many copies each of these ranges has. `None`: the default of KvCluster.
     pub replication: Option<u32>,
     /// The name of a KvCluster's data within `folder`. Clusters that run at the same time need different names.
@@ -121,8 +123,8 @@ impl Cluster {
             return Err(BenchError::NoProgram { path: program.clone(), hint });
         }
         let setup = &match system {
-            System::Etcd => setup.clone(),
-            System::Ours => ours::without_splits(setup).await?,
+            System::Ours if !setup.splits_by_itself => ours::without_splits(setup).await?,
+            System::Ours | System::Etcd => setup.clone(),
         };
         let folder = setup.folder.join(match system {
             System::Etcd => "etcd",
@@ -137,7 +139,7 @@ impl Cluster {
         };
         let mut cluster = Cluster { system, servers: Vec::new(), folder, setup: setup.clone() };
         for plan in plans {
-            cluster.servers.push(Server::start(plan).await?);
+            cluster.servers.push(Server::start(plan)?);
         }
         if system == System::Ours {
             cluster
@@ -199,7 +201,7 @@ impl Cluster {
         std::fs::create_dir_all(&folder).map_err(BenchError::file(&folder))?;
         let plans = ours::plans(&self.setup, &folder, &free_ports(3)?, self.setup.servers);
         let plan = plans.into_iter().next().ok_or_else(|| BenchError::Unable("no free ports".to_owned()))?;
-        let mut server = Server::start(plan).await?;
+        let mut server = Server::start(plan)?;
         let start = Instant::now();
         while ours::status(&server.plan.peer).await.is_none() {
             server.alive()?;
@@ -238,7 +240,7 @@ impl Cluster {
                 let plan = etcd::learner(&self.setup, &self.folder, &free_ports(3)?, &self.servers);
                 let start = Instant::now();
                 etcd::add_learner(&self.servers[leader].plan.client, self.client_tls(), &plan.peer).await?;
-                Ok((Server::start(plan).await?, start))
+                Ok((Server::start(plan)?, start))
             }
         }
     }

@@ -9,6 +9,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::process::{Child, Command};
+use tokio::runtime::Handle;
 
 use crate::error::BenchError;
 
@@ -54,25 +55,26 @@ impl Server {
     ///
     /// # Errors
     /// Fails if the program is missing or does not start.
-    pub async fn start(plan: Plan) -> Result<Self, BenchError> {
+    pub fn start(plan: Plan) -> Result<Self, BenchError> {
         let output =
             File::options().create(true).append(true).open(&plan.log).map_err(BenchError::file(&plan.log))?;
         let errors = output.try_clone().map_err(BenchError::file(&plan.log))?;
-        let mut command = match plan.sync_delay {
-            None => Command::new(&plan.program),
-            Some(delay) => delayed(&plan.program, delay),
-        };
+        let (mut command, runtime) = (Command::new(&plan.program), Handle::current());
         command.args(&plan.arguments).stdin(Stdio::null()).stdout(output).stderr(errors).kill_on_drop(true);
-        let child = command.spawn().map_err(BenchError::file(&plan.program))?;
-        let pid = child.id().unwrap_or_default();
-        let mut server = Server { plan, child, pid };
-        if server.plan.sync_delay.is_some() {
-            server.pid = server.traced().await?;
-        }
-        Ok(server)
+        let mut spawn = || {
+            let _entered = runtime.enter();
+            command.spawn()
+        };
+        let child = match plan.sync_delay {
+            None => spawn(),
+            Some(delay) => slow_syncs::spawn_with(delay, spawn)
+                .map_err(|error| BenchError::Unable(format!("this kernel cannot delay syncs: {error}")))?,
+        };
+        let child = child.map_err(BenchError::file(&plan.program))?;
+        Ok(Server { plan, pid: child.id().unwrap_or_default(), child })
     }
 
-    /// Returns the process id of the server itself, not that of strace.
+    /// Returns the process id.
     #[must_use]
     pub fn pid(&self) -> u32 {
         self.pid
@@ -114,6 +116,11 @@ impl Server {
         let _ = self.child.wait().await;
     }
 
+    /// Suspends the server (SIGSTOP). Like a machine that has failed, it neither answers nor closes its connections.
+    pub fn freeze(&self) {
+        self.signal(Signal::STOP);
+    }
+
     /// Sends SIGTERM without waiting.
     pub fn ask_to_stop(&self) {
         self.signal(Signal::TERM);
@@ -131,8 +138,8 @@ impl Server {
     ///
     /// # Errors
     /// See [`Server::start`].
-    pub async fn restart(&mut self) -> Result<(), BenchError> {
-        *self = Server::start(self.plan.clone()).await?;
+    pub fn restart(&mut self) -> Result<(), BenchError> {
+        *self = Server::start(self.plan.clone())?;
         Ok(())
     }
 
@@ -144,42 +151,6 @@ impl Server {
             let _ = kill_process(pid, signal);
         }
     }
-
-    /// Waits for strace to start the server and returns the server's process id.
-    async fn traced(&mut self) -> Result<u32, BenchError> {
-        let tracer = self.pid;
-        let children = format!("/proc/{tracer}/task/{tracer}/children");
-        loop {
-            let listed = std::fs::read_to_string(&children).unwrap_or_default();
-            let program = std::fs::canonicalize(&self.plan.program).unwrap_or_default();
-            let found = listed
-                .split_ascii_whitespace()
-                .find(|pid| std::fs::read_link(format!("/proc/{pid}/exe")).is_ok_and(|exe| exe == program))
-                .and_then(|pid| pid.parse().ok());
-            if let Some(pid) = found {
-                return Ok(pid);
-            }
-            self.alive()?;
-            tokio::time::sleep(POLL).await;
-        }
-    }
-}
-
-impl Drop for Server {
-    fn drop(&mut self) {
-        // Killing only strace would leave the server running.
-        self.signal(Signal::KILL);
-    }
-}
-
-/// Returns a command that runs `program` under strace, which delays its syncs. Every option is needed: without `-f` and
-/// `-e trace=`, strace stops at every system call and costs more than the delay.
-fn delayed(program: &Path, delay: Duration) -> Command {
-    let mut command = Command::new("strace");
-    let micros = delay.as_micros();
-    command.args(["-f", "--seccomp-bpf", "-o", "/dev/null", "-e", "trace=fsync,fdatasync", "-e"]);
-    command.arg(format!("inject=fsync,fdatasync:delay_enter={micros}")).arg(program);
-    command
 }
 
 fn tail(log: &Path) -> String {
@@ -210,7 +181,7 @@ mod tests {
     async fn alive_reports_exit_status_and_log_of_an_exited_server() {
         let folder = tempfile::tempdir().unwrap();
         let mut server =
-            Server::start(plan(folder.path(), "/bin/sh", &["-c", "echo no room >&2; exit 3"])).await.unwrap();
+            Server::start(plan(folder.path(), "/bin/sh", &["-c", "echo no room >&2; exit 3"])).unwrap();
         let _ = server.child.wait().await;
         let text = server.alive().unwrap_err().to_string();
         assert!(text.contains("exit status: 3") && text.contains("no room"), "{text}");
@@ -219,12 +190,12 @@ mod tests {
     #[tokio::test]
     async fn servers_can_be_killed_and_restarted() {
         let folder = tempfile::tempdir().unwrap();
-        let mut server = Server::start(plan(folder.path(), "/bin/sleep", &["60"])).await.unwrap();
+        let mut server = Server::start(plan(folder.path(), "/bin/sleep", &["60"])).unwrap();
         server.alive().unwrap();
         let first = server.pid();
         server.kill().await;
         assert!(server.alive().is_err());
-        server.restart().await.unwrap();
+        server.restart().unwrap();
         server.alive().unwrap();
         assert_ne!(server.pid(), first);
         server.stop().await;

@@ -17,10 +17,7 @@ const SIZE: (u32, u32) = (1100, 480);
 /// # Errors
 /// Fails if the file cannot be written.
 pub fn draw(path: &Path, curves: &[Curve]) -> Result<(), BenchError> {
-    paint(path, curves).map_err(|error| BenchError::Call {
-        what: format!("drawing {}", path.display()),
-        reason: error.to_string(),
-    })
+    paint(path, curves).map_err(BenchError::drawing(path))
 }
 
 fn paint(path: &Path, curves: &[Curve]) -> Result<(), Box<dyn std::error::Error>> {
@@ -82,6 +79,7 @@ fn color(protocol: Protocol) -> RGBColor {
         Protocol::Etcd => RGBColor(202, 80, 16),
         Protocol::Unary => RGBColor(0, 99, 177),
         Protocol::Batch => RGBColor(16, 124, 65),
+        Protocol::Client => RGBColor(135, 100, 184),
     }
 }
 

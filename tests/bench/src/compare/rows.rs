@@ -26,7 +26,7 @@ pub struct Row {
     pub placement: Placement,
     /// Offered load as a share of etcd's peak, which an earlier row measured. `None` for a closed loop.
     pub share_of_peak: Option<f64>,
-    /// Whether to measure KvCluster's batch stream as well.
+    /// Whether to measure KvCluster's batch stream as well, and for plain puts and gets its client.
     pub stream: bool,
 }
 
@@ -65,6 +65,7 @@ impl Row {
             Workload::Put => "put",
             Workload::PutHot => "put-hot",
             Workload::Get => "get",
+            Workload::GetAbsent => "get-absent",
             Workload::GetTimestamp => "get-timestamp",
             Workload::Scan => "scan",
             Workload::Cas => "cas",
@@ -103,6 +104,12 @@ impl Row {
         if self.stream {
             protocols.push(Protocol::Batch);
         }
+        if self.stream
+            && self.placement == Placement::Leader
+            && matches!(self.workload, Workload::Put | Workload::Get)
+        {
+            protocols.push(Protocol::Client);
+        }
         protocols
     }
 
@@ -112,6 +119,7 @@ impl Row {
     pub fn connections(&self, protocol: Protocol) -> usize {
         match (protocol, self.clients) {
             (Protocol::Batch, clients) => clients.min(2),
+            (Protocol::Client, _) => 1,
             (_, 0..16) => self.clients,
             (_, 16..256) => 4,
             _ => 100,

@@ -27,6 +27,7 @@ pub fn label(protocol: Protocol) -> &'static str {
         Protocol::Etcd => "etcd",
         Protocol::Unary => "ours",
         Protocol::Batch => "stream",
+        Protocol::Client => "client",
     }
 }
 

@@ -2,6 +2,7 @@
 //! code.
 
 mod batch;
+mod client;
 mod etcd;
 mod unary;
 mod wire;
@@ -13,6 +14,7 @@ use clap::ValueEnum;
 use serde::Serialize;
 use tonic::transport::{Channel, Endpoint};
 
+pub use self::client::ClientLink;
 pub use batch::BatchLink;
 pub use etcd::{EtcdLink, api as etcd_api};
 pub use unary::UnaryLink;
@@ -32,6 +34,8 @@ pub enum Protocol {
     Unary,
     /// KvCluster's gRPC API, all operations of a connection on one stream.
     Batch,
+    /// The same stream through the Rust client, with sessions and retries. Only puts and gets, and no TLS.
+    Client,
 }
 
 impl Protocol {
@@ -40,7 +44,7 @@ impl Protocol {
     pub fn system(self) -> System {
         match self {
             Protocol::Etcd => System::Etcd,
-            Protocol::Unary | Protocol::Batch => System::Ours,
+            Protocol::Unary | Protocol::Batch | Protocol::Client => System::Ours,
         }
     }
 }
@@ -60,6 +64,8 @@ pub enum Link {
     Unary(UnaryLink),
     /// See [`Protocol::Batch`].
     Batch(BatchLink),
+    /// See [`Protocol::Client`].
+    Client(ClientLink),
 }
 
 impl Link {
@@ -72,6 +78,8 @@ impl Link {
             Link::Etcd(link) => link.call(operation).await,
             Link::Unary(link) => link.call(operation).await,
             Link::Batch(link) => link.call(operation).await,
+            // The box keeps the futures of the other protocols small.
+            Link::Client(link) => Box::pin(link.call(operation)).await,
         }
     }
 }
@@ -118,6 +126,10 @@ pub fn connect(
                 Protocol::Etcd => Link::Etcd(EtcdLink::new(Wire::new(address, tls)?)),
                 Protocol::Unary => Link::Unary(UnaryLink::new(Wire::new(address, tls)?)),
                 Protocol::Batch => Link::Batch(BatchLink::new(channel(address, tls)?)),
+                Protocol::Client if tls.is_some() => {
+                    return Err(BenchError::Unable("the client is only measured without TLS".to_owned()));
+                }
+                Protocol::Client => Link::Client(ClientLink::new(address)),
             })
         })
         .collect()

@@ -2,6 +2,7 @@
 
 mod bank;
 mod disk;
+mod failover;
 mod full;
 mod growth;
 mod kill;

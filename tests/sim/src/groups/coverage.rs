@@ -43,6 +43,7 @@ marks! {
     Drift => "fault: clock rate changed",
     WallJump => "fault: wall clock jump",
     Campaign => "fault: campaign without reason",
+    Suspected => "fault: a host is reported as down",
     Transfer => "operator: leadership transfer requested",
     Reserve => "operator: reservation",
     Abandon => "operator: reservation abandoned",

@@ -79,10 +79,13 @@ impl World {
                 self.hosts[host].armed = Some(Armed { point, down, until });
                 return Ok(false);
             }
-            FaultKind::Pause { length, .. } => {
+            FaultKind::Pause { pick, length } => {
                 self.hosts[host].paused = true;
                 self.queue.push(self.now + length, Event::Resume { host });
                 self.coverage.hit(Mark::Pause);
+                if pick & 0xc00 == 0 {
+                    self.suspect(host)?;
+                }
             }
             FaultKind::LaneStall { pick, lane, length } => {
                 let Some(other) = self.other_victim(host, pick) else { return Ok(false) };
@@ -130,6 +133,8 @@ impl World {
                 self.coverage.hit(Mark::WallJump);
                 self.jump_wall_clock(host)?;
             }
+            // A wrong hint that a leader is down must do no harm.
+            FaultKind::Campaign { pick } if pick & 0x400 == 0 => self.suspect(host)?,
             FaultKind::Campaign { .. } => {
                 let now = self.local(host);
                 for replica in self.hosts[host].replicas.values_mut() {
@@ -151,6 +156,20 @@ impl World {
             | FaultKind::Kube { .. } => {}
         }
         Ok(true)
+    }
+
+    /// Tells all other hosts that one is down.
+    fn suspect(&mut self, suspected: usize) -> Result<(), Violation> {
+        let Some(node) = self.hosts[suspected].disk.node else { return Ok(()) };
+        self.coverage.hit(Mark::Suspected);
+        for host in 0..self.hosts.len() {
+            if host != suspected && self.hosts[host].is_live() {
+                let now = self.local(host);
+                self.hosts[host].replicas.values_mut().for_each(|replica| replica.raft.suspect(now, node));
+                self.pump(host)?;
+            }
+        }
+        Ok(())
     }
 
     /// Returns a running host to inject the fault into.

@@ -43,6 +43,8 @@ marks! {
     Fade => "fault: late replies, then cut off",
     DiskStall => "fault: disk stall",
     SlowDisk => "fault: slow disk",
+    Congested => "fault: compactions fall behind",
+    Suspected => "fault: a host is reported as down",
     DiskFailed => "fault: sync, flush or write failed",
     LogFlip => "fault: log record damaged",
     EntryFlip => "fault: bit of an entry flipped below the log's checksum",

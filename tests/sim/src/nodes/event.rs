@@ -78,6 +78,8 @@ pub enum Event {
     Calm,
     /// The hosts have free space again.
     Space,
+    /// The compactions of a host have caught up.
+    Compacted { host: usize },
     /// A host starts.
     Boot { host: usize },
     /// A paused process resumes.
@@ -123,6 +125,7 @@ impl Event {
             | Event::Mend(_)
             | Event::Calm
             | Event::Space
+            | Event::Compacted { .. }
             | Event::Boot { .. }
             | Event::Resume { .. }
             | Event::RollBack { .. }

@@ -1,5 +1,7 @@
 //! Injects the faults of the schedule into whole nodes, without exceeding the fault model.
 
+use std::time::Duration;
+
 use raft::{NodeId, RangeId};
 use store::range::RangeKind;
 use store::storage::memory::DiskFault;
@@ -105,6 +107,9 @@ impl World {
             } => {
                 self.coverage.hit(Mark::Crash);
                 self.crash(host, down)?;
+                if pick & 0x400 == 0 {
+                    self.suspect(host)?;
+                }
             }
             // Counted when it triggers.
             FaultKind::Crash { point, down, .. } => {
@@ -127,6 +132,9 @@ impl World {
                 self.coverage.hit(Mark::Pause);
                 self.probe_reads(host);
                 self.probe_condition(host);
+                if pick & 0xc00 == 0 {
+                    self.suspect(host)?;
+                }
             }
             FaultKind::LaneStall { lane, length, .. } => {
                 let Some(other) = self.victims().into_iter().find(|other| *other != host) else {
@@ -144,6 +152,8 @@ impl World {
             FaultKind::SlowDisk { length, .. } => {
                 self.hosts[host].slow_until = self.now + length;
                 self.coverage.hit(Mark::SlowDisk);
+                self.congest(host, [0, 0, 30, 100][pick as usize >> 10 & 3]);
+                self.queue.push(self.now + length, Event::Compacted { host });
             }
             // Counted when it happens.
             FaultKind::FsyncError { down, .. } => {
@@ -194,6 +204,33 @@ impl World {
             _ => return Ok(false),
         }
         Ok(true)
+    }
+
+    /// Tells all other hosts that one is down.
+    fn suspect(&mut self, suspected: usize) -> Result<(), Violation> {
+        let Some((&node, _)) = self.address.iter().rfind(|(_, host)| **host == suspected) else {
+            return Ok(());
+        };
+        self.coverage.hit(Mark::Suspected);
+        for host in 0..self.hosts.len() {
+            let now = self.hosts[host].now(self.now);
+            if host != suspected
+                && self.hosts[host].is_live()
+                && let Some(store) = &mut self.hosts[host].store
+            {
+                store.suspect(now, node, Duration::ZERO);
+                self.pump(host)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Tells a host how far its compactions are behind.
+    pub(super) fn congest(&mut self, host: usize, percent: u32) {
+        if let Some(store) = &mut self.hosts[host].store {
+            store.set_congestion_percent(percent);
+            self.coverage.hit_if(percent > 0, Mark::Congested);
+        }
     }
 
     /// Returns a range to inject a fault into: mostly one that clients use, or the one with the oracle.

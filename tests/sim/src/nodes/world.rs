@@ -253,6 +253,10 @@ impl World {
             Event::Mend(pairs) => self.mend(&pairs),
             Event::Calm => self.calm(),
             Event::Space => self.free_space(),
+            Event::Compacted { host } => {
+                self.congest(host, 0);
+                Ok(())
+            }
             Event::Boot { host } => self.boot(host),
             Event::Resume { host } => self.resume(host),
             Event::RollBack { host } => self.roll_back(host),

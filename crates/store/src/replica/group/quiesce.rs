@@ -12,7 +12,9 @@ impl Replica {
     /// Notes that there is something to do, and wakes a quiescent range.
     pub(in crate::replica) fn wake<L, E>(&mut self, context: &Context<'_, L, E>) {
         if self.quiescence.wake(context.now.time, context.settings) {
-            self.group.resume(context.now.time, |node| context.peers.liveness.heard_at(node));
+            let (now, liveness) = (context.now.time, &context.peers.liveness);
+            self.group.resume(now, |node| liveness.heard_at(node));
+            liveness.suspected().for_each(|node| self.group.suspect(now, node));
         }
     }
 

@@ -281,6 +281,10 @@ impl RaftGroup {
         self.raft.resume(now, heard_at);
     }
 
+    pub(in crate::replica) fn suspect(&mut self, now: Time, node: NodeId) {
+        self.raft.suspect(now, node);
+    }
+
     pub(in crate::replica) fn clock_jumped(&mut self, now: Time) {
         self.raft.clock_jumped(now);
     }

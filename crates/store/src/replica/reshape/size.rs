@@ -1,18 +1,20 @@
 //! Counts the bytes of a range, and splits it when it has grown too large.
 //!
 //! The engine's estimates cannot tell which range its large values belong to. So a leader scans its range once, and
-//! counts what is written and removed from there on. It scans again whenever the writes may have taken the range over
-//! the limit.
+//! counts what is written and removed from there on. It scans again once the count is over the limit, to find the
+//! middle.
 
 use bytes::Bytes;
 
 use crate::range::{AppliedChange, SizeScan, middle_key};
-use crate::replica::{Context, Outbox, Replica, StoreFault};
+use crate::replica::{Context, Outbox, Replica, StoreFault, SweepPriority};
 use crate::storage::engine::{Engine, Span, View};
 use crate::storage::key::version_prefix;
 
 /// At least one part in so many of the limit is written between two scans.
-const LEAST_PART: u64 = 8;
+const LEAST_PART: u64 = 16;
+/// The count is slightly off if a sweep has passed a scan. So it is checked after so many times the limit was written.
+const RECOUNT: u64 = 8;
 
 /// What a replica knows about the size of its range: that of the keys and values of all versions, in bytes.
 #[derive(Debug, Default)]
@@ -115,7 +117,7 @@ impl Replica {
     fn begin_scan<L, E>(&mut self, context: &Context<'_, L, E>, out: &mut Outbox) {
         let scan = SizeScan::new(self.state.span(), split_limit(context).saturating_mul(2));
         self.size.progress = Progress::Scanning(Box::new(scan));
-        out.sweeps.push(self.state.range());
+        out.sweeps.push((self.state.range(), SweepPriority::Leisurely));
     }
 
     /// Takes the next step towards a split by size, if one is due.
@@ -124,14 +126,16 @@ impl Replica {
         context: &Context<'_, L, E>,
         out: &mut Outbox,
     ) -> Result<(), StoreFault> {
-        let (limit, Size { scanned, written, .. }) = (split_limit(context), &self.size);
+        let (limit, Size { bytes, scanned, written, .. }) = (split_limit(context), &self.size);
         match &self.size.progress {
             Progress::Idle if limit < u64::MAX => {
                 // A range above the limit had no middle, which takes as many bytes again to change.
                 let room = scanned.map_or(0, |scanned| limit.checked_sub(scanned).unwrap_or(scanned));
                 // A user range is scanned in any case, for its description.
                 let is_unknown = scanned.is_none() && !self.state.kind().is_placed();
-                if *written > room.max(limit / LEAST_PART)
+                let may_be_over =
+                    scanned.and(*bytes).is_none_or(|bytes| bytes > limit || *written / RECOUNT > limit);
+                if may_be_over && *written > room.max(limit / LEAST_PART)
                     || is_unknown && context.engine.estimate(&[self.state.span()])?.stored_bytes > limit
                 {
                     self.begin_scan(context, out);
@@ -140,7 +144,7 @@ impl Replica {
             Progress::Scanning(_) | Progress::Checking { .. }
                 if self.size.bytes.is_some_and(|bytes| bytes > limit) =>
             {
-                out.overgrown.push(self.state.range());
+                out.sweeps.push((self.state.range(), SweepPriority::Split));
             }
             Progress::Splitting(key) => out.splits.push(key.clone()),
             Progress::Idle | Progress::Scanning(_) | Progress::Checking { .. } => {}

@@ -21,7 +21,7 @@ mod value;
 pub use error::DecodeError;
 pub use local::{Local, decode_local, holds_span, local, local_span, session_writes_span, sessions_span};
 pub use user::{
-    after_versions, decode_version, seek_version, split_version, user_key, user_span, version,
+    after_versions, decode_version, filter_prefix, seek_version, split_version, user_key, user_span, version,
     version_prefix, versions_span,
 };
 pub use value::{decode_value, encode_value};

@@ -101,6 +101,12 @@ pub fn split_version(engine_key: &[u8]) -> Result<(&[u8], Timestamp), DecodeErro
     Ok((&engine_key[..=escaped.len()], Timestamp(!u64::from_be_bytes(*timestamp))))
 }
 
+/// Returns what an engine's filters know of a key: the [`version_prefix`] of a version, and all of any other key.
+#[must_use]
+pub fn filter_prefix(engine_key: &[u8]) -> &[u8] {
+    split_version(engine_key).map_or(engine_key, |(prefix, _)| prefix)
+}
+
 /// Returns the user key with this [`version_prefix`]: a part of `prefix` if the key has no zero bytes, otherwise a copy
 /// in `buffer`.
 ///

@@ -1,7 +1,7 @@
 //! Spreads the leaders of user ranges over the nodes. Each node only gives away its own.
 //!
 //! Away from the timestamp oracle, every timestamp costs a round trip, and the batches are smaller. So the leaders of a
-//! small cluster stay with the oracle until its node runs short of processor time.
+//! cluster stay with the oracle until a node runs short of processor time, or has more than it can hand over in a second.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::command::control::Alive;
 use crate::replica::{Peers, Replica, Settings};
 use crate::store::RangeCounts;
 
-/// Leaders spread when the node with the oracle uses this much of its processor time, in percent.
+/// Leaders spread when a node uses this much of its processor time, in percent.
 const LOADED_PERCENT: u32 = 75;
 /// They return when all nodes together use less than this. The gap allows for nodes of different sizes.
 const RELIEVED_PERCENT: u32 = 50;
@@ -83,8 +83,9 @@ impl LeaderBalancer {
         let liveness = &peers.liveness;
         self.is_loaded = if oracle == peers.me() {
             let others = system.configuration().members.keys().filter_map(|node| liveness.get(*node));
-            let all = others.map(|alive| alive.cpu_percent).fold(cpu_percent, u32::saturating_add);
-            cpu_percent >= LOADED_PERCENT || is_loaded && all >= RELIEVED_PERCENT
+            let mut all = others.map(|alive| alive.cpu_percent).chain([cpu_percent]);
+            is_loaded && all.clone().fold(0, u32::saturating_add) >= RELIEVED_PERCENT
+                || all.any(|percent| percent >= LOADED_PERCENT)
         } else {
             liveness.get(oracle.node).map_or(is_loaded, |alive| alive.is_loaded)
         };

@@ -3,9 +3,11 @@
 mod admission;
 mod internal;
 mod steps;
+mod throttle;
 
 pub(super) use admission::Admission;
 pub(super) use internal::InternalRequests;
+pub(super) use throttle::Throttle;
 
 use bytes::Bytes;
 use raft::{NodeId, RangeId};
@@ -27,7 +29,18 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     /// Like [`Store::request`], for a caller that may own sessions and holds.
     pub fn request_by(&mut self, now: Now, token: Token, by: Requester, request: Request) {
         self.advance(now);
-        self.route(now, Call { by, ..Call::new(token, request) });
+        let call = Call { by, ..Call::new(token, request) };
+        if !self.throttle.is_slowing() || !matches!(call.request, Request::Write(_)) {
+            self.route(now, call);
+        } else if let Err(error) = self.throttle.delay(now.time, call, &self.settings) {
+            self.outbox.refuse(token, error);
+        }
+    }
+
+    pub(super) fn route_delayed(&mut self, now: Now) {
+        while let Some(call) = self.throttle.pop(now.time) {
+            self.route(now, call);
+        }
     }
 
     pub(super) fn route_returned(&mut self, now: Now) {

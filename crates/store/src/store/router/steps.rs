@@ -6,7 +6,7 @@ use raft::{RangeId, Target};
 
 use crate::command::control::ControlMessage;
 use crate::command::request::{Call, Request, Token};
-use crate::command::transaction::Message;
+use crate::command::transaction::{Message, TxnStep};
 use crate::replica::Now;
 use crate::storage::engine::Engine;
 use crate::storage::log_store::LogReader;
@@ -62,6 +62,9 @@ impl<L: LogReader, E: Engine> Store<L, E> {
 
     /// Takes a message for a range. If it cannot be served, it is dropped, and its sender repeats it.
     pub(crate) fn take_step(&mut self, now: Now, sender: Target, message: Box<Message>) {
+        if self.throttle.is_stopped() && matches!(message.step, TxnStep::Prepare(..)) {
+            return;
+        }
         let Some(range) =
             self.replicas.system().and_then(|_| self.replicas.key_owners().find(Place::at(&message.to)))
         else {

@@ -3,6 +3,7 @@
 
 use raft::{LogRead, NodeId, RangeId, Time};
 
+use super::sweeps::STEPS_IN_A_ROW;
 use super::unquiesce::Cause;
 use crate::replica::{Now, Replica};
 use crate::snapshot::pace::Load;
@@ -14,14 +15,22 @@ use crate::store::Store;
 const PATIENCE: u32 = 5;
 
 impl<L: LogReader, E: Engine> Store<L, E> {
-    /// Takes the next step of a sweep, if one is due.
+    /// Takes the steps of sweeps that are due.
     pub(crate) fn sweep(&mut self, now: Now) {
-        let Some(range) = self.scheduler.begin_sweep_step(now.time, self.settings.sweep_pause) else {
-            return;
-        };
+        if let Some(range) = self.scheduler.begin_sweep_step(now.time, self.settings.sweep_pause) {
+            self.take_sweep_step(now, range);
+        }
+        for _ in 0..STEPS_IN_A_ROW {
+            let Some(range) = self.scheduler.begin_paid_sweep_step(&self.settings) else { break };
+            self.take_sweep_step(now, range);
+        }
+    }
+
+    fn take_sweep_step(&mut self, now: Now, range: RangeId) {
+        let may_write = !self.throttle.is_stopped();
         let goes_on = self
             .visit(now, range, |replica, context, out| {
-                Ok(replica.scan_size(context)? | replica.sweep(context, out)?)
+                Ok(replica.scan_size(context)? | (may_write && replica.sweep(context, out)?))
             })
             .unwrap_or(Ok(false));
         if goes_on != Ok(true) {

@@ -10,6 +10,7 @@ use super::sweeps::Sweeps;
 use super::unquiesce::{Cause, Queue};
 use crate::command::effects::SessionUse;
 use crate::range::FIRST_USER_RANGE;
+use crate::replica::{Settings, SweepPriority};
 use crate::types::{FIRST_RANGE, Timestamp};
 
 /// What is due, and when.
@@ -112,10 +113,20 @@ impl Scheduler {
         }
     }
 
-    /// Queues ranges for a sweep. The `urgent` ones among the queued go first.
-    pub(crate) fn add_sweeps(&mut self, ranges: Vec<RangeId>, urgent: Vec<RangeId>) {
-        self.sweeps.add(ranges);
-        self.sweeps.hurry(urgent);
+    /// Queues ranges for a sweep, and lets changes with this `effort` pay for steps.
+    pub(crate) fn add_sweeps(
+        &mut self,
+        ranges: Vec<(RangeId, SweepPriority)>,
+        effort: usize,
+        settings: &Settings,
+    ) {
+        ranges.into_iter().for_each(|(range, priority)| self.sweeps.add(range, priority));
+        self.sweeps.pay(effort, settings);
+    }
+
+    /// Returns the range that takes a step for which writers have paid.
+    pub(super) fn begin_paid_sweep_step(&mut self, settings: &Settings) -> Option<RangeId> {
+        self.sweeps.begin_paid_step(settings)
     }
 
     /// Returns the range that takes a step of its sweep now, after a pause of at least `least_pause`.

@@ -41,6 +41,8 @@ pub struct Sweep {
     pub next: Option<Vec<u8>>,
     /// The cost of the step, in units of versions with small values.
     pub effort: usize,
+    /// The part of it for the versions that are removed.
+    pub removed: usize,
 }
 
 /// Examines the versions of user keys in `span`, starting at `from`, until about `budget` versions were examined or are
@@ -61,13 +63,13 @@ pub fn gc_batch<V: View>(
     cursor.seek(from)?;
     let mut batch = Batch::default();
     let budget = budget.max(1);
-    let (mut looked_at, mut bytes) = (0, 0);
+    let (mut looked_at, mut removed, mut bytes) = (0, 0, 0);
     let (mut prefix, mut target) = (Vec::new(), Vec::new());
     while let Some((key, _)) = cursor.entry() {
         prefix.clear();
         prefix.extend(split_version(key)?.0);
         if looked_at >= budget {
-            return Ok(Sweep { batch, bytes, next: Some(prefix), effort: looked_at });
+            return Ok(Sweep { batch, bytes, next: Some(prefix), effort: looked_at, removed });
         }
         let mut newer = None;
         let mut tombstone = None;
@@ -84,10 +86,11 @@ pub fn gc_batch<V: View>(
             let older_possible = !planted(Canary::GarbageResurrects);
             if is_garbage(newer, version, is_tombstone, flushed_threshold, older_possible) {
                 batch.delete(key.to_vec());
+                removed += effort(stored.len());
                 bytes += size;
                 if batch.changes.len() >= budget || looked_at >= budget {
                     // If there is a tombstone above, it stays until everything that it shadows is gone.
-                    return Ok(Sweep { batch, bytes, next: Some(prefix), effort: looked_at });
+                    return Ok(Sweep { batch, bytes, next: Some(prefix), effort: looked_at, removed });
                 }
             } else if is_garbage(newer, version, is_tombstone, flushed_threshold, false) {
                 tombstone = Some((key.to_vec(), size));
@@ -103,8 +106,9 @@ pub fn gc_batch<V: View>(
         }
         if let Some((tombstone, size)) = tombstone {
             batch.delete(tombstone);
+            removed += effort(0);
             bytes += size;
         }
     }
-    Ok(Sweep { batch, bytes, next: None, effort: looked_at })
+    Ok(Sweep { batch, bytes, next: None, effort: looked_at, removed })
 }

@@ -4,12 +4,12 @@ use bytes::Bytes;
 
 use crate::command::request::Versioned;
 use crate::range::{RangeError, StateError};
-use crate::storage::engine::{Cursor, Span, View};
-use crate::storage::key::{after_versions, decode_value, split_version, version, version_prefix};
+use crate::storage::engine::View;
+use crate::storage::key::{decode_value, split_version, version};
 use crate::types::Timestamp;
 
-/// Passes the newest version at or below `at` to `found`, unless it is a tombstone. Calls `opened` once the cursor is
-/// open.
+/// Passes the newest version at or below `at` to `found`, unless it is a tombstone. Calls `opened` once the version
+/// was read.
 fn find<V: View, T, E: From<StateError>>(
     view: &V,
     key: &[u8],
@@ -17,16 +17,13 @@ fn find<V: View, T, E: From<StateError>>(
     opened: impl FnOnce() -> Result<(), E>,
     found: impl FnOnce(Timestamp, &[u8]) -> T,
 ) -> Result<Option<T>, E> {
-    let mut end = Vec::new();
-    after_versions(&version_prefix(key), &mut end);
-    let span = Span { start: version(key, at), end };
-    let mut cursor = view.cursor(&span);
-    cursor.seek(&span.start).map_err(StateError::from)?;
+    let decode = |key: &[u8], stored: &[u8]| {
+        let (_, version) = split_version(key)?;
+        Ok::<_, StateError>(decode_value(stored)?.map(|value| found(version, value)))
+    };
+    let decoded = view.seek_version(version(key, at), decode).map_err(StateError::from)?;
     opened()?;
-    let Some((key, stored)) = cursor.entry() else { return Ok(None) };
-    let (_, version) = split_version(key).map_err(StateError::from)?;
-    let value = decode_value(stored).map_err(StateError::from)?;
-    Ok(value.map(|value| found(version, value)))
+    Ok(decoded.transpose()?.flatten())
 }
 
 pub(super) fn get<V: View>(

@@ -1,0 +1,263 @@
+//! Decides when a range is swept. A sweep reads all of the range, so it only pays off if there is much to remove.
+
+use std::collections::VecDeque;
+use std::ops::AddAssign;
+use std::time::Duration;
+
+use raft::Time;
+
+use crate::range::gc::Sweep;
+use crate::types::Timestamp;
+
+/// A sweep is needed once one part in so many of the range is expected to be garbage.
+const GARBAGE_PART: usize = 5;
+/// The least time between two sweeps that are not needed, as a multiple of their duration.
+const PAUSE: u32 = 10;
+/// A sweep that removes less than one part in so many of the range was not worth it.
+const WORTHWHILE_PART: usize = 64;
+/// The changes of one retention time are counted in this many periods.
+const PERIODS: u32 = 32;
+
+/// Why a range asks for the steps of a sweep or of a scan of its size. The highest goes first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) enum SweepPriority {
+    /// Nothing waits for it.
+    Leisurely,
+    /// The range has much garbage.
+    Garbage,
+    /// A split waits for it.
+    Split,
+}
+
+/// An amount of changes to user keys.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Changes {
+    /// In the unit of [`effort`](crate::range::effort), as are all amounts here.
+    pub(super) effort: usize,
+    /// How many are deletes, which always leave garbage.
+    pub(super) deletes: usize,
+}
+
+impl AddAssign for Changes {
+    fn add_assign(&mut self, other: Self) {
+        self.effort += other.effort;
+        self.deletes += other.deletes;
+    }
+}
+
+/// The changes that were applied during some time.
+#[derive(Debug)]
+struct Period {
+    begun: Time,
+    newest: Timestamp,
+    changes: Changes,
+}
+
+/// What a sweep has done.
+#[derive(Clone, Copy, Debug, Default)]
+struct Tally {
+    /// The changes whose garbage it could remove.
+    changes: Changes,
+    examined: usize,
+    removed: usize,
+}
+
+/// A sweep in progress.
+#[derive(Debug)]
+struct Running {
+    /// Where the next step starts.
+    from: Vec<u8>,
+    threshold: Timestamp,
+    begun: Time,
+    is_needed: bool,
+    tally: Tally,
+}
+
+/// The garbage that a replica expects, and its progress in removing it.
+#[derive(Debug, Default)]
+pub(super) struct Sweeping {
+    /// The changes above the flushed threshold, oldest first. What they have replaced can still be read.
+    young: VecDeque<Period>,
+    /// The changes that the flushed threshold has passed since the last sweep began.
+    passed: Changes,
+    running: Option<Running>,
+    last: Tally,
+    /// Garbage below this threshold has been removed.
+    done: Timestamp,
+    /// When the last sweep ended, and the pause that its duration calls for.
+    ended: Option<(Time, Duration)>,
+}
+
+impl Sweeping {
+    /// Counts changes up to the timestamp `newest`.
+    pub(super) fn applied(&mut self, now: Time, newest: Timestamp, changes: Changes, retention: Duration) {
+        // A hold can keep the threshold back for any time.
+        let is_full = self.young.len() >= 2 * PERIODS as usize;
+        match self.young.back_mut().filter(|last| is_full || now.since(last.begun) < retention / PERIODS) {
+            Some(last) => {
+                last.newest = newest;
+                last.changes += changes;
+            }
+            None => self.young.push_back(Period { begun: now, newest, changes }),
+        }
+    }
+
+    /// Returns how urgently the range should be swept, if `threshold` has risen since the last sweep.
+    pub(super) fn priority(&self, threshold: Timestamp) -> Option<SweepPriority> {
+        let mut passed = self.passed;
+        for period in self.young.iter().take_while(|period| period.newest <= threshold) {
+            passed += period.changes;
+        }
+        let is_needed = self.is_needed(passed) || self.running.as_ref().is_some_and(|sweep| sweep.is_needed);
+        (threshold > self.done).then_some(if is_needed {
+            SweepPriority::Garbage
+        } else {
+            SweepPriority::Leisurely
+        })
+    }
+
+    /// Returns whether much garbage is to be expected. Puts of new keys leave none, so this goes by what the last sweep
+    /// found for each change. Since that may be outdated, as many changes as the range has versions always count.
+    fn is_needed(&self, Changes { effort, deletes }: Changes) -> bool {
+        let Tally { changes, examined, removed } = self.last;
+        let (passed, kept) = (effort as u128, examined.saturating_sub(removed) as u128);
+        let garbage = (passed * removed as u128).checked_div(changes.effort as u128).unwrap_or(passed);
+        let garbage = garbage.min(passed) + deletes as u128;
+        passed > 0 && (garbage * GARBAGE_PART as u128 >= kept + garbage || passed >= kept)
+    }
+
+    /// Returns whether a sweep that is not needed may begin. After one that found little, it takes a delete or a whole
+    /// retention time.
+    fn has_paused(&self, now: Time, retention: Duration) -> bool {
+        let Some((ended, pause)) = self.ended else { return true };
+        let is_promising =
+            self.last.removed >= self.last.examined / WORTHWHILE_PART || self.passed.deletes > 0;
+        now.since(ended) >= if is_promising { pause } else { pause.max(retention) }
+    }
+
+    pub(super) fn is_running(&self) -> bool {
+        self.running.is_some()
+    }
+
+    /// Returns where the running sweep goes on, and its threshold.
+    pub(super) fn next_step(&self) -> Option<(Vec<u8>, Timestamp)> {
+        self.running.as_ref().map(|sweep| (sweep.from.clone(), sweep.threshold))
+    }
+
+    /// Begins a sweep at `from` if one is due. While space `is_short`, it always is.
+    pub(super) fn begin(
+        &mut self,
+        now: Time,
+        threshold: Timestamp,
+        from: &[u8],
+        retention: Duration,
+        is_short: bool,
+    ) {
+        while let Some(period) = self.young.pop_front_if(|period| period.newest <= threshold) {
+            self.passed += period.changes;
+        }
+        let is_needed = self.is_needed(self.passed);
+        if threshold > self.done && (is_needed || is_short || self.has_paused(now, retention)) {
+            let tally = Tally { changes: std::mem::take(&mut self.passed), ..Tally::default() };
+            self.running = Some(Running { from: from.to_vec(), threshold, begun: now, is_needed, tally });
+        }
+    }
+
+    /// Notes a step of the running sweep. Returns whether there are more.
+    pub(super) fn stepped(&mut self, now: Time, step: &mut Sweep) -> bool {
+        let Some(mut sweep) = self.running.take() else { return false };
+        sweep.tally.examined += step.effort;
+        sweep.tally.removed += step.removed;
+        match step.next.take() {
+            Some(from) => self.running = Some(Running { from, ..sweep }),
+            None => {
+                (self.last, self.done) = (sweep.tally, sweep.threshold);
+                self.ended = Some((now, PAUSE * now.since(sweep.begun)));
+            }
+        }
+        self.running.is_some()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::storage::engine::Batch;
+
+    const RETENTION: Duration = Duration::from_secs(600);
+    const VERSIONS: usize = 10_000;
+
+    fn at(seconds: u64) -> Time {
+        Time::ZERO + Duration::from_secs(seconds)
+    }
+
+    /// Returns the state after 1,000 changes, and a sweep of one second that removed this many versions.
+    fn swept(removed: usize) -> Sweeping {
+        let mut sweeping = Sweeping::default();
+        sweeping.applied(at(0), Timestamp(1), Changes { effort: 1_000, deletes: 0 }, RETENTION);
+        assert_eq!(sweeping.priority(Timestamp(1)), Some(SweepPriority::Garbage));
+        sweeping.begin(at(0), Timestamp(1), b"", RETENTION, false);
+        let effort = VERSIONS + removed;
+        let mut step = Sweep { batch: Batch::default(), bytes: 0, next: None, effort, removed };
+        assert!(!sweeping.stepped(at(1), &mut step));
+        assert_eq!(sweeping.priority(Timestamp(1)), None);
+        sweeping
+    }
+
+    /// Returns how many changes it takes until a sweep is needed.
+    fn changes_until_needed(mut sweeping: Sweeping) -> usize {
+        let is_leisurely = |timestamp: &u64| {
+            sweeping.applied(at(1), Timestamp(*timestamp), Changes { effort: 1, deletes: 0 }, RETENTION);
+            sweeping.priority(Timestamp(*timestamp)) == Some(SweepPriority::Leisurely)
+        };
+        (2..).take_while(is_leisurely).count() + 1
+    }
+
+    #[test]
+    fn overwrites_need_a_sweep_sooner_than_new_keys() {
+        assert_eq!(changes_until_needed(swept(1_000)), VERSIONS / 4);
+        assert_eq!(changes_until_needed(swept(0)), VERSIONS);
+    }
+
+    #[test]
+    fn changes_only_count_once_the_threshold_has_passed_them() {
+        let mut sweeping = swept(1_000);
+        sweeping.applied(at(1), Timestamp(9), Changes { effort: VERSIONS, deletes: 0 }, RETENTION);
+        assert_eq!(sweeping.priority(Timestamp(8)), Some(SweepPriority::Leisurely));
+        assert_eq!(sweeping.priority(Timestamp(9)), Some(SweepPriority::Garbage));
+    }
+
+    #[test]
+    fn a_sweep_that_found_nothing_is_not_repeated_soon_without_a_delete() {
+        let pause =
+            |sweeping: &Sweeping| (0..).find(|seconds| sweeping.has_paused(at(1 + seconds), RETENTION));
+        assert_eq!(pause(&swept(1_000)), Some(10));
+        let mut sweeping = swept(0);
+        assert_eq!(pause(&sweeping), Some(600));
+        sweeping.applied(at(1), Timestamp(2), Changes { effort: 1, deletes: 1 }, RETENTION);
+        sweeping.begin(at(1), Timestamp(2), b"", RETENTION, false);
+        assert_eq!(pause(&sweeping), Some(10));
+    }
+
+    #[test]
+    fn a_sweep_below_the_changes_does_not_use_them_up() {
+        let mut sweeping = swept(0);
+        sweeping.applied(at(1), Timestamp(9), Changes { effort: VERSIONS, deletes: VERSIONS }, RETENTION);
+        assert_eq!(sweeping.priority(Timestamp(9)), Some(SweepPriority::Garbage));
+        sweeping.begin(at(2), Timestamp(5), b"", RETENTION, false);
+        assert!(!sweeping.is_running());
+        sweeping.begin(at(3), Timestamp(9), b"", RETENTION, false);
+        assert!(sweeping.is_running());
+    }
+
+    #[test]
+    fn a_hold_does_not_make_the_periods_grow() {
+        let mut sweeping = Sweeping::default();
+        for second in 0..10_000 {
+            sweeping.applied(at(second), Timestamp(second), Changes { effort: 1, deletes: 0 }, RETENTION);
+        }
+        assert_eq!(sweeping.young.len(), 2 * PERIODS as usize);
+        sweeping.begin(at(10_000), Timestamp::MAX, b"", RETENTION, false);
+        assert_eq!(sweeping.running.unwrap().tally.changes.effort, 10_000);
+    }
+}

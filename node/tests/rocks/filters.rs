@@ -1,0 +1,65 @@
+//! A get only reads the tables that have its key.
+
+use node::rocks::{EngineSettings, RocksEngine};
+use store::storage::engine::{Batch, Cursor, Engine, View};
+use store::storage::key::{user_span, version};
+use store::types::Timestamp;
+use tempfile::TempDir;
+
+const KEYS: u32 = 10_000;
+const VALUE: usize = 1_000;
+
+fn write(engine: &RocksEngine, keys: impl Iterator<Item = u32>, at: u64) {
+    let mut batch = Batch::default();
+    keys.for_each(|key| batch.put(version(&key.to_be_bytes(), Timestamp(at)), vec![at as u8; VALUE]));
+    engine.write(batch).expect("the write should succeed");
+}
+
+/// Returns the timestamp of the newest version at or below `at`.
+fn seek(view: &impl View, key: u32, at: u64) -> Option<u8> {
+    let found = view.seek_version(version(&key.to_be_bytes(), Timestamp(at)), |_, value| value[0]);
+    found.expect("the read should succeed")
+}
+
+#[test]
+fn gets_of_absent_keys_read_hardly_any_blocks() {
+    let folder = TempDir::new().expect("a temporary folder");
+    let engine = RocksEngine::open(folder.path(), &EngineSettings::default()).expect("it should open");
+    write(&engine, (0..KEYS).map(|key| 2 * key), 1);
+    engine.flush().expect("the flush should succeed");
+    let (cached, view) = (|| engine.gauge().levels().cache_bytes, engine.view());
+    let before = cached();
+    assert!((0..KEYS).step_by(10).all(|key| seek(&view, 2 * key + 1, 9).is_none()));
+    let read = cached() - before;
+    assert!(read < u64::from(KEYS) * VALUE as u64 / 10, "{read} bytes were read");
+
+    let mut cursor = view.cursor(&user_span(b"", b""));
+    cursor.seek(&version(&7_u32.to_be_bytes(), Timestamp(9))).expect("the read should succeed");
+    let next = version(&8_u32.to_be_bytes(), Timestamp(1));
+    assert_eq!(cursor.entry().map(|(key, _)| key), Some(&next[..]), "a cursor must not use the filters");
+}
+
+#[test]
+fn each_view_finds_the_versions_of_its_time_in_all_tables() {
+    let folder = TempDir::new().expect("a temporary folder");
+    let engine = RocksEngine::open(folder.path(), &EngineSettings::default()).expect("it should open");
+    let mut views = vec![engine.view()];
+    for at in 1..=3 {
+        // Key 255 ends with a byte that no other follows, and key 256 with an escaped one.
+        write(&engine, [255, 256].into_iter(), 2 * at);
+        views.push(engine.view());
+        assert_eq!(seek(&engine.view(), 255, 99), Some(2 * at as u8));
+        if at < 3 {
+            engine.flush().expect("the flush should succeed");
+        }
+    }
+    for (writes, view) in (0..).zip(views) {
+        for at in 0..8 {
+            let newest = Some((at / 2 * 2).min(2 * writes) as u8).filter(|found| *found > 0);
+            for view in [view.clone(), view.clone().in_passing()] {
+                let found = [254, 255, 256, 257].map(|key| seek(&view, key, at));
+                assert_eq!(found, [None, newest, newest, None], "{writes} writes, at {at}");
+            }
+        }
+    }
+}

@@ -1,0 +1,162 @@
+//! One long run: writes, and then gets.
+
+use std::time::{Duration, Instant};
+
+use serde::Serialize;
+
+use super::{EndureOptions, Part};
+use crate::bed::{Bed, Placement};
+use crate::cluster::{Ranges, Setup, System};
+use crate::compare::{DEADLINE, Row};
+use crate::disk;
+use crate::error::BenchError;
+use crate::link::Protocol;
+use crate::load::Load;
+use crate::measure::{Measured, as_millis};
+use crate::process::until_calm;
+use crate::workload::Workload;
+
+const CLIENTS: usize = 256;
+const VALUE: usize = 256;
+/// The size of a key and its value.
+pub(super) const PUT_BYTES: usize = 16 + VALUE;
+/// How long old versions are kept while keys are overwritten.
+pub(super) const RETENTION: Duration = Duration::from_secs(60);
+/// New keys are drawn from so many times the overwritten ones, so that few are drawn twice.
+const SPARSE: usize = 50;
+/// The keys that gets on small data ask for.
+const FEW_KEYS: usize = 100_000;
+/// The longest measurement of gets.
+const GETS: Duration = Duration::from_secs(5);
+
+/// The figures of one interval. Sizes are those of the largest server.
+#[derive(Clone, Debug, Serialize)]
+pub(super) struct Sample {
+    /// When the interval ended.
+    pub(super) seconds: f64,
+    pub(super) puts: Measured,
+    pub(super) disk_bytes: u64,
+    /// 0 for etcd, and before the first split.
+    pub(super) largest_range_bytes: u64,
+}
+
+/// Gets per second.
+#[derive(Clone, Copy, Debug, Default, Serialize)]
+pub(super) struct Gets {
+    /// In another cluster, whose data fit into the cache.
+    pub(super) small: f64,
+    /// Of the keys that the writes were drawn from.
+    pub(super) after: f64,
+    /// Of keys between those.
+    pub(super) absent: f64,
+}
+
+/// All figures of a run.
+#[derive(Debug, Serialize)]
+pub(super) struct Run {
+    pub(super) part: Part,
+    pub(super) side: String,
+    pub(super) servers: usize,
+    pub(super) keys: usize,
+    pub(super) samples: Vec<Sample>,
+    pub(super) gets: Gets,
+    pub(super) has_elected: bool,
+}
+
+impl Run {
+    pub(super) async fn measure(
+        options: &EndureOptions,
+        part: Part,
+        side: &str,
+        system: System,
+        setup: &Setup,
+        seed: u64,
+    ) -> Result<Self, BenchError> {
+        let (mut setup, interval) = (setup.clone(), Duration::from_secs_f64(options.interval));
+        let (keys, minutes) = match part {
+            Part::Overwrite => (options.keys, 30.0),
+            Part::Insert => (options.keys.saturating_mul(SPARSE), 10.0),
+        };
+        if part == Part::Overwrite {
+            setup.node_arguments.push(format!("--retention={}s", RETENTION.as_secs()));
+        }
+        let gets = async |bed: &mut Bed, workload| {
+            Ok::<_, BenchError>(run(bed, workload, interval.min(GETS), seed).await?.operations_per_second)
+        };
+        let mut bed = Bed::start(system, &setup, FEW_KEYS.min(keys)).await?;
+        bed.fill(VALUE, seed).await?;
+        let small = gets(&mut bed, Workload::Get).await?;
+        bed.cluster.stop().await;
+
+        let mut bed = Bed::start(system, &setup, keys).await?;
+        let (term, start, mut samples) = (bed.cluster.term().await, Instant::now(), Vec::new());
+        while start.elapsed().as_secs_f64() < 60.0 * options.minutes.unwrap_or(minutes) {
+            // Each client counts on from the seed.
+            let seed = seed.wrapping_add((samples.len() * CLIENTS) as u64);
+            let puts = run(&mut bed, Workload::Put, interval, seed).await?;
+            let sample = Sample::of(&bed, start.elapsed(), puts).await?;
+            println!("{}", sample.line());
+            samples.push(sample);
+        }
+        let has_elected = bed.cluster.term().await != term;
+        until_calm(&bed.cluster.pids()).await;
+        let after = gets(&mut bed, Workload::Get).await?;
+        let gets = Gets { small, after, absent: gets(&mut bed, Workload::GetAbsent).await? };
+        bed.cluster.stop().await;
+        Ok(Run { part, side: side.to_owned(), servers: setup.servers, keys, samples, gets, has_elected })
+    }
+}
+
+impl Sample {
+    async fn of(bed: &Bed, elapsed: Duration, puts: Measured) -> Result<Self, BenchError> {
+        let ranges = match bed.cluster.system {
+            System::Etcd => Vec::new(),
+            System::Ours => Ranges::of(&bed.cluster)?.list().await?,
+        };
+        Ok(Sample {
+            seconds: elapsed.as_secs_f64(),
+            puts,
+            disk_bytes: bed.cluster.servers.iter().map(|of| disk::used(&of.plan.data)).max().unwrap_or(0),
+            largest_range_bytes: ranges.iter().map(|range| range.approximate_bytes).max().unwrap_or(0),
+        })
+    }
+
+    fn line(&self) -> String {
+        format!(
+            "{:5.0} s {:7.0} puts/s  p99 {:>7} ms  disk {:5} MiB  memory {:4} MiB  largest range {:4} MiB  {} errors",
+            self.seconds,
+            self.puts.operations_per_second,
+            as_millis(self.puts.p99_micros),
+            self.disk_bytes >> 20,
+            self.puts.rss_bytes >> 20,
+            self.largest_range_bytes >> 20,
+            self.puts.errors(),
+        )
+    }
+}
+
+async fn run(
+    bed: &mut Bed,
+    workload: Workload,
+    measure: Duration,
+    seed: u64,
+) -> Result<Measured, BenchError> {
+    let protocol = match bed.cluster.system {
+        System::Etcd => Protocol::Etcd,
+        System::Ours => Protocol::Batch,
+    };
+    let load = Load {
+        workload,
+        clients: CLIENTS,
+        value_bytes: VALUE,
+        rate: None,
+        scatter: false,
+        // Reads fill the cache first. All writes have to count.
+        warm_up: if workload == Workload::Put { Duration::ZERO } else { measure / 2 },
+        measure,
+        begin_within: DEADLINE,
+        deadline: DEADLINE,
+        seed,
+    };
+    bed.run(protocol, Placement::Leader, Row::of_curve(workload, CLIENTS).connections(protocol), &load).await
+}

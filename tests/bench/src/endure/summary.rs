@@ -1,0 +1,99 @@
+//! The ratios at the end of a long run.
+
+use super::Part;
+use super::run::{Gets, PUT_BYTES, RETENTION, Run, Sample};
+
+/// The seconds at the start, and those at the end, whose throughput is compared.
+const FIRST: f64 = 120.0;
+const LAST: f64 = 60.0;
+
+/// Describes a run in a few lines.
+pub(super) fn render(run: &Run) -> String {
+    let Some(end) = run.samples.last() else { return "no samples".to_owned() };
+    let rate = |sample: &Sample| sample.puts.operations_per_second;
+    // Intervals end slightly late.
+    let first =
+        run.samples.iter().enumerate().filter(|(at, sample)| *at == 0 || sample.seconds < FIRST * 1.05);
+    let first = mean(first.map(|(_, sample)| rate(sample)));
+    let last = mean(run.samples.iter().filter(|sample| sample.seconds > end.seconds - LAST * 0.95).map(rate));
+    let puts: f64 = run.samples.iter().map(|sample| sample.puts.operations as f64).sum();
+    let written: f64 = run.samples.iter().map(|of| of.puts.written_bytes * of.puts.operations as f64).sum();
+    let versions = match run.part {
+        Part::Overwrite => puts.min(run.keys as f64 + last * RETENTION.as_secs_f64()),
+        Part::Insert => puts,
+    };
+    let peak = |figure: fn(&Sample) -> u64| run.samples.iter().map(figure).max().unwrap_or(0) >> 20;
+    let Gets { small, after, absent } = run.gets;
+    [
+        format!("{puts:.0} puts; last minute {last:.0} per second, {:.2} x the first two", last / first),
+        format!(
+            "disk at the end {} MiB, {:.2} x the live and retained data; at most {} MiB",
+            end.disk_bytes >> 20,
+            end.disk_bytes as f64 / (versions * PUT_BYTES as f64),
+            peak(|sample| sample.disk_bytes),
+        ),
+        format!(
+            "a server writes {:.1} bytes per byte put",
+            written / (run.servers * PUT_BYTES) as f64 / puts
+        ),
+        format!(
+            "gets {after:.0} per second, {:.2} x those on small data; of absent keys {:.2} x",
+            after / small,
+            absent / small
+        ),
+        format!(
+            "largest range {} MiB; memory at most {} MiB; {}",
+            peak(|sample| sample.largest_range_bytes),
+            peak(|sample| sample.puts.rss_bytes),
+            if run.has_elected { "the leader has changed" } else { "no election" },
+        ),
+    ]
+    .join("\n")
+}
+
+fn mean(figures: impl Iterator<Item = f64>) -> f64 {
+    let (sum, count) = figures.fold((0.0, 0.0), |(sum, count), figure| (sum + figure, count + 1.0));
+    sum / count
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+    use crate::link::Protocol;
+    use crate::load::Outcome;
+    use crate::measure::Measured;
+
+    #[test]
+    fn the_last_minute_is_compared_with_the_first_two() {
+        let nothing =
+            Outcome { elapsed: Duration::from_secs(1), recorder: Default::default(), usage: Vec::new() };
+        let sample = |(minute, rate): (u32, u32)| Sample {
+            seconds: 60.1 * f64::from(minute),
+            puts: Measured {
+                operations_per_second: rate.into(),
+                operations: 60 * u64::from(rate),
+                written_bytes: 3.0 * 5.0 * PUT_BYTES as f64,
+                ..Measured::of(Protocol::Batch, &nothing, 0)
+            },
+            disk_bytes: 2 * (1_000 + 60 * 100) * PUT_BYTES as u64,
+            largest_range_bytes: u64::from(rate) << 20,
+        };
+        let run = Run {
+            part: Part::Overwrite,
+            side: "ours".to_owned(),
+            servers: 3,
+            keys: 1_000,
+            samples: (1..).zip([300, 100, 900, 100]).map(sample).collect(),
+            gets: Gets { small: 1_000.0, after: 400.0, absent: 700.0 },
+            has_elected: false,
+        };
+        let text = render(&run);
+        for expected in
+            ["0.50 x the first", "2.00 x the live", "5.0 bytes", "0.40 x", "0.70 x", "range 900 MiB"]
+        {
+            assert!(text.contains(expected), "{expected}: {text}");
+        }
+    }
+}

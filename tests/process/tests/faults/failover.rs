@@ -1,0 +1,71 @@
+//! How soon a leader is replaced. The timeouts are long here, so that the results do not depend on the machine.
+
+use std::time::{Duration, Instant};
+
+use client::Client;
+use process_tests::BadSyncs;
+use rustix::process::Signal;
+use testing::{Cluster, Options};
+
+use crate::faults::{alone, is_root, lead};
+
+const TIMEOUT: Duration = Duration::from_secs(4);
+
+/// Returns a cluster whose leader has just done a write, and a client whose attempts last an election timeout.
+async fn start(splits: &[&str]) -> (Cluster, Client, u64) {
+    let flags = vec![format!("--election-timeout={}s", TIMEOUT.as_secs())];
+    let cluster = Cluster::start(3, Options { flags, ..Options::default() }).await;
+    for key in splits {
+        cluster.split(key).await;
+        cluster.lead_range(key, 1).await;
+    }
+    lead(&cluster, 1).await;
+    let addresses = cluster.nodes.iter().map(|node| node.client_address().to_string());
+    let client =
+        Client::builder(addresses).attempt_timeout(TIMEOUT).deadline(10 * TIMEOUT).connect().await.unwrap();
+    client.put("z", "before").await.unwrap();
+    let leader = cluster.leader().await.node;
+    (cluster, client, leader)
+}
+
+async fn time_of_a_write(client: &Client) -> Duration {
+    let begun = Instant::now();
+    client.put("z", "after").await.unwrap();
+    begun.elapsed()
+}
+
+#[tokio::test]
+async fn a_killed_leader_is_replaced_long_before_the_election_timeout() {
+    let _alone = alone().await;
+    for splits in [&[][..], &["m"]] {
+        let (mut cluster, client, leader) = start(splits).await;
+        cluster.node_mut(leader).kill();
+        let took = time_of_a_write(&client).await;
+        assert!(took < TIMEOUT / 2, "{splits:?}: {took:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_silent_leader_is_replaced_before_the_election_timeout() {
+    let _alone = alone().await;
+    for splits in [&[][..], &["m"]] {
+        let (cluster, client, leader) = start(splits).await;
+        cluster.node(leader).signal(Signal::STOP);
+        let took = time_of_a_write(&client).await;
+        assert!(took < TIMEOUT * 9 / 10, "{splits:?}: {took:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_leader_whose_disk_stalls_for_a_moment_stays() {
+    let _alone = alone().await;
+    if !is_root("a short stall") {
+        return;
+    }
+    let (cluster, client, leader) = start(&[]).await;
+    let term = cluster.leader().await.term;
+    let stalled = BadSyncs::that_wait(cluster.node(leader), TIMEOUT * 8 / 10).await;
+    assert!(time_of_a_write(&client).await >= TIMEOUT * 7 / 10);
+    drop(stalled);
+    assert_eq!(cluster.leader().await.term, term);
+}
