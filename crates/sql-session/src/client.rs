@@ -67,16 +67,3 @@ pub(crate) async fn interruptible<T>(
     })
     .await
 }
-
-/// Lets other tasks run.
-pub(crate) async fn yield_now() {
-    let mut has_yielded = false;
-    poll_fn(|context| {
-        if std::mem::replace(&mut has_yielded, true) {
-            return Poll::Ready(());
-        }
-        context.waker().wake_by_ref();
-        Poll::Pending
-    })
-    .await;
-}

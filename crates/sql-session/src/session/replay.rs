@@ -9,7 +9,6 @@ use sql_types::{Budget, Error, Reservation, Result};
 
 use super::step::{Action, Step, is_conflict};
 use super::{Portals, Session, State};
-use crate::client::yield_now;
 use crate::lock;
 use crate::wire::Replay;
 
@@ -87,7 +86,7 @@ impl Session {
             return Err(sql_txn::conflict());
         };
         loop {
-            yield_now().await;
+            self.identity.client.yield_now().await;
             match transaction.start_over().await {
                 Err(error) if is_conflict(&error) => {}
                 result => break result?,

@@ -7,7 +7,6 @@ use sql_functions::Environment;
 use sql_types::{Result, Value, bail, error};
 
 use super::{Block, Ending, Session};
-use crate::client::yield_now;
 use crate::portal::{Lifetime, Portal, Progress, Rows, Source, Tag};
 use crate::scope::Scope;
 use crate::statement::{Command, Planned, Verb, check_same_result};
@@ -163,7 +162,7 @@ impl Session {
                 if self.output.replay() == Replay::Diverged {
                     return Err(sql_txn::conflict());
                 }
-                yield_now().await;
+                self.identity.client.yield_now().await;
             }
         }
         self.leave(scope);

@@ -8,7 +8,6 @@ use sql_types::{Error, Result, Value};
 
 use super::step::{Action, Script, Step};
 use super::{Block, Ending, Session, Started};
-use crate::client::yield_now;
 use crate::literals::Lifted;
 use crate::portal::{Portal, Progress};
 use crate::reserve;
@@ -91,7 +90,7 @@ impl Session {
         is_last: bool,
     ) -> Result<Option<Ending>> {
         // A long script may never have to wait for the store.
-        yield_now().await;
+        self.identity.client.yield_now().await;
         self.state.began.get_or_insert(self.statement_time);
         if self.state.block == Block::None {
             self.state.block = Block::Implicit;
