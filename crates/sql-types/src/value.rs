@@ -134,11 +134,10 @@ impl Value {
     }
 
     /// Returns the elements of an array, or none for NULL. The array stays shared, so it still counts as used memory.
-    pub fn into_elements(self) -> impl Iterator<Item = Self> {
-        (0..).map_while(move |index| match &self {
-            Self::Array(array) => array.elements.get(index).cloned(),
-            _ => None,
-        })
+    /// Any other value is an internal error.
+    pub fn into_elements(self) -> Result<impl Iterator<Item = Self>> {
+        let length = if self.is_null() { 0 } else { self.as_array()?.elements.len() };
+        Ok((0..length).filter_map(move |index| self.as_array().ok()?.elements.get(index).cloned()))
     }
 
     /// Returns an array whose first subscript is 1.

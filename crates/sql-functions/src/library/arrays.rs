@@ -271,7 +271,7 @@ fn join(call: Call<'_>, arguments: &[Value]) -> Result<Value> {
 }
 
 fn unnest(_: Call<'_>, arguments: &[Value]) -> Result<Rows> {
-    Ok(Box::new(arguments[0].clone().into_elements().map(Ok)))
+    Ok(Box::new(arguments[0].clone().into_elements()?.map(Ok)))
 }
 
 fn subscripts(_: Call<'_>, arguments: &[Value]) -> Result<Rows> {

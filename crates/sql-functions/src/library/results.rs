@@ -42,5 +42,5 @@ pub(super) fn collect(values: impl IntoIterator<Item = Result<Value>>) -> Result
 /// Returns a set that is computed at once. It is kept as an array, so that it counts against the session's memory.
 pub(super) fn rows(call: Call<'_>, values: impl IntoIterator<Item = Result<Value>>) -> Result<Rows> {
     let set = call.environment.admit(Value::array(collect(values)?))?;
-    Ok(Box::new(set.into_elements().map(Ok)))
+    Ok(Box::new(set.into_elements()?.map(Ok)))
 }

@@ -128,6 +128,6 @@ fn null_if_missing(result: Result<Value>) -> Result<Value> {
 /// Returns the elements of an array with their positions, from 1.
 fn expand_array(call: Call<'_>, arguments: &[Value]) -> Result<Rows> {
     let columns = [("x", call.arguments[0].element().unwrap_or(Type::TEXT)), ("n", Type::INT4)];
-    let numbered = arguments[0].clone().into_elements().zip(1..);
+    let numbered = arguments[0].clone().into_elements()?.zip(1..);
     Ok(Box::new(numbered.map(move |(element, number)| Ok(record(&columns, [element, Value::Int(number)])))))
 }
