@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use proto::admin::v1::{DrainNodeRequest, Placement, SetLayoutRequest};
 
 use crate::Cluster;
+use crate::process::wait_within;
 
 /// Time limit for moves. Each needs a snapshot, and on a busy machine those only get what the load leaves.
 pub(crate) const MOVES: Duration = Duration::from_secs(120);
@@ -24,11 +25,14 @@ impl Cluster {
     pub async fn set_replication(&self, copies: u32) {
         let request = SetLayoutRequest { replication: Some(copies), ..SetLayoutRequest::default() };
         self.ask_all("the layout is set", async |mut node| node.set_layout(request.clone()).await).await;
-        let begun = Instant::now();
-        while self.leader().await.placement.is_some_and(|placement| placement.replication != copies) {
-            assert!(begun.elapsed() < MOVES, "the leader does not plan for {copies} copies");
-            tokio::time::sleep(POLL).await;
-        }
+        wait_within(MOVES, "the leader drops its earlier plan", async || {
+            self.leader()
+                .await
+                .placement
+                .is_none_or(|placement| placement.replication == copies)
+                .then_some(())
+        })
+        .await;
     }
 
     /// Starts to move all ranges off a member.
