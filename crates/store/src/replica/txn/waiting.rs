@@ -84,12 +84,12 @@ impl Waiters {
 
     /// Routes the requests again whose obstacle is gone, the oldest first.
     pub(super) fn wake(&mut self, is_gone: impl Fn(Obstacle) -> bool, out: &mut Outbox) {
+        let mut woken = Vec::new();
         for (_, mut calls) in self.by_obstacle.extract_if(.., |obstacle, _| is_gone(*obstacle)) {
-            self.count -= calls.len();
-            self.bytes -= calls.iter().map(|call| call.request.size()).sum::<usize>();
             calls.sort_by_key(Call::priority);
-            out.returned.append(&mut calls);
+            woken.append(&mut calls);
         }
+        out.returned.extend(self.released(woken));
     }
 
     /// Removes some of the requests that wait for an obstacle.
@@ -99,9 +99,7 @@ impl Waiters {
         if !others.is_empty() {
             self.by_obstacle.insert(obstacle, others);
         }
-        self.count -= calls.len();
-        self.bytes -= calls.iter().map(|call| call.request.size()).sum::<usize>();
-        calls
+        self.released(calls)
     }
 
     pub(super) fn remove(&mut self, is_meant: impl Fn(&Call) -> bool) -> Vec<Call> {
@@ -110,9 +108,14 @@ impl Waiters {
             removed.extend(calls.extract_if(.., |call| is_meant(call)));
             !calls.is_empty()
         });
-        self.count -= removed.len();
-        self.bytes -= removed.iter().map(|call| call.request.size()).sum::<usize>();
-        removed
+        self.released(removed)
+    }
+
+    /// Frees the room of requests that no longer wait, and returns them.
+    fn released(&mut self, calls: Vec<Call>) -> Vec<Call> {
+        self.count -= calls.len();
+        self.bytes -= calls.iter().map(|call| call.request.size()).sum::<usize>();
+        calls
     }
 }
 
