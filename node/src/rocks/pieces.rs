@@ -43,9 +43,8 @@ impl Pieces {
         self.table
     }
 
-    /// Returns the free space that one compaction can take. For the youngest level, this includes twice as many files
-    /// as are normally merged, because memtables are at most half as large as tables. If there are more, `Space`
-    /// counts the actual sizes.
+    /// Returns the free space that one compaction can take. For the youngest level, this covers the next level and at
+    /// least eight files. If there are more, `Space` counts the actual sizes.
     #[must_use]
     pub const fn compaction(self) -> usize {
         2 * OVERLAP * self.table
