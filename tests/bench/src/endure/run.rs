@@ -122,15 +122,16 @@ impl Sample {
     }
 
     fn line(&self) -> String {
+        let failures: String =
+            self.puts.failures.iter().map(|(kind, count)| format!("  {count} x {kind}")).collect();
         format!(
-            "{:5.0} s {:7.0} puts/s  p99 {:>7} ms  disk {:5} MiB  memory {:4} MiB  largest range {:4} MiB  {} errors",
+            "{:5.0} s {:7.0} puts/s  p99 {:>7} ms  disk {:5} MiB  memory {:4} MiB  largest range {:4} MiB{failures}",
             self.seconds,
             self.puts.operations_per_second,
             as_millis(self.puts.p99_micros),
             self.disk_bytes >> 20,
             self.puts.rss_bytes >> 20,
             self.largest_range_bytes >> 20,
-            self.puts.errors(),
         )
     }
 }
