@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -17,7 +17,8 @@ use tonic::{Request, Response, Status, Streaming};
 #[derive(Clone, Default, Debug)]
 pub struct StandIn {
     keys: Arc<Mutex<BTreeMap<Bytes, (Bytes, u64)>>>,
-    stall: Option<(Instant, Duration)>,
+    stall: Option<(Duration, Duration)>,
+    first_request: Arc<OnceLock<Instant>>,
     /// Number of items in each message that arrived on a batch stream.
     pub batches: Arc<Mutex<Vec<usize>>>,
 }
@@ -32,16 +33,17 @@ impl StandIn {
         address
     }
 
-    /// Creates a node that stalls for `length`, starting `after` from now.
+    /// Creates a node that stalls for `length`, starting `after` its first request.
     pub fn stalled(after: Duration, length: Duration) -> Self {
-        StandIn { stall: Some((Instant::now() + after, length)), ..StandIn::default() }
+        StandIn { stall: Some((after, length)), ..StandIn::default() }
     }
 
     async fn wait(&self) {
-        if let Some((begin, length)) = self.stall
-            && Instant::now() >= begin
+        let first = *self.first_request.get_or_init(Instant::now);
+        if let Some((after, length)) = self.stall
+            && first.elapsed() >= after
         {
-            tokio::time::sleep_until((begin + length).into()).await;
+            tokio::time::sleep_until((first + after + length).into()).await;
         }
     }
 
