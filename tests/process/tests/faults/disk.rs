@@ -27,6 +27,12 @@ async fn answers_nothing(node: &NodeProcess) {
     assert!(answer.is_err(), "a node without its data answered {answer:?}");
 }
 
+/// The store knows it first. Until the readiness shows it too, the node may still forward writes to the leader.
+async fn has_lost_disk(node: &NodeProcess) -> Option<()> {
+    let status = node.status().await?;
+    (status.state() == NodeState::LostDisk && status.not_ready_reason.contains("the disk lost")).then_some(())
+}
+
 fn others(of: u64) -> Vec<u64> {
     (1..=3).filter(|node| *node != of).collect()
 }
@@ -72,11 +78,8 @@ async fn a_node_with_a_rolled_back_disk_does_not_rejoin() {
     fs::remove_dir_all(&data).unwrap();
     fs::rename(&older, &data).unwrap();
     node.start();
-    wait_until("the node learns that its disk lost data", async || {
-        let status = cluster.node(lost).status().await?;
-        (status.state() == NodeState::LostDisk).then_some(())
-    })
-    .await;
+    wait_until("the node learns that its disk lost data", async || has_lost_disk(cluster.node(lost)).await)
+        .await;
     let begun = Instant::now();
     while begun.elapsed() < WATCHED {
         answers_nothing(cluster.node(lost)).await;
@@ -87,8 +90,7 @@ async fn a_node_with_a_rolled_back_disk_does_not_rejoin() {
     node.kill();
     node.start();
     wait_until("the node remembers that its disk lost data", async || {
-        let status = cluster.node(lost).status().await?;
-        (status.state() == NodeState::LostDisk).then_some(())
+        has_lost_disk(cluster.node(lost)).await
     })
     .await;
     answers_nothing(cluster.node(lost)).await;
