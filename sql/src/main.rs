@@ -29,8 +29,9 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 /// The stack of a thread, in bytes. Parsing, binding and running a statement recurse as deeply as it is nested. Only the
 /// part that has been used takes memory.
 const STACK_BYTES: usize = 64 << 20;
-/// How many threads there may be beyond one for each core, so that long computations do not hold up other sessions.
-const SPARE_THREADS: usize = 4;
+/// The range of the number of threads beyond one for each core. Each long computation takes one, so that it does not hold
+/// up other sessions. Once all are taken, sessions wait for each other.
+const SPARE_THREADS: (usize, usize) = (4, 64);
 
 fn main() -> ExitCode {
     let args = match Args::try_parse() {
@@ -58,9 +59,10 @@ fn main() -> ExitCode {
 }
 
 fn run(args: Args) -> Result<(), Failure> {
+    let spare_threads = (args.memory_bytes / STACK_BYTES).clamp(SPARE_THREADS.0, SPARE_THREADS.1);
     let workers = Builder::new_multi_thread()
         .thread_stack_size(STACK_BYTES)
-        .max_blocking_threads(SPARE_THREADS)
+        .max_blocking_threads(spare_threads)
         .enable_all()
         .build()?;
     // Signals and cancel requests have this thread to themselves, since statements may keep all others busy.

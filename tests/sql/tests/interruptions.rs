@@ -78,7 +78,8 @@ async fn slow_statements_starve_nobody_and_can_be_canceled() {
 
 #[tokio::test]
 async fn long_computations_leave_a_thread_for_cancel_requests() {
-    let (_cluster, gateway) = Gateway::with_node(&[]).await;
+    // With this memory, there are four spare threads.
+    let (_cluster, gateway) = Gateway::with_node(&["--memory-bytes", "256MiB"]).await;
     let count = std::thread::available_parallelism().unwrap().get().min(32) + 8;
     let mut busy = join_all((0..count).map(|_| gateway.connect())).await;
     for connection in &mut busy {
