@@ -38,8 +38,9 @@ spec:
   # priorityClassName: important
   raft:
     # For distant zones: set the heartbeat to about the longest round trip, and the timeout to at least five times that.
+    # With a timeout set, not even a leader that has crashed is replaced sooner.
     heartbeat: 100ms
-    electionTimeout: 1s
+    # electionTimeout: 1s
   # Use ReadIndex if clocks are unreliable, for example on hypervisors that suspend machines. Each read then needs a
   # round of messages.
   readMode: Lease

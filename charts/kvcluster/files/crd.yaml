@@ -804,8 +804,8 @@ spec:
                   electionTimeout:
                     description: |-
                       Minimum time without a heartbeat before a follower starts an election, as in `1s`. Each election picks a random
-                      timeout between this and twice this. Followers also refuse to vote for another leader for this long, which is
-                      what makes leases safe. Default: 1s.
+                      timeout between this and twice this. If this is set, followers also refuse to vote for another leader for this
+                      long. Default: 1s, but a leader that is found to be down is replaced sooner.
                     maxLength: 32
                     type: string
                     x-kubernetes-validations:

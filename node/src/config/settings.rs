@@ -118,7 +118,8 @@ settings! {
     read_mode: ReadMode = ReadMode::Lease;
     /// Interval between heartbeats of the leader.
     heartbeat: Duration = Duration::from_millis(100);
-    /// Minimum time without a leader before a node starts an election; the maximum is twice as long.
+    /// Time without a leader after which a node starts an election, chosen at random up to twice as long. A leader
+    /// that refuses connections, or answers nothing for six tenths of this time, is replaced sooner.
     election_timeout: Duration = Duration::from_secs(1);
     /// How long followers promise the leader not to vote for another node, which allows leases. A leader that dies
     /// is not replaced before that. At most `election_timeout`. Default: three heartbeats, or more with a larger drift

@@ -40,8 +40,8 @@ pub struct RaftTimings {
     pub heartbeat: Option<Duration>,
 
     /// Minimum time without a heartbeat before a follower starts an election, as in `1s`. Each election picks a random
-    /// timeout between this and twice this. Followers also refuse to vote for another leader for this long, which is
-    /// what makes leases safe. Default: 1s.
+    /// timeout between this and twice this. If this is set, followers also refuse to vote for another leader for this
+    /// long. Default: 1s, but a leader that is found to be down is replaced sooner.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "time")]
     #[x_kube(
