@@ -21,8 +21,9 @@ use crate::types::FIRST_RANGE;
 
 /// The number of replicas that are prefetched into the CPU cache together.
 const WARM: usize = 8;
-/// The wall clock counts as set if, between two inputs, it moves this much more or less than the monotonic clock.
-const JUMP: Duration = Duration::from_millis(100);
+/// The wall clock counts as set if, between two inputs, it moves more or less than the monotonic clock by the drift margin
+/// of a lease. That is kept within these bounds: smaller differences arise just from reading the clocks.
+const JUMP: (Duration, Duration) = (Duration::from_millis(10), Duration::from_millis(100));
 
 impl<L: LogReader, E: Engine> Store<L, E> {
     /// Takes an envelope from a peer.
@@ -248,7 +249,8 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         let back = now.wall_millis < self.last.wall_millis;
         let apart = if back { wall + elapsed } else { wall.abs_diff(elapsed) };
         self.last = Now { time: self.last.time.max(now.time), ..now };
-        if apart > JUMP {
+        let margin = || self.settings.raft.promise * self.settings.raft.drift_margin_percent / 100;
+        if apart > JUMP.0 && apart > margin().min(JUMP.1) {
             self.counters.clock_jumps += 1;
             self.each(now, |replica, _| replica.clock_jumped(now));
         }

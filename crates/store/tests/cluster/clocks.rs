@@ -33,3 +33,18 @@ fn setting_the_wall_clock_voids_the_lease() {
     assert_eq!(store.status(now).counters.clock_jumps, 1);
     assert!(!store.replica_status(now, FIRST_RANGE).unwrap().raft.lease);
 }
+
+/// A machine that is paused may miss that time on its monotonic clock, but not on its wall clock.
+#[test]
+fn a_jump_by_more_than_the_drift_margin_counts() {
+    let mut world = World::new(14, 3);
+    // Promises of 200 ms have a margin of 20 ms.
+    let jumps = [15, 25].map(|millis| {
+        world.nodes[0].offset += millis;
+        let now = world.now(0);
+        let store = world.nodes[0].store.as_mut().unwrap();
+        store.tick(now);
+        store.status(now).counters.clock_jumps
+    });
+    assert_eq!(jumps, [0, 1]);
+}
