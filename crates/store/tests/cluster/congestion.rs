@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
-use store::command::request::{Consistency, RequestError};
+use store::command::request::{Consistency, Request, RequestError};
 
+use crate::cluster::node::id;
 use crate::cluster::world::World;
-use crate::cluster::{get, put, value};
+use crate::cluster::{get, put, value, written};
 
 fn cluster() -> (World, usize) {
     let mut world = World::new(3, 3);
@@ -52,6 +53,23 @@ fn a_follower_takes_no_commands_until_its_compactions_have_caught_up() {
     assert_eq!((after.last, after.term, after.leader), (before.last, before.term, before.leader));
     congest(&mut world, follower, 0);
     world.settle();
+}
+
+#[test]
+fn a_follower_that_takes_no_commands_sends_reads_to_the_leader() {
+    let (mut world, leader) = cluster();
+    let follower = (leader + 1) % 3;
+    congest(&mut world, follower, 100);
+    let timestamp = written(world.done(put("k", "2")));
+    let begun = world.time;
+    let reads = [Consistency::Linearizable, Consistency::Snapshot(timestamp)].map(|level| get("k", level));
+    for request in reads.into_iter().chain([Request::Begin]) {
+        assert_eq!(
+            world.answer(follower, request),
+            Err(RequestError::NotLeader { leader: Some(id(leader)) })
+        );
+    }
+    assert!(world.time.since(begun) < Duration::from_millis(10));
 }
 
 #[test]

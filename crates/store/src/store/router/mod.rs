@@ -13,7 +13,7 @@ use bytes::Bytes;
 use raft::{NodeId, RangeId};
 
 use super::{SetBack, Store};
-use crate::command::request::{Attempt, Call, Request, RequestError, Requester, Token};
+use crate::command::request::{Attempt, Call, Consistency, Request, RequestError, Requester, Token};
 use crate::range::{RangeKind, RangeState};
 use crate::replica::{Now, Replica, SHORT_MILLIS};
 use crate::storage::engine::Engine;
@@ -64,6 +64,9 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         if matches!(call.request, Request::Begin) && self.replicas.is_split() {
             return self.begin(token);
         }
+        if let Some(leader) = self.reads_instead(&call.request) {
+            return self.outbox.refuse(token, RequestError::NotLeader { leader: Some(leader) });
+        }
         let place = self.replicas.system().and_then(|_| call.request.place());
         let Some(range) = place.map_or(Some(FIRST_RANGE), |place| self.replicas.key_owners().find(place))
         else {
@@ -90,6 +93,24 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             Some(result) => self.fail(result),
             None => self.outbox.refuse(token, RequestError::NotLeader { leader: None }),
         }
+    }
+
+    /// Returns the leader if a read would wait in vain here, because this node takes no commands from it now. Followers of
+    /// a split cluster send such reads to the leader anyway.
+    fn reads_instead(&self, request: &Request) -> Option<NodeId> {
+        if !self.throttle.is_stopped() || self.replicas.is_split() {
+            return None;
+        }
+        let first = self.replicas.first()?;
+        let waits = match request {
+            Request::Read(read) => match read.consistency {
+                Consistency::Linearizable | Consistency::Latest => true,
+                Consistency::Snapshot(at) => at > first.state().applied().timestamp,
+                Consistency::Stale(_) => false,
+            },
+            request => matches!(request, Request::Begin),
+        };
+        first.leader().filter(|_| waits && !first.leads())
     }
 
     /// Returns whether a `Settle` has gone to `range` although its write was done in another one, so that the answer
