@@ -1,6 +1,6 @@
 //! Node liveness: which other nodes are alive, according to their [`Alive`] messages.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use raft::{Boot, MAX_MEMBERS, NodeId, Peer, Time};
@@ -11,8 +11,8 @@ use crate::command::control::Alive;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Liveness {
     live: BTreeMap<NodeId, LiveNode>,
-    /// The nodes that were found to be down, and have not been heard since.
-    suspected: BTreeSet<NodeId>,
+    /// The nodes that were found to be down, and have not been heard since, with when they were last heard.
+    suspected: BTreeMap<NodeId, Time>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -38,19 +38,22 @@ impl Liveness {
 
     /// Notes that a node seems to be down. Returns whether it was alive until now.
     pub(crate) fn suspect(&mut self, node: NodeId) -> bool {
-        let was_alive = self.live.remove(&node).is_some();
-        if was_alive {
-            // Nodes that have left the cluster never return.
-            if self.suspected.len() >= MAX_MEMBERS {
-                self.suspected.pop_first();
-            }
-            self.suspected.insert(node);
+        let Some(LiveNode { at, .. }) = self.live.remove(&node) else { return false };
+        // Nodes that have left the cluster never return.
+        if self.suspected.len() >= MAX_MEMBERS {
+            self.suspected.pop_first();
         }
-        was_alive
+        self.suspected.insert(node, at);
+        true
     }
 
     pub(crate) fn suspected(&self) -> impl Iterator<Item = NodeId> {
-        self.suspected.iter().copied()
+        self.suspected.keys().copied()
+    }
+
+    /// Returns when a node that seems to be down was last heard.
+    pub(crate) fn suspected_since(&self, node: NodeId) -> Option<Time> {
+        self.suspected.get(&node).copied()
     }
 
     /// Lets time pass, and returns whether a node has now been silent for longer than `timeout`.

@@ -79,3 +79,18 @@ fn a_node_that_was_just_heard_keeps_its_quiescent_ranges() {
     (0..3).filter(|at| *at != leader).for_each(|at| tell(&mut world, at, leader, PROMISE));
     assert!(world.is_quiescent());
 }
+
+#[test]
+fn a_quiescent_leader_that_wrongly_suspects_its_followers_keeps_leading() {
+    let mut world = cluster(&["b"]);
+    world.until("quiescence", World::is_quiescent);
+    world.pass_millis(500);
+    let leader = world.leader().unwrap();
+    let terms = |world: &World| Vec::from_iter(world.ranges(leader).iter().map(|of| of.raft.term));
+    let before = terms(&world);
+    let now = world.now(leader);
+    let store = world.nodes[leader].store.as_mut().unwrap();
+    (0..3).filter(|at| *at != leader).for_each(|at| store.suspect(now, id(at), Duration::ZERO));
+    world.pass_millis(1_000);
+    assert_eq!(terms(&world), before);
+}

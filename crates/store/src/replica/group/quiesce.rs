@@ -13,7 +13,11 @@ impl Replica {
     pub(in crate::replica) fn wake<L, E>(&mut self, context: &Context<'_, L, E>) {
         if self.quiescence.wake(context.now.time, context.settings) {
             let (now, liveness) = (context.now.time, &context.peers.liveness);
-            self.group.resume(now, |node| liveness.heard_at(node));
+            // A suspicion may be wrong, so it must not make a leader step down before the election timeout.
+            let leads = self.leads();
+            let heard_at =
+                |node| liveness.heard_at(node).or(liveness.suspected_since(node).filter(|_| leads));
+            self.group.resume(now, heard_at);
             liveness.suspected().for_each(|node| self.group.suspect(now, node));
         }
     }

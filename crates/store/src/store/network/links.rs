@@ -99,7 +99,7 @@ impl Links {
         control_messages: &mut Vec<(Target, ControlMessage)>,
     ) {
         let (heartbeat, timeout) = (settings.raft.heartbeat, settings.raft.election_timeout);
-        // The detour should be there before anybody calls an election.
+        // The detour should be there before an election timeout. If connections are refused, an election may come first.
         let patience = (timeout / 2).max(2 * heartbeat);
         self.heard.retain(|_, (_, silence)| {
             *silence += heartbeat;
