@@ -49,6 +49,18 @@ async fn slow_statements_time_out() {
 }
 
 #[tokio::test]
+async fn timeout_stops_a_single_long_call() {
+    let (_cluster, gateway) = Gateway::with_node(&[]).await;
+    let mut connection = gateway.connect().await;
+    connection.rows("SET statement_timeout = '100ms'").await;
+    for function in ["gcd", "lcm"] {
+        let sql = format!("SELECT {function}(7::numeric ^ 150000, 3::numeric ^ 270000)");
+        let answer = timeout(Duration::from_secs(3), connection.query(&sql)).await.expect(function);
+        assert_eq!(answer.state(), Some("57014"), "{function}");
+    }
+}
+
+#[tokio::test]
 async fn timeout_stops_binding_and_planning() {
     let (_cluster, gateway) = Gateway::with_node(&[]).await;
     let mut connection = gateway.connect().await;

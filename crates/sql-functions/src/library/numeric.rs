@@ -41,8 +41,12 @@ pub(super) const FUNCTIONS: &[Function] = &[
     binary!("pow", Numeric::pow),
     binary!("power", Numeric::pow),
     binary!("log", |base, number| number.log(base)),
-    binary!("gcd", |a, b| Ok(a.gcd(b))),
-    binary!("lcm", Numeric::lcm),
+    Function::scalar("gcd", &[NUMERIC, NUMERIC], NUMERIC, |call, a| {
+        a[0].as_numeric()?.gcd(a[1].as_numeric()?, || call.environment.check_interrupt()).map(Value::Numeric)
+    }),
+    Function::scalar("lcm", &[NUMERIC, NUMERIC], NUMERIC, |call, a| {
+        a[0].as_numeric()?.lcm(a[1].as_numeric()?, || call.environment.check_interrupt()).map(Value::Numeric)
+    }),
     unary!("+", |number| Ok(number.clone())),
     unary!("-", |number| Ok(number.neg())),
     unary!("@", |number| Ok(number.abs())),

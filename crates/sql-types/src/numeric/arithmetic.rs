@@ -8,6 +8,8 @@ use crate::{Error, Result, error};
 
 /// The largest scale of a result that is not exact.
 pub(super) const MAX_INEXACT_SCALE: i64 = 1000;
+/// The greatest common divisor of smaller numbers takes only milliseconds.
+const CHECKED_BITS: u64 = 4096;
 
 impl Numeric {
     /// Returns the number with the other sign.
@@ -145,21 +147,24 @@ impl Numeric {
             .with_detail(format!("A field with precision {precision}, scale {scale} {problem}.")))
     }
 
-    /// Returns the greatest common divisor, with the larger scale of the two.
-    #[must_use]
-    pub fn gcd(&self, other: &Self) -> Self {
-        let (Some(a), Some(b)) = (self.as_decimal(), other.as_decimal()) else { return Self::NAN };
+    /// Returns the greatest common divisor, with the larger scale of the two. For large numbers that takes seconds, so it
+    /// calls `check_interrupt` in between.
+    pub fn gcd(&self, other: &Self, check_interrupt: impl Fn() -> Result<()>) -> Result<Self> {
+        let (Some(a), Some(b)) = (self.as_decimal(), other.as_decimal()) else { return Ok(Self::NAN) };
         let (mut a, mut b, scale) = align(a, b);
         while !b.is_zero() {
+            if b.bits() > CHECKED_BITS {
+                check_interrupt()?;
+            }
             let rest = a % &b;
             a = std::mem::replace(&mut b, rest);
         }
-        Self::new(a.abs(), scale)
+        Ok(Self::new(a.abs(), scale))
     }
 
     /// Returns the least common multiple, with the larger scale of the two.
-    pub fn lcm(&self, other: &Self) -> Result<Self> {
-        let divisor = self.gcd(other);
+    pub fn lcm(&self, other: &Self, check_interrupt: impl Fn() -> Result<()>) -> Result<Self> {
+        let divisor = self.gcd(other, check_interrupt)?;
         if divisor.is_zero() {
             return Ok(divisor);
         }
