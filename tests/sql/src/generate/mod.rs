@@ -61,7 +61,14 @@ pub async fn run(oracle: &Oracle, seed: u64, tally: &mut Tally) {
         let protocol = generator.pick(&[Protocol::Simple, Protocol::Text, Protocol::Binary]);
         tally.statements += 1;
         match pair.compare(&sql, protocol).await {
-            Ok(answer) if answer.failure.is_some() => tally.failed += 1,
+            Ok(answer) if answer.failure.is_some() => {
+                tally.failed += 1;
+                // PostgreSQL stops at the row that fails, while kv-sql has numbered the later ones too.
+                if sql.starts_with("INSERT INTO numbered (a) SELECT") {
+                    let reset = pair.compare("SELECT setval('numbered_id_seq', 40)", protocol).await;
+                    tally.differences.extend(reset.err());
+                }
+            }
             Ok(answer) => tally.with_rows += usize::from(!answer.rows.is_empty()),
             Err(_)
                 if sql.ends_with(grammar::CONSTANT)
