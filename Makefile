@@ -41,7 +41,7 @@ bench-measures: ## briefly measure failover, overload, a new learner and memory 
 	@dev/bench memory --keys 200000
 
 bench-full: ## run all benchmarks in full length: about a day (root)
-	@dev/bench compare --full --runs 5 --seconds 60 --warm-up 10 --plot docs/throughput-latency.svg
+	@dev/bench compare --full --runs 5 --seconds 60 --warm-up 10 --plot $${TMPDIR:-/tmp}/throughput-latency.svg
 	@dev/bench compare --sync-delay 1000
 	@dev/bench bank --runs 3
 	@dev/bench failover
