@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
+use store::command::request::Consistency;
+
 use crate::cluster::node::id;
 use crate::cluster::world::World;
-use crate::cluster::{put, written};
+use crate::cluster::{get, put, written};
 
 /// Three heartbeats, where an election timeout has ten.
 const PROMISE: Duration = Duration::from_millis(60);
@@ -88,9 +90,14 @@ fn a_quiescent_leader_that_wrongly_suspects_its_followers_keeps_leading() {
     let leader = world.leader().unwrap();
     let terms = |world: &World| Vec::from_iter(world.ranges(leader).iter().map(|of| of.raft.term));
     let before = terms(&world);
-    let now = world.now(leader);
-    let store = world.nodes[leader].store.as_mut().unwrap();
-    (0..3).filter(|at| *at != leader).for_each(|at| store.suspect(now, id(at), Duration::ZERO));
+    // The followers are silent for less than an election timeout.
+    let followers = (0..3).filter(|at| *at != leader);
+    world.cut.extend(followers.clone().map(|at| (at, leader)));
+    world.pass_millis(10);
+    followers.for_each(|at| tell(&mut world, leader, at, Duration::ZERO));
+    world.request(leader, get("k", Consistency::Linearizable));
+    world.pass_millis(120);
+    world.cut.clear();
     world.pass_millis(1_000);
     assert_eq!(terms(&world), before);
 }
