@@ -5,10 +5,10 @@
 
 use crate::action::{Action, Change};
 use crate::canary::{Canary, planted};
-use crate::members::{MOST_CHANGES, Members};
+use crate::members::{MOST_CHANGES, Members, voters_of};
 use crate::observed::{MemberView, Observed, Role};
 use crate::plan::Step;
-use crate::repair;
+use crate::{grow, repair};
 
 /// Takes a member back if too few would remain without it.
 pub(crate) fn cancel(observed: &Observed, members: &Members<'_>) -> Step {
@@ -36,8 +36,14 @@ pub(crate) fn finish(observed: &Observed, members: &Members<'_>) -> Step {
         let is_empty = !observed.holds_ranges(member.node) || planted(Canary::RemovalStarves);
         member.node != view.leader && (is_empty || member.role == Role::Voter)
     };
-    let due = members.decommissioning().filter(is_due).take(MOST_CHANGES);
-    let changes: Vec<Change> = due.map(|member| Change::Remove(member.node)).collect();
+    // The spec may ask for more voters than when the removal began. Then a learner has to take the vote first.
+    let lacks_voters = members.staying_voters().len() < voters_of(observed.spec.replicas);
+    let (needed, spare): (Vec<_>, Vec<_>) = (members.decommissioning().filter(is_due))
+        .partition(|member| lacks_voters && member.role == Role::Voter && member.answers);
+    let changes: Vec<Change> = match (needed.first(), grow::next_voters(observed, members, 1).first()) {
+        (Some(old), Some(new)) => vec![Change::Promote(*new), Change::Remove(old.node)],
+        _ => spare.iter().take(MOST_CHANGES).map(|member| Change::Remove(member.node)).collect(),
+    };
     if changes.is_empty() {
         return Step::Done;
     }

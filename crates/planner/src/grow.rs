@@ -49,16 +49,10 @@ fn promote(observed: &Observed, members: &Members<'_>, view: &LeaderView) -> Ste
     let wanted = voters_of(observed.spec.replicas);
     let voters = members.voters();
     let missing = wanted.saturating_sub(voters);
-    let stays = |member: &&MemberView| {
-        !observed.is_leaving(member.node) && !repair::is_being_removed(observed, member)
-    };
-    let learners = || members.staying().filter(|member| member.role == Role::Learner).filter(stays);
-    let is_able =
-        |member: &&MemberView| (member.caught_up || planted(Canary::PromotedEarly)) && member.answers;
-    let able: Vec<&MemberView> = learners().filter(is_able).collect();
     let step = if voters.is_multiple_of(2) || planted(Canary::EvenVoters) { 1 } else { 2 };
-    if missing >= step && able.len() >= step {
-        let changes = furthest(observed, members, able, step).into_iter().map(Change::Promote).collect();
+    let new = next_voters(observed, members, step);
+    if missing >= step && new.len() == step {
+        let changes = new.into_iter().map(Change::Promote).collect();
         let why = format!("there should be {wanted} voters, and there are {voters}");
         return Step::Act(
             Action::ChangeMembers { planned_on: view.configuration_at, changes, gone: false },
@@ -67,20 +61,28 @@ fn promote(observed: &Observed, members: &Members<'_>, view: &LeaderView) -> Ste
     }
     // Splits and moves leave replicas behind for a moment, which only matters before a promotion.
     let is_awaited = |member: &&MemberView| !member.caught_up && (missing > 0 || !observed.is_split());
-    match learners().find(is_awaited) {
+    match candidates(observed, members).find(is_awaited) {
         Some(MemberView { node, .. }) => Step::Wait(format!("waiting for member {node} to catch up")),
         None if missing > 0 && !members.lacks_one() => Step::Wait("waiting for learners".to_owned()),
         None => Step::Done,
     }
 }
 
-/// Chooses this many learners, each as far as possible from the voters and from those chosen before it.
-fn furthest<'a>(
-    observed: &Observed,
-    members: &Members<'a>,
-    mut learners: Vec<&'a MemberView>,
-    count: usize,
-) -> Vec<NodeId> {
+/// Returns the learners that stay.
+fn candidates<'a>(observed: &Observed, members: &Members<'a>) -> impl Iterator<Item = &'a MemberView> {
+    members.staying().filter(|member| {
+        member.role == Role::Learner
+            && !observed.is_leaving(member.node)
+            && !repair::is_being_removed(observed, member)
+    })
+}
+
+/// Chooses up to this many learners that can vote now, each as far as possible from the voters and from those chosen
+/// before it.
+pub(crate) fn next_voters(observed: &Observed, members: &Members<'_>, count: usize) -> Vec<NodeId> {
+    let is_able =
+        |member: &&MemberView| (member.caught_up || planted(Canary::PromotedEarly)) && member.answers;
+    let mut learners: Vec<&MemberView> = candidates(observed, members).filter(is_able).collect();
     let (mut voters, mut chosen) = (members.staying_voters(), Vec::new());
     while chosen.len() < count {
         let crowding = |at: &usize| {

@@ -273,3 +273,18 @@ fn surplus_learners_wait_for_a_voter_that_is_being_replaced() {
         [Event::Replace(18), Event::Scale(7), Event::Wipe(2), Event::Plan { performed_twice: false }];
     run(&Case { replicas: 20, begun: true, is_split: true, zones: "", events: events.into() }).unwrap();
 }
+
+#[test]
+fn a_voter_whose_removal_has_begun_keeps_its_vote_if_the_cluster_has_been_scaled_up_since() {
+    let plan = Event::Plan { performed_twice: false };
+    let cached = |fresh| Event::PlanThroughCaches { fresh, leader: Leader::Now, performed_twice: false };
+    let events = [
+        &[Event::Depose, Event::NextLeaderLacksIt(true), Event::Replace(20), Event::Doom(3), Event::Scale(1)]
+            [..],
+        &[cached([false, true, false]), cached([false, false, true]), plan, Event::Orphan],
+        &[Event::CommitsSlowly(true), Event::Wipe(3), plan, plan, Event::Damage(5), plan, plan, plan],
+        // The removal of member 5 has been recorded, but its demotion is lost with the leader.
+        &[Event::Scale(5), Event::Depose],
+    ];
+    run(&Case { replicas: 20, begun: true, is_split: true, zones: "ab", events: events.concat() }).unwrap();
+}
