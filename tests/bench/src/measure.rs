@@ -117,9 +117,7 @@ impl Measured {
             self.client_cpu_micros,
             self.server_cpu_micros.iter().map(|micros| format!("{micros:.1}")).collect::<Vec<_>>().join("+"),
         );
-        for (kind, count) in &self.failures {
-            line += &format!("  {count} x {kind}");
-        }
+        line += &list_failures(&self.failures);
         if self.missing > 0 {
             line += &format!("  {} incomplete reads", self.missing);
         }
@@ -164,6 +162,11 @@ impl Spread {
         // For an even number of figures, the median is the mean of the two in the middle.
         Spread { median: f64::midpoint(at(last / 2), at(last.div_ceil(2))), least: at(0), most: at(last) }
     }
+}
+
+/// Returns the failures by kind, for the end of a line.
+pub(crate) fn list_failures(failures: &BTreeMap<impl std::fmt::Display, u64>) -> String {
+    failures.iter().map(|(kind, count)| format!("  {count} x {kind}")).collect()
 }
 
 #[cfg(test)]

@@ -22,6 +22,7 @@ use crate::cluster::{Setup, System};
 use crate::error::BenchError;
 use crate::json::save;
 use crate::link::Protocol;
+use crate::measure::list_failures;
 
 /// The default of `--ranges`.
 const MANY: usize = 16;
@@ -131,8 +132,7 @@ impl BankOptions {
             for (bed, side) in &mut sides {
                 tokio::time::sleep(SETTLE).await;
                 let run = run::run(&mut beds[*bed], side.protocol, Arc::clone(&chooser), self, seed).await?;
-                let failures: String =
-                    run.failures.iter().map(|(kind, count)| format!("  {count} x {kind}")).collect();
+                let failures = list_failures(&run.failures);
                 println!("  {:<34} {:7.0} transfers/s{failures}", side.name(), run.transfers_per_second);
                 side.runs.push(run);
             }

@@ -12,7 +12,7 @@ use crate::disk;
 use crate::error::BenchError;
 use crate::link::Protocol;
 use crate::load::Load;
-use crate::measure::{Measured, as_millis};
+use crate::measure::{Measured, as_millis, list_failures};
 use crate::process::until_calm;
 use crate::workload::Workload;
 
@@ -122,8 +122,7 @@ impl Sample {
     }
 
     fn line(&self) -> String {
-        let failures: String =
-            self.puts.failures.iter().map(|(kind, count)| format!("  {count} x {kind}")).collect();
+        let failures = list_failures(&self.puts.failures);
         format!(
             "{:5.0} s {:7.0} puts/s  p99 {:>7} ms  disk {:5} MiB  memory {:4} MiB  largest range {:4} MiB{failures}",
             self.seconds,
