@@ -139,8 +139,7 @@ where
         databases: Arc::clone(&databases),
     };
 
-    let cores = cpu_limit();
-    let (sharing, pool) = Sharing::start(threads, cores, Arc::clone(&shared.counters))?;
+    let (sharing, pool) = Sharing::start(threads, cpu_limit(), Arc::clone(&shared.counters))?;
     let store_loop = StoreLoop {
         store,
         log: Owner(Arc::clone(&batches)),
@@ -152,7 +151,7 @@ where
         waiting: Waiting::new(),
         pulse: Arc::clone(&turns),
         meter: LoadMeter::new(&shared.counters),
-        cpu: CpuMeter::new(cores),
+        cpu: CpuMeter::default(),
         congestion: CongestionMeter::new(&databases),
         sharing,
         shared: shared.clone(),
