@@ -17,7 +17,7 @@ use crate::query::ReadFrom;
 use crate::routes::Routes;
 
 /// The maximum number of addresses taken from answers, so that these cannot make a client open any number of
-/// connections. No cluster has more members.
+/// connections. A larger cluster only names its first members in routes.
 pub(crate) const MAX_LINKS: usize = 64;
 
 #[derive(Debug)]
@@ -161,6 +161,8 @@ impl Router {
         let known = answer.members.iter().filter(|member| !member.client_address.is_empty());
         let mut wanted: HashSet<&str> = self.endpoints.iter().map(String::as_str).collect();
         wanted.extend(known.clone().map(|member| member.client_address.as_str()).take(MAX_LINKS));
+        let named = known.clone().find(|member| member.node == answer.leader);
+        wanted.extend(named.map(|named| named.client_address.as_str()));
         view.links.retain(|link| wanted.contains(link.address()));
         let before = view.links.len();
         for address in wanted {
@@ -170,7 +172,6 @@ impl Router {
             // Asks the new nodes at once, because the addresses that other nodes name may be wrong.
             self.doubt.notify_one();
         }
-        let named = known.clone().find(|member| member.node == answer.leader);
         view.leader = named.and_then(|named| self.link(&mut view, &named.client_address)).or(leader);
         let link = |address: &str| view.links.iter().find(|link| link.address() == address).cloned();
         let members = answer.members.iter().take(MAX_LINKS);
@@ -198,7 +199,7 @@ impl Router {
     /// Follows a node's hint that the leader is at this address.
     pub(crate) fn redirected(&self, address: &str) {
         let mut view = self.write();
-        if view.links.len() < MAX_LINKS {
+        if view.links.len() < MAX_LINKS || view.links.iter().any(|link| link.address() == address) {
             view.leader = self.link(&mut view, address);
         }
     }
@@ -290,6 +291,21 @@ mod tests {
         assert_eq!(addresses(&router), ["a:1", "b:1"]);
         let asked: Vec<_> = (0..2).map(|_| router.route(ReadFrom::Leader, None, now)).collect();
         assert_ne!(asked[0].address(), asked[1].address());
+    }
+
+    #[tokio::test]
+    async fn the_link_to_the_leader_of_a_large_cluster_is_kept() {
+        let (router, now) = (router(&["node-1:1"]), Instant::now());
+        let members: Vec<_> = (1..=100).map(|node| (node, format!("node-{node}:1"))).collect();
+        let members: Vec<_> = members.iter().map(|(node, address)| (*node, address.as_str())).collect();
+        let [first, second] = [(); 2].map(|()| {
+            router.learn(&answer(3, 90, &members));
+            router.route(ReadFrom::Leader, None, now)
+        });
+        assert!(first.address() == "node-90:1" && Arc::ptr_eq(&first, &second));
+        assert_eq!(router.links().len(), MAX_LINKS + 1);
+        router.redirected("node-2:1");
+        assert_eq!(router.route(ReadFrom::Leader, None, now).address(), "node-2:1");
     }
 
     #[tokio::test]
