@@ -270,12 +270,15 @@ impl Engine for MemoryEngine {
 
     fn estimate(&self, spans: &[Span]) -> Result<Estimate, EngineError> {
         let MemoryView { map } = self.view();
-        let (mut place, mut bytes) = (map.lower_bound(&[]), 0);
-        while let Some((key, record)) = map.at(place) {
-            if spans.iter().any(|span| span.contains(key)) {
-                bytes += (key.len() + record.value.len()) as u64;
+        let mut bytes = 0;
+        for (at, span) in spans.iter().enumerate() {
+            let mut place = map.lower_bound(&span.start);
+            while let Some((key, record)) = map.at(place).filter(|(key, _)| span.contains(key)) {
+                if !spans[..at].iter().any(|earlier| earlier.contains(key)) {
+                    bytes += (key.len() + record.value.len()) as u64;
+                }
+                place = map.after(place);
             }
-            place = map.after(place);
         }
         for (key, more) in &lock(&self.shared).overestimated {
             if spans.iter().any(|span| span.contains(key)) {
