@@ -31,10 +31,11 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             }
             ControlMessage::Transaction(message) => self.take_step(now, sender, message),
             ControlMessage::TimestampBlock(block) => self.oracle.granted(block),
+            // They go into one entry with this node's own report, because each entry is sent to all members.
             ControlMessage::SessionsUsed(uses) => {
-                let used = self
-                    .with(now, FIRST_RANGE, |system, context, out| system.use_sessions(context, uses, out));
-                self.fail(used.unwrap_or(Ok(())));
+                if self.replicas.system().is_some_and(Replica::leads) {
+                    self.scheduler.sessions_used(uses);
+                }
             }
             ControlMessage::Quiesce { range, last } => {
                 self.with(now, range, |replica, context, _| replica.quiesce_with(context, from.node, last));

@@ -4,10 +4,12 @@ use raft::Target;
 
 use crate::canary::{Canary, planted};
 use crate::command::control::{Alive, ControlMessage};
-use crate::replica::Now;
+use crate::command::effects::SessionUse;
+use crate::replica::{Now, Replica};
 use crate::storage::engine::Engine;
 use crate::storage::log_store::LogReader;
 use crate::store::Store;
+use crate::types::FIRST_RANGE;
 
 impl<L: LogReader, E: Engine> Store<L, E> {
     /// Does a round if one is due.
@@ -36,8 +38,18 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             self.balance_leaders(now);
             self.replicas.clear_unowned(self.membership.node(), &mut self.outbox.snapshots);
             if !uses.is_empty() {
-                self.tell_system_leader(now, ControlMessage::SessionsUsed(uses));
+                self.report_sessions(now, uses);
             }
+        }
+    }
+
+    fn report_sessions(&mut self, now: Now, uses: Vec<SessionUse>) {
+        if self.replicas.system().is_some_and(Replica::leads) {
+            let used =
+                self.with(now, FIRST_RANGE, |system, context, out| system.use_sessions(context, uses, out));
+            self.fail(used.unwrap_or(Ok(())));
+        } else {
+            self.tell_system_leader(now, ControlMessage::SessionsUsed(uses));
         }
     }
 
