@@ -1032,7 +1032,7 @@ spec:
               replicas:
                 default: 3
                 description: |-
-                  Number of members, from 1 to 63. The largest odd number of them, at most 7, vote in the system range; the others
+                  Number of members, from 1 to 255. The largest odd number of them, at most 7, vote in the system range; the others
                   are learners. Once the cluster has been split, all of them share the ranges, so each member adds room. One or two
                   members tolerate no loss.
                 format: int64
@@ -1041,8 +1041,8 @@ spec:
                 x-kubernetes-validations:
                 - message: 'replicas must be at least 1: to stop using a cluster, delete it (by default, its volumes are retained)'
                   rule: self >= 1
-                - message: 'replicas must be at most 63: a cluster can have 64 members, and needs one extra to replace a member'
-                  rule: self <= 63
+                - message: 'replicas must be at most 255: a cluster can have 256 members, and needs one extra to replace a member'
+                  rule: self <= 255
               replication:
                 description: |-
                   Number of copies of each range, once the cluster has been split: 1, 3, 5 or 7. Three tolerate the loss of one

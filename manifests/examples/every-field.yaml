@@ -5,7 +5,7 @@ metadata:
   name: orders # at most 40 characters, because Services, volumes and pods are named after it
   namespace: shop
 spec:
-  # Any number of members from 1 to 63. They share the ranges, so each one adds room.
+  # Any number of members from 1 to 255. They share the ranges, so each one adds room.
   replicas: 8
 
   # Copies of each range. Five survive the loss of two members, and three the loss of one.

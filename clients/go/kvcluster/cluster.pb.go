@@ -515,6 +515,7 @@ type GetRoutesResponse struct {
 	Version uint64 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
 	// The routes in ascending order of their keys, less than 3 MiB in all. A key follows the last route that starts at or
 	// below it. If there is none, as on a cluster that was never split, it goes to the leader of the cluster.
+	// A cluster with more than 64 members or 16,384 ranges returns one route, to a member that forwards the requests.
 	Routes        []*Route `protobuf:"bytes,2,rep,name=routes,proto3" json:"routes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -7,7 +7,7 @@ use crate::identity::DiskId;
 use crate::types::{MAX_NUMBER, NodeId, ReplicaId};
 
 /// The maximum number of members of a configuration, including learners.
-pub const MAX_MEMBERS: usize = 64;
+pub const MAX_MEMBERS: usize = 256;
 
 /// The role of a member.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use crate::configuration::Configuration;
+use crate::configuration::{Configuration, MAX_MEMBERS};
 use crate::identity::{Boot, Header, Identity, Peer};
 use crate::message::Message;
 use crate::types::{LogPosition, NodeId, ReplicaId};
 
 /// The maximum number of peers remembered. Members take precedence over other nodes.
-const MAX_PEERS: usize = 256;
+const MAX_PEERS: usize = 4 * MAX_MEMBERS;
 /// The number of senders that are recognised without a full check: as many as usually send to one replica.
 const RECOGNISED: usize = 4;
 

@@ -325,8 +325,8 @@ fn every_refusal_names_its_reason() {
     assert_eq!(raw(&[0x80, 0x80, 0x40], &[]), Err(Truncated));
     let entries = raw_message(0x03, &[&[1, 1, 1][..], &million].concat());
     assert_eq!(entries, Err(TooMany { what: "entries", count: (1 << 20) + 1, limit: MAX_ENTRIES }));
-    let members = raw_message(0x03, &[1, 1, 1, 1, 1, 65]);
-    assert_eq!(members, Err(TooMany { what: "members", count: 65, limit: 64 }));
+    let members = raw_message(0x03, &[1, 1, 1, 1, 1, 0x81, 0x02]);
+    assert_eq!(members, Err(TooMany { what: "members", count: 257, limit: 256 }));
     // Entries: an unknown tag, a "new" term that is the old one.
     assert_eq!(raw_message(0x03, &[1, 1, 1, 1, 3]), Err(UnknownTag { tag: 3 }));
     assert_eq!(raw_message(0x03, &[1, 1, 1, 1, 8]), Err(UnknownTag { tag: 8 }));

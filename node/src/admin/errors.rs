@@ -102,6 +102,7 @@ pub fn refused(
         AdminError::NoReplica { .. } => not_leader(message, None, address),
         AdminError::BecomingMember | AdminError::RangesBehind { .. } => not_now(message),
         AdminError::Member { .. }
+        | AdminError::NeedsUpgrade { .. }
         | AdminError::Placed { .. }
         | AdminError::Begun { .. }
         | AdminError::OtherDisk { .. }

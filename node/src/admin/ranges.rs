@@ -12,8 +12,9 @@ use tokio::task::spawn_blocking;
 use tonic::{Request, Response, Status};
 
 use super::{errors, layout, member, stopping, transfer};
+use crate::api::shown_start;
 use crate::guard::Call;
-use crate::store_loop::{Handle, RequestSender, shown_start};
+use crate::store_loop::{Handle, RequestSender};
 use crate::transport::AddressBook;
 
 /// Implements `kvcluster.admin.v1.Ranges`.

@@ -36,7 +36,7 @@ pub(super) async fn start(
 /// Returns the error for a range that has no replica on this node.
 fn elsewhere(handle: &Handle, book: &AddressBook, range: RangeId) -> Status {
     let routes = Arc::clone(&handle.summary().borrow().routes);
-    match routes.all().iter().find(|route| route.range == range) {
+    match routes.iter().find(|route| route.range == range) {
         Some(route) => {
             let message = format!("this node has no replica of range {range}: ask its leader");
             errors::not_leader(message, route.leader, |node| book.peer(node))

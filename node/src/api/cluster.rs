@@ -1,40 +1,42 @@
 //! The `Cluster` service.
 
-use access::{Caller, Gate};
-use bytes::Bytes;
 use proto::v1::cluster_server::Cluster;
 use proto::v1::{
     ClusterMember, GetClusterRequest, GetClusterResponse, GetProgressRequest, GetProgressResponse,
-    GetRoutesRequest, GetRoutesResponse, Route,
+    GetRoutesRequest, GetRoutesResponse,
 };
 use raft::{MemberRole, RoleKind};
 use store::command::request::RequestError;
 use tokio::sync::watch;
 use tonic::{Request, Response, Status};
 
+use super::routes::ClientRoutes;
 use crate::admin::tolerance;
 use crate::errors;
 use crate::guard::Call;
 use crate::hex;
 use crate::net::Remote;
-use crate::store_loop::{Handle, Routes, SnapshotSummary, Summary, shown_start};
+use crate::store_loop::{Handle, SnapshotSummary, Summary};
 use crate::transport::AddressBook;
-
-/// The starts of routes are cut off after this many bytes, so that those of 16,384 ranges fit into one message.
-const START_BYTES: usize = 128;
 
 /// Implements `kvcluster.v1.Cluster`.
 pub struct ClusterService {
     summary: watch::Receiver<Summary>,
     snapshots: watch::Receiver<SnapshotSummary>,
     book: AddressBook,
+    routes: ClientRoutes,
 }
 
 impl ClusterService {
     /// Reports what the node of `handle` knows.
     #[must_use]
     pub fn new(handle: &Handle, book: AddressBook) -> Self {
-        Self { summary: handle.summary(), snapshots: handle.snapshots(), book }
+        Self {
+            summary: handle.summary(),
+            snapshots: handle.snapshots(),
+            book,
+            routes: ClientRoutes::default(),
+        }
     }
 
     /// Fails on a removed node, which must not reveal the members: the caller expects another cluster, or none.
@@ -102,30 +104,11 @@ impl Cluster for ClusterService {
         mut request: Request<GetRoutesRequest>,
     ) -> Result<Response<GetRoutesResponse>, Status> {
         let call = Call::of(request.extensions_mut())?;
-        let routes = self.summary()?.routes;
-        // Other rules may show the caller other routes.
-        let version = (routes.digest() ^ call.gate().rules.version()).max(1);
-        let is_known = version == request.get_ref().known_version;
-        let routes = if is_known { Vec::new() } else { visible(&routes, call.gate(), call.caller()) };
-        let response = GetRoutesResponse { version, routes };
+        let (summary, known) = (self.summary()?, request.get_ref().known_version);
+        let response = self.routes.answer(&summary, known, call.gate(), call.caller());
         match request.extensions().get::<Remote>() {
             None => Ok(Response::new(response)),
             Some(remote) => remote.answers.answer(response),
         }
     }
-}
-
-/// Returns the routes of the keys that a caller may read.
-fn visible(routes: &Routes, gate: &Gate, caller: &Caller) -> Vec<Route> {
-    let mut visible: Vec<Route> = Vec::new();
-    for route in routes.all() {
-        let Some(first) = gate.first_readable(caller, shown_start(&route.start)) else { break };
-        let is_inside = route.end.is_empty() || *first < route.end[..];
-        let start = &first[..first.len().min(START_BYTES)];
-        let leader = route.leader.map_or(0, |leader| leader.0);
-        if is_inside && visible.last().is_none_or(|last| last.leader != leader && last.start != start) {
-            visible.push(Route { start: Bytes::copy_from_slice(start), leader });
-        }
-    }
-    visible
 }

@@ -20,6 +20,7 @@ mod method;
 mod older_leader;
 mod outgoing;
 mod router;
+mod routes;
 mod times;
 
 pub use batch::Batches;
@@ -28,4 +29,5 @@ pub use executor::{ApiSettings, Executor};
 pub use forward::ForwardService;
 pub use kv::KvService;
 pub(crate) use method::Method;
+pub(crate) use routes::shown_start;
 pub use times::RequestTimes;

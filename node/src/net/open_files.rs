@@ -5,8 +5,9 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use super::CLIENT_WINDOW;
 use crate::config::Budget;
 
-/// There are few peers, administrators and health checks.
-const MAX_OTHERS: usize = 1_024;
+/// A peer opens up to ten connections: for Raft, for snapshots, and one for each thread that forwards requests. The rest
+/// is for administrators.
+const MAX_OTHERS: usize = 12 * raft::MAX_MEMBERS;
 
 /// The maximum number of connections. It leaves enough files for the data, because a node that cannot open one fails.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

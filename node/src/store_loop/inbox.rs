@@ -10,7 +10,9 @@ use raft::{Header, NodeId, RangeId};
 use store::command::request::{Request, RequestError, Requester};
 use store::replica::ReplicaStatus;
 use store::snapshot::ChunkRequest;
-use store::store::{AdminReply, AdminRequest, BatchSeq, Listed, NodeEnvelope, NodeStatus, Roster, StoreCall};
+use store::store::{
+    AdminReply, AdminRequest, BatchSeq, Listed, NodeEnvelope, NodeStatus, Planned, Roster, StoreCall,
+};
 use tokio::sync::{Notify, oneshot};
 
 use super::counters::Counters;
@@ -65,6 +67,7 @@ pub(crate) enum Input {
     /// The free space, and that of the node's own files.
     CapacityBytes(u64),
     Flushed,
+    Planned(Box<Planned>),
 }
 
 /// An input in the elastic lane.

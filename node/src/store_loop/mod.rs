@@ -6,6 +6,7 @@
 //!              ┌────▼────┐ envelopes first ────────────────────────────┘
 //!   answers ◄──┤ "store" ├──────────► "log":    one synced write for all batches that wait ──► inbox
 //!              │         ├──────────► "flush":  flushes of the data engine ──────────────────► inbox
+//!              │         ├──────────► "placement": plans of where replicas should be ────────► inbox
 //!              └─────────┘ ◄────────► "background": snapshots on their way, free space
 //!                                     "bulk":   the same at a low priority, while much is copied
 //!                                     "watchdog":   a disk that does not answer
@@ -32,12 +33,12 @@ mod inbox;
 mod load_meter;
 mod log_writer;
 mod pending;
+mod plan_runner;
 mod priority;
 mod probe;
 mod queue;
 mod released;
 mod requests;
-mod routes;
 mod run;
 mod size;
 mod start;
@@ -62,8 +63,6 @@ pub(crate) use inbox::{Inbox, Input};
 pub(crate) use queue::Queue;
 pub use requests::RequestSender;
 pub(crate) use requests::{Mailbox, distribute};
-pub use routes::Routes;
-pub(crate) use routes::shown_start;
 pub use run::Outbound;
 pub use start::{Parts, Running, start};
 pub use summary::Summary;

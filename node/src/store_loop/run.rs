@@ -10,7 +10,7 @@ use store::replica::{Now, StoreFault};
 use store::snapshot::ChunkRequest;
 use store::storage::engine::Engine;
 use store::storage::log_store::{LogBatch, LogReader};
-use store::store::{BatchSeq, NodeEnvelope, Output, Store};
+use store::store::{BatchSeq, NodeEnvelope, Output, PlanJob, Store};
 use tokio::sync::watch;
 
 use super::background::Task;
@@ -54,6 +54,7 @@ pub(super) struct StoreLoop<L, E> {
     pub(super) log: Owner<(BatchSeq, LogBatch)>,
     pub(super) background: Owner<Task>,
     pub(super) flushes: SyncSender<()>,
+    pub(super) plan_jobs: SyncSender<Box<PlanJob>>,
     pub(super) outbound: Box<dyn Outbound>,
     pub(super) publisher: Publisher,
     pub(super) policy: watch::Sender<Policy>,
@@ -185,6 +186,7 @@ impl<L: LogReader + Sync, E: Engine + Sync> StoreLoop<L, E> {
             Input::FreeBytes(free_bytes) => self.store.set_free_bytes(free_bytes),
             Input::CapacityBytes(capacity_bytes) => self.store.set_capacity_bytes(capacity_bytes),
             Input::Flushed => self.store.flushed(),
+            Input::Planned(planned) => self.store.planned(now, *planned),
         }
     }
 
@@ -226,6 +228,10 @@ impl<L: LogReader + Sync, E: Engine + Sync> StoreLoop<L, E> {
         if output.flush {
             // There is room, because the store requests one flush at a time.
             let _ = self.flushes.try_send(());
+        }
+        if let Some(job) = output.plan {
+            // Likewise.
+            let _ = self.plan_jobs.try_send(job);
         }
         Ok(())
     }

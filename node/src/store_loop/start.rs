@@ -31,7 +31,7 @@ use super::summary::Publisher;
 use super::waiting::Waiting;
 use super::watchdog::{Pulse, Watched, watch};
 use super::workers::{self, Sharing};
-use super::{Databases, Handle, clock};
+use super::{Databases, Handle, clock, plan_runner};
 use crate::config::cpu_limit;
 use crate::rocks::{EngineSettings, LogSettings, RocksEngine, RocksLogStore};
 
@@ -125,6 +125,7 @@ where
     let shared = Shared { inbox, counters, faults };
     let (batches, tasks) = (Arc::new(Queue::new()), Arc::new(Queue::new()));
     let (flushes, to_flush) = mpsc::sync_channel(1);
+    let (plan_jobs, to_plan) = mpsc::sync_channel(1);
     let (turns, writes) = (Arc::new(Pulse::default()), Arc::new(Pulse::default()));
     let publisher = Publisher::new(store.status(clock::now()), caught_up_entries);
     let snapshots = watch::Sender::new(SnapshotSummary::default());
@@ -145,6 +146,7 @@ where
         log: Owner(Arc::clone(&batches)),
         background: Owner(Arc::clone(&tasks)),
         flushes,
+        plan_jobs,
         outbound,
         publisher,
         policy,
@@ -176,13 +178,14 @@ where
     let watched =
         vec![Watched::new(turns, "a turn of the store loop"), Watched::new(writes, "a write of the log")];
     let (stopped, stop) = mpsc::channel();
-    let faults = shared.faults.clone();
+    let (faults, inbox) = (shared.faults.clone(), Arc::clone(&shared.inbox));
 
     let mut running = Running { shared, threads: Vec::new(), watchdog: None };
     running.spawn("watchdog", move || watch(watched, &stop, &disk, &faults))?;
     running.watchdog = running.threads.pop().map(|thread| (stopped, thread));
     running.spawn("log", move || log_writer.run())?;
     running.spawn("flush", move || flusher.run())?;
+    running.spawn("placement", move || plan_runner::run(&to_plan, &inbox))?;
     running.spawn("background", move || background.run())?;
     // On a thread of the pool, the loop takes back the work that no other thread has begun.
     running.spawn(workers::NAME, move || pool.install(|| store_loop.run()))?;

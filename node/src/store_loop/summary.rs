@@ -9,16 +9,14 @@ use raft::{Boot, Configuration, NodeId, RoleKind, Term, Time};
 use store::replica::Now;
 use store::storage::engine::Engine;
 use store::storage::log_store::{DiskIdentity, LogReader};
-use store::store::{NodeStatus, RangeCounts, SetBack, Store, Tolerance};
+use store::store::{NodeStatus, RangeCounts, Routes, SetBack, Store, Tolerance};
 use store::types::{ClusterVersion, Timestamp};
 use tokio::sync::watch;
 
-use super::Routes;
-
 /// The interval between updates, because creating a summary costs as much as a few requests.
 const PERIOD: Duration = Duration::from_millis(20);
-/// The interval between updates of the routes, for each route. Copying one takes about a hundredth of that.
-const PERIOD_PER_ROUTE: Duration = Duration::from_micros(20);
+/// The interval between updates of the routes, for each replica. Copying its route takes about a fiftieth of that.
+const PERIOD_PER_REPLICA: Duration = Duration::from_micros(20);
 
 /// The state of a node, at most a moment old. Replica means the replica of the first range.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -60,7 +58,7 @@ pub struct Summary {
     pub unavailable_ranges: usize,
     /// The failures that the cluster survives, if this node leads it and has worked them out.
     pub tolerance: Option<Arc<Tolerance>>,
-    /// The leaders of the ranges. With thousands of ranges, these are some tenths of a second old.
+    /// The leaders of the ranges. With thousands of replicas, these are some tenths of a second old.
     pub routes: Arc<Routes>,
     /// The members whose link to this node is cut, each with the member through which it is reached.
     pub detours: BTreeMap<NodeId, NodeId>,
@@ -172,7 +170,7 @@ impl Publisher {
         self.last = now.time;
         let mut summary = Summary::of(store.status(now), self.caught_up_entries);
         if summary.ranges.is_split && self.routes_version != Some(store.routes_version()) {
-            self.copy_routes(now.time, store);
+            self.copy_routes(now.time, store, summary.ranges.replicas);
         }
         summary.routes = Arc::clone(&self.routes);
         summary.detours = store.detours();
@@ -186,14 +184,13 @@ impl Publisher {
         });
     }
 
-    fn copy_routes<L: LogReader, E: Engine>(&mut self, now: Time, store: &Store<L, E>) {
+    fn copy_routes<L: LogReader, E: Engine>(&mut self, now: Time, store: &Store<L, E>, replicas: usize) {
         if now < self.routes_due {
             self.due = Some(self.routes_due);
             return;
         }
-        let routes = store.routes();
-        self.routes_due = now + PERIOD_PER_ROUTE * u32::try_from(routes.len()).unwrap_or(u32::MAX);
-        (self.routes, self.routes_version) = (Arc::new(Routes::new(routes)), Some(store.routes_version()));
+        self.routes_due = now + PERIOD_PER_REPLICA * u32::try_from(replicas).unwrap_or(u32::MAX);
+        (self.routes, self.routes_version) = (Arc::new(store.routes()), Some(store.routes_version()));
     }
 }
 

@@ -149,15 +149,15 @@ use super::storage::{RetainedVolumes, Storage};
 )]
 #[serde(rename_all = "camelCase")]
 pub struct KvClusterSpec {
-    /// Number of members, from 1 to 63. The largest odd number of them, at most 7, vote in the system range; the others
+    /// Number of members, from 1 to 255. The largest odd number of them, at most 7, vote in the system range; the others
     /// are learners. Once the cluster has been split, all of them share the ranges, so each member adds room. One or two
     /// members tolerate no loss.
     #[serde(default = "default_replicas")]
     #[x_kube(
         validation = Rule::new("self >= 1")
             .message("replicas must be at least 1: to stop using a cluster, delete it (by default, its volumes are retained)"),
-        validation = Rule::new("self <= 63").message(
-            "replicas must be at most 63: a cluster can have 64 members, and needs one extra to replace a member"
+        validation = Rule::new("self <= 255").message(
+            "replicas must be at most 255: a cluster can have 256 members, and needs one extra to replace a member"
         )
     )]
     pub replicas: u32,

@@ -81,7 +81,9 @@ fn check(name: &str, model: &mut Model) {
         times.len(),
     );
     assert!(copied * 10 <= minimum * 11 && model.copies as u64 * 10 <= least_moves * 11);
-    assert!(slowest < Duration::from_secs(1));
+    assert!(
+        slowest < Duration::from_secs(1).max(Duration::from_micros(10) * model.cluster.ranges.len() as u32)
+    );
     let after = serving(model);
     assert_eq!(after.iter().sum::<u64>(), total);
     assert!(after.iter().all(|used| used.abs_diff(share) * 100 <= share * 6), "{name}: {after:?}");
@@ -107,6 +109,12 @@ fn a_thousand_nodes() {
 }
 
 #[test]
-fn as_large_as_the_store_gets() {
+fn dozens_of_nodes() {
     grow_drain_and_lose(56, 16_384);
+}
+
+#[test]
+#[ignore = "takes minutes"]
+fn as_large_as_the_store_gets() {
+    grow_drain_and_lose(232, 250_000);
 }

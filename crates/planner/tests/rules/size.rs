@@ -2,7 +2,7 @@
 
 use planner::{Action, NodeId, Role, plan};
 
-use crate::common::{at_rest, comes_to_rest};
+use crate::common::{at_rest, comes_to_rest, split};
 use crate::world::World;
 
 #[test]
@@ -69,6 +69,18 @@ fn a_member_that_a_lost_leader_added_is_added_again() {
     view.reserved = Some(NodeId(3));
     let action = plan(&observed).action;
     assert!(matches!(action, Some(Action::AddLearner { node: NodeId(3), .. })), "{action:?}");
+}
+
+#[test]
+fn a_cluster_grows_to_the_limit_and_replaces_a_member_there() {
+    let mut world = split(3);
+    for replicas in (15..=255).step_by(30) {
+        world.spec.replicas = replicas;
+        assert!(comes_to_rest(&mut world), "{replicas}: {:?}", plan(&world.observe()).doing);
+    }
+    world.ask_to_replace(NodeId(2));
+    assert!(comes_to_rest(&mut world), "{:?}", plan(&world.observe()).doing);
+    assert!(world.members().len() == 255 && world.members().iter().all(|(node, _)| *node != NodeId(2)));
 }
 
 #[test]

@@ -54,7 +54,7 @@ pub struct Context<'a, L, E> {
 impl<L, E> Context<'_, L, E> {
     /// Returns about how many user ranges the cluster has.
     pub(super) fn ranges(&self) -> usize {
-        self.system.map_or(0, |system| system.state().directory().iter().len()).max(self.user_ranges)
+        self.system.map_or(0, |system| system.state().directory().len()).max(self.user_ranges)
     }
 }
 

@@ -49,7 +49,7 @@ pub use error::{ExitCode, StoreFault};
 pub(crate) use key_owners::KeyOwners;
 pub(crate) use peers::Report;
 pub use peers::{MAX_SKEW, Now, Peers};
-pub use reshape::MAX_RANGES;
+pub use reshape::{MAX_RANGES, MAX_REPLICAS};
 pub use settings::{Compaction, Settings};
 pub use snapshots::History;
 pub use status::ReplicaStatus;

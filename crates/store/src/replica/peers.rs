@@ -301,10 +301,10 @@ mod tests {
     #[test]
     fn unknown_nodes_do_not_grow_the_table() {
         let (mut peers, _) = three();
-        for node in 0..1_000 {
+        for node in 0..2_000 {
             peers.heard(NodeId(node), report(node, node, 0));
         }
         assert_eq!(peers.reports.len(), 4 * raft::MAX_MEMBERS);
-        assert!(peers.reports.contains_key(&NodeId(999)));
+        assert!(peers.reports.contains_key(&NodeId(1_999)));
     }
 }

@@ -10,20 +10,7 @@ use super::network::is_alive;
 use crate::command::directory::Description;
 use crate::replica::{Now, Replica, ReplicaStatus};
 use crate::storage::engine::Engine;
-use crate::types::LOWEST_KEY;
-
-/// Where the requests for some keys should go.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Route {
-    /// Start key (inclusive).
-    pub start: Bytes,
-    /// End key (exclusive); empty for no upper bound.
-    pub end: Bytes,
-    /// The range with these keys.
-    pub range: RangeId,
-    /// Its leader, if known.
-    pub leader: Option<NodeId>,
-}
+use crate::types::{Bounds, LOWEST_KEY};
 
 /// A range in a list.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -66,53 +53,24 @@ impl<L, E: Engine> Store<L, E> {
         self.sources(from, limit).map(|source| self.listed(now, source)).collect()
     }
 
-    /// Returns the routes that this node knows, in the order of their keys.
-    #[must_use]
-    pub fn routes(&self) -> Vec<Route> {
-        self.sources(&[], usize::MAX).map(|source| self.route_of(source)).collect()
-    }
-
-    /// Returns a number that changes with the routes of a split cluster.
-    #[must_use]
-    pub fn routes_version(&self) -> u64 {
-        self.replicas.routes_version()
-    }
-
     fn sources(&self, from: &[u8], limit: usize) -> impl Iterator<Item = Source<'_>> {
         let (directory, more) = (self.replicas.directory(), limit.saturating_add(1));
         let described =
             directory.from(from).take(more).map(|of| (&of.bounds.start[..], Source::Directory(of)));
         let mut by_start: BTreeMap<_, _> = described.collect();
-        let replicas = self
-            .replicas
-            .key_owners()
-            .from(from)
-            .take(more)
-            .filter_map(|(_, range)| self.replicas.get(*range));
-        for replica in replicas.filter(|of| !directory.is_merged(of.state().range())) {
-            let descriptor = replica.state().descriptor();
-            let is_older =
-                |other: &Source<'_>| matches!(other, Source::Directory(of) if of.epoch > descriptor.epoch);
-            if !by_start.get(&descriptor.start[..]).is_some_and(is_older) {
-                by_start.insert(&descriptor.start, Source::Replica(replica));
-            }
-        }
+        let replicas = self.informed_replicas(from).take(more);
+        by_start.extend(replicas.map(|of| (&of.state().descriptor().start[..], Source::Replica(of))));
         let earlier = by_start.keys().take_while(|start| **start <= from.max(LOWEST_KEY)).count();
         by_start.into_values().skip(earlier.saturating_sub(1)).take(limit)
     }
 
-    fn route_of(&self, source: Source<'_>) -> Route {
-        let (range, bounds, leader) = match source {
+    fn listed(&self, now: Now, source: Source<'_>) -> Listed {
+        let (range, Bounds { start, end }, leader) = match source {
             Source::Replica(of) => (of.state().range(), of.state().descriptor().bounds(), of.leader()),
             Source::Directory(of) => {
                 (of.range, of.bounds.clone(), Some(of.leader).filter(|node| is_alive(&self.peers, *node)))
             }
         };
-        Route { start: bounds.start, end: bounds.end, range, leader }
-    }
-
-    fn listed(&self, now: Now, source: Source<'_>) -> Listed {
-        let Route { start, end, range, leader } = self.route_of(source);
         let (term, (voters, learners), is_pinned) = match source {
             Source::Directory(of) => {
                 (of.term, (of.nodes(true).collect(), of.nodes(false).collect()), of.is_pinned)

@@ -2,13 +2,14 @@
 //! returns outputs that say what to send, write and reply.
 //!
 //! ```text
-//! receive · request · admin · tick · log_persisted · flushed · snapshot_call
+//! receive · request · admin · tick · log_persisted · flushed · snapshot_call · planned
 //!                │
 //!            ┌───▼───┐ poll_output  ┌─ envelopes: send first, in parallel with the write
 //!            │ Store ├─────────────►├─ log:       one synced batch ──► log_persisted
 //!            └───────┘              ├─ replies:   to clients and administrators
 //!                                   ├─ flush:     the data engine ──► flushed
 //!                                   ├─ snapshots: for the snapshot worker ──► snapshot_call
+//!                                   ├─ plan:      where replicas should be ──► planned
 //!                                   └─ fault:     stop the process
 //! ```
 //!
@@ -43,18 +44,20 @@ mod oracle;
 mod output;
 mod replicas;
 mod router;
+mod routes;
 mod scheduler;
 mod status;
 
 pub use admin::{AdminError, AdminReply, AdminRequest};
-pub use balancer::{NodeShare, PlacementStatus};
+pub use balancer::{NodeShare, PlacementStatus, PlanJob, Planned};
 pub use disk::BatchSeq;
-pub use listing::{Listed, Route};
+pub use listing::Listed;
 pub use membership::{Roster, SetBack};
 pub use network::NodeEnvelope;
 pub use output::Output;
 pub use placement::{Move, MoveStep, Plan, RangeSample, Reason, Tolerance};
 pub use replicas::{RangeCounts, StoreCall};
+pub use routes::{Route, Routes};
 pub use scheduler::{Alone, SLOT, Work, Workers};
 pub use status::{NodeCounters, NodeStatus};
 

@@ -4,6 +4,7 @@ use raft::RangeId;
 
 use super::Store;
 use super::admin::{AdminError, AdminReply};
+use super::balancer::PlanJob;
 use super::disk::BatchSeq;
 use super::network::NodeEnvelope;
 use super::scheduler::{Done, Duty, Workers};
@@ -33,6 +34,9 @@ pub struct Output {
     pub snapshots: Vec<SnapshotEvent>,
     /// Flush the data engine, which may overlap with further calls to the store. Then call [`Store::flushed`].
     pub flush: bool,
+    /// Run this job, which may overlap with further calls to the store. Then call [`Store::planned`]. There is only one
+    /// at a time.
+    pub plan: Option<Box<PlanJob>>,
     /// Stop the process. The output contains nothing else, and no output follows it.
     pub fault: Option<StoreFault>,
 }
@@ -201,6 +205,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             admin: std::mem::take(&mut self.admin_replies),
             snapshots,
             flush,
+            plan: self.balancer.take_job(),
             fault: None,
         }
     }

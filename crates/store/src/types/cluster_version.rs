@@ -16,6 +16,8 @@ impl ClusterVersion {
     pub const RANGES: ClusterVersion = ClusterVersion(4);
     /// Writes can depend on reads and span ranges, and ranges split by themselves.
     pub const TRANSACTIONS: ClusterVersion = ClusterVersion(5);
+    /// A cluster can have more than 64 members.
+    pub const MANY_MEMBERS: ClusterVersion = ClusterVersion(6);
     /// The newest version that this program supports.
-    pub const NEWEST: ClusterVersion = Self::TRANSACTIONS;
+    pub const NEWEST: ClusterVersion = Self::MANY_MEMBERS;
 }

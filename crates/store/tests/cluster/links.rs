@@ -28,9 +28,9 @@ impl World {
         self.nodes[at].store.as_ref().unwrap().detours()
     }
 
-    /// Returns an envelope with one control message for node 0.
-    fn envelope(&self, from: Peer, message: ControlMessage) -> NodeEnvelope {
-        let header = Header { cluster: CLUSTER, from, to: Target { node: id(0), disk: disk(0) } };
+    /// Returns an envelope with one control message for the node `to`.
+    pub fn envelope(&self, from: Peer, to: usize, message: ControlMessage) -> NodeEnvelope {
+        let header = Header { cluster: CLUSTER, from, to: Target { node: id(to), disk: disk(to) } };
         NodeEnvelope {
             envelope: Envelope { header, messages: Vec::new() },
             control_messages: vec![message],
@@ -44,8 +44,8 @@ impl World {
     fn answers_relayed(&mut self, sender: Peer, via: Peer) -> bool {
         let (now, range) = (self.now(0), self.ranges(0)[0].range);
         let mut inner = Vec::new();
-        self.envelope(sender, ControlMessage::AskBounds { range }).encode(&mut inner);
-        let outer = self.envelope(via, ControlMessage::Relayed { to: id(0), envelope: inner.into() });
+        self.envelope(sender, 0, ControlMessage::AskBounds { range }).encode(&mut inner);
+        let outer = self.envelope(via, 0, ControlMessage::Relayed { to: id(0), envelope: inner.into() });
         let store = self.nodes[0].store.as_mut().unwrap();
         store.receive(now, outer);
         let sent = std::iter::from_fn(|| store.poll_output(now, &mut Alone)).flat_map(|of| of.envelopes);

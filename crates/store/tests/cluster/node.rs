@@ -11,7 +11,7 @@ use store::storage::engine::{Engine, Span};
 use store::storage::key::{local_span, user_span};
 use store::storage::log_store::{LogReader, LogStore};
 use store::storage::memory::{MemoryEngine, MemoryLogReader, MemoryLogStore};
-use store::store::{BatchSeq, Start, Store, StoreCall};
+use store::store::{BatchSeq, Planned, Start, Store, StoreCall};
 use store::types::{ClusterVersion, FIRST_RANGE};
 
 use crate::cluster::random::Random;
@@ -33,6 +33,8 @@ pub struct Node {
     /// Calls in transit from the snapshot worker to the store.
     pub calls: VecDeque<StoreCall>,
     pub begun: VecDeque<BatchSeq>,
+    /// A plan that the store has yet to get.
+    pub planned: Option<Planned>,
     /// The number of installs that were finished by a start.
     pub finished: u64,
     /// The counters of the snapshot workers that have stopped.
@@ -108,6 +110,7 @@ impl Node {
             events: VecDeque::new(),
             calls: VecDeque::new(),
             begun: VecDeque::new(),
+            planned: None,
             finished: 0,
             snapshot_counters: snapshot_worker::Counters::default(),
             offset,
@@ -169,6 +172,7 @@ impl Node {
     pub fn crash(&mut self, random: &mut Random) {
         self.snapshot_counters = self.snapshot_counters();
         (self.store, self.snapshot_worker) = (None, None);
+        self.planned = None;
         self.begun.clear();
         self.events.clear();
         self.calls.clear();

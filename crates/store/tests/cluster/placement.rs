@@ -46,7 +46,7 @@ fn cluster_of(seed: u64, nodes: usize, change: impl Fn(&mut Settings)) -> World 
 }
 
 impl World {
-    fn change(&mut self, changes: Vec<Change>, gone: bool) -> Result<(), AdminError> {
+    pub fn change(&mut self, changes: Vec<Change>, gone: bool) -> Result<(), AdminError> {
         let leader = self.leader().unwrap();
         let planned_on = self.status(leader).unwrap().raft.configuration_at;
         let request = match gone {
@@ -76,12 +76,12 @@ impl World {
         self.settle_placement();
     }
 
-    fn placement(&self) -> Option<PlacementStatus> {
+    pub fn placement(&self) -> Option<PlacementStatus> {
         let leader = self.leader()?;
         self.nodes[leader].store.as_ref()?.status(self.now(leader)).placement.as_deref().cloned()
     }
 
-    fn tolerance(&self) -> Option<Tolerance> {
+    pub fn tolerance(&self) -> Option<Tolerance> {
         let leader = self.leader()?;
         self.nodes[leader].store.as_ref()?.status(self.now(leader)).tolerance.as_deref().cloned()
     }
@@ -496,4 +496,26 @@ fn a_learner_that_may_have_been_promoted_is_not_given_up_with_a_voter() {
         matches!(&refused, Err(AdminError::Needed { ranges, .. }) if ranges.first.contains(&range)),
         "{refused:?}"
     );
+}
+
+#[test]
+fn a_plan_that_the_layout_has_overtaken_moves_nothing() {
+    let mut world = cluster(4, |_| {});
+    let before = world.replicas();
+    world.holds_plans = true;
+    let has_plan = |world: &World| world.nodes.iter().any(|node| node.planned.is_some());
+    world.until("a plan", has_plan);
+    world.lay_out(LayoutChange::Drain(id(3), Some(Drain::Draining)));
+    // Ends the plan from before the drain, so that the next one empties the node.
+    world.holds_plans = false;
+    world.pass_millis(1);
+    world.holds_plans = true;
+    world.until("the next plan", has_plan);
+
+    world.lay_out(LayoutChange::Drain(id(3), None));
+    world.holds_plans = false;
+    for _ in 0..500 {
+        world.pass_millis(1);
+        assert_eq!(world.replicas(), before);
+    }
 }

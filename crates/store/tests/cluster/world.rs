@@ -13,7 +13,8 @@ use store::storage::engine::Engine;
 use store::store::{AdminError, AdminReply, AdminRequest, Alone, NodeEnvelope};
 use store::types::{ClusterVersion, FIRST_RANGE};
 
-use crate::cluster::node::{Node, disk, id};
+use crate::cluster::cost::{Cost, timed};
+use crate::cluster::node::{MemoryStore, Node, disk, id};
 use crate::cluster::random::Random;
 
 pub const CLUSTER: ClusterId = ClusterId(0xc1);
@@ -51,6 +52,12 @@ pub struct World {
     pub stalled: BTreeSet<usize>,
     /// The nodes that carry out only one output in [`SLOW_STEP`], each with the time of its next one.
     pub slow: BTreeMap<usize, Time>,
+    /// Keeps the stores waiting for their plans.
+    pub holds_plans: bool,
+    /// Whether envelopes and states are checked, which large clusters have no time for.
+    pub is_checked: bool,
+    /// The nodes whose costs are measured.
+    pub costs: BTreeMap<usize, Cost>,
     /// How many messages of user ranges were sent.
     pub range_messages: usize,
     network: BTreeMap<(Time, u64), (usize, Packet)>,
@@ -85,6 +92,9 @@ impl World {
             muted: BTreeSet::new(),
             stalled: BTreeSet::new(),
             slow: BTreeMap::new(),
+            holds_plans: false,
+            is_checked: true,
+            costs: BTreeMap::new(),
             range_messages: 0,
             network: BTreeMap::new(),
             sent: 0,
@@ -123,19 +133,27 @@ impl World {
         Token(self.tokens)
     }
 
+    /// Calls the store of a node, if that runs.
+    pub fn call<T>(&mut self, at: usize, call: impl FnOnce(&mut MemoryStore, Now) -> T) -> Option<T> {
+        let now = self.now(at);
+        let store = self.nodes[at].store.as_mut()?;
+        let Some(cost) = self.costs.get_mut(&at) else { return Some(call(store, now)) };
+        let (result, time) = timed(|| call(store, now));
+        (cost.busy, cost.longest_call) = (cost.busy + time, cost.longest_call.max(time));
+        Some(result)
+    }
+
     pub fn request(&mut self, at: usize, request: Request) -> Token {
-        let (now, token) = (self.now(at), self.token());
-        if let Some(store) = &mut self.nodes[at].store {
-            store.request(now, token, request);
+        let token = self.token();
+        if self.call(at, |store, now| store.request(now, token, request)).is_some() {
             self.pump(at);
         }
         token
     }
 
     pub fn admin(&mut self, at: usize, request: AdminRequest) -> Token {
-        let (now, token) = (self.now(at), self.token());
-        if let Some(store) = &mut self.nodes[at].store {
-            store.admin(now, token, request);
+        let token = self.token();
+        if self.call(at, |store, now| store.admin(now, token, request)).is_some() {
             self.pump(at);
         }
         token
@@ -175,11 +193,16 @@ impl World {
         }
         for at in 0..self.nodes.len() {
             self.disk(at);
-            let now = self.now(at);
-            if let Some(store) = &mut self.nodes[at].store {
+            let planned = self.nodes[at].planned.take_if(|_| !self.holds_plans);
+            let ticked = self.call(at, |store, now| {
+                if let Some(planned) = planned {
+                    store.planned(now, planned);
+                }
                 if store.next_deadline().is_some_and(|deadline| deadline <= now.time) {
                     store.tick(now);
                 }
+            });
+            if ticked.is_some() {
                 self.pump(at);
             }
             self.carry(at, Duration::from_micros(micros));
@@ -187,18 +210,15 @@ impl World {
     }
 
     fn deliver(&mut self, to: usize, packet: Packet) {
-        let now = self.now(to);
-        let node = &mut self.nodes[to];
         match packet {
             Packet::Envelope(envelope) => {
-                let Some(store) = &mut node.store else { return };
-                store.receive(now, envelope);
-                if self.random.one_in(2) {
+                if self.call(to, |store, now| store.receive(now, envelope)).is_some() && self.random.one_in(2)
+                {
                     self.pump(to);
                 }
             }
             Packet::Chunk(from, message) => {
-                let Some(snapshot_worker) = &mut node.snapshot_worker else { return };
+                let Some(snapshot_worker) = &mut self.nodes[to].snapshot_worker else { return };
                 snapshot_worker.receive(id(from), message).unwrap();
             }
         }
@@ -206,14 +226,12 @@ impl World {
 
     /// Completes some of the pending log writes.
     fn disk(&mut self, at: usize) {
-        let now = self.now(at);
         let node = &mut self.nodes[at];
-        let Some(store) = &mut node.store else { return };
         if !node.begun.is_empty() && !self.stalled.contains(&at) && !self.random.one_in(3) {
             let writes = 1 + self.random.below(node.begun.len());
             node.log.complete(writes).unwrap();
             let done = node.begun.drain(..writes).next_back().unwrap();
-            store.log_persisted(now, done);
+            self.call(at, |store, now| store.log_persisted(now, done));
         }
     }
 
@@ -254,8 +272,7 @@ impl World {
     pub fn pump(&mut self, at: usize) {
         let now = self.now(at);
         while self.slow.get(&at).is_none_or(|next| *next <= now.time)
-            && let Some(output) =
-                self.nodes[at].store.as_mut().and_then(|store| store.poll_output(now, &mut Alone))
+            && let Some(output) = self.call(at, |store, now| store.poll_output(now, &mut Alone)).flatten()
         {
             self.slow.entry(at).and_modify(|next| *next = now.time + SLOW_STEP);
             assert_eq!(output.fault, None, "node {at}");
@@ -273,11 +290,16 @@ impl World {
                 node.engine.flush().unwrap();
                 node.store.as_mut().unwrap().flushed();
             }
+            if let Some(job) = output.plan {
+                let (planned, time) = timed(|| job.run());
+                assert!(node.planned.replace(planned).is_none(), "two jobs at a time");
+                self.costs.entry(at).and_modify(|cost| cost.longest_plan = cost.longest_plan.max(time));
+            }
             for event in output.snapshots {
                 self.snapshot(at, event);
             }
         }
-        if self.random.one_in(16) {
+        if self.random.one_in(16) && self.is_checked {
             self.compare(at);
         }
     }
@@ -285,9 +307,16 @@ impl World {
     /// Sends an envelope, after checking that it survives encoding.
     fn send(&mut self, from: usize, mut envelope: NodeEnvelope) {
         let to = envelope.envelope.header.to.node.0 as usize - 1;
-        let mut bytes = Vec::new();
-        envelope.encode(&mut bytes);
-        assert_eq!(NodeEnvelope::decode(bytes.into()).as_ref(), Ok(&envelope));
+        let cost = self.costs.get_mut(&from);
+        if self.is_checked || cost.is_some() {
+            let mut bytes = Vec::new();
+            envelope.encode(&mut bytes);
+            if let Some(cost) = cost {
+                (cost.envelopes_sent, cost.bytes_sent) =
+                    (cost.envelopes_sent + 1, cost.bytes_sent + bytes.len());
+            }
+            assert_eq!(NodeEnvelope::decode(bytes.into()).as_ref(), Ok(&envelope));
+        }
         let messages = &mut envelope.envelope.messages;
         self.range_messages += messages.iter().filter(|message| message.range != FIRST_RANGE).count();
         messages.retain(|message| !self.muted.contains(&(message.range, to)));
@@ -303,11 +332,11 @@ impl World {
             return;
         }
         let copies = if twice > 0 && self.random.one_in(twice) { 2 } else { 1 };
-        for _ in 0..copies {
+        for packet in std::iter::repeat_n(packet, copies) {
             let micros = 100 + self.random.below((1_000 * delay).max(1)) as u64;
             self.sent += 1;
             let at = self.time + Duration::from_micros(micros);
-            self.network.insert((at, self.sent), (to, packet.clone()));
+            self.network.insert((at, self.sent), (to, packet));
         }
     }
 

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use raft::NodeId;
 use store::command::request::{Reply, Request, RequestError};
 use store::snapshot_worker::ChunkMessage;
-use store::store::{BatchSeq, NodeEnvelope};
+use store::store::{BatchSeq, NodeEnvelope, Planned};
 
 use super::ambush::Ambush;
 use crate::kit::fault::Blow;
@@ -44,6 +44,8 @@ pub enum Event {
     Notice { host: usize, process: u64, seq: BatchSeq },
     /// A flush of the data ends.
     Flushed { host: usize, process: u64 },
+    /// The store gets the plan that it has asked for.
+    Planned { host: usize, process: u64, planned: Box<Planned> },
     /// The snapshot worker continues its work.
     Carry { host: usize },
     /// The store handles calls from its snapshot worker.
@@ -105,6 +107,7 @@ impl Event {
             | Event::Tick { host }
             | Event::Poll { host }
             | Event::Notice { host, .. }
+            | Event::Planned { host, .. }
             | Event::Carry { host }
             | Event::SnapshotCalls { host, .. }
             | Event::Request { host, .. } => Some(*host),

@@ -226,6 +226,7 @@ impl World {
         self.member_hosts(first).filter(|_| total > 0).find_map(|host| {
             let store = self.hosts[host].store.as_ref()?;
             let (status, routes) = (store.status(self.hosts[host].now(self.now)), store.routes());
+            let routes: Vec<_> = routes.iter().collect();
             let (counts, plan) = (status.ranges, status.placement.as_ref().map(|placement| &placement.plan));
             let is_right = counts.is_caught_up()
                 && (counts.total, counts.quiescent, counts.leaderless) == (total, counts.replicas, 0)

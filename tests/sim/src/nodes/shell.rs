@@ -4,7 +4,7 @@ use raft::{Body, Message, Payload};
 use store::command::control::ControlMessage;
 use store::command::request::{Request, Token};
 use store::storage::engine::Engine;
-use store::store::{BatchSeq, NodeEnvelope, Output};
+use store::store::{BatchSeq, NodeEnvelope, Output, Planned};
 
 use super::coverage::Mark;
 use super::event::{Content, Event, Packet};
@@ -23,6 +23,8 @@ const CODED: u64 = 8;
 const LONGEST_TURN: u64 = 1_000_000;
 /// A store with more outputs in a row than this is in an endless loop.
 const MOST_OUTPUTS: usize = 10_000;
+/// The share of plans that take long, in thousandths.
+const SLOW_PLANS: u64 = 100;
 
 impl World {
     /// Handles all output of a host's store, then sets the timer.
@@ -104,6 +106,13 @@ impl World {
             let at = self.now + self.rng.disk.below(self.plan.flush + 1);
             self.queue.push(at.max(self.hosts[host].stalled_until), Event::Flushed { host, process });
         }
+        if let Some(job) = output.plan {
+            // The plan of a large cluster takes about an election timeout.
+            let longest =
+                if self.rng.threads.per_mille(SLOW_PLANS) { self.plan.election } else { LONGEST_TURN };
+            let (at, planned) = (self.now + self.rng.threads.below(longest), Box::new(job.run()));
+            self.queue.push(at, Event::Planned { host, process, planned });
+        }
         for event in output.snapshots {
             self.snapshot_event(host, event)?;
         }
@@ -174,6 +183,18 @@ impl World {
         }
         if let Some(store) = &mut self.hosts[host].store {
             store.flushed();
+        }
+        self.pump(host)
+    }
+
+    /// The job for a plan ends.
+    pub(super) fn planned(&mut self, host: usize, process: u64, planned: Planned) -> Result<(), Violation> {
+        if !self.runs(host, process) {
+            return Ok(());
+        }
+        let now = self.hosts[host].now(self.now);
+        if let Some(store) = &mut self.hosts[host].store {
+            store.planned(now, planned);
         }
         self.pump(host)
     }

@@ -236,6 +236,7 @@ impl World {
             Event::Synced { host, process } => self.synced(host, process),
             Event::Notice { host, process, seq } => self.notice(host, process, seq),
             Event::Flushed { host, process } => self.flushed(host, process),
+            Event::Planned { host, process, planned } => self.planned(host, process, *planned),
             Event::Carry { host } => self.carry(host),
             Event::SnapshotCalls { host, process } => self.snapshot_calls(host, process),
             Event::Wake { client } => self.wake(client),

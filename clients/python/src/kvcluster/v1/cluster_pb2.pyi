@@ -270,6 +270,7 @@ class GetRoutesResponse(_message.Message):
     def routes(self) -> _containers.RepeatedCompositeFieldContainer[Global___Route]:
         """The routes in ascending order of their keys, less than 3 MiB in all. A key follows the last route that starts at or
         below it. If there is none, as on a cluster that was never split, it goes to the leader of the cluster.
+        A cluster with more than 64 members or 16,384 ranges returns one route, to a member that forwards the requests.
         """
 
     def __init__(

@@ -55,18 +55,20 @@ impl Hearing {
         let mut start = Vec::new();
         let mut writer = Writer::new(&mut start);
         writer.flag(self.hears_receiver);
-        writer.list(&self.linked, |writer, node| writer.number(node.0));
+        writer.list(&self.unlinked, |writer, node| writer.number(node.0));
+        writer.number(self.next_node.0);
         Bounds { start: start.into(), end: Bytes::new() }
     }
 
     fn from_bounds(Bounds { start, end }: &Bounds) -> Result<Self, Malformed> {
         let mut reader = Reader::new(start, start);
-        let (hears_receiver, linked) = (reader.flag()?, reader.list(|reader| reader.number().map(NodeId))?);
+        let (hears_receiver, unlinked) = (reader.flag()?, reader.list(|reader| reader.number().map(NodeId))?);
+        let next_node = NodeId(reader.number()?);
         reader.end()?;
-        if linked.len() > 2 * MAX_MEMBERS || !end.is_empty() {
+        if unlinked.len() > 2 * MAX_MEMBERS || !end.is_empty() {
             return Err(Malformed::NotCanonical { what: "too many links, or bytes after them" });
         }
-        Ok(Self { hears_receiver, linked })
+        Ok(Self { hears_receiver, unlinked, next_node })
     }
 }
 

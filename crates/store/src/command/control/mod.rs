@@ -85,13 +85,22 @@ pub enum ControlMessage {
     },
 }
 
-/// Whom the sender hears without a detour.
+/// Whom the sender hears without a detour. It lists the exceptions, because all members send one to all others.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Hearing {
     /// Whether it hears the receiver.
     pub hears_receiver: bool,
-    /// The nodes that it hears, and that hear it.
-    pub linked: Vec<NodeId>,
+    /// The nodes that it does not hear, or that do not hear it.
+    pub unlinked: Vec<NodeId>,
+    /// The lowest id that it does not know to be in use. It is linked with no node from here on.
+    pub next_node: NodeId,
+}
+
+impl Hearing {
+    /// Returns whether the sender and another member hear each other.
+    pub(crate) fn is_linked(&self, node: NodeId) -> bool {
+        node < self.next_node && !self.unlinked.contains(&node)
+    }
 }
 
 /// The next step of a range towards its place.
@@ -197,7 +206,7 @@ impl ControlMessage {
                 ControlMessage::Transaction(message) => {
                     size_of::<Message>() + message.from.len() + message.to.len() + message.step.size()
                 }
-                ControlMessage::Hearing(hearing) => size_of_val(&hearing.linked[..]),
+                ControlMessage::Hearing(hearing) => size_of_val(&hearing.unlinked[..]),
                 ControlMessage::Relayed { envelope, .. } => envelope.len(),
                 _ => 0,
             }

@@ -68,3 +68,25 @@ impl Description {
         110 + self.bounds.start.len() + self.bounds.end.len() + 20 * self.seats.len()
     }
 }
+
+#[cfg(test)]
+impl Description {
+    /// Returns a range whose only member and leader is node 1.
+    pub(crate) fn example(range: u64, epoch: u64, start: &'static str, end: &'static str) -> Self {
+        Self {
+            range: RangeId(range),
+            epoch,
+            bounds: Bounds { start: start.into(), end: end.into() },
+            term: Term(1),
+            leader: NodeId(1),
+            members_at: LogIndex(1),
+            seats: vec![Seat { node: NodeId(1), replica: ReplicaId(4), is_voter: true }],
+            next_replica: ReplicaId(5),
+            is_pinned: false,
+            may_merge: false,
+            bytes: 0,
+            stored_bytes: 0,
+            load: 0,
+        }
+    }
+}

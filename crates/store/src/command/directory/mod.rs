@@ -11,54 +11,64 @@ mod description;
 
 pub use description::{Description, Seat};
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Included, Unbounded};
+use std::sync::Arc;
 
 use bytes::Bytes;
+use imbl::{OrdMap, OrdSet};
 use raft::{NodeId, RangeId, ReplicaId};
 
 use crate::canary::{Canary, planted};
 use crate::types::{Bounds, LOWEST_KEY, Place};
 
-/// The descriptions of all user ranges.
+/// The descriptions of all user ranges. Copies share their memory, so other threads can have one at no cost.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Directory {
-    by_range: BTreeMap<RangeId, Description>,
+    by_range: OrdMap<RangeId, Arc<Description>>,
     /// The start of a range never changes.
-    by_start: BTreeMap<Bytes, RangeId>,
+    by_start: OrdMap<Bytes, Arc<Description>>,
     /// The ranges that were merged into others.
-    merged: BTreeSet<RangeId>,
+    merged: OrdSet<RangeId>,
 }
 
 impl Directory {
     /// Returns the description of a range.
     #[must_use]
     pub fn get(&self, range: RangeId) -> Option<&Description> {
-        self.by_range.get(&range)
+        self.by_range.get(&range).map(Arc::as_ref)
+    }
+
+    /// Returns the description of the range with this start key.
+    pub(crate) fn starting_at(&self, start: &[u8]) -> Option<&Description> {
+        self.by_start.get(start).map(Arc::as_ref)
+    }
+
+    /// Returns the number of ranges.
+    pub(crate) fn len(&self) -> usize {
+        self.by_start.len()
     }
 
     /// Returns all descriptions, in the order of their keys.
-    pub fn iter(&self) -> impl ExactSizeIterator<Item = &Description> {
-        self.by_start.values().map(|range| &self.by_range[range])
+    pub fn iter(&self) -> impl Iterator<Item = &Description> {
+        self.by_start.values().map(Arc::as_ref)
     }
 
     /// Returns the descriptions from the one that is [nearest](Directory::nearest) to `key` on.
     pub(crate) fn from(&self, key: &[u8]) -> impl Iterator<Item = &Description> {
         let first = self.nearest(Place::at(key)).map_or(key, |first| &first.bounds.start);
-        self.by_start.range::<[u8], _>((Included(first), Unbounded)).map(|(_, range)| &self.by_range[range])
+        self.by_start.range::<_, [u8]>((Included(first), Unbounded)).map(|(_, of)| &**of)
     }
 
     /// Returns the last range that starts at or before a place. If it ends before that, it has just been split, and its
     /// members have the other half as well.
     pub(crate) fn nearest(&self, place: Place<'_>) -> Option<&Description> {
-        let (_, range) = self.by_start.range::<[u8], _>((Unbounded, place.last_start())).next_back()?;
-        self.get(*range)
+        self.by_start.range::<_, [u8]>((Unbounded, place.last_start())).next_back().map(|(_, of)| &**of)
     }
 
     /// Returns the bounds of the range with a key. Those of two keys are equal or do not overlap.
     pub(crate) fn bounds_at(&self, key: &[u8]) -> Option<Bounds> {
         let Bounds { start, end } = &self.nearest(Place::at(key))?.bounds;
-        let next = self.by_start.range::<Bytes, _>((Excluded(start), Unbounded)).next();
+        let next = self.by_start.range::<_, Bytes>((Excluded(start), Unbounded)).next();
         let end = next.map(|(next, _)| next).filter(|next| end.is_empty() || *next < end).unwrap_or(end);
         Some(Bounds { start: start.clone(), end: end.clone() }).filter(|bounds| bounds.contains(key))
     }
@@ -99,12 +109,13 @@ impl Directory {
 
     /// Adds a description. Returns the ranges that it shows to be merged: their first key has gone to a higher epoch.
     pub(crate) fn insert(&mut self, new: Description) -> Vec<RangeId> {
-        let covered = self.by_start.range::<Bytes, _>(&new.bounds.start..);
-        let covered = covered.take_while(|(start, _)| new.bounds.contains(start)).map(|(_, range)| *range);
+        let covered = self.by_start.range::<_, Bytes>(&new.bounds.start..);
+        let covered = covered.take_while(|(start, _)| new.bounds.contains(start)).map(|(_, of)| of);
         let merged: Vec<_> =
-            covered.filter(|range| *range != new.range && self.by_range[range].epoch < new.epoch).collect();
+            covered.filter(|of| of.range != new.range && of.epoch < new.epoch).map(|of| of.range).collect();
         merged.iter().for_each(|range| self.insert_merged(*range));
-        self.by_start.insert(new.bounds.start.clone(), new.range);
+        let new = Arc::new(new);
+        self.by_start.insert(new.bounds.start.clone(), Arc::clone(&new));
         self.by_range.insert(new.range, new);
         merged
     }
@@ -119,59 +130,39 @@ impl Directory {
 
 #[cfg(test)]
 mod tests {
-    use raft::{LogIndex, Term};
-
     use super::*;
-
-    fn described(range: u64, epoch: u64, start: &'static str, end: &'static str) -> Description {
-        Description {
-            range: RangeId(range),
-            epoch,
-            bounds: Bounds { start: start.into(), end: end.into() },
-            term: Term(1),
-            leader: NodeId(1),
-            members_at: LogIndex(1),
-            seats: vec![Seat { node: NodeId(1), replica: ReplicaId(4), is_voter: true }],
-            next_replica: ReplicaId(5),
-            is_pinned: false,
-            may_merge: false,
-            bytes: 0,
-            stored_bytes: 0,
-            load: 0,
-        }
-    }
 
     #[test]
     fn a_split_is_complete_once_both_halves_are_described() {
-        let halves = [described(2, 3, "\0", "m"), described(3, 3, "m", "")];
+        let halves = [Description::example(2, 3, "\0", "m"), Description::example(3, 3, "m", "")];
         for first in 0..2 {
             let mut directory = Directory::default();
             assert!(!directory.is_complete());
-            directory.insert(described(2, 2, "\0", ""));
+            directory.insert(Description::example(2, 2, "\0", ""));
             assert!(directory.is_complete());
             assert_eq!(directory.insert(halves[first].clone()), []);
             assert!(!directory.is_complete());
             assert_eq!(directory.bounds_at(b"a").as_ref(), Some(&halves[0].bounds));
             assert_eq!(directory.bounds_at(b"z").is_some(), first == 1);
             assert_eq!(directory.insert(halves[1 - first].clone()), []);
-            assert!(directory.is_complete() && !directory.is_news(&described(2, 2, "\0", "")));
+            assert!(directory.is_complete() && !directory.is_news(&Description::example(2, 2, "\0", "")));
         }
     }
 
     #[test]
     fn a_merged_range_never_returns() {
         let mut directory = Directory::default();
-        directory.insert(described(2, 3, "\0", "m"));
-        directory.insert(described(3, 3, "m", ""));
-        assert_eq!(directory.insert(described(2, 4, "\0", "")), [RangeId(3)]);
-        directory.insert(described(2, 5, "\0", "m"));
-        assert!(directory.is_merged(RangeId(3)) && !directory.is_news(&described(3, 3, "m", "")));
+        directory.insert(Description::example(2, 3, "\0", "m"));
+        directory.insert(Description::example(3, 3, "m", ""));
+        assert_eq!(directory.insert(Description::example(2, 4, "\0", "")), [RangeId(3)]);
+        directory.insert(Description::example(2, 5, "\0", "m"));
+        assert!(directory.is_merged(RangeId(3)) && !directory.is_news(&Description::example(3, 3, "m", "")));
     }
 
     #[test]
     fn only_a_newer_configuration_removes_a_replica() {
         let mut directory = Directory::default();
-        directory.insert(described(2, 2, "\0", ""));
+        directory.insert(Description::example(2, 2, "\0", ""));
         let is_removed = |node, replica| directory.has_removed(RangeId(2), NodeId(node), ReplicaId(replica));
         assert_eq!(
             [is_removed(1, 4), is_removed(1, 1), is_removed(2, 2), is_removed(2, 5)],

@@ -5,9 +5,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 use raft::Time;
 
+use super::split::check_count;
 use crate::command::request::{Limits, Request};
 use crate::range::RangeKind;
-use crate::replica::{Context, MAX_RANGES, Outbox, Replica, StoreFault};
+use crate::replica::{Context, Outbox, Replica, StoreFault};
 use crate::storage::engine::Engine;
 use crate::types::{ClusterVersion, Place};
 
@@ -75,7 +76,7 @@ impl Replica {
         let (version, layout) = (first.cluster_version(), Arc::clone(first.layout()));
         let may_split = version >= ClusterVersion::TRANSACTIONS
             && self.state.kind().has_keys()
-            && context.ranges() < MAX_RANGES;
+            && check_count(context).is_ok();
         // A snapshot that is on its way has to start over. But a slow or failing one must not let the range grow for
         // ever.
         let spares_copy = self.is_sending_snapshot() && !self.is_far_too_large(context);

@@ -16,5 +16,5 @@ pub(super) use describing::Describing;
 pub(super) use load_splitter::LoadSplitter;
 pub(super) use merge::MergeAttempt;
 pub(super) use size::Size;
-pub use split::MAX_RANGES;
 pub(super) use split::RESHAPING;
+pub use split::{MAX_RANGES, MAX_REPLICAS};

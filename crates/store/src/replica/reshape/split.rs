@@ -18,7 +18,9 @@ use crate::storage::engine::{Batch, Engine};
 use crate::types::ClusterVersion;
 
 /// The maximum number of user ranges.
-pub const MAX_RANGES: usize = 16_384;
+pub const MAX_RANGES: usize = 250_000;
+/// A node with this many replicas splits none of the ranges that it leads.
+pub const MAX_REPLICAS: usize = 16_384;
 
 /// How many election timeouts a new leader waits for its first commit before it asks the other nodes, and asks again.
 const FIRST_COMMIT_PATIENCE: u32 = 3;
@@ -74,13 +76,7 @@ impl Replica {
     }
 
     fn check_split<L, E>(&self, context: &Context<'_, L, E>) -> Result<(), RequestError> {
-        if context.ranges() >= MAX_RANGES {
-            return Err(RequestError::TooLarge {
-                what: "the number of ranges",
-                size: context.ranges() + 1,
-                limit: MAX_RANGES,
-            });
-        }
+        check_count(context)?;
         if self.group.raft().is_changing() && !planted(Canary::SplitDuringChange) {
             return Err(RequestError::Busy {
                 what: "the members of the range are changing",
@@ -173,5 +169,17 @@ impl Replica {
     pub(in crate::replica) fn ask_bounds(&self, leader: &Header, out: &mut Outbox) {
         let to = Target { node: leader.from.node, disk: leader.from.disk };
         out.control_messages.push((to, ControlMessage::AskBounds { range: self.state.range() }));
+    }
+}
+
+/// Refuses a further range if the cluster or this node has too many.
+pub(super) fn check_count<L, E>(context: &Context<'_, L, E>) -> Result<(), RequestError> {
+    let counts = [
+        ("the number of ranges", context.ranges(), MAX_RANGES),
+        ("the number of replicas on one node", context.user_ranges, MAX_REPLICAS),
+    ];
+    match counts.into_iter().find(|(_, count, limit)| count >= limit) {
+        Some((what, count, limit)) => Err(RequestError::TooLarge { what, size: count + 1, limit }),
+        None => Ok(()),
     }
 }

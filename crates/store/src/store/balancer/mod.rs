@@ -1,13 +1,15 @@
 //! Balances the cluster. The leader of the system range moves replicas, and each node gives away its own leaderships.
 
+mod job;
 mod leaders;
 mod state;
 mod tolerance;
 mod view;
 
+pub use job::{NodeShare, PlanJob, Planned};
 pub(super) use leaders::LeaderBalancer;
 pub(super) use state::Balancer;
-pub use state::{NodeShare, PlacementStatus};
+pub use state::PlacementStatus;
 pub(super) use tolerance::check_dispensable;
 
 use std::sync::Arc;
@@ -49,14 +51,35 @@ impl<L, E: Engine> Store<L, E> {
 }
 
 impl<L: LogReader, E: Engine> Store<L, E> {
-    /// Sends the orders that move replicas, if this node leads the system range.
+    /// Plans where replicas should be, and sends the orders that move them, if this node leads the system range.
     pub(super) fn balance_replicas(&mut self, now: Now) {
-        let Some(system) = self.replicas.system().filter(|system| system.is_ready_to_lead()) else {
-            return self.balancer.step_down();
-        };
-        let view =
-            ClusterView { now, system, peers: &self.peers, links: &self.links, settings: &self.settings };
-        for order in self.balancer.next_orders(&view, self.replicas.routes_version()) {
+        let routes_version = self.replicas.routes_version();
+        let (balancer, view) = self.balancer_and_view(now);
+        let Some(view) = view else { return balancer.step_down() };
+        balancer.plan_if_due(&view, routes_version);
+        self.send_orders(now);
+    }
+
+    /// Takes the result of the job that an output asked for.
+    pub fn planned(&mut self, now: Now, planned: Planned) {
+        self.advance(now);
+        if self.fault.is_none() {
+            let (balancer, view) = self.balancer_and_view(now);
+            balancer.planned(view.as_ref(), planned);
+            self.send_orders(now);
+        }
+    }
+
+    /// Only the leader of the system range has a view.
+    fn balancer_and_view(&mut self, now: Now) -> (&mut Balancer, Option<ClusterView<'_>>) {
+        let Self { balancer, replicas, peers, links, settings, .. } = self;
+        let system = replicas.system().filter(|system| system.is_ready_to_lead());
+        (balancer, system.map(|system| ClusterView { now, system, peers, links, settings }))
+    }
+
+    fn send_orders(&mut self, now: Now) {
+        let (balancer, Some(view)) = self.balancer_and_view(now) else { return };
+        for order in balancer.next_orders(&view) {
             let described = self.replicas.directory().get(order.range);
             if let Some(leader) = described.and_then(|of| self.replicas.target(of.leader)) {
                 self.tell(now, leader, ControlMessage::Order(order));

@@ -7,17 +7,17 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use placement::{Cluster, Health, Move, MoveStep, Plan, Tolerance};
-use raft::{LogPosition, NodeId, RangeId, Time};
+use placement::{Health, Move, MoveStep, Node, Plan, Reason, Tolerance};
+use raft::{NodeId, RangeId, Time};
 
+use super::job::{Basis, NodeShare, PlanJob, Planned};
 use super::view::ClusterView;
 use crate::command::control::{Fence, Order};
-use crate::command::layout::Layout;
 use crate::replica::Replica;
 use crate::store::network::is_alive;
 
-/// The least time between two plans, for each range. A plan takes about a fiftieth of that.
-const PAUSE_PER_RANGE: Duration = Duration::from_micros(50);
+/// The least time between two plans for each range, if only ranges have changed. A plan takes about a fifth of that.
+const PAUSE_PER_RANGE: Duration = Duration::from_micros(10);
 /// The pause is this many times as long while there is nothing to do.
 const IDLE_FACTOR: u32 = 8;
 /// The most orders in a round. Each one unquiesces a range.
@@ -36,17 +36,6 @@ pub struct PlacementStatus {
     pub nodes: BTreeMap<NodeId, NodeShare>,
 }
 
-/// The ranges on one node.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct NodeShare {
-    /// Its replicas, including those that it is still copying.
-    pub replicas: usize,
-    /// Those that lead.
-    pub led: usize,
-    /// Their size on the disk.
-    pub bytes: u64,
-}
-
 /// What this node remembers while it leads the system range.
 #[derive(Debug, Default)]
 pub(crate) struct Balancer {
@@ -54,6 +43,10 @@ pub(crate) struct Balancer {
     tolerance: Option<Arc<Tolerance>>,
     /// When the last plan was made, and from what.
     planned: (Time, Basis),
+    /// The job for the next plan, until it is handed out.
+    job: Option<Box<PlanJob>>,
+    /// Whether the result of a job is still to come.
+    is_planning: bool,
     orders: Vec<Order>,
     /// The index of the next order to send.
     turn: usize,
@@ -66,14 +59,6 @@ pub(crate) struct Balancer {
     peak: (Time, u64),
 }
 
-/// What calls for a new plan when it changes.
-#[derive(PartialEq, Eq, Debug, Default)]
-struct Basis {
-    routes_version: u64,
-    members_at: LogPosition,
-    layout: Arc<Layout>,
-}
-
 impl Balancer {
     /// Returns the last plan.
     pub(crate) fn status(&self) -> Option<Arc<PlacementStatus>> {
@@ -82,29 +67,64 @@ impl Balancer {
 
     /// Returns the failures that the cluster survives, unless its members or its layout have changed since the last plan.
     pub(super) fn tolerance(&self, system: &Replica) -> Option<Arc<Tolerance>> {
-        let Basis { members_at, layout, .. } = &self.planned.1;
-        let is_current = *members_at == system.members().0 && layout == system.state().layout();
-        self.tolerance.clone().filter(|_| is_current)
+        self.tolerance.clone().filter(|_| is_current(&self.planned.1, system))
     }
 
-    /// Forgets everything, because this node does not lead the system range.
+    /// Forgets everything, because this node does not lead the system range. A job that has begun still has to end.
     pub(super) fn step_down(&mut self) {
-        *self = Self::default();
+        *self = Self { job: self.job.take(), is_planning: self.is_planning, ..Self::default() };
     }
 
-    /// Plans again if that is due, and returns the next orders. They are repeated until they are carried out.
-    pub(super) fn next_orders(&mut self, view: &ClusterView<'_>, routes_version: u64) -> Vec<Order> {
-        let (now, system) = (view.now.time, view.system);
-        let basis = Basis {
-            routes_version,
-            members_at: system.members().0,
-            layout: Arc::clone(system.state().layout()),
-        };
-        let pause = self.pause(view.directory().iter().len(), &basis, view.settings.maintenance_interval);
-        if self.status.is_none() || now.since(self.planned.0) >= pause {
-            self.planned = (now, basis);
-            self.plan(view);
+    /// Begins the next plan if that is due.
+    pub(super) fn plan_if_due(&mut self, view: &ClusterView<'_>, routes_version: u64) {
+        let (now, basis) = (view.now.time, view.basis(routes_version));
+        let pause = self.pause(view.directory().len(), &basis, view.settings.maintenance_interval);
+        if self.is_planning || self.status.is_some() && now.since(self.planned.0) < pause {
+            return;
         }
+        // The old orders may rely on nodes that are now silent, which `is_premature` would no longer wait for.
+        self.orders.clear();
+        self.note_silence(view);
+        let job = view.job(basis, |node| match self.silent_since.get(&node) {
+            None => Health::Live,
+            Some(since) if now.since(*since) < view.settings.replace_after => Health::Silent,
+            Some(_) => Health::Dead,
+        });
+        (self.job, self.is_planning) = (Some(Box::new(job)), true);
+    }
+
+    /// Returns the job that has to be run, once.
+    pub(crate) fn take_job(&mut self) -> Option<Box<PlanJob>> {
+        self.job.take()
+    }
+
+    /// Takes the result of the job. It is dropped if this node no longer leads, and so has no `view`.
+    pub(super) fn planned(&mut self, view: Option<&ClusterView<'_>>, planned: Planned) {
+        self.is_planning = false;
+        let Planned { begun, basis, directory, nodes, replication, mut plan, tolerance, shares } = planned;
+        let Some(view) = view else { return };
+        let now = view.now.time;
+        self.give_up_cramped(view, &nodes, &mut plan);
+        self.note_removals(now, &plan);
+        // After a change of the members or the layout, only repairs cannot wait for the next plan.
+        let is_current = is_current(&basis, view.system);
+        let orders =
+            plan.moves.iter().filter(|next| is_current || next.reason == Reason::Repair).filter_map(|next| {
+                let of = directory.get(next.range)?;
+                Some(Order {
+                    range: of.range,
+                    fence: Fence { epoch: of.epoch, members_at: of.members_at },
+                    step: next.step,
+                })
+            });
+        self.orders = orders.collect();
+        let time_left = self.time_left(now, plan.bytes_to_copy);
+        self.status = Some(Arc::new(PlacementStatus { replication, plan, time_left, nodes: shares }));
+        (self.tolerance, self.planned) = (Some(Arc::new(tolerance)), (begun, basis));
+    }
+
+    /// Returns the next orders. They are repeated until they are carried out.
+    pub(super) fn next_orders(&mut self, view: &ClusterView<'_>) -> Vec<Order> {
         let mut orders = Vec::new();
         for _ in 0..self.orders.len().min(AT_ONCE) {
             let order = self.orders[self.turn % self.orders.len()];
@@ -129,39 +149,13 @@ impl Balancer {
         seems_live(node) && of.nodes(true).any(|voter| seems_live(voter) && !is_confirmed(voter))
     }
 
-    fn plan(&mut self, view: &ClusterView<'_>) {
-        let now = view.now.time;
-        self.note_silence(view);
-        self.tolerance = Some(Arc::new(view.tolerance()));
-        let cluster = view.cluster(|node| match self.silent_since.get(&node) {
-            None => Health::Live,
-            Some(since) if now.since(*since) < view.settings.replace_after => Health::Silent,
-            Some(_) => Health::Dead,
-        });
-        let mut plan = placement::plan(&cluster);
-        self.give_up_cramped(view, &cluster, &mut plan);
-        self.note_removals(now, &plan);
-        let orders = plan.moves.iter().filter_map(|next| {
-            let of = view.directory().get(next.range)?;
-            Some(Order {
-                range: of.range,
-                fence: Fence { epoch: of.epoch, members_at: of.members_at },
-                step: next.step,
-            })
-        });
-        self.orders = orders.collect();
-        let (nodes, time_left) = (shares(&cluster), self.time_left(now, plan.bytes_to_copy));
-        self.status =
-            Some(Arc::new(PlacementStatus { replication: cluster.replication, plan, time_left, nodes }));
-    }
-
     /// Takes back the learners that have been without room for too long, so that other nodes get their ranges.
-    fn give_up_cramped(&mut self, view: &ClusterView<'_>, cluster: &Cluster, plan: &mut Plan) {
+    fn give_up_cramped(&mut self, view: &ClusterView<'_>, nodes: &[Node], plan: &mut Plan) {
         let now = view.now.time;
         let before = std::mem::take(&mut self.cramped_since);
         for Move { range, step, .. } in &mut plan.moves {
             let MoveStep::Promote(node) = *step else { continue };
-            let spare = cluster.nodes.iter().find(|of| of.id == node).map_or(0, |of| of.spare_bytes);
+            let spare = nodes.iter().find(|of| of.id == node).map_or(0, |of| of.spare_bytes);
             if view.directory().get(*range).is_some_and(|of| of.stored_bytes > spare) {
                 let since = before.get(&(*range, node)).copied().unwrap_or(now);
                 self.cramped_since.insert((*range, node), since);
@@ -192,7 +186,11 @@ impl Balancer {
     /// Returns the time from the last plan to the next.
     fn pause(&self, ranges: usize, basis: &Basis, maintenance_interval: Duration) -> Duration {
         let least = PAUSE_PER_RANGE * u32::try_from(ranges).unwrap_or(u32::MAX);
-        if *basis != self.planned.1 {
+        let Basis { routes_version, members_at, layout, unreliable } = &self.planned.1;
+        if (members_at, layout, unreliable) != (&basis.members_at, &basis.layout, &basis.unreliable) {
+            // The fault tolerance may have changed, and restarts depend on it.
+            Duration::ZERO
+        } else if *routes_version != basis.routes_version {
             least
         } else if self.orders.is_empty() && self.silent_since.is_empty() {
             maintenance_interval.max(IDLE_FACTOR * least)
@@ -211,19 +209,9 @@ impl Balancer {
     }
 }
 
-fn shares(cluster: &Cluster) -> BTreeMap<NodeId, NodeShare> {
-    let mut shares: BTreeMap<_, _> =
-        cluster.nodes.iter().map(|node| (node.id, NodeShare::default())).collect();
-    for range in &cluster.ranges {
-        for node in range.voters.iter().chain(&range.learners) {
-            if let Some(share) = shares.get_mut(node) {
-                share.replicas += 1;
-                share.led += usize::from(*node == range.leader);
-                share.bytes = share.bytes.saturating_add(range.stored_bytes);
-            }
-        }
-    }
-    shares
+/// Returns whether the members and the layout are still those of a plan.
+fn is_current(basis: &Basis, system: &Replica) -> bool {
+    basis.members_at == system.members().0 && basis.layout == *system.state().layout()
 }
 
 #[cfg(test)]
@@ -238,10 +226,12 @@ mod tests {
                 .as_millis()
         };
         let mut balancer = Balancer::default();
-        assert_eq!([100, 10_000].map(|ranges| millis(&balancer, ranges, 0)), [1_000, 4_000]);
-        assert_eq!(millis(&balancer, 10_000, 1), 500);
+        assert_eq!([100, 50_000].map(|ranges| millis(&balancer, ranges, 0)), [1_000, 4_000]);
+        assert_eq!(millis(&balancer, 50_000, 1), 500);
         balancer.silent_since.insert(NodeId(1), Time::ZERO);
-        assert_eq!(millis(&balancer, 10_000, 0), 1_000);
+        assert_eq!(millis(&balancer, 50_000, 0), 1_000);
+        balancer.planned.1.unreliable.insert(NodeId(1));
+        assert_eq!(millis(&balancer, 50_000, 0), 0, "the node is back");
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! The failures that the cluster survives, as its leader sees them.
 
 use placement::{Member, Quorums};
-use raft::{Change, ChangeError, NodeId};
+use raft::{Change, ChangeError, NodeId, RangeId};
 
 use crate::command::directory::Description;
 use crate::range::RangeKind;
@@ -22,12 +22,16 @@ pub(crate) fn check_dispensable(
         return Err(ChangeError::TermNotCommitted.into());
     }
     // The core protects the system range, whose majority shrinks with the removal.
-    let mut ranges = Quorums { system: None, ..quorums(system, |node| is_alive(peers, node) && !goes(node)) };
+    let members = quorums(system, |node| is_alive(peers, node) && !goes(node));
+    let is_affected = |of: &&Description| of.seats.iter().any(|seat| goes(seat.node));
+    let affected: Vec<_> = system.state().directory().iter().filter(is_affected).collect();
+    let mut ranges =
+        Quorums { system: None, ranges: affected.iter().copied().map(voters).collect(), ..members };
     let mut needed = ranges.tolerance().needed;
     if !needed.keys().copied().any(goes) {
         // A range that lost its majority just after a promotion could not report that.
         let seats = |of: &Description| (of.range, of.seats.iter().map(|seat| seat.node).collect());
-        ranges.ranges = system.state().directory().iter().map(seats).collect();
+        ranges.ranges = affected.into_iter().map(seats).collect();
         needed = ranges.tolerance().needed;
     }
     match needed.into_iter().find(|(node, _)| goes(*node)) {
@@ -36,7 +40,11 @@ pub(crate) fn check_dispensable(
     }
 }
 
-/// Returns the voters of all ranges, according to a replica of the first one.
+pub(super) fn voters(of: &Description) -> (RangeId, Vec<NodeId>) {
+    (of.range, of.nodes(true).collect())
+}
+
+/// Returns the members, and the voters of the first range. The caller adds the user ranges of a split cluster.
 pub(super) fn quorums(first: &Replica, is_live: impl Fn(NodeId) -> bool) -> Quorums {
     let (configuration, state) = (first.configuration(), first.state());
     let member = |&node: &NodeId| {
@@ -50,10 +58,8 @@ pub(super) fn quorums(first: &Replica, is_live: impl Fn(NodeId) -> bool) -> Quor
             Quorums { members, replication: voters.len(), system: None, ranges: vec![(FIRST_RANGE, voters)] }
         }
         RangeKind::System => {
-            // A child that is not described yet has the voters of its parent, which does not move until it is.
-            let ranges = state.directory().iter().map(|of| (of.range, of.nodes(true).collect())).collect();
             let replication = state.layout().replication_with(configuration);
-            Quorums { members, replication, system: Some((FIRST_RANGE, voters)), ranges }
+            Quorums { members, replication, system: Some((FIRST_RANGE, voters)), ranges: Vec::new() }
         }
     }
 }

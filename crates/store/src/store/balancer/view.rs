@@ -1,11 +1,14 @@
-//! What a plan is made from.
+//! Collects what a plan is made from.
 
-use placement::{Cluster, Duty, Health, Node, Range, Tolerance};
+use std::sync::Arc;
+
+use placement::{Cluster, Duty, Health, Node};
 use raft::NodeId;
 
+use super::job::{Basis, PlanJob};
 use super::tolerance::quorums;
 use crate::canary::{Canary, planted};
-use crate::command::directory::{Description, Directory};
+use crate::command::directory::Directory;
 use crate::command::layout::Drain;
 use crate::replica::{Now, Peers, Replica, Settings};
 use crate::store::network::{Links, is_alive};
@@ -31,16 +34,33 @@ impl ClusterView<'_> {
         self.system.state().directory()
     }
 
-    /// Returns the failures that the cluster survives.
-    pub(super) fn tolerance(&self) -> Tolerance {
-        let counts = |node| {
-            is_alive(self.peers, node) && !self.links.depends_on_detour(self.now.time, node, self.settings)
+    /// Returns what a plan would be based on now.
+    pub(super) fn basis(&self, routes_version: u64) -> Basis {
+        let (members_at, layout) = (self.system.members().0, Arc::clone(self.system.state().layout()));
+        let is_unreliable = |node: &NodeId| {
+            !is_alive(self.peers, *node) || self.links.depends_on_detour(self.now.time, *node, self.settings)
         };
-        quorums(self.system, counts).tolerance()
+        let unreliable = self.system.configuration().members.keys().copied().filter(is_unreliable).collect();
+        Basis { routes_version, members_at, layout, unreliable }
     }
 
-    /// Returns the input of the planner.
-    pub(super) fn cluster(&self, health: impl Fn(NodeId) -> Health) -> Cluster {
+    /// Collects the input of a plan. The cost does not depend on the number of ranges.
+    pub(super) fn job(&self, basis: Basis, health: impl Fn(NodeId) -> Health) -> PlanJob {
+        let quorums = quorums(self.system, |node| !basis.unreliable.contains(&node));
+        // Without transactions, a write over several ranges is refused for good. After a merge, a late copy would succeed.
+        let merges =
+            basis.layout.merges && self.system.state().cluster_version() >= ClusterVersion::TRANSACTIONS;
+        PlanJob {
+            begun: self.now.time,
+            basis,
+            directory: self.directory().clone(),
+            cluster: self.cluster(health),
+            quorums,
+            merges,
+        }
+    }
+
+    fn cluster(&self, health: impl Fn(NodeId) -> Health) -> Cluster {
         let (now, system) = (self.now, self.system);
         // The configuration in force: a node whose removal may still be committed gets no vote.
         let (members, layout) = (system.configuration(), system.state().layout());
@@ -61,42 +81,11 @@ impl ClusterView<'_> {
         };
         Cluster {
             nodes: members.members.keys().map(node).collect(),
-            ranges: self.ranges(),
+            ranges: Vec::new(),
             replication,
             transfers: self.settings.transfers,
             least_bytes: LEAST_BYTES,
             least_load: LEAST_LOAD,
         }
-    }
-
-    fn ranges(&self) -> Vec<Range> {
-        let system = self.system;
-        let (directory, layout) = (system.state().directory(), system.state().layout());
-        // Without transactions, a write over several ranges is refused for good. After a merge, a late copy would succeed.
-        let merges = layout.merges && system.state().cluster_version() >= ClusterVersion::TRANSACTIONS;
-        // The range that the next one could be merged into.
-        let mut left: Option<&Description> = None;
-        let range = |of| {
-            let of: &Description = of;
-            let may_merge = merges && of.may_merge;
-            let joins_previous = may_merge
-                && !of.is_pinned
-                && !layout.splits_at(&of.bounds.start)
-                && left.is_some_and(|left| left.bounds.end == of.bounds.start);
-            left = (may_merge && !joins_previous).then_some(of);
-            Range {
-                id: of.range,
-                voters: of.nodes(true).collect(),
-                learners: of.nodes(false).collect(),
-                leader: of.leader,
-                bytes: of.bytes,
-                stored_bytes: of.stored_bytes,
-                load: of.load,
-                // Until a majority of its child is initialized, the log of a range may hold the only other copy of it.
-                is_held: !directory.has_next(of) && !planted(Canary::MovesBeforeChildIsInitialized),
-                joins_previous,
-            }
-        };
-        directory.iter().map(range).collect()
     }
 }

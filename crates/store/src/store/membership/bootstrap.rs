@@ -2,6 +2,7 @@
 
 use raft::{ClusterId, Configuration, DiskId, Entry, NodeId, Payload, RangeId};
 
+use super::changes::FORMER_MAX_MEMBERS;
 use crate::storage::log_store::{FirstVoters, LogReader, LogStoreError, StoredReplica};
 use crate::store::AdminError;
 use crate::types::FIRST_RANGE;
@@ -19,7 +20,8 @@ pub(super) fn check_voters(voters: &[(NodeId, DiskId)], disk: DiskId) -> Result<
     if configuration.members.len() != voters.len() || disks.len() != voters.len() {
         return refused("the first voters name a node or a disk twice");
     }
-    if me == NodeId(0) || !configuration.is_sound() {
+    // Nothing is known yet about the programs of the others.
+    if me == NodeId(0) || voters.len() > FORMER_MAX_MEMBERS || !configuration.is_sound() {
         return refused("there are too many first voters, or one has an invalid id: ids start at 1");
     }
     Ok(me)

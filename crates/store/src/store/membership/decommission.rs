@@ -96,8 +96,9 @@ impl Decommission {
         // A learner is only promoted after the directory has shown it. So a node that a complete directory does not show
         // votes nowhere, and is not about to.
         let directory = system.state().directory();
-        let left = directory.iter().filter(|of| of.seats.iter().any(|seat| leaves(seat.node))).count();
-        let ranges = left.max(usize::from(!directory.is_complete() && !planted(Canary::LeavesWithHoles)));
+        let left = || directory.iter().filter(|of| of.seats.iter().any(|seat| leaves(seat.node)));
+        let are_empty =
+            left().next().is_none() && (directory.is_complete() || planted(Canary::LeavesWithHoles));
         let is_unmarked = |node: &NodeId| {
             leaves(*node) && system.state().layout().drains.get(node) != Some(&Drain::Leaving)
         };
@@ -109,13 +110,13 @@ impl Decommission {
             Action::Fail(ChangeError::LeadershipLost.into())
         } else if removals.iter().any(votes) {
             Action::Fail(AdminError::Voters { what: "the changes promote a node that they also remove" })
-        } else if ranges == 0 && system.is_ready_to_lead() {
+        } else if are_empty && system.is_ready_to_lead() {
             call.stage = Stage::Removing;
             Action::Remove { token: call.token, at, removals }
         } else if now < until {
             Action::Mark(if call.is_marked { Vec::new() } else { unmarked })
         } else {
-            Action::Fail(AdminError::RangesBehind { ranges })
+            Action::Fail(AdminError::RangesBehind { ranges: left().count().max(1) })
         })
     }
 }

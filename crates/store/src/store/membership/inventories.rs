@@ -9,10 +9,17 @@ use crate::storage::log_store::LogReader;
 use crate::store::Store;
 use crate::types::FIRST_RANGE;
 
+/// A cluster with more ranges compares nothing. Each node would have to go through all replicas of all nodes, just when
+/// it is needed for elections.
+const MAX_COMPARED: usize = 16_384;
+
 impl<L: LogReader, E: Engine> Store<L, E> {
     /// Returns whether this node compares the disks.
     fn compares_disks(&self) -> bool {
-        self.restore_check.is_running() && !self.membership.has_lost_disk() && self.replicas.is_split()
+        self.restore_check.is_running()
+            && !self.membership.has_lost_disk()
+            && self.replicas.is_split()
+            && self.replicas.directory().len() <= MAX_COMPARED
     }
 
     /// Looks at the answers, and asks the members that still owe one.

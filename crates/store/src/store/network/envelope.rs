@@ -195,7 +195,11 @@ mod tests {
             ControlMessage::Inventory(id, None),
             ControlMessage::Inventory(id, Some(Inventory { has_all_ranges: true, replicas: vec![item] })),
             ControlMessage::LacksHalf { left: range, merge: LogIndex(6) },
-            ControlMessage::Hearing(Hearing { hears_receiver: true, linked: vec![NodeId(2), NodeId(300)] }),
+            ControlMessage::Hearing(Hearing {
+                hears_receiver: true,
+                unlinked: vec![NodeId(2), NodeId(300)],
+                next_node: NodeId(301),
+            }),
             ControlMessage::Relayed { to: NodeId(2), envelope: "inner".into() },
         ];
         let addressed = control_messages.clone().map(|control| (Target::default(), control)).to_vec();
@@ -217,8 +221,8 @@ mod tests {
             control::encode(&[control], &mut bytes);
             bytes
         };
-        let hearing = Hearing { hears_receiver: true, linked: vec![NodeId(7)] };
-        let bounds = Bounds { start: vec![1, 1, 7].into(), end: Bytes::new() };
+        let hearing = Hearing { hears_receiver: true, unlinked: vec![NodeId(7)], next_node: NodeId(9) };
+        let bounds = Bounds { start: vec![1, 1, 7, 9].into(), end: Bytes::new() };
         assert_eq!(
             encoded(ControlMessage::Hearing(hearing)),
             encoded(ControlMessage::Bounds(RangeId(0), bounds))

@@ -51,16 +51,19 @@ impl Links {
         self.heard.keys().copied().filter(|node| self.report(*node).is_some())
     }
 
-    /// Returns whether a node is at the far end of a detour, or has no link to a lower one that is linked with this node.
-    fn is_cut(&self, node: NodeId) -> bool {
-        let lacks_it = |other| self.report(other).is_some_and(|of| !of.linked.contains(&node));
-        self.detours.contains_key(&node)
-            || self.report(node).is_some() && self.linked().take_while(|other| *other < node).any(lacks_it)
+    /// Returns the nodes at the far end of a detour, and those without a link to a lower one that is linked with this node.
+    fn cut_ends<'a>(&'a self, members: &'a Configuration) -> impl Iterator<Item = NodeId> {
+        let reports = self.heard.keys().filter_map(|node| Some((*node, self.report(*node)?)));
+        let lacked = reports.flat_map(move |(lower, of)| {
+            let unknown = members.members.range(of.next_node..).map(|(node, _)| node);
+            of.unlinked.iter().chain(unknown).copied().filter(move |node| lower < *node)
+        });
+        self.detours.keys().copied().chain(lacked.filter(|node| self.is_linked(*node)))
     }
 
     /// Returns the nodes that are linked both with this one and with `far`.
     pub(super) fn between(&self, far: NodeId) -> impl Iterator<Item = NodeId> {
-        self.linked().filter(move |node| self.report(*node).is_some_and(|of| of.linked.contains(&far)))
+        self.linked().filter(move |node| self.report(*node).is_some_and(|of| of.is_linked(far)))
     }
 
     /// Returns whether the link to a node works in both directions.
@@ -107,19 +110,23 @@ impl Links {
         });
         let before = std::mem::take(&mut self.detours);
         let target = |node| Some(Target { node, disk: members.members.get(&node)?.disk });
-        let linked: Vec<_> = self.linked().collect();
+        // A reserved id is in use, but not by a member yet.
+        let known = members.members.keys().chain(&members.reserved).copied();
+        let unlinked: Vec<_> = known.filter(|node| *node != me && !self.is_linked(*node)).collect();
         for (&node, member) in members.members.iter().filter(|(node, _)| **node != me) {
-            let hearing = Hearing { hears_receiver: self.heard.contains_key(&node), linked: linked.clone() };
+            let hears_receiver = self.heard.contains_key(&node);
+            let hearing =
+                Hearing { hears_receiver, unlinked: unlinked.clone(), next_node: members.next_node };
             control_messages.push((Target { node, disk: member.disk }, ControlMessage::Hearing(hearing)));
-            if linked.contains(&node) || planted(Canary::NoDetour) {
+            if self.is_linked(node) || planted(Canary::NoDetour) {
                 continue;
             }
             let via = self.between(node).find_map(target);
             let since = before.get(&node).map_or(now, |detour| detour.since);
             self.detours.extend(via.map(|via| (node, Detour { via, since })));
         }
-        let cut = members.members.keys().filter(|node| self.is_cut(**node));
-        self.cut = cut.map(|node| (*node, self.cut.get(node).copied().unwrap_or(now))).collect();
+        let cut = self.cut_ends(members).filter(|node| members.members.contains_key(node));
+        self.cut = cut.map(|node| (node, self.cut.get(&node).copied().unwrap_or(now))).collect();
     }
 }
 

@@ -12,7 +12,7 @@ use super::unowned::UnownedSpans;
 use crate::canary::{Canary, planted};
 use crate::command::directory::Directory;
 use crate::range::{Merging, RangeKind, RangeState};
-use crate::replica::{History, KeyOwners, MAX_RANGES, Replica, SnapshotEvent, Standing};
+use crate::replica::{History, KeyOwners, MAX_REPLICAS, Replica, SnapshotEvent, Standing};
 use crate::storage::engine::Span;
 use crate::storage::log_store::LogItem;
 use crate::store::BatchSeq;
@@ -119,7 +119,7 @@ impl Replicas {
         let Some(system) = self.system() else {
             return RangeCounts { total: 1, replicas: 1, ..RangeCounts::default() };
         };
-        let total = system.state().directory().iter().len().max(self.counts.replicas).max(1);
+        let total = system.state().directory().len().max(self.counts.replicas).max(1);
         RangeCounts { is_split: true, total, behind: self.counts.behind + self.missing.len(), ..self.counts }
     }
 
@@ -379,7 +379,7 @@ impl Replicas {
     pub(super) fn may_create(&self, range: RangeId, me: NodeId, replica: ReplicaId) -> bool {
         // Splits on several nodes at once may exceed the limit.
         self.get(range).is_none()
-            && self.counts.replicas < 2 * MAX_RANGES
+            && self.counts.replicas < 2 * MAX_REPLICAS
             && self.key_owners.admits(range, replica)
             && !self.removals.has(range)
             && (!self.has_ended(range, me, replica) || planted(Canary::RemovedReplicaReturns))

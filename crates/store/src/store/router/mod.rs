@@ -148,7 +148,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             .filter(|leader| *leader != self.membership.node());
         match place
             .and_then(|place| self.holder_of(place))
-            .or(oracle.filter(|_| self.replicas.directory().iter().len() == 0))
+            .or(oracle.filter(|_| self.replicas.directory().len() == 0))
         {
             Some(node) => RequestError::NotLeader { leader: Some(node) },
             None => RequestError::NoLeader,
