@@ -14,6 +14,8 @@ const MESSAGE_BYTES: usize = 16 << 20;
 const PLAUSIBLE_BYTES: usize = 1 << 30;
 /// The usual size of the buffer, in bytes. It counts as part of the connection.
 const BUFFER_BYTES: usize = 8 << 10;
+/// How much of a large message has to arrive before the rest gets memory, in bytes.
+const FIRST_PART_BYTES: usize = 64 << 10;
 /// The kind of a message and its length.
 const HEADER_BYTES: usize = 5;
 
@@ -87,8 +89,9 @@ impl Reader {
         Ok(Incoming::Request(Request { kind, body, precedes_sync: self.buffer.starts_with(b"S\0\0\0\x04") }))
     }
 
-    /// Reads a message into memory of its own, so that the buffer stays small, or returns why it is refused. The memory
-    /// grows as the bytes arrive, so a client that stalls holds little.
+    /// Reads a message into memory of its own, so that the buffer stays small, or returns why it is refused. It takes
+    /// two steps, so a mere header holds little. Each further step would leave a copy behind, which the allocator keeps
+    /// for a while, and which no budget counts.
     async fn large_body(&mut self, length: usize) -> Result<Result<Bytes>> {
         self.unwanted = length;
         if length > MESSAGE_BYTES {
@@ -98,7 +101,8 @@ impl Reader {
         }
         let mut body = Vec::new();
         while self.unwanted > 0 {
-            let (start, more) = (body.len(), body.len().max(2 * BUFFER_BYTES).min(self.unwanted));
+            let start = body.len();
+            let more = if start == 0 { self.unwanted.min(FIRST_PART_BYTES) } else { self.unwanted };
             if let Err(error) = self.memory.grow(more) {
                 self.memory.clear();
                 return Ok(Err(error));
