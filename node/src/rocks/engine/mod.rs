@@ -1,5 +1,6 @@
 //! State machine data in a RocksDB database without a write-ahead log.
 
+mod buffer;
 mod estimate;
 mod garbage;
 mod ingest;
@@ -15,8 +16,9 @@ use std::sync::atomic::AtomicU64;
 
 use bytes::Bytes;
 use rocksdb::{CompactOptions, FlushOptions, Options, ReadOptions, ReadTier, WriteBatch, WriteOptions};
-use store::storage::engine::{Batch, Change, Cursor, Engine, EngineError, Estimate, IngestEntry, Span, View};
+use store::storage::engine::{Batch, Cursor, Engine, EngineError, Estimate, IngestEntry, Span, View};
 
+use self::buffer::Buffer;
 use self::garbage::Collection;
 use self::recent::Recent;
 use super::database::Database;
@@ -26,9 +28,6 @@ use super::space::free_bytes;
 
 pub use settings::EngineSettings;
 pub use view::{RocksCursor, RocksView};
-
-/// More than RocksDB adds to each change of a batch, in bytes.
-const CHANGE_BYTES: usize = 24;
 
 /// State machine data on a disk; implements [`Engine`]. All ranges share one column family, so that a flush takes
 /// whole batches, in order.
@@ -52,6 +51,7 @@ struct Shared {
     /// Whether that file system has hard links.
     has_hard_links: bool,
     collection: Collection,
+    buffer: Buffer,
     recent: Recent,
     failed: Failed<EngineError>,
 }
@@ -93,6 +93,7 @@ impl RocksEngine {
             files: AtomicU64::new(0),
             staged,
             collection: Collection::new(settings.pieces(), settings.reserve_bytes),
+            buffer: Buffer::default(),
             recent: Recent::default(),
             failed: Failed::default(),
         };
@@ -111,19 +112,34 @@ impl RocksEngine {
         Gauge(Arc::clone(&self.shared.database))
     }
 
-    /// Makes a change on disk. After a failure, all further changes are refused.
+    /// Makes a change on disk, after all writes so far.
     fn change<T>(
         &self,
         action: &'static str,
         change: impl FnOnce(&Shared) -> Result<T, Cause>,
     ) -> Result<T, EngineError> {
-        self.shared.failed.check()?;
-        let changed = self.shared.recent.during(|| change(&self.shared));
-        self.shared.failed.keep(changed.map_err(|cause| cause.of_engine(action)))
+        self.shared.drain()?;
+        self.shared.change(action, change)
     }
 }
 
 impl Shared {
+    /// Changes the database. After a failure, all further changes are refused.
+    fn change<T>(
+        &self,
+        action: &'static str,
+        change: impl FnOnce(&Self) -> Result<T, Cause>,
+    ) -> Result<T, EngineError> {
+        self.failed.check()?;
+        let changed = self.recent.during(|| change(self));
+        self.failed.keep(changed.map_err(|cause| cause.of_engine(action)))
+    }
+
+    /// Writes what is in the buffer to the database.
+    fn drain(&self) -> Result<(), EngineError> {
+        self.buffer.drain(|changes| self.change("write", |_| self.database.write(changes, &self.unlogged)))
+    }
+
     fn flush(&self) -> Result<(), Cause> {
         let Database { db, .. } = &*self.database;
         // Changes that are written in the meantime may or may not be durable.
@@ -155,21 +171,16 @@ impl Engine for RocksEngine {
     type View = RocksView;
 
     fn write(&self, batch: Batch) -> Result<(), EngineError> {
-        self.change("write", |shared| {
-            let bytes = batch.changes.iter().map(|change| change.size() + CHANGE_BYTES).sum();
-            let mut changes = WriteBatch::with_capacity_bytes(bytes);
-            for change in &batch.changes {
-                match change {
-                    Change::Put { key, value } => changes.put(key, value),
-                    Change::Delete { key } => changes.delete(key),
-                }
-            }
-            shared.database.write(changes, &shared.unlogged)
-        })
+        self.shared.failed.check()?;
+        if self.shared.buffer.add(batch) { self.shared.drain() } else { Ok(()) }
     }
 
     fn view(&self) -> RocksView {
-        self.shared.recent.view(|| RocksView::new(Arc::clone(&self.shared.database)))
+        let create = || RocksView::new(Arc::clone(&self.shared.database));
+        match self.shared.drain() {
+            Ok(()) => self.shared.recent.view(create),
+            Err(error) => create().failing(error),
+        }
     }
 
     fn flush(&self) -> Result<(), EngineError> {
@@ -241,6 +252,7 @@ impl Engine for RocksEngine {
     }
 
     fn estimate(&self, spans: &[Span]) -> Result<Estimate, EngineError> {
+        self.shared.drain()?;
         estimate::of(&self.shared, spans).map_err(|cause| cause.of_engine("estimate sizes"))
     }
 }

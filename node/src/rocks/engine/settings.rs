@@ -43,7 +43,9 @@ impl EngineSettings {
     }
 
     pub(super) fn options(&self) -> Result<Options, Cause> {
-        let mut options = database::options(self.pieces())?;
+        // Changes arrive sorted, so the memtable searches from the last place among the keys of the same kind.
+        let hints = "memtable_insert_with_hint_prefix_extractor=rocksdb.CappedPrefix.1";
+        let mut options = database::options(self.pieces())?.get_options_from_string(hints)?;
         options.set_level_zero_file_num_compaction_trigger(MERGED_FILES);
         // A get does not know the timestamp of its version, so the filters leave that out. Each table has this name, and
         // its filter is only used while the name is the same.

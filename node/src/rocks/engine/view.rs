@@ -17,6 +17,8 @@ pub struct RocksView {
     pinned: Arc<Pinned>,
     /// `None` in a view that is read in passing. Its blocks do not stay in the cache, and it may last for long.
     seekers: Option<Arc<Seekers>>,
+    /// Why the view lacks a write. All reads fail with this, instead of returning outdated values.
+    failure: Option<Arc<EngineError>>,
 }
 
 /// The iterators that have sought a version, and can do so again.
@@ -46,7 +48,16 @@ impl RocksView {
     pub(super) fn new(database: Arc<Database>) -> Self {
         let pinned = Arc::new(Pinned::new(database, |database| database.db.snapshot()));
         let seekers = Seekers::new(Arc::clone(&pinned), |_| Idle::default());
-        Self { pinned, seekers: Some(Arc::new(seekers)) }
+        Self { pinned, seekers: Some(Arc::new(seekers)), failure: None }
+    }
+
+    /// Makes all reads fail, because the view lacks a write.
+    pub(super) fn failing(self, error: EngineError) -> Self {
+        Self { failure: Some(Arc::new(error)), ..self }
+    }
+
+    fn check(&self) -> Result<(), EngineError> {
+        self.failure.as_deref().map_or(Ok(()), |error| Err(error.clone()))
     }
 
     /// Returns an iterator that only finds versions of the user key that it seeks, and skips the tables without any.
@@ -75,6 +86,7 @@ impl View for RocksView {
     }
 
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
+        self.check()?;
         let found = self.pinned.borrow_dependent().get_pinned_opt(key, self.read_options());
         let found = found.map_err(|error| Cause::from(error).of_engine("read"))?;
         Ok(found.map(|value| Bytes::copy_from_slice(&value)))
@@ -85,6 +97,7 @@ impl View for RocksView {
         version: Vec<u8>,
         found: impl FnOnce(&[u8], &[u8]) -> T,
     ) -> Result<Option<T>, EngineError> {
+        self.check()?;
         let Some(seekers) = &self.seekers else {
             return seek(&mut self.seeker(&self.pinned), &version, found);
         };
@@ -107,7 +120,7 @@ impl View for RocksView {
             options.set_iterate_upper_bound(&span.end[..]);
             self.pinned.borrow_dependent().raw_iterator_opt(options)
         });
-        RocksCursor { within }
+        RocksCursor { view: self, within }
     }
 }
 
@@ -131,12 +144,14 @@ fn check(iterator: &DBRawIterator<'_>) -> Result<(), EngineError> {
 
 /// A position in a [`RocksView`].
 pub struct RocksCursor<'a> {
+    view: &'a RocksView,
     /// `None` if the span is empty.
     within: Option<DBRawIterator<'a>>,
 }
 
 impl RocksCursor<'_> {
     fn go(&mut self, go: impl FnOnce(&mut DBRawIterator<'_>)) -> Result<(), EngineError> {
+        self.view.check()?;
         let Some(iterator) = &mut self.within else { return Ok(()) };
         go(iterator);
         check(iterator)
