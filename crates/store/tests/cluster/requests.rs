@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use store::store::Alone;
-use store::types::ClusterVersion;
+use raft::RoleKind;
+use store::store::{AdminRequest, Alone};
+use store::types::{ClusterVersion, FIRST_RANGE};
 
 use store::command::request::{
     Attempt, Condition, Consistency, Operation, Query, Read, Reply, Request, RequestError, Scan, Test, Token,
@@ -281,4 +282,39 @@ fn a_read_that_meets_one_lock_after_another_waits_only_once() {
     world.pass_millis(560);
     assert_eq!(world.ranges(leads(&world).unwrap())[2].locks, 1);
     assert!(world.replies.iter().any(|(of, reply)| *of == token && reply.is_err()));
+}
+
+#[test]
+fn writes_wait_through_a_transfer_instead_of_backing_off() {
+    let mut world = World::new(4, 3);
+    world.bootstrap(3);
+    world.done(put("k", "1"));
+    world.settle();
+    let old = world.leader().unwrap();
+    let new = (old + 1) % 3;
+    world.admin(old, AdminRequest::Transfer { range: FIRST_RANGE, to: World::node_id(new) });
+    let at_old = world.request(old, put("k", "2"));
+    while world.status(new).unwrap().raft.role != RoleKind::Leader {
+        world.pass(10);
+    }
+    written(world.answer(new, put("k", "3")).unwrap());
+    let (_, refused) = world.replies.iter().find(|(token, _)| *token == at_old).unwrap();
+    assert!(matches!(refused, Err(RequestError::NoLeader | RequestError::NotLeader { .. })), "{refused:?}");
+}
+
+#[test]
+fn a_stalled_transfer_holds_up_a_bounded_amount_of_writes_and_no_reads() {
+    let mut world = World::new(5, 3);
+    world.bootstrap(3);
+    world.done(put("k", "1"));
+    world.settle();
+    let leader = world.leader().unwrap();
+    let to = (leader + 1) % 3;
+    isolate(&mut world, to);
+    world.admin(leader, AdminRequest::Transfer { range: FIRST_RANGE, to: World::node_id(to) });
+    let large = put("k", &"x".repeat(1 << 20));
+    let tokens: Vec<_> = (0..100).map(|_| world.request(leader, large.clone())).collect();
+    assert!(matches!(world.answer(leader, Request::Begin), Ok(Reply::Begun(_))));
+    let waiting = tokens.iter().filter(|token| world.replies.iter().all(|(answered, _)| answered != *token));
+    assert_eq!(waiting.count(), node::settings().raft.uncommitted_bytes >> 20);
 }

@@ -1,4 +1,4 @@
-//! Requests that arrive during a split or a merge, while the leader of a user range changes, or while a cluster begins.
+//! Requests that arrive during a split or a merge, while the leader changes, or while a cluster begins.
 //! These take a few round trips, so the requests wait here for a moment instead of making their clients back off.
 
 use raft::Time;
@@ -16,6 +16,8 @@ const PATIENCE: u32 = 3;
 #[derive(Debug, Default)]
 pub(super) struct Parking {
     calls: Vec<Call>,
+    /// Their size. More than can be proposed at once would be refused afterwards anyway.
+    bytes: usize,
     /// When the patience ends, counted from the first request that had to wait.
     until: Option<Time>,
 }
@@ -29,9 +31,11 @@ impl Parking {
     /// Parks a request. Gives it back if the patience is over, or too many are waiting.
     fn park(&mut self, call: Call, now: Time, settings: &Settings) -> Option<Call> {
         let until = *self.until.get_or_insert(now + PATIENCE * settings.raft.heartbeat);
-        if now >= until || self.calls.len() >= settings.waiting {
+        let is_full = self.calls.len() >= settings.waiting || self.bytes >= settings.raft.uncommitted_bytes;
+        if now >= until || is_full {
             return Some(call);
         }
+        self.bytes += call.request.size();
         self.calls.push(call);
         None
     }
@@ -48,11 +52,12 @@ impl Parking {
             self.until = None;
         }
         let stays = |call: &Call| is_patient && (all_wait || splits_wait && is_split(call));
-        out.returned.extend(self.calls.extract_if(.., |call| !stays(call)));
+        let released = self.calls.extract_if(.., |call| !stays(call));
+        out.returned.extend(released.inspect(|call| self.bytes -= call.request.size()));
     }
 
     pub(super) fn retire(&mut self, out: &mut Outbox) {
-        out.returned.append(&mut self.calls);
+        out.returned.append(&mut std::mem::take(self).calls);
     }
 }
 
@@ -61,11 +66,15 @@ impl Replica {
     pub(in crate::replica) fn is_unsettled(&self) -> bool {
         self.is_reshaping()
             || self.is_beginning()
-            || self.state.kind().is_placed()
-                && match &self.leadership {
-                    Some(leadership) => leadership.overlay.is_none() || self.group.raft().is_transferring(),
-                    None => self.group.leader().is_none() && !self.group.has_lost_disk(),
+            || match &self.leadership {
+                Some(leadership) => leadership.overlay.is_none() || self.group.raft().is_transferring(),
+                // Clients look for the leader of the first range themselves.
+                None => {
+                    self.state.kind().is_placed()
+                        && self.group.leader().is_none()
+                        && !self.group.has_lost_disk()
                 }
+            }
     }
 
     /// Returns the request if it can go on. Otherwise it is parked, routed again or refused.
@@ -87,6 +96,8 @@ impl Replica {
         let is_reshaping = self.is_reshaping() || self.is_frozen() || is_next_split;
         let waits = match &call.request {
             Request::CatchUp => false,
+            // It only needs a read index, which a leader also gives during a transfer.
+            Request::Begin => is_reshaping || self.is_beginning(),
             Request::Read(read) if !self.is_for_leader(context, &read.query, read.consistency) => {
                 is_reshaping
             }
