@@ -8,7 +8,7 @@ use crate::store_loop::{Counters, Handle};
 /// The name, the help text and the value of a metric.
 type Value = (&'static str, &'static str, fn(&Counters) -> f64);
 
-const RISING: [Value; 10] = [
+const RISING: [Value; 11] = [
     ("loop_turns", "Iterations of the store loop", |of| of.turns.get() as f64),
     ("loop_shared_steps", "Steps of the store loop that several threads shared", |of| {
         of.shared_steps.get() as f64
@@ -17,6 +17,7 @@ const RISING: [Value; 10] = [
     ("loop_refused_requests", "Client requests refused because too many were waiting", |of| {
         of.refused_requests.get() as f64
     }),
+    ("loop_prefetches", "Gets whose data were read ahead of the store loop", |of| of.prefetches.get() as f64),
     ("loop_envelopes_received", "Envelopes from peers received by the store", |of| {
         of.envelopes_received.get() as f64
     }),

@@ -23,6 +23,7 @@ use super::load_meter::LoadMeter;
 use super::priority::{Throughput, start_bulk_thread};
 use super::queue::Queue;
 use super::start::Shared;
+use crate::config::cpu_limit;
 use crate::rocks;
 
 /// The maximum number of snapshot bytes to read or write before the queue is checked again.
@@ -223,6 +224,8 @@ impl<E: Engine<View: Send> + Send> Background<E> {
             self.has_hard_links,
         ));
         self.shared.inbox.send_now(Input::FreeBytes(free_bytes));
+        // It may change while the process runs, as when a pod is resized.
+        self.shared.inbox.send_now(Input::CpuLimit(cpu_limit()));
         if self.capacity.is_due() {
             self.shared.inbox.send_now(Input::CapacityBytes(self.capacity.measure(&self.data)?));
         }

@@ -79,6 +79,8 @@ pub struct Counters {
     pub requests: Counter,
     /// Client requests that were refused because too many were waiting.
     pub refused_requests: Counter,
+    /// Gets whose data were read ahead of the store loop.
+    pub prefetches: Counter,
     /// Envelopes that the store received from peers.
     pub envelopes_received: Counter,
     /// Envelopes that were handed to the transport.

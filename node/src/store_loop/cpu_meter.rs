@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use super::clock;
-use crate::config::cpu_limit;
 
 /// The interval between two readings.
 const PERIOD: Duration = Duration::from_secs(1);
@@ -13,6 +12,8 @@ const WEIGHT: f64 = 0.25;
 /// The clocks at the last reading.
 #[derive(Default)]
 pub(super) struct CpuMeter {
+    /// How many cores the process may use, which may be a fraction.
+    pub(super) limit: f64,
     read_at: Duration,
     thread: Duration,
     process: Duration,
@@ -21,14 +22,15 @@ pub(super) struct CpuMeter {
 }
 
 impl CpuMeter {
+    pub(super) fn new(limit: f64) -> Self {
+        Self { limit, ..Self::default() }
+    }
+
     /// Returns the use of the calling thread or of all cores in percent, whichever is higher, if a reading is due. The
     /// time that the thread has `waited` for its helpers counts as used.
     pub(super) fn read(&mut self, now: Duration, waited: Duration) -> Option<u32> {
         let is_due = now >= self.read_at + PERIOD;
-        // The limit may change while the process runs, as when a pod is resized.
-        is_due.then(|| {
-            self.note(now, cpu_limit(), (clock::thread_cpu_time() + waited, clock::process_cpu_time()))
-        })
+        is_due.then(|| self.note(now, (clock::thread_cpu_time() + waited, clock::process_cpu_time())))
     }
 
     /// Returns how many cores the process used between the last two readings.
@@ -36,12 +38,12 @@ impl CpuMeter {
         self.cores_used
     }
 
-    /// `cores` is how many the process may use, which may be a fraction.
-    fn note(&mut self, now: Duration, cores: f64, (thread, process): (Duration, Duration)) -> u32 {
+    fn note(&mut self, now: Duration, (thread, process): (Duration, Duration)) -> u32 {
         let share = |used: Duration, before| used.saturating_sub(before).div_duration_f64(now - self.read_at);
         let cores_used = share(process, self.process);
-        let used = share(thread, self.thread).max(cores_used / cores).min(1.0);
+        let used = share(thread, self.thread).max(cores_used / self.limit).min(1.0);
         *self = Self {
+            limit: self.limit,
             read_at: now,
             thread,
             process,
@@ -59,11 +61,9 @@ mod tests {
     #[test]
     fn the_thread_or_the_cores_can_be_the_limit() {
         let after = |seconds, cores, thread: f64, process: f64| {
-            let mut meter = CpuMeter::default();
+            let mut meter = CpuMeter::new(cores);
             let times = (1..=seconds).map(|second| second * PERIOD);
-            times
-                .map(|now| meter.note(now, cores, (now.mul_f64(thread), now.mul_f64(process))))
-                .fold(0, u32::max)
+            times.map(|now| meter.note(now, (now.mul_f64(thread), now.mul_f64(process)))).fold(0, u32::max)
         };
         assert_eq!(after(5, 16.0, 1.0, 3.0), 76);
         assert_eq!(after(5, 0.5, 0.2, 0.5), 76);

@@ -12,6 +12,7 @@ use store::store::{AdminError, AdminReply, AdminRequest, Listed, NodeEnvelope, N
 use thiserror::Error;
 use tokio::sync::{oneshot, watch};
 
+use super::prefetch::Prefetcher;
 use super::{
     Counters, Inbox, Input, Mailbox, Queue, RequestSender, SnapshotSummary, Summary, Task, distribute,
     folders,
@@ -36,6 +37,7 @@ pub(super) fn engine_among(databases: &Databases) -> Option<&Gauge> {
 #[derive(Clone)]
 pub struct Handle {
     pub(crate) inbox: Arc<Inbox>,
+    pub(crate) prefetcher: Arc<Prefetcher>,
     pub(crate) summary: watch::Receiver<Summary>,
     pub(crate) policy: watch::Receiver<Policy>,
     pub(crate) counters: Arc<Counters>,
@@ -61,7 +63,7 @@ impl Handle {
     pub fn requests(&self) -> (RequestSender, impl Future<Output = ()> + Send + 'static) {
         let replies = Arc::new(Mailbox::default());
         let mailbox = self.inbox.add_mailbox(&replies);
-        (RequestSender { inbox: Arc::clone(&self.inbox), mailbox }, distribute(replies))
+        (RequestSender { prefetcher: Arc::clone(&self.prefetcher), mailbox }, distribute(replies))
     }
 
     /// Passes on an envelope from a peer. Waits while too many envelopes are queued, and drops it if the process is

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use raft::{Header, NodeId, RangeId};
-use store::command::request::{Request, RequestError, Requester};
+use store::command::request::{Request, RequestError, Requester, Token};
 use store::replica::ReplicaStatus;
 use store::snapshot::ChunkRequest;
 use store::store::{
@@ -16,6 +16,7 @@ use store::store::{
 use tokio::sync::{Notify, oneshot};
 
 use super::counters::Counters;
+use super::pending::Pending;
 use super::queue::lock;
 use super::requests::{Callback, Mailbox};
 use super::write_limit::{WriteAnswers, WriteLimit};
@@ -66,6 +67,8 @@ pub(crate) enum Input {
     FreeBytes(u64),
     /// The free space, and that of the node's own files.
     CapacityBytes(u64),
+    /// How many cores the process may use.
+    CpuLimit(f64),
     Flushed,
     Planned(Box<Planned>),
 }
@@ -130,7 +133,9 @@ struct Lanes {
     /// Whether somebody waits for room in the system lane.
     crowded: bool,
     foreground: VecDeque<ClientRequest>,
-    /// Includes the requests that the loop has taken and not processed yet.
+    /// Requests that wait for a prefetch.
+    held: Pending<ClientRequest>,
+    /// Includes the requests that are held, and those that the loop has taken and not processed yet.
     foreground_load: Load,
     write_limit: WriteLimit,
     /// Always short, because the snapshot worker limits its requests in progress.
@@ -219,35 +224,57 @@ impl Inbox {
 
     /// Puts a request into the foreground lane, or returns its callback and why it was refused.
     pub(super) fn push(&self, request: ClientRequest) -> Result<(), (Callback, RequestError)> {
+        let mut lanes = match self.admit(&request) {
+            Ok(lanes) => lanes,
+            Err(error) => return Err((request.callback, error)),
+        };
+        lanes.foreground.push_back(request);
+        self.wake(lanes);
+        Ok(())
+    }
+
+    /// Like [`Inbox::push`], but the request only enters its lane with [`Inbox::release`].
+    pub(super) fn hold(&self, request: ClientRequest) -> Result<Token, (Callback, RequestError)> {
+        match self.admit(&request) {
+            Ok(mut lanes) => Ok(lanes.held.insert(request)),
+            Err(error) => Err((request.callback, error)),
+        }
+    }
+
+    /// Puts a held request into the foreground lane. Returns false if the loop has ended, which has answered it.
+    pub(super) fn release(&self, held: Token) -> bool {
+        let mut lanes = lock(&self.lanes);
+        let Some(request) = lanes.held.remove(held) else { return false };
+        lanes.foreground.push_back(request);
+        self.wake(lanes);
+        true
+    }
+
+    /// Counts a request against the limits, and returns the lanes that it has to be added to.
+    fn admit(&self, request: &ClientRequest) -> Result<MutexGuard<'_, Lanes>, RequestError> {
         let mut lanes = lock(&self.lanes);
         if lanes.closed {
-            return Err((request.callback, RequestError::NoLeader));
+            return Err(RequestError::NoLeader);
         }
         let Load { count, bytes } = lanes.foreground_load;
         let fits = bytes == 0 || bytes.saturating_add(request.bytes) <= self.limits.foreground_bytes;
         if count >= self.limits.foreground_requests || !fits {
-            drop(lanes);
             self.counters.refused_requests.add(1);
-            let busy =
-                RequestError::Busy { what: "too many requests are waiting", delay_millis: BUSY_MILLIS };
-            return Err((request.callback, busy));
+            return Err(RequestError::Busy {
+                what: "too many requests are waiting",
+                delay_millis: BUSY_MILLIS,
+            });
         }
         if request.is_write
             && let Err(delay) = lanes.write_limit.enter(request.range)
         {
-            drop(lanes);
             self.counters.refused_requests.add(1);
             let delay_millis = u64::try_from(delay.as_millis()).unwrap_or(BUSY_MILLIS);
-            let busy = RequestError::Busy {
-                what: "more writes are waiting than can be executed in time",
-                delay_millis,
-            };
-            return Err((request.callback, busy));
+            let what = "more writes are waiting than can be executed in time";
+            return Err(RequestError::Busy { what, delay_millis });
         }
         lanes.foreground_load = Load { count: count + 1, bytes: bytes + request.bytes };
-        lanes.foreground.push_back(request);
-        self.wake(lanes);
-        Ok(())
+        Ok(lanes)
     }
 
     /// Reports that the log is durable up to this batch.
@@ -268,6 +295,8 @@ impl Inbox {
     pub(super) fn close(&self) {
         let mut lanes = lock(&self.lanes);
         lanes.closed = true;
+        let Lanes { foreground, held, .. } = &mut *lanes;
+        foreground.extend(held.drain());
         self.wake(lanes);
         self.room.notify_waiters();
     }
@@ -335,6 +364,7 @@ impl Lanes {
             system_bytes: 0,
             crowded: false,
             foreground: VecDeque::new(),
+            held: Pending::new(),
             foreground_load: Load::default(),
             write_limit: WriteLimit::new(write_wait),
             elastic: Vec::new(),
@@ -364,6 +394,7 @@ mod tests {
     use tokio::sync::watch;
 
     use super::*;
+    use crate::store_loop::prefetch::Prefetcher;
     use crate::store_loop::{Handle, Queue, SnapshotSummary, Summary};
 
     fn envelope() -> Input {
@@ -401,6 +432,7 @@ mod tests {
         Handle {
             policy: watch::channel(Default::default()).1,
             inbox: Arc::clone(inbox),
+            prefetcher: Arc::new(Prefetcher::new(Arc::clone(inbox))),
             summary: watch::channel(summary).1,
             counters: Arc::default(),
             background: Arc::new(Queue::new()),
@@ -465,5 +497,34 @@ mod tests {
         assert!(inbox.push(request(1)).is_ok());
         assert!(inbox.push(request(1)).is_ok());
         assert!(inbox.push(request(1)).is_err(), "the limit is reached");
+    }
+
+    #[test]
+    fn a_held_request_counts_against_the_limit_and_is_not_lost_at_the_end() {
+        let inbox =
+            Inbox::new(InboxLimits { foreground_requests: 2, ..InboxLimits::default() }, Arc::default());
+        let hold = || {
+            let request = ClientRequest {
+                mailbox: 0,
+                by: Requester::default(),
+                request: Request::Begin,
+                bytes: 1,
+                is_write: false,
+                range: None,
+                sent_at: Duration::ZERO,
+                callback: Box::new(drop),
+            };
+            inbox.hold(request).map_err(|(_, error)| error)
+        };
+        let take = || {
+            let mut taken = Taken::default();
+            inbox.take(&mut taken, None);
+            taken.foreground.len()
+        };
+        let (first, second) = (hold().unwrap(), hold().unwrap());
+        assert!(matches!(hold(), Err(RequestError::Busy { .. })));
+        assert_eq!((take(), inbox.release(first), take()), (0, true, 1));
+        inbox.close();
+        assert_eq!((take(), inbox.release(second), take()), (1, false, 0));
     }
 }

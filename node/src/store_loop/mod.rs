@@ -16,7 +16,8 @@
 //! arrive during a write of the log share the next one. Busy threads cause no system calls for each piece of work: a
 //! thread is only woken if it sleeps, and a runtime gets all answers of a turn with one wake-up.
 //!
-//! Further "store" threads share the steps in which several ranges have work.
+//! Further "store" threads share the steps in which several ranges have work, and "prefetch" threads wait for the disk
+//! on behalf of gets.
 
 mod background;
 mod ballast;
@@ -34,6 +35,7 @@ mod load_meter;
 mod log_writer;
 mod pending;
 mod plan_runner;
+mod prefetch;
 mod priority;
 mod probe;
 mod queue;

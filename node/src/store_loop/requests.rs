@@ -7,7 +7,8 @@ use raft::RangeId;
 use store::command::request::{self, Reply, Request, RequestError, Requester};
 use tokio::sync::{Notify, oneshot};
 
-use super::inbox::{ClientRequest, Inbox};
+use super::inbox::ClientRequest;
+use super::prefetch::Prefetcher;
 use super::queue::lock;
 use super::{clock, size};
 
@@ -17,7 +18,7 @@ pub(super) type Callback = Box<dyn FnOnce(request::Result<Reply>) + Send>;
 /// Sends requests of one runtime to the store loop; cheap to clone.
 #[derive(Clone)]
 pub struct RequestSender {
-    pub(crate) inbox: Arc<Inbox>,
+    pub(crate) prefetcher: Arc<Prefetcher>,
     /// The number of the mailbox that gets its replies.
     pub(crate) mailbox: usize,
 }
@@ -52,7 +53,7 @@ impl RequestSender {
             request,
             callback: Box::new(callback),
         };
-        if let Err((callback, error)) = self.inbox.push(request) {
+        if let Err((callback, error)) = self.prefetcher.push(request) {
             callback(Err(error));
         }
     }

@@ -185,6 +185,7 @@ impl<L: LogReader + Sync, E: Engine + Sync> StoreLoop<L, E> {
             Input::Mailbox(mailbox) => self.waiting.add_runtime(mailbox),
             Input::FreeBytes(free_bytes) => self.store.set_free_bytes(free_bytes),
             Input::CapacityBytes(capacity_bytes) => self.store.set_capacity_bytes(capacity_bytes),
+            Input::CpuLimit(cores) => self.cpu.limit = cores,
             Input::Flushed => self.store.flushed(),
             Input::Planned(planned) => self.store.planned(now, *planned),
         }

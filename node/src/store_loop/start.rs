@@ -24,6 +24,7 @@ use super::folders::{self, Folders};
 use super::inbox::{Inbox, InboxLimits};
 use super::load_meter::LoadMeter;
 use super::log_writer::LogWriter;
+use super::prefetch::{self, Prefetcher};
 use super::queue::{Owner, Queue};
 use super::released::ReleasedSnapshots;
 use super::run::{Outbound, StoreLoop};
@@ -130,7 +131,9 @@ where
     let publisher = Publisher::new(store.status(clock::now()), caught_up_entries);
     let snapshots = watch::Sender::new(SnapshotSummary::default());
     let policy = watch::Sender::new(store.policy().cloned().unwrap_or_default());
+    let prefetcher = Arc::new(Prefetcher::new(Arc::clone(&shared.inbox)));
     let handle = Handle {
+        prefetcher: Arc::clone(&prefetcher),
         policy: policy.subscribe(),
         inbox: Arc::clone(&shared.inbox),
         summary: publisher.subscribe(),
@@ -140,7 +143,8 @@ where
         databases: Arc::clone(&databases),
     };
 
-    let (sharing, pool) = Sharing::start(threads, cpu_limit(), Arc::clone(&shared.counters))?;
+    let cores = cpu_limit();
+    let (sharing, pool) = Sharing::start(threads, cores, Arc::clone(&shared.counters))?;
     let store_loop = StoreLoop {
         store,
         log: Owner(Arc::clone(&batches)),
@@ -153,13 +157,13 @@ where
         waiting: Waiting::new(),
         pulse: Arc::clone(&turns),
         meter: LoadMeter::new(&shared.counters),
-        cpu: CpuMeter::default(),
+        cpu: CpuMeter::new(cores),
         congestion: CongestionMeter::new(&databases),
         sharing,
         shared: shared.clone(),
     };
     let log_writer = LogWriter { store: log, batches, pulse: Arc::clone(&writes), shared: shared.clone() };
-    let flusher = Flusher { engine, flushes: to_flush, shared: shared.clone() };
+    let flusher = Flusher { engine: engine.clone(), flushes: to_flush, shared: shared.clone() };
     let disk = data.clone();
     let background = Background {
         snapshot_worker,
@@ -175,18 +179,25 @@ where
         summary: snapshots,
         shared: shared.clone(),
     };
-    let watched =
+    let reads: [Arc<Pulse>; prefetch::THREADS] = Default::default();
+    let mut watched =
         vec![Watched::new(turns, "a turn of the store loop"), Watched::new(writes, "a write of the log")];
+    watched.extend(reads.iter().map(|pulse| Watched::new(Arc::clone(pulse), "a read for a get")));
     let (stopped, stop) = mpsc::channel();
     let (faults, inbox) = (shared.faults.clone(), Arc::clone(&shared.inbox));
 
-    let mut running = Running { shared, threads: Vec::new(), watchdog: None };
+    let mut running = Running { shared, prefetcher, threads: Vec::new(), watchdog: None };
     running.spawn("watchdog", move || watch(watched, &stop, &disk, &faults))?;
     running.watchdog = running.threads.pop().map(|thread| (stopped, thread));
     running.spawn("log", move || log_writer.run())?;
     running.spawn("flush", move || flusher.run())?;
     running.spawn("placement", move || plan_runner::run(&to_plan, &inbox))?;
     running.spawn("background", move || background.run())?;
+    for (thread, pulse) in reads.into_iter().enumerate() {
+        let (prefetcher, counters) = (Arc::clone(&running.prefetcher), Arc::clone(&running.shared.counters));
+        let engine = engine.clone();
+        running.spawn("prefetch", move || prefetcher.run(thread, &engine, &pulse, &counters))?;
+    }
     // On a thread of the pool, the loop takes back the work that no other thread has begun.
     running.spawn(workers::NAME, move || pool.install(|| store_loop.run()))?;
     Ok((handle, running))
@@ -195,6 +206,7 @@ where
 /// The running threads of a store. If this is dropped, they stop, but nothing waits for them.
 pub struct Running {
     shared: Shared,
+    prefetcher: Arc<Prefetcher>,
     threads: Vec<JoinHandle<()>>,
     /// Ends when the sender is dropped.
     watchdog: Option<(mpsc::Sender<()>, JoinHandle<()>)>,
@@ -235,7 +247,7 @@ impl Running {
     /// # Errors
     /// A thread failed, before or during the stop.
     pub fn stop(mut self) -> Result<(), Fault> {
-        self.shared.inbox.close();
+        self.close();
         for thread in std::mem::take(&mut self.threads) {
             // A panic was already reported as a fault.
             let _ = thread.join();
@@ -247,10 +259,15 @@ impl Running {
         let fault = self.shared.faults.watch().borrow().clone();
         fault.map_or(Ok(()), Err)
     }
+
+    fn close(&self) {
+        self.shared.inbox.close();
+        self.prefetcher.close();
+    }
 }
 
 impl Drop for Running {
     fn drop(&mut self) {
-        self.shared.inbox.close();
+        self.close();
     }
 }

@@ -3,7 +3,7 @@
 
 mod conformance;
 mod damage;
-mod files;
+pub(crate) mod files;
 mod filters;
 mod full;
 mod install;

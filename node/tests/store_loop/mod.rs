@@ -2,5 +2,6 @@
 
 mod cluster;
 mod one_node;
+mod prefetch;
 pub(crate) mod rig;
 mod snapshots;
