@@ -7,7 +7,7 @@
 use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use bytes::Bytes;
 use store::command::request::{Query, Read, Request, RequestError, Token};
@@ -25,8 +25,10 @@ use super::watchdog::Pulse;
 pub(super) const THREADS: usize = 16;
 /// One in so many gets is a sample. All are prefetched while more than one in so many reads from the disk.
 const PART: usize = 64;
-/// After this many prefetches without the disk, only samples are left.
-const MAX_CREDIT: usize = 4_096;
+/// The thread that gets all samples, and judges by its own reads. Only one does, because that takes an open file.
+const SAMPLER: usize = (PART - 1) % THREADS;
+/// After this many prefetches of that thread without the disk, only samples are left.
+const MAX_CREDIT: usize = 3 * PART;
 
 /// The way from clients to the inbox.
 pub(crate) struct Prefetcher {
@@ -34,14 +36,14 @@ pub(crate) struct Prefetcher {
     /// For each thread, the keys of gets that the inbox holds back. Its limits bound them.
     queues: [Queue<(Bytes, Token)>; THREADS],
     gets: AtomicUsize,
-    /// Rises when prefetches read from the disk, and falls by one for each that does not.
-    credit: AtomicUsize,
+    /// Whether all gets are prefetched.
+    is_on: AtomicBool,
 }
 
 impl Prefetcher {
     pub(super) fn new(inbox: Arc<Inbox>) -> Self {
-        let (gets, credit) = Default::default();
-        Self { inbox, queues: std::array::from_fn(|_| Queue::new()), gets, credit }
+        let (gets, is_on) = Default::default();
+        Self { inbox, queues: std::array::from_fn(|_| Queue::new()), gets, is_on }
     }
 
     /// Like [`Inbox::push`], but the loop may only get the request after a prefetch.
@@ -50,7 +52,7 @@ impl Prefetcher {
             return self.inbox.push(request);
         };
         let number = self.gets.fetch_add(1, Ordering::Relaxed);
-        if number % PART != PART - 1 && self.credit.load(Ordering::Relaxed) == 0 {
+        if number % PART != PART - 1 && !self.is_on.load(Ordering::Relaxed) {
             return self.inbox.push(request);
         }
         let held = (key.clone(), self.inbox.hold(request)?);
@@ -60,9 +62,9 @@ impl Prefetcher {
 
     /// Does the work of the thread with this number, until the prefetcher is closed.
     pub(super) fn run(&self, thread: usize, engine: &impl Engine, pulse: &Pulse, counters: &Counters) {
-        let statistics = File::open("/proc/thread-self/io").ok();
+        let statistics = (thread == SAMPLER).then(|| File::open("/proc/thread-self/io").ok()).flatten();
         let disk_bytes = || statistics.as_ref().and_then(bytes_read_from_disks);
-        let (mut taken, mut read) = (Vec::new(), disk_bytes());
+        let (mut taken, mut read, mut credit) = (Vec::new(), disk_bytes(), 0_usize);
         while self.queues[thread].take(&mut taken, None) {
             let gets = taken.len();
             counters.prefetches.add(gets);
@@ -75,10 +77,12 @@ impl Prefetcher {
                     return;
                 }
             }
-            let used_disk = std::mem::replace(&mut read, disk_bytes()) != read;
-            self.credit.update(Ordering::Relaxed, Ordering::Relaxed, |credit| {
-                if used_disk { (credit + PART).min(MAX_CREDIT) } else { credit.saturating_sub(gets) }
-            });
+            if thread == SAMPLER {
+                let used_disk = std::mem::replace(&mut read, disk_bytes()) != read;
+                credit =
+                    if used_disk { (credit + PART).min(MAX_CREDIT) } else { credit.saturating_sub(gets) };
+                self.is_on.store(credit > 0, Ordering::Relaxed);
+            }
         }
     }
 
