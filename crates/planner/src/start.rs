@@ -8,6 +8,9 @@ use crate::observed::{MemberObjects, Observed, Report, ReportedState, RetainedVo
 use crate::plan::Step;
 use crate::{pods, retained};
 
+/// How long the recorded voters get to elect a leader before all other nodes are run, too.
+const ELECTION_MILLIS: u64 = 60_000;
+
 /// Goes from nothing to a single voter. The disk that bootstraps the cluster is recorded first, so that no other disk
 /// can do it again, whatever crashes.
 pub(crate) fn step(observed: &Observed) -> Step {
@@ -152,8 +155,9 @@ fn waits_for_leader(observed: &Observed) -> String {
 fn restore_set(observed: &Observed, members: &Members<'_>, node: NodeId, objects: &MemberObjects) -> Step {
     let is_member = match members.view {
         Some(_) => members.get(node).is_some(),
-        // A non-voter may have been removed and be going away, and only voters are needed to elect a leader.
-        None => voted(observed, node),
+        // A non-voter may have been removed and be going away, and only voters are needed to elect a leader. But the
+        // record may have missed a promotion: one by hand, or one from before an adoption.
+        None => voted(observed, node) || observed.remembered.doing_millis >= ELECTION_MILLIS,
     };
     if !is_member || observed.usable_claim(objects).is_none() {
         return Step::Done;

@@ -194,6 +194,7 @@ impl Run {
         let mut last = VecDeque::new();
         for _ in 0..STEPS {
             self.world.goes_on();
+            self.world.count_time_without_leader();
             let planned = self.pass_now(false)?;
             if planned.settled {
                 return Ok(());
@@ -287,4 +288,16 @@ fn a_voter_whose_removal_has_begun_keeps_its_vote_if_the_cluster_has_been_scaled
         &[Event::Scale(5), Event::Depose],
     ];
     run(&Case { replicas: 20, begun: true, is_split: true, zones: "ab", events: events.concat() }).unwrap();
+}
+
+#[test]
+fn a_voter_that_was_promoted_before_an_adoption_gets_its_statefulset_back() {
+    let plan = Event::Plan { performed_twice: false };
+    let events = [
+        &[Event::CommitsSlowly(true), Event::Doom(0), plan, plan, Event::Orphan, plan][..],
+        // The deposed leader does not know that member 2 votes.
+        &[Event::PlanThroughCaches { fresh: [false; 3], leader: Leader::Deposed, performed_twice: false }],
+        &[Event::KillPod(0), Event::DeleteSet(1)],
+    ];
+    run(&Case { replicas: 4, begun: true, is_split: false, zones: "aacb", events: events.concat() }).unwrap();
 }

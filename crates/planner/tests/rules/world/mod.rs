@@ -207,6 +207,12 @@ impl World {
         self.commit();
     }
 
+    /// Lets the operator remember for how many steps it has been waiting for a leader.
+    pub fn count_time_without_leader(&mut self) {
+        let waited = &mut self.remembered.doing_millis;
+        *waited = if self.group.leader.is_none() { *waited + STEP_MILLIS } else { 0 };
+    }
+
     /// Records what the operator writes into the status before it acts.
     pub fn note(&mut self, looked_at: &Observed) {
         let Some(view) = looked_at.leader.as_ref().filter(|view| view.committed) else { return };
