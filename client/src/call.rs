@@ -355,6 +355,8 @@ fn set_attempt(request: &mut Request, attempt: Attempt) {
         Request::Write(write) => &mut write.attempt,
         Request::Get(_)
         | Request::Scan(_)
+        | Request::Changes(_)
+        | Request::KeepAlive(_)
         | Request::Settle(_)
         | Request::OpenSession(_)
         | Request::CloseSession(_)

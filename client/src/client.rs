@@ -7,22 +7,23 @@ use bytes::Bytes;
 use proto::v1::batch_item::Request;
 use proto::v1::batch_result::Result as Answer;
 use proto::v1::{
-    Attempt, BeginRequest, ClaimRequest, ClaimResponse, ConditionalPutRequest, DeleteRangeRequest,
-    DeleteRangeResponse, DeleteRequest, DeleteResponse, GetClusterResponse, GetRequest, GetResponse,
-    HoldRequest, HoldResponse, Priority, PutRequest, PutResponse, ReleaseClaimsRequest, ReleaseHoldRequest,
-    ScanResponse, VersionedValue, WriteRequest,
+    self, Attempt, BeginRequest, ClaimRequest, ClaimResponse, ConditionalPutRequest, DeleteRangeRequest,
+    DeleteRangeResponse, DeleteRequest, DeleteResponse, GetClusterResponse, GetRequest, HoldRequest,
+    HoldResponse, KeepAliveRequest, Priority, PutRequest, PutResponse, ReleaseClaimsRequest,
+    ReleaseHoldRequest, VersionedValue, WriteRequest,
 };
 
 use crate::builder::Builder;
 use crate::call::{Core, LONGEST, mismatch};
 use crate::discover::members;
+use crate::entry::{EntryPage, EntryResponse};
 use crate::error::{Error, status_message};
-use crate::outcome::{ConditionalPutResponse, WriteResponse};
+use crate::outcome::{ConditionalPutResponse, GetResponse, ScanResponse, WriteResponse};
 use crate::query::{Consistency, ReadFrom, Scan, Test, Write};
 use crate::scan::Pages;
 use crate::settle::Unsettled;
 
-/// The pause between writes that the cluster version does not allow yet.
+/// The pause between calls that the cluster version does not allow yet.
 const UPGRADE_PAUSE: Duration = Duration::from_millis(100);
 
 /// A client of one cluster. It is cheap to clone: clones share everything except the options set by the `with_…`
@@ -31,10 +32,10 @@ const UPGRADE_PAUSE: Duration = Duration::from_millis(100);
 /// If a write is dropped before it returns, for example in a `select!`, it may have taken effect or may still do so.
 #[derive(Clone, Debug)]
 pub struct Client {
-    core: Arc<Core>,
+    pub(crate) core: Arc<Core>,
     deadline: Duration,
     consistency: Consistency,
-    read_from: ReadFrom,
+    pub(crate) read_from: ReadFrom,
 }
 
 /// Awaits a call and unwraps the expected variant of its answer.
@@ -91,7 +92,17 @@ impl Client {
     /// # Errors
     /// See [`Error`].
     pub async fn get(&self, key: impl Into<Bytes>) -> Result<GetResponse, Error> {
-        self.read_key(key.into(), false).await
+        let v1::GetResponse { value, timestamp, .. } = self.read_key(key.into(), false).await?;
+        Ok(GetResponse { value, timestamp })
+    }
+
+    /// Reads a key like [`Client::get`], and also returns its TTL.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn get_entry(&self, key: impl Into<Bytes>) -> Result<EntryResponse, Error> {
+        let key = key.into();
+        Ok(EntryResponse::from_proto(key.clone(), self.read_key(key, false).await?))
     }
 
     /// Reads a key like [`Client::get`], but returns no timestamp for further reads of the same state. That is faster
@@ -110,6 +121,37 @@ impl Client {
     pub async fn put(&self, key: impl Into<Bytes>, value: impl Into<Bytes>) -> Result<PutResponse, Error> {
         let put = PutRequest { key: key.into(), value: value.into(), ..PutRequest::default() };
         answer!(self.change(Request::Put(put)), Put)
+    }
+
+    /// Sets a key that is deleted once the TTL has passed since this call or the last [`Client::keep_alive`]. That may
+    /// happen late, but never early. Such a key is a lease, and the timestamp of the response is its version. Any later
+    /// put or delete ends the lease.
+    ///
+    /// # Errors
+    /// Returns an error unless the TTL is between two election timeouts (2 s by default) and a day. See [`Error`] for
+    /// other errors.
+    pub async fn put_with_ttl(
+        &self,
+        key: impl Into<Bytes>,
+        value: impl Into<Bytes>,
+        ttl: Duration,
+    ) -> Result<PutResponse, Error> {
+        let written = self.write(Write::new().put_with_ttl(key, value, ttl)).await?;
+        Ok(PutResponse { timestamp: written.timestamp })
+    }
+
+    /// Renews the lease that a put with a TTL began at this version. Returns the TTL, which counts from when this was
+    /// called, or `None` if the lease has ended for good.
+    ///
+    /// # Errors
+    /// See [`Error`]. The lease may have been renewed all the same.
+    pub async fn keep_alive(&self, key: impl Into<Bytes>, version: u64) -> Result<Option<Duration>, Error> {
+        let lease =
+            Request::KeepAlive(KeepAliveRequest { key: key.into(), version, keyspace: String::new() });
+        let deadline = self.deadline();
+        let call = || self.core.repeatable(lease.clone(), ReadFrom::Leader, deadline);
+        let renewed = answer!(once_upgraded(deadline, call), KeepAlive)?;
+        Ok(renewed.alive.then(|| Duration::from_millis(renewed.ttl_millis)))
     }
 
     /// Sets a key if it passes a test. If it does not, nothing is changed, and the `failure` of the response has the
@@ -191,16 +233,8 @@ impl Client {
             ..WriteRequest::default()
         });
         let deadline = self.deadline();
-        loop {
-            match self.core.write(write.clone(), deadline).await {
-                // A new cluster takes a moment to learn that all its members know transactions.
-                Err(Error::NeedsUpgrade { .. }) if Instant::now() + 2 * UPGRADE_PAUSE < deadline => {}
-                Err(error) => return Err(error),
-                Ok(Answer::Write(answer)) => return WriteResponse::from_proto(answer),
-                Ok(other) => return Err(mismatch(&other)),
-            }
-            tokio::time::sleep(UPGRADE_PAUSE).await;
-        }
+        let call = || self.core.write(write.clone(), deadline);
+        answer!(once_upgraded(deadline, call), Write).and_then(WriteResponse::from_proto)
     }
 
     /// Waits for a transaction's turn at a key, or at the span from it to `end` (exclusive). Younger transactions and
@@ -240,7 +274,15 @@ impl Client {
     /// # Errors
     /// See [`Error`].
     pub async fn scan(&self, scan: &Scan) -> Result<ScanResponse, Error> {
-        answer!(self.read(Request::Scan(scan.to_proto(self.consistency))), Scan)
+        self.read_page(scan).await.map(ScanResponse::from_proto)
+    }
+
+    /// Like [`Client::scan`], but with the TTL of each key.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn scan_entries(&self, scan: &Scan) -> Result<EntryPage, Error> {
+        self.read_page(scan).await.map(EntryPage::from_proto)
     }
 
     /// Reads a range page by page. All pages show the state at the time of the first one.
@@ -355,7 +397,11 @@ impl Client {
         answer!(self.core.repeatable(Request::Claim(claim), ReadFrom::Leader, deadline), Claim)
     }
 
-    async fn read_key(&self, key: Bytes, omit_timestamp: bool) -> Result<GetResponse, Error> {
+    pub(crate) async fn read_page(&self, scan: &Scan) -> Result<v1::ScanResponse, Error> {
+        answer!(self.read(Request::Scan(scan.to_proto(self.consistency))), Scan)
+    }
+
+    async fn read_key(&self, key: Bytes, omit_timestamp: bool) -> Result<v1::GetResponse, Error> {
         let consistency = self.consistency.to_proto();
         let get = GetRequest { key, consistency, omit_timestamp, keyspace: String::new() };
         answer!(self.read(Request::Get(get)), Get)
@@ -373,5 +419,20 @@ impl Client {
 
     async fn change(&self, request: Request) -> Result<Answer, Error> {
         self.core.write(request, self.deadline()).await.map_err(Error::of_plain_write)
+    }
+}
+
+/// Repeats a call while the cluster version does not allow it. A new cluster takes a moment to learn what all its
+/// members know.
+async fn once_upgraded<F>(deadline: Instant, call: impl Fn() -> F) -> Result<Answer, Error>
+where
+    F: Future<Output = Result<Answer, Error>>,
+{
+    loop {
+        match call().await.map_err(Error::of_lease) {
+            Err(Error::NeedsUpgrade { .. }) if Instant::now() + 2 * UPGRADE_PAUSE < deadline => {}
+            result => return result,
+        }
+        tokio::time::sleep(UPGRADE_PAUSE).await;
     }
 }

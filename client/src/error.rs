@@ -45,6 +45,14 @@ pub enum Error {
         /// When it was set or deleted.
         version: u64,
     },
+    /// A [`Lock`](crate::Lock) has expired, or its key was written. Somebody else may hold it now.
+    #[error("the lock \"{}\" with the token {token} was lost: acquire it again", key.escape_ascii())]
+    LockLost {
+        /// The key of the lock.
+        key: Bytes,
+        /// The fencing token that is no longer valid.
+        token: u64,
+    },
     /// Some members run a version that does not know this request.
     #[error("{message}")]
     NeedsUpgrade {
@@ -200,6 +208,31 @@ impl Error {
             Error::CommitUnknown { message, .. } => Error::OutcomeUnknown { message },
             other => other,
         }
+    }
+
+    /// Explains the refusal of a node that knows no leases. Only its text tells it from other invalid requests.
+    pub(crate) fn of_lease(self) -> Self {
+        let signs = ["an operation has no kind", "that this version does not know"];
+        match self {
+            Error::Invalid { message } if signs.iter().any(|sign| message.contains(sign)) => {
+                Self::unknown_to_node("TTLs")
+            }
+            other => other,
+        }
+    }
+
+    /// Returns the error for a call that failed as a whole, outside a `Batch` stream.
+    pub(crate) fn from_status(status: &tonic::Status, address: &str) -> Self {
+        match status_detail(status, "kvcluster.v1.ErrorDetail") {
+            Some(detail) => Self::from_detail(detail, address),
+            None if status.code() == tonic::Code::Unimplemented => Self::unknown_to_node("this call"),
+            None => Error::Unavailable { address: address.to_owned(), message: status_message(status) },
+        }
+    }
+
+    fn unknown_to_node(what: &str) -> Self {
+        let message = format!("a node runs a version that does not know {what}: upgrade all members first");
+        Error::NeedsUpgrade { message }
     }
 
     pub(crate) fn from_detail(detail: ErrorDetail, address: &str) -> Self {

@@ -2,7 +2,7 @@
 
 use std::ops::Index;
 
-use crate::router::MAX_LINKS;
+use proto::LINKED_MEMBERS;
 
 /// The calls whose keys have the same leader. Each lane has its own sessions and retry budget, so that calls which are
 /// stuck cannot use up those of the others. A cluster that was never split has only one lane.
@@ -12,7 +12,7 @@ pub(crate) enum Lane {
     Cluster,
     /// The key has no known leader.
     Leaderless,
-    /// The key is led by the member at this position, which is below `MAX_LINKS`.
+    /// The key is led by the member at this position, which is below `LINKED_MEMBERS`.
     Member(usize),
 }
 
@@ -22,7 +22,7 @@ pub(crate) struct Lanes<T>(Vec<T>);
 
 impl<T> Lanes<T> {
     pub(crate) fn new(make: impl FnMut() -> T) -> Self {
-        Self(std::iter::repeat_with(make).take(2 + MAX_LINKS).collect())
+        Self(std::iter::repeat_with(make).take(2 + LINKED_MEMBERS).collect())
     }
 }
 

@@ -20,6 +20,8 @@
 //! writes, so that a write takes effect at most once, however often it is retried. If the attempts leave the outcome of
 //! a write open, the client asks the cluster what became of it. Only if no node can tell does the call fail with an
 //! [unknown outcome](Error::outcome_unknown). [`Client::transaction`] reads and writes any keys atomically.
+//! [`Client::watch`] follows their changes, [`Client::put_with_ttl`] lets a key expire, and [`Client::lock`] takes a
+//! lock or elects a leader.
 //!
 //! In the source, `client` has the calls, `call` retries them, `verdict` decides what the result of an attempt means,
 //! `session` numbers the writes, `settle` identifies writes with an unknown outcome, `link` is the connection to a
@@ -33,9 +35,11 @@ mod call;
 mod client;
 mod discover;
 mod endpoints;
+mod entry;
 mod error;
 mod lane;
 mod link;
+mod locks;
 mod outcome;
 mod place;
 mod query;
@@ -47,14 +51,17 @@ mod settle;
 mod token;
 mod transaction;
 mod verdict;
+mod watch;
 
 pub use builder::Builder;
 pub use client::Client;
+pub use entry::{Entry, EntryPage, EntryResponse};
 pub use error::{Error, status_detail, status_message};
-pub use outcome::{ConditionFailure, ConditionalPutResponse, WriteResponse};
+pub use locks::{Lock, Observer};
+pub use outcome::{ConditionFailure, ConditionalPutResponse, GetResponse, Row, ScanResponse, WriteResponse};
 pub use proto::v1::{
-    ClaimResponse, ClusterMember, DeleteRangeResponse, DeleteResponse, GetClusterResponse, GetResponse,
-    Priority, PutResponse, Row, ScanResponse, VersionedValue,
+    ClaimResponse, ClusterMember, DeleteRangeResponse, DeleteResponse, GetClusterResponse, Priority,
+    PutResponse, VersionedValue,
 };
 pub use query::{Consistency, ReadFrom, Scan, Test, Write};
 pub use scan::Pages;
@@ -63,6 +70,7 @@ pub use settle::Unsettled;
 pub use tls::ClientSettings as Tls;
 pub use token::authorization;
 pub use transaction::{Committed, Snapshot, Transaction};
+pub use watch::{Changes, Event, Watch, Watcher};
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 

@@ -46,6 +46,8 @@ fn first_key(request: &Request) -> Option<&Bytes> {
         Request::Delete(delete) => &delete.key,
         Request::DeleteRange(delete) => &delete.start,
         Request::Scan(scan) => &scan.start,
+        Request::Changes(changes) => &changes.start,
+        Request::KeepAlive(lease) => &lease.key,
         Request::Settle(settle) => &settle.key,
         Request::Claim(claim) => &claim.key,
         Request::ReleaseClaims(release) => &release.key,

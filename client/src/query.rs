@@ -123,6 +123,14 @@ impl Write {
         self.operation(operation::Kind::Put(put))
     }
 
+    /// Adds an operation that sets a key which expires, like [`Client::put_with_ttl`](crate::Client::put_with_ttl).
+    #[must_use]
+    pub fn put_with_ttl(self, key: impl Into<Bytes>, value: impl Into<Bytes>, ttl: Duration) -> Self {
+        let ttl_millis = u64::try_from(ttl.as_millis()).unwrap_or(u64::MAX);
+        let put = v1::PutWithTtlOperation { key: key.into(), value: value.into(), ttl_millis };
+        self.operation(operation::Kind::PutWithTtl(put))
+    }
+
     /// Adds an operation that deletes a key, if it has a value.
     #[must_use]
     pub fn delete(self, key: impl Into<Bytes>) -> Self {

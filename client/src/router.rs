@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use std::time::Instant;
 
+use proto::LINKED_MEMBERS;
 use proto::v1::GetClusterResponse;
 use tokio::sync::Notify;
 
@@ -15,10 +16,6 @@ use crate::link::{Cluster, Link, Settings};
 use crate::place::Place;
 use crate::query::ReadFrom;
 use crate::routes::Routes;
-
-/// The maximum number of addresses taken from answers, so that these cannot make a client open any number of
-/// connections. A larger cluster only names its first members in routes.
-pub(crate) const MAX_LINKS: usize = 64;
 
 #[derive(Debug)]
 pub(crate) struct Router {
@@ -160,7 +157,8 @@ impl Router {
         view.term = answer.term;
         let known = answer.members.iter().filter(|member| !member.client_address.is_empty());
         let mut wanted: HashSet<&str> = self.endpoints.iter().map(String::as_str).collect();
-        wanted.extend(known.clone().map(|member| member.client_address.as_str()).take(MAX_LINKS));
+        // The limit keeps answers from making a client open any number of connections.
+        wanted.extend(known.clone().map(|member| member.client_address.as_str()).take(LINKED_MEMBERS));
         let named = known.clone().find(|member| member.node == answer.leader);
         wanted.extend(named.map(|named| named.client_address.as_str()));
         view.links.retain(|link| wanted.contains(link.address()));
@@ -174,7 +172,7 @@ impl Router {
         }
         view.leader = named.and_then(|named| self.link(&mut view, &named.client_address)).or(leader);
         let link = |address: &str| view.links.iter().find(|link| link.address() == address).cloned();
-        let members = answer.members.iter().take(MAX_LINKS);
+        let members = answer.members.iter().take(LINKED_MEMBERS);
         view.members = members.map(|member| (member.node, link(&member.client_address))).collect();
         drop(view);
         self.learned.notify_waiters();
@@ -199,7 +197,7 @@ impl Router {
     /// Follows a node's hint that the leader is at this address.
     pub(crate) fn redirected(&self, address: &str) {
         let mut view = self.write();
-        if view.links.len() < MAX_LINKS || view.links.iter().any(|link| link.address() == address) {
+        if view.links.len() < LINKED_MEMBERS || view.links.iter().any(|link| link.address() == address) {
             view.leader = self.link(&mut view, address);
         }
     }
@@ -303,7 +301,7 @@ mod tests {
             router.route(ReadFrom::Leader, None, now)
         });
         assert!(first.address() == "node-90:1" && Arc::ptr_eq(&first, &second));
-        assert_eq!(router.links().len(), MAX_LINKS + 1);
+        assert_eq!(router.links().len(), LINKED_MEMBERS + 1);
         router.redirected("node-2:1");
         assert_eq!(router.route(ReadFrom::Leader, None, now).address(), "node-2:1");
     }

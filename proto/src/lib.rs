@@ -10,7 +10,10 @@
     reason = "the code is generated, and the protobuf files have the documentation"
 )]
 
-/// The metadata key of a `Batch` stream under which clients name the cluster that they expect, as 32 hexadecimal
+/// Clients connect to at most this many members, in the order of their ids.
+pub const LINKED_MEMBERS: usize = 64;
+
+/// The metadata key of a `Batch` or `Watch` stream under which clients name the cluster that they expect, as 32 hexadecimal
 /// digits.
 pub const MEANT_CLUSTER: &str = "kvcluster-cluster";
 
@@ -28,6 +31,7 @@ pub mod v1 {
         pub fn key(&self) -> &prost::bytes::Bytes {
             match self {
                 Self::Put(put) => &put.key,
+                Self::PutWithTtl(put) => &put.key,
                 Self::Delete(delete) => &delete.key,
                 Self::DeleteRange(delete) => &delete.start,
             }

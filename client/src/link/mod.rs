@@ -1,4 +1,4 @@
-//! The connection to a node. A single `Batch` stream carries all calls.
+//! The connection to a node. A single `Batch` stream carries all calls, except for watches.
 
 mod route;
 mod shared;
@@ -7,14 +7,17 @@ mod stall;
 mod task;
 #[cfg(test)]
 mod tests;
+mod watches;
 
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
+use proto::MEANT_CLUSTER;
 use proto::v1::batch_item::Request;
 use tokio::sync::Notify;
 use tokio::task::JoinHandle;
+use tonic::metadata::AsciiMetadataValue;
 use tonic::transport::{Channel, Endpoint};
 
 use crate::backoff::Backoff;
@@ -25,6 +28,8 @@ pub(crate) use route::Route;
 use shared::Shared;
 use stall::Stall;
 use task::Closing;
+pub(crate) use watches::Responses;
+use watches::Watches;
 
 /// Settings that all links share.
 #[derive(Clone, Debug)]
@@ -45,6 +50,9 @@ pub(crate) type Cluster = Arc<OnceLock<String>>;
 const WINDOWS: (u32, u32) = (4 << 20, 16 << 20);
 /// A silent connection is pinged at this interval, and closed if the answer takes longer than this timeout.
 const KEEP_ALIVE: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(2));
+/// The largest message that is accepted from a node. Nodes send far smaller ones, unless their settings allow larger
+/// pages.
+const MESSAGE_BYTES: usize = u32::MAX as usize;
 
 /// How a node responded when it was last asked for the members.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -63,6 +71,7 @@ pub(crate) enum Reach {
 pub(crate) struct Link {
     shared: Arc<Shared>,
     channel: Channel,
+    pub watches: Watches,
     task: JoinHandle<()>,
 }
 
@@ -91,6 +100,7 @@ impl Link {
             .initial_connection_window_size(WINDOWS.1)
             .http2_keep_alive_interval(KEEP_ALIVE.0)
             .keep_alive_timeout(KEEP_ALIVE.1);
+        let watches = Watches::new(address, endpoint.clone(), settings.route.clone(), cluster.clone());
         let (channel, token_file) = (settings.route.channel(endpoint), settings.route.token_file());
         let stall = Stall::new(settings.attempt_timeout, doubt.clone());
         let shared = Arc::new(Shared::new(address.to_owned(), settings.under_way, stall));
@@ -102,7 +112,7 @@ impl Link {
             token_file.map(Path::to_owned),
             settings.backoff,
         ));
-        Ok(Self { shared, channel, task })
+        Ok(Self { shared, channel, watches, task })
     }
 
     /// Returns the address of the node as `host:port`.
@@ -169,6 +179,18 @@ impl Drop for Link {
     fn drop(&mut self) {
         self.task.abort();
     }
+}
+
+/// Returns the request that opens a stream. It says which cluster is meant, and who calls.
+fn introduced<T>(message: T, cluster: &Cluster, token: Option<AsciiMetadataValue>) -> tonic::Request<T> {
+    let mut request = tonic::Request::new(message);
+    if let Some(cluster) = cluster.get().and_then(|id| id.parse().ok()) {
+        request.metadata_mut().insert(MEANT_CLUSTER, cluster);
+    }
+    if let Some(token) = token {
+        request.metadata_mut().insert("authorization", token);
+    }
+    request
 }
 
 fn is_address(address: &str) -> bool {

@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use proto::MEANT_CLUSTER;
 use proto::v1::error_detail::Kind;
 use proto::v1::kv_client::KvClient;
 use proto::v1::{BatchResponse, ErrorDetail};
@@ -13,10 +12,10 @@ use tokio::task::JoinSet;
 use tokio::time::{Interval, MissedTickBehavior};
 use tonic::metadata::AsciiMetadataValue;
 use tonic::transport::Channel;
-use tonic::{Request, Status, Streaming};
+use tonic::{Status, Streaming};
 
-use super::Cluster;
 use super::shared::{Over, Shared};
+use super::{Cluster, MESSAGE_BYTES, introduced};
 use crate::backoff::Backoff;
 use crate::error::{status_detail, status_message};
 use crate::token::authorization;
@@ -27,9 +26,6 @@ pub(super) const TICK: Duration = Duration::from_millis(20);
 const QUIET: u32 = 50;
 /// How often the file of a token is read.
 const TOKEN_PERIOD: Duration = Duration::from_secs(1);
-/// The largest message that is accepted from a node. Nodes send far smaller ones, unless their settings allow larger
-/// pages.
-const MESSAGE_BYTES: usize = u32::MAX as usize;
 
 /// Closes the link when its task ends, for whatever reason.
 pub(super) struct Closing(pub Arc<Shared>);
@@ -93,13 +89,7 @@ async fn stream(
 ) -> Result<Streaming<BatchResponse>, Over> {
     let token = token_file.map(authorization).transpose().map_err(|error| error.to_string())?;
     let mut kv = KvClient::new(channel.clone()).max_decoding_message_size(MESSAGE_BYTES);
-    let mut requests = Request::new(shared.outbound());
-    if let Some(cluster) = cluster.get().and_then(|id| id.parse().ok()) {
-        requests.metadata_mut().insert(MEANT_CLUSTER, cluster);
-    }
-    if let Some(token) = &token {
-        requests.metadata_mut().insert("authorization", token.clone());
-    }
+    let requests = introduced(shared.outbound(), cluster, token.clone());
     let (opening, renewal) = (kv.batch(requests), renewed(token_file.zip(token)));
     tokio::pin!(opening, renewal);
     let mut answers = loop {

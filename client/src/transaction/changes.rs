@@ -1,6 +1,7 @@
 //! The writes of a transaction, which stay in the client until the commit.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use bytes::Bytes;
 
@@ -12,6 +13,8 @@ use crate::query::Write;
 pub(super) struct Changes {
     /// `None` deletes the key. These are newer than `cleared`.
     keys: BTreeMap<Bytes, Option<Bytes>>,
+    /// The TTLs of those values in `keys` that have one.
+    ttls: BTreeMap<Bytes, Duration>,
     cleared: Spans,
     /// Whether a span ended before its start, which the commit reports.
     backwards: bool,
@@ -19,6 +22,7 @@ pub(super) struct Changes {
 
 impl Changes {
     pub(super) fn set(&mut self, key: Bytes, value: Option<Bytes>) {
+        self.ttls.remove(&key);
         if value.is_none() && self.cleared.contains(&key) {
             self.keys.remove(&key);
         } else {
@@ -26,10 +30,16 @@ impl Changes {
         }
     }
 
+    pub(super) fn set_with_ttl(&mut self, key: Bytes, value: Bytes, ttl: Duration) {
+        self.set(key.clone(), Some(value));
+        self.ttls.insert(key, ttl);
+    }
+
     pub(super) fn clear(&mut self, start: Bytes, end: Bytes) {
         self.backwards |= !end.is_empty() && start > end;
         for key in Vec::from_iter(self.within(&start, &end).map(|(key, _)| key.clone())) {
             self.keys.remove(&key);
+            self.ttls.remove(&key);
         }
         self.cleared.add(start, end);
     }
@@ -61,10 +71,12 @@ impl Changes {
                 message: "a deleted range ends before its start: swap them".to_owned(),
             });
         }
-        let mut write = self.keys.iter().fold(Write::new(), |write, (key, value)| match value {
-            Some(value) => write.put(key.clone(), value.clone()),
-            None => write.delete(key.clone()),
-        });
+        let mut write =
+            self.keys.iter().fold(Write::new(), |write, (key, value)| match (value, self.ttls.get(key)) {
+                (Some(value), Some(ttl)) => write.put_with_ttl(key.clone(), value.clone(), *ttl),
+                (Some(value), None) => write.put(key.clone(), value.clone()),
+                (None, _) => write.delete(key.clone()),
+            });
         for (start, end) in self.cleared.bounds() {
             let mut from = start.clone();
             for (key, _) in self.within(start, end) {

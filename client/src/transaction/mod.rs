@@ -7,7 +7,7 @@ mod snapshot;
 mod spans;
 
 use std::mem::take;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures_util::future::try_join_all;
@@ -121,6 +121,11 @@ impl Transaction {
     /// Sets a key.
     pub fn put(&mut self, key: impl Into<Bytes>, value: impl Into<Bytes>) {
         self.changes.set(key.into(), Some(value.into()));
+    }
+
+    /// Sets a key that expires, like [`Client::put_with_ttl`]. Its version is the timestamp of the commit.
+    pub fn put_with_ttl(&mut self, key: impl Into<Bytes>, value: impl Into<Bytes>, ttl: Duration) {
+        self.changes.set_with_ttl(key.into(), value.into(), ttl);
     }
 
     /// Deletes a key, if it has a value.

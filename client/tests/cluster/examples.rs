@@ -27,4 +27,5 @@ async fn examples_print_the_expected_lines() {
         assert!(quickstart.contains(line), "{line}: {quickstart}");
     }
     assert_eq!(example("counter", &endpoint), "counted to 200\n");
+    assert_eq!(example("lock", &endpoint), "jobs/1 = done\njobs/2 = done\n");
 }

@@ -3,10 +3,12 @@
 mod examples;
 mod faults;
 mod holds;
+mod leases;
 mod ranges;
 mod reads;
 mod strangers;
 mod transactions;
+mod watches;
 mod writes;
 
 use std::time::Duration;

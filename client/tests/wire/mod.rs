@@ -2,8 +2,10 @@
 //! answers are scripted by the test. The tests in `tests/cluster` use real nodes.
 
 mod attempts;
+mod locks;
 mod multiplexing;
 mod node;
 mod ranges;
 mod released;
 mod transactions;
+mod watches;

@@ -1,12 +1,13 @@
 //! A mock node. It answers as scripted by the test, and records what it receives.
 
+use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use client::{Builder, Client};
-use futures_util::Stream;
+use futures_util::{Stream, StreamExt, stream};
 use prost::Message;
 use proto::v1::batch_item::Request as Item;
 use proto::v1::batch_result::Result as Answer;
@@ -44,6 +45,8 @@ pub struct Seen {
     pub messages: Vec<usize>,
     /// The number of calls of `GetRoutes`.
     pub route_questions: usize,
+    /// The requests of all calls of `Watch`.
+    pub watches: Vec<WatchRequest>,
 }
 
 impl Seen {
@@ -61,6 +64,8 @@ pub struct Node {
     /// The answer to `GetCluster`. If it is `None`, the call fails.
     cluster: Arc<Mutex<Option<GetClusterResponse>>>,
     routes: Arc<Mutex<GetRoutesResponse>>,
+    /// What the next calls of `Watch` send.
+    watches: Arc<Mutex<VecDeque<Vec<Watched>>>>,
 }
 
 impl Node {
@@ -70,7 +75,8 @@ impl Node {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let (seen, cluster) = (Arc::default(), Arc::new(Mutex::new(Some(GetClusterResponse::default()))));
-        let node = Self { address, seen, script: Arc::new(script), cluster, routes: Arc::default() };
+        let (routes, watches) = Default::default();
+        let node = Self { address, seen, script: Arc::new(script), cluster, routes, watches };
         let server = tonic::transport::Server::builder()
             .add_service(KvServer::new(node.clone()).max_decoding_message_size(MESSAGE_BYTES))
             .add_service(ClusterServer::new(node.clone()));
@@ -106,6 +112,12 @@ impl Node {
         routes.version += 1;
         routes.routes =
             leaders.iter().map(|&(start, leader)| Route { start: start.into(), leader }).collect();
+    }
+
+    /// Adds the script for one more call of `Watch`, whose stream then stays silent. Without a script, the node does not
+    /// know that call.
+    pub fn streams(&self, responses: impl IntoIterator<Item = Watched>) {
+        self.watches.lock().unwrap().push_back(responses.into_iter().collect());
     }
 
     /// Makes `GetCluster` fail from now on.
@@ -188,18 +200,18 @@ pub fn error(kind: error_detail::Kind) -> Act {
     }))
 }
 
-/// Returns the same error as a real node.
-fn wrong_cluster() -> Status {
-    let kind = Some(error_detail::Kind::WrongCluster(WrongCluster::default()));
-    let detail = ErrorDetail { message: "another cluster".into(), kind, ..ErrorDetail::default() };
+/// Returns the error of a whole call, with the same details as a real node.
+pub fn status(kind: error_detail::Kind, message: &str) -> Status {
+    let detail = ErrorDetail { message: message.into(), kind: Some(kind), ..ErrorDetail::default() };
     let mut rich = tonic_types::Status::default();
     rich.details.resize_with(1, Default::default);
     rich.details[0].type_url = "type.googleapis.com/kvcluster.v1.ErrorDetail".into();
     rich.details[0].value = detail.encode_to_vec();
-    Status::with_details(Code::FailedPrecondition, "another cluster", rich.encode_to_vec().into())
+    Status::with_details(Code::FailedPrecondition, message, rich.encode_to_vec().into())
 }
 
 type Sent = Result<BatchResponse, Status>;
+pub type Watched = Result<WatchResponse, Status>;
 
 fn unary<T>() -> Result<Response<T>, Status> {
     Err(Status::unimplemented("the client only uses Batch"))
@@ -218,13 +230,33 @@ impl Kv for Node {
         if let (Some(id), Some(meant)) = (id, request.metadata().get(proto::MEANT_CLUSTER))
             && meant.as_bytes() != id.as_bytes()
         {
-            return Err(wrong_cluster());
+            return Err(status(error_detail::Kind::WrongCluster(WrongCluster::default()), "another cluster"));
         }
         let (sender, answers) = mpsc::unbounded_channel();
         tokio::spawn(self.clone().serve(request.into_inner(), sender));
         Ok(Response::new(Box::pin(UnboundedReceiverStream::new(answers))))
     }
 
+    type WatchStream = Pin<Box<dyn Stream<Item = Watched> + Send>>;
+
+    async fn watch(&self, request: Request<WatchRequest>) -> Result<Response<Self::WatchStream>, Status> {
+        self.seen.lock().unwrap().watches.push(request.into_inner());
+        let script = self.watches.lock().unwrap().pop_front();
+        let script = script.ok_or_else(|| Status::unimplemented("this version has no such method"))?;
+        // The pause lets each response go out before an error ends the stream.
+        let responses = stream::iter(script).then(|response| async {
+            tokio::task::yield_now().await;
+            response
+        });
+        Ok(Response::new(Box::pin(responses.chain(stream::pending()))))
+    }
+
+    async fn changes(&self, _: Request<ChangesRequest>) -> Result<Response<ChangesResponse>, Status> {
+        unary()
+    }
+    async fn keep_alive(&self, _: Request<KeepAliveRequest>) -> Result<Response<KeepAliveResponse>, Status> {
+        unary()
+    }
     async fn get(&self, _: Request<GetRequest>) -> Result<Response<GetResponse>, Status> {
         unary()
     }

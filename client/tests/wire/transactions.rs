@@ -16,7 +16,7 @@ fn serve(before: usize, item: &Item) -> Act {
     let timestamp = before as u64 + 1;
     Act::Answer(match item {
         Item::Begin(_) => Answer::Begin(BeginResponse { timestamp }),
-        Item::Get(_) => Answer::Get(GetResponse { value: None, timestamp }),
+        Item::Get(_) => Answer::Get(GetResponse { timestamp, ..GetResponse::default() }),
         Item::Claim(_) => Answer::Claim(ClaimResponse { timestamp, resume: None }),
         Item::ReleaseClaims(_) => Answer::ReleaseClaims(ReleaseClaimsResponse {}),
         Item::Write(_) => Answer::Write(WriteResponse { timestamp, ..WriteResponse::default() }),

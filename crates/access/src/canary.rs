@@ -11,6 +11,8 @@ canaries::canaries! {
     RangeEndsOutside,
     /// Conditions need no right, although they reveal values.
     ConditionUnchecked,
+    /// The rights for a watch are only checked when it begins.
+    WatchOutlivesGrant,
     /// A token that was valid once stays valid on its connection.
     ExpiredTokenCached,
     /// A token stays valid on its connection after its key was withdrawn.

@@ -181,6 +181,14 @@ impl Gate {
         self.by_mode(|| need::each(request, |need| self.require(caller, need)))
     }
 
+    /// Decides whether a watch that was allowed may send another response. `request` reads the same keys.
+    ///
+    /// # Errors
+    /// The caller has lost the right.
+    pub fn check_response(&self, caller: &Caller, request: &Request) -> Result<(), Refusal> {
+        if planted(Canary::WatchOutlivesGrant) { Ok(()) } else { self.check(caller, request).map(drop) }
+    }
+
     /// Checks a request that a member has forwarded for the caller `name`, and returns that caller. The member has
     /// checked it too, but its rules may be older.
     ///

@@ -51,6 +51,8 @@ pub(crate) fn each<E>(request: &Request, check: impl Fn(Need<'_>) -> Result<(), 
     match request {
         Request::Get(get) => check(Need::Key(Verb::Read, &get.key)),
         Request::Scan(scan) => check(Need::Range(Verb::Read, &scan.start, &scan.end)),
+        Request::Changes(changes) => check(Need::Range(Verb::Read, &changes.start, &changes.end)),
+        Request::KeepAlive(lease) => check(Need::Key(Verb::Write, &lease.key)),
         Request::Put(put) => check(Need::Key(Verb::Write, &put.key)),
         Request::ConditionalPut(put) => {
             check(Need::Key(Verb::Write, &put.key)).and_then(|()| condition(&put.key, None))
@@ -65,6 +67,7 @@ pub(crate) fn each<E>(request: &Request, check: impl Fn(Need<'_>) -> Result<(), 
             write.operations.iter().filter_map(|operation| operation.kind.as_ref()).try_for_each(|kind| {
                 check(match kind {
                     Kind::Put(put) => Need::Key(Verb::Write, &put.key),
+                    Kind::PutWithTtl(put) => Need::Key(Verb::Write, &put.key),
                     Kind::Delete(delete) => Need::Key(Verb::Write, &delete.key),
                     Kind::DeleteRange(delete) => Need::Range(Verb::Write, &delete.start, &delete.end),
                 })

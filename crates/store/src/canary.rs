@@ -260,6 +260,52 @@ canaries::canaries! {
     PartsShareLock,
     /// A single voter that lacks a committed entry counts as proof that disks were set back.
     LagTakenForSetBack,
+    /// A leader closes a timestamp without confirming its leadership.
+    ClosesUnconfirmed,
+    /// A leader closes a timestamp although writes have asked for a lower one.
+    ClosesOverAsked,
+    /// A timestamp is closed although a lock may still resolve below it.
+    ClosesOverLock,
+    /// A page of changes names keys that have left the range.
+    ClosesBeyondBounds,
+    /// The list of recent changes keeps its floor when a snapshot is installed.
+    FloorSurvivesSnapshot,
+    /// The list of recent changes keeps its floor when the range takes over another one.
+    FloorSurvivesMerge,
+    /// Changes are read from below the GC threshold.
+    ChangesBelowThreshold,
+    /// A watch joins the feeds without reading what they have already passed.
+    JoinsAhead,
+    /// A watch takes events that it has already sent.
+    RepeatsPage,
+    /// A watch drops events without reading them again.
+    DropKeepsFrontier,
+    /// A checkpoint is sent before the last event of its timestamp.
+    CheckpointTooEarly,
+    /// A put loses its TTL.
+    TtlDropped,
+    /// A keep-alive that the leader has to refuse does not reset the timer.
+    RefusalNotCounted,
+    /// Leases expire right after an election or a stall.
+    NoGrace,
+    /// Keep-alives are refused when disk space is low.
+    KeepAliveShed,
+    /// The leases that end are chosen before their entry has a timestamp.
+    ExpiryJudgedEarly,
+    /// A keep-alive misses a change of its key that is in flight.
+    AliveAfterExpiry,
+    /// A keep-alive does not wait for a lock that holds the put of its lease.
+    KeepAliveIgnoresLocks,
+    /// A replica keeps its timers when a snapshot is installed.
+    TimersSurviveSnapshot,
+    /// A new leader resets all timers.
+    ElectionRenews,
+    /// A lease expires although a transaction has locked its key.
+    ExpiryIgnoresLocks,
+    /// The holder of a lock writes without the condition on its version. Planted in the simulator's clients.
+    WritesUnfenced,
+    /// The holder of a lock counts the TTL from the answer to its request. Planted in the simulator's clients.
+    CountsFromAnswer,
 }
 
 canaries::planting!();

@@ -5,6 +5,7 @@
 //! The modules are layers. None imports one above it, which `tests/layers.rs` checks.
 //!
 //! ```text
+//!   watch            the watches of a node, as a client of the stores: turns pages of changes into ordered streams
 //!   snapshot_worker  transfers the snapshots of all ranges of a node, on a thread of its own
 //!   store            all ranges of a node: takes envelopes and requests, returns envelopes, one log batch and replies
 //!   replica          one range on one node: its Raft group, waiting clients, the timestamp oracle, two-phase commit
@@ -25,3 +26,4 @@ pub mod snapshot_worker;
 pub mod storage;
 pub mod store;
 pub mod types;
+pub mod watch;

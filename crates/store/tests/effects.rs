@@ -14,7 +14,7 @@ use store::command::layout::{Drain, Layout, Site};
 use store::command::request::WriteOutcome;
 use store::command::transaction::{Access, Commit, Keys, Lock, Priority};
 use store::types::codec::Malformed;
-use store::types::{Bounds, ClusterVersion, Owner, Timestamp};
+use store::types::{Bounds, ClusterVersion, Owner, Timestamp, Ttl};
 
 /// Numbers of every encoded length.
 fn number() -> impl Strategy<Value = u64> {
@@ -46,11 +46,14 @@ prop_compose! {
 
 prop_compose! {
     fn written()(
-        changes in prop::collection::btree_map(bytes(6), value(), 0..6),
+        changes in prop::collection::btree_map(bytes(6), (value(), prop::option::weighted(0.1, any::<u32>())), 0..6),
         deleted in number(),
         record in prop::option::of(record()),
     ) -> Written {
-        let changes = changes.into_iter().map(|(key, value)| Change { key, value }).collect();
+        let changes = changes.into_iter().map(|(key, (value, millis))| {
+            let ttl = millis.and_then(Ttl::from_millis).filter(|_| value.is_some());
+            Change { key, value, ttl }
+        }).collect();
         Written { changes, deleted, record }
     }
 }
@@ -293,13 +296,13 @@ fn decoded_body(kind: u8, body: &[u8]) -> Result<Body, DecodeError> {
 #[test]
 fn newer_versions_are_distinguished_from_damage() {
     let mut bytes = content(&effects_of(Body::Tick));
-    bytes[1] = 200;
-    assert_eq!(decoded(&sealed(&bytes)), Err(DecodeError::NewerKind { found: 200 }));
+    bytes[1] = 63;
+    assert_eq!(decoded(&sealed(&bytes)), Err(DecodeError::NewerKind { found: 63 }));
     bytes[0] = FORMAT + 1;
     let newer = sealed(&bytes);
     assert_eq!(verify(&newer), Ok(()));
     assert_eq!(decoded(&newer), Err(DecodeError::NewerFormat { found: FORMAT + 1 }));
-    for error in [DecodeError::NewerKind { found: 200 }, DecodeError::NewerFormat { found: 2 }] {
+    for error in [DecodeError::NewerKind { found: 63 }, DecodeError::NewerFormat { found: 2 }] {
         assert!(error.to_string().contains("written by a newer version"), "{error}");
     }
 }
@@ -351,7 +354,7 @@ fn counts_and_lengths_beyond_the_input_are_rejected() {
 #[test]
 #[should_panic(expected = "keys that rise")]
 fn a_write_changes_each_key_once() {
-    let change = Change { key: Bytes::from_static(b"k"), value: None };
+    let change = Change::new(Bytes::from_static(b"k"), None);
     let changes = vec![change.clone(), change];
     let _ = encode(&effects_of(Body::Written(Written { changes, deleted: 0, record: None })));
 }
@@ -407,9 +410,9 @@ fn samples() -> Vec<(&'static str, Effects)> {
     let session = Timestamp::from_millis(1_699_999_000_000);
     let record = |number| Record { session, number, acknowledged_below: 299, request: None };
     let of_request = |number| Record { request: Some(Fingerprint(0x1234_5678)), ..record(number) };
-    let put = Change { key: Bytes::from_static(b"apple"), value: Some(Bytes::from_static(b"red")) };
-    let put_empty = Change { key: Bytes::from_static(b"b"), value: Some(Bytes::new()) };
-    let removal = Change { key: Bytes::from_static(b"b\0"), value: None };
+    let put = Change::new(Bytes::from_static(b"apple"), Some(Bytes::from_static(b"red")));
+    let put_empty = Change::new(Bytes::from_static(b"b"), Some(Bytes::new()));
+    let removal = Change::new(Bytes::from_static(b"b\0"), None);
     let written =
         Written { changes: vec![put.clone(), put_empty, removal], deleted: 1, record: Some(record(300)) };
     let failed = ConditionFailed {
@@ -496,6 +499,24 @@ fn the_bytes_never_change() {
     }
     let same = text == include_str!("golden/effects.txt");
     assert!(same, "golden/effects.txt differs; a new layout needs a new FORMAT:\n{text}");
+}
+
+#[test]
+fn leases_have_kinds_that_earlier_programs_do_not_know() {
+    let (_, plain) = samples().swap_remove(2);
+    let mut leased = plain.clone();
+    let Body::Written(written) = &mut leased.body else { panic!("no write") };
+    written.changes[0].ttl = Ttl::from_millis(300);
+    let mut expected = [&content(&plain)[..], b"\x01\x00\xac\x02"].concat();
+    expected[1] += 0x40;
+    assert_eq!(content(&leased), expected);
+
+    let renewal = Effects { body: Body::KeepAlive(vec!["k".into()]), ..plain };
+    assert!(matches!(content(&renewal)[..], [FORMAT, 32, .., 1, 1, b'k']));
+    for effects in [leased, renewal] {
+        assert_eq!(effects.needed_version(), ClusterVersion::LEASES);
+        assert_eq!(decode(&encode(&effects)), Ok(effects));
+    }
 }
 
 #[test]

@@ -8,11 +8,11 @@ use proptest::prelude::*;
 use raft::{LogIndex, RangeId};
 use store::storage::engine::Span;
 use store::storage::key::{
-    DecodeError, Local, Tag, after_versions, decode_local, decode_value, decode_version, encode_value,
-    holds_span, local, local_span, seek_version, session_writes_span, sessions_span, split_version, user_key,
-    user_span, version, version_prefix, versions_span,
+    DecodeError, Local, Tag, after_versions, decode_local, decode_ttl, decode_value, decode_version,
+    encode_leased, encode_value, holds_span, lease, local, local_span, seek_version, session_writes_span,
+    sessions_span, split_version, user_key, user_span, version, version_prefix, versions_span,
 };
-use store::types::Timestamp;
+use store::types::{Timestamp, Ttl};
 
 /// User keys made of bytes that matter for escaping. One is often a prefix of another.
 fn user_key_bytes() -> impl Strategy<Value = Vec<u8>> {
@@ -80,7 +80,8 @@ fn accepts_only_what_it_encodes(bytes: &[u8]) -> Result<(), TestCaseError> {
         prop_assert_eq!(local(range, what), bytes);
     }
     if let Ok(value) = decode_value(bytes) {
-        prop_assert_eq!(encode_value(value), bytes);
+        let leased = value.zip(decode_ttl(bytes)).map(|(value, ttl)| encode_leased(value, ttl));
+        prop_assert_eq!(leased.unwrap_or_else(|| encode_value(value)), bytes);
     }
     Ok(())
 }
@@ -279,6 +280,8 @@ fn the_bytes_never_change() {
     let tags = [Tag::Meta1, Tag::Meta2, Tag::Transaction, Tag::Intent, Tag::Index, Tag::Etcd];
     assert_eq!(tags.map(|tag| tag as u8), [0x10, 0x11, 0x20, 0x21, 0x50, 0x60]);
     assert_eq!(encode_value(Some(b"v")), Bytes::from_static(b"\x01v"));
+    assert_eq!(encode_leased(b"v", Ttl::from_millis(258).unwrap()), Bytes::from_static(b"\x03\x02\x01\0\0v"));
+    assert_eq!(lease(RangeId(2), b"k"), b"\x01\0\0\0\0\0\0\0\x02\x50k");
     assert_eq!(encode_value(None), Bytes::from_static(b"\x02"));
 }
 

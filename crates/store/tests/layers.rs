@@ -4,8 +4,18 @@ use std::fs;
 use std::path::Path;
 
 /// The modules of `lib.rs`, from the bottom to the top.
-const LAYERS: [&str; 9] =
-    ["types", "storage", "canary", "command", "range", "snapshot", "replica", "store", "snapshot_worker"];
+const LAYERS: [&str; 10] = [
+    "types",
+    "storage",
+    "canary",
+    "command",
+    "range",
+    "snapshot",
+    "replica",
+    "store",
+    "snapshot_worker",
+    "watch",
+];
 
 fn level(module: &str) -> Option<usize> {
     LAYERS.iter().position(|layer| *layer == module)

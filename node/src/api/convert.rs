@@ -9,11 +9,11 @@ use proto::v1::condition::Test as ProtoTest;
 use proto::v1::consistency::Level;
 use proto::v1::operation::Kind as ProtoOperation;
 use store::command::request::{
-    Attempt, Condition, Consistency, Operation, Page, Query, Read, Reply, Request, RequestError, Scan, Test,
-    Versioned, Write, WriteOutcome,
+    Attempt, Changes, Condition, Consistency, Content, Event, LONGEST_WAIT, LeaseId, Operation, Page, Query,
+    Read, Reply, Request, RequestError, Scan, Test, Versioned, Write, WriteOutcome,
 };
 use store::command::transaction::{Access, Keys, Priority};
-use store::types::Timestamp;
+use store::types::{Bounds, Timestamp, Ttl};
 
 use super::method::Method;
 use crate::errors::invalid;
@@ -100,6 +100,24 @@ pub(super) fn request(request: ProtoRequest) -> Result<Request, Refused> {
             }
             Request::Write(Write { conditions, operations, attempt, priority, claims_on_conflict })
         }
+        ProtoRequest::Changes(asked) => {
+            no_keyspace(&asked.keyspace)?;
+            let v1::ChangesRequest { start, end, after, until, keys_only, wait_millis, .. } = asked;
+            let wait = Duration::from_millis(wait_millis.into());
+            if wait > LONGEST_WAIT {
+                let most = LONGEST_WAIT.as_millis();
+                return Err(invalid(format!("wait_millis is {wait_millis}: it must be at most {most}")));
+            }
+            Changes { keys: Bounds { start, end }, after: Timestamp(after), keys_only, wait }
+                .request(until.map(Timestamp))
+        }
+        ProtoRequest::KeepAlive(lease) => {
+            no_keyspace(&lease.keyspace)?;
+            if lease.version == 0 {
+                return Err(invalid("version is missing: set the timestamp of the put that began the lease"));
+            }
+            Request::KeepAlive(LeaseId { key: lease.key, version: Timestamp(lease.version) })
+        }
         ProtoRequest::Begin(begin) => {
             no_keyspace(&begin.keyspace)?;
             Request::Begin
@@ -147,7 +165,7 @@ pub(super) fn request(request: ProtoRequest) -> Result<Request, Refused> {
     })
 }
 
-fn no_keyspace(keyspace: &str) -> Result<(), Refused> {
+pub(super) fn no_keyspace(keyspace: &str) -> Result<(), Refused> {
     if keyspace.is_empty() {
         return Ok(());
     }
@@ -208,11 +226,21 @@ fn test(asked: Option<ProtoTest>) -> Result<Test, Refused> {
 fn operation(asked: v1::Operation) -> Result<Operation, Refused> {
     Ok(match asked.kind {
         Some(ProtoOperation::Put(put)) => Operation::Put { key: put.key, value: put.value },
+        Some(ProtoOperation::PutWithTtl(put)) => {
+            let millis = put.ttl_millis;
+            let too_long = |_| invalid(format!("ttl_millis is {millis}: it must be at most a day"));
+            let ttl = Ttl::from_millis(u32::try_from(millis).map_err(too_long)?);
+            let ttl =
+                ttl.ok_or_else(|| invalid("ttl_millis is 0: use put for a key that does not expire"))?;
+            Operation::PutWithTtl { key: put.key, value: put.value, ttl }
+        }
         Some(ProtoOperation::Delete(delete)) => Operation::Delete { key: delete.key },
         Some(ProtoOperation::DeleteRange(delete)) => {
             Operation::DeleteRange { start: delete.start, end: delete.end }
         }
-        None => return Err(invalid("an operation has no kind: set put, delete or delete_range")),
+        None => {
+            return Err(invalid("an operation has no kind: set put, put_with_ttl, delete or delete_range"));
+        }
     })
 }
 
@@ -220,8 +248,23 @@ fn operation(asked: v1::Operation) -> Result<Operation, Refused> {
 pub(super) fn response(method: Method, reply: Reply, session_expiry: Duration) -> Option<ProtoResult> {
     Some(match (method, reply) {
         (Method::Get, Reply::Value { timestamp, found }) => {
-            ProtoResult::Get(v1::GetResponse { value: found.map(versioned), timestamp: timestamp.0 })
+            let ttl_millis = ttl_millis(found.as_ref().and_then(|found| found.ttl));
+            ProtoResult::Get(v1::GetResponse {
+                value: found.map(versioned),
+                timestamp: timestamp.0,
+                ttl_millis,
+            })
         }
+        (Method::Changes, Reply::Changes(page)) => ProtoResult::Changes(v1::ChangesResponse {
+            events: page.events.into_iter().map(event).collect(),
+            closed: page.closed.0,
+            resume: page.resume,
+            ends_range: page.ends_range,
+        }),
+        (Method::KeepAlive, Reply::KeptAlive(ttl)) => ProtoResult::KeepAlive(v1::KeepAliveResponse {
+            alive: ttl.is_some(),
+            ttl_millis: ttl_millis(ttl),
+        }),
         (Method::Scan, Reply::Page { timestamp, page }) => ProtoResult::Scan(page_of(timestamp, page)),
         (Method::OpenSession, Reply::Session(session)) => ProtoResult::OpenSession(v1::OpenSessionResponse {
             session: session.0,
@@ -282,7 +325,9 @@ fn of_write(method: Method, outcome: WriteOutcome) -> Option<ProtoResult> {
         | Method::CloseSession
         | Method::Begin
         | Method::Claim
-        | Method::ReleaseClaims => return None,
+        | Method::ReleaseClaims
+        | Method::Changes
+        | Method::KeepAlive => return None,
     })
 }
 
@@ -290,11 +335,25 @@ fn versioned(found: Versioned) -> v1::VersionedValue {
     v1::VersionedValue { value: found.value, version: found.version.0 }
 }
 
+fn ttl_millis(ttl: Option<Ttl>) -> u64 {
+    ttl.map_or(0, |ttl| ttl.millis().into())
+}
+
+pub(super) fn event(Event { key, version, content }: Event) -> v1::Event {
+    let event = v1::Event { key, version: version.0, ..v1::Event::default() };
+    match content {
+        Content::Value { value, ttl } => v1::Event { value, ttl_millis: ttl_millis(ttl), ..event },
+        Content::Omitted { bytes } => v1::Event { omitted_bytes: Some(bytes as u64), ..event },
+        Content::Deleted => v1::Event { deleted: true, ..event },
+    }
+}
+
 fn page_of(timestamp: Timestamp, page: Page) -> v1::ScanResponse {
     let row = |row: store::command::request::Row| v1::Row {
         key: row.key,
         value: row.value,
         version: row.version.0,
+        ttl_millis: ttl_millis(row.ttl),
     };
     let rows = page.rows.into_iter().map(row).collect();
     v1::ScanResponse { rows, resume: page.resume, timestamp: timestamp.0 }
@@ -332,6 +391,8 @@ mod tests {
                 ..Default::default()
             }),
             ProtoRequest::Begin(v1::BeginRequest { keyspace: keyspace() }),
+            ProtoRequest::Changes(v1::ChangesRequest { keyspace: keyspace(), ..Default::default() }),
+            ProtoRequest::KeepAlive(v1::KeepAliveRequest { keyspace: keyspace(), ..Default::default() }),
             ProtoRequest::Claim(v1::ClaimRequest { keyspace: keyspace(), ..Default::default() }),
             ProtoRequest::ReleaseClaims(v1::ReleaseClaimsRequest {
                 keyspace: keyspace(),
@@ -366,6 +427,13 @@ mod tests {
         assert!(get(Some(Level::StaleWithinMillis(600_001))).contains("at most 600000"));
         assert!(get(None).contains("has no level"));
         assert!(refused(ProtoRequest::Hold(v1::HoldRequest::default())).contains("duration_millis is 0"));
+        assert!(
+            refused(ProtoRequest::KeepAlive(v1::KeepAliveRequest::default())).contains("version is missing")
+        );
+        let kind = Some(ProtoOperation::PutWithTtl(v1::PutWithTtlOperation::default()));
+        assert!(operation(v1::Operation { kind }).unwrap_err().message.contains("ttl_millis is 0"));
+        let changes = v1::ChangesRequest { wait_millis: 10_001, ..Default::default() };
+        assert!(refused(ProtoRequest::Changes(changes)).contains("at most 10000"));
         assert!(refused(ProtoRequest::Settle(v1::SettleRequest::default())).contains("attempt is missing"));
     }
 

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use access::Caller;
+use proto::v1::batch_item::Request as ProtoRequest;
 use proto::v1::batch_result::Result as ProtoResult;
 use proto::v1::{BatchItem, BatchResult, ErrorDetail};
 use raft::{ClusterId, NodeId};
@@ -121,6 +122,30 @@ impl Executor {
             by: if method.is_write() { requester(&caller, call) } else { Requester::default() },
             caller,
             checked_by: call.gate().rules.version(),
+            range,
+            redirects: 0,
+            then,
+        };
+        dispatch.go(other, request);
+    }
+
+    /// Executes a read for the node itself, which serves many callers at once and checks their rights on its own.
+    pub(super) fn read(
+        &self,
+        request: ProtoRequest,
+        patience: Duration,
+        then: impl FnOnce(BatchResult) + Send + 'static,
+    ) {
+        let Destination { range, other } = Destination::of(&request, &self.0.summary.borrow());
+        let dispatch = Dispatch {
+            executor: self.clone(),
+            id: 0,
+            method: Method::of(&request),
+            begun: Instant::now(),
+            deadline_millis: u32::try_from(patience.as_millis()).unwrap_or(u32::MAX),
+            caller: Caller::Local,
+            by: Requester::default(),
+            checked_by: u64::MAX,
             range,
             redirects: 0,
             then,

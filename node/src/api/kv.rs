@@ -5,12 +5,13 @@ use proto::v1::batch_item::Request as ProtoRequest;
 use proto::v1::batch_result::Result as ProtoResult;
 use proto::v1::kv_server::Kv;
 use proto::v1::{
-    BatchItem, BatchRequest, BeginRequest, BeginResponse, ClaimRequest, ClaimResponse, CloseSessionRequest,
-    CloseSessionResponse, ConditionalPutRequest, ConditionalPutResponse, DeleteRangeRequest,
-    DeleteRangeResponse, DeleteRequest, DeleteResponse, GetRequest, GetResponse, HoldRequest, HoldResponse,
-    OpenSessionRequest, OpenSessionResponse, PutRequest, PutResponse, ReleaseClaimsRequest,
-    ReleaseClaimsResponse, ReleaseHoldRequest, ReleaseHoldResponse, ScanRequest, ScanResponse, SettleRequest,
-    SettleResponse, WriteRequest, WriteResponse,
+    BatchItem, BatchRequest, BeginRequest, BeginResponse, ChangesRequest, ChangesResponse, ClaimRequest,
+    ClaimResponse, CloseSessionRequest, CloseSessionResponse, ConditionalPutRequest, ConditionalPutResponse,
+    DeleteRangeRequest, DeleteRangeResponse, DeleteRequest, DeleteResponse, GetRequest, GetResponse,
+    HoldRequest, HoldResponse, KeepAliveRequest, KeepAliveResponse, OpenSessionRequest, OpenSessionResponse,
+    PutRequest, PutResponse, ReleaseClaimsRequest, ReleaseClaimsResponse, ReleaseHoldRequest,
+    ReleaseHoldResponse, ScanRequest, ScanResponse, SettleRequest, SettleResponse, WatchRequest,
+    WriteRequest, WriteResponse,
 };
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout_at};
@@ -19,6 +20,7 @@ use tonic::{Request, Response, Status, Streaming};
 use super::batch::{Batches, check_cluster};
 use super::executor::Executor;
 use super::method::Method;
+use super::watch::{WatchStream, Watching};
 use crate::errors;
 use crate::guard::Call;
 use crate::net::Deadline;
@@ -26,13 +28,16 @@ use crate::net::Deadline;
 /// Implements `kvcluster.v1.Kv`.
 pub struct KvService {
     executor: Executor,
+    watching: Watching,
+    watches_per_connection: usize,
 }
 
 impl KvService {
-    /// Serves requests with this executor.
+    /// Serves requests with this executor. Watches get half of a connection's `streams`, so that they never block a
+    /// keep-alive.
     #[must_use]
-    pub fn new(executor: Executor) -> Self {
-        Self { executor }
+    pub fn new(executor: Executor, watching: Watching, streams: u32) -> Self {
+        Self { executor, watching, watches_per_connection: streams as usize / 2 }
     }
 
     /// Executes one request. It is executed even if the client goes away.
@@ -85,6 +90,12 @@ macro_rules! serve {
         #[tonic::async_trait]
         impl Kv for KvService {
             type BatchStream = Batches;
+            type WatchStream = WatchStream;
+
+            async fn watch(&self, request: Request<WatchRequest>) -> Result<Response<WatchStream>, Status> {
+                check_cluster(&self.executor, request.metadata())?;
+                WatchStream::open(&self.watching, &self.executor, self.watches_per_connection, request)
+            }
 
             async fn batch(
                 &self,
@@ -124,4 +135,6 @@ serve! {
     begin: BeginRequest -> BeginResponse as Begin;
     claim: ClaimRequest -> ClaimResponse as Claim;
     release_claims: ReleaseClaimsRequest -> ReleaseClaimsResponse as ReleaseClaims;
+    changes: ChangesRequest -> ChangesResponse as Changes;
+    keep_alive: KeepAliveRequest -> KeepAliveResponse as KeepAlive;
 }

@@ -20,11 +20,13 @@ pub(crate) enum Method {
     Begin,
     Claim,
     ReleaseClaims,
+    Changes,
+    KeepAlive,
 }
 
 impl Method {
     /// The names of the methods in metrics, in the order of the variants.
-    pub(super) const NAMES: [&str; 15] = [
+    pub(super) const NAMES: [&str; 17] = [
         "get",
         "put",
         "conditional_put",
@@ -40,6 +42,8 @@ impl Method {
         "begin",
         "claim",
         "release_claims",
+        "changes",
+        "keep_alive",
     ];
 
     pub(crate) fn of(request: &Request) -> Self {
@@ -59,6 +63,8 @@ impl Method {
             Request::Begin(_) => Method::Begin,
             Request::Claim(_) => Method::Claim,
             Request::ReleaseClaims(_) => Method::ReleaseClaims,
+            Request::Changes(_) => Method::Changes,
+            Request::KeepAlive(_) => Method::KeepAlive,
         }
     }
 
@@ -69,6 +75,7 @@ impl Method {
 
     /// Returns whether the method may change what is stored, so that a lost answer leaves its outcome unknown.
     pub(crate) fn is_write(self) -> bool {
-        self.needs_leader() && !matches!(self, Method::Claim | Method::ReleaseClaims)
+        self.needs_leader()
+            && !matches!(self, Method::Claim | Method::ReleaseClaims | Method::Changes | Method::KeepAlive)
     }
 }

@@ -8,6 +8,7 @@
 //!
 //! Every call becomes an item of a batch, so that all requests take the same path. `router` picks the
 //! first node by a copy of the directory, and `dispatch` follows the hints of the stores if that was out of date.
+//! `Kv.Watch` makes reads of its own, which take that path as well.
 
 mod batch;
 mod cluster;
@@ -22,6 +23,7 @@ mod outgoing;
 mod router;
 mod routes;
 mod times;
+mod watch;
 
 pub use batch::Batches;
 pub use cluster::ClusterService;
@@ -31,3 +33,4 @@ pub use kv::KvService;
 pub(crate) use method::Method;
 pub(crate) use routes::shown_start;
 pub use times::RequestTimes;
+pub use watch::{WatchStream, Watching};

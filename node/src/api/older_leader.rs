@@ -1,10 +1,11 @@
-//! Explains the refusals of a leader that knows no transactions. It finds a condition without a test, or an item without
-//! a request, and calls that invalid.
+//! Explains the refusals of a leader that knows no transactions, watches or leases. It finds a condition without a test,
+//! an operation without a kind or an item without a request, and calls that invalid.
 
 use proto::v1::batch_item::Request;
 use proto::v1::batch_result::Result as ProtoResult;
 use proto::v1::condition::Test;
 use proto::v1::error_detail::Kind;
+use proto::v1::operation::Kind as Operation;
 use proto::v1::{BatchResult, ErrorDetail};
 use store::command::request::RequestError;
 use store::types::ClusterVersion;
@@ -14,26 +15,40 @@ use crate::errors;
 
 /// A request that the leader may be too old for. It is still forwarded, because this node may just be behind.
 #[derive(Clone, Copy)]
-pub(super) struct Doubt(Option<ClusterVersion>);
+pub(super) struct Doubt(Option<(ClusterVersion, ClusterVersion)>);
+
+/// Returns the cluster version from which on every leader understands a request, if that is not the first.
+fn needed_version(request: &Request) -> Option<ClusterVersion> {
+    match request {
+        Request::Write(write)
+            if write.operations.iter().any(|of| matches!(of.kind, Some(Operation::PutWithTtl(_)))) =>
+        {
+            Some(ClusterVersion::LEASES)
+        }
+        Request::Write(write)
+            if write.conditions.iter().any(|of| matches!(of.test, Some(Test::Unchanged(_)))) =>
+        {
+            Some(ClusterVersion::TRANSACTIONS)
+        }
+        Request::Claim(_) | Request::ReleaseClaims(_) => Some(ClusterVersion::TRANSACTIONS),
+        Request::Changes(_) => Some(ClusterVersion::WATCH),
+        Request::KeepAlive(_) => Some(ClusterVersion::LEASES),
+        _ => None,
+    }
+}
 
 impl Doubt {
     pub(super) fn about(request: &Request, executor: &Executor) -> Self {
-        let is_new = match request {
-            Request::Write(write) => {
-                write.conditions.iter().any(|condition| matches!(condition.test, Some(Test::Unchanged(_))))
-            }
-            request => matches!(request, Request::Claim(_) | Request::ReleaseClaims(_)),
-        };
-        let present = is_new.then(|| executor.cluster_version()).flatten();
-        Self(present.filter(|present| *present < ClusterVersion::TRANSACTIONS))
+        let versions = needed_version(request).and_then(|needed| Some((needed, executor.cluster_version()?)));
+        Self(versions.filter(|(needed, present)| present < needed))
     }
 
     /// Returns the answer for the client.
     pub(super) fn explain(self, answer: BatchResult) -> BatchResult {
-        let Some(present) = self.0 else { return answer };
+        let Some((needed, present)) = self.0 else { return answer };
         match answer.result {
             Some(ProtoResult::Error(ErrorDetail { kind: Some(Kind::Invalid(_)), denied: None, .. })) => {
-                let error = RequestError::NeedsUpgrade { needed: ClusterVersion::TRANSACTIONS, present };
+                let error = RequestError::NeedsUpgrade { needed, present };
                 refusal(answer.id, errors::detail(&error, |_| None))
             }
             _ => answer,

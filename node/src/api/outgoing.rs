@@ -81,7 +81,7 @@ impl Drop for Outgoing {
 /// reads and failed conditions.
 fn changes_nothing(result: &BatchResult) -> bool {
     match &result.result {
-        Some(ProtoResult::Get(_) | ProtoResult::Scan(_)) => true,
+        Some(ProtoResult::Get(_) | ProtoResult::Scan(_) | ProtoResult::Changes(_)) => true,
         Some(ProtoResult::ConditionalPut(answer)) => answer.failure.is_some(),
         Some(ProtoResult::Write(answer)) => answer.failure.is_some(),
         // It can be requested again.
@@ -107,7 +107,7 @@ mod tests {
 
     fn found(id: u64, bytes: usize) -> BatchResult {
         let value = Some(VersionedValue { value: Bytes::from(vec![7; bytes]), version: 1 });
-        BatchResult { id, result: Some(ProtoResult::Get(GetResponse { value, timestamp: 1 })) }
+        BatchResult { id, result: Some(ProtoResult::Get(GetResponse { value, ..GetResponse::default() })) }
     }
 
     fn written(id: u64) -> BatchResult {

@@ -49,6 +49,8 @@ fn range_and_leader(request: &Request, summary: &Summary) -> Option<(RangeId, Op
         Request::Settle(settle) => routes.at(&settle.key),
         Request::Claim(claim) => routes.at(&claim.key),
         Request::ReleaseClaims(release) => routes.at(&release.key),
+        Request::Changes(changes) => routes.at(&changes.start),
+        Request::KeepAlive(lease) => routes.at(&lease.key),
         // Each store asks the timestamp oracle itself, once for all of its requests.
         Request::Begin(_) => None,
         Request::OpenSession(_) | Request::CloseSession(_) | Request::Hold(_) | Request::ReleaseHold(_) => {

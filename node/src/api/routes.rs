@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError, Weak};
 
 use access::{Caller, Gate};
 use bytes::Bytes;
+use proto::LINKED_MEMBERS;
 use proto::v1::{GetRoutesResponse, Route};
 use raft::NodeId;
 use rand::seq::IndexedRandom;
@@ -15,8 +16,6 @@ use crate::store_loop::Summary;
 /// The most ranges whose routes are sent, and the length at which their starts are cut off. They fit into one message.
 const MAX_ROUTES: usize = 16_384;
 const START_BYTES: usize = 128;
-/// Clients connect to this many members, in the order of their ids.
-const LINKED_MEMBERS: usize = 64;
 
 /// Answers `GetRoutes`.
 #[derive(Default)]

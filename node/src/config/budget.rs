@@ -17,6 +17,9 @@ const MAX_UNCOMMITTED: usize = 64 << 20;
 const MAX_LOG_CACHE: usize = 16 << 20;
 const MAX_LOG_BLOCKS: usize = 4 << 20;
 const MAX_INBOXES: usize = 256 << 20;
+const MAX_WATCHES: usize = 128 << 20;
+const MAX_LEASES: usize = 128 << 20;
+const MAX_RECENT_CHANGES: usize = 32 << 20;
 /// The number of tables that fit on a disk, unless they would be smaller or larger than `TABLE`. Larger tables need
 /// fewer open files, but more free space for compactions.
 const TABLES: u64 = 1_024;
@@ -48,6 +51,12 @@ pub struct Budget {
     pub uncommitted: usize,
     /// The cache of log entries.
     pub log_cache: usize,
+    /// The unsent events of watches. Like the next two, it is taken from the rest of the memory.
+    pub watches: usize,
+    /// The tables and timers of leases.
+    pub leases: usize,
+    /// The lists of recent changes.
+    pub recent_changes: usize,
     /// The size of a data table on disk.
     pub table: usize,
 }
@@ -72,6 +81,9 @@ impl Budget {
             inboxes: (memory / 8).min(MAX_INBOXES),
             uncommitted: (memory / 16).min(MAX_UNCOMMITTED).min(of_disk(UNCOMMITTED)).max(least),
             log_cache: (memory / 64).min(MAX_LOG_CACHE),
+            watches: (memory / 16).min(MAX_WATCHES),
+            leases: (memory / 16).min(MAX_LEASES),
+            recent_changes: (memory / 64).min(MAX_RECENT_CHANGES),
             table,
         }
     }

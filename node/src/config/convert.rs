@@ -69,6 +69,7 @@ impl Config {
             entry_bytes: self.entry_bytes.0,
             session_writes: self.session_writes,
             sessions: self.sessions,
+            shortest_ttl_millis: u32::try_from(2 * self.election_timeout.as_millis()).unwrap_or(u32::MAX),
             ..Limits::default()
         }
     }
@@ -85,7 +86,8 @@ impl Config {
         let defaults = Settings::default();
         Settings {
             raft: Arc::new(self.core(budget)),
-            limits: self.limits(),
+            limits: Limits { lease_bytes: budget.leases, ..self.limits() },
+            recent_bytes: budget.recent_changes,
             supported: ClusterVersion::NEWEST,
             compaction: Compaction {
                 bytes: self.log_bytes.0,
@@ -106,6 +108,17 @@ impl Config {
             catch_up_bytes_per_second: self.copy_rate(),
             reserve_bytes,
             ..defaults
+        }
+    }
+
+    /// Returns the settings of the watches.
+    #[must_use]
+    pub fn watches(&self, budget: &Budget) -> store::watch::Settings {
+        store::watch::Settings {
+            limits: self.limits(),
+            total_bytes: budget.watches,
+            buffer_bytes: budget.watches / 8,
+            ..store::watch::Settings::default()
         }
     }
 

@@ -32,6 +32,11 @@ pub struct Call {
     decided: Duration,
 }
 
+/// Counts a watch on its connection until it is dropped.
+pub(crate) struct WatchSlot {
+    _share: Arc<()>,
+}
+
 impl Call {
     /// Admits a call of the method at `path`.
     pub(crate) fn admit(
@@ -131,6 +136,19 @@ impl Call {
             return checked.inspect_err(|refusal| tally.refused(refusal));
         }
         tally.count(self.gate.check(&self.caller, request)).map(|()| self.caller.clone())
+    }
+
+    /// Checks that the watch of this call may send another response. `request` reads the same keys.
+    pub(crate) fn check_response(&self, request: &Request) -> Result<(), Refusal> {
+        let checked = self.gate.check_response(&self.caller, request);
+        checked.inspect_err(|refusal| self.pass.guard.tally().refused(refusal))
+    }
+
+    /// Counts a watch on the connection of this call, unless that has `limit` of them already.
+    pub(crate) fn watch_slot(&self, limit: usize) -> Option<WatchSlot> {
+        let slot = WatchSlot { _share: Arc::clone(&self.pass.watches) };
+        // The connection has a share of its own.
+        (Arc::strong_count(&self.pass.watches) <= limit + 1).then_some(slot)
     }
 
     /// Checks that a member does not speak for another node than its certificate names.

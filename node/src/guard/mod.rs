@@ -15,6 +15,7 @@ mod tally;
 
 pub use call::Call;
 pub(crate) use call::RELAYED;
+pub(crate) use call::WatchSlot;
 pub(crate) use files::Certificates;
 pub(crate) use pass::GRACE;
 pub use pass::Pass;

@@ -2,7 +2,7 @@
 
 use std::io;
 use std::net::IpAddr;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use access::{Caller, LastToken, Origin, Port, Refusal};
@@ -31,6 +31,8 @@ pub struct Pass {
     pub(super) last_token: Mutex<LastToken>,
     /// Becomes true when the streams on the connection should end.
     pub(super) closing: watch::Sender<bool>,
+    /// Shared with each watch on the connection.
+    pub(super) watches: Arc<()>,
 }
 
 pub(super) fn acceptor(loaded: &Loaded, port: Port) -> Option<&Acceptor> {
@@ -85,8 +87,17 @@ impl Guard {
 
 impl Pass {
     pub(super) fn new(guard: &Guard, origin: Origin, port: Port) -> Self {
-        let (last_token, closing) = Default::default();
-        Self { guard: guard.clone(), origin, address: None, port, chain: Vec::new(), last_token, closing }
+        let (last_token, closing, watches) = Default::default();
+        Self {
+            guard: guard.clone(),
+            origin,
+            address: None,
+            port,
+            chain: Vec::new(),
+            last_token,
+            closing,
+            watches,
+        }
     }
 
     /// Returns the pass of whoever can open the socket in the data folder.

@@ -10,6 +10,7 @@ mod security;
 mod threads;
 mod traffic;
 mod transactions;
+mod watches;
 
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -22,7 +23,7 @@ use prometheus_client::registry::Registry;
 use store::store::NodeStatus;
 use tokio::time::timeout;
 
-use crate::api::RequestTimes;
+use crate::api::{RequestTimes, Watching};
 use crate::guard::Guard;
 use crate::net::Rooms;
 use crate::store_loop::Handle;
@@ -52,6 +53,8 @@ pub struct Sources {
     pub transport: Arc<TransportCounters>,
     /// The durations of requests.
     pub times: Arc<RequestTimes>,
+    /// The watches.
+    pub watching: Watching,
     /// The memory for messages in transit.
     pub rooms: Rooms,
     /// The certificates, and the counts of refusals.
@@ -117,10 +120,11 @@ impl Collector for Shown {
         page.gauges("build", "Version of the program", [(version, 1.0)])?;
         page.gauge("ready", "1 if this node is ready for traffic", f64::from(u8::from(self.ready)))?;
         process::write(&mut page)?;
-        if let Some(Sources { handle, transport, times, rooms, guard }) = &self.sources {
+        if let Some(Sources { handle, transport, times, watching, rooms, guard }) = &self.sources {
             threads::write(&mut page, handle)?;
             let times = times.methods().map(|(method, times)| (vec![("method", method.to_owned())], times));
             page.histograms("request_seconds", "Time from the arrival of a request to its answer", times)?;
+            watches::write(&mut page, &watching.status())?;
             security::write(&mut page, guard)?;
             rocks::write(&mut page, handle.databases())?;
             traffic::write(&mut page, transport, handle.counters().envelopes_sent.get())?;

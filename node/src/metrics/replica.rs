@@ -77,7 +77,7 @@ const LEVELS: [Level; 13] = [
 ];
 
 /// The gauges that can be added up.
-const AMOUNTS: [Level; 8] = [
+const AMOUNTS: [Level; 9] = [
     ("raft_uncommitted_bytes", "Size of own proposals that are not committed yet", |of| {
         of.raft.uncommitted_bytes as f64
     }),
@@ -88,6 +88,7 @@ const AMOUNTS: [Level; 8] = [
     ("store_waiting_reads", "Reads and answers that are waiting", |of| of.waiting_reads as f64),
     ("store_log_entries", "Applied entries in the log", |of| of.log.0 as f64),
     ("store_log_bytes", "Size of the applied entries in the log", |of| of.log.1 as f64),
+    ("leases", "Keys that were put with a TTL and have not ended", |of| of.leases as f64),
     ("transaction_locks", "Locks of writes over several ranges", |of| of.locks as f64),
     ("transaction_records", "Records of commits whose locks may not be resolved yet", |of| of.commits as f64),
 ];

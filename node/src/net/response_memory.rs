@@ -85,13 +85,23 @@ impl Answers {
     /// Returns whether there is room for an answer on a stream, or to a single call. If nothing else is unread, any
     /// answer has room.
     pub(crate) fn has_room(&self, bytes: usize, on_stream: bool) -> bool {
+        bytes <= self.room(on_stream)
+    }
+
+    /// Returns how large the next answer on a stream may be. Small ones always have room.
+    pub(crate) fn room_on_stream(&self) -> usize {
+        // The other half is for the encoding.
+        self.room(true).max(SMALL_BYTES / 2)
+    }
+
+    fn room(&self, on_stream: bool) -> usize {
         let (present, most) = (self.0.all.bytes(), self.0.all.most);
         let most = match on_stream {
             _ if self.bytes() <= SHARE_BYTES => most,
             true => most - most / 4,
             false => most - most / 8,
         };
-        present == 0 || present + bytes <= most
+        if present == 0 { usize::MAX } else { most.saturating_sub(present) }
     }
 
     /// Returns whether so much memory is in use that clients with unread answers should not send more requests.

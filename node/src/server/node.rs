@@ -15,7 +15,7 @@ use tokio::sync::watch;
 use super::http::{self, Shown};
 use super::services::{self, Serving};
 use crate::admin::{DamagedAdmin, RangesService, SecurityService, look_for_removal};
-use crate::api::RequestTimes;
+use crate::api::{RequestTimes, Watching};
 use crate::config::{Budget, Config, memory_limit};
 use crate::guard::Guard;
 use crate::health::{Readiness, observe};
@@ -193,7 +193,9 @@ impl Node {
         start_fetching(handle.clone());
         peers.runtime().spawn(introduce(handle.clone(), book.clone(), Arc::clone(&transport)));
         let (times, rooms) = (Arc::<RequestTimes>::default(), Rooms::of(config, budget));
+        let watching = Watching::new(config.watches(budget));
         scrape.set(Sources {
+            watching: watching.clone(),
             handle: handle.clone(),
             transport: Arc::clone(&transport),
             times: Arc::clone(&times),
@@ -205,6 +207,7 @@ impl Node {
         let looks = look_for_removal(handle.clone(), book.clone(), election_timeout);
         peers.runtime().spawn(looks);
         let parts = services::Parts {
+            watching,
             handle: handle.clone(),
             book: book.clone(),
             security,

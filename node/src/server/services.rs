@@ -26,7 +26,7 @@ use tonic_health::server::HealthReporter;
 use super::front::Services;
 use super::{connections, local};
 use crate::admin::{AdminService, Beginning, DamagedAdmin, RangesService, SecurityService};
-use crate::api::{ApiSettings, ClusterService, Executor, ForwardService, KvService, RequestTimes};
+use crate::api::{ApiSettings, ClusterService, Executor, ForwardService, KvService, RequestTimes, Watching};
 use crate::config::{Config, PEER_MESSAGE_BYTES};
 use crate::health::Readiness;
 use crate::net::{Accepted, CLIENT_WINDOW, Listener, RequestMemory, Rooms, stop_begins};
@@ -61,6 +61,8 @@ pub struct Parts {
     pub transport: Arc<TransportCounters>,
     /// The durations of requests.
     pub times: Arc<RequestTimes>,
+    /// The watches.
+    pub watching: Watching,
     /// The memory for messages in transit.
     pub rooms: Rooms,
 }
@@ -98,6 +100,7 @@ pub fn serve(
         let (data, book) = (config.data_dir.clone(), parts.book.clone());
         let serving = local::serve(client_server(config), services, data, book, drained.clone());
         first.runtime().spawn(report("socket", serving));
+        first.runtime().spawn(parts.watching.clone().drive(forwarding_executor(config, first, &parts)));
     }
     let clients = serve_clients(config, client, clients, &parts, &drained);
     let serving = serve_peers(config, peer, peers, parts, administration, drained);
@@ -133,11 +136,17 @@ fn forwarder(config: &Config, parts: &Parts) -> Forwarder {
     Forwarder::new(parts.book.clone(), cluster, config.deadline, parts.rooms.forwarding.clone())
 }
 
-fn kv(config: &Config, runtime: &RuntimeThread, parts: &Parts) -> KvServer<KvService> {
-    let (most, summary) = (config.message_bytes.0, parts.handle.summary());
+/// Creates an executor that reaches the leader of every range.
+fn forwarding_executor(config: &Config, runtime: &RuntimeThread, parts: &Parts) -> Executor {
+    let summary = parts.handle.summary();
     let forwarder =
         forwarder(config, parts).with_detours(move |leader| summary.borrow().detours.get(&leader).copied());
-    let kv = KvService::new(executor(config, runtime, parts, Some(forwarder)));
+    executor(config, runtime, parts, Some(forwarder))
+}
+
+fn kv(config: &Config, runtime: &RuntimeThread, parts: &Parts) -> KvServer<KvService> {
+    let (most, executor) = (config.message_bytes.0, forwarding_executor(config, runtime, parts));
+    let kv = KvService::new(executor, parts.watching.clone(), config.streams_per_connection);
     KvServer::new(kv).max_decoding_message_size(most).max_encoding_message_size(most)
 }
 

@@ -257,8 +257,10 @@ impl Inbox {
             return Err(RequestError::NoLeader);
         }
         let Load { count, bytes } = lanes.foreground_load;
-        let fits = bytes == 0 || bytes.saturating_add(request.bytes) <= self.limits.foreground_bytes;
-        if count >= self.limits.foreground_requests || !fits {
+        // Keep-alives have room beyond the limits, so that overload ends no leases.
+        let room = if matches!(request.request, Request::KeepAlive(_)) { 2 } else { 1 };
+        let fits = bytes == 0 || bytes.saturating_add(request.bytes) / room <= self.limits.foreground_bytes;
+        if count / room >= self.limits.foreground_requests || !fits {
             self.counters.refused_requests.add(1);
             return Err(RequestError::Busy {
                 what: "too many requests are waiting",
@@ -497,6 +499,8 @@ mod tests {
         assert!(inbox.push(request(1)).is_ok());
         assert!(inbox.push(request(1)).is_ok());
         assert!(inbox.push(request(1)).is_err(), "the limit is reached");
+        let lease = store::command::request::LeaseId { key: "k".into(), version: Default::default() };
+        assert!(inbox.push(ClientRequest { request: Request::KeepAlive(lease), ..request(1) }).is_ok());
     }
 
     #[test]

@@ -46,9 +46,13 @@ impl RequestSender {
             range,
             mailbox: self.mailbox,
             bytes: size::of_request(&request),
-            // Claims that wait must not use up the limit for writes, because they wait for a write.
+            // Claims that wait must not use up the limit for writes, because they wait for a write. And overload
+            // must not end leases.
             is_write: request.is_write()
-                && !matches!(request, Request::Claim { .. } | Request::ReleaseClaims { .. }),
+                && !matches!(
+                    request,
+                    Request::Claim { .. } | Request::ReleaseClaims { .. } | Request::KeepAlive(_)
+                ),
             sent_at: clock::monotonic(),
             request,
             callback: Box::new(callback),

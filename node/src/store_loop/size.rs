@@ -18,6 +18,8 @@ pub(super) fn of_request(request: &Request) -> usize {
             Request::Write(write) => of_write(write),
             Request::Read(Read { query: Query::Get { key }, .. }) => key.len(),
             Request::Read(Read { query: Query::Scan(scan), .. }) => scan.start.len() + scan.end.len(),
+            Request::Read(Read { query: Query::Changes(of), .. }) => of.keys.start.len() + of.keys.end.len(),
+            Request::KeepAlive(lease) => lease.key.len(),
             Request::SetPolicy { content, .. } => content.len(),
             Request::Settle { key, .. }
             | Request::Split { key }
@@ -58,7 +60,9 @@ fn of_write(write: &Write) -> usize {
     let operations = write.operations.iter().map(|operation| {
         OVERHEAD
             + match operation {
-                Operation::Put { key, value } => key.len() + value.len(),
+                Operation::Put { key, value } | Operation::PutWithTtl { key, value, .. } => {
+                    key.len() + value.len()
+                }
                 Operation::Delete { key } => key.len(),
                 Operation::DeleteRange { start, end } => start.len() + end.len(),
             }

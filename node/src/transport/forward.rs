@@ -10,6 +10,7 @@ use futures_util::stream;
 use prost::Message;
 use proto::peer::v1::ForwardRequest;
 use proto::peer::v1::forward_client::ForwardClient;
+use proto::v1::batch_item::Request;
 use proto::v1::batch_result::Result as Outcome;
 use proto::v1::error_detail::Kind;
 use proto::v1::{BatchItem, BatchResult, Busy, DeadlineExceeded, NoLeader, OutcomeUnknown, TooLarge};
@@ -179,6 +180,16 @@ pub(crate) fn receiver(cluster: ClusterId, node: NodeId) -> String {
     format!("{}/{node}", hex::write(cluster.0))
 }
 
+/// Returns the number of requests in progress at which this one is refused. Long polls must not crowd out other
+/// requests, and no request may crowd out the keep-alives of leases.
+fn most_under_way(item: &BatchItem) -> usize {
+    match &item.request {
+        Some(Request::Changes(changes)) if changes.wait_millis > 0 => MAX_UNDER_WAY / 2,
+        Some(Request::KeepAlive(_)) => MAX_UNDER_WAY * 2,
+        _ => MAX_UNDER_WAY,
+    }
+}
+
 impl Link {
     fn push(&self, mut item: BatchItem, caller: String, waiting: Waiting, room: &Room) {
         let size = item.encoded_len() + caller.len();
@@ -192,7 +203,7 @@ impl Link {
             drop(state);
             return waiting.lose();
         }
-        let is_full = state.waiting.len() >= MAX_UNDER_WAY;
+        let is_full = state.waiting.len() >= most_under_way(&item);
         let Some(place) = room.try_take(size + parts_of(&item)).filter(|_| !is_full) else {
             drop(state);
             let busy = Busy { retry_after_millis: RETRY_MILLIS };

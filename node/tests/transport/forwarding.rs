@@ -9,8 +9,8 @@ use proto::v1::batch_item::Request;
 use proto::v1::batch_result::Result as Outcome;
 use proto::v1::error_detail::Kind;
 use proto::v1::{
-    BatchItem, BatchResult, GetRequest, GetResponse, OpenSessionRequest, Operation, PutRequest, PutResponse,
-    WriteRequest,
+    BatchItem, BatchResult, ChangesRequest, GetRequest, GetResponse, KeepAliveRequest, OpenSessionRequest,
+    Operation, PutRequest, PutResponse, WriteRequest,
 };
 use raft::NodeId;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
@@ -84,7 +84,7 @@ fn put(bytes: usize) -> Request {
 }
 
 fn got(id: u64, timestamp: u64) -> BatchResult {
-    BatchResult { id, result: Some(Outcome::Get(GetResponse { value: None, timestamp })) }
+    BatchResult { id, result: Some(Outcome::Get(GetResponse { value: None, timestamp, ttl_millis: 0 })) }
 }
 
 fn done(id: u64, timestamp: u64) -> BatchResult {
@@ -225,6 +225,21 @@ fn requests_in_progress_are_limited() {
             forwarding.ask(id, 0, get());
         }
         assert!(matches!(forwarding.refusals(1).await[..], [(8_192, Kind::Busy(_))]));
+    });
+}
+
+#[test]
+fn long_polls_leave_room_for_other_requests_and_those_for_keep_alives() {
+    block_on(async {
+        let leader = Leader::start();
+        let mut forwarding = Forwarding::to_leader(&leader);
+        let poll = Request::Changes(ChangesRequest { wait_millis: 10_000, ..ChangesRequest::default() });
+        (0..=4_096).for_each(|id| forwarding.ask(id, 0, poll.clone()));
+        (4_097..=8_193).for_each(|id| forwarding.ask(id, 0, get()));
+        forwarding.ask(8_194, 0, Request::KeepAlive(KeepAliveRequest::default()));
+        let refused = forwarding.refusals(2).await;
+        assert!(matches!(refused[..], [(4_096, Kind::Busy(_)), (8_193, Kind::Busy(_))]), "{refused:?}");
+        assert!(forwarding.results.is_empty());
     });
 }
 

@@ -124,6 +124,28 @@ pub(crate) fn forwarded_requests_need_a_name_once_access_is_enforced() {
 }
 
 #[test]
+pub(crate) fn a_watch_ends_with_the_right_to_any_of_its_keys() {
+    let read = Request::Changes(ChangesRequest { start: "a".into(), end: "c".into(), ..Default::default() });
+    let granted = |prefixes: &[&'static str]| {
+        let policy = enforced(vec![grant(APP, Verb::Read, prefixes.iter().copied())]);
+        gate(1, policy, MemberTls::Only).check_response(&app(), &read).is_ok()
+    };
+    assert!(granted(&["a", "b"]));
+    assert!(!granted(&["a"]));
+}
+
+#[test]
+fn leases_need_the_right_to_write() {
+    let kind = Some(Kind::PutWithTtl(PutWithTtlOperation { key: "k".into(), ..Default::default() }));
+    let put = Request::Write(WriteRequest { operations: vec![Operation { kind }], ..Default::default() });
+    let keep_alive = Request::KeepAlive(KeepAliveRequest { key: "k".into(), ..Default::default() });
+    for verb in [Verb::Read, Verb::Write] {
+        let gate = gate(1, enforced(vec![grant(APP, verb, ["k"])]), MemberTls::Only);
+        assert_eq!([&put, &keep_alive].map(|of| gate.check(&app(), of).is_ok()), [verb == Verb::Write; 2]);
+    }
+}
+
+#[test]
 fn only_enforced_refuses_and_only_open_does_not_count() {
     let checked = |mode: AccessMode, stage| {
         let verdict =

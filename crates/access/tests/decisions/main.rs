@@ -50,6 +50,7 @@ fn every_planted_bug_is_caught() {
             | Canary::PrefixAsText
             | Canary::RangeEndsOutside
             | Canary::ConditionUnchecked => keys::a_request_passes_exactly_if_all_its_keys_are_granted,
+            Canary::WatchOutlivesGrant => keys::a_watch_ends_with_the_right_to_any_of_its_keys,
             Canary::NamelessIsAnonymous => keys::forwarded_requests_need_a_name_once_access_is_enforced,
             Canary::ExpiredTokenCached | Canary::WithdrawnKeyCached => {
                 tokens::a_known_token_ends_like_a_new_one

@@ -4,13 +4,13 @@ use bytes::Bytes;
 use raft::{Entry, LogIndex, LogPosition, MOST_PAST_TERMS, Payload, RangeId};
 use thiserror::Error;
 
-use super::state::{Hold, Policy, RangeState, Recorded, Session, codec};
+use super::state::{Hold, Lease, Policy, RangeState, Recorded, Session, codec};
 use crate::canary::{Canary, planted};
 use crate::command::directory::Description;
 use crate::command::effects::{Body, Change, DecodeError, Effects, Record, SessionUse, decode};
 use crate::command::request::WriteOutcome;
 use crate::storage::engine::Batch;
-use crate::storage::key::{Local, encode_value, local, version};
+use crate::storage::key::{Local, encode_leased, encode_value, local, version};
 use crate::types::{ClusterVersion, Owner, Timestamp};
 
 /// The changes of entries to the engine, and the results of their commands.
@@ -20,6 +20,8 @@ pub struct AppliedEntries {
     pub batch: Batch,
     /// The new versions of user keys, in the order of the log.
     pub changes: Vec<AppliedChange>,
+    /// The keys whose leases were kept alive.
+    pub renewed: Vec<Bytes>,
     /// The results of all entries that hold a command.
     pub commands: Vec<AppliedCommand>,
     /// The new range, if the entry is a split. The caller must [finish](RangeState::finish_split) it.
@@ -189,6 +191,7 @@ impl RangeState {
             | Body::Conflict(_)
             | Body::GivenUp(_) => {}
             Body::Written(written) => self.change(written.changes, timestamp, applied),
+            Body::KeepAlive(mut keys) => applied.renewed.append(&mut keys),
             Body::Lock(lock) => {
                 batch.put(local(self.range, Local::Lock(lock.transaction)), codec::encode_lock(&lock));
                 self.locks.insert(lock);
@@ -284,9 +287,14 @@ impl RangeState {
     ) {
         let changes = changes.into_iter();
         applied.changes.reserve(changes.size_hint().0);
-        for Change { key, value } in changes {
+        for Change { key, value, ttl } in changes {
             self.applied.last_write = self.applied.timestamp;
-            let (stored_key, stored_value) = (version(&key, timestamp), encode_value(value.as_deref()));
+            self.replace_lease(&key, ttl.map(|ttl| Lease { version: timestamp, ttl }), &mut applied.batch);
+            let stored_key = version(&key, timestamp);
+            let stored_value = match (&value, ttl) {
+                (Some(value), Some(ttl)) => encode_leased(value, ttl),
+                _ => encode_value(value.as_deref()),
+            };
             let stored_bytes = (stored_key.len() + stored_value.len()) as u64;
             applied.batch.put(stored_key, stored_value);
             applied.changes.push(AppliedChange { key, value, version: timestamp, stored_bytes });

@@ -55,6 +55,7 @@ impl RangeState {
         if !planted(Canary::MergeForgetsOutcomes) {
             self.absorb_sessions(&right, view, batch)?;
         }
+        right.leases.into_iter().for_each(|(key, lease)| self.insert_lease(key, lease, batch));
         let mut put = |what, value| batch.put(local(self.range, what), value);
         put(Local::Descriptor, codec::encode_descriptor(&self.descriptor));
         put(Local::GcThreshold, codec::encode_timestamp(self.gc_threshold));

@@ -16,9 +16,11 @@ mod error;
 mod evaluate;
 mod flushed;
 mod kind;
+mod leases;
 mod merge;
 mod mvcc;
 mod overlay;
+mod recent;
 mod split;
 mod state;
 #[cfg(test)]
@@ -36,5 +38,8 @@ pub(crate) use mvcc::middle::middle_key;
 pub(crate) use mvcc::size_scan::SizeScan;
 pub use mvcc::{gc, read};
 pub use overlay::Overlay;
+pub(crate) use recent::RecentChanges;
 pub use split::{FIRST_USER_RANGE, runs};
-pub use state::{Applied, Descriptor, Hold, Merging, Policy, RangeState, Recorded, Session, SplitOrigin};
+pub use state::{
+    Applied, Descriptor, Hold, Lease, Merging, Policy, RangeState, Recorded, Session, SplitOrigin,
+};

@@ -8,13 +8,13 @@ use std::sync::Arc;
 use bytes::Bytes;
 use raft::{LogIndex, LogPosition, Term};
 
-use super::state::{Hold, RangeState, Recorded, Session};
+use super::state::{Hold, Lease, RangeState, Recorded, Session};
 use crate::canary::{Canary, planted};
 use crate::command::effects::{Body, Ceiling, Change, Effects};
 use crate::command::layout::Layout;
 use crate::command::request::Query;
 use crate::command::transaction::{Lock, Locks};
-use crate::types::{Bounds, Owner, Timestamp};
+use crate::types::{Bounds, Owner, Timestamp, Ttl};
 
 /// The effects in flight of one leadership. The overlay is dropped as a whole when the leadership ends.
 #[derive(Clone, Debug)]
@@ -27,6 +27,8 @@ pub struct Overlay {
     in_flight: VecDeque<(LogIndex, Effects)>,
     /// The latest version in flight of each key.
     keys: BTreeMap<Bytes, PendingVersion>,
+    /// How many changes in flight begin a lease.
+    new_leases: usize,
     sessions: BTreeMap<Timestamp, PendingSession>,
     /// All locks after the effects in flight, including the applied ones.
     locks: Locks,
@@ -42,6 +44,7 @@ pub(super) struct PendingVersion {
     pub(super) index: LogIndex,
     pub(super) version: Timestamp,
     pub(super) value: Option<Bytes>,
+    pub(super) ttl: Option<Ttl>,
 }
 
 /// The state of a session after the effects in flight.
@@ -73,6 +76,7 @@ impl Overlay {
             timestamp: if planted(Canary::TimestampsGoBack) { Timestamp::ZERO } else { applied.timestamp },
             in_flight: VecDeque::new(),
             keys: BTreeMap::new(),
+            new_leases: 0,
             sessions: BTreeMap::new(),
             locks: state.locks().clone(),
             resolved: BTreeMap::new(),
@@ -151,13 +155,15 @@ impl Overlay {
     }
 
     fn change(&mut self, changes: &[Change], index: LogIndex, version: Timestamp) {
-        for Change { key, value } in changes {
-            self.keys.insert(key.clone(), PendingVersion { index, version, value: value.clone() });
+        for Change { key, value, ttl } in changes {
+            self.new_leases += usize::from(ttl.is_some());
+            self.keys.insert(key.clone(), PendingVersion { index, version, value: value.clone(), ttl: *ttl });
         }
     }
 
     fn changes_applied(&mut self, changes: &[Change], index: LogIndex) {
         for change in changes {
+            self.new_leases -= usize::from(change.ttl.is_some());
             if self.keys.get(&change.key).is_some_and(|pending| pending.index == index) {
                 self.keys.remove(&change.key);
             }
@@ -241,13 +247,31 @@ impl Overlay {
     pub(crate) fn affecting(&self, query: &Query) -> LogIndex {
         match query {
             Query::Get { key } => self.key(key).map_or(LogIndex::ZERO, |pending| pending.index),
-            Query::Scan(_) => self.last,
+            Query::Scan(_) | Query::Changes(_) => self.last,
         }
     }
 
     /// Returns the locks after the effects in flight.
     pub(crate) fn locks(&self) -> &Locks {
         &self.locks
+    }
+
+    /// Returns the lease on a key after the effects in flight.
+    pub(crate) fn lease(&self, state: &RangeState, key: &[u8]) -> Option<Lease> {
+        match self.key(key) {
+            Some(pending) => pending.ttl.map(|ttl| Lease { version: pending.version, ttl }),
+            None => state.leases().get(key).copied(),
+        }
+    }
+
+    /// Returns an upper bound for the number of leases after the effects in flight.
+    pub(super) fn most_leases(&self, state: &RangeState) -> usize {
+        state.leases().len() + self.new_leases
+    }
+
+    /// Returns whether a change of the key is in flight.
+    pub(crate) fn is_changing(&self, key: &[u8]) -> bool {
+        self.keys.contains_key(key)
     }
 
     /// Returns the timestamp of a commit that is applied or in flight.

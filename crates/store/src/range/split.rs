@@ -7,7 +7,7 @@ use super::{Applied, Descriptor, RangeKind, RangeState, SplitOrigin, StateError}
 use crate::canary::{Canary, planted};
 use crate::command::effects::{Split, stands_alone};
 use crate::storage::engine::{Batch, View};
-use crate::storage::key::{Local, local};
+use crate::storage::key::{Local, lease, local};
 use crate::types::{Place, Timestamp};
 
 /// The range that takes over all keys when the first range becomes the system range.
@@ -52,6 +52,7 @@ impl RangeState {
         }
         self.descriptor.end = key;
         self.divide_transactions(&mut child, batch);
+        self.divide_leases(&mut child, batch);
         self.descriptor.kind = match self.kind() {
             RangeKind::Unsplit | RangeKind::System => RangeKind::System,
             RangeKind::User => RangeKind::User,
@@ -126,6 +127,7 @@ impl RangeState {
     /// Returns the changes that store the state of a new child, except for its sessions.
     fn stored(&self) -> Batch {
         let mut batch = Batch::default();
+        self.leases.iter().for_each(|(key, of)| batch.put(lease(self.range, key), codec::encode_lease(*of)));
         let mut put = |what, value| batch.put(local(self.range, what), value);
         put(Local::Descriptor, codec::encode_descriptor(&self.descriptor));
         put(Local::ClusterVersion, codec::encode_cluster_version(self.cluster_version));

@@ -10,16 +10,15 @@ use raft::{
 };
 
 use super::KeyOwners;
-use super::Replica;
 use super::peers::{Now, Peers};
 use super::settings::Settings;
 use super::sweeping::SweepPriority;
+use super::{Replica, SplitChild};
 use crate::command::control::ControlMessage;
 use crate::command::directory::Description;
 use crate::command::effects::SessionUse;
 use crate::command::request::{self, Call, Reply, RequestError, Token};
 use crate::command::transaction::{Message, TransactionCounters};
-use crate::range::RangeState;
 use crate::snapshot::pace::Urgency;
 use crate::storage::engine::Span;
 use crate::storage::log_store::LogItem;
@@ -47,6 +46,8 @@ pub struct Context<'a, L, E> {
     pub user_ranges: usize,
     /// How many of them have had writes lately.
     pub busy: usize,
+    /// The memory that their leases take.
+    pub lease_bytes: usize,
     /// The keys and the ids of the replicas on this node.
     pub(crate) key_owners: &'a KeyOwners,
 }
@@ -94,7 +95,7 @@ pub struct Outbox {
     /// Ranges that may have garbage to remove, or are being scanned for their size.
     pub(crate) sweeps: Vec<(RangeId, SweepPriority)>,
     /// The children of the splits that were applied.
-    pub(crate) split_children: Vec<RangeState>,
+    pub(crate) split_children: Vec<SplitChild>,
     /// The right halves of the merges that were applied.
     pub(crate) absorbed: Vec<RangeId>,
     /// What the directory should say about the ranges that this node leads.

@@ -5,8 +5,10 @@ use raft::{Configuration, FollowerState, LogIndex, NodeId, Status, Target, Term,
 use super::Replica;
 use super::context::{Context, Outbox};
 use super::error::SHORT_MILLIS;
+use super::leases::{Expiry, KeepAlives, Timers};
 use super::oracle::Timestamps;
 use super::peers::Now;
+use super::requests::Polls;
 use super::reshape::{Describing, LoadSplitter, MergeAttempt};
 use super::settings::Settings;
 use super::txn::Transactions;
@@ -31,6 +33,9 @@ pub(super) struct Leadership {
     pub(super) asked_at: Time,
     pub(super) timestamps: Timestamps,
     pub(super) transactions: Transactions,
+    pub(super) polls: Polls,
+    pub(super) keep_alives: KeepAlives,
+    pub(super) expiry: Expiry,
     pub(super) load_splitter: LoadSplitter,
     pub(super) describing: Describing,
     pub(super) merge: Option<MergeAttempt>,
@@ -76,10 +81,16 @@ impl Replica {
             asked_at: context.now.time,
             timestamps: Timestamps::new(&self.state),
             transactions: Transactions::default(),
+            polls: Polls::default(),
+            keep_alives: KeepAlives::default(),
+            expiry: Expiry::new(context.now.time, context.settings),
             load_splitter: LoadSplitter::default(),
             describing: Describing::default(),
             merge: None,
         });
+        if leads.is_some() && planted(Canary::ElectionRenews) {
+            self.timers = Timers::start(&self.state, context.now.time);
+        }
         if let Some(ended) = ended {
             self.step_down(ended, context.now.time, out);
         }
@@ -89,6 +100,8 @@ impl Replica {
     pub(super) fn step_down(&mut self, mut ended: Leadership, now: Time, out: &mut Outbox) {
         ended.timestamps.step_down(out);
         ended.transactions.start_over(out);
+        ended.polls.end_all(out);
+        ended.keep_alives.step_down(out);
         self.snapshots.step_down(&self.state, out);
         let not_ready = self.not_ready();
         self.pending.step_down(now, self.group.leader(), &not_ready, out);

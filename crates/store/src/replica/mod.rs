@@ -17,6 +17,7 @@
 //!   leadership  Leadership: what a replica has only while it leads
 //!   oracle      Timestamps: the timestamp oracle, and the work that waits for it
 //!   txn         Transactions: two-phase commit and wound-wait
+//!   leases      the timers of leases, their keep-alives and their expiry
 //!   reshape     splits, merges, and the sizes and loads that lead to them
 //!   snapshots   Snapshots: those that are sent and received
 //!   gc          Gc: MVCC garbage collection, and the expiry of sessions and holds
@@ -30,6 +31,7 @@ mod gc;
 mod group;
 mod key_owners;
 mod leadership;
+mod leases;
 mod liveness;
 mod oracle;
 mod peers;
@@ -49,6 +51,7 @@ pub use error::{ExitCode, StoreFault};
 pub(crate) use key_owners::KeyOwners;
 pub(crate) use peers::Report;
 pub use peers::{MAX_SKEW, Now, Peers};
+pub(crate) use reshape::SplitChild;
 pub use reshape::{MAX_RANGES, MAX_REPLICAS};
 pub use settings::{Compaction, Settings};
 pub use snapshots::History;
@@ -64,12 +67,13 @@ use raft::{
 use self::gc::Gc;
 use self::group::{LogSize, Quiescence, RaftGroup};
 use self::leadership::Leadership;
+use self::leases::Timers;
 use self::requests::Pending;
 use self::reshape::Size;
 use self::snapshots::Snapshots;
 use crate::canary;
 use crate::command::request::Token;
-use crate::range::{self, RangeState};
+use crate::range::{self, AppliedEntries, RangeState, RecentChanges};
 use crate::storage::engine::Engine;
 use crate::storage::log_store::{LogItem, LogReader};
 
@@ -80,6 +84,8 @@ pub struct Replica {
     state: RangeState,
     leadership: Option<Leadership>,
     pending: Pending,
+    recent: RecentChanges,
+    timers: Timers,
     quiescence: Quiescence,
     snapshots: Snapshots,
     gc: Gc,
@@ -106,6 +112,8 @@ impl Replica {
             group: RaftGroup::new(raft, state.terms(), now.time, settings.raft.election_timeout),
             leadership: None,
             pending: Pending::new(settings),
+            recent: RecentChanges::after(&state),
+            timers: Timers::start(&state, now.time),
             // After a start, the store wakes the user ranges in turn.
             quiescence: Quiescence::new(
                 state.kind().may_quiesce() && state.is_initialized(),
@@ -261,6 +269,9 @@ impl Replica {
                 out,
             );
             self.begin_cluster(context)?;
+            if !self.state.kind().uses_oracle() {
+                self.renew_leases(context, out)?;
+            }
             self.issue(context, out)?;
             self.describe(context, out)?;
             let Some(output) = self.group.poll_output(context.now.time) else {
@@ -334,6 +345,26 @@ impl Replica {
         Ok(bytes)
     }
 
+    /// Tells watches and leases about what was applied.
+    fn note_changes<L, E>(
+        &mut self,
+        context: &Context<'_, L, E>,
+        applied: &AppliedEntries,
+        was_reshaped: bool,
+        out: &mut Outbox,
+    ) {
+        self.recent.add(&applied.changes);
+        self.limit_recent_changes(context);
+        for key in applied.changes.iter().map(|change| &change.key).chain(&applied.renewed) {
+            self.timers.reset(&self.state, key, context.now.time);
+        }
+        match &mut self.leadership {
+            Some(leadership) if was_reshaped => leadership.polls.end_all(out),
+            Some(leadership) => leadership.polls.applied(&self.state, &applied.changes, out),
+            None => {}
+        }
+    }
+
     /// Applies entries in one batch that includes the applied position, then replies to the waiting clients.
     fn apply<L, E: Engine>(
         &mut self,
@@ -364,6 +395,7 @@ impl Replica {
         out.applied_effort += self.gc.applied(context, self.state.applied().timestamp, &applied.changes);
         self.pending.keys_changed(&applied.changes);
         self.size.applied(&applied.changes);
+        self.note_changes(context, &applied, was_reshaped, out);
         let (torn, batch) = canary::tear(applied.batch);
         torn.map(|torn| context.engine.write(torn)).transpose()?;
         context.engine.write(batch)?;

@@ -31,6 +31,8 @@ pub struct Settings {
     pub waiting: usize,
     /// The limit of data that is read for one output. Further reads wait for the next output.
     pub answer_bytes: usize,
+    /// The memory for the keys of recent changes, which all ranges share. Watches that are further behind have to scan.
+    pub recent_bytes: usize,
     /// The rate at which followers that are behind are sent old entries, which rises with what clients write. If
     /// `None`, it only adapts to the writes of the log.
     pub catch_up_bytes_per_second: Option<u64>,
@@ -94,6 +96,7 @@ impl Default for Settings {
             maintenance_interval: Duration::from_secs(1),
             waiting: 65_536,
             answer_bytes: 4 << 20,
+            recent_bytes: 32 << 20,
             catch_up_bytes_per_second: None,
             reserve_bytes: 64 << 20,
             sweep_versions: 500,

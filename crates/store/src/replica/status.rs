@@ -42,6 +42,8 @@ pub struct ReplicaStatus {
     pub locks: usize,
     /// The number of committed transactions that are anchored in the range, and may still have locks.
     pub commits: usize,
+    /// The number of leases.
+    pub leases: usize,
     /// Whether this replica evaluates writes.
     pub serves_writes: bool,
     /// The number of clients that wait for a write.
@@ -75,6 +77,7 @@ pub(crate) struct Standing {
     pub(crate) is_leaderless: bool,
     pub(crate) is_merging: bool,
     pub(crate) has_open_install: bool,
+    pub(crate) lease_bytes: usize,
 }
 
 impl Replica {
@@ -98,6 +101,7 @@ impl Replica {
             is_behind: votes && lags && self.state.is_initialized(),
             is_merging: self.state.merging().is_some(),
             has_open_install: self.group.raft().is_installing(),
+            lease_bytes: self.state.lease_bytes(),
             is_leaderless: votes && self.group.leader().is_none(),
         }
     }
@@ -153,6 +157,7 @@ impl Replica {
             sessions: self.state.sessions().len(),
             locks: self.state.locks().iter().len(),
             commits: self.state.commits().len(),
+            leases: self.state.leases().len(),
             serves_writes: self.is_ready_to_lead() && !self.is_beginning(),
             waiting_writes: self.pending.waiting_writes(),
             waiting_reads: self.pending.waiting_reads(),

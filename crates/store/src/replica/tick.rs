@@ -21,7 +21,8 @@ impl Replica {
     #[must_use]
     pub fn next_deadline(&self) -> Time {
         let core = (!self.quiescence.is_quiescent()).then(|| self.group.raft().next_deadline());
-        let others = [core, self.pending.deadline(), self.transactions_due()];
+        let polls = self.leadership.as_ref().and_then(|leadership| leadership.polls.deadline());
+        let others = [core, self.pending.deadline(), self.transactions_due(), polls, self.expiry_due()];
         others.into_iter().flatten().fold(self.quiescence.maintenance_due(), Time::min)
     }
 
@@ -53,6 +54,8 @@ impl Replica {
         let term = self.leadership.as_ref().map(|leadership| leadership.term);
         self.pending.expire(now, term, out);
         self.tend_transactions(context, out);
+        self.tend_leases(context, out)?;
+        self.leadership.iter_mut().for_each(|leadership| leadership.polls.expire(now, out));
         if self.quiescence.maintenance_due() <= now {
             self.quiescence.schedule_maintenance(now, context.user_ranges, context.settings);
             self.maintain(context, out)?;
@@ -69,6 +72,7 @@ impl Replica {
             return Ok(());
         }
         self.gc.observe(context.now.time, &self.state);
+        self.limit_recent_changes(context);
         if self.leads() {
             self.hold_back(context);
             self.split_if_due(context, out)?;

@@ -242,7 +242,8 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         self.throttle.set_congestion(percent);
     }
 
-    /// Detects a wall clock that was set. The replicas must then distrust earlier readings of the clocks.
+    /// Detects a stall of the process, and a wall clock that was set. The replicas must then distrust earlier readings
+    /// of the clocks.
     pub(super) fn advance(&mut self, now: Now) {
         let elapsed = now.time.since(self.last.time);
         let wall = Duration::from_millis(now.wall_millis.abs_diff(self.last.wall_millis));
@@ -253,6 +254,10 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         if apart > JUMP.0 && apart > margin().min(JUMP.1) {
             self.counters.clock_jumps += 1;
             self.each(now, |replica, _| replica.clock_jumped(now));
+        }
+        let stall = self.settings.raft.election_timeout;
+        if elapsed >= stall && self.next_deadline().is_some_and(|due| now.time.since(due) >= stall) {
+            self.each(now, |replica, context| replica.stalled(context));
         }
     }
 }

@@ -168,11 +168,23 @@ impl<L, E> Store<L, E> {
     ) -> Option<T> {
         let Self { disk, settings, peers, outbox, replicas, .. } = self;
         let (log, engine) = (disk.log(), disk.engine());
-        let (issued, (user_ranges, busy)) = (self.oracle.issued(), replicas.sharing());
+        let (issued, (user_ranges, busy, lease_bytes)) = (self.oracle.issued(), replicas.sharing());
         let (replica, system, key_owners) = replicas.enter(range)?;
         Some(call(
             replica,
-            &Context { now, log, engine, settings, peers, system, issued, user_ranges, busy, key_owners },
+            &Context {
+                now,
+                log,
+                engine,
+                settings,
+                peers,
+                system,
+                issued,
+                user_ranges,
+                busy,
+                lease_bytes,
+                key_owners,
+            },
             outbox,
         ))
     }
@@ -181,9 +193,21 @@ impl<L, E> Store<L, E> {
     fn context(&self, now: Now, range: RangeId) -> Context<'_, L, E> {
         let Self { disk, settings, peers, replicas, .. } = self;
         let (log, engine) = (disk.log(), disk.engine());
-        let (issued, (user_ranges, busy)) = (self.oracle.issued(), replicas.sharing());
+        let (issued, (user_ranges, busy, lease_bytes)) = (self.oracle.issued(), replicas.sharing());
         let (system, key_owners) = (replicas.system_for(range), replicas.key_owners());
-        Context { now, log, engine, settings, peers, system, issued, user_ranges, busy, key_owners }
+        Context {
+            now,
+            log,
+            engine,
+            settings,
+            peers,
+            system,
+            issued,
+            user_ranges,
+            busy,
+            lease_bytes,
+            key_owners,
+        }
     }
 
     /// Calls every replica.

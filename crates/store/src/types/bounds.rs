@@ -1,10 +1,10 @@
-//! The bounds of a range.
+//! The bounds of a range, or of other consecutive keys.
 
 use bytes::Bytes;
 
 use super::Place;
 
-/// The bounds that a range has or had.
+/// A span of keys, such as those that a range has or had.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct Bounds {
     /// Start key (inclusive).
@@ -21,6 +21,24 @@ impl Bounds {
     pub(crate) fn overlap(&self, other: &Bounds) -> bool {
         let first = Place::At((&self.start).max(&other.start));
         first.is_within(&self.start, &self.end) && first.is_within(&other.start, &other.end)
+    }
+
+    /// Returns the keys that both have, if there are any.
+    pub(crate) fn intersection(&self, other: &Bounds) -> Option<Bounds> {
+        let end = if self.end_before(&other.end) { &self.end } else { &other.end };
+        self.overlap(other)
+            .then(|| Bounds { start: (&self.start).max(&other.start).clone(), end: end.clone() })
+    }
+
+    /// Returns the smallest span that covers both.
+    pub(crate) fn hull(&self, other: &Bounds) -> Bounds {
+        let end = if self.end_before(&other.end) { &other.end } else { &self.end };
+        Bounds { start: (&self.start).min(&other.start).clone(), end: end.clone() }
+    }
+
+    /// Returns whether there is room for only one key.
+    pub(crate) fn is_one_key(&self) -> bool {
+        self.end.strip_prefix(&self.start[..]) == Some(&[0])
     }
 
     /// Returns whether the bounds end before `end`, which is empty for no upper bound.

@@ -18,6 +18,10 @@ impl ClusterVersion {
     pub const TRANSACTIONS: ClusterVersion = ClusterVersion(5);
     /// A cluster can have more than 64 members.
     pub const MANY_MEMBERS: ClusterVersion = ClusterVersion(6);
+    /// Changes can be read, and so keys can be watched.
+    pub const WATCH: ClusterVersion = ClusterVersion(7);
+    /// Keys can have a TTL.
+    pub const LEASES: ClusterVersion = ClusterVersion(8);
     /// The newest version that this program supports.
-    pub const NEWEST: ClusterVersion = Self::MANY_MEMBERS;
+    pub const NEWEST: ClusterVersion = Self::LEASES;
 }

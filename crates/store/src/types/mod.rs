@@ -7,6 +7,7 @@ mod owner;
 mod place;
 mod range_id;
 mod timestamp;
+mod ttl;
 
 pub use bounds::Bounds;
 pub use cluster_version::ClusterVersion;
@@ -14,3 +15,4 @@ pub use owner::Owner;
 pub use place::{LOWEST_KEY, Place};
 pub use range_id::FIRST_RANGE;
 pub use timestamp::{Earliest, MedianClock, Timestamp, TimestampSource};
+pub use ttl::Ttl;

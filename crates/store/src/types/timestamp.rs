@@ -36,6 +36,12 @@ impl Timestamp {
     pub fn next(self) -> Self {
         Timestamp(self.0.saturating_add(1))
     }
+
+    /// Returns the timestamp before. There is none before [`Timestamp::ZERO`], which is returned unchanged.
+    #[must_use]
+    pub fn previous(self) -> Self {
+        Timestamp(self.0.saturating_sub(1))
+    }
 }
 
 impl fmt::Debug for Timestamp {

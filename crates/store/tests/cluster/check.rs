@@ -72,7 +72,7 @@ impl Versions {
         let mut changes = BTreeMap::new();
         for operation in operations {
             match operation {
-                Operation::Put { key, value } => {
+                Operation::Put { key, value } | Operation::PutWithTtl { key, value, .. } => {
                     changes.insert(key.clone(), Some(value.clone()));
                 }
                 Operation::Delete { key } if self.get(key, before).is_some() => {

@@ -1,6 +1,7 @@
 //! Tests of whole nodes in one process, with in-memory engines and logs.
 
 mod catching_up;
+mod changes;
 mod check;
 mod client;
 mod clocks;
@@ -10,6 +11,7 @@ mod cost;
 mod damage;
 mod garbage;
 mod histories;
+mod leases;
 mod links;
 mod members;
 mod node;
@@ -23,10 +25,12 @@ mod snapshots;
 mod space;
 mod suspicion;
 mod transactions;
+mod watches;
 mod workers;
 mod world;
 
 use bytes::Bytes;
+use store::canary::{Canary, Planted};
 use store::command::request::{
     self, Consistency, Operation, Query, Read, Reply, Request, Write, WriteOutcome,
 };
@@ -61,6 +65,13 @@ fn value(reply: request::Result<Reply>) -> (Timestamp, Option<Bytes>) {
         Ok(Reply::Value { timestamp, found }) => (timestamp, found.map(|found| found.value)),
         reply => panic!("{reply:?}"),
     }
+}
+
+/// Runs a scenario, and checks that it fails with the bug that it is about.
+fn catches(canary: Canary, scenario: fn()) {
+    scenario();
+    let _planted = Planted::new(Some(canary));
+    assert!(std::panic::catch_unwind(scenario).is_err(), "{canary:?} is not caught");
 }
 
 /// Disconnects a node from all others.

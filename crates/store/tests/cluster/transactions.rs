@@ -49,15 +49,15 @@ impl World {
     }
 
     /// Sends a request to the node with the clock, which leads all ranges as long as there are few.
-    fn submit(&mut self, request: Request) -> Token {
+    pub fn submit(&mut self, request: Request) -> Token {
         self.request(self.leader().unwrap(), request)
     }
 
-    fn reply(&self, token: Token) -> Option<request::Result<Reply>> {
+    pub fn reply(&self, token: Token) -> Option<request::Result<Reply>> {
         self.replies.iter().find(|(of, _)| *of == token).map(|(_, reply)| reply.clone())
     }
 
-    fn wait_for(&mut self, token: Token) -> request::Result<Reply> {
+    pub fn wait_for(&mut self, token: Token) -> request::Result<Reply> {
         self.until("a reply", |world| world.reply(token).is_some());
         self.reply(token).unwrap()
     }

@@ -62,7 +62,11 @@ async fn read(address: &str, mut at: Option<u64>) -> Option<Snapshot> {
         let request = ScanRequest { start, end: end.clone(), consistency, ..ScanRequest::default() };
         let page = node.scan(request).await.ok()?.into_inner();
         at.get_or_insert(page.timestamp);
-        rows.extend(page.rows);
+        rows.extend(page.rows.into_iter().map(|row| Row {
+            key: row.key,
+            value: row.value,
+            version: row.version,
+        }));
         next = page.resume;
     }
     Some(Snapshot { timestamp: at?, rows })

@@ -121,8 +121,11 @@ impl Check<'_> {
         ensure(in_time, "a read shows what was there before it", || format!("{done:?} after {before:?}"))?;
         match (&read.query, reply) {
             (Query::Get { key }, Reply::Value { found, .. }) => {
-                let found = found.as_ref().map(|found| (found.version, &found.value));
-                let expected = self.model.get(key, at);
+                let found = found.as_ref().map(|found| (found.version, &found.value, found.ttl));
+                let expected = self
+                    .model
+                    .get(key, at)
+                    .map(|(version, value)| (version, value, self.model.ttl(key, version)));
                 ensure(found == expected, "a read shows the state at its timestamp", || {
                     format!("expected {expected:?}: {done:?}")
                 })
@@ -143,6 +146,7 @@ impl Check<'_> {
         let (start, end) = match query {
             Query::Get { key } => (key.clone(), [&key[..], &[0]].concat().into()),
             Query::Scan(scan) => (scan.start.clone(), scan.end.clone()),
+            Query::Changes(changes) => (changes.keys.start.clone(), changes.keys.end.clone()),
         };
         self.model.next_versions(start, end, at)
     }
@@ -177,7 +181,11 @@ impl Check<'_> {
                 .model
                 .get(&row.key, at)
                 .map(|(version, found)| (version, if scan.keys_only { None } else { Some(found) }));
-            ensure(found == Some((row.version, value)), rule, detail)?;
+            ensure(
+                found == Some((row.version, value)) && row.ttl == self.model.ttl(&row.key, row.version),
+                rule,
+                detail,
+            )?;
             bytes += row.key.len() + row.value.len();
         }
         let rest = &expected[page.rows.len()..];
@@ -278,7 +286,7 @@ impl Check<'_> {
         for (at, done) in self.history.iter().enumerate() {
             let Request::Write(write) = &done.request else { continue };
             for operation in &write.operations {
-                if let Operation::Put { value, .. } = operation {
+                if let Operation::Put { value, .. } | Operation::PutWithTtl { value, .. } = operation {
                     by_value.insert(value.clone(), at);
                 }
             }

@@ -161,7 +161,7 @@ impl Client {
             )
             | Reply::Begun(timestamp)
             | Reply::Claimed { timestamp, .. } => self.seen = *timestamp,
-            Reply::Settled(_) | Reply::TxnStep(_) => {}
+            Reply::Settled(_) | Reply::TxnStep(_) | Reply::Changes(_) | Reply::KeptAlive(_) => {}
             Reply::Write(WriteOutcome::ConditionFailed { timestamp, version, value, .. }) => {
                 (self.seen, self.version) = (*timestamp, *version);
                 self.value = value.clone().unwrap_or_default();
@@ -262,14 +262,45 @@ impl World {
     fn route(&mut self, client: usize) {
         let state = &self.clients[client];
         let Some(op) = state.op.as_ref().filter(|_| self.monitor.is_split() && !state.pinned) else { return };
-        let range = op.request.place().map_or(FIRST_RANGE, |place| self.monitor.range_at(place));
-        let leads = |host: &usize| {
-            self.replica(*host, range).is_some_and(|status| status.raft.role == RoleKind::Leader)
-        };
-        let leaders: Vec<usize> = (0..self.hosts.len()).filter(leads).collect();
+        let leaders = self.leaders_for(&op.request);
         if op.attempts == 0 && !leaders.is_empty() {
             self.clients[client].leader = self.rng.client.pick(&leaders);
         }
+    }
+
+    /// Returns the hosts that consider themselves the leader of a request's range.
+    fn leaders_for(&self, request: &Request) -> Vec<usize> {
+        let range = request.place().map_or(FIRST_RANGE, |place| self.monitor.range_at(place));
+        let leads = |host: &usize| {
+            self.replica(*host, range).is_some_and(|status| status.raft.role == RoleKind::Leader)
+        };
+        (0..self.hosts.len()).filter(leads).collect()
+    }
+
+    /// Sends the request of a watch or a holder, and returns its token. It counts as lost after `patience`.
+    pub(super) fn send_once(&mut self, request: Request, patience: u64) -> u64 {
+        let (token, leaders) = (self.token(), self.leaders_for(&request));
+        let rng = &mut self.rng.client;
+        let host = if leaders.is_empty() || rng.per_mille(50) {
+            somewhere(&self.hosts, rng)
+        } else {
+            rng.pick(&leaders)
+        };
+        self.queue.push(
+            self.now + rng.range(50_000, 1_500_000),
+            Event::Request { host, token, request: Box::new(request) },
+        );
+        self.queue.push(self.now + patience, Event::Lost { token });
+        token
+    }
+
+    /// Takes an answer if it is for such a request. Returns whether it is.
+    pub(super) fn answered_once(
+        &mut self,
+        token: u64,
+        answer: &Result<Reply, RequestError>,
+    ) -> Result<bool, Violation> {
+        Ok(self.watch_answered(token, answer) || self.holder_answered(token, answer)?)
     }
 
     fn attempt(&mut self, client: usize) -> Result<(), Violation> {
@@ -393,6 +424,9 @@ impl World {
 
     /// An answer arrives.
     pub(super) fn reply(&mut self, token: u64, answer: Result<Reply, RequestError>) -> Result<(), Violation> {
+        if self.answered_once(token, &answer)? {
+            return Ok(());
+        }
         let Some(client) = self.waiting.remove(&token) else { return self.split_answered(token, &answer) };
         let state = &mut self.clients[client];
         let Some(op) = state.op.as_mut().filter(|op| op.token == Some(token)) else { return Ok(()) };

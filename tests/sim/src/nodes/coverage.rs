@@ -11,6 +11,7 @@ use store::snapshot_worker;
 use store::store::NodeStatus;
 
 use super::history::{Done, Outcome};
+use super::holders::is_expiry;
 use super::model::Model;
 use crate::kit::coverage::{Counts, Table, marks};
 
@@ -163,6 +164,13 @@ marks! {
     LateLock => "transactions: lock written after its commit",
     LocksSplit => "transactions: child created with locks",
     CommitsSplit => "transactions: child created with commit records",
+    WatchedAcrossRanges => "watches: transaction over several ranges delivered",
+    WatchBrokeInTransaction => "watches: stream broke in the middle of a transaction",
+    WatchOverflowed => "watches: events dropped, to be read again",
+    WatchTooOld => "watches: ended as too old",
+    LeaseRenewed => "leases: kept alive",
+    LeaseExpired => "leases: expired",
+    FencedOut => "leases: write refused because its lock was lost",
     StepLate => "transactions: control message late",
     StepTwice => "transactions: control message duplicated",
     LeaderStruck => "transactions: leader crashed or cut off during a commit",
@@ -211,6 +219,8 @@ impl Coverage {
                 Body::ForgetSessions(_) => Mark::SessionsForgotten,
                 Body::Commit(_, commit) if commit.parts.len() > 1 => Mark::CommittedAcrossMany,
                 Body::Commit(_, commit) if commit.parts.len() == 1 => Mark::CommittedAcross,
+                Body::KeepAlive(_) => Mark::LeaseRenewed,
+                body if is_expiry(body) => Mark::LeaseExpired,
                 Body::Conflict(_) => Mark::ConflictRecorded,
                 Body::Resolve { committed: None, .. } => Mark::LockDiscarded,
                 Body::Lock(lock)

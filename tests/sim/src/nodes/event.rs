@@ -58,6 +58,14 @@ pub enum Event {
     Reply { token: u64, answer: Box<Result<Reply, RequestError>> },
     /// A client gives up on an attempt.
     GiveUp { client: usize, token: u64 },
+    /// A watcher reads its next response.
+    ReadWatch { watcher: usize },
+    /// The timer of a node that serves watches fires.
+    TickWatches { node: usize },
+    /// The holder of a lock makes its next request.
+    HoldLock { holder: usize },
+    /// A request that is only sent once has reached its deadline.
+    Lost { token: u64 },
     /// A fault of the schedule is due.
     Fault(usize),
     /// The administrator asks for a split, or asks again.
@@ -117,6 +125,10 @@ impl Event {
             | Event::Wake { .. }
             | Event::Reply { .. }
             | Event::GiveUp { .. }
+            | Event::ReadWatch { .. }
+            | Event::TickWatches { .. }
+            | Event::HoldLock { .. }
+            | Event::Lost { .. }
             | Event::Fault(_)
             | Event::Split { .. }
             | Event::Unpin { .. }

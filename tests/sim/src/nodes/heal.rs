@@ -130,6 +130,8 @@ impl World {
     /// Lets the cluster settle, within the deadline of the stage that ends.
     fn stop_clients(&mut self, is_last: bool) {
         self.clients.iter_mut().for_each(Client::stop);
+        self.watchers.stop();
+        self.holders.stop();
         self.healing.iter_mut().for_each(|healing| healing.stage = Stage::Settling { is_last });
     }
 
@@ -169,6 +171,13 @@ impl World {
     fn unsettled(&self) -> Option<String> {
         if let Some(client) = self.clients.iter().position(|client| !client.is_idle()) {
             return Some(format!("client {client} is waiting for an answer"));
+        }
+        if let Some(watcher) = self.watchers.behind() {
+            return Some(format!("watcher {watcher} has not seen all changes"));
+        }
+        let mut ranges = self.monitor.ranges.values().filter(|range| !range.is_merged);
+        if !self.holders.is_idle() || ranges.any(|range| !range.state.leases().is_empty()) {
+            return Some("a lease has not ended".to_owned());
         }
         let Some((_, leader)) = self.leader() else { return Some("there is no leader".to_owned()) };
         if let Some(range) = self.monitor.range_with_transaction() {

@@ -63,7 +63,8 @@ pub fn timestamp(reply: &Reply) -> Option<Timestamp> {
         | Reply::Session(timestamp) => Some(*timestamp),
         Reply::Hold { id } => Some(Timestamp(*id)),
         // The answer to the write itself has the timestamp.
-        Reply::Settled(_) | Reply::TxnStep(_) | Reply::Done => None,
+        Reply::Settled(_) => None,
+        Reply::Changes(_) | Reply::KeptAlive(_) | Reply::TxnStep(_) | Reply::Done => None,
     }
 }
 

@@ -21,6 +21,7 @@
 //!   rules      invariants of the logs; check: replays the histories by timestamp on a model map
 //!   transaction  the transactions of clients; atomicity: rules of commits over several ranges;
 //!              ambush: faults in the middle of them
+//!   watchers   clients that watch keys; holders: clients that take locks with leases
 //!   tails      the parts of the log that leaders keep for followers that catch up
 //! ```
 
@@ -39,6 +40,7 @@ mod event;
 mod filters;
 mod heal;
 pub mod history;
+mod holders;
 pub(crate) mod host;
 mod inject;
 pub mod model;
@@ -57,6 +59,7 @@ mod snapshot;
 mod splits;
 mod tails;
 mod transaction;
+mod watchers;
 mod workers;
 mod workload;
 pub(crate) mod world;
@@ -70,6 +73,20 @@ use crate::kit::run::{Job, Report, Simulation, guarded};
 use plan::Plan;
 use world::World;
 
+/// Bugs that only show with exact timing, or do no harm that a client could prove. The store's own tests plant them.
+const IN_SCENARIOS: &[Canary] = &[
+    Canary::ClosesUnconfirmed,
+    Canary::ChangesBelowThreshold,
+    Canary::KeepAliveShed,
+    Canary::RefusalNotCounted,
+    Canary::NoGrace,
+    Canary::ExpiryJudgedEarly,
+    Canary::AliveAfterExpiry,
+    Canary::TimersSurviveSnapshot,
+    Canary::ElectionRenews,
+    Canary::ExpiryIgnoresLocks,
+];
+
 /// Whole nodes on simulated hosts.
 #[derive(Debug)]
 pub struct Nodes;
@@ -82,11 +99,21 @@ impl Simulation for Nodes {
     const MOST_SEEDS: u64 = 20_000;
 
     fn canaries() -> Vec<(&'static str, Canary)> {
-        Canary::ALL.iter().map(|canary| (canary.name(), *canary)).collect()
+        Canary::ALL
+            .iter()
+            .filter(|canary| !IN_SCENARIOS.contains(canary))
+            .map(|canary| (canary.name(), *canary))
+            .collect()
     }
 
     fn is_hunted_in(canary: Canary, seed: u64) -> bool {
-        // The bugs are in this order: those of one range, of several, of transactions, and of moves.
+        // The bugs are in this order: those of one range, of several, of transactions, of moves, and of watches and
+        // leases.
+        if canary as usize >= Canary::ClosesUnconfirmed as usize {
+            return Plan::has_watches(seed)
+                && Plan::splits(seed)
+                && (canary != Canary::FloorSurvivesMerge || Plan::moves(seed));
+        }
         if canary as usize >= Canary::RemovedByOldDescription as usize {
             return Plan::moves(seed);
         }
@@ -104,6 +131,7 @@ impl Simulation for Nodes {
         let plan = Plan { faults: job.faults(), ..Plan::draw(job.seed) };
         match guarded(|| World::new(plan, job.seed, Trace::new(job.keep_text))) {
             Ok(mut world) => {
+                world.holders.canary = job.canary;
                 report.violation = guarded(|| world.start().and_then(|()| world.run())).err();
                 world.report(&mut report);
             }

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use store::command::effects::{Body, Effects};
-use store::command::request::{Condition, Operation, Test, Write};
+use store::command::effects::{Body, Change, Effects};
+use store::command::request::{Condition, Content, Event, Operation, Test, Write};
 use store::command::transaction::{Commit, Lock};
-use store::types::Timestamp;
+use store::types::{Bounds, Timestamp, Ttl};
 
 /// New values by key; `None` for a removed key.
 pub type Changes = BTreeMap<Bytes, Option<Bytes>>;
@@ -16,6 +16,8 @@ pub type Changes = BTreeMap<Bytes, Option<Bytes>>;
 #[derive(Debug, Default)]
 pub struct Model {
     keys: BTreeMap<Bytes, BTreeMap<Timestamp, Option<Bytes>>>,
+    /// The TTLs of the versions that have one.
+    ttls: BTreeMap<(Timestamp, Bytes), Ttl>,
     /// All locks that were ever written, by transaction.
     locks: BTreeMap<Timestamp, Vec<Arc<Lock>>>,
     /// The timestamps of the commits over several ranges, by transaction.
@@ -66,19 +68,18 @@ pub fn crosses(write: &Write, boundary: &Bytes) -> bool {
 impl Model {
     /// Returns the changes that a command made. Those of a commit include the other ranges.
     pub fn changes_of(&self, effects: &Effects) -> Changes {
+        self.written_by(effects).into_iter().map(|change| (change.key, change.value)).collect()
+    }
+
+    fn written_by(&self, effects: &Effects) -> Vec<Change> {
         let (written, commit) = match &effects.body {
             Body::Written(written) => (written, None),
             Body::Commit(written, commit) => (written, Some(commit)),
-            _ => return Changes::new(),
+            _ => return Vec::new(),
         };
         let locked =
             commit.into_iter().flat_map(|commit| self.locks_of(commit)).flat_map(|lock| &lock.changes);
-        written
-            .changes
-            .iter()
-            .chain(locked)
-            .map(|change| (change.key.clone(), change.value.clone()))
-            .collect()
+        written.changes.iter().chain(locked).cloned().collect()
     }
 
     /// Returns the locks of a commit, without those that late duplicates have written.
@@ -102,7 +103,8 @@ impl Model {
 
     /// Adds an applied command. A commit has to come after its locks.
     pub fn add(&mut self, effects: Effects) {
-        for (key, value) in self.changes_of(&effects) {
+        for Change { key, value, ttl } in self.written_by(&effects) {
+            self.ttls.extend(ttl.map(|ttl| ((effects.timestamp, key.clone()), ttl)));
             self.keys.entry(key).or_default().insert(effects.timestamp, value);
         }
         match &effects.body {
@@ -123,6 +125,27 @@ impl Model {
     pub fn get(&self, key: &[u8], at: Timestamp) -> Option<(Timestamp, &Bytes)> {
         let (version, value) = self.keys.get(key)?.range(..=at).next_back()?;
         Some((*version, value.as_ref()?))
+    }
+
+    /// Returns the TTL of a version.
+    pub fn ttl(&self, key: &Bytes, version: Timestamp) -> Option<Ttl> {
+        self.ttls.get(&(version, key.clone())).copied()
+    }
+
+    /// Returns the changes in a span above `after` and up to `until`, as a watch has to deliver them.
+    pub fn events(&self, keys: &Bounds, after: Timestamp, until: Timestamp) -> Vec<Event> {
+        let mut events = Vec::new();
+        for (key, versions) in self.keys.iter().filter(|(key, _)| within(key, &keys.start, &keys.end)) {
+            for (&version, value) in
+                versions.range(after.next()..).take_while(|(version, _)| **version <= until)
+            {
+                let ttl = self.ttl(key, version);
+                let content = value.clone().map_or(Content::Deleted, |value| Content::Value { value, ttl });
+                events.push(Event { key: key.clone(), version, content });
+            }
+        }
+        events.sort_by_key(|event| event.version);
+        events
     }
 
     /// Returns the first version after `at` of each key in a span.
@@ -163,7 +186,7 @@ impl Model {
         let mut changes = Changes::new();
         for operation in operations {
             match operation {
-                Operation::Put { key, value } => {
+                Operation::Put { key, value } | Operation::PutWithTtl { key, value, .. } => {
                     changes.insert(key.clone(), Some(value.clone()));
                 }
                 Operation::Delete { key } if self.get(key, before).is_some() => {

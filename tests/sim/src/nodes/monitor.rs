@@ -12,7 +12,7 @@ use store::range::{Descriptor, RangeKind, RangeState, apply, state_hash};
 use store::replica::Settings;
 use store::storage::engine::Engine;
 use store::storage::memory::{MemoryEngine, MemoryView};
-use store::types::{FIRST_RANGE, Place};
+use store::types::{FIRST_RANGE, Place, Timestamp};
 
 use super::arranger::Turn;
 use super::atomicity::Promises;
@@ -27,6 +27,8 @@ pub struct Monitor {
     pub rules: Rules,
     /// All versions ever written.
     pub model: Model,
+    /// The time at which each command was first applied by any host.
+    pub applied_at: BTreeMap<Timestamp, u64>,
     /// The references of all ranges.
     pub ranges: BTreeMap<RangeId, Reference>,
     /// The locks that were written or committed since faults were last aimed at them.
@@ -148,6 +150,7 @@ impl Monitor {
         Ok(Self {
             rules: Rules::new(settings.session_expiry, &settings.limits, settings.retention),
             model: Model::default(),
+            applied_at: BTreeMap::new(),
             fresh_locks: Vec::new(),
             turns: Vec::new(),
             shown: BTreeSet::new(),
@@ -235,6 +238,7 @@ impl Monitor {
                     Body::Commit(_, commit) => self.fresh_locks.extend(self.model.locks_of(commit).cloned()),
                     _ => {}
                 }
+                self.applied_at.insert(effects.timestamp, now);
                 self.model.add(effects);
             }
             Payload::Configuration(members) => {

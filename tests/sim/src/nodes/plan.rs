@@ -6,8 +6,9 @@ use std::time::Duration;
 use store::command::request::Limits;
 use store::replica::{Compaction, Settings};
 use store::types::ClusterVersion;
-use store::{snapshot, snapshot_worker};
+use store::{snapshot, snapshot_worker, watch};
 
+use super::watchers;
 use crate::kit::fault::{self, Blow, Fault, FaultKind, RangeFault};
 use crate::kit::{Rng, Weather, core_settings};
 
@@ -48,6 +49,12 @@ pub struct Plan {
     pub self_flush: u64,
     /// Number of clients.
     pub clients: usize,
+    /// Number of clients that watch keys.
+    pub watchers: usize,
+    /// The settings of the nodes that serve them.
+    pub watches: watch::Settings,
+    /// Number of clients that take locks.
+    pub holders: usize,
     /// Number of keys in use.
     pub keys: usize,
     /// Share of reads among the requests, in parts per thousand.
@@ -111,6 +118,12 @@ impl Plan {
         Plan::splits(seed) && seed % 8 >= 4
     }
 
+    /// Returns whether a seed has watches and leases, if its cluster version allows them.
+    #[must_use]
+    pub fn has_watches(seed: u64) -> bool {
+        seed % 16 >= 8
+    }
+
     /// Draws the plan of `seed`.
     #[must_use]
     pub fn draw(seed: u64) -> Plan {
@@ -160,6 +173,12 @@ impl Plan {
             plan.admit_all_clients();
         }
         plan.cuts_link = plan.splits && plan.settings.supported >= ClusterVersion::TRANSACTIONS && rng.coin();
+        if Plan::has_watches(seed)
+            && plan.settings.supported >= ClusterVersion::LEASES
+            && !plan.is_overloaded()
+        {
+            plan.add_watches(&mut Rng::new(seed, 18));
+        }
         plan
     }
 
@@ -174,6 +193,17 @@ impl Plan {
         let raft = Arc::make_mut(&mut self.settings.raft);
         raft.pending_reads = raft.pending_reads.max(self.clients);
         self.settings.waiting = self.settings.waiting.max(self.clients);
+    }
+
+    fn add_watches(&mut self, rng: &mut Rng) {
+        (self.watchers, self.holders) = (rng.range(1, 3) as usize, rng.pick(&[0, 2, 3]));
+        self.watches = watchers::settings(self, rng);
+        self.settings.recent_bytes = rng.pick(&[0, 1_000, 1 << 20, 1 << 20]);
+        self.settings.limits.shortest_ttl_millis = (2 * self.election / MILLI) as u32;
+        // Their requests come on top of those of the other clients.
+        let more = 4 * (self.watchers + self.holders);
+        Arc::make_mut(&mut self.settings.raft).pending_reads += more;
+        self.settings.waiting += more;
     }
 
     fn add_moves(&mut self, rng: &mut Rng) {
@@ -278,6 +308,9 @@ impl Plan {
             flush: rng.pick(&[100_000, 5 * MILLI, election / 2]),
             self_flush: rng.pick(&[0, 2, 20, 100]),
             clients: rng.range(3, 6) as usize,
+            watchers: 0,
+            watches: watch::Settings::default(),
+            holders: 0,
             keys: rng.range(2, 8) as usize,
             reads: rng.pick(&[200, 400, 600]),
             transactions: 0,

@@ -56,7 +56,7 @@ pub struct Rules {
 }
 
 /// Returns the time that has certainly elapsed on every clock when one of them has measured `time`.
-fn at_least(time: Duration) -> u64 {
+pub(super) fn at_least(time: Duration) -> u64 {
     let nanos = time.as_nanos() as u64;
     nanos - nanos / 20
 }
@@ -163,6 +163,7 @@ impl Rules {
             | Body::Conflict(_)
             | Body::GivenUp(_)
             | Body::ForgetSessions(_)
+            | Body::KeepAlive(_)
             | Body::Pin(_)
             | Body::Merge(_)
             | Body::Lock(_)
@@ -267,6 +268,7 @@ impl Rules {
                 return broken("a command is in the right kind of range", format!("{:?}", effects.body));
             }
             Body::Tick
+            | Body::KeepAlive(_)
             | Body::Written(_)
             | Body::ConditionFailed(_)
             | Body::Conflict(_)

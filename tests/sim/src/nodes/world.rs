@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use raft::{Change, ClusterId, LogIndex, NodeId, RangeId, RoleKind, Status, Term};
-use store::command::request::Token;
+use store::command::request::{RequestError, Token};
 use store::replica::ReplicaStatus;
 use store::store::AdminRequest;
 use store::types::{FIRST_RANGE, Timestamp};
@@ -18,6 +18,7 @@ use super::event::Event;
 use super::filters::Filter;
 use super::heal::Healing;
 use super::history::Done;
+use super::holders::Holders;
 use super::host::{Disk, Host};
 use super::monitor::Monitor;
 use super::operator::Operator;
@@ -26,6 +27,7 @@ use super::plan::Plan;
 use super::probes::Probes;
 use super::splits::Splits;
 use super::tails::Tails;
+use super::watchers::Watchers;
 use crate::kit::run::Report;
 use crate::kit::{Clock, Network, Queue, Streams, Trace, Violation, fault, random_disk};
 
@@ -43,6 +45,8 @@ pub struct World {
     pub(crate) hosts: Vec<Host>,
     pub(crate) address: BTreeMap<NodeId, usize>,
     pub(crate) clients: Vec<Client>,
+    pub(crate) watchers: Watchers,
+    pub(crate) holders: Holders,
     /// The client that waits for each token.
     pub(crate) waiting: BTreeMap<u64, usize>,
     pub(crate) operator: Operator,
@@ -94,6 +98,8 @@ impl World {
         Ok(World {
             net: Network::new(plan.hosts, plan.weather),
             clients: Client::all(&plan, &mut rng.client),
+            watchers: Watchers::new(&plan),
+            holders: Holders::new(&plan),
             operator: Operator::new(plan.voters, plan.learners),
             outside: None,
             cluster: ClusterId(u128::from(rng.identity.next())),
@@ -157,6 +163,10 @@ impl World {
             let at = self.plan.election / 2 + self.rng.client.below(self.plan.election);
             self.queue.push(at, Event::Wake { client });
         }
+        let watchers = (0..self.plan.watchers).map(|watcher| Event::ReadWatch { watcher });
+        for event in watchers.chain((0..self.plan.holders).map(|holder| Event::HoldLock { holder })) {
+            self.queue.push(self.plan.election + self.rng.client.below(self.plan.election), event);
+        }
         for (number, fault) in self.plan.faults.iter().enumerate() {
             self.queue.push(fault.at, Event::Fault(number));
         }
@@ -201,6 +211,8 @@ impl World {
         let (model, limits) = (&self.monitor.model, &self.plan.settings.limits);
         self.checked = Check { failures_recorded: true, history: &self.history, model, limits }.run()?;
         self.monitor.check_commits()?;
+        self.watchers.check(model)?;
+        self.holders.check(&self.monitor)?;
         self.check_gets()
     }
 
@@ -243,6 +255,16 @@ impl World {
             Event::Request { host, token, request } => self.request(host, token, *request),
             Event::Reply { token, answer } => self.reply(token, *answer),
             Event::GiveUp { client, token } => self.give_up(client, token),
+            Event::ReadWatch { watcher } => self.read_watch(watcher),
+            Event::TickWatches { node } => {
+                self.tick_watches(node);
+                Ok(())
+            }
+            Event::HoldLock { holder } => {
+                self.hold_lock(holder);
+                Ok(())
+            }
+            Event::Lost { token } => self.answered_once(token, &Err(RequestError::NoLeader)).map(drop),
             Event::Fault(number) => self.inject(number),
             Event::Split { key } => self.split(key),
             Event::Unpin { key } => self.unpin(key),

@@ -64,9 +64,9 @@ pub fn decode(bytes: &Bytes) -> Result<Effects, DecodeError> {
         found => return Err(DecodeError::NewerFormat { found }),
     }
     let found = reader.byte()?;
-    let kind = found & !kind::ANCHORED;
+    let kind = found & !(kind::ANCHORED | kind::LEASED);
     let (epoch, timestamp) = (reader.number()?, reader.timestamp()?);
-    let body = match kind {
+    let mut body = match kind {
         kind::TICK => Body::Tick,
         kind::WRITTEN => {
             let deleted = reader.number()?;
@@ -135,9 +135,13 @@ pub fn decode(bytes: &Bytes) -> Result<Effects, DecodeError> {
             Body::Resolve { transaction: reader.timestamp()?, committed: reader.optional_timestamp()? }
         }
         kind::FORGET_COMMITS => Body::ForgetCommits(reader.list(Reader::timestamp)?),
+        kind::KEEP_ALIVE => Body::KeepAlive(reader.list(Reader::sized)?),
         _ => return Err(DecodeError::NewerKind { found }),
     };
-    let anchor = (found != kind).then(|| reader.sized()).transpose()?;
+    let anchor = (found & kind::ANCHORED != 0).then(|| reader.sized()).transpose()?;
+    if found & kind::LEASED != 0 {
+        reader.ttls(body.changes_mut())?;
+    }
     reader.end()?;
     Ok(Effects { epoch, timestamp, body, anchor })
 }
@@ -187,13 +191,26 @@ impl Reader<'_> {
         let room = count.min(self.remaining() / size_of::<Change>() + 1);
         let mut changes: Vec<Change> = Vec::with_capacity(room);
         for _ in 0..count {
-            let change = Change { key: self.sized()?, value: self.optional()? };
+            let change = Change::new(self.sized()?, self.optional()?);
             if changes.last().is_some_and(|last| last.key >= change.key) {
                 return Err(Malformed::NotCanonical { what: "the keys of the changes do not rise" });
             }
             changes.push(change);
         }
         Ok(changes)
+    }
+
+    /// Reads the TTLs of changes that have at least one.
+    pub(crate) fn ttls(&mut self, changes: &mut [Change]) -> Result<(), Malformed> {
+        let wrong = Malformed::NotCanonical { what: "the TTLs do not fit the changes" };
+        let ttls = self.list(|from| Ok((from.small_number()? as usize, from.ttl()?)))?;
+        if ttls.is_empty() || !ttls.is_sorted_by(|a, b| a.0 < b.0) {
+            return Err(wrong);
+        }
+        for (at, ttl) in ttls {
+            changes.get_mut(at).filter(|change| change.value.is_some()).ok_or(wrong)?.ttl = Some(ttl);
+        }
+        Ok(())
     }
 
     fn condition_failed(&mut self, record: Record) -> Result<ConditionFailed, Malformed> {

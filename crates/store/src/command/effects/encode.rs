@@ -29,7 +29,9 @@ pub fn encode(effects: &Effects) -> Bytes {
 fn write(effects: &Effects, out: &mut impl Sink) {
     let mut writer = Writer::new(out);
     writer.byte(FORMAT);
-    writer.byte(kind_of(&effects.body) | effects.anchor.as_ref().map_or(0, |_| kind::ANCHORED));
+    let anchored = effects.anchor.as_ref().map_or(0, |_| kind::ANCHORED);
+    let leased = if effects.body.has_ttls() { kind::LEASED } else { 0 };
+    writer.byte(kind_of(&effects.body) | anchored | leased);
     writer.number(effects.epoch);
     writer.timestamp(effects.timestamp);
     match &effects.body {
@@ -50,6 +52,7 @@ fn write(effects: &Effects, out: &mut impl Sink) {
             writer.timestamp(conflict.version);
             writer.sized(&conflict.key);
         }
+        Body::KeepAlive(keys) => writer.list(keys, |out, key| out.sized(key)),
         Body::Lock(lock) => writer.lock(lock),
         Body::Commit(written, commit) => {
             writer.number(written.deleted);
@@ -87,6 +90,7 @@ fn write(effects: &Effects, out: &mut impl Sink) {
     if let Some(anchor) = &effects.anchor {
         writer.sized(anchor);
     }
+    writer.ttls(effects.body.changes());
 }
 
 fn kind_of(body: &Body) -> u8 {
@@ -122,6 +126,7 @@ fn kind_of(body: &Body) -> u8 {
         Body::Commit(..) => kind::COMMIT,
         Body::Resolve { .. } => kind::RESOLVE,
         Body::ForgetCommits(_) => kind::FORGET_COMMITS,
+        Body::KeepAlive(_) => kind::KEEP_ALIVE,
     }
 }
 
@@ -185,6 +190,17 @@ impl<S: Sink> Writer<'_, S> {
             writer.sized(&change.key);
             writer.optional(change.value.as_deref());
         });
+    }
+
+    /// Writes the TTLs of changes, or nothing if they have none.
+    pub(crate) fn ttls(&mut self, changes: &[Change]) {
+        let ttls: Vec<_> = changes.iter().enumerate().filter_map(|(at, of)| Some((at, of.ttl?))).collect();
+        if !ttls.is_empty() {
+            self.list(&ttls, |writer, (at, ttl)| {
+                writer.count(*at);
+                writer.number(ttl.millis().into());
+            });
+        }
     }
 
     fn condition_failed(&mut self, failed: &ConditionFailed) {

@@ -2,9 +2,10 @@
 //! replica.
 //!
 //! ```text
-//! entry    = FORMAT kind epoch timestamp body [anchor] crc
+//! entry    = FORMAT kind epoch timestamp body [anchor] [ttls] crc
 //! written  = deleted recorded [record] count change*    the keys of the changes rise strictly
 //! change   = length key value
+//! ttls     = count (index milliseconds)*                 of the changes that have one, by rising index
 //! failed   = record index version value
 //! conflict = record index version key
 //! given-up = record
@@ -80,6 +81,9 @@ mod kind {
     pub const MERGE: u8 = 30;
     /// [`SPLIT`] with a pinned child.
     pub const PINNED_SPLIT: u8 = 31;
+    pub const KEEP_ALIVE: u8 = 32;
+    /// Added to a kind if some of its changes have a TTL.
+    pub const LEASED: u8 = 0x40;
     /// Added to a kind if an anchor follows the body.
     pub const ANCHORED: u8 = 0x80;
 }

@@ -9,7 +9,7 @@ use crate::command::directory::Description;
 use crate::command::layout::Layout;
 use crate::command::request::WriteOutcome;
 use crate::command::transaction::{Commit, Lock};
-use crate::types::{ClusterVersion, Owner, Timestamp};
+use crate::types::{ClusterVersion, Owner, Timestamp, Ttl};
 
 /// The effects of one command.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -118,6 +118,8 @@ pub enum Body {
     },
     /// Drops the records of transactions that have no locks left.
     ForgetCommits(Vec<Timestamp>),
+    /// Renews the leases on these keys. It changes nothing but the timers of the replicas.
+    KeepAlive(Vec<Bytes>),
 }
 
 /// A key that has changed since it was read.
@@ -210,6 +212,16 @@ pub struct Change {
     pub key: Bytes,
     /// Its value; `None` deletes the key.
     pub value: Option<Bytes>,
+    /// The TTL of the lease that begins with the value, if one does.
+    pub ttl: Option<Ttl>,
+}
+
+impl Change {
+    /// Returns a change that begins no lease.
+    #[must_use]
+    pub fn new(key: Bytes, value: Option<Bytes>) -> Self {
+        Self { key, value, ttl: None }
+    }
 }
 
 /// A condition that did not hold in the state directly before the entry.
@@ -248,6 +260,27 @@ impl Body {
     pub fn is_reshaping(&self) -> bool {
         matches!(self, Body::Split(_) | Body::Merge(_))
     }
+
+    /// Returns the changes that it makes or locks.
+    pub(super) fn changes(&self) -> &[Change] {
+        match self {
+            Body::Written(written) | Body::Commit(written, _) => &written.changes,
+            Body::Lock(lock) => &lock.changes,
+            _ => &[],
+        }
+    }
+
+    pub(super) fn changes_mut(&mut self) -> &mut [Change] {
+        match self {
+            Body::Written(written) | Body::Commit(written, _) => &mut written.changes,
+            Body::Lock(lock) => &mut Arc::make_mut(lock).changes,
+            _ => &mut [],
+        }
+    }
+
+    pub(crate) fn has_ttls(&self) -> bool {
+        self.changes().iter().any(|change| change.ttl.is_some())
+    }
 }
 
 impl Effects {
@@ -255,6 +288,8 @@ impl Effects {
     #[must_use]
     pub fn needed_version(&self) -> ClusterVersion {
         match self.body {
+            _ if self.body.has_ttls() => ClusterVersion::LEASES,
+            Body::KeepAlive(_) => ClusterVersion::LEASES,
             Body::Conflict(_)
             | Body::Lock(_)
             | Body::Commit(..)

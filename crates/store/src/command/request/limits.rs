@@ -30,6 +30,14 @@ pub struct Limits {
     pub holds: usize,
     /// The maximum duration of a hold in milliseconds.
     pub hold_millis: u64,
+    /// The maximum number of leases in one range.
+    pub leases: usize,
+    /// The memory for all leases of a node. Beyond it, the ranges that it leads refuse puts with a TTL.
+    pub lease_bytes: usize,
+    /// The minimum TTL in milliseconds. A lease has to outlast the failure of a leader.
+    pub shortest_ttl_millis: u32,
+    /// The maximum TTL in milliseconds.
+    pub longest_ttl_millis: u32,
 }
 
 impl Default for Limits {
@@ -48,6 +56,10 @@ impl Default for Limits {
             sessions: 10_000,
             holds: 100,
             hold_millis: 24 * 60 * 60 * 1_000,
+            leases: 100_000,
+            lease_bytes: 128 << 20,
+            shortest_ttl_millis: 2_000,
+            longest_ttl_millis: 24 * 60 * 60 * 1_000,
         }
     }
 }

@@ -1,5 +1,6 @@
 //! Requests to a range, and the replies to them. `node` converts them from and to protobuf.
 
+mod changes;
 mod error;
 pub(crate) mod limited;
 mod limits;
@@ -8,6 +9,8 @@ mod read;
 mod requester;
 mod write;
 
+pub(crate) use changes::check_span;
+pub use changes::{Changes, ChangesPage, Content, Event, LONGEST_WAIT};
 pub use error::RequestError;
 pub use limits::Limits;
 pub use read::{Consistency, Page, Query, Read, Row, Scan, Versioned};
@@ -21,7 +24,7 @@ use raft::{LogIndex, Time};
 
 use crate::command::layout::LayoutChange;
 use crate::command::transaction::{Access, Message, Priority, TxnStep};
-use crate::types::Timestamp;
+use crate::types::{Timestamp, Ttl};
 
 /// The caller's name for a request; it comes back with the reply.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -39,6 +42,8 @@ pub enum Request {
     Write(Write),
     /// Read keys.
     Read(Read),
+    /// Renew a lease.
+    KeepAlive(LeaseId),
     /// Return a timestamp at which every acknowledged write is visible.
     Begin,
     /// Make younger transactions and other writes wait for some keys, until this transaction has tried to commit. A claim
@@ -105,6 +110,15 @@ pub enum Request {
         /// The new policy, which the store does not interpret.
         content: Bytes,
     },
+}
+
+/// Names a lease, which is a key that was put with a TTL.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct LeaseId {
+    /// The key.
+    pub key: Bytes,
+    /// The version that the put gave it.
+    pub version: Timestamp,
 }
 
 impl Request {
@@ -186,6 +200,10 @@ pub enum Reply {
         /// The page.
         page: Page,
     },
+    /// A page of changes was read.
+    Changes(ChangesPage),
+    /// The TTL for which a lease was renewed. `None` if the lease has ended.
+    KeptAlive(Option<Ttl>),
     /// The timestamp at which a transaction can read.
     Begun(Timestamp),
     /// Keys were claimed.
@@ -218,9 +236,11 @@ impl Reply {
             | Reply::Settled(Some(WriteOutcome::ConditionFailed { value, .. })) => {
                 value.as_ref().map_or(0, Bytes::len)
             }
+            Reply::Changes(page) => page.events.iter().map(Event::size).sum(),
             Reply::TxnStep(step) => step.size(),
             Reply::Write(_)
             | Reply::Settled(_)
+            | Reply::KeptAlive(_)
             | Reply::Begun(_)
             | Reply::Claimed { .. }
             | Reply::Session(_)

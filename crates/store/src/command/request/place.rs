@@ -11,6 +11,7 @@ impl Query {
             Query::Get { key } => Place::at(key),
             Query::Scan(scan) if scan.reverse => Place::before(&scan.end),
             Query::Scan(scan) => Place::at(&scan.start),
+            Query::Changes(changes) => Place::at(&changes.keys.start),
         }
     }
 }
@@ -19,6 +20,7 @@ impl Operation {
     /// Returns its key, or the start of its keys.
     pub(crate) fn key(&self) -> &[u8] {
         let (Operation::Put { key, .. }
+        | Operation::PutWithTtl { key, .. }
         | Operation::Delete { key }
         | Operation::DeleteRange { start: key, .. }) = self;
         key
@@ -46,6 +48,7 @@ impl Request {
             Request::Split { key } | Request::Unpin { key } | Request::ReleaseClaims { key, .. } => {
                 Some(Place::at(key))
             }
+            Request::KeepAlive(lease) => Some(Place::at(&lease.key)),
             Request::Claim { access, .. } => Some(Place::at(&access.keys.start)),
             Request::TxnStep(message) => Some(Place::at(&message.to)),
             Request::Begin

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use crate::types::Timestamp;
+use super::Changes;
+use crate::types::{Timestamp, Ttl};
 
 /// A read of one key or of a page of keys.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -25,6 +26,8 @@ pub enum Query {
     },
     /// A page of keys.
     Scan(Scan),
+    /// A page of changes.
+    Changes(Changes),
 }
 
 /// How fresh the state that is read has to be.
@@ -62,6 +65,8 @@ pub struct Versioned {
     pub value: Bytes,
     /// When it was written.
     pub version: Timestamp,
+    /// The TTL, if the key is a lease.
+    pub ttl: Option<Ttl>,
 }
 
 /// A row of a page.
@@ -73,6 +78,8 @@ pub struct Row {
     pub value: Bytes,
     /// When it was written.
     pub version: Timestamp,
+    /// The TTL, if the key is a lease.
+    pub ttl: Option<Ttl>,
 }
 
 /// The result of a scan.

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use crate::command::transaction::Priority;
-use crate::types::Timestamp;
+use crate::types::{Timestamp, Ttl};
 
 /// One attempt at a numbered write of a session.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -55,6 +55,15 @@ pub enum Operation {
         /// Its new value.
         value: Bytes,
     },
+    /// Sets a key, and begins a lease: the key is deleted unless it is kept alive or written again in time.
+    PutWithTtl {
+        /// The key.
+        key: Bytes,
+        /// Its new value.
+        value: Bytes,
+        /// How long it lives.
+        ttl: Ttl,
+    },
     /// Deletes a key, whether or not it exists.
     Delete {
         /// The key.
@@ -92,7 +101,9 @@ impl Write {
             Test::Exists | Test::Absent | Test::VersionIs(_) | Test::Unchanged { .. } => key.len(),
         });
         let changed = self.operations.iter().map(|operation| match operation {
-            Operation::Put { key, value } => key.len() + value.len(),
+            Operation::Put { key, value } | Operation::PutWithTtl { key, value, .. } => {
+                key.len() + value.len()
+            }
             Operation::Delete { key } => key.len(),
             Operation::DeleteRange { start, end } => start.len() + end.len(),
         });
@@ -110,7 +121,9 @@ impl Write {
     }
 
     pub(crate) fn has_puts(&self) -> bool {
-        self.operations.iter().any(|operation| matches!(operation, Operation::Put { .. }))
+        self.operations
+            .iter()
+            .any(|operation| matches!(operation, Operation::Put { .. } | Operation::PutWithTtl { .. }))
     }
 }
 

@@ -80,7 +80,9 @@ impl Operation {
     #[must_use]
     pub fn keys(&self) -> Keys {
         match self {
-            Operation::Put { key, .. } | Operation::Delete { key } => Keys { start: key.clone(), end: None },
+            Operation::Put { key, .. } | Operation::PutWithTtl { key, .. } | Operation::Delete { key } => {
+                Keys { start: key.clone(), end: None }
+            }
             Operation::DeleteRange { start, end } => Keys { start: start.clone(), end: Some(end.clone()) },
         }
     }

@@ -42,6 +42,7 @@ const UNCHANGED: u8 = 5;
 const PUT: u8 = 1;
 const DELETE: u8 = 2;
 const DELETE_RANGE: u8 = 3;
+const PUT_WITH_TTL: u8 = 4;
 
 impl<S: Sink> Writer<'_, S> {
     pub(crate) fn lock(&mut self, lock: &Lock) {
@@ -144,6 +145,11 @@ impl<S: Sink> Writer<'_, S> {
             Operation::Put { value, .. } => {
                 self.byte(PUT);
                 self.sized(value);
+            }
+            Operation::PutWithTtl { value, ttl, .. } => {
+                self.byte(PUT_WITH_TTL);
+                self.sized(value);
+                self.number(ttl.millis().into());
             }
             Operation::Delete { .. } => self.byte(DELETE),
             Operation::DeleteRange { end, .. } => {
@@ -262,6 +268,7 @@ impl Reader<'_> {
         let key = self.sized()?;
         match self.byte()? {
             PUT => Ok(Operation::Put { key, value: self.sized()? }),
+            PUT_WITH_TTL => Ok(Operation::PutWithTtl { key, value: self.sized()?, ttl: self.ttl()? }),
             DELETE => Ok(Operation::Delete { key }),
             DELETE_RANGE => Ok(Operation::DeleteRange { start: key, end: self.sized()? }),
             found => Err(Malformed::UnknownFlag { found }),
@@ -296,7 +303,7 @@ mod tests {
     use bytes::Bytes;
 
     use super::*;
-    use crate::types::Timestamp;
+    use crate::types::{Timestamp, Ttl};
 
     fn steps() -> Vec<TxnStep> {
         let (key, timestamp, other) = (|| Bytes::from("key"), Timestamp(3), Timestamp(1 << 60));
@@ -311,6 +318,7 @@ mod tests {
         let conditions = tests.map(|test| Condition { key: key(), test }).to_vec();
         let operations = vec![
             Operation::Put { key: key(), value: "v".into() },
+            Operation::PutWithTtl { key: key(), value: "v".into(), ttl: Ttl::from_millis(300).unwrap() },
             Operation::Delete { key: key() },
             Operation::DeleteRange { start: key(), end: "z".into() },
         ];

@@ -49,6 +49,7 @@ impl<E: Engine> Evaluator<'_, E> {
                 ("hold", self.overlay.holds(self.state).get(id).map(|hold| hold.owner))
             }
             Request::Read(_)
+            | Request::KeepAlive(_)
             | Request::Begin
             | Request::Claim { .. }
             | Request::ReleaseClaims { .. }

@@ -91,7 +91,7 @@ impl Removal<'_> {
     fn take(&mut self, key: Option<Bytes>) -> ControlFlow<()> {
         if let Some(key) = key {
             self.bytes += key.len();
-            self.changes.push(Change { key, value: None });
+            self.changes.push(Change::new(key, None));
         }
         if self.check().is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
     }

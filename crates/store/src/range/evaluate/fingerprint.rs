@@ -21,6 +21,9 @@ pub(super) fn fingerprint(conditions: &[Condition], operations: &[Operation]) ->
     });
     let operations = operations.iter().map(|operation| match operation {
         Operation::Put { key, value } => part(4, key, value),
+        Operation::PutWithTtl { key, value, ttl } => {
+            part(9, key, &[&ttl.millis().to_le_bytes(), &value[..]].concat())
+        }
         Operation::Delete { key } => part(5, key, &[]),
         Operation::DeleteRange { start, end } => part(6, start, end),
     });

@@ -67,8 +67,8 @@ impl<'a, E: Engine> Lookup<'a, E> {
     pub(super) fn get(&mut self, key: &[u8]) -> Result<Option<Versioned>, StateError> {
         let Some(pending) = self.overlay.key(key) else { return read::newest(self.view(), key) };
         self.saw(pending.index, pending.version);
-        let version = pending.version;
-        Ok(pending.value.clone().map(|value| Versioned { value, version }))
+        let (version, ttl) = (pending.version, pending.ttl);
+        Ok(pending.value.clone().map(|value| Versioned { value, version, ttl }))
     }
 
     /// Returns whether a key has a value. Only for writes that are proposed, because the lookup is not tracked.

@@ -8,6 +8,7 @@ mod conditions;
 mod delete_range;
 mod fingerprint;
 mod layout;
+mod lease;
 mod lookup;
 mod operations;
 mod prescan;
@@ -202,7 +203,7 @@ impl<E: Engine> Evaluator<'_, E> {
     }
 
     /// Checks that all members support a version. An idle user range may not have noted that in its own log yet.
-    fn check_version(&self, needed: ClusterVersion) -> Result<(), RequestError> {
+    pub(crate) fn check_version(&self, needed: ClusterVersion) -> Result<(), RequestError> {
         let present = self
             .system
             .into_iter()

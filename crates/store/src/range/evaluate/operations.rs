@@ -48,11 +48,17 @@ impl<E: Engine> Evaluator<'_, E> {
             match operation {
                 Operation::Put { key, value } => {
                     request += self.check_key(&key)? + self.check_value(&value)?;
-                    singles.push(Change { key, value: Some(value) });
+                    singles.push(Change::new(key, Some(value)));
+                }
+                Operation::PutWithTtl { key, value, ttl } => {
+                    request += self.check_key(&key)? + self.check_value(&value)?;
+                    self.check_ttl(ttl)?;
+                    let ttl = Some(ttl).filter(|_| !planted(Canary::TtlDropped));
+                    singles.push(Change { key, value: Some(value), ttl });
                 }
                 Operation::Delete { key } => {
                     request += self.check_key(&key)?;
-                    singles.push(Change { key, value: None });
+                    singles.push(Change::new(key, None));
                 }
                 Operation::DeleteRange { start, end } => {
                     request += self.check_range(&start, &end)?;
@@ -73,7 +79,7 @@ impl<E: Engine> Evaluator<'_, E> {
         Ok(Plan { singles, ranges })
     }
 
-    pub(super) fn check_key(&self, key: &Bytes) -> Result<usize, RangeError> {
+    pub(crate) fn check_key(&self, key: &Bytes) -> Result<usize, RangeError> {
         if key.is_empty() {
             return Err(invalid("a key is empty: keys have at least one byte"));
         }
@@ -108,6 +114,7 @@ impl<E: Engine> Evaluator<'_, E> {
     /// Returns the changes by key. Only keys that have a value get a tombstone; others need none.
     pub(super) fn changes(&self, plan: Plan, lookup: &Lookup<'_, E>) -> Result<Vec<Change>, RangeError> {
         let Plan { singles, ranges } = plan;
+        self.check_room_for_leases(&singles)?;
         if ranges.is_empty() && singles.iter().all(|change| change.value.is_some()) {
             return Ok(singles);
         }

@@ -93,7 +93,7 @@ impl Prescan {
     /// Returns whether a write reads more than a few keys.
     pub(super) fn is_worth_it(write: &Write) -> bool {
         let looks = write.operations.iter().map(|operation| match operation {
-            Operation::Put { .. } => 0,
+            Operation::Put { .. } | Operation::PutWithTtl { .. } => 0,
             Operation::Delete { .. } => 1,
             Operation::DeleteRange { .. } => FEW + 1,
         });

@@ -31,6 +31,11 @@ impl ReadBudget {
         Self { keys, bytes: usize::MAX, effort: 0 }
     }
 
+    /// Starts a scan over with the budget of [`ReadBudget::of_scan`]. The cost so far still counts.
+    pub(crate) fn renew(&mut self, keys: usize) {
+        *self = Self { effort: self.effort, ..Self::of_scan(keys) };
+    }
+
     /// Takes another key from the budget. Returns false if the budget is used up.
     pub(crate) fn takes_key(&mut self) -> bool {
         let takes = self.keys > 0 && self.bytes > 0;
@@ -39,6 +44,10 @@ impl ReadBudget {
             self.effort += 1;
         }
         takes
+    }
+
+    pub(crate) fn is_out_of_bytes(&self) -> bool {
+        self.bytes == 0
     }
 
     /// Counts a version that was read, whose value has this many bytes.

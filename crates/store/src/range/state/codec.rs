@@ -11,6 +11,8 @@
 //!            | REQUEST request CONFLICT timestamp index version key
 //!            | GIVEN-UP
 //! hold       = timestamp expires [owner]
+//! lease      = version ttl
+//! locked     = lock [ttls]
 //! policy     = version content
 //! term       = number
 //! ceiling    = timestamp next-range
@@ -24,7 +26,7 @@
 use bytes::Bytes;
 use raft::{LogIndex, RangeId, Term};
 
-use super::{Applied, Descriptor, Hold, Merging, Policy, RangeKind, Recorded, Session, SplitOrigin};
+use super::{Applied, Descriptor, Hold, Lease, Merging, Policy, RangeKind, Recorded, Session, SplitOrigin};
 use crate::command::directory::Description;
 use crate::command::effects::{Ceiling, Fingerprint};
 use crate::command::layout::Layout;
@@ -339,11 +341,31 @@ pub(crate) fn decode_description(what: Local, value: &Bytes) -> Result<Descripti
 }
 
 pub(crate) fn encode_lock(lock: &Lock) -> Bytes {
-    encoded(lock.size(), |out| out.lock(lock))
+    encoded(lock.size(), |out| {
+        out.lock(lock);
+        out.ttls(&lock.changes);
+    })
 }
 
 pub(crate) fn decode_lock(what: Local, value: &Bytes) -> Result<Lock, StateError> {
-    decoded(what, value, |from| from.lock())
+    decoded(what, value, |from| {
+        let mut lock = from.lock()?;
+        if from.remaining() > 0 {
+            from.ttls(&mut lock.changes)?;
+        }
+        Ok(lock)
+    })
+}
+
+pub(crate) fn encode_lease(lease: Lease) -> Bytes {
+    encoded(13, |out| {
+        out.timestamp(lease.version);
+        out.number(lease.ttl.millis().into());
+    })
+}
+
+pub(crate) fn decode_lease(value: &Bytes) -> Result<Lease, StateError> {
+    decoded(Local::Leases, value, |from| Ok(Lease { version: from.timestamp()?, ttl: from.ttl()? }))
 }
 
 pub(crate) fn encode_commit(commit: &Commit) -> Bytes {

@@ -6,7 +6,7 @@ use raft::RangeId;
 use super::{RangeState, Recorded, codec};
 use crate::range::StateError;
 use crate::storage::engine::{Cursor, View};
-use crate::storage::key::{Local, decode_local, local, local_span};
+use crate::storage::key::{Local, decode_local, leased_key, local, local_span};
 use crate::types::codec::Malformed;
 use crate::types::{ClusterVersion, Timestamp};
 
@@ -22,8 +22,12 @@ impl RangeState {
         let mut cursor = view.cursor(&span);
         cursor.seek(&span.start)?;
         while let Some((key, value)) = cursor.entry() {
-            let (_, what) = decode_local(key)?;
-            state.take(what, value)?;
+            if let Some(leased) = leased_key(key) {
+                let lease = codec::decode_lease(&Bytes::copy_from_slice(value))?;
+                state.remember_lease(Bytes::copy_from_slice(leased), lease);
+            } else {
+                state.take(decode_local(key)?.1, value)?;
+            }
             // Checked at once, because what a newer version has added after it would look like damage.
             if state.cluster_version > supported {
                 return Err(StateError::NewerClusterVersion { found: state.cluster_version, supported });
@@ -74,7 +78,7 @@ impl RangeState {
             Local::Commit(id) => {
                 self.commits.insert(id, codec::decode_commit(what, value)?);
             }
-            Local::SessionWrite(..) | Local::Followed => {}
+            Local::SessionWrite(..) | Local::Followed | Local::Leases => {}
         }
         Ok(())
     }

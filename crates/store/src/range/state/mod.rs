@@ -19,7 +19,7 @@ use crate::command::request::WriteOutcome;
 use crate::command::transaction::{Commit, Locks};
 use crate::storage::engine::Span;
 use crate::storage::key::user_span;
-use crate::types::{ClusterVersion, Owner, Timestamp};
+use crate::types::{ClusterVersion, Owner, Timestamp, Ttl};
 
 /// The applied position of a replica.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -158,6 +158,15 @@ impl Hold {
     }
 }
 
+/// A key that was put with a TTL, and has not changed since.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Lease {
+    /// The version of the key.
+    pub version: Timestamp,
+    /// How long it lives without a keep-alive.
+    pub ttl: Ttl,
+}
+
 /// Which connections are encrypted, and who may do what. The store only replicates it.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Policy {
@@ -191,6 +200,8 @@ pub struct RangeState {
     pub(super) terms: BTreeMap<LogIndex, Term>,
     pub(super) locks: Locks,
     pub(super) commits: BTreeMap<Timestamp, Commit>,
+    pub(super) leases: BTreeMap<Bytes, Lease>,
+    pub(super) lease_bytes: usize,
 }
 
 impl RangeState {
@@ -216,6 +227,8 @@ impl RangeState {
             terms: BTreeMap::new(),
             locks: Locks::default(),
             commits: BTreeMap::new(),
+            leases: BTreeMap::new(),
+            lease_bytes: 0,
         }
     }
 
@@ -350,6 +363,12 @@ impl RangeState {
     #[must_use]
     pub fn commits(&self) -> &BTreeMap<Timestamp, Commit> {
         &self.commits
+    }
+
+    /// Returns the leases by key.
+    #[must_use]
+    pub fn leases(&self) -> &BTreeMap<Bytes, Lease> {
+        &self.leases
     }
 
     /// Returns the holds by id. This includes holds whose duration is over until the leader releases them.

@@ -19,7 +19,7 @@ fn command(index: u64, timestamp: u64, body: Body) -> Entry {
 }
 
 fn written(record: Option<Record>) -> Body {
-    let changes = vec![Change { key: bytes("k"), value: Some(bytes("v")) }];
+    let changes = vec![Change::new(bytes("k"), Some(bytes("v")))];
     Body::Written(Written { changes, deleted: 0, record })
 }
 
@@ -36,7 +36,7 @@ fn fault(entry: Entry) -> ApplyFault {
 #[test]
 fn changes_are_returned_once_they_are_visible_and_with_their_version() {
     let lock = |transaction, key: &str| {
-        let (transaction, changes) = (Timestamp(transaction), vec![Change { key: bytes(key), value: None }]);
+        let (transaction, changes) = (Timestamp(transaction), vec![Change::new(bytes(key), None)]);
         let (anchor, priority) = (bytes("a"), Priority { age: transaction, id: 1 });
         Body::Lock(
             Lock { transaction, anchor, priority, written_at: transaction, accesses: Vec::new(), changes }

@@ -129,7 +129,7 @@ fn the_format_of_conflicts_locks_and_commits_never_changes() {
     ));
     let part = put_if([condition("b", Test::Unchanged { since, end: Some(bytes("c")) })], "d", "3");
     let (transaction, anchor, priority) = (Timestamp(7), bytes("z"), Priority { age: since, id: 9 });
-    let changes = vec![Change { key: bytes("d"), value: Some(bytes("3")) }];
+    let changes = vec![Change::new(bytes("d"), Some(bytes("3")))];
     leader.accept_body(Body::Lock(
         Lock { transaction, anchor, priority, written_at, accesses: part.accesses().collect(), changes }
             .into(),

@@ -97,11 +97,13 @@ fn within(key: &[u8], start: &[u8], end: &[u8]) -> bool {
 }
 
 fn overlap(one: &Operation, other: &Operation) -> bool {
-    use Operation::{Delete, DeleteRange, Put};
+    use Operation::{Delete, DeleteRange, Put, PutWithTtl};
     match (one, other) {
-        (Put { key, .. } | Delete { key }, Put { key: other, .. } | Delete { key: other }) => key == other,
-        (DeleteRange { start, end }, Put { key, .. } | Delete { key })
-        | (Put { key, .. } | Delete { key }, DeleteRange { start, end }) => within(key, start, end),
+        (Put { key, .. } | PutWithTtl { key, .. } | Delete { key }, any)
+        | (any, Put { key, .. } | PutWithTtl { key, .. } | Delete { key }) => match any {
+            Put { key: other, .. } | PutWithTtl { key: other, .. } | Delete { key: other } => key == other,
+            DeleteRange { start, end } => within(key, start, end),
+        },
         (DeleteRange { start, end }, DeleteRange { start: first, end: last }) => {
             let later = start.max(first);
             within(later, start, end) && within(later, first, last)
@@ -243,7 +245,11 @@ impl Model {
         let before = self.keys.len();
         match operation {
             Operation::Put { key, value } => {
-                self.keys.insert(key.clone(), Versioned { value: value.clone(), version });
+                self.keys.insert(key.clone(), Versioned { value: value.clone(), version, ttl: None });
+                return 0;
+            }
+            Operation::PutWithTtl { key, value, ttl } => {
+                self.keys.insert(key.clone(), Versioned { value: value.clone(), version, ttl: Some(*ttl) });
                 return 0;
             }
             Operation::Delete { key } => drop(self.keys.remove(key)),
@@ -275,6 +281,7 @@ impl Model {
     pub(super) fn scan(&self, scan: &Scan) -> Vec<Row> {
         let rows = self.keys.iter().filter(|(key, _)| within(key, &scan.start, &scan.end));
         let row = |(key, found): (&Bytes, &Versioned)| Row {
+            ttl: None,
             key: key.clone(),
             value: if scan.keys_only { Bytes::new() } else { found.value.clone() },
             version: found.version,

@@ -16,7 +16,7 @@ fn changes(leader: &mut Leader, write: Write) -> (Vec<Change>, u64) {
 }
 
 fn tombstones(keys: &[&str]) -> Vec<Change> {
-    keys.iter().map(|key| Change { key: bytes(key), value: None }).collect()
+    keys.iter().map(|key| Change::new(bytes(key), None)).collect()
 }
 
 fn is_invalid(leader: &mut Leader, operations: impl Into<Vec<Operation>>) -> bool {

@@ -1,4 +1,4 @@
-//! The share of a user range in the node's budgets for logs. Busy user ranges share one budget and the others a second
+//! The share of a user range in the node's budgets for logs and recent changes. Busy user ranges share one budget and the others a second
 //! one, so that many idle ranges take nothing from a busy one.
 
 use crate::range::RangeKind;
@@ -25,6 +25,12 @@ impl Replica {
                 self.group.limit_cache(if self.quiescence.is_quiescent() { 0 } else { share });
             }
         }
+    }
+
+    /// Keeps the recent changes within the share of this range. Without a write for so long, it needs none.
+    pub(in crate::replica) fn limit_recent_changes<L, E>(&mut self, context: &Context<'_, L, E>) {
+        let is_busy = self.quiescence.is_busy(context.now.time, context.settings);
+        self.recent.limit(if is_busy { context.settings.recent_bytes / self.sharers(context) } else { 0 });
     }
 
     /// Returns the limits for the log on disk.

@@ -11,6 +11,7 @@ use crate::canary::{Canary, planted};
 use crate::command::control::{Fence, TimestampBlock, TimestampRequest};
 use crate::command::effects::MergeStep;
 use crate::command::request::{Call, Consistency, Operation, Query, Request, RequestError, Token};
+use crate::range::RangeState;
 use crate::replica::{Context, Outbox, Replica, SHORT_MILLIS, StoreFault};
 use crate::storage::engine::Engine;
 use crate::types::{Place, Timestamp};
@@ -25,6 +26,10 @@ pub(in crate::replica) enum Job {
     Merge(Fence, MergeStep),
     /// Dropping the commits that have no locks left.
     ForgetCommits,
+    /// The entry for the keep-alives that wait by then.
+    KeepAlives,
+    /// Deleting the keys whose leases have run out by then.
+    Expiry,
 }
 
 impl Job {
@@ -52,16 +57,21 @@ pub(in crate::replica) struct Jobs {
 struct Written {
     keys: BTreeSet<Bytes>,
     spans: Vec<(Bytes, Bytes)>,
+    /// Whether any lease may end.
+    expires: bool,
 }
 
 impl Written {
     fn by(jobs: &[Job]) -> Self {
         let mut written = Self::default();
         for job in jobs {
+            written.expires |= matches!(job, Job::Expiry);
             let Job::Call(Call { request: Request::Write(write), .. }) = job else { continue };
             for operation in &write.operations {
                 match operation {
-                    Operation::Put { key, .. } | Operation::Delete { key } => {
+                    Operation::Put { key, .. }
+                    | Operation::PutWithTtl { key, .. }
+                    | Operation::Delete { key } => {
                         written.keys.insert(key.clone());
                     }
                     Operation::DeleteRange { start, end } => written.spans.push((start.clone(), end.clone())),
@@ -83,13 +93,14 @@ impl Jobs {
 
     /// Lets a get wait if a write to its key has asked for a timestamp. That timestamp may be below one that the client
     /// has already seen in another range. Returns whether the get waits.
-    pub(super) fn hold_get(&mut self, token: Token, key: &Bytes) -> bool {
+    pub(super) fn hold_get(&mut self, token: Token, key: &Bytes, state: &RangeState) -> bool {
         if self.asked.is_empty() || planted(Canary::GetMissesAsked) {
             return false;
         }
-        let Written { keys, spans } = self.written.get_or_insert_with(|| Written::by(&self.asked));
-        let waits =
-            keys.contains(key) || spans.iter().any(|(start, end)| Place::At(key).is_within(start, end));
+        let Written { keys, spans, expires } = self.written.get_or_insert_with(|| Written::by(&self.asked));
+        let waits = keys.contains(key)
+            || spans.iter().any(|(start, end)| Place::At(key).is_within(start, end))
+            || *expires && state.leases().contains_key(key);
         if waits {
             self.gets.push((token, Query::Get { key: key.clone() }));
         }
@@ -162,8 +173,11 @@ impl Replica {
     }
 
     fn refuse_job(&mut self, job: Job, error: RequestError, out: &mut Outbox) {
-        if let Job::Call(call) = job {
-            self.pending.refuse(call.token, error, out);
+        match job {
+            Job::Call(call) => self.pending.refuse(call.token, error, out),
+            Job::KeepAlives => self.refuse_keep_alives(&error, out),
+            Job::Expiry => self.expiry_dequeued(),
+            Job::Maintenance | Job::Merge(..) | Job::ForgetCommits => {}
         }
     }
 
@@ -222,6 +236,8 @@ impl Replica {
                 self.propose_unasked(context, |_, _| Ok(entry))?;
             }
             Job::ForgetCommits => self.forget_commits(context)?,
+            Job::KeepAlives => self.renew_leases(context, out)?,
+            Job::Expiry => self.expire_leases(context, out)?,
             Job::Merge(fence, step) => self.take_merge_step(context, fence, step)?,
         }
         if let Some(jobs) = self.jobs() {

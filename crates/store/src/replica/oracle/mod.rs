@@ -74,8 +74,8 @@ impl Timestamps {
     }
 
     /// Lets a get wait if a write to its key has asked for a timestamp. Returns whether it waits.
-    pub(super) fn hold_get(&mut self, token: Token, key: &Bytes) -> bool {
-        self.jobs_mut().is_some_and(|jobs| jobs.hold_get(token, key))
+    pub(super) fn hold_get(&mut self, token: Token, key: &Bytes, state: &RangeState) -> bool {
+        self.jobs_mut().is_some_and(|jobs| jobs.hold_get(token, key, state))
     }
 
     /// Returns the waiting requests to the router at the end of the leadership.

@@ -24,7 +24,7 @@ impl Replica {
         }
         let applied = self.state.applied().timestamp;
         match (query, consistency) {
-            (_, Consistency::Linearizable | Consistency::Latest) => true,
+            (Query::Changes(_), _) | (_, Consistency::Linearizable | Consistency::Latest) => true,
             (_, Consistency::Snapshot(at)) => at > applied,
             (Query::Get { .. }, Consistency::Stale(_)) => false,
             // The applied timestamp of an idle range is too old for the pages of other ranges, and for a hold.
@@ -44,12 +44,14 @@ impl Replica {
     ) -> Result<(), StoreFault> {
         match (&query, consistency) {
             (Query::Get { key }, Consistency::Latest) => {
-                if self.leadership.as_mut().is_some_and(|of| of.timestamps.hold_get(token, key)) {
+                if self.leadership.as_mut().is_some_and(|of| of.timestamps.hold_get(token, key, &self.state))
+                {
                     return Ok(());
                 }
             }
             (_, Consistency::Snapshot(at))
                 if at <= context.issued || planted(Canary::SnapshotWithoutOracle) => {}
+            (Query::Changes(_), _) if planted(Canary::ClosesOverAsked) => {}
             (_, Consistency::Linearizable) if planted(Canary::ReadNotFresh) => {}
             _ => {
                 self.queue(Job::Call(Call::read(token, query, consistency)), out);
@@ -91,7 +93,11 @@ impl Replica {
             return Ok(());
         };
         let on = if planted(Canary::ReadMissesInFlight) { LogIndex::ZERO } else { overlay.affecting(&query) };
-        if planted(Canary::ReadWithoutLeadership) && on <= self.state.applied().position.index {
+        let is_unconfirmed = match query {
+            Query::Changes(_) => planted(Canary::ClosesUnconfirmed),
+            Query::Get { .. } | Query::Scan(_) => planted(Canary::ReadWithoutLeadership),
+        };
+        if is_unconfirmed && on <= self.state.applied().position.index {
             return self.serve_read(context, token, query, consistency, out);
         }
         if let Err(error) =

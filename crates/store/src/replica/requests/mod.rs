@@ -6,11 +6,14 @@
 //!   write        evaluates and proposes requests on the leader
 //!   proposals    clients that wait until their entry is applied
 //!   read         serves reads from MVCC versions; leader_read: those that only the leader of a user range can serve
+//!   changes      serves reads of changes; polls: those that wait for one
 //!   read_queue   reads and replies that wait for a read index or an entry
 //! ```
 
+mod changes;
 mod leader_read;
 mod parking;
+mod polls;
 mod prescans;
 mod proposals;
 mod read;
@@ -22,6 +25,7 @@ use std::time::Duration;
 use raft::{LogIndex, NodeId, Term, Time};
 
 use self::parking::Parking;
+pub(super) use self::polls::Polls;
 use self::prescans::Prescans;
 use self::proposals::Proposals;
 use self::read_queue::ReadQueue;

@@ -4,7 +4,7 @@
 use raft::Time;
 
 use crate::canary::{Canary, planted};
-use crate::command::request::{Call, Request};
+use crate::command::request::{Call, Query, Read, Request};
 use crate::replica::reshape::RESHAPING;
 use crate::replica::version::BEGINNING;
 use crate::replica::{Context, Outbox, Replica, Settings};
@@ -78,7 +78,7 @@ impl Replica {
     }
 
     /// Returns the request if it can go on. Otherwise it is parked, routed again or refused.
-    pub(super) fn let_through<L, E>(
+    pub(in crate::replica) fn let_through<L, E>(
         &mut self,
         context: &Context<'_, L, E>,
         call: Call,
@@ -98,6 +98,7 @@ impl Replica {
             Request::CatchUp => false,
             // It only needs a read index, which a leader also gives during a transfer.
             Request::Begin => is_reshaping || self.is_beginning(),
+            Request::Read(Read { query: Query::Changes(_), .. }) => is_reshaping || self.is_unsettled(),
             Request::Read(read) if !self.is_for_leader(context, &read.query, read.consistency) => {
                 is_reshaping
             }

@@ -7,11 +7,11 @@ use crate::canary::{Canary, planted};
 use crate::command::request::{
     Call, Consistency, Limits, Query, Read, Reply, Request, RequestError, Scan, Token,
 };
-use crate::range::Tick;
 use crate::range::read::{Admission, Reader, admit};
+use crate::range::{RangeError, Tick};
 use crate::replica::error::{not_read, refusal};
 use crate::replica::{Context, Outbox, Replica, SHORT_MILLIS, StoreFault};
-use crate::storage::engine::Engine;
+use crate::storage::engine::{Engine, View};
 use crate::types::Timestamp;
 
 /// Examining a key delays other requests about as much as returning this many bytes.
@@ -29,10 +29,19 @@ impl Replica {
             out.refuse(token, error);
             return Ok(());
         }
+        let applied = self.state.applied().timestamp;
+        if let Query::Changes(changes) = &query {
+            if let Err(error) = self.check_changes(context, changes) {
+                out.refuse(token, error);
+                return Ok(());
+            }
+            if !matches!(consistency, Consistency::Snapshot(until) if until > applied.max(changes.after)) {
+                return self.serve_read(context, token, query, consistency, out);
+            }
+        }
         if self.is_for_leader(context, &query, consistency) {
             return self.read_as_leader(context, token, Read { query, consistency }, out);
         }
-        let applied = self.state.applied().timestamp;
         let at_once = match consistency {
             Consistency::Linearizable | Consistency::Latest => false,
             Consistency::Snapshot(at) if at > applied && self.leads() => {
@@ -280,8 +289,22 @@ impl Replica {
                 self.state.applied().timestamp
             }
         };
-        let mut looked_at = 0;
-        match self.read_at(context.engine, query, timestamp, &context.settings.limits, &mut looked_at) {
+        let (view, mut looked_at) = (|| context.engine.view(), 0);
+        let threshold = || self.state.gc_threshold();
+        let read = match query {
+            Query::Get { key } => Reader::new(&view(), timestamp, threshold)
+                .get(key)
+                .map(|found| Reply::Value { timestamp, found }),
+            Query::Scan(scan) => {
+                self.scan(&view(), scan, timestamp, &context.settings.limits, &mut looked_at)
+            }
+            Query::Changes(changes) => {
+                let looked_at = self.answer_changes(context, token, changes, consistency, out)?;
+                out.reply_bytes.add(looked_at * LOOKED_AT_BYTES);
+                return Ok(());
+            }
+        };
+        match read {
             Ok(reply) => match &self.locks_over(query, consistency, &reply)[..] {
                 [] => out.reply(token, reply),
                 locks => {
@@ -294,30 +317,24 @@ impl Replica {
         Ok(())
     }
 
-    fn read_at<E: Engine>(
+    /// Reads a page, which ends with the range.
+    fn scan<V: View>(
         &self,
-        engine: &E,
-        query: &Query,
+        view: &V,
+        scan: &Scan,
         timestamp: Timestamp,
         limits: &Limits,
         looked_at: &mut usize,
-    ) -> Result<Reply, crate::range::RangeError> {
-        let view = engine.view();
-        let reader = Reader::new(&view, timestamp, || self.state.gc_threshold());
-        match query {
-            Query::Get { key } => reader.get(key).map(|found| Reply::Value { timestamp, found }),
-            Query::Scan(scan) => {
-                let bound =
-                    self.state.descriptor().left_by(scan).filter(|_| !planted(Canary::PageBeyondRange));
-                let within = match bound.cloned() {
-                    Some(start) if scan.reverse => Scan { start, ..scan.clone() },
-                    Some(end) => Scan { end, ..scan.clone() },
-                    None => scan.clone(),
-                };
-                let mut page = reader.scan(&within, limits, looked_at)?;
-                page.resume = page.resume.or_else(|| bound.cloned());
-                Ok(Reply::Page { timestamp, page })
-            }
-        }
+    ) -> Result<Reply, RangeError> {
+        let bound = self.state.descriptor().left_by(scan).filter(|_| !planted(Canary::PageBeyondRange));
+        let within = match bound.cloned() {
+            Some(start) if scan.reverse => Scan { start, ..scan.clone() },
+            Some(end) => Scan { end, ..scan.clone() },
+            None => scan.clone(),
+        };
+        let reader = Reader::new(view, timestamp, || self.state.gc_threshold());
+        let mut page = reader.scan(&within, limits, looked_at)?;
+        page.resume = page.resume.or_else(|| bound.cloned());
+        Ok(Reply::Page { timestamp, page })
     }
 }

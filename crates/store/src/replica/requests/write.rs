@@ -23,7 +23,7 @@ use crate::storage::engine::Engine;
 use crate::types::Earliest;
 
 /// Why nothing was proposed.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(in crate::replica) enum Refused {
     /// The refusal does not depend on the state, and is sent at once.
     AtOnce(RequestError),
@@ -72,6 +72,9 @@ impl Replica {
         out: &mut Outbox,
     ) -> Result<(), StoreFault> {
         self.follow_role(context, out);
+        if let Request::KeepAlive(lease) = &call.request {
+            self.keep_alive_arrived(context, lease);
+        }
         let Some(call) = self.let_through(context, call, out) else { return Ok(()) };
         if let Some(leadership) = self.leadership.as_mut().filter(|_| call.until.is_none()) {
             leadership.describing.count_request();
@@ -80,6 +83,7 @@ impl Replica {
         let token = call.token;
         let refused = match call.request {
             Request::Read(read) => return self.read(context, token, read, out),
+            Request::KeepAlive(_) => return self.queue_keep_alive(context, call, out),
             Request::Claim { ref access, .. } => {
                 match self.evaluate(context, |evaluator, _| evaluator.check_keys(&access.keys))? {
                     Ok(()) => return self.schedule(context, call, out),
@@ -154,6 +158,7 @@ impl Replica {
                     None => self.read(context, token, read, out),
                 };
             }
+            Request::KeepAlive(_) => return self.queue_keep_alive(context, call, out),
             Request::Begin if planted(Canary::BeginsInThePast) => {
                 out.reply(token, Reply::Begun(self.state.applied().timestamp));
                 Ok(())
@@ -272,6 +277,7 @@ impl Replica {
                 if traits.has_puts || matches!(body, Body::ConditionFailed(failed) if failed.value.is_some())
                 {
                     self.check_space(context)?;
+                    self.check_lease_memory(context, body)?;
                 }
                 let counter = match body {
                     Body::Written(_) if traits.has_reads => Some(&mut counters.commits_in_one_range),

@@ -17,7 +17,7 @@ use super::size::Size;
 use crate::canary::{Canary, planted};
 use crate::command::control::Fence;
 use crate::command::effects::{Body, MergeStep};
-use crate::range::Merging;
+use crate::range::{Merging, RecentChanges};
 use crate::replica::oracle::Job;
 use crate::replica::{Context, Outbox, Replica, SnapshotEvent, StoreFault};
 use crate::storage::engine::{Batch, Engine};
@@ -112,7 +112,9 @@ impl Replica {
 
     fn may_take<L, E>(&self, context: &Context<'_, L, E>, step: MergeStep) -> bool {
         let (Some(overlay), Some(system)) = (self.overlay(), context.system) else { return false };
+        let has_many_leases = self.state.leases().len() > context.settings.limits.leases / 2;
         match (step, self.state.merging()) {
+            (MergeStep::Begin { .. } | MergeStep::Freeze { .. }, _) if has_many_leases => false,
             (MergeStep::Begin { .. }, None) => self.is_in_directory(context),
             (MergeStep::Commit { .. } | MergeStep::Abort, Some(Merging::Left { .. })) => true,
             (MergeStep::Freeze { epoch, .. }, None) => {
@@ -151,6 +153,10 @@ impl Replica {
         self.state.absorb(right, &context.engine.view(), batch)?;
         self.size = Size::default();
         self.gc.data_replaced();
+        if !planted(Canary::FloorSurvivesMerge) {
+            self.recent = RecentChanges::after(&self.state);
+        }
+        self.timers.start_missing(&self.state, context.now.time);
         out.snapshots.push(SnapshotEvent::Obsolete { range: self.state.range() });
         out.absorbed.push(right);
         Ok(())

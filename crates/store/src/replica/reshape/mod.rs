@@ -17,4 +17,5 @@ pub(super) use load_splitter::LoadSplitter;
 pub(super) use merge::MergeAttempt;
 pub(super) use size::Size;
 pub(super) use split::RESHAPING;
+pub(crate) use split::SplitChild;
 pub use split::{MAX_RANGES, MAX_REPLICAS};

@@ -10,8 +10,9 @@ use super::size::Size;
 use crate::canary::{Canary, planted};
 use crate::command::control::ControlMessage;
 use crate::command::request::{Call, Request, RequestError, Token};
-use crate::range::{Applied, Overlay, RangeKind, RangeState, applied_in};
+use crate::range::{Applied, Overlay, RangeKind, RangeState, RecentChanges, applied_in};
 use crate::replica::group::LogSize;
+use crate::replica::leases::Timers;
 use crate::replica::requests::Refused;
 use crate::replica::{Context, Outbox, Replica, SHORT_MILLIS, SnapshotEvent, StoreFault};
 use crate::storage::engine::{Batch, Engine};
@@ -27,6 +28,14 @@ const FIRST_COMMIT_PATIENCE: u32 = 3;
 
 pub(in crate::replica) const RESHAPING: RequestError =
     RequestError::Busy { what: "the range is being split or merged", delay_millis: SHORT_MILLIS };
+
+/// What a parent passes on to the replica of its child.
+#[derive(Debug)]
+pub(crate) struct SplitChild {
+    pub(crate) state: RangeState,
+    recent: RecentChanges,
+    timers: Timers,
+}
 
 impl Replica {
     /// Returns whether this leader has proposed a split or a step of a merge that is not applied yet.
@@ -108,6 +117,8 @@ impl Replica {
         let (range, view) = (self.state.range(), context.engine.view());
         let created = self.state.finish_split(&mut child, &view, batch)?;
         self.size = Size::default();
+        let key = &child.descriptor().start;
+        let (recent, timers) = (self.recent.split_off(key), self.timers.split_off(key));
         out.snapshots.push(SnapshotEvent::Obsolete { range });
         // The node may have joined later, or the child may have left it already. The store clears the keys then.
         let first = child.first_replica_on(context.peers.me().node);
@@ -120,7 +131,7 @@ impl Replica {
             });
         }
         batch.changes.extend(created.changes);
-        out.split_children.push(child);
+        out.split_children.push(SplitChild { state: child, recent, timers });
         Ok(())
     }
 
@@ -128,14 +139,14 @@ impl Replica {
     pub(crate) fn initialize<L, E>(
         &mut self,
         context: &Context<'_, L, E>,
-        state: RangeState,
+        SplitChild { state, recent, timers }: SplitChild,
         campaigns: bool,
     ) {
         let Some(base) = state.origin().map(|origin| origin.base()) else { return };
         self.group.begin_after(context.now.time, &base);
         self.log_size = LogSize::new(context.settings.compaction, base.last.index);
         self.size = Size::default();
-        self.state = state;
+        (self.state, self.recent, self.timers) = (state, recent, timers);
         if campaigns {
             self.group.campaign(context.now.time);
         }

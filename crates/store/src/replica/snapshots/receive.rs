@@ -3,8 +3,9 @@
 use raft::{LogIndex, LogPosition, Message, SnapshotId, SnapshotMeta};
 
 use crate::canary::{Canary, planted};
-use crate::range::RangeState;
+use crate::range::{RangeState, RecentChanges};
 use crate::replica::group::LogSize;
+use crate::replica::leases::Timers;
 use crate::replica::reshape::Size;
 use crate::replica::{Context, Outbox, Replica, SnapshotEvent, StoreFault};
 use crate::storage::engine::Engine;
@@ -84,6 +85,13 @@ impl Replica {
         let range = self.state.range();
         self.state = RangeState::load(&context.engine.view(), range, context.settings.supported)?;
         self.size = Size::default();
+        if !planted(Canary::FloorSurvivesSnapshot) {
+            self.recent = RecentChanges::after(&self.state);
+        }
+        if !planted(Canary::TimersSurviveSnapshot) {
+            self.timers = Timers::default();
+        }
+        self.timers.start_missing(&self.state, context.now.time);
         if planted(Canary::RecordsLostInSnapshot) {
             self.state.forget_records();
         }

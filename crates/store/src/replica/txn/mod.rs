@@ -30,7 +30,7 @@ use super::requests::{HeldReply, Refused};
 use super::{Context, Outbox, Replica, StoreFault};
 use crate::canary::{Canary, planted};
 use crate::command::request::{Reply, Token};
-use crate::command::transaction::{Message, TxnStep};
+use crate::command::transaction::{Message, Priority, TxnStep};
 use crate::range::Prescan;
 use crate::storage::engine::Engine;
 use crate::types::Timestamp;
@@ -45,6 +45,8 @@ pub(super) struct Transactions {
     claims: Claims,
     /// The keys of writes that wait for a lock. Younger transactions write no more locks on them.
     wanted: Claims,
+    /// The priority of the expiry of leases, while it waits for a lock.
+    expiry: Option<Priority>,
     /// The undecided transactions that are anchored here.
     undecided: BTreeMap<Timestamp, Coordination>,
     /// The latest of them for each session and number of a write.

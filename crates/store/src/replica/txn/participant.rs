@@ -102,8 +102,9 @@ impl Replica {
             if matches!(&vote, Vote::Failed(failure) if failure.is_conflict()) {
                 self.claim_for(context, next_try);
             }
-            if lock.is_some() && part.has_puts() {
+            if let Some(lock) = lock.as_ref().filter(|_| part.has_puts()) {
                 self.check_space(context)?;
+                self.check_lease_memory(context, &lock.effects.body)?;
             }
             // The oldest always gets its lock, because the others may be waiting for it elsewhere.
             if let (Some(Body::Lock(new)), Some(locks)) =
@@ -206,6 +207,7 @@ pub(super) fn shown(query: &Query, resume: Option<&Bytes>) -> Keys {
         Query::Get { key } => (key, None),
         Query::Scan(Scan { start, end, reverse: true, .. }) => (resume.unwrap_or(start), Some(end)),
         Query::Scan(Scan { start, end, .. }) => (start, Some(resume.unwrap_or(end))),
+        Query::Changes(changes) => (&changes.keys.start, Some(&changes.keys.end)),
     };
     Keys { start: start.clone(), end: end.cloned() }
 }

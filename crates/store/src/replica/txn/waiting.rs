@@ -3,12 +3,13 @@
 
 use std::collections::BTreeMap;
 
+use bytes::Bytes;
 use raft::Time;
 
 use super::Transactions;
 use crate::canary::{Canary, planted};
 use crate::command::request::{Call, Request, RequestError};
-use crate::command::transaction::{Priority, TxnStep, merged};
+use crate::command::transaction::{Access, Keys, Priority, TxnStep, merged};
 use crate::range::Tick;
 use crate::replica::{Context, Outbox, Replica, SHORT_MILLIS, StoreFault};
 use crate::storage::engine::Engine;
@@ -213,6 +214,55 @@ impl Replica {
         }
         own.wait(context, obstacle, call, out);
         None
+    }
+
+    /// Returns a request unless a lock may change its key. Otherwise it waits, without getting in anybody's way.
+    pub(in crate::replica) fn wait_for_writers<L, E>(
+        &mut self,
+        context: &Context<'_, L, E>,
+        call: Call,
+        key: &Bytes,
+        out: &mut Outbox,
+    ) -> Option<Call> {
+        let access = Access { keys: Keys { start: key.clone(), end: None }, is_exclusive: false };
+        let writer =
+            self.overlay().and_then(|overlay| Some(overlay.locks().colliding(&access).next()?.transaction));
+        let Some(writer) = writer.filter(|_| !planted(Canary::KeepAliveIgnoresLocks)) else {
+            return Some(call);
+        };
+        self.transactions()?.wait(context, Obstacle::Lock(writer), call, out);
+        None
+    }
+
+    /// Returns those of the keys that an expiry may delete now. For the others, it takes its turn like a write: younger
+    /// transactions lose their locks on them, and get no new ones.
+    pub(in crate::replica) fn take_turn_to_expire<L, E>(
+        &mut self,
+        context: &Context<'_, L, E>,
+        mut keys: Vec<Bytes>,
+        out: &mut Outbox,
+    ) -> Vec<Bytes> {
+        let Some(leadership) = &mut self.leadership else { return keys };
+        let (Some(overlay), own) = (&leadership.overlay, &mut leadership.transactions) else { return keys };
+        let age = leadership.timestamps.granted().unwrap_or(overlay.timestamp().next());
+        let priority = own.expiry.take().unwrap_or(Priority { age, id: 0 });
+        own.release(priority);
+        let mut locked = Vec::new();
+        keys.retain(|key| {
+            let access = Access { keys: Keys { start: key.clone(), end: None }, is_exclusive: true };
+            let mut locks = overlay.locks().colliding(&access).peekable();
+            if locks.peek().is_none() || planted(Canary::ExpiryIgnoresLocks) {
+                return true;
+            }
+            for lock in locks.filter(|lock| priority < lock.priority) {
+                own.inquire(&self.state, lock, true, out);
+            }
+            locked.push(access);
+            false
+        });
+        own.expiry = Some(priority).filter(|_| !locked.is_empty());
+        own.wanted.add(context, priority, &locked);
+        keys
     }
 
     /// Advances the log of the first range past the age of a request that has begun to wait. Transactions begin at its

@@ -103,7 +103,7 @@ impl Log {
         let record = Some(Record { session, number: self.number, acknowledged_below, request: None });
         let key = Bytes::from(vec![b'k', random.below(60) as u8]);
         let value = Bytes::from(vec![random.below(250) as u8; random.below(60)]);
-        let changes = vec![Change { key, value: (!random.one_in(5)).then_some(value) }];
+        let changes = vec![Change::new(key, (!random.one_in(5)).then_some(value))];
         Body::Written(Written { changes, deleted: 0, record })
     }
 }

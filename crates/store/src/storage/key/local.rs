@@ -28,6 +28,7 @@ const LOCK: u8 = 0x30;
 const COMMIT: u8 = 0x31;
 const DESCRIPTION: u8 = 0x40;
 const MERGED: u8 = 0x41;
+const LEASES: u8 = 0x50;
 
 /// A piece of range-local state.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -98,6 +99,8 @@ pub enum Local {
         /// The range that has ended.
         RangeId,
     ),
+    /// The table of leases. Only its [rows](lease) are stored.
+    Leases,
 }
 
 impl fmt::Display for Local {
@@ -115,6 +118,7 @@ impl fmt::Display for Local {
             Local::Layout => f.write_str("the layout"),
             Local::Pinned => f.write_str("the pin of the range"),
             Local::Merging => f.write_str("the merge in progress"),
+            Local::Leases => f.write_str("the table of leases"),
             Local::Description(range) => write!(f, "the description of range {range}"),
             Local::Merged(range) => write!(f, "the end of range {range}"),
             Local::Session(session) => write!(f, "session {session}"),
@@ -159,6 +163,7 @@ pub fn local(range: RangeId, what: Local) -> Vec<u8> {
         Local::Layout => (LAYOUT, [None; 2]),
         Local::Pinned => (PINNED, [None; 2]),
         Local::Merging => (MERGING, [None; 2]),
+        Local::Leases => (LEASES, [None; 2]),
         Local::Description(of) => (DESCRIPTION, [Some(of.0), None]),
         Local::Merged(of) => (MERGED, [Some(of.0), None]),
         Local::Session(session) => (SESSION, [Some(session.0), None]),
@@ -171,6 +176,18 @@ pub fn local(range: RangeId, what: Local) -> Vec<u8> {
     out.push(kind);
     out.extend(suffix.into_iter().flatten().flat_map(u64::to_be_bytes));
     out
+}
+
+/// Returns the key of the lease on a user key.
+#[must_use]
+pub fn lease(range: RangeId, key: &[u8]) -> Vec<u8> {
+    [&local(range, Local::Leases), key].concat()
+}
+
+/// Returns the user key if this is the key of a [`lease`].
+#[must_use]
+pub fn leased_key(engine_key: &[u8]) -> Option<&[u8]> {
+    untagged(engine_key, Tag::Local).ok()?.get(size_of::<RangeId>()..)?.strip_prefix(&[LEASES])
 }
 
 /// Returns the span of all range-local state of a range.
@@ -224,6 +241,7 @@ pub fn decode_local(engine_key: &[u8]) -> Result<(RangeId, Local), DecodeError> 
         LAYOUT => Local::Layout,
         PINNED => Local::Pinned,
         MERGING => Local::Merging,
+        LEASES => Local::Leases,
         DESCRIPTION => Local::Description(RangeId(number(&mut rest)?)),
         MERGED => Local::Merged(RangeId(number(&mut rest)?)),
         SESSION => Local::Session(Timestamp(number(&mut rest)?)),

@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! local     = LOCAL range kind suffix             range-local state, big-endian numbers
+//! lease     = LOCAL range LEASES key              the lease on a user key
 //! version   = USER escaped ZERO END timestamp     a version of a user key
 //! escaped   = the user key, each 0x00 as ZERO ZERO_BYTE
 //! timestamp = eight bytes, inverted and big-endian
@@ -19,12 +20,14 @@ mod user;
 mod value;
 
 pub use error::DecodeError;
-pub use local::{Local, decode_local, holds_span, local, local_span, session_writes_span, sessions_span};
+pub use local::{
+    Local, decode_local, holds_span, lease, leased_key, local, local_span, session_writes_span, sessions_span,
+};
 pub use user::{
     after_versions, decode_version, filter_prefix, seek_version, split_version, user_key, user_span, version,
     version_prefix, versions_span,
 };
-pub use value::{decode_value, encode_value};
+pub use value::{decode_ttl, decode_value, encode_leased, encode_value};
 
 use crate::storage::engine::Span;
 

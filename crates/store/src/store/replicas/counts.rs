@@ -21,6 +21,8 @@ pub struct RangeCounts {
     pub leaderless: usize,
     /// The ranges in which this node has a vote, but lacks data or has heard from no leader since the start.
     pub behind: usize,
+    /// The memory that the leases of the replicas take.
+    pub lease_bytes: usize,
 }
 
 impl RangeCounts {
@@ -32,10 +34,12 @@ impl RangeCounts {
 
     pub(super) fn add(&mut self, standing: Standing) {
         self.including(standing).for_each(|count| *count += 1);
+        self.lease_bytes += standing.lease_bytes;
     }
 
     pub(super) fn subtract(&mut self, standing: Standing) {
         self.including(standing).for_each(|count| *count -= 1);
+        self.lease_bytes -= standing.lease_bytes;
     }
 
     /// Returns the counts that include a range.

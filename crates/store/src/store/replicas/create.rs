@@ -87,7 +87,8 @@ impl<L: LogReader, E: Engine> Store<L, E> {
 
     /// Starts the children of the splits that were just applied.
     pub(crate) fn start_split_children(&mut self, now: Now) -> Result<(), StoreFault> {
-        for state in std::mem::take(&mut self.outbox.split_children) {
+        for child in std::mem::take(&mut self.outbox.split_children) {
+            let state = &child.state;
             let (range, Some(replica)) = (state.range(), state.first_replica_on(self.membership.node()))
             else {
                 continue;
@@ -95,7 +96,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             let parent = state.origin().and_then(|origin| self.replicas.get(origin.parent));
             let parent_leads = parent.is_some_and(Replica::leads);
             self.create_replica(now, range, replica)?;
-            self.with(now, range, |child, context, _| child.initialize(context, state, parent_leads));
+            self.with(now, range, |replica, context, _| replica.initialize(context, child, parent_leads));
             self.replicas.reshaped(range);
             self.counters.splits += 1;
         }

@@ -110,9 +110,9 @@ impl Replicas {
         self.user.values().map(|(replica, _)| &**replica)
     }
 
-    /// Returns the number of user ranges here, and of those that are busy.
-    pub(crate) fn sharing(&self) -> (usize, usize) {
-        (self.counts.replicas, self.counts.busy)
+    /// Returns the number of user ranges here, of those that are busy, and the memory of their leases.
+    pub(crate) fn sharing(&self) -> (usize, usize, usize) {
+        (self.counts.replicas, self.counts.busy, self.counts.lease_bytes)
     }
 
     pub(crate) fn counts(&self) -> RangeCounts {

@@ -13,7 +13,9 @@ use bytes::Bytes;
 use raft::{NodeId, RangeId};
 
 use super::{SetBack, Store};
-use crate::command::request::{Attempt, Call, Consistency, Request, RequestError, Requester, Token};
+use crate::command::request::{
+    Attempt, Call, Consistency, Query, Read, Request, RequestError, Requester, Token,
+};
 use crate::range::{RangeKind, RangeState};
 use crate::replica::{Now, Replica, SHORT_MILLIS};
 use crate::storage::engine::Engine;
@@ -84,6 +86,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         };
         if shares_budget
             && token < Token::FIRST_OWN
+            && needs_admission(&call.request)
             && !self.admission.enter(token, range, call.request.size(), &self.settings)
         {
             let what = "too many requests for this range are in progress";
@@ -103,6 +106,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         }
         let first = self.replicas.first()?;
         let waits = match request {
+            Request::Read(Read { query: Query::Changes(_), .. }) => false,
             Request::Read(read) => match read.consistency {
                 Consistency::Linearizable | Consistency::Latest => true,
                 Consistency::Snapshot(at) => at > first.state().applied().timestamp,
@@ -159,5 +163,17 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     fn holder_of(&self, place: Place<'_>) -> Option<NodeId> {
         let of = self.replicas.directory().nearest(place)?;
         [of.leader].into_iter().chain(of.nodes(true)).find(|node| self.peers.liveness.is_alive(*node))
+    }
+}
+
+/// Returns whether a request counts against the budget of the node. Overload must not end leases, and long polls would
+/// use it up while they wait. Each range has its own limits for both.
+fn needs_admission(request: &Request) -> bool {
+    match request {
+        Request::KeepAlive(_) => false,
+        Request::Read(Read { query: Query::Changes(changes), consistency: Consistency::Latest }) => {
+            changes.wait.is_zero()
+        }
+        _ => true,
     }
 }

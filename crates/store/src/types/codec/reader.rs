@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use super::Malformed;
-use crate::types::{Owner, Timestamp};
+use crate::types::{Owner, Timestamp, Ttl};
 
 /// The unread part of a buffer.
 pub(crate) struct Reader<'a> {
@@ -63,6 +63,10 @@ impl<'a> Reader<'a> {
 
     pub(crate) fn small_number(&mut self) -> Result<u32, Malformed> {
         u32::try_from(self.number()?).map_err(|_| Malformed::TooLarge { bits: 32 })
+    }
+
+    pub(crate) fn ttl(&mut self) -> Result<Ttl, Malformed> {
+        Ttl::from_millis(self.small_number()?).ok_or(Malformed::NotCanonical { what: "a TTL of zero" })
     }
 
     pub(crate) fn owner(&mut self) -> Result<Owner, Malformed> {

@@ -5,11 +5,13 @@
 //! open iterator holds. Each read therefore opens its cursor first and checks the threshold afterwards: everything that
 //! was dropped before the cursor was opened was below a threshold that the check sees.
 
+mod changes;
 mod point;
 mod read_timestamp;
 mod rows;
 mod scan;
 
+pub(crate) use changes::changes_page;
 pub(in crate::range) use point::{newest, size};
 pub use read_timestamp::{Admission, admit};
 pub(in crate::range) use rows::{Changed, FoundRow, Left, first_change, forward};

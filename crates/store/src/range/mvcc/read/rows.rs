@@ -12,9 +12,9 @@ use crate::command::transaction::Keys;
 use crate::range::{ReadBudget, StateError};
 use crate::storage::engine::{Cursor, Span, View};
 use crate::storage::key::{
-    after_versions, decode_value, seek_version, split_version, user_key, user_span, versions_span,
+    after_versions, decode_ttl, decode_value, seek_version, split_version, user_key, user_span, versions_span,
 };
-use crate::types::Timestamp;
+use crate::types::{Timestamp, Ttl};
 
 /// How many versions are skipped one by one before the cursor seeks past the rest.
 const STEPS: usize = 8;
@@ -24,6 +24,7 @@ pub(crate) struct FoundRow<'a> {
     pub(crate) key: &'a [u8],
     pub(crate) version: Timestamp,
     pub(crate) value: &'a [u8],
+    pub(crate) ttl: Option<Ttl>,
 }
 
 /// What remains after the last visited row.
@@ -79,7 +80,12 @@ fn forward_from<C: Cursor>(
         }
         let Some((version, stored)) = of_key(cursor, &prefix)? else { continue };
         let flow = match decode_value(stored)? {
-            Some(value) => visit(FoundRow { key: user_key(&prefix, &mut buffer)?, version, value }),
+            Some(value) => visit(FoundRow {
+                key: user_key(&prefix, &mut buffer)?,
+                version,
+                value,
+                ttl: decode_ttl(stored),
+            }),
             None => ControlFlow::Continue(()),
         };
         if !pass(cursor, &prefix, budget, |_| true)? {
@@ -144,7 +150,7 @@ pub(crate) fn first_change<V: View>(
 
 /// Moves forward while the cursor is at an `unwanted` version of the key with `prefix`. Returns false if more of them
 /// may remain after the allowed number of steps.
-fn pass<C: Cursor>(
+pub(super) fn pass<C: Cursor>(
     cursor: &mut C,
     prefix: &[u8],
     budget: &mut ReadBudget,
@@ -163,7 +169,10 @@ fn pass<C: Cursor>(
 }
 
 /// Returns the version at the cursor, if it belongs to the key with `prefix`.
-fn of_key<'a, C: Cursor>(cursor: &'a C, prefix: &[u8]) -> Result<Option<(Timestamp, &'a [u8])>, StateError> {
+pub(super) fn of_key<'a, C: Cursor>(
+    cursor: &'a C,
+    prefix: &[u8],
+) -> Result<Option<(Timestamp, &'a [u8])>, StateError> {
     let Some((key, stored)) = cursor.entry() else { return Ok(None) };
     let (found, version) = split_version(key)?;
     Ok((found == prefix).then_some((version, stored)))
@@ -209,8 +218,9 @@ fn reverse_from<C: Cursor>(
             cursor.seek_before(&prefix)?;
         }
         let Some(version) = newest.version else { continue };
+        let ttl = decode_ttl(&newest.stored);
         if let Some(value) = decode_value(&newest.stored)?
-            && visit(FoundRow { key: user_key(&prefix, &mut buffer)?, version, value }).is_break()
+            && visit(FoundRow { key: user_key(&prefix, &mut buffer)?, version, value, ttl }).is_break()
         {
             break;
         }

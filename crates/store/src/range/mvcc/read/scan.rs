@@ -64,7 +64,7 @@ impl Filling {
         }
         self.bytes = self.bytes.saturating_sub(size);
         let (key, value) = (Bytes::copy_from_slice(row.key), Bytes::copy_from_slice(value));
-        self.rows.push(Row { key, value, version: row.version });
+        self.rows.push(Row { key, value, version: row.version, ttl: row.ttl });
         if self.rows.len() < self.most_rows { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
     }
 

@@ -1,0 +1,248 @@
+//! One watch.
+//!
+//! Its *frontier* is the timestamp up to which it has every event, in its buffer or sent. A watch that follows the feeds
+//! raises it in rounds: it waits until all of its feeds have reached its newest event. One that is behind first joins
+//! the feeds, and then reads what they had already passed.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use raft::Time;
+
+use super::buffer::{Buffer, Memory, Shared};
+use super::feeds::Feeds;
+use super::pass::Pass;
+use super::requests::{Purpose, Requests};
+use super::{Response, Settings, WatchError, WatchId};
+use crate::canary::{Canary, planted};
+use crate::command::request::{ChangesPage, Consistency, Content, Event, Limits, Query, Read, Request};
+use crate::types::{Bounds, Timestamp};
+
+/// What a watch needs to get on.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Need {
+    /// Nothing: it has a response.
+    Reader,
+    /// A turn to read a page, or the values of its next events.
+    Turn,
+    /// To join the feeds.
+    Join,
+    /// Its feeds have to move.
+    Feeds,
+}
+
+/// A wait for all feeds of a watch.
+#[derive(Debug)]
+struct Round {
+    target: Timestamp,
+    /// The keys whose feeds have not been seen at the target yet.
+    keys: Bounds,
+    /// The lowest position of the others.
+    lowest: Timestamp,
+}
+
+#[derive(Debug)]
+pub(super) struct Stream {
+    pub(super) keys: Bounds,
+    /// The last checkpoint that was sent.
+    checkpoint: Timestamp,
+    frontier: Timestamp,
+    buffer: Buffer,
+    follows: bool,
+    pass: Option<Pass>,
+    /// Whether that pass has run out of room for values.
+    keys_only: bool,
+    round: Option<Round>,
+    /// A checkpoint that has to be sent even without events, and since when.
+    owed: Option<(Timestamp, Time)>,
+    /// When the last response was sent. The first one tells the reader that a store has accepted the watch.
+    responded_at: Option<Time>,
+    /// Whether the reader has to hear from it, even if the checkpoint stays the same.
+    is_heartbeat_due: bool,
+}
+
+impl Stream {
+    pub(super) fn new(keys: Bounds, after: Timestamp, memory: Memory) -> Self {
+        Self {
+            keys,
+            checkpoint: after,
+            frontier: after,
+            buffer: Buffer::new(memory),
+            follows: false,
+            pass: None,
+            keys_only: false,
+            round: None,
+            owed: None,
+            responded_at: None,
+            is_heartbeat_due: false,
+        }
+    }
+
+    pub(super) fn checkpoint(&self) -> Timestamp {
+        self.checkpoint
+    }
+
+    pub(super) fn follows(&self) -> bool {
+        self.follows
+    }
+
+    pub(super) fn buffered_bytes(&self) -> usize {
+        self.buffer.bytes()
+    }
+
+    pub(super) fn lag(&self, now: Time) -> Duration {
+        self.owed.map_or(Duration::ZERO, |(_, since)| now.since(since))
+    }
+
+    /// Asks for a checkpoint at this timestamp, unless an earlier one is still owed.
+    pub(super) fn owe(&mut self, checkpoint: Timestamp, now: Time) {
+        if self.responded_at.is_some() {
+            self.owed.get_or_insert((checkpoint, now));
+        }
+    }
+
+    /// Returns the next event to send, if the frontier has reached it.
+    pub(super) fn next_event(&self) -> Option<&Event> {
+        self.buffer.oldest().filter(|oldest| oldest.version <= self.frontier)
+    }
+
+    pub(super) fn need(&self) -> Need {
+        match self.next_event() {
+            Some(Event { content: Content::Omitted { .. }, .. }) => Need::Turn,
+            Some(_) => Need::Reader,
+            None if self.is_heartbeat_due || self.owed.is_some_and(|(owed, _)| owed <= self.frontier) => {
+                Need::Reader
+            }
+            None if self.pass.is_some() => Need::Turn,
+            None if !self.follows => Need::Join,
+            None => Need::Feeds,
+        }
+    }
+
+    /// Notes that the feeds deliver its events above `latest`, and begins the pass for the others.
+    pub(super) fn joined(&mut self, latest: Timestamp) {
+        if planted(Canary::JoinsAhead) {
+            self.frontier = latest;
+        }
+        (self.follows, self.keys_only) = (true, false);
+        self.pass = Some(Pass::new(self.keys.clone(), self.frontier, latest));
+    }
+
+    /// Notes that the feeds deliver nothing to it any more.
+    pub(super) fn left(&mut self) {
+        (self.follows, self.round) = (false, None);
+    }
+
+    /// Takes events, some of which it may have had before.
+    pub(super) fn add(&mut self, events: &[Arc<Shared>]) {
+        let is_new =
+            |shared: &&Arc<Shared>| shared.event.version > self.frontier || planted(Canary::RepeatsPage);
+        events.iter().filter(is_new).for_each(|shared| self.buffer.insert(Arc::clone(shared)));
+    }
+
+    /// Keeps the buffer within `bytes`. Returns whether events were dropped, so that it has to leave the feeds.
+    pub(super) fn limit(&mut self, bytes: usize) -> bool {
+        if self.buffer.bytes() <= bytes {
+            return false;
+        }
+        // A pass costs the same however few events it keeps, and most of their size is in the values.
+        if self.pass.is_some() && !std::mem::replace(&mut self.keys_only, true) {
+            self.buffer.omit_values();
+        }
+        let Some(dropped) = self.buffer.truncate(bytes).filter(|_| !planted(Canary::DropKeepsFrontier))
+        else {
+            return false;
+        };
+        self.frontier = self.frontier.min(dropped.previous());
+        self.pass.iter_mut().for_each(|pass| pass.shorten(dropped.previous()));
+        true
+    }
+
+    pub(super) fn omit_values(&mut self) {
+        self.buffer.omit_values();
+    }
+
+    /// Asks for the values of its next response, or else for the next page of its pass.
+    pub(super) fn take_turn(&self, id: WatchId, settings: &Settings, requests: &mut Requests) {
+        let mut next = self.buffer.next_page(self.frontier, &settings.limits).peekable();
+        if next.peek().is_none() {
+            // It does not wait for locks, because that would hold up the turns of others.
+            let page = self.pass.as_ref().and_then(|pass| pass.request(self.keys_only, Duration::ZERO));
+            page.map(|page| requests.send(Purpose::Pass(id), page));
+        }
+        for shared in next.filter(|shared| matches!(shared.event.content, Content::Omitted { .. })) {
+            let Event { key, version, .. } = &shared.event;
+            let get =
+                Read { query: Query::Get { key: key.clone() }, consistency: Consistency::Snapshot(*version) };
+            requests.send(Purpose::Value(id, Arc::clone(shared)), Request::Read(get));
+        }
+    }
+
+    /// Takes a page of its pass. Returns whether that has brought any progress.
+    pub(super) fn passed(
+        &mut self,
+        page: &ChangesPage,
+        memory: &Memory,
+        now: Time,
+        settings: &Settings,
+    ) -> bool {
+        let Some(pass) = &mut self.pass else { return false };
+        let (has_advanced, until) = (pass.advance(page), pass.until());
+        let events = page.events.iter().filter(|event| event.version <= until);
+        self.add(&events.map(|event| memory.share(event)).collect::<Vec<_>>());
+        if self.pass.take_if(|pass| pass.is_complete()).is_some() {
+            self.frontier = self.frontier.max(until);
+        }
+        // A long pass must not look like a broken stream.
+        self.is_heartbeat_due |=
+            self.responded_at.is_none_or(|at| has_advanced && now.since(at) >= settings.checkpoint_interval);
+        has_advanced
+    }
+
+    /// Takes an event whose value had been left out.
+    pub(super) fn loaded(&mut self, event: &Event) {
+        self.buffer.replace(event);
+    }
+
+    /// Raises the frontier as far as the feeds allow, if anything waits for that. Returns whether it got any further.
+    pub(super) fn go_round(&mut self, id: WatchId, feeds: &mut Feeds) -> bool {
+        let target = self.buffer.newest().map(|newest| newest.version).max(self.owed.map(|(owed, _)| owed));
+        let Some(target) = target.filter(|target| *target > self.frontier) else { return false };
+        let round = self.round.get_or_insert_with(|| {
+            feeds.want(&self.keys, target);
+            Round { target, keys: self.keys.clone(), lowest: Timestamp::MAX }
+        });
+        let start = round.keys.start.clone();
+        if !feeds.reach(id, &mut round.keys, round.target, &mut round.lowest) {
+            return round.keys.start != start;
+        }
+        (self.frontier, self.round) = (self.frontier.max(round.lowest), None);
+        true
+    }
+
+    /// Returns the next response, which it must have.
+    pub(super) fn respond(&mut self, now: Time, limits: &Limits, room: usize) -> Response {
+        let limits = Limits { page_bytes: limits.page_bytes.min(room), ..*limits };
+        let next = self.buffer.next_page(self.frontier, &limits);
+        let count =
+            next.take_while(|shared| !matches!(shared.event.content, Content::Omitted { .. })).count();
+        let events = self.buffer.pop(count);
+        let unsent = self.buffer.oldest().map_or(Timestamp::MAX, |oldest| oldest.version.previous());
+        self.checkpoint = match events.last() {
+            Some(last) if planted(Canary::CheckpointTooEarly) => last.version,
+            _ => self.frontier.min(unsent),
+        };
+        self.owed.take_if(|(owed, _)| *owed <= self.checkpoint);
+        (self.responded_at, self.is_heartbeat_due) = (Some(now), false);
+        Response { events, checkpoint: self.checkpoint }
+    }
+}
+
+/// The stage of a watch.
+#[derive(Debug)]
+pub(super) enum Stage {
+    /// It waits for the present timestamp, with its keys and the timestamp that it was asked to begin after.
+    Opening(Bounds, Option<Timestamp>),
+    Streaming(Box<Stream>),
+    Ended(WatchError),
+}

@@ -1,0 +1,82 @@
+//! The memory of watches whose readers are stuck.
+
+use std::collections::BTreeMap;
+
+use store::command::request::{Content, RequestError, Token};
+use store::types::Bounds;
+use store::watch::{Response, Settings, WatchError, WatchId, Watches};
+
+use crate::cluster::put;
+use crate::cluster::ranges::bytes;
+use crate::cluster::world::World;
+
+const TOTAL_BYTES: usize = 2_000;
+
+struct Watching {
+    world: World,
+    watches: Watches,
+    /// The requests of the watches, by the token that the store sees.
+    sent: BTreeMap<Token, Token>,
+}
+
+impl Watching {
+    fn new() -> Self {
+        let watches = Watches::new(Settings { total_bytes: TOTAL_BYTES, ..Settings::default() });
+        Self { world: World::split_at(["z"]), watches, sent: BTreeMap::new() }
+    }
+
+    fn step(&mut self) {
+        let Self { world, watches, sent } = self;
+        for (token, request) in watches.poll_requests(world.time) {
+            sent.insert(world.submit(request), token);
+        }
+        world.pass_millis(1);
+        sent.retain(|sent, token| {
+            world.reply(*sent).map(|of| watches.answered(world.time, *token, of)).is_none()
+        });
+    }
+
+    fn read(&mut self, id: WatchId) -> Result<Response, WatchError> {
+        let response = (0..1_000).find_map(|_| {
+            self.step();
+            self.watches.poll_response(self.world.time, id, usize::MAX)
+        });
+        response.expect("a response")
+    }
+
+    /// Opens a watch for each key, and writes the keys while nobody reads.
+    fn fill(&mut self, keys: usize, value: &str) -> Vec<WatchId> {
+        let keys: Vec<_> = (0..keys).map(|key| format!("{key:03}")).collect();
+        let mut ids = Vec::new();
+        for key in &keys {
+            let span = Bounds { start: bytes(key), end: bytes(&format!("{key}/")) };
+            let id = self.watches.open(&span, None).unwrap();
+            assert_eq!(self.read(id).unwrap().events, []);
+            ids.push(id);
+        }
+        for key in &keys {
+            self.world.routed(put(key, value)).unwrap();
+            (0..60).for_each(|_| self.step());
+            assert!(self.watches.status(self.world.time).buffered_bytes <= TOTAL_BYTES);
+        }
+        ids
+    }
+}
+
+#[test]
+fn stuck_watches_give_up_their_values_and_read_them_again() {
+    let (mut watching, value) = (Watching::new(), "v".repeat(500));
+    for id in watching.fill(6, &value) {
+        let events = watching.read(id).unwrap().events;
+        assert_eq!(events[0].content, Content::Value { value: bytes(&value), ttl: None });
+    }
+}
+
+#[test]
+fn stuck_watches_end_if_not_even_their_keys_fit() {
+    let mut watching = Watching::new();
+    let ids = watching.fill(30, "v");
+    let is_ended =
+        |id: &WatchId| matches!(watching.read(*id), Err(WatchError::Refused(RequestError::Busy { .. })));
+    assert!((1..30).contains(&ids.iter().copied().filter(is_ended).count()));
+}
