@@ -11,9 +11,12 @@ use crate::access::AccessArgs;
 use crate::admin::AdminArgs;
 use crate::certs::Certs;
 use crate::failure::{EXIT_CODES, Failure};
+use crate::keep_alive::KeepAlive;
+use crate::lock::Lock;
 use crate::ranges::RangesArgs;
 use crate::txn::Txn;
 use crate::values;
+use crate::watch::Watch;
 
 /// The default addresses.
 const ENDPOINT: &str = "127.0.0.1:7400";
@@ -26,6 +29,8 @@ Examples:
   kvctl cas greeting hi --if-value hello   set it only if its value is `hello`
   kvctl scan --prefix user/ -o json        list keys, one JSON object per line
   kvctl put photo --file photo.jpg         read the value from a file; `--file -` reads standard input
+  kvctl watch user/                        print every change to these keys
+  kvctl lock backup -- ./backup.sh         run a command while holding a lock
   kvctl status                             check the health of the cluster
 
 One reachable endpoint is enough: every node accepts every command, and kvctl finds the other nodes.";
@@ -152,7 +157,7 @@ pub struct Tls {
     )]
     pub key_file: Option<PathBuf>,
     /// Expect this name in the certificates of all nodes, for connections through a tunnel
-    #[arg(long = "tls-name", value_name = "NAME", global = true, env = "KVCTL_TLS_NAME", value_parser = values::name)]
+    #[arg(id = "tls_name", long = "tls-name", value_name = "NAME", global = true, env = "KVCTL_TLS_NAME", value_parser = values::name)]
     pub name: Option<String>,
     /// Show the token of a Kubernetes ServiceAccount in this file
     #[arg(
@@ -234,6 +239,12 @@ pub enum Command {
         /// The name of the write, as printed by the command that made it
         write: client::Unsettled,
     },
+    /// Print every change to some keys, in the order of commits, until stopped
+    Watch(Watch),
+    /// Keep a key that was put with --ttl from expiring, until stopped
+    KeepAlive(KeepAlive),
+    /// Wait for a lock, and run a command while holding it
+    Lock(Lock),
     /// Show the state of each member
     Status,
     /// List the members and the leader
@@ -247,7 +258,7 @@ pub enum Command {
     /// Export a consistent snapshot of all keys and values to a new folder
     #[command(
         after_help = "The folder also has a manifest.json with the checksums of all files. Versions and sessions \
-        are not exported. The cluster keeps the snapshot readable until the export has finished."
+        are not exported, but TTLs are. The cluster keeps the snapshot readable until the export has finished."
     )]
     Export {
         /// The folder to create; if it exists, it must be empty
@@ -256,7 +267,7 @@ pub enum Command {
     /// Import an export into an empty cluster
     #[command(
         after_help = "All checksums are verified before the first write. An interrupted import cannot be \
-        resumed: delete what it wrote with `kvctl del-range --all --paged`, then import again."
+        resumed: delete what it wrote with `kvctl del-range --all --paged`, then import again. TTLs begin anew."
     )]
     Import {
         /// The folder written by `kvctl export`
@@ -312,6 +323,9 @@ pub struct Put {
     /// Read the raw value from this file; `-` reads standard input
     #[arg(long)]
     pub file: Option<PathBuf>,
+    /// Delete the key after this time, such as 10s, unless `kvctl keep-alive` renews it
+    #[arg(long, value_parser = values::ttl)]
+    pub ttl: Option<Duration>,
 }
 
 #[derive(ClapArgs, Debug)]
@@ -434,6 +448,26 @@ mod tests {
         }
     }
 
+    /// The global option would get the value of the other argument.
+    #[test]
+    fn no_argument_has_the_id_of_a_global_option() {
+        let root = Args::command();
+        let globals: Vec<_> =
+            root.get_arguments().filter(|of| of.is_global_set()).map(clap::Arg::get_id).collect();
+        let mut commands: Vec<_> = root.get_subcommands().collect();
+        while let Some(command) = commands.pop() {
+            for argument in command.get_arguments() {
+                assert!(
+                    !globals.contains(&argument.get_id()),
+                    "{} {}",
+                    command.get_name(),
+                    argument.get_id()
+                );
+            }
+            commands.extend(command.get_subcommands());
+        }
+    }
+
     #[test]
     fn other_values_are_read_as_people_type_them() {
         let line =
@@ -475,6 +509,13 @@ mod tests {
             "kvctl scan a --prefix b",
             "kvctl scan --all --prefix b",
             "kvctl get k --at 1 --stale 1s",
+            "kvctl put k v --ttl 10",
+            "kvctl put k v --ttl 0s",
+            "kvctl watch",
+            "kvctl watch a --key b",
+            "kvctl keep-alive k 0",
+            "kvctl lock name",
+            "kvctl lock name ls",
         ] {
             assert!(refused(line), "{line}");
         }
@@ -482,6 +523,9 @@ mod tests {
             "kvctl put k v",
             "kvctl put k --file -",
             "kvctl cas k v --if-version 0",
+            "kvctl cas k v --if-absent --ttl 1m",
+            "kvctl watch --prefix a --after 7",
+            "kvctl lock name --wait 0s -- ls -l --ttl",
             "kvctl scan a b",
             "kvctl scan a",
             "kvctl scan --all --reverse",

@@ -6,8 +6,8 @@ use std::process::ExitCode;
 
 use bytes::Bytes;
 use client::{
-    Client, ConditionFailure, Consistency, DeleteRangeResponse, Error, GetResponse, ReadFrom, Row, Test,
-    Unsettled, VersionedValue,
+    Client, ConditionFailure, Consistency, DeleteRangeResponse, Entry, Error, ReadFrom, Test, Unsettled,
+    VersionedValue, Write,
 };
 
 use crate::args::{Cas, Connection, DelRange, Freshness, Get, Put, Scan, Span};
@@ -42,15 +42,19 @@ fn fresh(client: &Client, freshness: &Freshness) -> Client {
 pub async fn get(connection: &Connection, format: Format, get: Get) -> Result<ExitCode, Failure> {
     let key = parse(&get.key, format.hex)?;
     let client = fresh(&connect(connection).await?, &get.freshness);
-    // Only JSON shows the timestamp.
-    let answer = match format.json {
-        true => client.get(key.clone()).await?,
-        false => GetResponse { value: client.value(key.clone()).await?, timestamp: 0 },
+    // Only JSON shows the timestamp and the TTL.
+    let (found, ttl, timestamp) = if format.json {
+        let answer = client.get_entry(key.clone()).await?;
+        let ttl = answer.entry.as_ref().and_then(|entry| entry.ttl);
+        let found = answer.entry.map(|Entry { value, version, .. }| VersionedValue { value, version });
+        (found, ttl, answer.timestamp)
+    } else {
+        (client.value(key.clone()).await?, None, 0)
     };
-    let Some(found) = answer.value else {
+    let Some(found) = found else {
         if format.json {
             let object = Object::default().bytes("key", &key, format).with("found", false);
-            print(format, object.timestamp("timestamp", answer.timestamp), String::new)?;
+            print(format, object.timestamp("timestamp", timestamp), String::new)?;
         } else {
             tell(format!("{} has no value", line(&key, format.hex)));
         }
@@ -61,7 +65,7 @@ pub async fn get(connection: &Connection, format: Format, get: Get) -> Result<Ex
     }
     let object =
         Object::default().bytes("key", &key, format).with("found", true).timestamp("version", found.version);
-    let object = object.timestamp("timestamp", answer.timestamp);
+    let object = object.timestamp("timestamp", timestamp).ttl(ttl);
     match (format.json, &get.file) {
         (true, None) => print(format, object.bytes("value", &found.value, format), String::new)?,
         (true, Some(_)) => print(format, object, String::new)?,
@@ -98,8 +102,11 @@ pub async fn ended<T>(client: &Client, format: Format, result: Result<T, Error>)
 pub async fn put(connection: &Connection, format: Format, put: Put) -> Result<ExitCode, Failure> {
     let (key, value) = (parse(&put.key, format.hex)?, value(&put, format)?);
     let client = connect(connection).await?;
-    let written = ended(&client, format, client.put(key, value).await).await?;
-    let version = written.timestamp;
+    let written = match put.ttl {
+        Some(ttl) => client.put_with_ttl(key, value, ttl).await,
+        None => client.put(key, value).await,
+    };
+    let version = ended(&client, format, written).await?.timestamp;
     print(format, Object::default().timestamp("version", version), || format!("version {version}"))?;
     Ok(ExitCode::SUCCESS)
 }
@@ -113,8 +120,15 @@ pub async fn cas(connection: &Connection, format: Format, cas: Cas) -> Result<Ex
         (None, None) => Test::Exists,
     };
     let client = connect(connection).await?;
-    let answer = ended(&client, format, client.put_if(key, value, test).await).await?;
-    outcome(format, answer.failure, answer.timestamp, Object::default())
+    let answer = match cas.put.ttl {
+        Some(ttl) => {
+            let write = Write::new().when(key.clone(), test).put_with_ttl(key, value, ttl);
+            client.write(write).await.map(|answer| (answer.failure, answer.timestamp))
+        }
+        None => client.put_if(key, value, test).await.map(|answer| (answer.failure, answer.timestamp)),
+    };
+    let (failure, timestamp) = ended(&client, format, answer).await?;
+    outcome(format, failure, timestamp, Object::default())
 }
 
 pub async fn write(
@@ -271,18 +285,18 @@ pub async fn scan(connection: &Connection, format: Format, args: Scan) -> Result
     }
     let client = fresh(&connect(connection).await?, &args.freshness);
     let mut pages = client.pages(scan);
-    while let Some(page) = pages.next().await? {
-        for row in &page.rows {
+    while let Some(page) = pages.next_entries().await? {
+        for row in &page.entries {
             print_row(format, row, args.keys_only)?;
         }
     }
     Ok(ExitCode::SUCCESS)
 }
 
-fn print_row(format: Format, row: &Row, keys_only: bool) -> Result<(), Failure> {
+fn print_row(format: Format, row: &Entry, keys_only: bool) -> Result<(), Failure> {
     let object = Object::default().bytes("key", &row.key, format);
     let object = if keys_only { object } else { object.bytes("value", &row.value, format) };
-    print(format, object.timestamp("version", row.version), || {
+    print(format, object.timestamp("version", row.version).ttl(row.ttl), || {
         let key = line(&row.key, format.hex);
         if keys_only { key } else { format!("{key}\t{}", line(&row.value, format.hex)) }
     })?;

@@ -21,6 +21,10 @@ Exit codes:
   6  the administration service refused the change; nothing was changed
   7  the caller lacks a right, or its token is invalid; nothing was changed";
 
+/// How the cluster names its limits for keys with a TTL.
+const LONGEST_TTL: &str = "the TTL in milliseconds";
+const MOST_LEASES: &str = "the number of leases in one range";
+
 /// The exit code if the key has no value or a condition does not hold.
 pub const NO: u8 = 1;
 
@@ -45,6 +49,9 @@ pub enum Failure {
     Local(String),
     #[error("{0}")]
     Refused(String),
+    /// The command of `kvctl lock` cannot be started.
+    #[error("cannot run {0}: {1}")]
+    NotRun(String, std::io::Error),
     /// The reader of the output has closed it, as `head` does.
     #[error("the output was closed")]
     Unread,
@@ -69,6 +76,9 @@ impl Failure {
             Failure::Call(_) => 2,
             Failure::Local(_) => 5,
             Failure::Refused(_) => 6,
+            // As in shells.
+            Failure::NotRun(_, error) if error.kind() == ErrorKind::NotFound => 127,
+            Failure::NotRun(..) => 126,
         }
     }
 
@@ -101,6 +111,12 @@ impl Failure {
             }
             Failure::Call(Error::Denied { .. }) => {
                 "--tls-cert-file or --token-file says who you are, and `kvctl access` shows an administrator the grants"
+            }
+            Failure::Call(Error::TooLarge { what, .. }) if what == LONGEST_TTL => {
+                "choose a shorter --ttl, and renew the key with `kvctl keep-alive`"
+            }
+            Failure::Call(Error::TooLarge { what, .. }) if what == MOST_LEASES => {
+                "wait until some keys have expired, or divide them with `kvctl ranges split`"
             }
             Failure::Call(Error::TooLarge { .. }) => {
                 "split it up; `kvctl del-range --paged` does so for a range of keys"

@@ -10,15 +10,19 @@ mod channel;
 mod cluster;
 mod data;
 mod failure;
+mod keep_alive;
+mod lock;
 mod output;
 mod placement;
 mod ranges;
 mod script;
 mod settings;
+mod signals;
 mod tolerance;
 mod transfer;
 mod txn;
 mod values;
+mod watch;
 
 use std::process::ExitCode;
 
@@ -37,10 +41,10 @@ fn main() -> ExitCode {
         Ok(runtime) => runtime,
         Err(error) => return Failure::local("starting", error).report(),
     };
-    match runtime.block_on(run(args)) {
-        Ok(code) => code,
-        Err(failure) => failure.report(),
-    }
+    let result = runtime.block_on(run(args));
+    // A thread may still be waiting for the reader of the output.
+    runtime.shutdown_background();
+    result.unwrap_or_else(|failure| failure.report())
 }
 
 async fn run(mut args: Args) -> Result<ExitCode, Failure> {
@@ -72,6 +76,9 @@ async fn run(mut args: Args) -> Result<ExitCode, Failure> {
         Command::Write { file } => data::write(&connection, format, file).await,
         Command::Txn(txn) => txn::run(&connection, format, txn).await,
         Command::Settle { write } => data::settle(&connection, format, write).await,
+        Command::Watch(watch) => watch::run(&connection, format, watch).await,
+        Command::KeepAlive(lease) => keep_alive::run(&connection, format, lease).await,
+        Command::Lock(lock) => lock::run(&connection, format, lock).await,
         Command::Status => cluster::status(&connection, format).await,
         Command::Members => cluster::members(&connection, format).await,
         Command::Export { folder } => transfer::export(&connection, format, &folder).await,

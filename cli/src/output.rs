@@ -2,6 +2,7 @@
 
 use std::fmt::Display;
 use std::io::{self, IsTerminal, Write};
+use std::time::Duration;
 
 use indicatif::{HumanBytes, ProgressBar, ProgressStyle};
 use serde_json::{Map, Value};
@@ -29,6 +30,14 @@ impl Object {
     /// round such large numbers.
     pub fn timestamp(self, name: &str, value: u64) -> Self {
         self.with(name, value.to_string())
+    }
+
+    /// Adds the TTL of a key, if it has one.
+    pub fn ttl(self, ttl: Option<Duration>) -> Self {
+        match ttl {
+            Some(ttl) => self.with("ttl_millis", u64::try_from(ttl.as_millis()).unwrap_or(u64::MAX)),
+            None => self,
+        }
     }
 
     pub fn bytes(mut self, name: &str, bytes: &[u8], format: Format) -> Self {

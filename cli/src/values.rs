@@ -1,6 +1,7 @@
 //! Parses the values of flags as people type them.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::builder::{OsStringValueParser, TypedValueParser};
 
@@ -37,6 +38,14 @@ pub fn path() -> impl TypedValueParser<Value = PathBuf> {
             None => Ok(text.into()),
         }
     })
+}
+
+/// Parses a TTL. Its limits are left to the cluster, because they depend on its settings.
+pub fn ttl(text: &str) -> Result<Duration, String> {
+    match spelling::duration(text).map_err(|error| error.to_string())? {
+        Duration::ZERO => Err("a TTL must be longer than 0, such as 10s".to_owned()),
+        ttl => Ok(ttl),
+    }
 }
 
 pub fn name(text: &str) -> Result<String, &'static str> {

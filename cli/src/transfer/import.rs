@@ -3,13 +3,13 @@
 use std::collections::VecDeque;
 use std::path::Path;
 use std::process::ExitCode;
+use std::time::Duration;
 
-use bytes::Bytes;
 use client::{Client, Error, Scan, Test, Write};
 use indicatif::ProgressBar;
 
 use super::DEADLINE;
-use super::files::Reader;
+use super::files::{Reader, Row};
 use super::manifest::Manifest;
 use crate::args::Connection;
 use crate::bytes::line;
@@ -24,12 +24,9 @@ const MAX_BYTES: usize = 256 << 10;
 /// The number of concurrent writes.
 const CONCURRENCY: usize = 8;
 
-/// A key and its value.
-type Row = (Bytes, Bytes);
-
 pub async fn import(connection: &Connection, format: Format, folder: &Path) -> Result<ExitCode, Failure> {
     let manifest = Manifest::read(folder)?;
-    manifest.verify(folder)?;
+    let ttls = manifest.verify(folder)?;
     let client = connect(connection).await?;
     // Reads all pages, because the first ones may be empty if many keys were deleted or the cluster has been split.
     let mut pages = client.pages(Scan::all().keys_only().limit(1));
@@ -39,6 +36,9 @@ pub async fn import(connection: &Connection, format: Format, folder: &Path) -> R
                            interrupted import, delete what it wrote with `kvctl del-range --all --paged`";
             return Err(Failure::Usage(message.to_owned()));
         }
+    }
+    for ttl in ttls.into_iter().flatten() {
+        check_ttl(&client, ttl).await?;
     }
     let progress = progress("{bar:30} {human_pos} of {human_len} keys imported, {per_sec}, {eta} left");
     let progress = progress.with_finish(indicatif::ProgressFinish::AndClear);
@@ -58,6 +58,23 @@ pub async fn import(connection: &Connection, format: Format, folder: &Path) -> R
     let object = Object::default().with("keys", manifest.rows());
     print(format, object, || format!("{} keys", manifest.rows()))?;
     Ok(ExitCode::SUCCESS)
+}
+
+/// Finds out whether the cluster accepts a TTL before anything is imported, by a write that can never take effect.
+async fn check_ttl(client: &Client, ttl: Duration) -> Result<(), Failure> {
+    let key = "kvctl import";
+    let write = Write::new().when(key, Test::Exists).when(key, Test::Absent).put_with_ttl(key, "", ttl);
+    match client.write(write).await {
+        Ok(_) => Ok(()),
+        Err(error @ (Error::Invalid { .. } | Error::TooLarge { .. } | Error::NeedsUpgrade { .. })) => {
+            client.close().await;
+            Err(Failure::Usage(format!(
+                "nothing was imported: the export has a key with a TTL of {ttl:?}, which this cluster refuses: {error}"
+            )))
+        }
+        Err(error) if error.outcome_unknown() => Err(Error::DeadlineExceeded.into()),
+        Err(error) => Err(error.into()),
+    }
 }
 
 async fn fill(
@@ -108,8 +125,8 @@ fn batch(reader: &mut Reader, next: &mut Option<Row>) -> Result<Vec<Row>, Failur
     Ok(rows)
 }
 
-fn size((key, value): &Row) -> usize {
-    key.len() + value.len()
+fn size(row: &Row) -> usize {
+    row.key.len() + row.value.len()
 }
 
 /// Writes rows. If they exceed a limit of the cluster, halves them until they fit.
@@ -128,7 +145,7 @@ async fn send(client: Client, rows: Vec<Row>) -> Result<(), Failure> {
                 parts.push(rows);
             }
             Err(error @ Error::TooLarge { .. }) => {
-                let key = rows.first().map(|(key, _)| line(key, false)).unwrap_or_default();
+                let key = rows.first().map(|row| line(&row.key, false)).unwrap_or_default();
                 let message = format!(
                     "this cluster has lower limits than the exported one: {error}, for the key {key}"
                 );
@@ -143,8 +160,12 @@ async fn send(client: Client, rows: Vec<Row>) -> Result<(), Failure> {
 /// Returns a write that sets the rows only if none of their keys exists, so that writes of other clients are not
 /// overwritten.
 fn absent(rows: &[Row]) -> Write {
-    rows.iter().fold(Write::new(), |write, (key, value)| {
-        write.when(key.clone(), Test::Absent).put(key.clone(), value.clone())
+    rows.iter().fold(Write::new(), |write, Row { key, value, ttl }| {
+        let write = write.when(key.clone(), Test::Absent);
+        match ttl {
+            Some(ttl) => write.put_with_ttl(key.clone(), value.clone(), *ttl),
+            None => write.put(key.clone(), value.clone()),
+        }
     })
 }
 
@@ -158,8 +179,8 @@ mod tests {
     async fn imported(client: &Client, rows: &[(&[u8], &[u8])]) -> Result<(), Failure> {
         let folder = tempfile::tempdir().unwrap();
         let mut writer = Writer::create(folder.path()).unwrap();
-        rows.iter().for_each(|(key, value)| writer.add(key, value).unwrap());
-        let manifest = Manifest::new(String::new(), 1, writer.finish().unwrap());
+        rows.iter().for_each(|(key, value)| writer.add(key, value, None).unwrap());
+        let manifest = writer.finish(String::new(), 1).unwrap();
         fill(client, folder.path(), &manifest, &ProgressBar::hidden()).await
     }
 

@@ -3,6 +3,7 @@
 use std::fs;
 use std::io::Write as _;
 use std::path::Path;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -10,8 +11,10 @@ use super::files::{self, Reader, at};
 use crate::failure::Failure;
 
 const NAME: &str = "manifest.json";
-/// The version of the file format. Exports in any other version are refused.
-const FORMAT: u32 = 1;
+/// The format of an export without TTLs, which every release can import.
+const PLAIN: u32 = 1;
+/// The format of an export with TTLs. Releases that would lose them refuse it by this number.
+const WITH_TTLS: u32 = 2;
 
 #[derive(Serialize, Deserialize, Debug)]
 #[serde(deny_unknown_fields)]
@@ -34,8 +37,8 @@ pub struct File {
 }
 
 impl Manifest {
-    pub fn new(cluster_id: String, timestamp: u64, files: Vec<File>) -> Self {
-        Self { format: FORMAT, cluster_id, timestamp, files }
+    pub fn new(cluster_id: String, timestamp: u64, files: Vec<File>, has_ttls: bool) -> Self {
+        Self { format: if has_ttls { WITH_TTLS } else { PLAIN }, cluster_id, timestamp, files }
     }
 
     /// Returns the number of keys in all files.
@@ -63,9 +66,9 @@ impl Manifest {
         let damaged = |why: String| Failure::Local(format!("{}: {why}", name.display()));
         let text = charset::decode(&contents).map_err(|error| damaged(error.to_string()))?;
         let manifest: Self = serde_json::from_str(&text).map_err(|error| damaged(error.to_string()))?;
-        if manifest.format != FORMAT {
+        if ![PLAIN, WITH_TTLS].contains(&manifest.format) {
             return Err(damaged(format!(
-                "format {} is not supported, only format {FORMAT}",
+                "format {} is not supported, only formats {PLAIN} and {WITH_TTLS}",
                 manifest.format
             )));
         }
@@ -75,8 +78,9 @@ impl Manifest {
         }
     }
 
-    /// Checks that all files exist and match their checksums.
-    pub fn verify(&self, folder: &Path) -> Result<(), Failure> {
+    /// Checks that all files exist and match their checksums. Returns the shortest and the longest TTL, if any.
+    pub fn verify(&self, folder: &Path) -> Result<Option<[Duration; 2]>, Failure> {
+        let mut ttls = None;
         for file in &self.files {
             let (bytes, sha256) = files::checksum(&folder.join(&file.name))?;
             if (bytes, &sha256) != (file.bytes, &file.sha256) {
@@ -87,8 +91,13 @@ impl Manifest {
             }
             // Reads all rows, which fails if their number differs from that in the manifest.
             let mut reader = Reader::open(folder, file)?;
-            while reader.next()?.is_some() {}
+            while let Some(row) = reader.next()? {
+                if let Some(ttl) = row.ttl {
+                    let [shortest, longest] = ttls.unwrap_or([ttl; 2]);
+                    ttls = Some([shortest.min(ttl), longest.max(ttl)]);
+                }
+            }
         }
-        Ok(())
+        Ok(ttls)
     }
 }

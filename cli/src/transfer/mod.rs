@@ -19,7 +19,6 @@ use crate::output::{Format, Object, print, progress};
 use files::Writer;
 use hold::Hold;
 pub use import::import;
-use manifest::Manifest;
 
 /// The deadline of calls once a transfer has begun. It is long enough for a failover or a rolling restart of all nodes,
 /// so that neither of them interrupts the transfer.
@@ -39,7 +38,7 @@ pub async fn export(connection: &Connection, format: Format, folder: &Path) -> R
     // Releases the hold even if the export failed.
     hold.end().await;
     let timestamp = copied?;
-    let manifest = Manifest::new(cluster_id, timestamp, writer.finish()?);
+    let manifest = writer.finish(cluster_id, timestamp)?;
     manifest.write(folder)?;
     progress.finish_and_clear();
     let object = Object::default().with("keys", manifest.rows()).timestamp("timestamp", timestamp);
@@ -55,7 +54,7 @@ async fn copy(
     progress: &ProgressBar,
 ) -> Result<u64, Failure> {
     let mut pages = client.pages(Scan::all());
-    let mut next = pages.next().await?;
+    let mut next = pages.next_entries().await?;
     let timestamp = next.as_ref().map_or(0, |first| first.timestamp);
     // Any further page may have to wait for longer than old versions are kept.
     if next.as_ref().is_some_and(|first| first.resume.is_some()) {
@@ -63,11 +62,11 @@ async fn copy(
     }
     let copying = async {
         while let Some(page) = next {
-            for row in &page.rows {
-                writer.add(&row.key, &row.value)?;
+            for row in &page.entries {
+                writer.add(&row.key, &row.value, row.ttl)?;
             }
             progress.set_position(writer.rows());
-            next = pages.next().await?;
+            next = pages.next_entries().await?;
         }
         Ok(timestamp)
     };

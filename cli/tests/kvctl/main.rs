@@ -5,14 +5,16 @@
 mod access;
 mod administration;
 mod data;
+mod leases;
 mod locks;
 mod placement;
 mod ranges;
 mod tls;
 mod transfer;
 mod txn;
+mod watch;
 
-use std::io::Write;
+use std::io::{Read, Write};
 use std::process::{Child, Command, Stdio};
 
 use testing::NodeProcess;
@@ -58,6 +60,16 @@ fn begin(nodes: &[NodeProcess], arguments: &[&str]) -> Child {
         .stderr(Stdio::piped())
         .spawn()
         .unwrap()
+}
+
+/// Waits for the next line of a running command, and reads nothing beyond it.
+fn next_line(output: &mut Option<impl Read>) -> String {
+    let (mut line, mut byte) = (Vec::new(), [0]);
+    while byte != *b"\n" {
+        output.as_mut().unwrap().read_exact(&mut byte).expect("the command should print a line");
+        line.extend(byte);
+    }
+    String::from_utf8(line).unwrap().trim_end().to_owned()
 }
 
 fn end(child: Child) -> Printed {
