@@ -739,7 +739,9 @@ type GetResponse struct {
 	// The value of the key. Absent if the key has no value.
 	Value *VersionedValue `protobuf:"bytes,1,opt,name=value,proto3" json:"value,omitempty"`
 	// The timestamp of the state that was read. 0 if the request set `omit_timestamp`, which version 0.1.0 ignores.
-	Timestamp     uint64 `protobuf:"varint,2,opt,name=timestamp,proto3" json:"timestamp,omitempty"`
+	Timestamp uint64 `protobuf:"varint,2,opt,name=timestamp,proto3" json:"timestamp,omitempty"`
+	// The TTL that the value was put with, in milliseconds. 0: it has none. This is not the time that is left.
+	TtlMillis     uint64 `protobuf:"varint,3,opt,name=ttl_millis,json=ttlMillis,proto3" json:"ttl_millis,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -784,6 +786,13 @@ func (x *GetResponse) GetValue() *VersionedValue {
 func (x *GetResponse) GetTimestamp() uint64 {
 	if x != nil {
 		return x.Timestamp
+	}
+	return 0
+}
+
+func (x *GetResponse) GetTtlMillis() uint64 {
+	if x != nil {
+		return x.TtlMillis
 	}
 	return 0
 }
@@ -1401,7 +1410,9 @@ type Row struct {
 	// The value. Empty if the request set `keys_only`.
 	Value []byte `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
 	// The version of the value.
-	Version       uint64 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
+	Version uint64 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
+	// The TTL that the value was put with, in milliseconds. 0: it has none.
+	TtlMillis     uint64 `protobuf:"varint,4,opt,name=ttl_millis,json=ttlMillis,proto3" json:"ttl_millis,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1453,6 +1464,13 @@ func (x *Row) GetValue() []byte {
 func (x *Row) GetVersion() uint64 {
 	if x != nil {
 		return x.Version
+	}
+	return 0
+}
+
+func (x *Row) GetTtlMillis() uint64 {
+	if x != nil {
+		return x.TtlMillis
 	}
 	return 0
 }
@@ -1530,6 +1548,7 @@ type Operation struct {
 	//	*Operation_Put
 	//	*Operation_Delete
 	//	*Operation_DeleteRange
+	//	*Operation_PutWithTtl
 	Kind          isOperation_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1599,6 +1618,15 @@ func (x *Operation) GetDeleteRange() *DeleteRangeOperation {
 	return nil
 }
 
+func (x *Operation) GetPutWithTtl() *PutWithTtlOperation {
+	if x != nil {
+		if x, ok := x.Kind.(*Operation_PutWithTtl); ok {
+			return x.PutWithTtl
+		}
+	}
+	return nil
+}
+
 type isOperation_Kind interface {
 	isOperation_Kind()
 }
@@ -1618,11 +1646,18 @@ type Operation_DeleteRange struct {
 	DeleteRange *DeleteRangeOperation `protobuf:"bytes,3,opt,name=delete_range,json=deleteRange,proto3,oneof"`
 }
 
+type Operation_PutWithTtl struct {
+	// Sets a key that expires. Nodes that know no leases reject it as invalid.
+	PutWithTtl *PutWithTtlOperation `protobuf:"bytes,4,opt,name=put_with_ttl,json=putWithTtl,proto3,oneof"`
+}
+
 func (*Operation_Put) isOperation_Kind() {}
 
 func (*Operation_Delete) isOperation_Kind() {}
 
 func (*Operation_DeleteRange) isOperation_Kind() {}
+
+func (*Operation_PutWithTtl) isOperation_Kind() {}
 
 // Sets a key.
 type PutOperation struct {
@@ -1679,6 +1714,72 @@ func (x *PutOperation) GetValue() []byte {
 	return nil
 }
 
+// Sets a key, and begins a lease whose id is the new version of the key. The key is deleted once the TTL has passed
+// since the put or the last Kv.KeepAlive. That may happen late, but never early. Any later put or delete ends the lease.
+// A range holds at most 100,000 leases.
+type PutWithTtlOperation struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The key. Must not be empty.
+	Key []byte `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	// The new value. May be empty.
+	Value []byte `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
+	// The time to live, in milliseconds: from two election timeouts (2 seconds by default) to one day.
+	TtlMillis     uint64 `protobuf:"varint,3,opt,name=ttl_millis,json=ttlMillis,proto3" json:"ttl_millis,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PutWithTtlOperation) Reset() {
+	*x = PutWithTtlOperation{}
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PutWithTtlOperation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PutWithTtlOperation) ProtoMessage() {}
+
+func (x *PutWithTtlOperation) ProtoReflect() protoreflect.Message {
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PutWithTtlOperation.ProtoReflect.Descriptor instead.
+func (*PutWithTtlOperation) Descriptor() ([]byte, []int) {
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *PutWithTtlOperation) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *PutWithTtlOperation) GetValue() []byte {
+	if x != nil {
+		return x.Value
+	}
+	return nil
+}
+
+func (x *PutWithTtlOperation) GetTtlMillis() uint64 {
+	if x != nil {
+		return x.TtlMillis
+	}
+	return 0
+}
+
 // Deletes a key.
 type DeleteOperation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1690,7 +1791,7 @@ type DeleteOperation struct {
 
 func (x *DeleteOperation) Reset() {
 	*x = DeleteOperation{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[24]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1702,7 +1803,7 @@ func (x *DeleteOperation) String() string {
 func (*DeleteOperation) ProtoMessage() {}
 
 func (x *DeleteOperation) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[24]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1715,7 +1816,7 @@ func (x *DeleteOperation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOperation.ProtoReflect.Descriptor instead.
 func (*DeleteOperation) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{24}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *DeleteOperation) GetKey() []byte {
@@ -1738,7 +1839,7 @@ type DeleteRangeOperation struct {
 
 func (x *DeleteRangeOperation) Reset() {
 	*x = DeleteRangeOperation{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[25]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1750,7 +1851,7 @@ func (x *DeleteRangeOperation) String() string {
 func (*DeleteRangeOperation) ProtoMessage() {}
 
 func (x *DeleteRangeOperation) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[25]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1763,7 +1864,7 @@ func (x *DeleteRangeOperation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRangeOperation.ProtoReflect.Descriptor instead.
 func (*DeleteRangeOperation) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{25}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *DeleteRangeOperation) GetStart() []byte {
@@ -1804,7 +1905,7 @@ type WriteRequest struct {
 
 func (x *WriteRequest) Reset() {
 	*x = WriteRequest{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[26]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1816,7 +1917,7 @@ func (x *WriteRequest) String() string {
 func (*WriteRequest) ProtoMessage() {}
 
 func (x *WriteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[26]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1829,7 +1930,7 @@ func (x *WriteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteRequest.ProtoReflect.Descriptor instead.
 func (*WriteRequest) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{26}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *WriteRequest) GetConditions() []*Condition {
@@ -1890,7 +1991,7 @@ type WriteResponse struct {
 
 func (x *WriteResponse) Reset() {
 	*x = WriteResponse{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[27]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1902,7 +2003,7 @@ func (x *WriteResponse) String() string {
 func (*WriteResponse) ProtoMessage() {}
 
 func (x *WriteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[27]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1915,7 +2016,7 @@ func (x *WriteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteResponse.ProtoReflect.Descriptor instead.
 func (*WriteResponse) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{27}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *WriteResponse) GetFailure() *ConditionFailure {
@@ -1950,7 +2051,7 @@ type BeginRequest struct {
 
 func (x *BeginRequest) Reset() {
 	*x = BeginRequest{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[28]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1962,7 +2063,7 @@ func (x *BeginRequest) String() string {
 func (*BeginRequest) ProtoMessage() {}
 
 func (x *BeginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[28]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1975,7 +2076,7 @@ func (x *BeginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginRequest.ProtoReflect.Descriptor instead.
 func (*BeginRequest) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{28}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *BeginRequest) GetKeyspace() string {
@@ -1996,7 +2097,7 @@ type BeginResponse struct {
 
 func (x *BeginResponse) Reset() {
 	*x = BeginResponse{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[29]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2008,7 +2109,7 @@ func (x *BeginResponse) String() string {
 func (*BeginResponse) ProtoMessage() {}
 
 func (x *BeginResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[29]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2021,7 +2122,7 @@ func (x *BeginResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginResponse.ProtoReflect.Descriptor instead.
 func (*BeginResponse) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{29}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *BeginResponse) GetTimestamp() uint64 {
@@ -2050,7 +2151,7 @@ type ClaimRequest struct {
 
 func (x *ClaimRequest) Reset() {
 	*x = ClaimRequest{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[30]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2062,7 +2163,7 @@ func (x *ClaimRequest) String() string {
 func (*ClaimRequest) ProtoMessage() {}
 
 func (x *ClaimRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[30]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2075,7 +2176,7 @@ func (x *ClaimRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimRequest.ProtoReflect.Descriptor instead.
 func (*ClaimRequest) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{30}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ClaimRequest) GetPriority() *Priority {
@@ -2127,7 +2228,7 @@ type ClaimResponse struct {
 
 func (x *ClaimResponse) Reset() {
 	*x = ClaimResponse{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[31]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2139,7 +2240,7 @@ func (x *ClaimResponse) String() string {
 func (*ClaimResponse) ProtoMessage() {}
 
 func (x *ClaimResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[31]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2152,7 +2253,7 @@ func (x *ClaimResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimResponse.ProtoReflect.Descriptor instead.
 func (*ClaimResponse) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{31}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ClaimResponse) GetTimestamp() uint64 {
@@ -2184,7 +2285,7 @@ type ReleaseClaimsRequest struct {
 
 func (x *ReleaseClaimsRequest) Reset() {
 	*x = ReleaseClaimsRequest{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[32]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2196,7 +2297,7 @@ func (x *ReleaseClaimsRequest) String() string {
 func (*ReleaseClaimsRequest) ProtoMessage() {}
 
 func (x *ReleaseClaimsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[32]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2209,7 +2310,7 @@ func (x *ReleaseClaimsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseClaimsRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseClaimsRequest) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{32}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ReleaseClaimsRequest) GetPriority() *Priority {
@@ -2242,7 +2343,7 @@ type ReleaseClaimsResponse struct {
 
 func (x *ReleaseClaimsResponse) Reset() {
 	*x = ReleaseClaimsResponse{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[33]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2254,7 +2355,7 @@ func (x *ReleaseClaimsResponse) String() string {
 func (*ReleaseClaimsResponse) ProtoMessage() {}
 
 func (x *ReleaseClaimsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[33]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2267,7 +2368,523 @@ func (x *ReleaseClaimsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseClaimsResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseClaimsResponse) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{33}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{34}
+}
+
+// The request of Kv.Watch.
+type WatchRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Start of the span (inclusive). Empty: the span starts at the first key.
+	Start []byte `protobuf:"bytes,1,opt,name=start,proto3" json:"start,omitempty"`
+	// End of the span (exclusive). Empty: the span includes the last key. To watch one key, append a zero byte to it.
+	End []byte `protobuf:"bytes,2,opt,name=end,proto3" json:"end,omitempty"`
+	// Only changes above this timestamp are sent. Use a checkpoint, or the timestamp of an earlier response. Absent: the
+	// watch begins now, at the timestamp of Begin.
+	After *uint64 `protobuf:"varint,3,opt,name=after,proto3,oneof" json:"after,omitempty"`
+	// Reserved. Must be empty.
+	Keyspace      string `protobuf:"bytes,15,opt,name=keyspace,proto3" json:"keyspace,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WatchRequest) Reset() {
+	*x = WatchRequest{}
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WatchRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WatchRequest) ProtoMessage() {}
+
+func (x *WatchRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
+func (*WatchRequest) Descriptor() ([]byte, []int) {
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *WatchRequest) GetStart() []byte {
+	if x != nil {
+		return x.Start
+	}
+	return nil
+}
+
+func (x *WatchRequest) GetEnd() []byte {
+	if x != nil {
+		return x.End
+	}
+	return nil
+}
+
+func (x *WatchRequest) GetAfter() uint64 {
+	if x != nil && x.After != nil {
+		return *x.After
+	}
+	return 0
+}
+
+func (x *WatchRequest) GetKeyspace() string {
+	if x != nil {
+		return x.Keyspace
+	}
+	return ""
+}
+
+// A response of Kv.Watch. An idle watch gets one without events every 10 seconds.
+type WatchResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The next events, ordered by version and then by key. Those of one transaction have the same version, and may fill
+	// several responses. So hold an event back until a checkpoint covers it, and drop it if the stream breaks first.
+	Events []*Event `protobuf:"bytes,1,rep,name=events,proto3" json:"events,omitempty"`
+	// Every event at or below this timestamp has been sent, in this response or an earlier one.
+	Checkpoint    uint64 `protobuf:"varint,2,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WatchResponse) Reset() {
+	*x = WatchResponse{}
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WatchResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WatchResponse) ProtoMessage() {}
+
+func (x *WatchResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
+func (*WatchResponse) Descriptor() ([]byte, []int) {
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{36}
+}
+
+func (x *WatchResponse) GetEvents() []*Event {
+	if x != nil {
+		return x.Events
+	}
+	return nil
+}
+
+func (x *WatchResponse) GetCheckpoint() uint64 {
+	if x != nil {
+		return x.Checkpoint
+	}
+	return 0
+}
+
+// A put or a delete. The expiry of a lease is a delete.
+type Event struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The key.
+	Key []byte `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	// The timestamp of the write.
+	Version uint64 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
+	// Whether the key was deleted. Otherwise it was set.
+	Deleted bool `protobuf:"varint,3,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	// The new value.
+	Value []byte `protobuf:"bytes,4,opt,name=value,proto3" json:"value,omitempty"`
+	// The TTL that the value was put with, in milliseconds. 0: it has none.
+	TtlMillis uint64 `protobuf:"varint,5,opt,name=ttl_millis,json=ttlMillis,proto3" json:"ttl_millis,omitempty"`
+	// Present if `keys_only` has left out the value and the TTL: the length of the value.
+	OmittedBytes  *uint64 `protobuf:"varint,6,opt,name=omitted_bytes,json=omittedBytes,proto3,oneof" json:"omitted_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Event) Reset() {
+	*x = Event{}
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[37]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Event) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Event) ProtoMessage() {}
+
+func (x *Event) ProtoReflect() protoreflect.Message {
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[37]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Event.ProtoReflect.Descriptor instead.
+func (*Event) Descriptor() ([]byte, []int) {
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{37}
+}
+
+func (x *Event) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *Event) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *Event) GetDeleted() bool {
+	if x != nil {
+		return x.Deleted
+	}
+	return false
+}
+
+func (x *Event) GetValue() []byte {
+	if x != nil {
+		return x.Value
+	}
+	return nil
+}
+
+func (x *Event) GetTtlMillis() uint64 {
+	if x != nil {
+		return x.TtlMillis
+	}
+	return 0
+}
+
+func (x *Event) GetOmittedBytes() uint64 {
+	if x != nil && x.OmittedBytes != nil {
+		return *x.OmittedBytes
+	}
+	return 0
+}
+
+// The request of Kv.Changes.
+type ChangesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Start of the span (inclusive). Empty: the span starts at the first key.
+	Start []byte `protobuf:"bytes,1,opt,name=start,proto3" json:"start,omitempty"`
+	// End of the span (exclusive). Empty: the span includes the last key.
+	End []byte `protobuf:"bytes,2,opt,name=end,proto3" json:"end,omitempty"`
+	// Only changes above this timestamp are returned. Fails with `too_old` if it is older than the retention period.
+	After uint64 `protobuf:"varint,3,opt,name=after,proto3" json:"after,omitempty"`
+	// Return changes up to this timestamp, which has the limits of a snapshot timestamp. Absent: up to the last write of
+	// the range, which may be long ago.
+	Until *uint64 `protobuf:"varint,4,opt,name=until,proto3,oneof" json:"until,omitempty"`
+	// Omit the values.
+	KeysOnly bool `protobuf:"varint,5,opt,name=keys_only,json=keysOnly,proto3" json:"keys_only,omitempty"`
+	// If there is nothing to report, wait this long for it, in milliseconds. At most 10,000. The deadline must be longer.
+	WaitMillis uint32 `protobuf:"varint,6,opt,name=wait_millis,json=waitMillis,proto3" json:"wait_millis,omitempty"`
+	// Reserved. Must be empty.
+	Keyspace      string `protobuf:"bytes,15,opt,name=keyspace,proto3" json:"keyspace,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangesRequest) Reset() {
+	*x = ChangesRequest{}
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangesRequest) ProtoMessage() {}
+
+func (x *ChangesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangesRequest.ProtoReflect.Descriptor instead.
+func (*ChangesRequest) Descriptor() ([]byte, []int) {
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{38}
+}
+
+func (x *ChangesRequest) GetStart() []byte {
+	if x != nil {
+		return x.Start
+	}
+	return nil
+}
+
+func (x *ChangesRequest) GetEnd() []byte {
+	if x != nil {
+		return x.End
+	}
+	return nil
+}
+
+func (x *ChangesRequest) GetAfter() uint64 {
+	if x != nil {
+		return x.After
+	}
+	return 0
+}
+
+func (x *ChangesRequest) GetUntil() uint64 {
+	if x != nil && x.Until != nil {
+		return *x.Until
+	}
+	return 0
+}
+
+func (x *ChangesRequest) GetKeysOnly() bool {
+	if x != nil {
+		return x.KeysOnly
+	}
+	return false
+}
+
+func (x *ChangesRequest) GetWaitMillis() uint32 {
+	if x != nil {
+		return x.WaitMillis
+	}
+	return 0
+}
+
+func (x *ChangesRequest) GetKeyspace() string {
+	if x != nil {
+		return x.Keyspace
+	}
+	return ""
+}
+
+// The response of Kv.Changes. A page has the limits of a scan, so it may end before `until`, before `end`, or both.
+type ChangesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// All changes above `after` and up to `closed`, to the keys from `start` up to `resume` or else `end`. Ordered by
+	// version and then by key.
+	Events []*Event `protobuf:"bytes,1,rep,name=events,proto3" json:"events,omitempty"`
+	// These keys get no further change at or below this timestamp. To go on with them, use it as `after`.
+	Closed uint64 `protobuf:"varint,2,opt,name=closed,proto3" json:"closed,omitempty"`
+	// Present if the page leaves out the keys from here on. To get them, repeat the request with this key as its `start`.
+	Resume []byte `protobuf:"bytes,3,opt,name=resume,proto3,oneof" json:"resume,omitempty"`
+	// Whether a range ends with the keys of this page.
+	EndsRange     bool `protobuf:"varint,4,opt,name=ends_range,json=endsRange,proto3" json:"ends_range,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangesResponse) Reset() {
+	*x = ChangesResponse{}
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangesResponse) ProtoMessage() {}
+
+func (x *ChangesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangesResponse.ProtoReflect.Descriptor instead.
+func (*ChangesResponse) Descriptor() ([]byte, []int) {
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *ChangesResponse) GetEvents() []*Event {
+	if x != nil {
+		return x.Events
+	}
+	return nil
+}
+
+func (x *ChangesResponse) GetClosed() uint64 {
+	if x != nil {
+		return x.Closed
+	}
+	return 0
+}
+
+func (x *ChangesResponse) GetResume() []byte {
+	if x != nil {
+		return x.Resume
+	}
+	return nil
+}
+
+func (x *ChangesResponse) GetEndsRange() bool {
+	if x != nil {
+		return x.EndsRange
+	}
+	return false
+}
+
+// The request of Kv.KeepAlive.
+type KeepAliveRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The key of the lease.
+	Key []byte `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	// The id of the lease: the version that its put gave the key.
+	Version uint64 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
+	// Reserved. Must be empty.
+	Keyspace      string `protobuf:"bytes,15,opt,name=keyspace,proto3" json:"keyspace,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeepAliveRequest) Reset() {
+	*x = KeepAliveRequest{}
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeepAliveRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeepAliveRequest) ProtoMessage() {}
+
+func (x *KeepAliveRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeepAliveRequest.ProtoReflect.Descriptor instead.
+func (*KeepAliveRequest) Descriptor() ([]byte, []int) {
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{40}
+}
+
+func (x *KeepAliveRequest) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *KeepAliveRequest) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *KeepAliveRequest) GetKeyspace() string {
+	if x != nil {
+		return x.Keyspace
+	}
+	return ""
+}
+
+// The response of Kv.KeepAlive.
+type KeepAliveResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Whether the lease was renewed. Otherwise it has ended for good: the key has expired, or was written again.
+	Alive bool `protobuf:"varint,1,opt,name=alive,proto3" json:"alive,omitempty"`
+	// Its TTL in milliseconds, if it is alive. It lasts at least this long from when the request was sent, by the clocks
+	// of the nodes.
+	TtlMillis     uint64 `protobuf:"varint,2,opt,name=ttl_millis,json=ttlMillis,proto3" json:"ttl_millis,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeepAliveResponse) Reset() {
+	*x = KeepAliveResponse{}
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[41]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeepAliveResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeepAliveResponse) ProtoMessage() {}
+
+func (x *KeepAliveResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[41]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeepAliveResponse.ProtoReflect.Descriptor instead.
+func (*KeepAliveResponse) Descriptor() ([]byte, []int) {
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{41}
+}
+
+func (x *KeepAliveResponse) GetAlive() bool {
+	if x != nil {
+		return x.Alive
+	}
+	return false
+}
+
+func (x *KeepAliveResponse) GetTtlMillis() uint64 {
+	if x != nil {
+		return x.TtlMillis
+	}
+	return 0
 }
 
 // The request of Kv.OpenSession.
@@ -2281,7 +2898,7 @@ type OpenSessionRequest struct {
 
 func (x *OpenSessionRequest) Reset() {
 	*x = OpenSessionRequest{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[34]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2293,7 +2910,7 @@ func (x *OpenSessionRequest) String() string {
 func (*OpenSessionRequest) ProtoMessage() {}
 
 func (x *OpenSessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[34]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2306,7 +2923,7 @@ func (x *OpenSessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSessionRequest.ProtoReflect.Descriptor instead.
 func (*OpenSessionRequest) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{34}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *OpenSessionRequest) GetKeyspace() string {
@@ -2329,7 +2946,7 @@ type OpenSessionResponse struct {
 
 func (x *OpenSessionResponse) Reset() {
 	*x = OpenSessionResponse{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[35]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2341,7 +2958,7 @@ func (x *OpenSessionResponse) String() string {
 func (*OpenSessionResponse) ProtoMessage() {}
 
 func (x *OpenSessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[35]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2354,7 +2971,7 @@ func (x *OpenSessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSessionResponse.ProtoReflect.Descriptor instead.
 func (*OpenSessionResponse) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{35}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *OpenSessionResponse) GetSession() uint64 {
@@ -2388,7 +3005,7 @@ type SettleRequest struct {
 
 func (x *SettleRequest) Reset() {
 	*x = SettleRequest{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[36]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2400,7 +3017,7 @@ func (x *SettleRequest) String() string {
 func (*SettleRequest) ProtoMessage() {}
 
 func (x *SettleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[36]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2413,7 +3030,7 @@ func (x *SettleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleRequest.ProtoReflect.Descriptor instead.
 func (*SettleRequest) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{36}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *SettleRequest) GetAttempt() *Attempt {
@@ -2449,7 +3066,7 @@ type SettleResponse struct {
 
 func (x *SettleResponse) Reset() {
 	*x = SettleResponse{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[37]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2461,7 +3078,7 @@ func (x *SettleResponse) String() string {
 func (*SettleResponse) ProtoMessage() {}
 
 func (x *SettleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[37]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2474,7 +3091,7 @@ func (x *SettleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleResponse.ProtoReflect.Descriptor instead.
 func (*SettleResponse) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{37}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *SettleResponse) GetAnswer() *WriteResponse {
@@ -2498,7 +3115,7 @@ type CloseSessionRequest struct {
 
 func (x *CloseSessionRequest) Reset() {
 	*x = CloseSessionRequest{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[38]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2510,7 +3127,7 @@ func (x *CloseSessionRequest) String() string {
 func (*CloseSessionRequest) ProtoMessage() {}
 
 func (x *CloseSessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[38]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2523,7 +3140,7 @@ func (x *CloseSessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseSessionRequest.ProtoReflect.Descriptor instead.
 func (*CloseSessionRequest) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{38}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *CloseSessionRequest) GetSession() uint64 {
@@ -2549,7 +3166,7 @@ type CloseSessionResponse struct {
 
 func (x *CloseSessionResponse) Reset() {
 	*x = CloseSessionResponse{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[39]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2561,7 +3178,7 @@ func (x *CloseSessionResponse) String() string {
 func (*CloseSessionResponse) ProtoMessage() {}
 
 func (x *CloseSessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[39]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2574,7 +3191,7 @@ func (x *CloseSessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseSessionResponse.ProtoReflect.Descriptor instead.
 func (*CloseSessionResponse) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{39}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{47}
 }
 
 // The request of Kv.Hold.
@@ -2594,7 +3211,7 @@ type HoldRequest struct {
 
 func (x *HoldRequest) Reset() {
 	*x = HoldRequest{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[40]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2606,7 +3223,7 @@ func (x *HoldRequest) String() string {
 func (*HoldRequest) ProtoMessage() {}
 
 func (x *HoldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[40]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2619,7 +3236,7 @@ func (x *HoldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldRequest.ProtoReflect.Descriptor instead.
 func (*HoldRequest) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{40}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *HoldRequest) GetTimestamp() uint64 {
@@ -2655,7 +3272,7 @@ type HoldResponse struct {
 
 func (x *HoldResponse) Reset() {
 	*x = HoldResponse{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[41]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2667,7 +3284,7 @@ func (x *HoldResponse) String() string {
 func (*HoldResponse) ProtoMessage() {}
 
 func (x *HoldResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[41]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2680,7 +3297,7 @@ func (x *HoldResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldResponse.ProtoReflect.Descriptor instead.
 func (*HoldResponse) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{41}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *HoldResponse) GetHold() uint64 {
@@ -2703,7 +3320,7 @@ type ReleaseHoldRequest struct {
 
 func (x *ReleaseHoldRequest) Reset() {
 	*x = ReleaseHoldRequest{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[42]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2715,7 +3332,7 @@ func (x *ReleaseHoldRequest) String() string {
 func (*ReleaseHoldRequest) ProtoMessage() {}
 
 func (x *ReleaseHoldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[42]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2728,7 +3345,7 @@ func (x *ReleaseHoldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseHoldRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseHoldRequest) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{42}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ReleaseHoldRequest) GetHold() uint64 {
@@ -2754,7 +3371,7 @@ type ReleaseHoldResponse struct {
 
 func (x *ReleaseHoldResponse) Reset() {
 	*x = ReleaseHoldResponse{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[43]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2766,7 +3383,7 @@ func (x *ReleaseHoldResponse) String() string {
 func (*ReleaseHoldResponse) ProtoMessage() {}
 
 func (x *ReleaseHoldResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[43]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2779,7 +3396,7 @@ func (x *ReleaseHoldResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseHoldResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseHoldResponse) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{43}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{51}
 }
 
 // A group of requests on a Batch stream. It does not matter how requests are grouped.
@@ -2794,7 +3411,7 @@ type BatchRequest struct {
 
 func (x *BatchRequest) Reset() {
 	*x = BatchRequest{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[44]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2806,7 +3423,7 @@ func (x *BatchRequest) String() string {
 func (*BatchRequest) ProtoMessage() {}
 
 func (x *BatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[44]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2819,7 +3436,7 @@ func (x *BatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchRequest.ProtoReflect.Descriptor instead.
 func (*BatchRequest) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{44}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *BatchRequest) GetItems() []*BatchItem {
@@ -2854,6 +3471,8 @@ type BatchItem struct {
 	//	*BatchItem_Begin
 	//	*BatchItem_Claim
 	//	*BatchItem_ReleaseClaims
+	//	*BatchItem_Changes
+	//	*BatchItem_KeepAlive
 	Request       isBatchItem_Request `protobuf_oneof:"request"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2861,7 +3480,7 @@ type BatchItem struct {
 
 func (x *BatchItem) Reset() {
 	*x = BatchItem{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[45]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2873,7 +3492,7 @@ func (x *BatchItem) String() string {
 func (*BatchItem) ProtoMessage() {}
 
 func (x *BatchItem) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[45]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2886,7 +3505,7 @@ func (x *BatchItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchItem.ProtoReflect.Descriptor instead.
 func (*BatchItem) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{45}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *BatchItem) GetId() uint64 {
@@ -3045,6 +3664,24 @@ func (x *BatchItem) GetReleaseClaims() *ReleaseClaimsRequest {
 	return nil
 }
 
+func (x *BatchItem) GetChanges() *ChangesRequest {
+	if x != nil {
+		if x, ok := x.Request.(*BatchItem_Changes); ok {
+			return x.Changes
+		}
+	}
+	return nil
+}
+
+func (x *BatchItem) GetKeepAlive() *KeepAliveRequest {
+	if x != nil {
+		if x, ok := x.Request.(*BatchItem_KeepAlive); ok {
+			return x.KeepAlive
+		}
+	}
+	return nil
+}
+
 type isBatchItem_Request interface {
 	isBatchItem_Request()
 }
@@ -3124,6 +3761,16 @@ type BatchItem_ReleaseClaims struct {
 	ReleaseClaims *ReleaseClaimsRequest `protobuf:"bytes,17,opt,name=release_claims,json=releaseClaims,proto3,oneof"`
 }
 
+type BatchItem_Changes struct {
+	// Calls Kv.Changes.
+	Changes *ChangesRequest `protobuf:"bytes,18,opt,name=changes,proto3,oneof"`
+}
+
+type BatchItem_KeepAlive struct {
+	// Calls Kv.KeepAlive.
+	KeepAlive *KeepAliveRequest `protobuf:"bytes,19,opt,name=keep_alive,json=keepAlive,proto3,oneof"`
+}
+
 func (*BatchItem_Get) isBatchItem_Request() {}
 
 func (*BatchItem_Put) isBatchItem_Request() {}
@@ -3154,6 +3801,10 @@ func (*BatchItem_Claim) isBatchItem_Request() {}
 
 func (*BatchItem_ReleaseClaims) isBatchItem_Request() {}
 
+func (*BatchItem_Changes) isBatchItem_Request() {}
+
+func (*BatchItem_KeepAlive) isBatchItem_Request() {}
+
 // A group of results on a Batch stream.
 type BatchResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3165,7 +3816,7 @@ type BatchResponse struct {
 
 func (x *BatchResponse) Reset() {
 	*x = BatchResponse{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[46]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3177,7 +3828,7 @@ func (x *BatchResponse) String() string {
 func (*BatchResponse) ProtoMessage() {}
 
 func (x *BatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[46]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3190,7 +3841,7 @@ func (x *BatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchResponse.ProtoReflect.Descriptor instead.
 func (*BatchResponse) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{46}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *BatchResponse) GetResults() []*BatchResult {
@@ -3223,6 +3874,8 @@ type BatchResult struct {
 	//	*BatchResult_Begin
 	//	*BatchResult_Claim
 	//	*BatchResult_ReleaseClaims
+	//	*BatchResult_Changes
+	//	*BatchResult_KeepAlive
 	Result        isBatchResult_Result `protobuf_oneof:"result"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3230,7 +3883,7 @@ type BatchResult struct {
 
 func (x *BatchResult) Reset() {
 	*x = BatchResult{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[47]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3242,7 +3895,7 @@ func (x *BatchResult) String() string {
 func (*BatchResult) ProtoMessage() {}
 
 func (x *BatchResult) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[47]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3255,7 +3908,7 @@ func (x *BatchResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchResult.ProtoReflect.Descriptor instead.
 func (*BatchResult) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{47}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *BatchResult) GetId() uint64 {
@@ -3416,6 +4069,24 @@ func (x *BatchResult) GetReleaseClaims() *ReleaseClaimsResponse {
 	return nil
 }
 
+func (x *BatchResult) GetChanges() *ChangesResponse {
+	if x != nil {
+		if x, ok := x.Result.(*BatchResult_Changes); ok {
+			return x.Changes
+		}
+	}
+	return nil
+}
+
+func (x *BatchResult) GetKeepAlive() *KeepAliveResponse {
+	if x != nil {
+		if x, ok := x.Result.(*BatchResult_KeepAlive); ok {
+			return x.KeepAlive
+		}
+	}
+	return nil
+}
+
 type isBatchResult_Result interface {
 	isBatchResult_Result()
 }
@@ -3500,6 +4171,16 @@ type BatchResult_ReleaseClaims struct {
 	ReleaseClaims *ReleaseClaimsResponse `protobuf:"bytes,17,opt,name=release_claims,json=releaseClaims,proto3,oneof"`
 }
 
+type BatchResult_Changes struct {
+	// The response of Kv.Changes.
+	Changes *ChangesResponse `protobuf:"bytes,18,opt,name=changes,proto3,oneof"`
+}
+
+type BatchResult_KeepAlive struct {
+	// The response of Kv.KeepAlive.
+	KeepAlive *KeepAliveResponse `protobuf:"bytes,19,opt,name=keep_alive,json=keepAlive,proto3,oneof"`
+}
+
 func (*BatchResult_Error) isBatchResult_Result() {}
 
 func (*BatchResult_Get) isBatchResult_Result() {}
@@ -3531,6 +4212,10 @@ func (*BatchResult_Begin) isBatchResult_Result() {}
 func (*BatchResult_Claim) isBatchResult_Result() {}
 
 func (*BatchResult_ReleaseClaims) isBatchResult_Result() {}
+
+func (*BatchResult_Changes) isBatchResult_Result() {}
+
+func (*BatchResult_KeepAlive) isBatchResult_Result() {}
 
 // Why a call failed. The field that is set in `kind` names the reason, and its message has the details. The comment of
 // each field begins with the gRPC status code that a unary call returns.
@@ -3572,7 +4257,7 @@ type ErrorDetail struct {
 
 func (x *ErrorDetail) Reset() {
 	*x = ErrorDetail{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[48]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3584,7 +4269,7 @@ func (x *ErrorDetail) String() string {
 func (*ErrorDetail) ProtoMessage() {}
 
 func (x *ErrorDetail) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[48]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3597,7 +4282,7 @@ func (x *ErrorDetail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErrorDetail.ProtoReflect.Descriptor instead.
 func (*ErrorDetail) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{48}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ErrorDetail) GetMessage() string {
@@ -3914,7 +4599,7 @@ type Locked struct {
 
 func (x *Locked) Reset() {
 	*x = Locked{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[49]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3926,7 +4611,7 @@ func (x *Locked) String() string {
 func (*Locked) ProtoMessage() {}
 
 func (x *Locked) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[49]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3939,7 +4624,7 @@ func (x *Locked) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Locked.ProtoReflect.Descriptor instead.
 func (*Locked) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{49}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Locked) GetKey() []byte {
@@ -3974,7 +4659,7 @@ type SpansRanges struct {
 
 func (x *SpansRanges) Reset() {
 	*x = SpansRanges{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[50]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3986,7 +4671,7 @@ func (x *SpansRanges) String() string {
 func (*SpansRanges) ProtoMessage() {}
 
 func (x *SpansRanges) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[50]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3999,7 +4684,7 @@ func (x *SpansRanges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpansRanges.ProtoReflect.Descriptor instead.
 func (*SpansRanges) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{50}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *SpansRanges) GetBoundary() []byte {
@@ -4024,7 +4709,7 @@ type Denied struct {
 
 func (x *Denied) Reset() {
 	*x = Denied{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[51]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4036,7 +4721,7 @@ func (x *Denied) String() string {
 func (*Denied) ProtoMessage() {}
 
 func (x *Denied) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[51]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4049,7 +4734,7 @@ func (x *Denied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Denied.ProtoReflect.Descriptor instead.
 func (*Denied) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{51}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Denied) GetCaller() string {
@@ -4086,7 +4771,7 @@ type NotLeader struct {
 
 func (x *NotLeader) Reset() {
 	*x = NotLeader{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[52]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4098,7 +4783,7 @@ func (x *NotLeader) String() string {
 func (*NotLeader) ProtoMessage() {}
 
 func (x *NotLeader) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[52]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4111,7 +4796,7 @@ func (x *NotLeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotLeader.ProtoReflect.Descriptor instead.
 func (*NotLeader) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{52}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *NotLeader) GetLeaderNode() uint64 {
@@ -4137,7 +4822,7 @@ type NoLeader struct {
 
 func (x *NoLeader) Reset() {
 	*x = NoLeader{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[53]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4149,7 +4834,7 @@ func (x *NoLeader) String() string {
 func (*NoLeader) ProtoMessage() {}
 
 func (x *NoLeader) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[53]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4162,7 +4847,7 @@ func (x *NoLeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoLeader.ProtoReflect.Descriptor instead.
 func (*NoLeader) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{53}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{61}
 }
 
 // The cluster is busy.
@@ -4176,7 +4861,7 @@ type Busy struct {
 
 func (x *Busy) Reset() {
 	*x = Busy{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[54]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4188,7 +4873,7 @@ func (x *Busy) String() string {
 func (*Busy) ProtoMessage() {}
 
 func (x *Busy) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[54]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4201,7 +4886,7 @@ func (x *Busy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Busy.ProtoReflect.Descriptor instead.
 func (*Busy) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{54}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Busy) GetRetryAfterMillis() uint64 {
@@ -4220,7 +4905,7 @@ type Invalid struct {
 
 func (x *Invalid) Reset() {
 	*x = Invalid{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[55]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4232,7 +4917,7 @@ func (x *Invalid) String() string {
 func (*Invalid) ProtoMessage() {}
 
 func (x *Invalid) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[55]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4245,7 +4930,7 @@ func (x *Invalid) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invalid.ProtoReflect.Descriptor instead.
 func (*Invalid) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{55}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{63}
 }
 
 // The request exceeds a limit.
@@ -4263,7 +4948,7 @@ type TooLarge struct {
 
 func (x *TooLarge) Reset() {
 	*x = TooLarge{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[56]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4275,7 +4960,7 @@ func (x *TooLarge) String() string {
 func (*TooLarge) ProtoMessage() {}
 
 func (x *TooLarge) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[56]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4288,7 +4973,7 @@ func (x *TooLarge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TooLarge.ProtoReflect.Descriptor instead.
 func (*TooLarge) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{56}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *TooLarge) GetWhat() string {
@@ -4323,7 +5008,7 @@ type TooOld struct {
 
 func (x *TooOld) Reset() {
 	*x = TooOld{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[57]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4335,7 +5020,7 @@ func (x *TooOld) String() string {
 func (*TooOld) ProtoMessage() {}
 
 func (x *TooOld) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[57]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4348,7 +5033,7 @@ func (x *TooOld) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TooOld.ProtoReflect.Descriptor instead.
 func (*TooOld) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{57}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *TooOld) GetOldest() uint64 {
@@ -4369,7 +5054,7 @@ type InTheFuture struct {
 
 func (x *InTheFuture) Reset() {
 	*x = InTheFuture{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[58]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4381,7 +5066,7 @@ func (x *InTheFuture) String() string {
 func (*InTheFuture) ProtoMessage() {}
 
 func (x *InTheFuture) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[58]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4394,7 +5079,7 @@ func (x *InTheFuture) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InTheFuture.ProtoReflect.Descriptor instead.
 func (*InTheFuture) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{58}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *InTheFuture) GetLatest() uint64 {
@@ -4413,7 +5098,7 @@ type TooStale struct {
 
 func (x *TooStale) Reset() {
 	*x = TooStale{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[59]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4425,7 +5110,7 @@ func (x *TooStale) String() string {
 func (*TooStale) ProtoMessage() {}
 
 func (x *TooStale) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[59]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4438,7 +5123,7 @@ func (x *TooStale) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TooStale.ProtoReflect.Descriptor instead.
 func (*TooStale) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{59}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{67}
 }
 
 // A majority of the voters is low on disk space.
@@ -4452,7 +5137,7 @@ type DiskReserve struct {
 
 func (x *DiskReserve) Reset() {
 	*x = DiskReserve{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[60]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4464,7 +5149,7 @@ func (x *DiskReserve) String() string {
 func (*DiskReserve) ProtoMessage() {}
 
 func (x *DiskReserve) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[60]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4477,7 +5162,7 @@ func (x *DiskReserve) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskReserve.ProtoReflect.Descriptor instead.
 func (*DiskReserve) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{60}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *DiskReserve) GetNodes() []uint64 {
@@ -4496,7 +5181,7 @@ type SessionExpired struct {
 
 func (x *SessionExpired) Reset() {
 	*x = SessionExpired{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[61]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4508,7 +5193,7 @@ func (x *SessionExpired) String() string {
 func (*SessionExpired) ProtoMessage() {}
 
 func (x *SessionExpired) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[61]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4521,7 +5206,7 @@ func (x *SessionExpired) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionExpired.ProtoReflect.Descriptor instead.
 func (*SessionExpired) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{61}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{69}
 }
 
 // The client has acknowledged the write, and its record is gone.
@@ -4533,7 +5218,7 @@ type AlreadyAcknowledged struct {
 
 func (x *AlreadyAcknowledged) Reset() {
 	*x = AlreadyAcknowledged{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[62]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4545,7 +5230,7 @@ func (x *AlreadyAcknowledged) String() string {
 func (*AlreadyAcknowledged) ProtoMessage() {}
 
 func (x *AlreadyAcknowledged) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[62]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4558,7 +5243,7 @@ func (x *AlreadyAcknowledged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlreadyAcknowledged.ProtoReflect.Descriptor instead.
 func (*AlreadyAcknowledged) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{62}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{70}
 }
 
 // The deadline has expired. A write may still take effect.
@@ -4570,7 +5255,7 @@ type DeadlineExceeded struct {
 
 func (x *DeadlineExceeded) Reset() {
 	*x = DeadlineExceeded{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[63]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4582,7 +5267,7 @@ func (x *DeadlineExceeded) String() string {
 func (*DeadlineExceeded) ProtoMessage() {}
 
 func (x *DeadlineExceeded) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[63]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4595,7 +5280,7 @@ func (x *DeadlineExceeded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeadlineExceeded.ProtoReflect.Descriptor instead.
 func (*DeadlineExceeded) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{63}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{71}
 }
 
 // The write may have taken effect or may still do so. Settle returns its outcome.
@@ -4607,7 +5292,7 @@ type OutcomeUnknown struct {
 
 func (x *OutcomeUnknown) Reset() {
 	*x = OutcomeUnknown{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[64]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4619,7 +5304,7 @@ func (x *OutcomeUnknown) String() string {
 func (*OutcomeUnknown) ProtoMessage() {}
 
 func (x *OutcomeUnknown) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[64]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4632,7 +5317,7 @@ func (x *OutcomeUnknown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutcomeUnknown.ProtoReflect.Descriptor instead.
 func (*OutcomeUnknown) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{64}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{72}
 }
 
 // The node is not a member of the cluster that the client expects.
@@ -4646,7 +5331,7 @@ type WrongCluster struct {
 
 func (x *WrongCluster) Reset() {
 	*x = WrongCluster{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[65]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4658,7 +5343,7 @@ func (x *WrongCluster) String() string {
 func (*WrongCluster) ProtoMessage() {}
 
 func (x *WrongCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[65]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4671,7 +5356,7 @@ func (x *WrongCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrongCluster.ProtoReflect.Descriptor instead.
 func (*WrongCluster) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{65}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *WrongCluster) GetClusterId() string {
@@ -4690,7 +5375,7 @@ type GivenUp struct {
 
 func (x *GivenUp) Reset() {
 	*x = GivenUp{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[66]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4702,7 +5387,7 @@ func (x *GivenUp) String() string {
 func (*GivenUp) ProtoMessage() {}
 
 func (x *GivenUp) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[66]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4715,7 +5400,7 @@ func (x *GivenUp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GivenUp.ProtoReflect.Descriptor instead.
 func (*GivenUp) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{66}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{74}
 }
 
 // Some members run a version that does not know the call. Nodes of the first release do not send this message: they
@@ -4732,7 +5417,7 @@ type NeedsUpgrade struct {
 
 func (x *NeedsUpgrade) Reset() {
 	*x = NeedsUpgrade{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[67]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4744,7 +5429,7 @@ func (x *NeedsUpgrade) String() string {
 func (*NeedsUpgrade) ProtoMessage() {}
 
 func (x *NeedsUpgrade) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[67]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4757,7 +5442,7 @@ func (x *NeedsUpgrade) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NeedsUpgrade.ProtoReflect.Descriptor instead.
 func (*NeedsUpgrade) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{67}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *NeedsUpgrade) GetNeeded() uint32 {
@@ -4819,10 +5504,12 @@ const file_kvcluster_v1_kv_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12;\n" +
 	"\vconsistency\x18\x02 \x01(\v2\x19.kvcluster.v1.ConsistencyR\vconsistency\x12%\n" +
 	"\x0eomit_timestamp\x18\x03 \x01(\bR\romitTimestamp\x12\x1a\n" +
-	"\bkeyspace\x18\x0f \x01(\tR\bkeyspace\"_\n" +
+	"\bkeyspace\x18\x0f \x01(\tR\bkeyspace\"~\n" +
 	"\vGetResponse\x122\n" +
 	"\x05value\x18\x01 \x01(\v2\x1c.kvcluster.v1.VersionedValueR\x05value\x12\x1c\n" +
-	"\ttimestamp\x18\x02 \x01(\x04R\ttimestamp\"\x81\x01\n" +
+	"\ttimestamp\x18\x02 \x01(\x04R\ttimestamp\x12\x1d\n" +
+	"\n" +
+	"ttl_millis\x18\x03 \x01(\x04R\tttlMillis\"\x81\x01\n" +
 	"\n" +
 	"PutRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
@@ -4862,24 +5549,33 @@ const file_kvcluster_v1_kv_proto_rawDesc = "" +
 	"\x05limit\x18\x04 \x01(\rR\x05limit\x12\x1b\n" +
 	"\tkeys_only\x18\x05 \x01(\bR\bkeysOnly\x12;\n" +
 	"\vconsistency\x18\x06 \x01(\v2\x19.kvcluster.v1.ConsistencyR\vconsistency\x12\x1a\n" +
-	"\bkeyspace\x18\x0f \x01(\tR\bkeyspace\"G\n" +
+	"\bkeyspace\x18\x0f \x01(\tR\bkeyspace\"f\n" +
 	"\x03Row\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12\x18\n" +
-	"\aversion\x18\x03 \x01(\x04R\aversion\"{\n" +
+	"\aversion\x18\x03 \x01(\x04R\aversion\x12\x1d\n" +
+	"\n" +
+	"ttl_millis\x18\x04 \x01(\x04R\tttlMillis\"{\n" +
 	"\fScanResponse\x12%\n" +
 	"\x04rows\x18\x01 \x03(\v2\x11.kvcluster.v1.RowR\x04rows\x12\x1b\n" +
 	"\x06resume\x18\x02 \x01(\fH\x00R\x06resume\x88\x01\x01\x12\x1c\n" +
 	"\ttimestamp\x18\x03 \x01(\x04R\ttimestampB\t\n" +
-	"\a_resume\"\xc5\x01\n" +
+	"\a_resume\"\x8c\x02\n" +
 	"\tOperation\x12.\n" +
 	"\x03put\x18\x01 \x01(\v2\x1a.kvcluster.v1.PutOperationH\x00R\x03put\x127\n" +
 	"\x06delete\x18\x02 \x01(\v2\x1d.kvcluster.v1.DeleteOperationH\x00R\x06delete\x12G\n" +
-	"\fdelete_range\x18\x03 \x01(\v2\".kvcluster.v1.DeleteRangeOperationH\x00R\vdeleteRangeB\x06\n" +
+	"\fdelete_range\x18\x03 \x01(\v2\".kvcluster.v1.DeleteRangeOperationH\x00R\vdeleteRange\x12E\n" +
+	"\fput_with_ttl\x18\x04 \x01(\v2!.kvcluster.v1.PutWithTtlOperationH\x00R\n" +
+	"putWithTtlB\x06\n" +
 	"\x04kind\"6\n" +
 	"\fPutOperation\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value\"#\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value\"\\\n" +
+	"\x13PutWithTtlOperation\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value\x12\x1d\n" +
+	"\n" +
+	"ttl_millis\x18\x03 \x01(\x04R\tttlMillis\"#\n" +
 	"\x0fDeleteOperation\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\">\n" +
 	"\x14DeleteRangeOperation\x12\x14\n" +
@@ -4919,7 +5615,52 @@ const file_kvcluster_v1_kv_proto_rawDesc = "" +
 	"\bpriority\x18\x01 \x01(\v2\x16.kvcluster.v1.PriorityR\bpriority\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12\x1a\n" +
 	"\bkeyspace\x18\x0f \x01(\tR\bkeyspace\"\x17\n" +
-	"\x15ReleaseClaimsResponse\"0\n" +
+	"\x15ReleaseClaimsResponse\"w\n" +
+	"\fWatchRequest\x12\x14\n" +
+	"\x05start\x18\x01 \x01(\fR\x05start\x12\x10\n" +
+	"\x03end\x18\x02 \x01(\fR\x03end\x12\x19\n" +
+	"\x05after\x18\x03 \x01(\x04H\x00R\x05after\x88\x01\x01\x12\x1a\n" +
+	"\bkeyspace\x18\x0f \x01(\tR\bkeyspaceB\b\n" +
+	"\x06_after\"\\\n" +
+	"\rWatchResponse\x12+\n" +
+	"\x06events\x18\x01 \x03(\v2\x13.kvcluster.v1.EventR\x06events\x12\x1e\n" +
+	"\n" +
+	"checkpoint\x18\x02 \x01(\x04R\n" +
+	"checkpoint\"\xbe\x01\n" +
+	"\x05Event\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\fR\x03key\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x18\n" +
+	"\adeleted\x18\x03 \x01(\bR\adeleted\x12\x14\n" +
+	"\x05value\x18\x04 \x01(\fR\x05value\x12\x1d\n" +
+	"\n" +
+	"ttl_millis\x18\x05 \x01(\x04R\tttlMillis\x12(\n" +
+	"\romitted_bytes\x18\x06 \x01(\x04H\x00R\fomittedBytes\x88\x01\x01B\x10\n" +
+	"\x0e_omitted_bytes\"\xcd\x01\n" +
+	"\x0eChangesRequest\x12\x14\n" +
+	"\x05start\x18\x01 \x01(\fR\x05start\x12\x10\n" +
+	"\x03end\x18\x02 \x01(\fR\x03end\x12\x14\n" +
+	"\x05after\x18\x03 \x01(\x04R\x05after\x12\x19\n" +
+	"\x05until\x18\x04 \x01(\x04H\x00R\x05until\x88\x01\x01\x12\x1b\n" +
+	"\tkeys_only\x18\x05 \x01(\bR\bkeysOnly\x12\x1f\n" +
+	"\vwait_millis\x18\x06 \x01(\rR\n" +
+	"waitMillis\x12\x1a\n" +
+	"\bkeyspace\x18\x0f \x01(\tR\bkeyspaceB\b\n" +
+	"\x06_until\"\x9d\x01\n" +
+	"\x0fChangesResponse\x12+\n" +
+	"\x06events\x18\x01 \x03(\v2\x13.kvcluster.v1.EventR\x06events\x12\x16\n" +
+	"\x06closed\x18\x02 \x01(\x04R\x06closed\x12\x1b\n" +
+	"\x06resume\x18\x03 \x01(\fH\x00R\x06resume\x88\x01\x01\x12\x1d\n" +
+	"\n" +
+	"ends_range\x18\x04 \x01(\bR\tendsRangeB\t\n" +
+	"\a_resume\"Z\n" +
+	"\x10KeepAliveRequest\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\fR\x03key\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x1a\n" +
+	"\bkeyspace\x18\x0f \x01(\tR\bkeyspace\"H\n" +
+	"\x11KeepAliveResponse\x12\x14\n" +
+	"\x05alive\x18\x01 \x01(\bR\x05alive\x12\x1d\n" +
+	"\n" +
+	"ttl_millis\x18\x02 \x01(\x04R\tttlMillis\"0\n" +
 	"\x12OpenSessionRequest\x12\x1a\n" +
 	"\bkeyspace\x18\x0f \x01(\tR\bkeyspace\"a\n" +
 	"\x13OpenSessionResponse\x12\x18\n" +
@@ -4946,7 +5687,7 @@ const file_kvcluster_v1_kv_proto_rawDesc = "" +
 	"\bkeyspace\x18\x0f \x01(\tR\bkeyspace\"\x15\n" +
 	"\x13ReleaseHoldResponse\"=\n" +
 	"\fBatchRequest\x12-\n" +
-	"\x05items\x18\x01 \x03(\v2\x17.kvcluster.v1.BatchItemR\x05items\"\xd3\a\n" +
+	"\x05items\x18\x01 \x03(\v2\x17.kvcluster.v1.BatchItemR\x05items\"\xce\b\n" +
 	"\tBatchItem\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12'\n" +
 	"\x0fdeadline_millis\x18\x02 \x01(\rR\x0edeadlineMillis\x12,\n" +
@@ -4965,10 +5706,13 @@ const file_kvcluster_v1_kv_proto_rawDesc = "" +
 	"\rclose_session\x18\x0e \x01(\v2!.kvcluster.v1.CloseSessionRequestH\x00R\fcloseSession\x122\n" +
 	"\x05begin\x18\x0f \x01(\v2\x1a.kvcluster.v1.BeginRequestH\x00R\x05begin\x122\n" +
 	"\x05claim\x18\x10 \x01(\v2\x1a.kvcluster.v1.ClaimRequestH\x00R\x05claim\x12K\n" +
-	"\x0erelease_claims\x18\x11 \x01(\v2\".kvcluster.v1.ReleaseClaimsRequestH\x00R\rreleaseClaimsB\t\n" +
+	"\x0erelease_claims\x18\x11 \x01(\v2\".kvcluster.v1.ReleaseClaimsRequestH\x00R\rreleaseClaims\x128\n" +
+	"\achanges\x18\x12 \x01(\v2\x1c.kvcluster.v1.ChangesRequestH\x00R\achanges\x12?\n" +
+	"\n" +
+	"keep_alive\x18\x13 \x01(\v2\x1e.kvcluster.v1.KeepAliveRequestH\x00R\tkeepAliveB\t\n" +
 	"\arequest\"D\n" +
 	"\rBatchResponse\x123\n" +
-	"\aresults\x18\x01 \x03(\v2\x19.kvcluster.v1.BatchResultR\aresults\"\xed\a\n" +
+	"\aresults\x18\x01 \x03(\v2\x19.kvcluster.v1.BatchResultR\aresults\"\xea\b\n" +
 	"\vBatchResult\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x121\n" +
 	"\x05error\x18\x02 \x01(\v2\x19.kvcluster.v1.ErrorDetailH\x00R\x05error\x12-\n" +
@@ -4987,7 +5731,10 @@ const file_kvcluster_v1_kv_proto_rawDesc = "" +
 	"\rclose_session\x18\x0e \x01(\v2\".kvcluster.v1.CloseSessionResponseH\x00R\fcloseSession\x123\n" +
 	"\x05begin\x18\x0f \x01(\v2\x1b.kvcluster.v1.BeginResponseH\x00R\x05begin\x123\n" +
 	"\x05claim\x18\x10 \x01(\v2\x1b.kvcluster.v1.ClaimResponseH\x00R\x05claim\x12L\n" +
-	"\x0erelease_claims\x18\x11 \x01(\v2#.kvcluster.v1.ReleaseClaimsResponseH\x00R\rreleaseClaimsB\b\n" +
+	"\x0erelease_claims\x18\x11 \x01(\v2#.kvcluster.v1.ReleaseClaimsResponseH\x00R\rreleaseClaims\x129\n" +
+	"\achanges\x18\x12 \x01(\v2\x1d.kvcluster.v1.ChangesResponseH\x00R\achanges\x12@\n" +
+	"\n" +
+	"keep_alive\x18\x13 \x01(\v2\x1f.kvcluster.v1.KeepAliveResponseH\x00R\tkeepAliveB\b\n" +
 	"\x06result\"\xaa\t\n" +
 	"\vErrorDetail\x12\x18\n" +
 	"\amessage\x18\x01 \x01(\tR\amessage\x128\n" +
@@ -5055,7 +5802,8 @@ const file_kvcluster_v1_kv_proto_rawDesc = "" +
 	"\aGivenUp\"@\n" +
 	"\fNeedsUpgrade\x12\x16\n" +
 	"\x06needed\x18\x01 \x01(\rR\x06needed\x12\x18\n" +
-	"\apresent\x18\x02 \x01(\rR\apresent2\x9a\t\n" +
+	"\apresent\x18\x02 \x01(\rR\apresent2\xf4\n" +
+	"\n" +
 	"\x02Kv\x12:\n" +
 	"\x03Get\x12\x18.kvcluster.v1.GetRequest\x1a\x19.kvcluster.v1.GetResponse\x12:\n" +
 	"\x03Put\x12\x18.kvcluster.v1.PutRequest\x1a\x19.kvcluster.v1.PutResponse\x12[\n" +
@@ -5066,7 +5814,10 @@ const file_kvcluster_v1_kv_proto_rawDesc = "" +
 	"\x05Write\x12\x1a.kvcluster.v1.WriteRequest\x1a\x1b.kvcluster.v1.WriteResponse\x12@\n" +
 	"\x05Begin\x12\x1a.kvcluster.v1.BeginRequest\x1a\x1b.kvcluster.v1.BeginResponse\x12@\n" +
 	"\x05Claim\x12\x1a.kvcluster.v1.ClaimRequest\x1a\x1b.kvcluster.v1.ClaimResponse\x12X\n" +
-	"\rReleaseClaims\x12\".kvcluster.v1.ReleaseClaimsRequest\x1a#.kvcluster.v1.ReleaseClaimsResponse\x12R\n" +
+	"\rReleaseClaims\x12\".kvcluster.v1.ReleaseClaimsRequest\x1a#.kvcluster.v1.ReleaseClaimsResponse\x12B\n" +
+	"\x05Watch\x12\x1a.kvcluster.v1.WatchRequest\x1a\x1b.kvcluster.v1.WatchResponse0\x01\x12F\n" +
+	"\aChanges\x12\x1c.kvcluster.v1.ChangesRequest\x1a\x1d.kvcluster.v1.ChangesResponse\x12L\n" +
+	"\tKeepAlive\x12\x1e.kvcluster.v1.KeepAliveRequest\x1a\x1f.kvcluster.v1.KeepAliveResponse\x12R\n" +
 	"\vOpenSession\x12 .kvcluster.v1.OpenSessionRequest\x1a!.kvcluster.v1.OpenSessionResponse\x12C\n" +
 	"\x06Settle\x12\x1b.kvcluster.v1.SettleRequest\x1a\x1c.kvcluster.v1.SettleResponse\x12U\n" +
 	"\fCloseSession\x12!.kvcluster.v1.CloseSessionRequest\x1a\".kvcluster.v1.CloseSessionResponse\x12=\n" +
@@ -5086,7 +5837,7 @@ func file_kvcluster_v1_kv_proto_rawDescGZIP() []byte {
 	return file_kvcluster_v1_kv_proto_rawDescData
 }
 
-var file_kvcluster_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 68)
+var file_kvcluster_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 76)
 var file_kvcluster_v1_kv_proto_goTypes = []any{
 	(*Consistency)(nil),            // 0: kvcluster.v1.Consistency
 	(*Linearizable)(nil),           // 1: kvcluster.v1.Linearizable
@@ -5112,167 +5863,188 @@ var file_kvcluster_v1_kv_proto_goTypes = []any{
 	(*ScanResponse)(nil),           // 21: kvcluster.v1.ScanResponse
 	(*Operation)(nil),              // 22: kvcluster.v1.Operation
 	(*PutOperation)(nil),           // 23: kvcluster.v1.PutOperation
-	(*DeleteOperation)(nil),        // 24: kvcluster.v1.DeleteOperation
-	(*DeleteRangeOperation)(nil),   // 25: kvcluster.v1.DeleteRangeOperation
-	(*WriteRequest)(nil),           // 26: kvcluster.v1.WriteRequest
-	(*WriteResponse)(nil),          // 27: kvcluster.v1.WriteResponse
-	(*BeginRequest)(nil),           // 28: kvcluster.v1.BeginRequest
-	(*BeginResponse)(nil),          // 29: kvcluster.v1.BeginResponse
-	(*ClaimRequest)(nil),           // 30: kvcluster.v1.ClaimRequest
-	(*ClaimResponse)(nil),          // 31: kvcluster.v1.ClaimResponse
-	(*ReleaseClaimsRequest)(nil),   // 32: kvcluster.v1.ReleaseClaimsRequest
-	(*ReleaseClaimsResponse)(nil),  // 33: kvcluster.v1.ReleaseClaimsResponse
-	(*OpenSessionRequest)(nil),     // 34: kvcluster.v1.OpenSessionRequest
-	(*OpenSessionResponse)(nil),    // 35: kvcluster.v1.OpenSessionResponse
-	(*SettleRequest)(nil),          // 36: kvcluster.v1.SettleRequest
-	(*SettleResponse)(nil),         // 37: kvcluster.v1.SettleResponse
-	(*CloseSessionRequest)(nil),    // 38: kvcluster.v1.CloseSessionRequest
-	(*CloseSessionResponse)(nil),   // 39: kvcluster.v1.CloseSessionResponse
-	(*HoldRequest)(nil),            // 40: kvcluster.v1.HoldRequest
-	(*HoldResponse)(nil),           // 41: kvcluster.v1.HoldResponse
-	(*ReleaseHoldRequest)(nil),     // 42: kvcluster.v1.ReleaseHoldRequest
-	(*ReleaseHoldResponse)(nil),    // 43: kvcluster.v1.ReleaseHoldResponse
-	(*BatchRequest)(nil),           // 44: kvcluster.v1.BatchRequest
-	(*BatchItem)(nil),              // 45: kvcluster.v1.BatchItem
-	(*BatchResponse)(nil),          // 46: kvcluster.v1.BatchResponse
-	(*BatchResult)(nil),            // 47: kvcluster.v1.BatchResult
-	(*ErrorDetail)(nil),            // 48: kvcluster.v1.ErrorDetail
-	(*Locked)(nil),                 // 49: kvcluster.v1.Locked
-	(*SpansRanges)(nil),            // 50: kvcluster.v1.SpansRanges
-	(*Denied)(nil),                 // 51: kvcluster.v1.Denied
-	(*NotLeader)(nil),              // 52: kvcluster.v1.NotLeader
-	(*NoLeader)(nil),               // 53: kvcluster.v1.NoLeader
-	(*Busy)(nil),                   // 54: kvcluster.v1.Busy
-	(*Invalid)(nil),                // 55: kvcluster.v1.Invalid
-	(*TooLarge)(nil),               // 56: kvcluster.v1.TooLarge
-	(*TooOld)(nil),                 // 57: kvcluster.v1.TooOld
-	(*InTheFuture)(nil),            // 58: kvcluster.v1.InTheFuture
-	(*TooStale)(nil),               // 59: kvcluster.v1.TooStale
-	(*DiskReserve)(nil),            // 60: kvcluster.v1.DiskReserve
-	(*SessionExpired)(nil),         // 61: kvcluster.v1.SessionExpired
-	(*AlreadyAcknowledged)(nil),    // 62: kvcluster.v1.AlreadyAcknowledged
-	(*DeadlineExceeded)(nil),       // 63: kvcluster.v1.DeadlineExceeded
-	(*OutcomeUnknown)(nil),         // 64: kvcluster.v1.OutcomeUnknown
-	(*WrongCluster)(nil),           // 65: kvcluster.v1.WrongCluster
-	(*GivenUp)(nil),                // 66: kvcluster.v1.GivenUp
-	(*NeedsUpgrade)(nil),           // 67: kvcluster.v1.NeedsUpgrade
+	(*PutWithTtlOperation)(nil),    // 24: kvcluster.v1.PutWithTtlOperation
+	(*DeleteOperation)(nil),        // 25: kvcluster.v1.DeleteOperation
+	(*DeleteRangeOperation)(nil),   // 26: kvcluster.v1.DeleteRangeOperation
+	(*WriteRequest)(nil),           // 27: kvcluster.v1.WriteRequest
+	(*WriteResponse)(nil),          // 28: kvcluster.v1.WriteResponse
+	(*BeginRequest)(nil),           // 29: kvcluster.v1.BeginRequest
+	(*BeginResponse)(nil),          // 30: kvcluster.v1.BeginResponse
+	(*ClaimRequest)(nil),           // 31: kvcluster.v1.ClaimRequest
+	(*ClaimResponse)(nil),          // 32: kvcluster.v1.ClaimResponse
+	(*ReleaseClaimsRequest)(nil),   // 33: kvcluster.v1.ReleaseClaimsRequest
+	(*ReleaseClaimsResponse)(nil),  // 34: kvcluster.v1.ReleaseClaimsResponse
+	(*WatchRequest)(nil),           // 35: kvcluster.v1.WatchRequest
+	(*WatchResponse)(nil),          // 36: kvcluster.v1.WatchResponse
+	(*Event)(nil),                  // 37: kvcluster.v1.Event
+	(*ChangesRequest)(nil),         // 38: kvcluster.v1.ChangesRequest
+	(*ChangesResponse)(nil),        // 39: kvcluster.v1.ChangesResponse
+	(*KeepAliveRequest)(nil),       // 40: kvcluster.v1.KeepAliveRequest
+	(*KeepAliveResponse)(nil),      // 41: kvcluster.v1.KeepAliveResponse
+	(*OpenSessionRequest)(nil),     // 42: kvcluster.v1.OpenSessionRequest
+	(*OpenSessionResponse)(nil),    // 43: kvcluster.v1.OpenSessionResponse
+	(*SettleRequest)(nil),          // 44: kvcluster.v1.SettleRequest
+	(*SettleResponse)(nil),         // 45: kvcluster.v1.SettleResponse
+	(*CloseSessionRequest)(nil),    // 46: kvcluster.v1.CloseSessionRequest
+	(*CloseSessionResponse)(nil),   // 47: kvcluster.v1.CloseSessionResponse
+	(*HoldRequest)(nil),            // 48: kvcluster.v1.HoldRequest
+	(*HoldResponse)(nil),           // 49: kvcluster.v1.HoldResponse
+	(*ReleaseHoldRequest)(nil),     // 50: kvcluster.v1.ReleaseHoldRequest
+	(*ReleaseHoldResponse)(nil),    // 51: kvcluster.v1.ReleaseHoldResponse
+	(*BatchRequest)(nil),           // 52: kvcluster.v1.BatchRequest
+	(*BatchItem)(nil),              // 53: kvcluster.v1.BatchItem
+	(*BatchResponse)(nil),          // 54: kvcluster.v1.BatchResponse
+	(*BatchResult)(nil),            // 55: kvcluster.v1.BatchResult
+	(*ErrorDetail)(nil),            // 56: kvcluster.v1.ErrorDetail
+	(*Locked)(nil),                 // 57: kvcluster.v1.Locked
+	(*SpansRanges)(nil),            // 58: kvcluster.v1.SpansRanges
+	(*Denied)(nil),                 // 59: kvcluster.v1.Denied
+	(*NotLeader)(nil),              // 60: kvcluster.v1.NotLeader
+	(*NoLeader)(nil),               // 61: kvcluster.v1.NoLeader
+	(*Busy)(nil),                   // 62: kvcluster.v1.Busy
+	(*Invalid)(nil),                // 63: kvcluster.v1.Invalid
+	(*TooLarge)(nil),               // 64: kvcluster.v1.TooLarge
+	(*TooOld)(nil),                 // 65: kvcluster.v1.TooOld
+	(*InTheFuture)(nil),            // 66: kvcluster.v1.InTheFuture
+	(*TooStale)(nil),               // 67: kvcluster.v1.TooStale
+	(*DiskReserve)(nil),            // 68: kvcluster.v1.DiskReserve
+	(*SessionExpired)(nil),         // 69: kvcluster.v1.SessionExpired
+	(*AlreadyAcknowledged)(nil),    // 70: kvcluster.v1.AlreadyAcknowledged
+	(*DeadlineExceeded)(nil),       // 71: kvcluster.v1.DeadlineExceeded
+	(*OutcomeUnknown)(nil),         // 72: kvcluster.v1.OutcomeUnknown
+	(*WrongCluster)(nil),           // 73: kvcluster.v1.WrongCluster
+	(*GivenUp)(nil),                // 74: kvcluster.v1.GivenUp
+	(*NeedsUpgrade)(nil),           // 75: kvcluster.v1.NeedsUpgrade
 }
 var file_kvcluster_v1_kv_proto_depIdxs = []int32{
-	1,  // 0: kvcluster.v1.Consistency.linearizable:type_name -> kvcluster.v1.Linearizable
-	4,  // 1: kvcluster.v1.Condition.unchanged:type_name -> kvcluster.v1.Unchanged
-	7,  // 2: kvcluster.v1.ConditionFailure.current:type_name -> kvcluster.v1.VersionedValue
-	6,  // 3: kvcluster.v1.ConditionFailure.conflict:type_name -> kvcluster.v1.Conflict
-	0,  // 4: kvcluster.v1.GetRequest.consistency:type_name -> kvcluster.v1.Consistency
-	7,  // 5: kvcluster.v1.GetResponse.value:type_name -> kvcluster.v1.VersionedValue
-	2,  // 6: kvcluster.v1.PutRequest.attempt:type_name -> kvcluster.v1.Attempt
-	3,  // 7: kvcluster.v1.ConditionalPutRequest.condition:type_name -> kvcluster.v1.Condition
-	2,  // 8: kvcluster.v1.ConditionalPutRequest.attempt:type_name -> kvcluster.v1.Attempt
-	8,  // 9: kvcluster.v1.ConditionalPutResponse.failure:type_name -> kvcluster.v1.ConditionFailure
-	2,  // 10: kvcluster.v1.DeleteRequest.attempt:type_name -> kvcluster.v1.Attempt
-	2,  // 11: kvcluster.v1.DeleteRangeRequest.attempt:type_name -> kvcluster.v1.Attempt
-	0,  // 12: kvcluster.v1.ScanRequest.consistency:type_name -> kvcluster.v1.Consistency
-	20, // 13: kvcluster.v1.ScanResponse.rows:type_name -> kvcluster.v1.Row
-	23, // 14: kvcluster.v1.Operation.put:type_name -> kvcluster.v1.PutOperation
-	24, // 15: kvcluster.v1.Operation.delete:type_name -> kvcluster.v1.DeleteOperation
-	25, // 16: kvcluster.v1.Operation.delete_range:type_name -> kvcluster.v1.DeleteRangeOperation
-	3,  // 17: kvcluster.v1.WriteRequest.conditions:type_name -> kvcluster.v1.Condition
-	22, // 18: kvcluster.v1.WriteRequest.operations:type_name -> kvcluster.v1.Operation
-	2,  // 19: kvcluster.v1.WriteRequest.attempt:type_name -> kvcluster.v1.Attempt
-	5,  // 20: kvcluster.v1.WriteRequest.priority:type_name -> kvcluster.v1.Priority
-	8,  // 21: kvcluster.v1.WriteResponse.failure:type_name -> kvcluster.v1.ConditionFailure
-	5,  // 22: kvcluster.v1.ClaimRequest.priority:type_name -> kvcluster.v1.Priority
-	5,  // 23: kvcluster.v1.ReleaseClaimsRequest.priority:type_name -> kvcluster.v1.Priority
-	2,  // 24: kvcluster.v1.SettleRequest.attempt:type_name -> kvcluster.v1.Attempt
-	27, // 25: kvcluster.v1.SettleResponse.answer:type_name -> kvcluster.v1.WriteResponse
-	45, // 26: kvcluster.v1.BatchRequest.items:type_name -> kvcluster.v1.BatchItem
-	9,  // 27: kvcluster.v1.BatchItem.get:type_name -> kvcluster.v1.GetRequest
-	11, // 28: kvcluster.v1.BatchItem.put:type_name -> kvcluster.v1.PutRequest
-	13, // 29: kvcluster.v1.BatchItem.conditional_put:type_name -> kvcluster.v1.ConditionalPutRequest
-	15, // 30: kvcluster.v1.BatchItem.delete:type_name -> kvcluster.v1.DeleteRequest
-	17, // 31: kvcluster.v1.BatchItem.delete_range:type_name -> kvcluster.v1.DeleteRangeRequest
-	19, // 32: kvcluster.v1.BatchItem.scan:type_name -> kvcluster.v1.ScanRequest
-	26, // 33: kvcluster.v1.BatchItem.write:type_name -> kvcluster.v1.WriteRequest
-	34, // 34: kvcluster.v1.BatchItem.open_session:type_name -> kvcluster.v1.OpenSessionRequest
-	40, // 35: kvcluster.v1.BatchItem.hold:type_name -> kvcluster.v1.HoldRequest
-	42, // 36: kvcluster.v1.BatchItem.release_hold:type_name -> kvcluster.v1.ReleaseHoldRequest
-	36, // 37: kvcluster.v1.BatchItem.settle:type_name -> kvcluster.v1.SettleRequest
-	38, // 38: kvcluster.v1.BatchItem.close_session:type_name -> kvcluster.v1.CloseSessionRequest
-	28, // 39: kvcluster.v1.BatchItem.begin:type_name -> kvcluster.v1.BeginRequest
-	30, // 40: kvcluster.v1.BatchItem.claim:type_name -> kvcluster.v1.ClaimRequest
-	32, // 41: kvcluster.v1.BatchItem.release_claims:type_name -> kvcluster.v1.ReleaseClaimsRequest
-	47, // 42: kvcluster.v1.BatchResponse.results:type_name -> kvcluster.v1.BatchResult
-	48, // 43: kvcluster.v1.BatchResult.error:type_name -> kvcluster.v1.ErrorDetail
-	10, // 44: kvcluster.v1.BatchResult.get:type_name -> kvcluster.v1.GetResponse
-	12, // 45: kvcluster.v1.BatchResult.put:type_name -> kvcluster.v1.PutResponse
-	14, // 46: kvcluster.v1.BatchResult.conditional_put:type_name -> kvcluster.v1.ConditionalPutResponse
-	16, // 47: kvcluster.v1.BatchResult.delete:type_name -> kvcluster.v1.DeleteResponse
-	18, // 48: kvcluster.v1.BatchResult.delete_range:type_name -> kvcluster.v1.DeleteRangeResponse
-	21, // 49: kvcluster.v1.BatchResult.scan:type_name -> kvcluster.v1.ScanResponse
-	27, // 50: kvcluster.v1.BatchResult.write:type_name -> kvcluster.v1.WriteResponse
-	35, // 51: kvcluster.v1.BatchResult.open_session:type_name -> kvcluster.v1.OpenSessionResponse
-	41, // 52: kvcluster.v1.BatchResult.hold:type_name -> kvcluster.v1.HoldResponse
-	43, // 53: kvcluster.v1.BatchResult.release_hold:type_name -> kvcluster.v1.ReleaseHoldResponse
-	37, // 54: kvcluster.v1.BatchResult.settle:type_name -> kvcluster.v1.SettleResponse
-	39, // 55: kvcluster.v1.BatchResult.close_session:type_name -> kvcluster.v1.CloseSessionResponse
-	29, // 56: kvcluster.v1.BatchResult.begin:type_name -> kvcluster.v1.BeginResponse
-	31, // 57: kvcluster.v1.BatchResult.claim:type_name -> kvcluster.v1.ClaimResponse
-	33, // 58: kvcluster.v1.BatchResult.release_claims:type_name -> kvcluster.v1.ReleaseClaimsResponse
-	52, // 59: kvcluster.v1.ErrorDetail.not_leader:type_name -> kvcluster.v1.NotLeader
-	53, // 60: kvcluster.v1.ErrorDetail.no_leader:type_name -> kvcluster.v1.NoLeader
-	54, // 61: kvcluster.v1.ErrorDetail.busy:type_name -> kvcluster.v1.Busy
-	55, // 62: kvcluster.v1.ErrorDetail.invalid:type_name -> kvcluster.v1.Invalid
-	56, // 63: kvcluster.v1.ErrorDetail.too_large:type_name -> kvcluster.v1.TooLarge
-	57, // 64: kvcluster.v1.ErrorDetail.too_old:type_name -> kvcluster.v1.TooOld
-	58, // 65: kvcluster.v1.ErrorDetail.in_the_future:type_name -> kvcluster.v1.InTheFuture
-	59, // 66: kvcluster.v1.ErrorDetail.too_stale:type_name -> kvcluster.v1.TooStale
-	60, // 67: kvcluster.v1.ErrorDetail.disk_reserve:type_name -> kvcluster.v1.DiskReserve
-	61, // 68: kvcluster.v1.ErrorDetail.session_expired:type_name -> kvcluster.v1.SessionExpired
-	62, // 69: kvcluster.v1.ErrorDetail.already_acknowledged:type_name -> kvcluster.v1.AlreadyAcknowledged
-	63, // 70: kvcluster.v1.ErrorDetail.deadline_exceeded:type_name -> kvcluster.v1.DeadlineExceeded
-	64, // 71: kvcluster.v1.ErrorDetail.outcome_unknown:type_name -> kvcluster.v1.OutcomeUnknown
-	65, // 72: kvcluster.v1.ErrorDetail.wrong_cluster:type_name -> kvcluster.v1.WrongCluster
-	66, // 73: kvcluster.v1.ErrorDetail.given_up:type_name -> kvcluster.v1.GivenUp
-	67, // 74: kvcluster.v1.ErrorDetail.needs_upgrade:type_name -> kvcluster.v1.NeedsUpgrade
-	51, // 75: kvcluster.v1.ErrorDetail.denied:type_name -> kvcluster.v1.Denied
-	50, // 76: kvcluster.v1.ErrorDetail.spans_ranges:type_name -> kvcluster.v1.SpansRanges
-	49, // 77: kvcluster.v1.ErrorDetail.locked:type_name -> kvcluster.v1.Locked
-	9,  // 78: kvcluster.v1.Kv.Get:input_type -> kvcluster.v1.GetRequest
-	11, // 79: kvcluster.v1.Kv.Put:input_type -> kvcluster.v1.PutRequest
-	13, // 80: kvcluster.v1.Kv.ConditionalPut:input_type -> kvcluster.v1.ConditionalPutRequest
-	15, // 81: kvcluster.v1.Kv.Delete:input_type -> kvcluster.v1.DeleteRequest
-	17, // 82: kvcluster.v1.Kv.DeleteRange:input_type -> kvcluster.v1.DeleteRangeRequest
-	19, // 83: kvcluster.v1.Kv.Scan:input_type -> kvcluster.v1.ScanRequest
-	26, // 84: kvcluster.v1.Kv.Write:input_type -> kvcluster.v1.WriteRequest
-	28, // 85: kvcluster.v1.Kv.Begin:input_type -> kvcluster.v1.BeginRequest
-	30, // 86: kvcluster.v1.Kv.Claim:input_type -> kvcluster.v1.ClaimRequest
-	32, // 87: kvcluster.v1.Kv.ReleaseClaims:input_type -> kvcluster.v1.ReleaseClaimsRequest
-	34, // 88: kvcluster.v1.Kv.OpenSession:input_type -> kvcluster.v1.OpenSessionRequest
-	36, // 89: kvcluster.v1.Kv.Settle:input_type -> kvcluster.v1.SettleRequest
-	38, // 90: kvcluster.v1.Kv.CloseSession:input_type -> kvcluster.v1.CloseSessionRequest
-	40, // 91: kvcluster.v1.Kv.Hold:input_type -> kvcluster.v1.HoldRequest
-	42, // 92: kvcluster.v1.Kv.ReleaseHold:input_type -> kvcluster.v1.ReleaseHoldRequest
-	44, // 93: kvcluster.v1.Kv.Batch:input_type -> kvcluster.v1.BatchRequest
-	10, // 94: kvcluster.v1.Kv.Get:output_type -> kvcluster.v1.GetResponse
-	12, // 95: kvcluster.v1.Kv.Put:output_type -> kvcluster.v1.PutResponse
-	14, // 96: kvcluster.v1.Kv.ConditionalPut:output_type -> kvcluster.v1.ConditionalPutResponse
-	16, // 97: kvcluster.v1.Kv.Delete:output_type -> kvcluster.v1.DeleteResponse
-	18, // 98: kvcluster.v1.Kv.DeleteRange:output_type -> kvcluster.v1.DeleteRangeResponse
-	21, // 99: kvcluster.v1.Kv.Scan:output_type -> kvcluster.v1.ScanResponse
-	27, // 100: kvcluster.v1.Kv.Write:output_type -> kvcluster.v1.WriteResponse
-	29, // 101: kvcluster.v1.Kv.Begin:output_type -> kvcluster.v1.BeginResponse
-	31, // 102: kvcluster.v1.Kv.Claim:output_type -> kvcluster.v1.ClaimResponse
-	33, // 103: kvcluster.v1.Kv.ReleaseClaims:output_type -> kvcluster.v1.ReleaseClaimsResponse
-	35, // 104: kvcluster.v1.Kv.OpenSession:output_type -> kvcluster.v1.OpenSessionResponse
-	37, // 105: kvcluster.v1.Kv.Settle:output_type -> kvcluster.v1.SettleResponse
-	39, // 106: kvcluster.v1.Kv.CloseSession:output_type -> kvcluster.v1.CloseSessionResponse
-	41, // 107: kvcluster.v1.Kv.Hold:output_type -> kvcluster.v1.HoldResponse
-	43, // 108: kvcluster.v1.Kv.ReleaseHold:output_type -> kvcluster.v1.ReleaseHoldResponse
-	46, // 109: kvcluster.v1.Kv.Batch:output_type -> kvcluster.v1.BatchResponse
-	94, // [94:110] is the sub-list for method output_type
-	78, // [78:94] is the sub-list for method input_type
-	78, // [78:78] is the sub-list for extension type_name
-	78, // [78:78] is the sub-list for extension extendee
-	0,  // [0:78] is the sub-list for field type_name
+	1,   // 0: kvcluster.v1.Consistency.linearizable:type_name -> kvcluster.v1.Linearizable
+	4,   // 1: kvcluster.v1.Condition.unchanged:type_name -> kvcluster.v1.Unchanged
+	7,   // 2: kvcluster.v1.ConditionFailure.current:type_name -> kvcluster.v1.VersionedValue
+	6,   // 3: kvcluster.v1.ConditionFailure.conflict:type_name -> kvcluster.v1.Conflict
+	0,   // 4: kvcluster.v1.GetRequest.consistency:type_name -> kvcluster.v1.Consistency
+	7,   // 5: kvcluster.v1.GetResponse.value:type_name -> kvcluster.v1.VersionedValue
+	2,   // 6: kvcluster.v1.PutRequest.attempt:type_name -> kvcluster.v1.Attempt
+	3,   // 7: kvcluster.v1.ConditionalPutRequest.condition:type_name -> kvcluster.v1.Condition
+	2,   // 8: kvcluster.v1.ConditionalPutRequest.attempt:type_name -> kvcluster.v1.Attempt
+	8,   // 9: kvcluster.v1.ConditionalPutResponse.failure:type_name -> kvcluster.v1.ConditionFailure
+	2,   // 10: kvcluster.v1.DeleteRequest.attempt:type_name -> kvcluster.v1.Attempt
+	2,   // 11: kvcluster.v1.DeleteRangeRequest.attempt:type_name -> kvcluster.v1.Attempt
+	0,   // 12: kvcluster.v1.ScanRequest.consistency:type_name -> kvcluster.v1.Consistency
+	20,  // 13: kvcluster.v1.ScanResponse.rows:type_name -> kvcluster.v1.Row
+	23,  // 14: kvcluster.v1.Operation.put:type_name -> kvcluster.v1.PutOperation
+	25,  // 15: kvcluster.v1.Operation.delete:type_name -> kvcluster.v1.DeleteOperation
+	26,  // 16: kvcluster.v1.Operation.delete_range:type_name -> kvcluster.v1.DeleteRangeOperation
+	24,  // 17: kvcluster.v1.Operation.put_with_ttl:type_name -> kvcluster.v1.PutWithTtlOperation
+	3,   // 18: kvcluster.v1.WriteRequest.conditions:type_name -> kvcluster.v1.Condition
+	22,  // 19: kvcluster.v1.WriteRequest.operations:type_name -> kvcluster.v1.Operation
+	2,   // 20: kvcluster.v1.WriteRequest.attempt:type_name -> kvcluster.v1.Attempt
+	5,   // 21: kvcluster.v1.WriteRequest.priority:type_name -> kvcluster.v1.Priority
+	8,   // 22: kvcluster.v1.WriteResponse.failure:type_name -> kvcluster.v1.ConditionFailure
+	5,   // 23: kvcluster.v1.ClaimRequest.priority:type_name -> kvcluster.v1.Priority
+	5,   // 24: kvcluster.v1.ReleaseClaimsRequest.priority:type_name -> kvcluster.v1.Priority
+	37,  // 25: kvcluster.v1.WatchResponse.events:type_name -> kvcluster.v1.Event
+	37,  // 26: kvcluster.v1.ChangesResponse.events:type_name -> kvcluster.v1.Event
+	2,   // 27: kvcluster.v1.SettleRequest.attempt:type_name -> kvcluster.v1.Attempt
+	28,  // 28: kvcluster.v1.SettleResponse.answer:type_name -> kvcluster.v1.WriteResponse
+	53,  // 29: kvcluster.v1.BatchRequest.items:type_name -> kvcluster.v1.BatchItem
+	9,   // 30: kvcluster.v1.BatchItem.get:type_name -> kvcluster.v1.GetRequest
+	11,  // 31: kvcluster.v1.BatchItem.put:type_name -> kvcluster.v1.PutRequest
+	13,  // 32: kvcluster.v1.BatchItem.conditional_put:type_name -> kvcluster.v1.ConditionalPutRequest
+	15,  // 33: kvcluster.v1.BatchItem.delete:type_name -> kvcluster.v1.DeleteRequest
+	17,  // 34: kvcluster.v1.BatchItem.delete_range:type_name -> kvcluster.v1.DeleteRangeRequest
+	19,  // 35: kvcluster.v1.BatchItem.scan:type_name -> kvcluster.v1.ScanRequest
+	27,  // 36: kvcluster.v1.BatchItem.write:type_name -> kvcluster.v1.WriteRequest
+	42,  // 37: kvcluster.v1.BatchItem.open_session:type_name -> kvcluster.v1.OpenSessionRequest
+	48,  // 38: kvcluster.v1.BatchItem.hold:type_name -> kvcluster.v1.HoldRequest
+	50,  // 39: kvcluster.v1.BatchItem.release_hold:type_name -> kvcluster.v1.ReleaseHoldRequest
+	44,  // 40: kvcluster.v1.BatchItem.settle:type_name -> kvcluster.v1.SettleRequest
+	46,  // 41: kvcluster.v1.BatchItem.close_session:type_name -> kvcluster.v1.CloseSessionRequest
+	29,  // 42: kvcluster.v1.BatchItem.begin:type_name -> kvcluster.v1.BeginRequest
+	31,  // 43: kvcluster.v1.BatchItem.claim:type_name -> kvcluster.v1.ClaimRequest
+	33,  // 44: kvcluster.v1.BatchItem.release_claims:type_name -> kvcluster.v1.ReleaseClaimsRequest
+	38,  // 45: kvcluster.v1.BatchItem.changes:type_name -> kvcluster.v1.ChangesRequest
+	40,  // 46: kvcluster.v1.BatchItem.keep_alive:type_name -> kvcluster.v1.KeepAliveRequest
+	55,  // 47: kvcluster.v1.BatchResponse.results:type_name -> kvcluster.v1.BatchResult
+	56,  // 48: kvcluster.v1.BatchResult.error:type_name -> kvcluster.v1.ErrorDetail
+	10,  // 49: kvcluster.v1.BatchResult.get:type_name -> kvcluster.v1.GetResponse
+	12,  // 50: kvcluster.v1.BatchResult.put:type_name -> kvcluster.v1.PutResponse
+	14,  // 51: kvcluster.v1.BatchResult.conditional_put:type_name -> kvcluster.v1.ConditionalPutResponse
+	16,  // 52: kvcluster.v1.BatchResult.delete:type_name -> kvcluster.v1.DeleteResponse
+	18,  // 53: kvcluster.v1.BatchResult.delete_range:type_name -> kvcluster.v1.DeleteRangeResponse
+	21,  // 54: kvcluster.v1.BatchResult.scan:type_name -> kvcluster.v1.ScanResponse
+	28,  // 55: kvcluster.v1.BatchResult.write:type_name -> kvcluster.v1.WriteResponse
+	43,  // 56: kvcluster.v1.BatchResult.open_session:type_name -> kvcluster.v1.OpenSessionResponse
+	49,  // 57: kvcluster.v1.BatchResult.hold:type_name -> kvcluster.v1.HoldResponse
+	51,  // 58: kvcluster.v1.BatchResult.release_hold:type_name -> kvcluster.v1.ReleaseHoldResponse
+	45,  // 59: kvcluster.v1.BatchResult.settle:type_name -> kvcluster.v1.SettleResponse
+	47,  // 60: kvcluster.v1.BatchResult.close_session:type_name -> kvcluster.v1.CloseSessionResponse
+	30,  // 61: kvcluster.v1.BatchResult.begin:type_name -> kvcluster.v1.BeginResponse
+	32,  // 62: kvcluster.v1.BatchResult.claim:type_name -> kvcluster.v1.ClaimResponse
+	34,  // 63: kvcluster.v1.BatchResult.release_claims:type_name -> kvcluster.v1.ReleaseClaimsResponse
+	39,  // 64: kvcluster.v1.BatchResult.changes:type_name -> kvcluster.v1.ChangesResponse
+	41,  // 65: kvcluster.v1.BatchResult.keep_alive:type_name -> kvcluster.v1.KeepAliveResponse
+	60,  // 66: kvcluster.v1.ErrorDetail.not_leader:type_name -> kvcluster.v1.NotLeader
+	61,  // 67: kvcluster.v1.ErrorDetail.no_leader:type_name -> kvcluster.v1.NoLeader
+	62,  // 68: kvcluster.v1.ErrorDetail.busy:type_name -> kvcluster.v1.Busy
+	63,  // 69: kvcluster.v1.ErrorDetail.invalid:type_name -> kvcluster.v1.Invalid
+	64,  // 70: kvcluster.v1.ErrorDetail.too_large:type_name -> kvcluster.v1.TooLarge
+	65,  // 71: kvcluster.v1.ErrorDetail.too_old:type_name -> kvcluster.v1.TooOld
+	66,  // 72: kvcluster.v1.ErrorDetail.in_the_future:type_name -> kvcluster.v1.InTheFuture
+	67,  // 73: kvcluster.v1.ErrorDetail.too_stale:type_name -> kvcluster.v1.TooStale
+	68,  // 74: kvcluster.v1.ErrorDetail.disk_reserve:type_name -> kvcluster.v1.DiskReserve
+	69,  // 75: kvcluster.v1.ErrorDetail.session_expired:type_name -> kvcluster.v1.SessionExpired
+	70,  // 76: kvcluster.v1.ErrorDetail.already_acknowledged:type_name -> kvcluster.v1.AlreadyAcknowledged
+	71,  // 77: kvcluster.v1.ErrorDetail.deadline_exceeded:type_name -> kvcluster.v1.DeadlineExceeded
+	72,  // 78: kvcluster.v1.ErrorDetail.outcome_unknown:type_name -> kvcluster.v1.OutcomeUnknown
+	73,  // 79: kvcluster.v1.ErrorDetail.wrong_cluster:type_name -> kvcluster.v1.WrongCluster
+	74,  // 80: kvcluster.v1.ErrorDetail.given_up:type_name -> kvcluster.v1.GivenUp
+	75,  // 81: kvcluster.v1.ErrorDetail.needs_upgrade:type_name -> kvcluster.v1.NeedsUpgrade
+	59,  // 82: kvcluster.v1.ErrorDetail.denied:type_name -> kvcluster.v1.Denied
+	58,  // 83: kvcluster.v1.ErrorDetail.spans_ranges:type_name -> kvcluster.v1.SpansRanges
+	57,  // 84: kvcluster.v1.ErrorDetail.locked:type_name -> kvcluster.v1.Locked
+	9,   // 85: kvcluster.v1.Kv.Get:input_type -> kvcluster.v1.GetRequest
+	11,  // 86: kvcluster.v1.Kv.Put:input_type -> kvcluster.v1.PutRequest
+	13,  // 87: kvcluster.v1.Kv.ConditionalPut:input_type -> kvcluster.v1.ConditionalPutRequest
+	15,  // 88: kvcluster.v1.Kv.Delete:input_type -> kvcluster.v1.DeleteRequest
+	17,  // 89: kvcluster.v1.Kv.DeleteRange:input_type -> kvcluster.v1.DeleteRangeRequest
+	19,  // 90: kvcluster.v1.Kv.Scan:input_type -> kvcluster.v1.ScanRequest
+	27,  // 91: kvcluster.v1.Kv.Write:input_type -> kvcluster.v1.WriteRequest
+	29,  // 92: kvcluster.v1.Kv.Begin:input_type -> kvcluster.v1.BeginRequest
+	31,  // 93: kvcluster.v1.Kv.Claim:input_type -> kvcluster.v1.ClaimRequest
+	33,  // 94: kvcluster.v1.Kv.ReleaseClaims:input_type -> kvcluster.v1.ReleaseClaimsRequest
+	35,  // 95: kvcluster.v1.Kv.Watch:input_type -> kvcluster.v1.WatchRequest
+	38,  // 96: kvcluster.v1.Kv.Changes:input_type -> kvcluster.v1.ChangesRequest
+	40,  // 97: kvcluster.v1.Kv.KeepAlive:input_type -> kvcluster.v1.KeepAliveRequest
+	42,  // 98: kvcluster.v1.Kv.OpenSession:input_type -> kvcluster.v1.OpenSessionRequest
+	44,  // 99: kvcluster.v1.Kv.Settle:input_type -> kvcluster.v1.SettleRequest
+	46,  // 100: kvcluster.v1.Kv.CloseSession:input_type -> kvcluster.v1.CloseSessionRequest
+	48,  // 101: kvcluster.v1.Kv.Hold:input_type -> kvcluster.v1.HoldRequest
+	50,  // 102: kvcluster.v1.Kv.ReleaseHold:input_type -> kvcluster.v1.ReleaseHoldRequest
+	52,  // 103: kvcluster.v1.Kv.Batch:input_type -> kvcluster.v1.BatchRequest
+	10,  // 104: kvcluster.v1.Kv.Get:output_type -> kvcluster.v1.GetResponse
+	12,  // 105: kvcluster.v1.Kv.Put:output_type -> kvcluster.v1.PutResponse
+	14,  // 106: kvcluster.v1.Kv.ConditionalPut:output_type -> kvcluster.v1.ConditionalPutResponse
+	16,  // 107: kvcluster.v1.Kv.Delete:output_type -> kvcluster.v1.DeleteResponse
+	18,  // 108: kvcluster.v1.Kv.DeleteRange:output_type -> kvcluster.v1.DeleteRangeResponse
+	21,  // 109: kvcluster.v1.Kv.Scan:output_type -> kvcluster.v1.ScanResponse
+	28,  // 110: kvcluster.v1.Kv.Write:output_type -> kvcluster.v1.WriteResponse
+	30,  // 111: kvcluster.v1.Kv.Begin:output_type -> kvcluster.v1.BeginResponse
+	32,  // 112: kvcluster.v1.Kv.Claim:output_type -> kvcluster.v1.ClaimResponse
+	34,  // 113: kvcluster.v1.Kv.ReleaseClaims:output_type -> kvcluster.v1.ReleaseClaimsResponse
+	36,  // 114: kvcluster.v1.Kv.Watch:output_type -> kvcluster.v1.WatchResponse
+	39,  // 115: kvcluster.v1.Kv.Changes:output_type -> kvcluster.v1.ChangesResponse
+	41,  // 116: kvcluster.v1.Kv.KeepAlive:output_type -> kvcluster.v1.KeepAliveResponse
+	43,  // 117: kvcluster.v1.Kv.OpenSession:output_type -> kvcluster.v1.OpenSessionResponse
+	45,  // 118: kvcluster.v1.Kv.Settle:output_type -> kvcluster.v1.SettleResponse
+	47,  // 119: kvcluster.v1.Kv.CloseSession:output_type -> kvcluster.v1.CloseSessionResponse
+	49,  // 120: kvcluster.v1.Kv.Hold:output_type -> kvcluster.v1.HoldResponse
+	51,  // 121: kvcluster.v1.Kv.ReleaseHold:output_type -> kvcluster.v1.ReleaseHoldResponse
+	54,  // 122: kvcluster.v1.Kv.Batch:output_type -> kvcluster.v1.BatchResponse
+	104, // [104:123] is the sub-list for method output_type
+	85,  // [85:104] is the sub-list for method input_type
+	85,  // [85:85] is the sub-list for extension type_name
+	85,  // [85:85] is the sub-list for extension extendee
+	0,   // [0:85] is the sub-list for field type_name
 }
 
 func init() { file_kvcluster_v1_kv_proto_init() }
@@ -5297,10 +6069,15 @@ func file_kvcluster_v1_kv_proto_init() {
 		(*Operation_Put)(nil),
 		(*Operation_Delete)(nil),
 		(*Operation_DeleteRange)(nil),
+		(*Operation_PutWithTtl)(nil),
 	}
-	file_kvcluster_v1_kv_proto_msgTypes[30].OneofWrappers = []any{}
 	file_kvcluster_v1_kv_proto_msgTypes[31].OneofWrappers = []any{}
-	file_kvcluster_v1_kv_proto_msgTypes[45].OneofWrappers = []any{
+	file_kvcluster_v1_kv_proto_msgTypes[32].OneofWrappers = []any{}
+	file_kvcluster_v1_kv_proto_msgTypes[35].OneofWrappers = []any{}
+	file_kvcluster_v1_kv_proto_msgTypes[37].OneofWrappers = []any{}
+	file_kvcluster_v1_kv_proto_msgTypes[38].OneofWrappers = []any{}
+	file_kvcluster_v1_kv_proto_msgTypes[39].OneofWrappers = []any{}
+	file_kvcluster_v1_kv_proto_msgTypes[53].OneofWrappers = []any{
 		(*BatchItem_Get)(nil),
 		(*BatchItem_Put)(nil),
 		(*BatchItem_ConditionalPut)(nil),
@@ -5316,8 +6093,10 @@ func file_kvcluster_v1_kv_proto_init() {
 		(*BatchItem_Begin)(nil),
 		(*BatchItem_Claim)(nil),
 		(*BatchItem_ReleaseClaims)(nil),
+		(*BatchItem_Changes)(nil),
+		(*BatchItem_KeepAlive)(nil),
 	}
-	file_kvcluster_v1_kv_proto_msgTypes[47].OneofWrappers = []any{
+	file_kvcluster_v1_kv_proto_msgTypes[55].OneofWrappers = []any{
 		(*BatchResult_Error)(nil),
 		(*BatchResult_Get)(nil),
 		(*BatchResult_Put)(nil),
@@ -5334,8 +6113,10 @@ func file_kvcluster_v1_kv_proto_init() {
 		(*BatchResult_Begin)(nil),
 		(*BatchResult_Claim)(nil),
 		(*BatchResult_ReleaseClaims)(nil),
+		(*BatchResult_Changes)(nil),
+		(*BatchResult_KeepAlive)(nil),
 	}
-	file_kvcluster_v1_kv_proto_msgTypes[48].OneofWrappers = []any{
+	file_kvcluster_v1_kv_proto_msgTypes[56].OneofWrappers = []any{
 		(*ErrorDetail_NotLeader)(nil),
 		(*ErrorDetail_NoLeader)(nil),
 		(*ErrorDetail_Busy)(nil),
@@ -5359,7 +6140,7 @@ func file_kvcluster_v1_kv_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_kvcluster_v1_kv_proto_rawDesc), len(file_kvcluster_v1_kv_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   68,
+			NumMessages:   76,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

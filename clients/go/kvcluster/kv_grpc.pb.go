@@ -29,6 +29,9 @@ const (
 	Kv_Begin_FullMethodName          = "/kvcluster.v1.Kv/Begin"
 	Kv_Claim_FullMethodName          = "/kvcluster.v1.Kv/Claim"
 	Kv_ReleaseClaims_FullMethodName  = "/kvcluster.v1.Kv/ReleaseClaims"
+	Kv_Watch_FullMethodName          = "/kvcluster.v1.Kv/Watch"
+	Kv_Changes_FullMethodName        = "/kvcluster.v1.Kv/Changes"
+	Kv_KeepAlive_FullMethodName      = "/kvcluster.v1.Kv/KeepAlive"
 	Kv_OpenSession_FullMethodName    = "/kvcluster.v1.Kv/OpenSession"
 	Kv_Settle_FullMethodName         = "/kvcluster.v1.Kv/Settle"
 	Kv_CloseSession_FullMethodName   = "/kvcluster.v1.Kv/CloseSession"
@@ -88,6 +91,17 @@ type KvClient interface {
 	// Ends the claims of a transaction in one range, so that other writes need not wait until they expire. A Claim of it
 	// that still waits there fails with `busy`. It is no error if there are no claims. Safe to retry.
 	ReleaseClaims(ctx context.Context, in *ReleaseClaimsRequest, opts ...grpc.CallOption) (*ReleaseClaimsResponse, error)
+	// Streams every put and delete in a span of keys, exactly once and in the order of their timestamps, across ranges. The
+	// first response comes at once. To mirror a span, scan it and then watch from the timestamp of the scan. If the stream
+	// breaks, resume from the last checkpoint, on any node. It ends with `too_old` if the reader has fallen behind by
+	// more than the retention period, and with `no_leader` if the node cannot advance it for 30 seconds. One connection
+	// carries 128 watches by default; more fail with `too_large`. Takes the right to read the whole span. The metadata
+	// may name the cluster, as for Batch.
+	Watch(ctx context.Context, in *WatchRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchResponse], error)
+	// Returns one page of the puts and deletes in a span of keys. Watch is easier to use.
+	Changes(ctx context.Context, in *ChangesRequest, opts ...grpc.CallOption) (*ChangesResponse, error)
+	// Renews a lease, which is a key that was put with a TTL. Takes the right to write the key. Safe to retry.
+	KeepAlive(ctx context.Context, in *KeepAliveRequest, opts ...grpc.CallOption) (*KeepAliveResponse, error)
 	// Opens a session. A write in a session can be retried without being applied twice.
 	OpenSession(ctx context.Context, in *OpenSessionRequest, opts ...grpc.CallOption) (*OpenSessionResponse, error)
 	// Returns the outcome of a write in a session. If the write has not been applied, it never will be: attempts that are
@@ -212,6 +226,45 @@ func (c *kvClient) ReleaseClaims(ctx context.Context, in *ReleaseClaimsRequest, 
 	return out, nil
 }
 
+func (c *kvClient) Watch(ctx context.Context, in *WatchRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &Kv_ServiceDesc.Streams[0], Kv_Watch_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[WatchRequest, WatchResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Kv_WatchClient = grpc.ServerStreamingClient[WatchResponse]
+
+func (c *kvClient) Changes(ctx context.Context, in *ChangesRequest, opts ...grpc.CallOption) (*ChangesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ChangesResponse)
+	err := c.cc.Invoke(ctx, Kv_Changes_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *kvClient) KeepAlive(ctx context.Context, in *KeepAliveRequest, opts ...grpc.CallOption) (*KeepAliveResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(KeepAliveResponse)
+	err := c.cc.Invoke(ctx, Kv_KeepAlive_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *kvClient) OpenSession(ctx context.Context, in *OpenSessionRequest, opts ...grpc.CallOption) (*OpenSessionResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(OpenSessionResponse)
@@ -264,7 +317,7 @@ func (c *kvClient) ReleaseHold(ctx context.Context, in *ReleaseHoldRequest, opts
 
 func (c *kvClient) Batch(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[BatchRequest, BatchResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &Kv_ServiceDesc.Streams[0], Kv_Batch_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &Kv_ServiceDesc.Streams[1], Kv_Batch_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -326,6 +379,17 @@ type KvServer interface {
 	// Ends the claims of a transaction in one range, so that other writes need not wait until they expire. A Claim of it
 	// that still waits there fails with `busy`. It is no error if there are no claims. Safe to retry.
 	ReleaseClaims(context.Context, *ReleaseClaimsRequest) (*ReleaseClaimsResponse, error)
+	// Streams every put and delete in a span of keys, exactly once and in the order of their timestamps, across ranges. The
+	// first response comes at once. To mirror a span, scan it and then watch from the timestamp of the scan. If the stream
+	// breaks, resume from the last checkpoint, on any node. It ends with `too_old` if the reader has fallen behind by
+	// more than the retention period, and with `no_leader` if the node cannot advance it for 30 seconds. One connection
+	// carries 128 watches by default; more fail with `too_large`. Takes the right to read the whole span. The metadata
+	// may name the cluster, as for Batch.
+	Watch(*WatchRequest, grpc.ServerStreamingServer[WatchResponse]) error
+	// Returns one page of the puts and deletes in a span of keys. Watch is easier to use.
+	Changes(context.Context, *ChangesRequest) (*ChangesResponse, error)
+	// Renews a lease, which is a key that was put with a TTL. Takes the right to write the key. Safe to retry.
+	KeepAlive(context.Context, *KeepAliveRequest) (*KeepAliveResponse, error)
 	// Opens a session. A write in a session can be retried without being applied twice.
 	OpenSession(context.Context, *OpenSessionRequest) (*OpenSessionResponse, error)
 	// Returns the outcome of a write in a session. If the write has not been applied, it never will be: attempts that are
@@ -379,6 +443,15 @@ func (UnimplementedKvServer) Claim(context.Context, *ClaimRequest) (*ClaimRespon
 }
 func (UnimplementedKvServer) ReleaseClaims(context.Context, *ReleaseClaimsRequest) (*ReleaseClaimsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReleaseClaims not implemented")
+}
+func (UnimplementedKvServer) Watch(*WatchRequest, grpc.ServerStreamingServer[WatchResponse]) error {
+	return status.Error(codes.Unimplemented, "method Watch not implemented")
+}
+func (UnimplementedKvServer) Changes(context.Context, *ChangesRequest) (*ChangesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Changes not implemented")
+}
+func (UnimplementedKvServer) KeepAlive(context.Context, *KeepAliveRequest) (*KeepAliveResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method KeepAlive not implemented")
 }
 func (UnimplementedKvServer) OpenSession(context.Context, *OpenSessionRequest) (*OpenSessionResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method OpenSession not implemented")
@@ -599,6 +672,53 @@ func _Kv_ReleaseClaims_Handler(srv interface{}, ctx context.Context, dec func(in
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Kv_Watch_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(WatchRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(KvServer).Watch(m, &grpc.GenericServerStream[WatchRequest, WatchResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Kv_WatchServer = grpc.ServerStreamingServer[WatchResponse]
+
+func _Kv_Changes_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ChangesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(KvServer).Changes(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Kv_Changes_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(KvServer).Changes(ctx, req.(*ChangesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Kv_KeepAlive_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(KeepAliveRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(KvServer).KeepAlive(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Kv_KeepAlive_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(KvServer).KeepAlive(ctx, req.(*KeepAliveRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Kv_OpenSession_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(OpenSessionRequest)
 	if err := dec(in); err != nil {
@@ -744,6 +864,14 @@ var Kv_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _Kv_ReleaseClaims_Handler,
 		},
 		{
+			MethodName: "Changes",
+			Handler:    _Kv_Changes_Handler,
+		},
+		{
+			MethodName: "KeepAlive",
+			Handler:    _Kv_KeepAlive_Handler,
+		},
+		{
 			MethodName: "OpenSession",
 			Handler:    _Kv_OpenSession_Handler,
 		},
@@ -765,6 +893,11 @@ var Kv_ServiceDesc = grpc.ServiceDesc{
 		},
 	},
 	Streams: []grpc.StreamDesc{
+		{
+			StreamName:    "Watch",
+			Handler:       _Kv_Watch_Handler,
+			ServerStreams: true,
+		},
 		{
 			StreamName:    "Batch",
 			Handler:       _Kv_Batch_Handler,

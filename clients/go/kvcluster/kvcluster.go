@@ -1,5 +1,5 @@
 // Package kvcluster is a client for KvCluster. It consists of the generated types of the API, and helpers for
-// connections, exactly-once writes, transactions and locks.
+// connections, exactly-once writes, transactions, watches, leases and locks.
 package kvcluster
 
 import (

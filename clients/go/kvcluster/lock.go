@@ -12,6 +12,8 @@ import (
 // times within the patience given to Acquire. If it fails to do so for that long, another program takes over, even if
 // the holder was only slow. So add Condition to every write that the lock protects: it makes the writes of a replaced
 // holder fail.
+//
+// Deprecated: Use [LeasedLock], unless the cluster is too old for leases. Do not use both on the same key.
 type Lock struct {
 	Condition  *Condition
 	sessions   *Sessions
@@ -20,9 +22,11 @@ type Lock struct {
 	release    sync.Once
 }
 
-// Acquire waits until the lock is free, or until its holder has not renewed it for the duration patience. Nothing in
-// the cluster expires: every waiting program measures this time on its own clock. All programs must use the same
+// Acquire waits until the lock is free, or until its holder has not renewed it for the duration patience. The keys
+// do not expire: every waiting program measures this time on its own clock. All programs must use the same
 // patience.
+//
+// Deprecated: Use [TakeLock], unless the cluster is too old for leases.
 func Acquire(ctx context.Context, sessions *Sessions, key, owner string, patience time.Duration) (*Lock, error) {
 	alive := key + "/alive"
 	var seen []*Condition

@@ -125,6 +125,8 @@ func lowestKey(write *WriteRequest) []byte {
 		switch kind := operation.GetKind().(type) {
 		case *Operation_Put:
 			keys = append(keys, string(kind.Put.GetKey()))
+		case *Operation_PutWithTtl:
+			keys = append(keys, string(kind.PutWithTtl.GetKey()))
 		case *Operation_Delete:
 			keys = append(keys, string(kind.Delete.GetKey()))
 		case *Operation_DeleteRange:

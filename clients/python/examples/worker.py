@@ -3,24 +3,25 @@
 Usage: python worker.py NAME [host:port]..."""
 
 import sys
-import time
 
 import kvcluster
-from kvcluster.lock import Lock
+from kvcluster.leased_lock import take_lock
 from kvcluster.session import Sessions
 from kvcluster.v1 import kv_pb2 as kv
 
 
 def run(name: str, nodes: list[str]) -> None:
-    with kvcluster.connect(*nodes) as channel, Sessions(channel) as sessions:
-        lock = Lock(channel, sessions, b"lock/report", patience=3)
-        lock.acquire(name.encode())
+    with (
+        kvcluster.connect(*nodes) as channel,
+        Sessions(channel) as sessions,
+        take_lock(channel, sessions, b"lock/report", name.encode(), ttl=3) as lock,
+    ):
         print(name, "has the lock", flush=True)
-        time.sleep(1)  # The work.
-        done = kv.Operation(put=kv.PutOperation(key=b"report", value=f"by {name}".encode()))
-        written = sessions.write(done, conditions=[lock.condition])
-        print(name, "was replaced" if written.HasField("failure") else "is done", flush=True)
-        lock.release()
+        if lock.ended.wait(1):  # The work.
+            sys.exit(f"{name} has lost the lock")
+        # If another worker has taken over unnoticed, this raises LockLost.
+        lock.write(kv.Operation(put=kv.PutOperation(key=b"report", value=f"by {name}".encode())))
+        print(name, "is done", flush=True)
 
 
 if __name__ == "__main__":

@@ -3,6 +3,7 @@
 //!
 //! ```text
 //!   client    a client that retries each request until its outcome is known
+//!   calls     single calls for watches and leases
 //!   wire      conversions between requests and their protobuf messages
 //!   load      several clients, and the longest time without a successful write
 //!   proxy     connections between nodes that can be cut, also in one direction
@@ -12,6 +13,7 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "for tests only")]
 
+pub mod calls;
 mod client;
 mod load;
 mod proxy;

@@ -8,6 +8,7 @@ use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use sim::nodes::history::Done;
 use store::command::request::{Operation, Request, Write};
+use store::types::Ttl;
 use testing::{Cluster, wait_until};
 use tokio::task::JoinSet;
 
@@ -56,7 +57,8 @@ impl Shared {
 pub struct Load {
     shared: Arc<Shared>,
     clients: JoinSet<Vec<Done>>,
-    bulk: Vec<Done>,
+    /// The requests that the test has made itself.
+    extra: Vec<Done>,
 }
 
 /// The results of a load.
@@ -81,7 +83,7 @@ impl Load {
         for name in 0..CLIENTS {
             clients.spawn(client(name, cluster, &shared, padding).run());
         }
-        Self { shared, clients, bulk: Vec::new() }
+        Self { shared, clients, extra: Vec::new() }
     }
 
     /// Writes `values` random values of `bytes` bytes each, to keys that no other client uses.
@@ -95,8 +97,17 @@ impl Load {
             let key = format!("bulk-{number}").into();
             let operations = vec![Operation::Put { key, value: value.into() }];
             let request = Request::Write(Write { operations, ..Write::default() });
-            self.bulk.push(client.ask(request).await);
+            self.extra.push(client.ask(request).await);
         }
+    }
+
+    /// Puts a key with a TTL that outlasts the test.
+    pub async fn lease(&mut self, cluster: &Cluster, key: &'static str) {
+        let mut client = client(CLIENTS, cluster, &self.shared, 0);
+        client.patience = PATIENCE;
+        let ttl = Ttl::from_millis(3_600_000).unwrap();
+        let operations = vec![Operation::PutWithTtl { key: key.into(), value: "leased".into(), ttl }];
+        self.extra.push(client.ask(Request::Write(Write { operations, ..Write::default() })).await);
     }
 
     fn writes(&self) -> Writes {
@@ -115,7 +126,7 @@ impl Load {
         let writes = self.writes();
         let longest = writes.longest.max(writes.last.elapsed());
         self.shared.stop.store(true, Ordering::Relaxed);
-        let history = self.clients.join_all().await.into_iter().flatten().chain(self.bulk).collect();
+        let history = self.clients.join_all().await.into_iter().flatten().chain(self.extra).collect();
         Seen { history, written: writes.count, longest }
     }
 }

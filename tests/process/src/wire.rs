@@ -11,7 +11,7 @@ use store::command::request::{
     Attempt, Condition, Consistency, Operation, Page, Query, Reply, Request, Row, Test, Versioned, Write,
     WriteOutcome,
 };
-use store::types::Timestamp;
+use store::types::{Timestamp, Ttl};
 use tonic::transport::Channel;
 use tonic::{ConnectError, Status};
 
@@ -60,9 +60,12 @@ pub(crate) async fn ask(kv: &mut KvClient<Channel>, request: Request) -> Result<
                     let omit_timestamp = read.consistency == Consistency::Latest;
                     let request = v1::GetRequest { key, consistency, omit_timestamp, keyspace };
                     let reply = kv.get(request).await?.into_inner();
-                    let found = reply
-                        .value
-                        .map(|found| Versioned { value: found.value, version: Timestamp(found.version) });
+                    let ttl = ttl(reply.ttl_millis);
+                    let found = reply.value.map(|found| Versioned {
+                        value: found.value,
+                        version: Timestamp(found.version),
+                        ttl,
+                    });
                     Reply::Value { timestamp: Timestamp(reply.timestamp), found }
                 }
                 Query::Scan(scan) => {
@@ -80,10 +83,12 @@ pub(crate) async fn ask(kv: &mut KvClient<Channel>, request: Request) -> Result<
                         key: row.key,
                         value: row.value,
                         version: Timestamp(row.version),
+                        ttl: ttl(row.ttl_millis),
                     };
                     let page = Page { rows: reply.rows.into_iter().map(row).collect(), resume: reply.resume };
                     Reply::Page { timestamp: Timestamp(reply.timestamp), page }
                 }
+                query @ Query::Changes(_) => panic!("clients cannot send {query:?}"),
             }
         }
         Request::Write(write) => Reply::Write(outcome(kv.write(wire_write(write)).await?.into_inner())),
@@ -98,6 +103,10 @@ pub(crate) async fn ask(kv: &mut KvClient<Channel>, request: Request) -> Result<
         }
         request => panic!("clients cannot send {request:?}"),
     })
+}
+
+fn ttl(millis: u64) -> Option<Ttl> {
+    Ttl::from_millis(millis.try_into().unwrap())
 }
 
 fn consistency(consistency: Consistency) -> v1::Consistency {
@@ -138,6 +147,11 @@ fn condition(Condition { key, test }: Condition) -> v1::Condition {
 fn operation(operation: Operation) -> v1::Operation {
     let kind = match operation {
         Operation::Put { key, value } => AskedOperation::Put(v1::PutOperation { key, value }),
+        Operation::PutWithTtl { key, value, ttl } => AskedOperation::PutWithTtl(v1::PutWithTtlOperation {
+            key,
+            value,
+            ttl_millis: ttl.millis().into(),
+        }),
         Operation::Delete { key } => AskedOperation::Delete(v1::DeleteOperation { key }),
         Operation::DeleteRange { start, end } => {
             AskedOperation::DeleteRange(v1::DeleteRangeOperation { start, end })

@@ -33,24 +33,22 @@ func run(name string, nodes []string) error {
 	sessions := kvcluster.NewSessions(kvcluster.NewKvClient(connection))
 	defer sessions.Close(ctx)
 
-	lock, err := kvcluster.Acquire(ctx, sessions, "lock/report", name, 3*time.Second)
+	lock, err := kvcluster.TakeLock(ctx, sessions, "lock/report", []byte(name), 3*time.Second)
 	if err != nil {
 		return err
 	}
 	defer lock.Release(ctx)
 	fmt.Println(name, "has the lock")
-	time.Sleep(time.Second) // The work.
-	done, err := sessions.Write(ctx, &kvcluster.WriteRequest{
-		Conditions: []*kvcluster.Condition{lock.Condition},
-		Operations: []*kvcluster.Operation{kvcluster.Put("report", []byte("by "+name))},
-	})
-	if err != nil {
+	select {
+	case <-time.After(time.Second): // The work.
+	case <-lock.Context().Done():
+		return context.Cause(lock.Context())
+	}
+	// If another worker has taken over unnoticed, this fails with ErrLockLost.
+	report := kvcluster.Put("report", []byte("by "+name))
+	if _, err := lock.Write(ctx, &kvcluster.WriteRequest{Operations: []*kvcluster.Operation{report}}); err != nil {
 		return err
 	}
-	if done.Failure != nil {
-		fmt.Println(name, "was replaced")
-	} else {
-		fmt.Println(name, "is done")
-	}
+	fmt.Println(name, "is done")
 	return nil
 }

@@ -1,5 +1,5 @@
 """A client for KvCluster. This module opens connections, `v1` has the generated types of the API, `session` makes
-exactly-once writes, and `transaction` and `lock` build on those."""
+exactly-once writes, and `transaction`, `watch`, `lease`, `leased_lock` and `election` build on those."""
 
 import socket
 from collections.abc import Sequence
@@ -15,6 +15,8 @@ _KEEPALIVE = [
     ("grpc.keepalive_permit_without_calls", 1),
     ("grpc.http2.max_pings_without_data", 0),
 ]
+# A response of a watch has a page and one more value. If the nodes allow large values, that exceeds gRPC's default.
+_RESPONSE_LIMIT = ("grpc.max_receive_message_length", 64 << 20)
 
 
 def connect(*nodes: str, credentials: grpc.ChannelCredentials | None = None) -> grpc.Channel:
@@ -31,7 +33,12 @@ def connect(*nodes: str, credentials: grpc.ChannelCredentials | None = None) -> 
     hosts = [_split(node) for node in nodes]
     target = f"dns:///{nodes[0]}" if len(nodes) == 1 else _look_up(hosts)
     # By default, gRPC would use the whole list as the authority, which is not valid in HTTP.
-    options = [("grpc.lb_policy_name", "round_robin"), ("grpc.default_authority", nodes[0]), *_KEEPALIVE]
+    options = [
+        ("grpc.lb_policy_name", "round_robin"),
+        ("grpc.default_authority", nodes[0]),
+        _RESPONSE_LIMIT,
+        *_KEEPALIVE,
+    ]
     if credentials is None:
         return grpc.insecure_channel(target, options=options)
     return grpc.secure_channel(target, credentials, options=options)

@@ -1,5 +1,7 @@
-"""Locks that are taken over if their holder dies. Nothing in the cluster expires: every waiting program decides by
-its own clock whether the holder is alive."""
+"""Locks that are taken over if their holder dies. Their keys do not expire: every waiting program decides by
+its own clock whether the holder is alive.
+
+Deprecated: use `kvcluster.leased_lock`, unless the cluster is too old for leases. Do not use both on the same key."""
 
 import threading
 import time
@@ -15,7 +17,9 @@ class Lock:
     """A lock that one program at a time holds until it calls `release`. In the background, the holder renews it three
     times within `patience` seconds. If it fails to do so for that long, another program takes over, even if the
     holder was only slow. So add `condition` to every write that the lock protects: it makes the writes of a replaced
-    holder fail. All programs must use the same `patience`."""
+    holder fail. All programs must use the same `patience`.
+
+    Deprecated: use `kvcluster.leased_lock.take_lock`."""
 
     def __init__(self, channel: grpc.Channel, sessions: Sessions, key: bytes, patience: float = 15) -> None:
         self._client = KvStub(channel)

@@ -116,7 +116,9 @@ class Sessions:
 
 def _lowest_key(write: kv.WriteRequest) -> bytes:
     """Returns the key whose range records the outcome of a write."""
-    changed = [each.put.key or each.delete.key or each.delete_range.start for each in write.operations]
+    changed = [
+        each.put.key or each.put_with_ttl.key or each.delete.key or each.delete_range.start for each in write.operations
+    ]
     return min(changed or [condition.key for condition in write.conditions], default=b"") or b"\0"
 
 

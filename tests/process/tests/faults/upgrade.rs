@@ -16,7 +16,7 @@ use testing::{Cluster, NodeProcess, Options, wait_until};
 use tonic::Code;
 
 use crate::faults::bank::{Books, connect, locks, spread};
-use crate::faults::{alone, cluster_of, lead};
+use crate::faults::{alone, cluster_of, lead, new_calls};
 
 /// Starts three nodes of a release that keep their whole logs.
 async fn cluster_running(program: PathBuf, authority: Option<PathBuf>) -> Cluster {
@@ -94,13 +94,14 @@ async fn a_cluster_is_upgraded_node_by_node_under_load() {
     verify("upgrade from format 1", &mut cluster, &[1, 2, 3], load.stop().await).await;
 }
 
-/// In between, nodes of both versions lead the cluster and its ranges, and split them.
+/// In between, nodes of both versions lead the cluster and its ranges, and split them. Watches and leases
+/// have to wait for the last node.
 #[tokio::test]
 async fn a_split_cluster_is_upgraded_node_by_node_under_load() {
     let _alone = alone().await;
     let Some(program) = Release::Ranges.program("kv-node") else { return };
     let mut cluster = cluster_running(program, None).await;
-    let load = Load::start(&cluster, 0);
+    let mut load = Load::start(&cluster, 0);
     cluster.split("key-2").await;
     load.more(100).await;
     for (node, key) in [(1, "key-12"), (2, "key-20"), (3, "key-5")] {
@@ -110,8 +111,13 @@ async fn a_split_cluster_is_upgraded_node_by_node_under_load() {
             cluster.lead_range("key-2", leads_range).await;
             cluster.split(key).await;
             load.more(100).await;
+            if node < 3 {
+                new_calls::are_refused(&cluster).await;
+            }
         }
     }
+    new_calls::work(&cluster, &mut load).await;
+    new_calls::a_watch_survives_a_rolling_restart(&mut cluster, &load).await;
     verify("upgrade from format 2", &mut cluster, &[1, 2, 3], load.stop().await).await;
 }
 

@@ -4,6 +4,7 @@ use std::fs;
 use std::process::Command;
 
 use bytes::Bytes;
+use process_tests::calls::wait_for_newest_version;
 use proto::v1::condition::Test;
 use proto::v1::kv_client::KvClient;
 use proto::v1::operation::Kind;
@@ -61,9 +62,10 @@ async fn random_call(kv: &mut KvClient<Channel>, random: &mut StdRng) -> Result<
             )
         }
         6 => {
-            let kind = match random.random() {
-                true => Kind::Put(PutOperation { key, value }),
-                false => Kind::DeleteRange(DeleteRangeOperation { start: key, end }),
+            let kind = match random.random_range(0..3) {
+                0 => Kind::Put(PutOperation { key, value }),
+                1 => Kind::PutWithTtl(PutWithTtlOperation { key, value, ttl_millis: 3_600_000 }),
+                _ => Kind::DeleteRange(DeleteRangeOperation { start: key, end }),
             };
             let (conditions, operations) =
                 (vec![Condition { key: tested, test }], vec![Operation { kind: Some(kind) }]);
@@ -88,6 +90,7 @@ async fn random_call(kv: &mut KvClient<Channel>, random: &mut StdRng) -> Result<
 async fn no_sequence_of_calls_depends_on_keys_outside_the_prefixes() {
     let flags = ["--delete-range-keys=2"];
     let (empty, full) = tokio::join!(Site::enforced(1, &flags), Site::enforced(1, &flags));
+    tokio::join!(wait_for_newest_version(&empty.cluster), wait_for_newest_version(&full.cluster));
     let mut administrator = full.cluster.node(1).kv();
     for key in OUTSIDE {
         administrator

@@ -5,6 +5,7 @@ use std::fs;
 
 use certificates::Purpose;
 use client::Tls;
+use process_tests::calls::{put_with_ttl, wait_for_newest_version};
 use prost::Message;
 use proto::v1::batch_item::Request;
 use proto::v1::batch_result::Result as Answer;
@@ -83,13 +84,14 @@ fn message(path: &str, prefix: &str) -> Vec<u8> {
     match path.rsplit_once('.').unwrap().1 {
         // In all of these, the key is the first field.
         "Kv/Get" | "Kv/Put" | "Kv/ConditionalPut" | "Kv/Delete" => get.encode_to_vec(),
-        "Kv/Scan" | "Kv/DeleteRange" => {
+        "Kv/Scan" | "Kv/DeleteRange" | "Kv/Watch" | "Kv/Changes" => {
             DeleteRangeOperation { start: get.key, end: format!("{prefix}z").into() }.encode_to_vec()
         }
         "Kv/Write" => {
             WriteRequest { conditions: vec![Condition { key: get.key, test: None }], ..Default::default() }
                 .encode_to_vec()
         }
+        "Kv/KeepAlive" => KeepAliveRequest { key: get.key, version: 1, ..Default::default() }.encode_to_vec(),
         "Kv/Claim" => ClaimRequest { key: get.key, ..Default::default() }.encode_to_vec(),
         "Kv/ReleaseClaims" => ReleaseClaimsRequest { key: get.key, ..Default::default() }.encode_to_vec(),
         "Kv/Batch" => {
@@ -104,9 +106,15 @@ fn message(path: &str, prefix: &str) -> Vec<u8> {
     }
 }
 
+/// Returns the requests to try for a method.
+fn messages(path: &str, prefix: &str) -> Vec<Vec<u8>> {
+    let lease = || put_with_ttl(&format!("{prefix}lease"), 3_600_000).encode_to_vec();
+    [message(path, prefix)].into_iter().chain(path.ends_with("Kv/Write").then(lease)).collect()
+}
+
 /// Makes a call. Returns the letter for its outcome, and the whole answer as text.
-async fn outcome(node: &NodeProcess, row: &Row, path: &str, prefix: &str) -> (char, String) {
-    let address = if column(path, prefix) < 4 { node.client_address() } else { node.peer_address() };
+async fn outcome(node: &NodeProcess, row: &Row, path: &str, message: Vec<u8>) -> (char, String) {
+    let address = if column(path, "") < 4 { node.client_address() } else { node.peer_address() };
     let mut metadata = MetadataMap::new();
     if let Some(token) = &row.token {
         metadata.insert("authorization", format!("Bearer {token}").parse().unwrap());
@@ -115,7 +123,7 @@ async fn outcome(node: &NodeProcess, row: &Row, path: &str, prefix: &str) -> (ch
         // Only members may relay calls.
         metadata.insert("kvcluster-relayed", "local".parse().unwrap());
     }
-    let answer = call(channel(address, row.tls.as_ref()), path, metadata, message(path, prefix)).await;
+    let answer = call(channel(address, row.tls.as_ref()), path, metadata, message).await;
     let letter = match &answer {
         Ok(answer) if path.ends_with("Kv/Batch") => {
             match BatchResponse::decode(&answer[..]).unwrap().results.remove(0).result {
@@ -147,6 +155,7 @@ async fn outcome(node: &NodeProcess, row: &Row, path: &str, prefix: &str) -> (ch
 #[tokio::test]
 async fn each_caller_gets_only_what_it_may_and_no_secret_is_repeated() {
     let mut site = Site::enforced(3, &["--log-level=debug"]).await;
+    wait_for_newest_version(&site.cluster).await;
     let leader = site.cluster.leader().await;
     site.add_and_remove().await;
     let rows = rows(&site);
@@ -154,21 +163,23 @@ async fn each_caller_gets_only_what_it_may_and_no_secret_is_repeated() {
     for node in [leader.node, leader.node % 3 + 1].map(|node| site.cluster.node(node)) {
         let removed = rows.iter().find(|row| row.name == "removed member").unwrap();
         let is_refused = async || {
-            (outcome(node, removed, "/kvcluster.peer.v1.Raft/Send", "").await.0 == 'l').then_some(())
+            (outcome(node, removed, "/kvcluster.peer.v1.Raft/Send", Vec::new()).await.0 == 'l').then_some(())
         };
         wait_until("the node knows of the removal", is_refused).await;
         for path in paths() {
             let prefixes: &[&str] = if column(&path, "") == 2 { &["app/", "bank/"] } else { &[""] };
             for (row, prefix) in rows.iter().flat_map(|row| prefixes.iter().map(move |prefix| (row, prefix)))
             {
-                let (letter, answer) = outcome(node, row, &path, prefix).await;
-                assert_eq!(
-                    Some(letter),
-                    row.expected.chars().nth(column(&path, prefix)),
-                    "{}, {path} {prefix}: {answer}",
-                    row.name
-                );
-                said += &answer;
+                for message in messages(&path, prefix) {
+                    let (letter, answer) = outcome(node, row, &path, message).await;
+                    assert_eq!(
+                        Some(letter),
+                        row.expected.chars().nth(column(&path, prefix)),
+                        "{}, {path} {prefix}: {answer}",
+                        row.name
+                    );
+                    said += &answer;
+                }
             }
         }
         assert!(node.metric("kvcluster_access_refusals_total").unwrap() > 100);

@@ -8,3 +8,4 @@ mod members;
 mod methods;
 mod ranges;
 mod site;
+mod watches;

@@ -354,8 +354,11 @@ class GetResponse(_message.Message):
 
     VALUE_FIELD_NUMBER: _builtins.int
     TIMESTAMP_FIELD_NUMBER: _builtins.int
+    TTL_MILLIS_FIELD_NUMBER: _builtins.int
     timestamp: _builtins.int
     """The timestamp of the state that was read. 0 if the request set `omit_timestamp`, which version 0.1.0 ignores."""
+    ttl_millis: _builtins.int
+    """The TTL that the value was put with, in milliseconds. 0: it has none. This is not the time that is left."""
     @_builtins.property
     def value(self) -> Global___VersionedValue:
         """The value of the key. Absent if the key has no value."""
@@ -365,10 +368,11 @@ class GetResponse(_message.Message):
         *,
         value: Global___VersionedValue | None = ...,
         timestamp: _builtins.int = ...,
+        ttl_millis: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["value", b"value"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["timestamp", b"timestamp", "value", b"value"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["timestamp", b"timestamp", "ttl_millis", b"ttl_millis", "value", b"value"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -683,22 +687,26 @@ class Row(_message.Message):
     KEY_FIELD_NUMBER: _builtins.int
     VALUE_FIELD_NUMBER: _builtins.int
     VERSION_FIELD_NUMBER: _builtins.int
+    TTL_MILLIS_FIELD_NUMBER: _builtins.int
     key: _builtins.bytes
     """The key."""
     value: _builtins.bytes
     """The value. Empty if the request set `keys_only`."""
     version: _builtins.int
     """The version of the value."""
+    ttl_millis: _builtins.int
+    """The TTL that the value was put with, in milliseconds. 0: it has none."""
     def __init__(
         self,
         *,
         key: _builtins.bytes = ...,
         value: _builtins.bytes = ...,
         version: _builtins.int = ...,
+        ttl_millis: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["key", b"key", "value", b"value", "version", b"version"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["key", b"key", "ttl_millis", b"ttl_millis", "value", b"value", "version", b"version"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -749,6 +757,7 @@ class Operation(_message.Message):
     PUT_FIELD_NUMBER: _builtins.int
     DELETE_FIELD_NUMBER: _builtins.int
     DELETE_RANGE_FIELD_NUMBER: _builtins.int
+    PUT_WITH_TTL_FIELD_NUMBER: _builtins.int
     @_builtins.property
     def put(self) -> Global___PutOperation:
         """Sets a key."""
@@ -761,18 +770,23 @@ class Operation(_message.Message):
     def delete_range(self) -> Global___DeleteRangeOperation:
         """Deletes all keys in a range."""
 
+    @_builtins.property
+    def put_with_ttl(self) -> Global___PutWithTtlOperation:
+        """Sets a key that expires. Nodes that know no leases reject it as invalid."""
+
     def __init__(
         self,
         *,
         put: Global___PutOperation | None = ...,
         delete: Global___DeleteOperation | None = ...,
         delete_range: Global___DeleteRangeOperation | None = ...,
+        put_with_ttl: Global___PutWithTtlOperation | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["delete", b"delete", "delete_range", b"delete_range", "kind", b"kind", "put", b"put"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["delete", b"delete", "delete_range", b"delete_range", "kind", b"kind", "put", b"put", "put_with_ttl", b"put_with_ttl"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["delete", b"delete", "delete_range", b"delete_range", "kind", b"kind", "put", b"put"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["delete", b"delete", "delete_range", b"delete_range", "kind", b"kind", "put", b"put", "put_with_ttl", b"put_with_ttl"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-    _WhichOneofReturnType_kind: _TypeAlias = _typing.Literal["put", "delete", "delete_range"]  # noqa: Y015
+    _WhichOneofReturnType_kind: _TypeAlias = _typing.Literal["put", "delete", "delete_range", "put_with_ttl"]  # noqa: Y015
     _WhichOneofArgType_kind: _TypeAlias = _typing.Literal["kind", b"kind"]  # noqa: Y015
     def WhichOneof(self, oneof_group: _WhichOneofArgType_kind) -> _WhichOneofReturnType_kind | None: ...
 
@@ -803,6 +817,39 @@ class PutOperation(_message.Message):
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___PutOperation: _TypeAlias = PutOperation  # noqa: Y015
+
+@_typing.final
+class PutWithTtlOperation(_message.Message):
+    """Sets a key, and begins a lease whose id is the new version of the key. The key is deleted once the TTL has passed
+    since the put or the last Kv.KeepAlive. That may happen late, but never early. Any later put or delete ends the lease.
+    A range holds at most 100,000 leases.
+    """
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    KEY_FIELD_NUMBER: _builtins.int
+    VALUE_FIELD_NUMBER: _builtins.int
+    TTL_MILLIS_FIELD_NUMBER: _builtins.int
+    key: _builtins.bytes
+    """The key. Must not be empty."""
+    value: _builtins.bytes
+    """The new value. May be empty."""
+    ttl_millis: _builtins.int
+    """The time to live, in milliseconds: from two election timeouts (2 seconds by default) to one day."""
+    def __init__(
+        self,
+        *,
+        key: _builtins.bytes = ...,
+        value: _builtins.bytes = ...,
+        ttl_millis: _builtins.int = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["key", b"key", "ttl_millis", b"ttl_millis", "value", b"value"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___PutWithTtlOperation: _TypeAlias = PutWithTtlOperation  # noqa: Y015
 
 @_typing.final
 class DeleteOperation(_message.Message):
@@ -1105,6 +1152,266 @@ class ReleaseClaimsResponse(_message.Message):
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___ReleaseClaimsResponse: _TypeAlias = ReleaseClaimsResponse  # noqa: Y015
+
+@_typing.final
+class WatchRequest(_message.Message):
+    """The request of Kv.Watch."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    START_FIELD_NUMBER: _builtins.int
+    END_FIELD_NUMBER: _builtins.int
+    AFTER_FIELD_NUMBER: _builtins.int
+    KEYSPACE_FIELD_NUMBER: _builtins.int
+    start: _builtins.bytes
+    """Start of the span (inclusive). Empty: the span starts at the first key."""
+    end: _builtins.bytes
+    """End of the span (exclusive). Empty: the span includes the last key. To watch one key, append a zero byte to it."""
+    after: _builtins.int
+    """Only changes above this timestamp are sent. Use a checkpoint, or the timestamp of an earlier response. Absent: the
+    watch begins now, at the timestamp of Begin.
+    """
+    keyspace: _builtins.str
+    """Reserved. Must be empty."""
+    def __init__(
+        self,
+        *,
+        start: _builtins.bytes = ...,
+        end: _builtins.bytes = ...,
+        after: _builtins.int | None = ...,
+        keyspace: _builtins.str = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["_after", b"_after", "after", b"after"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["_after", b"_after", "after", b"after", "end", b"end", "keyspace", b"keyspace", "start", b"start"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    _WhichOneofReturnType__after: _TypeAlias = _typing.Literal["after"]  # noqa: Y015
+    _WhichOneofArgType__after: _TypeAlias = _typing.Literal["_after", b"_after"]  # noqa: Y015
+    def WhichOneof(self, oneof_group: _WhichOneofArgType__after) -> _WhichOneofReturnType__after | None: ...
+
+Global___WatchRequest: _TypeAlias = WatchRequest  # noqa: Y015
+
+@_typing.final
+class WatchResponse(_message.Message):
+    """A response of Kv.Watch. An idle watch gets one without events every 10 seconds."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    EVENTS_FIELD_NUMBER: _builtins.int
+    CHECKPOINT_FIELD_NUMBER: _builtins.int
+    checkpoint: _builtins.int
+    """Every event at or below this timestamp has been sent, in this response or an earlier one."""
+    @_builtins.property
+    def events(self) -> _containers.RepeatedCompositeFieldContainer[Global___Event]:
+        """The next events, ordered by version and then by key. Those of one transaction have the same version, and may fill
+        several responses. So hold an event back until a checkpoint covers it, and drop it if the stream breaks first.
+        """
+
+    def __init__(
+        self,
+        *,
+        events: _abc.Iterable[Global___Event] | None = ...,
+        checkpoint: _builtins.int = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["checkpoint", b"checkpoint", "events", b"events"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___WatchResponse: _TypeAlias = WatchResponse  # noqa: Y015
+
+@_typing.final
+class Event(_message.Message):
+    """A put or a delete. The expiry of a lease is a delete."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    KEY_FIELD_NUMBER: _builtins.int
+    VERSION_FIELD_NUMBER: _builtins.int
+    DELETED_FIELD_NUMBER: _builtins.int
+    VALUE_FIELD_NUMBER: _builtins.int
+    TTL_MILLIS_FIELD_NUMBER: _builtins.int
+    OMITTED_BYTES_FIELD_NUMBER: _builtins.int
+    key: _builtins.bytes
+    """The key."""
+    version: _builtins.int
+    """The timestamp of the write."""
+    deleted: _builtins.bool
+    """Whether the key was deleted. Otherwise it was set."""
+    value: _builtins.bytes
+    """The new value."""
+    ttl_millis: _builtins.int
+    """The TTL that the value was put with, in milliseconds. 0: it has none."""
+    omitted_bytes: _builtins.int
+    """Present if `keys_only` has left out the value and the TTL: the length of the value."""
+    def __init__(
+        self,
+        *,
+        key: _builtins.bytes = ...,
+        version: _builtins.int = ...,
+        deleted: _builtins.bool = ...,
+        value: _builtins.bytes = ...,
+        ttl_millis: _builtins.int = ...,
+        omitted_bytes: _builtins.int | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["_omitted_bytes", b"_omitted_bytes", "omitted_bytes", b"omitted_bytes"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["_omitted_bytes", b"_omitted_bytes", "deleted", b"deleted", "key", b"key", "omitted_bytes", b"omitted_bytes", "ttl_millis", b"ttl_millis", "value", b"value", "version", b"version"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    _WhichOneofReturnType__omitted_bytes: _TypeAlias = _typing.Literal["omitted_bytes"]  # noqa: Y015
+    _WhichOneofArgType__omitted_bytes: _TypeAlias = _typing.Literal["_omitted_bytes", b"_omitted_bytes"]  # noqa: Y015
+    def WhichOneof(self, oneof_group: _WhichOneofArgType__omitted_bytes) -> _WhichOneofReturnType__omitted_bytes | None: ...
+
+Global___Event: _TypeAlias = Event  # noqa: Y015
+
+@_typing.final
+class ChangesRequest(_message.Message):
+    """The request of Kv.Changes."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    START_FIELD_NUMBER: _builtins.int
+    END_FIELD_NUMBER: _builtins.int
+    AFTER_FIELD_NUMBER: _builtins.int
+    UNTIL_FIELD_NUMBER: _builtins.int
+    KEYS_ONLY_FIELD_NUMBER: _builtins.int
+    WAIT_MILLIS_FIELD_NUMBER: _builtins.int
+    KEYSPACE_FIELD_NUMBER: _builtins.int
+    start: _builtins.bytes
+    """Start of the span (inclusive). Empty: the span starts at the first key."""
+    end: _builtins.bytes
+    """End of the span (exclusive). Empty: the span includes the last key."""
+    after: _builtins.int
+    """Only changes above this timestamp are returned. Fails with `too_old` if it is older than the retention period."""
+    until: _builtins.int
+    """Return changes up to this timestamp, which has the limits of a snapshot timestamp. Absent: up to the last write of
+    the range, which may be long ago.
+    """
+    keys_only: _builtins.bool
+    """Omit the values."""
+    wait_millis: _builtins.int
+    """If there is nothing to report, wait this long for it, in milliseconds. At most 10,000. The deadline must be longer."""
+    keyspace: _builtins.str
+    """Reserved. Must be empty."""
+    def __init__(
+        self,
+        *,
+        start: _builtins.bytes = ...,
+        end: _builtins.bytes = ...,
+        after: _builtins.int = ...,
+        until: _builtins.int | None = ...,
+        keys_only: _builtins.bool = ...,
+        wait_millis: _builtins.int = ...,
+        keyspace: _builtins.str = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["_until", b"_until", "until", b"until"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["_until", b"_until", "after", b"after", "end", b"end", "keys_only", b"keys_only", "keyspace", b"keyspace", "start", b"start", "until", b"until", "wait_millis", b"wait_millis"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    _WhichOneofReturnType__until: _TypeAlias = _typing.Literal["until"]  # noqa: Y015
+    _WhichOneofArgType__until: _TypeAlias = _typing.Literal["_until", b"_until"]  # noqa: Y015
+    def WhichOneof(self, oneof_group: _WhichOneofArgType__until) -> _WhichOneofReturnType__until | None: ...
+
+Global___ChangesRequest: _TypeAlias = ChangesRequest  # noqa: Y015
+
+@_typing.final
+class ChangesResponse(_message.Message):
+    """The response of Kv.Changes. A page has the limits of a scan, so it may end before `until`, before `end`, or both."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    EVENTS_FIELD_NUMBER: _builtins.int
+    CLOSED_FIELD_NUMBER: _builtins.int
+    RESUME_FIELD_NUMBER: _builtins.int
+    ENDS_RANGE_FIELD_NUMBER: _builtins.int
+    closed: _builtins.int
+    """These keys get no further change at or below this timestamp. To go on with them, use it as `after`."""
+    resume: _builtins.bytes
+    """Present if the page leaves out the keys from here on. To get them, repeat the request with this key as its `start`."""
+    ends_range: _builtins.bool
+    """Whether a range ends with the keys of this page."""
+    @_builtins.property
+    def events(self) -> _containers.RepeatedCompositeFieldContainer[Global___Event]:
+        """All changes above `after` and up to `closed`, to the keys from `start` up to `resume` or else `end`. Ordered by
+        version and then by key.
+        """
+
+    def __init__(
+        self,
+        *,
+        events: _abc.Iterable[Global___Event] | None = ...,
+        closed: _builtins.int = ...,
+        resume: _builtins.bytes | None = ...,
+        ends_range: _builtins.bool = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["_resume", b"_resume", "resume", b"resume"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["_resume", b"_resume", "closed", b"closed", "ends_range", b"ends_range", "events", b"events", "resume", b"resume"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    _WhichOneofReturnType__resume: _TypeAlias = _typing.Literal["resume"]  # noqa: Y015
+    _WhichOneofArgType__resume: _TypeAlias = _typing.Literal["_resume", b"_resume"]  # noqa: Y015
+    def WhichOneof(self, oneof_group: _WhichOneofArgType__resume) -> _WhichOneofReturnType__resume | None: ...
+
+Global___ChangesResponse: _TypeAlias = ChangesResponse  # noqa: Y015
+
+@_typing.final
+class KeepAliveRequest(_message.Message):
+    """The request of Kv.KeepAlive."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    KEY_FIELD_NUMBER: _builtins.int
+    VERSION_FIELD_NUMBER: _builtins.int
+    KEYSPACE_FIELD_NUMBER: _builtins.int
+    key: _builtins.bytes
+    """The key of the lease."""
+    version: _builtins.int
+    """The id of the lease: the version that its put gave the key."""
+    keyspace: _builtins.str
+    """Reserved. Must be empty."""
+    def __init__(
+        self,
+        *,
+        key: _builtins.bytes = ...,
+        version: _builtins.int = ...,
+        keyspace: _builtins.str = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["key", b"key", "keyspace", b"keyspace", "version", b"version"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___KeepAliveRequest: _TypeAlias = KeepAliveRequest  # noqa: Y015
+
+@_typing.final
+class KeepAliveResponse(_message.Message):
+    """The response of Kv.KeepAlive."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    ALIVE_FIELD_NUMBER: _builtins.int
+    TTL_MILLIS_FIELD_NUMBER: _builtins.int
+    alive: _builtins.bool
+    """Whether the lease was renewed. Otherwise it has ended for good: the key has expired, or was written again."""
+    ttl_millis: _builtins.int
+    """Its TTL in milliseconds, if it is alive. It lasts at least this long from when the request was sent, by the clocks
+    of the nodes.
+    """
+    def __init__(
+        self,
+        *,
+        alive: _builtins.bool = ...,
+        ttl_millis: _builtins.int = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["alive", b"alive", "ttl_millis", b"ttl_millis"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___KeepAliveResponse: _TypeAlias = KeepAliveResponse  # noqa: Y015
 
 @_typing.final
 class OpenSessionRequest(_message.Message):
@@ -1410,6 +1717,8 @@ class BatchItem(_message.Message):
     BEGIN_FIELD_NUMBER: _builtins.int
     CLAIM_FIELD_NUMBER: _builtins.int
     RELEASE_CLAIMS_FIELD_NUMBER: _builtins.int
+    CHANGES_FIELD_NUMBER: _builtins.int
+    KEEP_ALIVE_FIELD_NUMBER: _builtins.int
     id: _builtins.int
     """Chosen by the client to match the result to the request. Must be unique among the unanswered requests of the
     stream.
@@ -1476,6 +1785,14 @@ class BatchItem(_message.Message):
     def release_claims(self) -> Global___ReleaseClaimsRequest:
         """Calls Kv.ReleaseClaims."""
 
+    @_builtins.property
+    def changes(self) -> Global___ChangesRequest:
+        """Calls Kv.Changes."""
+
+    @_builtins.property
+    def keep_alive(self) -> Global___KeepAliveRequest:
+        """Calls Kv.KeepAlive."""
+
     def __init__(
         self,
         *,
@@ -1496,12 +1813,14 @@ class BatchItem(_message.Message):
         begin: Global___BeginRequest | None = ...,
         claim: Global___ClaimRequest | None = ...,
         release_claims: Global___ReleaseClaimsRequest | None = ...,
+        changes: Global___ChangesRequest | None = ...,
+        keep_alive: Global___KeepAliveRequest | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["begin", b"begin", "claim", b"claim", "close_session", b"close_session", "conditional_put", b"conditional_put", "delete", b"delete", "delete_range", b"delete_range", "get", b"get", "hold", b"hold", "open_session", b"open_session", "put", b"put", "release_claims", b"release_claims", "release_hold", b"release_hold", "request", b"request", "scan", b"scan", "settle", b"settle", "write", b"write"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["begin", b"begin", "changes", b"changes", "claim", b"claim", "close_session", b"close_session", "conditional_put", b"conditional_put", "delete", b"delete", "delete_range", b"delete_range", "get", b"get", "hold", b"hold", "keep_alive", b"keep_alive", "open_session", b"open_session", "put", b"put", "release_claims", b"release_claims", "release_hold", b"release_hold", "request", b"request", "scan", b"scan", "settle", b"settle", "write", b"write"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["begin", b"begin", "claim", b"claim", "close_session", b"close_session", "conditional_put", b"conditional_put", "deadline_millis", b"deadline_millis", "delete", b"delete", "delete_range", b"delete_range", "get", b"get", "hold", b"hold", "id", b"id", "open_session", b"open_session", "put", b"put", "release_claims", b"release_claims", "release_hold", b"release_hold", "request", b"request", "scan", b"scan", "settle", b"settle", "write", b"write"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["begin", b"begin", "changes", b"changes", "claim", b"claim", "close_session", b"close_session", "conditional_put", b"conditional_put", "deadline_millis", b"deadline_millis", "delete", b"delete", "delete_range", b"delete_range", "get", b"get", "hold", b"hold", "id", b"id", "keep_alive", b"keep_alive", "open_session", b"open_session", "put", b"put", "release_claims", b"release_claims", "release_hold", b"release_hold", "request", b"request", "scan", b"scan", "settle", b"settle", "write", b"write"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-    _WhichOneofReturnType_request: _TypeAlias = _typing.Literal["get", "put", "conditional_put", "delete", "delete_range", "scan", "write", "open_session", "hold", "release_hold", "settle", "close_session", "begin", "claim", "release_claims"]  # noqa: Y015
+    _WhichOneofReturnType_request: _TypeAlias = _typing.Literal["get", "put", "conditional_put", "delete", "delete_range", "scan", "write", "open_session", "hold", "release_hold", "settle", "close_session", "begin", "claim", "release_claims", "changes", "keep_alive"]  # noqa: Y015
     _WhichOneofArgType_request: _TypeAlias = _typing.Literal["request", b"request"]  # noqa: Y015
     def WhichOneof(self, oneof_group: _WhichOneofArgType_request) -> _WhichOneofReturnType_request | None: ...
 
@@ -1554,6 +1873,8 @@ class BatchResult(_message.Message):
     BEGIN_FIELD_NUMBER: _builtins.int
     CLAIM_FIELD_NUMBER: _builtins.int
     RELEASE_CLAIMS_FIELD_NUMBER: _builtins.int
+    CHANGES_FIELD_NUMBER: _builtins.int
+    KEEP_ALIVE_FIELD_NUMBER: _builtins.int
     id: _builtins.int
     """The id that the client gave the request."""
     @_builtins.property
@@ -1620,6 +1941,14 @@ class BatchResult(_message.Message):
     def release_claims(self) -> Global___ReleaseClaimsResponse:
         """The response of Kv.ReleaseClaims."""
 
+    @_builtins.property
+    def changes(self) -> Global___ChangesResponse:
+        """The response of Kv.Changes."""
+
+    @_builtins.property
+    def keep_alive(self) -> Global___KeepAliveResponse:
+        """The response of Kv.KeepAlive."""
+
     def __init__(
         self,
         *,
@@ -1640,12 +1969,14 @@ class BatchResult(_message.Message):
         begin: Global___BeginResponse | None = ...,
         claim: Global___ClaimResponse | None = ...,
         release_claims: Global___ReleaseClaimsResponse | None = ...,
+        changes: Global___ChangesResponse | None = ...,
+        keep_alive: Global___KeepAliveResponse | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["begin", b"begin", "claim", b"claim", "close_session", b"close_session", "conditional_put", b"conditional_put", "delete", b"delete", "delete_range", b"delete_range", "error", b"error", "get", b"get", "hold", b"hold", "open_session", b"open_session", "put", b"put", "release_claims", b"release_claims", "release_hold", b"release_hold", "result", b"result", "scan", b"scan", "settle", b"settle", "write", b"write"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["begin", b"begin", "changes", b"changes", "claim", b"claim", "close_session", b"close_session", "conditional_put", b"conditional_put", "delete", b"delete", "delete_range", b"delete_range", "error", b"error", "get", b"get", "hold", b"hold", "keep_alive", b"keep_alive", "open_session", b"open_session", "put", b"put", "release_claims", b"release_claims", "release_hold", b"release_hold", "result", b"result", "scan", b"scan", "settle", b"settle", "write", b"write"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["begin", b"begin", "claim", b"claim", "close_session", b"close_session", "conditional_put", b"conditional_put", "delete", b"delete", "delete_range", b"delete_range", "error", b"error", "get", b"get", "hold", b"hold", "id", b"id", "open_session", b"open_session", "put", b"put", "release_claims", b"release_claims", "release_hold", b"release_hold", "result", b"result", "scan", b"scan", "settle", b"settle", "write", b"write"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["begin", b"begin", "changes", b"changes", "claim", b"claim", "close_session", b"close_session", "conditional_put", b"conditional_put", "delete", b"delete", "delete_range", b"delete_range", "error", b"error", "get", b"get", "hold", b"hold", "id", b"id", "keep_alive", b"keep_alive", "open_session", b"open_session", "put", b"put", "release_claims", b"release_claims", "release_hold", b"release_hold", "result", b"result", "scan", b"scan", "settle", b"settle", "write", b"write"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-    _WhichOneofReturnType_result: _TypeAlias = _typing.Literal["error", "get", "put", "conditional_put", "delete", "delete_range", "scan", "write", "open_session", "hold", "release_hold", "settle", "close_session", "begin", "claim", "release_claims"]  # noqa: Y015
+    _WhichOneofReturnType_result: _TypeAlias = _typing.Literal["error", "get", "put", "conditional_put", "delete", "delete_range", "scan", "write", "open_session", "hold", "release_hold", "settle", "close_session", "begin", "claim", "release_claims", "changes", "keep_alive"]  # noqa: Y015
     _WhichOneofArgType_result: _TypeAlias = _typing.Literal["result", b"result"]  # noqa: Y015
     def WhichOneof(self, oneof_group: _WhichOneofArgType_result) -> _WhichOneofReturnType_result | None: ...
 

@@ -105,6 +105,21 @@ class KvStub:
                 request_serializer=kvcluster_dot_v1_dot_kv__pb2.ReleaseClaimsRequest.SerializeToString,
                 response_deserializer=kvcluster_dot_v1_dot_kv__pb2.ReleaseClaimsResponse.FromString,
                 _registered_method=True)
+        self.Watch = channel.unary_stream(
+                '/kvcluster.v1.Kv/Watch',
+                request_serializer=kvcluster_dot_v1_dot_kv__pb2.WatchRequest.SerializeToString,
+                response_deserializer=kvcluster_dot_v1_dot_kv__pb2.WatchResponse.FromString,
+                _registered_method=True)
+        self.Changes = channel.unary_unary(
+                '/kvcluster.v1.Kv/Changes',
+                request_serializer=kvcluster_dot_v1_dot_kv__pb2.ChangesRequest.SerializeToString,
+                response_deserializer=kvcluster_dot_v1_dot_kv__pb2.ChangesResponse.FromString,
+                _registered_method=True)
+        self.KeepAlive = channel.unary_unary(
+                '/kvcluster.v1.Kv/KeepAlive',
+                request_serializer=kvcluster_dot_v1_dot_kv__pb2.KeepAliveRequest.SerializeToString,
+                response_deserializer=kvcluster_dot_v1_dot_kv__pb2.KeepAliveResponse.FromString,
+                _registered_method=True)
         self.OpenSession = channel.unary_unary(
                 '/kvcluster.v1.Kv/OpenSession',
                 request_serializer=kvcluster_dot_v1_dot_kv__pb2.OpenSessionRequest.SerializeToString,
@@ -236,6 +251,32 @@ class KvServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def Watch(self, request, context):
+        """Streams every put and delete in a span of keys, exactly once and in the order of their timestamps, across ranges. The
+        first response comes at once. To mirror a span, scan it and then watch from the timestamp of the scan. If the stream
+        breaks, resume from the last checkpoint, on any node. It ends with `too_old` if the reader has fallen behind by
+        more than the retention period, and with `no_leader` if the node cannot advance it for 30 seconds. One connection
+        carries 128 watches by default; more fail with `too_large`. Takes the right to read the whole span. The metadata
+        may name the cluster, as for Batch.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def Changes(self, request, context):
+        """Returns one page of the puts and deletes in a span of keys. Watch is easier to use.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def KeepAlive(self, request, context):
+        """Renews a lease, which is a key that was put with a TTL. Takes the right to write the key. Safe to retry.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def OpenSession(self, request, context):
         """Opens a session. A write in a session can be retried without being applied twice.
         """
@@ -332,6 +373,21 @@ def add_KvServicer_to_server(servicer, server):
                     servicer.ReleaseClaims,
                     request_deserializer=kvcluster_dot_v1_dot_kv__pb2.ReleaseClaimsRequest.FromString,
                     response_serializer=kvcluster_dot_v1_dot_kv__pb2.ReleaseClaimsResponse.SerializeToString,
+            ),
+            'Watch': grpc.unary_stream_rpc_method_handler(
+                    servicer.Watch,
+                    request_deserializer=kvcluster_dot_v1_dot_kv__pb2.WatchRequest.FromString,
+                    response_serializer=kvcluster_dot_v1_dot_kv__pb2.WatchResponse.SerializeToString,
+            ),
+            'Changes': grpc.unary_unary_rpc_method_handler(
+                    servicer.Changes,
+                    request_deserializer=kvcluster_dot_v1_dot_kv__pb2.ChangesRequest.FromString,
+                    response_serializer=kvcluster_dot_v1_dot_kv__pb2.ChangesResponse.SerializeToString,
+            ),
+            'KeepAlive': grpc.unary_unary_rpc_method_handler(
+                    servicer.KeepAlive,
+                    request_deserializer=kvcluster_dot_v1_dot_kv__pb2.KeepAliveRequest.FromString,
+                    response_serializer=kvcluster_dot_v1_dot_kv__pb2.KeepAliveResponse.SerializeToString,
             ),
             'OpenSession': grpc.unary_unary_rpc_method_handler(
                     servicer.OpenSession,
@@ -655,6 +711,87 @@ class Kv:
             '/kvcluster.v1.Kv/ReleaseClaims',
             kvcluster_dot_v1_dot_kv__pb2.ReleaseClaimsRequest.SerializeToString,
             kvcluster_dot_v1_dot_kv__pb2.ReleaseClaimsResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def Watch(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_stream(
+            request,
+            target,
+            '/kvcluster.v1.Kv/Watch',
+            kvcluster_dot_v1_dot_kv__pb2.WatchRequest.SerializeToString,
+            kvcluster_dot_v1_dot_kv__pb2.WatchResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def Changes(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/kvcluster.v1.Kv/Changes',
+            kvcluster_dot_v1_dot_kv__pb2.ChangesRequest.SerializeToString,
+            kvcluster_dot_v1_dot_kv__pb2.ChangesResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def KeepAlive(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/kvcluster.v1.Kv/KeepAlive',
+            kvcluster_dot_v1_dot_kv__pb2.KeepAliveRequest.SerializeToString,
+            kvcluster_dot_v1_dot_kv__pb2.KeepAliveResponse.FromString,
             options,
             channel_credentials,
             insecure,

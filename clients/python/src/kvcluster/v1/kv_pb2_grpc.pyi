@@ -82,6 +82,18 @@ class KvStub:
     """Ends the claims of a transaction in one range, so that other writes need not wait until they expire. A Claim of it
     that still waits there fails with `busy`. It is no error if there are no claims. Safe to retry.
     """
+    Watch: _grpc.UnaryStreamMultiCallable[_kv_pb2.WatchRequest, _kv_pb2.WatchResponse]
+    """Streams every put and delete in a span of keys, exactly once and in the order of their timestamps, across ranges. The
+    first response comes at once. To mirror a span, scan it and then watch from the timestamp of the scan. If the stream
+    breaks, resume from the last checkpoint, on any node. It ends with `too_old` if the reader has fallen behind by
+    more than the retention period, and with `no_leader` if the node cannot advance it for 30 seconds. One connection
+    carries 128 watches by default; more fail with `too_large`. Takes the right to read the whole span. The metadata
+    may name the cluster, as for Batch.
+    """
+    Changes: _grpc.UnaryUnaryMultiCallable[_kv_pb2.ChangesRequest, _kv_pb2.ChangesResponse]
+    """Returns one page of the puts and deletes in a span of keys. Watch is easier to use."""
+    KeepAlive: _grpc.UnaryUnaryMultiCallable[_kv_pb2.KeepAliveRequest, _kv_pb2.KeepAliveResponse]
+    """Renews a lease, which is a key that was put with a TTL. Takes the right to write the key. Safe to retry."""
     OpenSession: _grpc.UnaryUnaryMultiCallable[_kv_pb2.OpenSessionRequest, _kv_pb2.OpenSessionResponse]
     """Opens a session. A write in a session can be retried without being applied twice."""
     Settle: _grpc.UnaryUnaryMultiCallable[_kv_pb2.SettleRequest, _kv_pb2.SettleResponse]
@@ -153,6 +165,18 @@ class KvAsyncStub(KvStub):
     """Ends the claims of a transaction in one range, so that other writes need not wait until they expire. A Claim of it
     that still waits there fails with `busy`. It is no error if there are no claims. Safe to retry.
     """
+    Watch: _aio.UnaryStreamMultiCallable[_kv_pb2.WatchRequest, _kv_pb2.WatchResponse]  # type: ignore[assignment]
+    """Streams every put and delete in a span of keys, exactly once and in the order of their timestamps, across ranges. The
+    first response comes at once. To mirror a span, scan it and then watch from the timestamp of the scan. If the stream
+    breaks, resume from the last checkpoint, on any node. It ends with `too_old` if the reader has fallen behind by
+    more than the retention period, and with `no_leader` if the node cannot advance it for 30 seconds. One connection
+    carries 128 watches by default; more fail with `too_large`. Takes the right to read the whole span. The metadata
+    may name the cluster, as for Batch.
+    """
+    Changes: _aio.UnaryUnaryMultiCallable[_kv_pb2.ChangesRequest, _kv_pb2.ChangesResponse]  # type: ignore[assignment]
+    """Returns one page of the puts and deletes in a span of keys. Watch is easier to use."""
+    KeepAlive: _aio.UnaryUnaryMultiCallable[_kv_pb2.KeepAliveRequest, _kv_pb2.KeepAliveResponse]  # type: ignore[assignment]
+    """Renews a lease, which is a key that was put with a TTL. Takes the right to write the key. Safe to retry."""
     OpenSession: _aio.UnaryUnaryMultiCallable[_kv_pb2.OpenSessionRequest, _kv_pb2.OpenSessionResponse]  # type: ignore[assignment]
     """Opens a session. A write in a session can be retried without being applied twice."""
     Settle: _aio.UnaryUnaryMultiCallable[_kv_pb2.SettleRequest, _kv_pb2.SettleResponse]  # type: ignore[assignment]
@@ -281,6 +305,36 @@ class KvServicer(metaclass=_abc_1.ABCMeta):
         """Ends the claims of a transaction in one range, so that other writes need not wait until they expire. A Claim of it
         that still waits there fails with `busy`. It is no error if there are no claims. Safe to retry.
         """
+
+    @_abc_1.abstractmethod
+    def Watch(
+        self,
+        request: _kv_pb2.WatchRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_abc.Iterator[_kv_pb2.WatchResponse], _abc.AsyncIterator[_kv_pb2.WatchResponse]]:
+        """Streams every put and delete in a span of keys, exactly once and in the order of their timestamps, across ranges. The
+        first response comes at once. To mirror a span, scan it and then watch from the timestamp of the scan. If the stream
+        breaks, resume from the last checkpoint, on any node. It ends with `too_old` if the reader has fallen behind by
+        more than the retention period, and with `no_leader` if the node cannot advance it for 30 seconds. One connection
+        carries 128 watches by default; more fail with `too_large`. Takes the right to read the whole span. The metadata
+        may name the cluster, as for Batch.
+        """
+
+    @_abc_1.abstractmethod
+    def Changes(
+        self,
+        request: _kv_pb2.ChangesRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_kv_pb2.ChangesResponse, _abc.Awaitable[_kv_pb2.ChangesResponse]]:
+        """Returns one page of the puts and deletes in a span of keys. Watch is easier to use."""
+
+    @_abc_1.abstractmethod
+    def KeepAlive(
+        self,
+        request: _kv_pb2.KeepAliveRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_kv_pb2.KeepAliveResponse, _abc.Awaitable[_kv_pb2.KeepAliveResponse]]:
+        """Renews a lease, which is a key that was put with a TTL. Takes the right to write the key. Safe to retry."""
 
     @_abc_1.abstractmethod
     def OpenSession(

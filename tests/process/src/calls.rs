@@ -1,0 +1,64 @@
+//! Single calls for watches and leases, as protobuf messages.
+
+use proto::v1::kv_client::KvClient;
+use proto::v1::operation::Kind;
+use proto::v1::{
+    ChangesRequest, KeepAliveRequest, Operation, PutWithTtlOperation, WatchRequest, WatchResponse,
+    WriteRequest,
+};
+use store::types::ClusterVersion;
+use testing::{Cluster, wait_until};
+use tonic::transport::Channel;
+use tonic::{IntoRequest, Status, Streaming};
+
+/// Waits until all nodes accept every call. In a new cluster, that takes a moment.
+pub async fn wait_for_newest_version(cluster: &Cluster) {
+    for node in &cluster.nodes {
+        let look =
+            async || node.status().await.filter(|status| status.cluster_version == ClusterVersion::NEWEST.0);
+        wait_until("the node has the newest cluster version", look).await;
+    }
+}
+
+/// Returns a write that begins a lease.
+#[must_use]
+pub fn put_with_ttl(key: &str, ttl_millis: u64) -> WriteRequest {
+    let put = PutWithTtlOperation { key: key.to_owned().into(), value: "leased".into(), ttl_millis };
+    WriteRequest {
+        operations: vec![Operation { kind: Some(Kind::PutWithTtl(put)) }],
+        ..WriteRequest::default()
+    }
+}
+
+/// Returns a request that renews a lease.
+#[must_use]
+pub fn keep_alive(key: &'static str, version: u64) -> KeepAliveRequest {
+    KeepAliveRequest { key: key.into(), version, ..KeepAliveRequest::default() }
+}
+
+/// Returns a request for the changes to one key.
+#[must_use]
+pub fn changes(key: &'static str, after: u64) -> ChangesRequest {
+    ChangesRequest { start: key.into(), end: format!("{key}\0").into(), after, ..ChangesRequest::default() }
+}
+
+/// Returns a request that watches one key from now on.
+#[must_use]
+pub fn watch(key: &'static str) -> WatchRequest {
+    WatchRequest { start: key.into(), end: format!("{key}\0").into(), ..WatchRequest::default() }
+}
+
+/// Opens a watch. Returns its first response, and the stream of the others.
+///
+/// # Errors
+/// The node has refused the watch, which it may do in place of the first response.
+///
+/// # Panics
+/// Panics if the stream ends without an error.
+pub async fn open_watch(
+    mut kv: KvClient<Channel>,
+    request: impl IntoRequest<WatchRequest>,
+) -> Result<(WatchResponse, Streaming<WatchResponse>), Status> {
+    let mut stream = kv.watch(request).await?.into_inner();
+    Ok((stream.message().await?.expect("a watch only ends with an error"), stream))
+}
