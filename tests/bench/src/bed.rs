@@ -9,6 +9,7 @@ use tokio::task::JoinSet;
 
 use crate::cluster::{Cluster, Ranges, Setup, System};
 use crate::error::BenchError;
+use crate::journal::Write;
 use crate::link::{Link, Links, Protocol, connect};
 use crate::load::{Load, Outcome, run};
 use crate::measure::Measured;
@@ -215,7 +216,7 @@ async fn fill(
 ) -> Result<(), BenchError> {
     for batch in batches {
         let operation = source.many(batch.iter().copied());
-        let mut tries = 0;
+        let (due, mut tries) = (Instant::now(), 0);
         let version = loop {
             tries += 1;
             match link.call(operation.clone()).await {
@@ -225,7 +226,10 @@ async fn fill(
                 Err(_) => tokio::time::sleep(Duration::from_millis(20)).await,
             }
         };
-        batch.into_iter().for_each(|number| keys.saw(number, version));
+        for key in batch {
+            keys.saw(key, version);
+            keys.journal.note(Write { version, key, due });
+        }
     }
     Ok(())
 }

@@ -65,6 +65,9 @@ pub enum BenchError {
         /// Why it failed.
         reason: String,
     },
+    /// A system has broken one of its guarantees.
+    #[error("wrong result: {0}")]
+    Wrong(String),
     /// This machine or command line does not allow the benchmark.
     #[error("{0}")]
     Unable(String),

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 
+use crate::journal::Write;
 use crate::link::{Failure, Links};
 use crate::process::Usage;
 use crate::recorder::{Expected, Recorder};
@@ -204,6 +205,9 @@ async fn client(shared: Arc<Shared>, mut source: Source, number: usize) {
         };
         if let Ok(Answer::Written(version) | Answer::Other(version)) = answer {
             shared.keys.saw(key, version);
+        }
+        if let Ok(Answer::Written(version)) = answer {
+            shared.keys.journal.note(Write { version, key, due: intended });
         }
         shared.recorder().record(expected, answer, intended, Instant::now());
         if answer.is_err() && shared.pace.is_none() {

@@ -11,6 +11,7 @@ mod disk;
 mod endure;
 mod error;
 mod failover;
+mod journal;
 mod json;
 mod link;
 mod load;
@@ -24,6 +25,7 @@ mod ranges;
 mod recorder;
 #[cfg(test)]
 mod stand_in;
+mod watch;
 mod workload;
 
 use std::process::ExitCode;

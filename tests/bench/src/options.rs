@@ -23,6 +23,7 @@ use crate::memory::Memory;
 use crate::overload::Overload;
 use crate::placement::PlacementOptions;
 use crate::ranges::RangesOptions;
+use crate::watch::WatchOptions;
 use crate::workload::{Keys, Workload};
 
 /// Benchmark KvCluster and etcd with the same load generator.
@@ -55,6 +56,8 @@ enum Command {
     Placement(PlacementOptions),
     /// Compare transactions that move money between accounts: etcd, one range, and many ranges.
     Bank(BankOptions),
+    /// Measure watches and leases against their targets, some of them beside etcd.
+    Watch(WatchOptions),
 }
 
 #[derive(Debug, Args)]
@@ -203,6 +206,7 @@ impl Options {
             Command::Ranges(options) => &options.servers,
             Command::Placement(options) => &options.servers,
             Command::Bank(options) => &options.servers,
+            Command::Watch(options) => &options.servers,
             Command::Memory(options) => &options.servers,
         };
         let (setup, seed, json) = (servers.setup()?, servers.common.seed(), servers.common.json.clone());
@@ -221,6 +225,7 @@ impl Options {
             Command::Ranges(options) => options.run(&setup, seed).await,
             Command::Placement(options) => options.run(&setup, seed).await,
             Command::Bank(options) => options.run(&setup, seed).await,
+            Command::Watch(options) => options.run(&setup, seed).await,
             Command::CatchUp(_) if setup.ranges > 1 => {
                 Err(BenchError::Unable("catch-up measures a single range: leave out --ranges".to_owned()))
             }

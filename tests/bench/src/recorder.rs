@@ -86,7 +86,7 @@ impl Recorder {
                     Answer::Written(_) => self.wrote(now),
                     Answer::Other(_) | Answer::Conflict => self.conditions_failed += 1,
                     Answer::Rows(rows) if rows < expected.0 => self.missing += 1,
-                    Answer::Rows(_) | Answer::Balance(_) => {}
+                    Answer::Rows(_) | Answer::Balance(_) | Answer::Alive(_) => {}
                 }
             }
             Err(kind) => *self.failures.entry(kind).or_default() += 1,
@@ -110,7 +110,11 @@ impl Expected {
         Expected(match operation {
             Operation::Get(_) | Operation::GetTimestamp(_) | Operation::Balance(..) => 1,
             Operation::Scan(_, limit) => *limit as usize,
-            Operation::Put(..) | Operation::PutMany(_) | Operation::Cas(..) | Operation::Commit(_) => 0,
+            Operation::Put(..)
+            | Operation::PutMany(_)
+            | Operation::Cas(..)
+            | Operation::Commit(_)
+            | Operation::KeepAlive(..) => 0,
         })
     }
 }

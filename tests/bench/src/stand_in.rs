@@ -59,6 +59,10 @@ impl StandIn {
         keys.get(key).map(|(value, version)| v1::VersionedValue { value: value.clone(), version: *version })
     }
 
+    fn read(&self, key: &Bytes) -> v1::GetResponse {
+        v1::GetResponse { value: self.find(key), ..v1::GetResponse::default() }
+    }
+
     fn swap(&self, request: v1::ConditionalPutRequest) -> v1::ConditionalPutResponse {
         let current = self.find(&request.key);
         let wanted = match request.condition.and_then(|condition| condition.test) {
@@ -81,9 +85,7 @@ impl StandIn {
             Some(batch_item::Request::Put(put)) => {
                 batch_result::Result::Put(v1::PutResponse { timestamp: self.set(put.key, put.value) })
             }
-            Some(batch_item::Request::Get(get)) => {
-                batch_result::Result::Get(v1::GetResponse { value: self.find(&get.key), timestamp: 0 })
-            }
+            Some(batch_item::Request::Get(get)) => batch_result::Result::Get(self.read(&get.key)),
             Some(batch_item::Request::ConditionalPut(put)) => {
                 batch_result::Result::ConditionalPut(self.swap(put))
             }
@@ -98,10 +100,11 @@ type Answer<T> = Result<Response<T>, Status>;
 #[tonic::async_trait]
 impl Kv for StandIn {
     type BatchStream = Pin<Box<dyn Stream<Item = Result<v1::BatchResponse, Status>> + Send>>;
+    type WatchStream = Pin<Box<dyn Stream<Item = Result<v1::WatchResponse, Status>> + Send>>;
 
     async fn get(&self, request: Request<v1::GetRequest>) -> Answer<v1::GetResponse> {
         self.wait().await;
-        Ok(Response::new(v1::GetResponse { value: self.find(&request.into_inner().key), timestamp: 0 }))
+        Ok(Response::new(self.read(&request.into_inner().key)))
     }
 
     async fn put(&self, request: Request<v1::PutRequest>) -> Answer<v1::PutResponse> {
@@ -166,6 +169,18 @@ impl Kv for StandIn {
         _: Request<v1::ReleaseClaimsRequest>,
     ) -> Answer<v1::ReleaseClaimsResponse> {
         Err(Status::unimplemented("release_claims"))
+    }
+
+    async fn watch(&self, _: Request<v1::WatchRequest>) -> Answer<Self::WatchStream> {
+        Err(Status::unimplemented("watch"))
+    }
+
+    async fn changes(&self, _: Request<v1::ChangesRequest>) -> Answer<v1::ChangesResponse> {
+        Err(Status::unimplemented("changes"))
+    }
+
+    async fn keep_alive(&self, _: Request<v1::KeepAliveRequest>) -> Answer<v1::KeepAliveResponse> {
+        Err(Status::unimplemented("keep_alive"))
     }
 
     async fn hold(&self, _: Request<v1::HoldRequest>) -> Answer<v1::HoldResponse> {

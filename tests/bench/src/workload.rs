@@ -9,6 +9,7 @@ use rand::{Rng, RngCore, SeedableRng};
 use serde::Serialize;
 
 use crate::bank::{Balance, Transfer};
+use crate::journal::Journal;
 
 /// Rows per scan.
 pub const SCAN_ROWS: u32 = 100;
@@ -58,6 +59,8 @@ pub enum Operation {
     Balance(Bytes, Option<u64>),
     /// Sets two accounts if they have not changed since they were read.
     Commit(Box<Transfer>),
+    /// Renews the lease that a key has under the given version.
+    KeepAlive(Bytes, u64),
 }
 
 /// The answer to a request.
@@ -73,6 +76,8 @@ pub enum Answer {
     Balance(Balance),
     /// An account has changed since it was read.
     Conflict,
+    /// Whether a lease was renewed.
+    Alive(bool),
 }
 
 /// The key space of a system, with the last version seen of each key.
@@ -82,13 +87,16 @@ pub struct Keys {
     /// Of the first [`MAX_VERSIONS`] keys.
     versions: Vec<AtomicU64>,
     ranges: usize,
+    /// The writes to these keys.
+    pub journal: Journal,
 }
 
 impl Keys {
     /// Creates a space of `count` keys that have not been written yet.
     #[must_use]
     pub fn new(count: usize) -> Self {
-        Keys { count, versions: (0..count.min(MAX_VERSIONS)).map(|_| AtomicU64::new(0)).collect(), ranges: 1 }
+        let versions = (0..count.min(MAX_VERSIONS)).map(|_| AtomicU64::new(0)).collect();
+        Keys { count, versions, ranges: 1, journal: Journal::default() }
     }
 
     /// Divides the keys into ranges of equal size, with at least one key each.
@@ -144,6 +152,12 @@ pub fn key(number: usize) -> Bytes {
         rest /= 10;
     }
     Bytes::copy_from_slice(&name)
+}
+
+/// Returns the number of a key that [`key`] has made.
+#[must_use]
+pub fn number(key: &[u8]) -> Option<usize> {
+    str::from_utf8(key.strip_prefix(b"key-")?).ok()?.parse().ok()
 }
 
 /// A source of values, each of which is a slice of one random block. Values differ, do not compress, and need no copy.
@@ -243,6 +257,7 @@ mod tests {
     #[test]
     fn keys_sort_like_their_numbers_and_before_the_end() {
         assert_eq!(key(42), Bytes::from_static(b"key-000000000042"));
+        assert_eq!((number(&key(42)), number(&end())), (Some(42), None));
         assert!(key(9) < key(10) && key(99_999) < key(100_000) && key(usize::MAX) < end());
     }
 

@@ -265,6 +265,20 @@ impl Cluster {
 
     /// Stops all servers gracefully.
     pub async fn stop(mut self) {
+        self.stop_servers().await;
+    }
+
+    /// Stops all servers gracefully, and starts them again. Returns the index of the new leader.
+    ///
+    /// # Errors
+    /// See [`Cluster::start`].
+    pub async fn restart(&mut self) -> Result<usize, BenchError> {
+        self.stop_servers().await;
+        self.servers.iter_mut().try_for_each(Server::restart)?;
+        self.settled().await
+    }
+
+    async fn stop_servers(&mut self) {
         for server in &self.servers {
             server.ask_to_stop();
         }

@@ -11,7 +11,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::Channel;
 
 use super::unary::{
-    balance, cas, commit, get, get_at, get_timestamp, put, read, scan, swapped, write, wrote,
+    balance, cas, commit, get, get_at, get_timestamp, keep_alive, put, read, scan, swapped, write, wrote,
 };
 use super::{Failure, code};
 use crate::workload::{Answer, Operation};
@@ -111,6 +111,7 @@ fn request(operation: Operation) -> batch_item::Request {
         Operation::Commit(transfer) => batch_item::Request::Write(commit(&transfer)),
         Operation::Scan(start, limit) => batch_item::Request::Scan(scan(start, limit)),
         Operation::Cas(key, value, version) => batch_item::Request::ConditionalPut(cas(key, value, version)),
+        Operation::KeepAlive(key, version) => batch_item::Request::KeepAlive(keep_alive(key, version)),
     }
 }
 
@@ -122,6 +123,7 @@ fn answer(result: BatchResult, is_balance: bool) -> Result<Answer, Failure> {
         Some(batch_result::Result::Scan(reply)) => Ok(Answer::Rows(reply.rows.len())),
         Some(batch_result::Result::Write(reply)) => Ok(wrote(&reply)),
         Some(batch_result::Result::ConditionalPut(reply)) => Ok(swapped(&reply)),
+        Some(batch_result::Result::KeepAlive(reply)) => Ok(Answer::Alive(reply.alive)),
         Some(batch_result::Result::Error(detail)) => Err(kind(detail.kind.as_ref())),
         _ => Err("malformed answer"),
     }

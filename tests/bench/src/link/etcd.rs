@@ -68,6 +68,7 @@ impl EtcdLink {
                 let success = vec![put(key, value)];
                 self.transact(TxnRequest { compare: vec![compare], success, failure }).await
             }
+            Operation::KeepAlive(..) => Err("leases are only measured for KvCluster"),
         }
     }
 

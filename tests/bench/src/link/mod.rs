@@ -140,9 +140,27 @@ pub fn connect(
 /// # Errors
 /// Fails if the address is invalid.
 pub fn channel(address: &str, tls: Option<&Arc<tls::Client>>) -> Result<Channel, BenchError> {
+    Ok(tls::channel(endpoint(address)?, tls))
+}
+
+/// Like [`channel`], but the server may send at most `window` bytes that have not been read.
+///
+/// # Errors
+/// Fails if the address is invalid.
+pub fn channel_with_window(
+    address: &str,
+    tls: Option<&Arc<tls::Client>>,
+    window: u32,
+) -> Result<Channel, BenchError> {
+    let endpoint =
+        endpoint(address)?.initial_stream_window_size(window).initial_connection_window_size(window);
+    Ok(tls::channel(endpoint, tls))
+}
+
+fn endpoint(address: &str) -> Result<Endpoint, BenchError> {
     let endpoint = Endpoint::from_shared(format!("http://{address}"))
         .map_err(|error| BenchError::Address { address: address.to_owned(), reason: error.to_string() })?;
-    Ok(tls::channel(endpoint.connect_timeout(Duration::from_secs(1)), tls))
+    Ok(endpoint.connect_timeout(Duration::from_secs(1)))
 }
 
 /// Returns the kind of failure for a gRPC status code.

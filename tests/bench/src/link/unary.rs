@@ -3,8 +3,9 @@
 use bytes::Bytes;
 use proto::v1::{
     Condition, ConditionFailure, ConditionalPutRequest, ConditionalPutResponse, Consistency, GetRequest,
-    GetResponse, Operation as Part, Priority, PutOperation, PutRequest, PutResponse, ScanRequest,
-    ScanResponse, Unchanged, WriteRequest, WriteResponse, condition, consistency, operation,
+    GetResponse, KeepAliveRequest, KeepAliveResponse, Operation as Part, Priority, PutOperation, PutRequest,
+    PutResponse, ScanRequest, ScanResponse, Unchanged, WriteRequest, WriteResponse, condition, consistency,
+    operation,
 };
 
 use super::{Failure, Wire};
@@ -52,6 +53,11 @@ impl UnaryLink {
                 let request = cas(key, value, version);
                 Ok(swapped(&wire.call("/kvcluster.v1.Kv/ConditionalPut", &request).await?))
             }
+            Operation::KeepAlive(key, version) => {
+                let reply: KeepAliveResponse =
+                    wire.call("/kvcluster.v1.Kv/KeepAlive", &keep_alive(key, version)).await?;
+                Ok(Answer::Alive(reply.alive))
+            }
         }
     }
 }
@@ -80,6 +86,10 @@ pub(super) fn write(pairs: Vec<(Bytes, Bytes)>) -> WriteRequest {
 pub(super) fn cas(key: Bytes, value: Bytes, version: u64) -> ConditionalPutRequest {
     let condition = Condition { key: Bytes::new(), test: Some(condition::Test::Version(version)) };
     ConditionalPutRequest { key, value, condition: Some(condition), ..ConditionalPutRequest::default() }
+}
+
+pub(super) fn keep_alive(key: Bytes, version: u64) -> KeepAliveRequest {
+    KeepAliveRequest { key, version, ..KeepAliveRequest::default() }
 }
 
 pub(super) fn get_at(key: Bytes, snapshot: Option<u64>) -> GetRequest {
