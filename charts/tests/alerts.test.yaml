@@ -178,3 +178,18 @@ tests:
         eval_time: 90m
         exp_samples:
           - { labels: '{alertname="KvClusterZoneHoldsMajority", kvcluster="two"}', value: 1 }
+
+  - name: a stuck watch and one that keeps falling behind, but not one that is late once
+    interval: 30s
+    input_series:
+      - { series: 'kvcluster_watch_lag_seconds{namespace="data",kvcluster="kv",pod="stuck"}', values: 0+30x20 }
+      - series: 'kvcluster_watch_lag_seconds{namespace="data",kvcluster="kv",pod="slow"}'
+        values: 0+30x3 0+30x3 0+30x3 0+30x3 0+30x4
+      - { series: 'kvcluster_watch_lag_seconds{namespace="data",kvcluster="kv",pod="once"}', values: 0+30x4 0x15 }
+      - { series: 'kvcluster_operator_lease_held{pod="operator-a"}', values: 1x20 }
+    promql_expr_test:
+      - expr: count by (alertname, pod) (max_over_time(ALERTS{alertstate="firing"}[10m]))
+        eval_time: 10m
+        exp_samples:
+          - { labels: '{alertname="KvClusterWatchLags", pod="stuck"}', value: 1 }
+          - { labels: '{alertname="KvClusterWatchLags", pod="slow"}', value: 1 }

@@ -1393,6 +1393,135 @@ data:
               "legendFormat": "claims expired"
             }
           ]
+        },
+        {
+          "id": 37,
+          "type": "timeseries",
+          "title": "Watches and leases",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "gridPos": {
+            "x": 0,
+            "y": 74,
+            "w": 6,
+            "h": 7
+          },
+          "fieldConfig": {
+            "defaults": {
+              "unit": "short",
+              "min": 0
+            },
+            "overrides": []
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "sum(kvcluster_watches{namespace=\"$namespace\", kvcluster=\"$cluster\"})",
+              "legendFormat": "open watches"
+            },
+            {
+              "refId": "B",
+              "expr": "sum by (pod) (kvcluster_leases{namespace=\"$namespace\", kvcluster=\"$cluster\"})",
+              "legendFormat": "leases on {{pod}}"
+            }
+          ],
+          "description": "Every replica of a range counts its leases."
+        },
+        {
+          "id": 38,
+          "type": "timeseries",
+          "title": "Lag of the slowest watch",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "gridPos": {
+            "x": 6,
+            "y": 74,
+            "w": 6,
+            "h": 7
+          },
+          "fieldConfig": {
+            "defaults": {
+              "unit": "s",
+              "min": 0
+            },
+            "overrides": []
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "max_over_time(kvcluster_watch_lag_seconds{namespace=\"$namespace\", kvcluster=\"$cluster\"}[$__rate_interval])",
+              "legendFormat": "{{pod}}"
+            }
+          ],
+          "description": "How long it has owed its reader a checkpoint. Falls back when that is sent."
+        },
+        {
+          "id": 39,
+          "type": "timeseries",
+          "title": "Events sent to watches",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "gridPos": {
+            "x": 12,
+            "y": 74,
+            "w": 6,
+            "h": 7
+          },
+          "fieldConfig": {
+            "defaults": {
+              "unit": "ops",
+              "min": 0
+            },
+            "overrides": []
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "rate(kvcluster_watch_events_total{namespace=\"$namespace\", kvcluster=\"$cluster\"}[$__rate_interval])",
+              "legendFormat": "{{pod}}"
+            }
+          ]
+        },
+        {
+          "id": 40,
+          "type": "timeseries",
+          "title": "Watches that fail or overflow",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "gridPos": {
+            "x": 18,
+            "y": 74,
+            "w": 6,
+            "h": 7
+          },
+          "fieldConfig": {
+            "defaults": {
+              "unit": "ops",
+              "min": 0
+            },
+            "overrides": []
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "sum by (reason) (rate(kvcluster_watch_failures_total{namespace=\"$namespace\", kvcluster=\"$cluster\"}[$__rate_interval]))",
+              "legendFormat": "{{reason}}"
+            },
+            {
+              "refId": "B",
+              "expr": "sum(rate(kvcluster_watch_overflows_total{namespace=\"$namespace\", kvcluster=\"$cluster\"}[$__rate_interval]))",
+              "legendFormat": "overflows"
+            }
+          ],
+          "description": "After an overflow, a watch reads its events again and loses none."
         }
       ]
     }
@@ -1868,6 +1997,16 @@ spec:
               KvCluster {{ $labels.namespace }}/{{ $labels.kvcluster }} is overloaded and refuses {{ $value | humanize }}
               requests per second
             runbook_url: https://example.org/runbooks#kvclusteroverloaded
+        - alert: KvClusterWatchLags
+          # The lag falls to 0 with each late checkpoint, so the window bridges the dips. A single peak leaves the window
+          # before the alert fires. A stuck watch fires it after four of the ten minutes of the default retention.
+          expr: max_over_time(kvcluster_watch_lag_seconds[2m]) > 60
+          for: 3m
+          labels:
+            severity: warning
+          annotations:
+            summary: A watch on {{ $labels.pod }} in {{ $labels.namespace }} lags by {{ $value | humanizeDuration }}
+            runbook_url: https://example.org/runbooks#kvclusterwatchlags
         - alert: KvClusterCertificateExpires
           # Renewal is due when a third of the life is left. These metrics come from the members, and need no operator.
           expr: |

@@ -132,6 +132,16 @@ groups:
             KvCluster {{ $labels.namespace }}/{{ $labels.kvcluster }} is overloaded and refuses {{ $value | humanize }}
             requests per second
           runbook_url: RUNBOOK_URL#kvclusteroverloaded
+      - alert: KvClusterWatchLags
+        # The lag falls to 0 with each late checkpoint, so the window bridges the dips. A single peak leaves the window
+        # before the alert fires. A stuck watch fires it after four of the ten minutes of the default retention.
+        expr: max_over_time(kvcluster_watch_lag_seconds[2m]) > 60
+        for: 3m
+        labels:
+          severity: warning
+        annotations:
+          summary: A watch on {{ $labels.pod }} in {{ $labels.namespace }} lags by {{ $value | humanizeDuration }}
+          runbook_url: RUNBOOK_URL#kvclusterwatchlags
       - alert: KvClusterCertificateExpires
         # Renewal is due when a third of the life is left. These metrics come from the members, and need no operator.
         expr: |
