@@ -114,8 +114,10 @@ impl Config {
     /// Returns the settings of the watches.
     #[must_use]
     pub fn watches(&self, budget: &Budget) -> store::watch::Settings {
+        // Every stuck reader keeps a response or two in the memory for unread answers.
+        let page_bytes = self.page_bytes.0.min(128 << 10);
         store::watch::Settings {
-            limits: self.limits(),
+            limits: Limits { page_bytes, ..self.limits() },
             total_bytes: budget.watches,
             buffer_bytes: budget.watches / 8,
             ..store::watch::Settings::default()
