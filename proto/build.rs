@@ -3,13 +3,17 @@
 use std::error::Error;
 use std::path::PathBuf;
 
-const FILES: [&str; 6] = [
+const FILES: [&str; 10] = [
     "kvcluster/v1/kv.proto",
     "kvcluster/v1/cluster.proto",
     "kvcluster/peer/v1/peer.proto",
     "kvcluster/admin/v1/admin.proto",
+    "kvcluster/admin/v1/bookmarks.proto",
+    "kvcluster/admin/v1/founding.proto",
+    "kvcluster/admin/v1/origin.proto",
     "kvcluster/admin/v1/ranges.proto",
     "kvcluster/admin/v1/security.proto",
+    "kvcluster/backup/v1/backup.proto",
 ];
 
 fn main() -> Result<(), Box<dyn Error>> {
@@ -23,6 +27,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     // The boxes keep rare fields from making every result larger.
     tonic_prost_build::configure()
         .bytes(".")
+        .btree_map(".")
         .boxed(".kvcluster.v1.ErrorDetail.denied")
         .boxed(".kvcluster.v1.ErrorDetail.spans_ranges")
         .boxed(".kvcluster.v1.ErrorDetail.locked")

@@ -9,11 +9,14 @@ use proto::{LOCAL_ADDRESS, LOCAL_SOCKET};
 
 use crate::access::AccessArgs;
 use crate::admin::AdminArgs;
+use crate::backup::BackupArgs;
 use crate::certs::Certs;
 use crate::failure::{EXIT_CODES, Failure};
 use crate::keep_alive::KeepAlive;
 use crate::lock::Lock;
 use crate::ranges::RangesArgs;
+use crate::recover::RecoverArgs;
+use crate::restore::RestoreArgs;
 use crate::txn::Txn;
 use crate::values;
 use crate::watch::Watch;
@@ -78,16 +81,16 @@ pub struct Connection {
 impl Args {
     /// Splits and checks the list of addresses that the command uses.
     pub fn read_endpoints(&mut self) -> Result<(), Failure> {
-        let list = match &mut self.command {
+        let (uses_clients, admin) = match &self.command {
             Command::Certs(_) | Command::Completions { .. } => return Ok(()),
-            Command::Admin(AdminArgs { endpoints, .. })
-            | Command::Access(AccessArgs { endpoints, .. })
-            | Command::Ranges(RangesArgs { endpoints, .. }) => &mut endpoints.list,
-            _ => &mut self.connection.endpoints,
+            Command::Backup(_) | Command::Restore(_) => (true, self.command.admin_endpoints()),
+            _ => (self.command.admin_endpoints().is_none(), self.command.admin_endpoints()),
         };
-        // The address that stands for the socket has no port.
-        if *list != [LOCAL_ADDRESS] {
-            *list = values::addresses(list)?;
+        for list in admin.into_iter().chain(uses_clients.then_some(&mut self.connection.endpoints)) {
+            // The address that stands for the socket has no port.
+            if *list != [LOCAL_ADDRESS] {
+                *list = values::addresses(list)?;
+            }
         }
         Ok(())
     }
@@ -95,7 +98,13 @@ impl Args {
     /// Uses the socket of the node that this environment describes, unless the user has chosen another way.
     pub fn prefer_socket(&mut self) -> Result<(), Failure> {
         let Connection { endpoints, tls, socket, .. } = &mut self.connection;
-        if socket.is_none() && *endpoints == [ENDPOINT] && tls.settings()?.is_none() {
+        // A node that is halted has no socket.
+        let may_halt = matches!(self.command, Command::Recover(_))
+            || matches!(&self.command, Command::Restore(restore) if restore.prefix.is_none());
+        if may_halt && socket.is_some() {
+            return Err(Failure::Usage("this command cannot use a socket: set --admin-endpoint".to_owned()));
+        }
+        if !may_halt && socket.is_none() && *endpoints == [ENDPOINT] && tls.settings()?.is_none() {
             let data = std::env::var_os("KV_NODE_DATA_DIR").map(PathBuf::from);
             // A node that is damaged does not listen on the file of its last start.
             *socket =
@@ -108,12 +117,8 @@ impl Args {
                 ));
             }
             *endpoints = vec![LOCAL_ADDRESS.to_owned()];
-            if let Command::Admin(AdminArgs { endpoints, .. })
-            | Command::Access(AccessArgs { endpoints, .. })
-            | Command::Ranges(RangesArgs { endpoints, .. }) = &mut self.command
-                && endpoints.list == [ADMIN_ENDPOINT]
-            {
-                endpoints.list = vec![LOCAL_ADDRESS.to_owned()];
+            if let Some(list) = self.command.admin_endpoints().filter(|list| **list == [ADMIN_ENDPOINT]) {
+                *list = vec![LOCAL_ADDRESS.to_owned()];
             }
         }
         Ok(())
@@ -255,6 +260,12 @@ pub enum Command {
     Ranges(RangesArgs),
     /// Show, explain and change who may do what, through port 7401 of a node
     Access(AccessArgs),
+    /// Back up all keys to a bucket or a folder, and list, verify or prune backups
+    Backup(BackupArgs),
+    /// Restore a backup into empty nodes, or some of its keys into a cluster
+    Restore(RestoreArgs),
+    /// Bring back a cluster that has lost the disks of a majority, through port 7401 of its nodes
+    Recover(RecoverArgs),
     /// Export a consistent snapshot of all keys and values to a new folder
     #[command(
         after_help = "The folder also has a manifest.json with the checksums of all files. Versions and sessions \
@@ -286,6 +297,21 @@ pub enum Command {
         /// The shell
         shell: clap_complete::Shell,
     },
+}
+
+impl Command {
+    /// Returns the addresses for administration, if the command uses any.
+    fn admin_endpoints(&mut self) -> Option<&mut Vec<String>> {
+        match self {
+            Command::Admin(AdminArgs { endpoints, .. })
+            | Command::Access(AccessArgs { endpoints, .. })
+            | Command::Ranges(RangesArgs { endpoints, .. })
+            | Command::Backup(BackupArgs { endpoints, .. })
+            | Command::Restore(RestoreArgs { endpoints, .. })
+            | Command::Recover(RecoverArgs { endpoints, .. }) => Some(&mut endpoints.list),
+            _ => None,
+        }
+    }
 }
 
 #[derive(ClapArgs, Debug)]
@@ -405,10 +431,23 @@ mod tests {
     /// Returns the full names of the commands that have no subcommands.
     fn leaves(prefix: &str, command: &clap::Command) -> Vec<String> {
         let name = format!("{prefix}{}", command.get_name());
-        if !command.has_subcommands() {
-            return vec![name];
+        let inner: Vec<_> =
+            command.get_subcommands().flat_map(|inner| leaves(&format!("{name} "), inner)).collect();
+        let is_leaf = inner.is_empty() || command.is_subcommand_negates_reqs_set();
+        inner.into_iter().chain(is_leaf.then_some(name)).collect()
+    }
+
+    /// clap would give both the same value.
+    #[test]
+    fn no_option_has_the_id_of_a_global_one() {
+        let root = Args::command();
+        let mut commands: Vec<_> = root.get_subcommands().collect();
+        while let Some(command) = commands.pop() {
+            for id in command.get_arguments().map(clap::Arg::get_id) {
+                assert!(root.get_arguments().all(|global| global.get_id() != id), "{id} of {command}");
+            }
+            commands.extend(command.get_subcommands());
         }
-        command.get_subcommands().flat_map(|inner| leaves(&format!("{name} "), inner)).collect()
     }
 
     #[test]

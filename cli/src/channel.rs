@@ -12,6 +12,9 @@ use tonic::{Request, Status};
 use crate::args::Connection;
 use crate::failure::Failure;
 
+/// A node that says nothing for this long is taken to be gone.
+const SILENCE: Duration = Duration::from_secs(20);
+
 pub type Channel = InterceptedService<transport::Channel, TokenFile>;
 
 /// Adds the current token to each call, if there is a file with one.
@@ -30,6 +33,7 @@ impl Interceptor for TokenFile {
 }
 
 /// Opens channels.
+#[derive(Clone)]
 pub struct Dialer {
     pub timeout: Duration,
     tls: Option<Arc<tls::Client>>,
@@ -51,11 +55,29 @@ impl Dialer {
         Ok(Self { timeout: connection.timeout, tls, token, socket: connection.socket.clone() })
     }
 
+    /// Returns a dialer for a node of this program's own, which has no certificate.
+    pub fn plain() -> Self {
+        Self { timeout: SILENCE, tls: None, token: TokenFile(None), socket: None }
+    }
+
+    pub fn with_timeout(&self, timeout: Duration) -> Self {
+        Self { timeout, ..self.clone() }
+    }
+
     /// Returns a channel to `address`, a host:port. It connects on first use.
     pub fn channel(&self, address: &str) -> Result<Channel, Failure> {
+        self.open(address, |endpoint| endpoint.timeout(self.timeout))
+    }
+
+    /// Returns a channel whose calls may take any time, as long as the node is alive.
+    pub fn unhurried(&self, address: &str) -> Result<Channel, Failure> {
+        self.open(address, |endpoint| endpoint.http2_keep_alive_interval(SILENCE).keep_alive_timeout(SILENCE))
+    }
+
+    fn open(&self, address: &str, limit: impl FnOnce(Endpoint) -> Endpoint) -> Result<Channel, Failure> {
         let wrong = |error| Failure::Usage(format!("{address:?} is not an address: use host:port ({error})"));
         let endpoint = Endpoint::from_shared(format!("http://{address}")).map_err(wrong)?;
-        let endpoint = endpoint.connect_timeout(self.timeout).timeout(self.timeout);
+        let endpoint = limit(endpoint.connect_timeout(self.timeout));
         let (channel, token) = match &self.socket {
             Some(socket) => (tls::local_channel(&endpoint, socket), TokenFile(None)),
             None => (tls::channel(endpoint, self.tls.as_ref()), self.token.clone()),

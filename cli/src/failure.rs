@@ -17,7 +17,7 @@ Exit codes:
   2  the command or the request is invalid
   3  the cluster cannot serve the request at the moment; nothing was changed
   4  the outcome is unknown (`kvctl settle` finds out), or the change was only made in part
-  5  a file or the terminal cannot be read or written, or an export is damaged
+  5  a file or the terminal cannot be read or written, or an export or a backup is damaged
   6  the administration service refused the change; nothing was changed
   7  the caller lacks a right, or its token is invalid; nothing was changed";
 
@@ -101,6 +101,11 @@ impl Failure {
             {
                 "the node answers, but the TLS handshake fails: --tls-ca-file and --tls-name say what kvctl expects of \
                  the node, and --tls-cert-file says who you are"
+            }
+            Failure::Unavailable(message) | Failure::Unhealthy(message) | Failure::Refused(message)
+                if message.contains("no leader") || message.contains("no majority") =>
+            {
+                "if the disks of a majority are gone for good, see docs/operate/runbooks.md#datalost"
             }
             Failure::Call(Error::Unavailable { .. } | Error::DeadlineExceeded) | Failure::Unavailable(_) => {
                 "check that the node is running and that the address is right: --endpoints takes port 7400, \

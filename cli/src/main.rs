@@ -3,6 +3,7 @@
 mod access;
 mod admin;
 mod args;
+mod backup;
 mod batch;
 mod bytes;
 mod certs;
@@ -10,11 +11,14 @@ mod channel;
 mod cluster;
 mod data;
 mod failure;
+mod founders;
 mod keep_alive;
 mod lock;
 mod output;
 mod placement;
 mod ranges;
+mod recover;
+mod restore;
 mod script;
 mod settings;
 mod signals;
@@ -47,6 +51,11 @@ fn main() -> ExitCode {
     result.unwrap_or_else(|failure| failure.report())
 }
 
+/// Returns the time on the clock of this machine.
+fn wall_time() -> ::backup::Time {
+    ::backup::Time(jiff::Timestamp::now().as_millisecond().try_into().unwrap_or(0))
+}
+
 async fn run(mut args: Args) -> Result<ExitCode, Failure> {
     args.read_endpoints()?;
     args.prefer_socket()?;
@@ -66,6 +75,11 @@ async fn run(mut args: Args) -> Result<ExitCode, Failure> {
         }
         Command::Ranges(ranges) => {
             ranges::run(ranges, &Dialer::for_administration(&connection)?, format).await
+        }
+        Command::Backup(backup) => backup::run(backup, &connection, format).await,
+        Command::Restore(restore) => restore::run(restore, &connection, format).await,
+        Command::Recover(recover) => {
+            recover::run(recover, &Dialer::for_administration(&connection)?, format).await
         }
         Command::Get(get) => data::get(&connection, format, get).await,
         Command::Put(put) => data::put(&connection, format, put).await,

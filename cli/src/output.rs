@@ -2,12 +2,17 @@
 
 use std::fmt::Display;
 use std::io::{self, IsTerminal, Write};
+use std::path::PathBuf;
+use std::process::ExitCode;
 use std::time::Duration;
 
+use clap::{Args as ClapArgs, ValueHint};
 use indicatif::{HumanBytes, ProgressBar, ProgressStyle};
 use serde_json::{Map, Value};
 
 use crate::bytes::insert;
+use crate::failure::Failure;
+use crate::values;
 
 /// The requested output format.
 #[derive(Clone, Copy, Debug)]
@@ -56,6 +61,25 @@ impl From<Object> for Value {
 pub fn print(format: Format, object: Object, text: impl FnOnce() -> String) -> io::Result<()> {
     let line = if format.json { Value::from(object).to_string() } else { text() };
     writeln!(io::stdout().lock(), "{line}")
+}
+
+/// The last thing that a long command prints.
+#[derive(ClapArgs, Debug)]
+pub struct Summary {
+    /// Also write the result to this file, as one JSON object
+    #[arg(long, value_name = "FILE", global = true, value_parser = values::path(), value_hint = ValueHint::FilePath)]
+    summary_file: Option<PathBuf>,
+}
+
+impl Summary {
+    pub fn print(&self, format: Format, object: Object, text: String) -> Result<ExitCode, Failure> {
+        if let Some(file) = &self.summary_file {
+            let written = std::fs::write(file, Value::from(object.0.clone()).to_string());
+            written.map_err(|error| Failure::local(format!("{text}\nBut {}", file.display()), error))?;
+        }
+        print(format, object, || text)?;
+        Ok(ExitCode::SUCCESS)
+    }
 }
 
 /// Prints a message to standard error. If that fails, there is nobody to tell.

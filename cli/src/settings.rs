@@ -76,11 +76,8 @@ fn with_defaults(command: Command, path: &Path, content: &[u8]) -> Result<Comman
         return Err(wrong(format!("there is no setting {unknown:?}; there are {}", known.join(", "))));
     }
     let within = |subcommand: Command| subcommand.mut_args(take);
-    Ok(command
-        .mut_args(take)
-        .mut_subcommand("admin", within)
-        .mut_subcommand("access", within)
-        .mut_subcommand("ranges", within))
+    let administering = ["admin", "access", "ranges", "backup", "restore", "recover"].into_iter();
+    Ok(administering.fold(command.mut_args(take), |command, name| command.mut_subcommand(name, within)))
 }
 
 /// Returns the name of the setting for an argument: that of its environment variable, without the prefix.

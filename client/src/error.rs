@@ -119,7 +119,10 @@ pub enum Error {
         readable_at: u64,
     },
     /// The cluster, or the range of the key, had no leader until the deadline.
-    #[error("there is no leader: is a majority of the nodes running and connected?")]
+    #[error(
+        "there is no leader: is a majority of the nodes running and connected? If their disks are gone, see \
+         docs/operate/runbooks.md#datalost"
+    )]
     NoLeader,
     /// The node does not lead and could not forward the request to the leader.
     #[error("the leader, node {leader} ({address}), could not be reached")]

@@ -70,7 +70,7 @@ pub use settle::Unsettled;
 pub use tls::ClientSettings as Tls;
 pub use token::authorization;
 pub use transaction::{Committed, Snapshot, Transaction};
-pub use watch::{Changes, Event, Watch, Watcher};
+pub use watch::{Changes, ChangesPage, Event, Watch, Watcher};
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 

@@ -100,6 +100,10 @@ impl Trial {
             End::NotSent(error @ (Error::TooLarge { .. } | Error::Denied { .. })) => {
                 Step::Fail(self.failure(error))
             }
+            // The nodes that are down are only the reason for what the others have said.
+            End::NotSent(Error::Unavailable { .. }) if self.cause == Error::NoLeader => {
+                self.again(Error::NoLeader, false)
+            }
             End::NotSent(error) => self.again(error, false),
             End::Lost(error) => {
                 self.unknown = self.kind == Kind::Write;
@@ -202,6 +206,13 @@ mod tests {
             Step::Again(again) => again,
             other => panic!("{other:?}"),
         }
+    }
+
+    #[test]
+    fn a_node_that_is_down_does_not_hide_that_there_is_no_leader() {
+        let (mut trial, [down, _, leaderless, ..]) = (Trial::new(Kind::Write), not_executed());
+        trial.judge(leaderless);
+        assert_eq!(again(trial.judge(down)).error, Error::NoLeader);
     }
 
     #[test]

@@ -121,9 +121,10 @@ pub(crate) fn unread_answers() -> ErrorDetail {
 /// Converts an error of the store. `address` returns where a node serves clients.
 pub(crate) fn detail(error: &RequestError, address: impl Fn(NodeId) -> Option<String>) -> ErrorDetail {
     let kind = match error {
-        RequestError::Invalid { .. } | RequestError::NotOwner { .. } | RequestError::PolicyChanged => {
-            Kind::Invalid(Invalid {})
-        }
+        RequestError::Invalid { .. }
+        | RequestError::NotOwner { .. }
+        | RequestError::PolicyChanged
+        | RequestError::BookmarkChanged => Kind::Invalid(Invalid {}),
         RequestError::TooLarge { what, size, limit } => {
             Kind::TooLarge(TooLarge { what: (*what).into(), size: *size as u64, limit: *limit as u64 })
         }

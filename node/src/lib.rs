@@ -7,6 +7,7 @@
 //!   server                  a whole node: services and ports, startup and shutdown
 //!   metrics                 metrics for Prometheus
 //!   api, admin              the calls of clients and administrators
+//!   halted                  a node on which a new cluster is being founded
 //!   health, transport       readiness; messages between nodes
 //!   net                     connections, and limits on the memory that they use
 //!   guard                   certificates, the names of callers, and their rights
@@ -22,6 +23,7 @@ pub mod command;
 pub mod config;
 mod errors;
 pub mod guard;
+mod halted;
 pub mod health;
 mod hex;
 pub mod metrics;

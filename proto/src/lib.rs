@@ -76,5 +76,13 @@ pub mod admin {
     }
 }
 
+/// `kvcluster.backup.v1`: what is stored in backups.
+pub mod backup {
+    /// Version 1.
+    pub mod v1 {
+        tonic::include_proto!("kvcluster.backup.v1");
+    }
+}
+
 /// The descriptors of all protobuf files, including their comments, as an encoded `google.protobuf.FileDescriptorSet`.
 pub const DESCRIPTORS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin"));

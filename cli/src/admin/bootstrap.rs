@@ -8,7 +8,6 @@ use tokio::time::sleep;
 use tonic::Code;
 
 use super::call::{Node, PAUSE, change_failure, patiently, reach};
-use crate::bytes::to_hex;
 use crate::channel::Dialer;
 use crate::failure::Failure;
 use crate::output::{Format, Object, print};
@@ -34,7 +33,7 @@ pub async fn bootstrap(endpoints: &[String], dialer: &Dialer, format: Format) ->
                 if begun.elapsed() < dialer.timeout
                     && (again || others_began(endpoints, dialer, &request).await) =>
             {
-                sleep(pause()?).await;
+                sleep(pause()).await;
             }
             Err(Refused { failure, .. }) => return Err(failure),
         }
@@ -74,7 +73,7 @@ fn plan(seen: &[Seen]) -> Result<BootstrapRequest, Failure> {
         return Err(super::belongs(endpoint, status, status));
     }
     let Some(member) = seen.iter().find(|of| !of.status.cluster_id.is_empty()) else {
-        return Ok(BootstrapRequest { cluster_id: random_id()?, voters: voters(seen, |at, _| at) });
+        return Ok(BootstrapRequest { cluster_id: backup::random_id(), voters: voters(seen, |at, _| at) });
     };
     let cluster_id = &member.status.cluster_id;
     if let Some(other) =
@@ -124,20 +123,16 @@ fn voters(seen: &[Seen], id: impl Fn(u64, &str) -> u64) -> Vec<FirstVoter> {
     let voter = |(at, Seen { endpoint, status, .. }): (u64, &Seen)| FirstVoter {
         node: id(at, &status.disk_id),
         disk_id: status.disk_id.clone(),
-        peer_address: peer_address(endpoint, status, seen.len()),
+        peer_address: if seen.len() == 1 { String::new() } else { peer_address(endpoint, status) },
     };
     (1..).zip(seen).map(voter).collect()
 }
 
 /// Returns the address at which the other nodes reach this one. A loopback address would lead each of them to itself.
-fn peer_address(endpoint: &str, status: &NodeStatusResponse, nodes: usize) -> String {
+pub fn peer_address(endpoint: &str, status: &NodeStatusResponse) -> String {
     let is_local =
         endpoint.starts_with("127.") || endpoint.starts_with("localhost:") || endpoint.starts_with("[::1]");
-    match nodes {
-        1 => String::new(),
-        _ if is_local && !status.peer_address.is_empty() => status.peer_address.clone(),
-        _ => endpoint.to_owned(),
-    }
+    if is_local && !status.peer_address.is_empty() { &status.peer_address } else { endpoint }.to_owned()
 }
 
 struct Refused {
@@ -185,20 +180,7 @@ async fn leads(seen: &mut [Seen]) -> Result<(), Failure> {
     Err(Failure::Unavailable(why))
 }
 
-fn random<const N: usize>() -> Result<[u8; N], Failure> {
-    let mut bytes = [0; N];
-    std::fs::File::open("/dev/urandom")
-        .and_then(|mut random| std::io::Read::read_exact(&mut random, &mut bytes))
-        .map_err(|error| Failure::local("reading random bytes", error))?;
-    Ok(bytes)
-}
-
-fn random_id() -> Result<String, Failure> {
-    Ok(to_hex(&random::<16>()?))
-}
-
 /// Returns a random pause, so that commands that collided do not collide again.
-fn pause() -> Result<Duration, Failure> {
-    let [byte] = random()?;
-    Ok(PAUSE + PAUSE * u32::from(byte) / 64)
+fn pause() -> Duration {
+    PAUSE + PAUSE * u32::from(rand::random::<u8>()) / 64
 }

@@ -1,6 +1,6 @@
 //! Commands that administer the members.
 
-mod bootstrap;
+pub mod bootstrap;
 pub mod call;
 mod copying;
 mod display;

@@ -1,5 +1,6 @@
 //! Prints the status of a node.
 
+use backup::Time;
 use proto::admin::v1::{Certificate, Member, MemberRole, NodeState, NodeStatusResponse, RangeCounts};
 use serde_json::Value;
 use time::OffsetDateTime;
@@ -23,6 +24,7 @@ fn state(status: &NodeStatusResponse) -> &'static str {
         NodeState::Learner => "learner",
         NodeState::LostDisk => "lost disk",
         NodeState::Corruption => "corruption",
+        NodeState::Halted => "halted",
     }
 }
 
@@ -65,6 +67,13 @@ fn object(endpoint: &str, status: &NodeStatusResponse) -> Object {
         .with("skewed_clocks", status.skewed_clocks.clone())
         .with("short_of_space", status.short_of_space.clone())
         .with("catch_up_stalled", status.catch_up_stalled.clone())
+        .with(
+            "bookmarks",
+            Value::from_iter(status.bookmarks.iter().map(|of| {
+                Object::default().with("name", of.name.as_str()).timestamp("timestamp", of.timestamp)
+            })),
+        )
+        .with("keeps_former_state", status.keeps_former_state)
         .with("members", members)
         .with("ranges", status.ranges.map(ranges))
         .with("placement", status.placement.as_ref().map(placement::object))
@@ -171,6 +180,18 @@ fn text(endpoint: &str, status: &NodeStatusResponse) -> String {
         .chain(status.tolerance.iter().flat_map(tolerance::rows))
     {
         note(&name, text);
+    }
+    for bookmark in &status.bookmarks {
+        note(
+            "bookmark",
+            format!("{:?} keeps the changes since {}", bookmark.name, Time::of(bookmark.timestamp)),
+        );
+    }
+    if status.keeps_former_state {
+        note(
+            "recovery",
+            "the former state is still on the disk: `kvctl recover finish` deletes it".to_owned(),
+        );
     }
     if status.reserved != 0 {
         note("reserved", format!("node {}", status.reserved));

@@ -18,10 +18,11 @@ use crate::tolerance::warn_of_risks;
 /// The pause before the first retry. It doubles until it reaches `PAUSE`.
 const FIRST_PAUSE: Duration = Duration::from_millis(2);
 
-type Client = RangesClient<Channel>;
-
 /// The nodes of a cluster, with one connection to each.
-pub struct Nodes<'a> {
+pub struct Nodes<'a, Client = RangesClient<Channel>> {
+    connect: fn(Channel) -> Client,
+    /// What an older node would not know.
+    feature: &'static str,
     endpoints: Vec<String>,
     dialer: &'a Dialer,
     clients: RefCell<HashMap<String, Client>>,
@@ -31,7 +32,19 @@ pub struct Nodes<'a> {
 
 impl<'a> Nodes<'a> {
     pub fn new(endpoints: Vec<String>, dialer: &'a Dialer) -> Self {
-        Self { endpoints, dialer, clients: RefCell::default(), turn: Cell::new(0) }
+        Self::of(RangesClient::new, "ranges", endpoints, dialer)
+    }
+}
+
+impl<'a, Client: Clone> Nodes<'a, Client> {
+    /// Returns the nodes as another service sees them.
+    pub fn of(
+        connect: fn(Channel) -> Client,
+        feature: &'static str,
+        endpoints: Vec<String>,
+        dialer: &'a Dialer,
+    ) -> Self {
+        Self { connect, feature, endpoints, dialer, clients: RefCell::default(), turn: Cell::new(0) }
     }
 
     /// Returns the status of the cluster's leader. Waits if there is none yet.
@@ -49,7 +62,7 @@ impl<'a> Nodes<'a> {
         warn_of_risks(&self.endpoints, self.dialer).await;
     }
 
-    /// Makes a call that changes nothing.
+    /// Makes a call that changes nothing, or whose outcome does not matter if it fails.
     pub async fn read<T>(
         &self,
         call: impl AsyncFn(Client) -> Result<Response<T>, Status>,
@@ -105,7 +118,8 @@ impl<'a> Nodes<'a> {
                     self.turn.set(turn + 1);
                 }
                 (None, Code::Unimplemented) => {
-                    let message = format!("{address} does not know ranges: upgrade all members first");
+                    let message =
+                        format!("{address} does not know {}: upgrade all members first", self.feature);
                     return Err(Failure::Refused(message));
                 }
                 _ => return Err(refusal(status)),
@@ -134,7 +148,7 @@ impl<'a> Nodes<'a> {
         if let Some(client) = clients.get(address) {
             return Ok(client.clone());
         }
-        let client = RangesClient::new(self.dialer.channel(address)?);
+        let client = (self.connect)(self.dialer.channel(address)?);
         clients.insert(address.to_owned(), client.clone());
         Ok(client)
     }

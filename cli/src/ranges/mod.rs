@@ -2,7 +2,7 @@
 
 pub mod call;
 mod layout;
-mod list;
+pub mod list;
 mod split;
 mod summary;
 mod unpin;

@@ -22,7 +22,7 @@ pub use import::import;
 
 /// The deadline of calls once a transfer has begun. It is long enough for a failover or a rolling restart of all nodes,
 /// so that neither of them interrupts the transfer.
-const DEADLINE: Duration = Duration::from_secs(300);
+pub const DEADLINE: Duration = Duration::from_secs(300);
 
 pub async fn export(connection: &Connection, format: Format, folder: &Path) -> Result<ExitCode, Failure> {
     let client = connect(connection).await?;

@@ -26,6 +26,12 @@ pub struct Event {
     pub ttl: Option<Duration>,
 }
 
+impl Event {
+    pub(super) fn from_proto(v1::Event { key, version, deleted, value, ttl_millis, .. }: v1::Event) -> Self {
+        Self { key, value: (!deleted).then_some(value), version, ttl: ttl(ttl_millis) }
+    }
+}
+
 /// The events of whole transactions.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
@@ -54,8 +60,7 @@ impl Held {
     /// Takes a response, and returns the events that its checkpoint covers.
     pub(super) fn release(&mut self, response: WatchResponse) -> Result<Changes, Error> {
         let WatchResponse { events, checkpoint } = response;
-        for v1::Event { key, version, deleted, value, ttl_millis, .. } in events {
-            let event = Event { key, value: (!deleted).then_some(value), version, ttl: ttl(ttl_millis) };
+        for event in events.into_iter().map(Event::from_proto) {
             self.bytes += size(&event);
             self.events.push(event);
         }

@@ -2,6 +2,7 @@
 
 mod changes;
 mod feed;
+mod page;
 
 use std::fmt::{self, Debug, Formatter};
 
@@ -14,6 +15,7 @@ use crate::error::Error;
 use crate::query::Scan;
 pub use changes::{Changes, Event};
 use feed::Feed;
+pub use page::ChangesPage;
 
 /// The keys to watch, and from when. By default, a watch begins now.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -41,6 +41,11 @@ impl Audience {
                 "kvcluster.admin.v1.Ranges",
                 "ListRanges" | "SplitRange" | "UnpinRange" | "TransferRange" | "SetLayout" | "DrainNode",
             )
+            | ("kvcluster.admin.v1.Bookmarks", "SetBookmark" | "RemoveBookmark")
+            | (
+                "kvcluster.admin.v1.Founding",
+                "Survey" | "Halt" | "Begin" | "Load" | "Prepare" | "Open" | "Release" | "Finish",
+            )
             | ("kvcluster.admin.v1.Security", "GetPolicy" | "SetPolicy" | "GetReport") => {
                 Self::Administrators
             }

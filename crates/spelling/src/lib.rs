@@ -15,6 +15,9 @@ pub enum Misspelt {
     /// It is not a duration.
     #[error("use a number followed by ms, s, m or h, as in 100ms, 1.5s or 1h30m")]
     Duration,
+    /// It is not a size.
+    #[error("use a whole number of bytes, or one followed by KiB, MiB or GiB, as in 64MiB")]
+    Size,
     /// It is not an address.
     #[error("use host:port, as in kv-1.example:7400 or [::1]:7400")]
     Address,
@@ -41,6 +44,19 @@ pub fn duration(text: &str) -> Result<Duration, Misspelt> {
     let signed: SignedDuration = text.to_ascii_lowercase().parse().map_err(|_| Misspelt::Duration)?;
     let millis = u64::try_from(signed.as_millis()).ok().filter(|_| signed.subsec_nanos() % 1_000_000 == 0);
     millis.map(Duration::from_millis).ok_or(Misspelt::Duration)
+}
+
+/// Parses a number of bytes.
+///
+/// # Errors
+/// It is something else. That includes `64MB` and `64M`, because programs differ on whether they count in thousands.
+pub fn size(text: &str) -> Result<u64, Misspelt> {
+    let text = text.trim().to_ascii_lowercase();
+    let text = text.strip_suffix('b').unwrap_or(&text);
+    let units = [("gi", 1 << 30), ("mi", 1 << 20), ("ki", 1 << 10)];
+    let unit = units.into_iter().find_map(|(unit, size)| Some((text.strip_suffix(unit)?, size)));
+    let (digits, unit) = unit.unwrap_or((text, 1));
+    digits.trim().parse().ok().and_then(|count: u64| count.checked_mul(unit)).ok_or(Misspelt::Size)
 }
 
 /// Returns an address as host:port. It may also be written as a URL with `http`, as for other gRPC servers.

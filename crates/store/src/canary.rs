@@ -306,6 +306,8 @@ canaries::canaries! {
     WritesUnfenced,
     /// The holder of a lock counts the TTL from the answer to its request. Planted in the simulator's clients.
     CountsFromAnswer,
+    /// Bookmarks stay although a member is short of space.
+    BookmarksFillDisks,
 }
 
 canaries::planting!();

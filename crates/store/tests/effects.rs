@@ -5,6 +5,7 @@ use std::fmt::Write;
 use bytes::Bytes;
 use proptest::prelude::*;
 use raft::{Configuration, DiskId, LogIndex, NodeId, RangeId, ReplicaId, Term};
+use store::command::bookmark::Bookmark;
 use store::command::directory::{Description, Seat};
 use store::command::effects::{
     Body, Ceiling, Change, ConditionFailed, Conflict, Damaged, DecodeError, Effects, FORMAT, Fingerprint,
@@ -517,6 +518,17 @@ fn leases_have_kinds_that_earlier_programs_do_not_know() {
         assert_eq!(effects.needed_version(), ClusterVersion::LEASES);
         assert_eq!(decode(&encode(&effects)), Ok(effects));
     }
+}
+
+#[test]
+fn bookmarks_have_a_kind_that_earlier_programs_do_not_know() {
+    let bookmark = Box::new(Bookmark { name: "n".into(), timestamp: Timestamp(2), content: "c".into() });
+    let effects =
+        Effects { body: Body::Bookmark { bookmark, expires: Timestamp(3) }, ..samples().swap_remove(0).1 };
+    assert_eq!(content(&effects)[1], 33);
+    assert!(content(&effects).ends_with(b"\x01n\x02\0\0\0\0\0\0\0\x01c\x03\0\0\0\0\0\0\0"));
+    assert_eq!(effects.needed_version(), ClusterVersion::BACKUPS);
+    assert_eq!(decode(&encode(&effects)), Ok(effects));
 }
 
 #[test]

@@ -40,6 +40,8 @@ fn some_local() -> impl Strategy<Value = Local> {
         Just(Local::Layout),
         Just(Local::Pinned),
         Just(Local::Merging),
+        Just(Local::ClusterOrigin),
+        timestamp().prop_map(|id| Local::Bookmark(id.0)),
         timestamp().prop_map(|of| Local::Description(RangeId(of.0))),
         timestamp().prop_map(|of| Local::Merged(RangeId(of.0))),
         timestamp().prop_map(Local::Session),

@@ -5,6 +5,7 @@ use proto::admin::v1::admin_error_detail::Kind;
 use proto::admin::v1::{AdminErrorDetail, Fenced, LogPosition, NotNow, Unsafe};
 use proto::v1::{Invalid, NotLeader};
 use raft::{ChangeError, NodeId, TransferError};
+use store::command::request::RequestError;
 use store::store::AdminError;
 use tonic::{Code, Status};
 
@@ -108,6 +109,19 @@ pub fn refused(
         | AdminError::OtherDisk { .. }
         | AdminError::Removed { .. } => impossible(message),
         AdminError::Voters { .. } => invalid(message),
+    }
+}
+
+/// Converts the error of a request that changes something, and is safe to repeat.
+pub fn of_request(error: &RequestError, address: impl Fn(NodeId) -> Option<String>) -> Status {
+    let message = error.to_string();
+    match error {
+        RequestError::NotLeader { leader } => not_leader(message, *leader, address),
+        RequestError::NeedsUpgrade { .. } => needs_upgrade(message),
+        RequestError::Invalid { .. } | RequestError::TooLarge { .. } => invalid(message),
+        RequestError::Removed => impossible(message),
+        RequestError::OutcomeUnknown => unknown("the change may have been made: repeat the call"),
+        _ => not_now(message),
     }
 }
 

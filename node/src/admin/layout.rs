@@ -1,36 +1,17 @@
-//! Converts the layout to its protobuf type, and changes of it from theirs.
+//! Converts changes of the layout from their protobuf type.
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use proto::admin::v1 as pb;
 use raft::NodeId;
-use store::command::layout::{Drain, Layout, LayoutChange, Site};
+use store::command::layout::{LayoutChange, Site};
 use tonic::Status;
 
 use super::{errors, member};
 
 /// The maximum size of all split keys. They are part of every status, which has to fit into a message.
 const MAX_SPLIT_KEY_BYTES: usize = 1 << 20;
-
-pub(super) fn describe(layout: &Layout) -> pb::Layout {
-    let sites = layout.sites.iter().map(|(node, Site { zone, host })| pb::Site {
-        node: node.0,
-        zone: zone.clone(),
-        host: host.clone(),
-    });
-    let marked = |mark: Drain| {
-        layout.drains.iter().filter(|(_, drain)| **drain == mark).map(|(node, _)| node.0).collect()
-    };
-    pb::Layout {
-        replication: layout.replication.unwrap_or(0),
-        merges: layout.merges,
-        split_keys: layout.split_keys.clone(),
-        sites: sites.collect(),
-        draining: marked(Drain::Draining),
-        leaving: marked(Drain::Leaving),
-    }
-}
 
 /// Parses a request. The store checks each value.
 pub(super) fn change(request: pb::SetLayoutRequest) -> Result<LayoutChange, Status> {

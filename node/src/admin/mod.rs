@@ -2,15 +2,18 @@
 
 mod ask;
 mod beginning;
-mod damaged;
+mod bookmarks;
 mod errors;
+mod founding;
+mod idle;
 mod layout;
 mod newcomer;
 mod placement;
 mod ranges;
 mod removal;
 mod security;
-mod status;
+pub(crate) mod status;
+mod successor;
 pub(crate) mod tolerance;
 mod transfer;
 
@@ -24,13 +27,17 @@ use tokio::sync::watch;
 use tonic::{Request, Response, Status};
 
 pub use beginning::Beginning;
-pub use damaged::DamagedAdmin;
+pub use bookmarks::BookmarksService;
+pub(crate) use founding::{FoundingService, Stage};
+pub(crate) use idle::IdleAdmin;
 pub use ranges::RangesService;
 pub use removal::look_for_removal;
 pub use security::SecurityService;
 pub(crate) use status::most_caught_up;
+pub(crate) use successor::look_for_successor;
 
 use crate::guard::Call;
+use crate::halted::Files;
 use crate::health::Readiness;
 use crate::hex;
 use crate::store_loop::{AdminCallError, Handle};
@@ -48,6 +55,7 @@ pub struct AdminService {
     pub readiness: watch::Receiver<Readiness>,
     /// The cluster that this node is about to start.
     pub beginning: Beginning,
+    pub(crate) files: Files,
 }
 
 fn stopping() -> Status {
@@ -153,6 +161,7 @@ impl Admin for AdminService {
         let snapshots = self.handle.snapshots();
         let snapshots = snapshots.borrow();
         let mut response = status::response(&status, &readiness, &self.addresses, begins, &snapshots);
+        response.keeps_former_state = self.files.keeps_former_state();
         // A member may still ask after its removal, and split keys are as secret as any other key.
         if let Some(layout) = response.layout.as_mut().filter(|_| call.is_by_member()) {
             layout.split_keys.clear();

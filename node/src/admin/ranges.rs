@@ -36,21 +36,8 @@ impl RangesService {
     }
 
     async fn call(&self, request: request::Request) -> Result<(), Status> {
-        self.requests.call(request).await.map(drop).map_err(|error| self.refused(&error))
-    }
-
-    fn refused(&self, error: &RequestError) -> Status {
-        let message = error.to_string();
-        match error {
-            RequestError::NotLeader { leader } => {
-                errors::not_leader(message, *leader, |node| self.book.peer(node))
-            }
-            RequestError::NeedsUpgrade { .. } => errors::needs_upgrade(message),
-            RequestError::Invalid { .. } | RequestError::TooLarge { .. } => errors::invalid(message),
-            RequestError::Removed => errors::impossible(message),
-            RequestError::OutcomeUnknown => errors::unknown("the change may have been made: repeat the call"),
-            _ => errors::not_now(message),
-        }
+        let answer = self.requests.call(request).await;
+        answer.map(drop).map_err(|error| errors::of_request(&error, |node| self.book.peer(node)))
     }
 }
 

@@ -1,17 +1,18 @@
 //! Converts the status of a node to its protobuf type.
 
+use founding_disk::layout;
 use proto::admin::v1::{
     FirstVoter, LogPosition, Member, MemberProgress, MemberRole, NodeState, NodeStatusResponse,
 };
 use raft::{Configuration, DiskId, FollowerState, FollowerStatus, LogIndex, NodeId, RoleKind};
-use store::replica::ReplicaStatus;
+use store::replica::{ExitCode, ReplicaStatus};
 use store::store::NodeStatus;
 
 use super::errors::position;
-use super::{layout, placement, tolerance};
+use super::{bookmarks, placement, tolerance};
 use crate::health::{OVERRULED, Readiness};
 use crate::hex;
-use crate::process::Termination;
+use crate::process::{Termination, exit_number};
 use crate::store_loop::SnapshotSummary;
 use crate::transport::AddressBook;
 
@@ -48,6 +49,8 @@ pub fn response(
         layout: status.shown_layout().as_ref().map(layout::describe),
         placement: status.placement.as_deref().map(placement::describe),
         tolerance: status.tolerance.as_deref().map(tolerance::describe),
+        bookmarks: status.bookmarks.iter().map(bookmarks::describe).collect(),
+        origin: founding_disk::origin(&status.origin),
         security: Some(addresses.guard().status(&addresses.guard().gate())),
         ..NodeStatusResponse::default()
     };
@@ -68,16 +71,28 @@ fn first_voter((node, disk): (&NodeId, &DiskId)) -> FirstVoter {
 }
 
 /// Returns the status of a node with a damaged disk, which opened no data.
-pub fn damaged(damage: &Termination, state: NodeState) -> NodeStatusResponse {
+pub fn damaged(damage: &Termination, peer_address: String) -> NodeStatusResponse {
+    let is_lost = damage.exit_code == exit_number(ExitCode::LostDisk);
     let mut response = NodeStatusResponse {
         node: damage.node.unwrap_or(0),
         disk_id: damage.disk.clone().unwrap_or_default(),
         not_ready_reason: format!("{}: replace this node", damage.reason),
         version: env!("CARGO_PKG_VERSION").to_owned(),
         fault: damage.message.clone(),
+        superseded_by: damage.superseded_by.clone().unwrap_or_default(),
+        peer_address,
         ..NodeStatusResponse::default()
     };
-    response.set_state(state);
+    response.set_state(if is_lost { NodeState::LostDisk } else { NodeState::Corruption });
+    response
+}
+
+/// Returns the status of a halted node, from that of its old store.
+pub fn halted(status: &NodeStatus, readiness: &Readiness, addresses: &AddressBook) -> NodeStatusResponse {
+    let mut response = response(status, readiness, addresses, String::new(), &SnapshotSummary::default());
+    response.set_state(NodeState::Halted);
+    // It has the split keys, which members may not see.
+    response.layout = None;
     response
 }
 

@@ -3,6 +3,7 @@
 use std::io;
 use std::time::{Duration, Instant};
 
+use futures_util::future::{join_all, select_all};
 use store::replica::ExitCode;
 use tokio::runtime::Builder;
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -66,8 +67,8 @@ impl Signals {
     }
 }
 
-/// Starts nodes, calls `begun`, and stops all nodes when a signal arrives. After a fault, nodes are not stopped in
-/// order. A second signal ends the process at once.
+/// Starts nodes, calls `begun`, and stops all nodes when a signal arrives. Meanwhile, a node may ask to be started again.
+/// After a fault, nodes are not stopped in order. A second signal ends the process at once.
 pub(crate) fn until_stopped(
     start: impl AsyncFnOnce() -> Result<Vec<Node>, Termination>,
     begun: impl AsyncFnOnce(&[Node]) -> Result<(), Termination>,
@@ -77,27 +78,36 @@ pub(crate) fn until_stopped(
     let ended = runtime.block_on(async {
         // Before the data is opened, so that no signal is lost.
         let mut signals = Signals::new().map_err(refused)?;
-        let nodes = tokio::select! {
+        let mut nodes = tokio::select! {
             biased;
             // `start` may be waiting for another process.
             () = signals.next() => return Ok(()),
             nodes = start() => nodes?,
         };
-        let faults: Vec<_> = nodes.iter().map(|node| Box::pin(node.fault())).collect();
-        let mut fault = futures_util::future::select_all(faults);
-        let ended = async {
-            begun(&nodes).await?;
-            std::future::pending::<Result<(), Termination>>().await
-        };
-        tokio::select! {
-            biased;
-            (termination, ..) = &mut fault => return Err(leave(nodes, termination)),
-            ended = ended => {
-                ended?;
+        let mut begun = Some(begun);
+        let mut fault = loop {
+            let mut fault = select_all(nodes.iter().map(|node| Box::pin(node.fault())).collect::<Vec<_>>());
+            let restarting = async {
+                if let Some(begun) = begun.take() {
+                    begun(&nodes).await?;
+                }
+                let ((), at, _) = select_all(nodes.iter().map(|node| Box::pin(node.restart.asked()))).await;
+                Ok(at)
+            };
+            let at = tokio::select! {
+                biased;
+                (termination, ..) = &mut fault => return Err(leave(nodes, termination)),
+                at = restarting => at?,
+                () = signals.next() => break fault,
+            };
+            let mut starting = Box::pin(nodes.remove(at).start_again());
+            tokio::select! {
+                biased;
+                (termination, ..) = &mut fault => return Err(leave((nodes, starting), termination)),
+                started = &mut starting => nodes.insert(at, started?),
             }
-            () = signals.next() => {}
-        }
-        let mut stop = futures_util::future::join_all(nodes.into_iter().map(Node::stop));
+        };
+        let mut stop = join_all(nodes.into_iter().map(Node::stop));
         tokio::select! {
             biased;
             (termination, ..) = &mut fault => Err(leave(stop, termination)),

@@ -67,16 +67,9 @@ impl Value for Size {
     const KIND: &'static str = "size";
 
     fn parse(text: &str) -> Result<Self, String> {
-        let what = "a whole number of bytes, or one followed by KiB, MiB or GiB, as in 64MiB";
-        let text = text.trim().to_ascii_lowercase();
-        // `64MB` and `64M` are refused, because programs differ on whether they count in thousands.
-        let text = text.strip_suffix('b').unwrap_or(&text);
-        let unit = SIZES.iter().find_map(|(unit, size)| {
-            Some((text.strip_suffix(&unit.trim_end_matches('B').to_ascii_lowercase())?, *size))
-        });
-        let (digits, unit) = unit.unwrap_or((text, 1));
-        let count: usize = number(digits, what)?;
-        count.checked_mul(unit).map(Size).ok_or_else(|| format!("use {what}"))
+        let size =
+            spelling::size(text).and_then(|size| size.try_into().map_err(|_| spelling::Misspelt::Size));
+        size.map(Size).map_err(|right| right.to_string())
     }
 
     fn show(&self) -> String {

@@ -5,7 +5,9 @@ use std::time::Duration;
 use access::CONFIRMED_FOR;
 use proto::admin::v1::MemberTls;
 use store::command::request::Request;
+use store::range::Policy;
 use tokio::runtime::Handle as Runtime;
+use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
 use super::{GRACE, Guard};
@@ -47,12 +49,19 @@ impl Guard {
         }
     }
 
+    /// Takes the policy on the disk, and its later versions.
+    pub(crate) fn follow_policy(&self, applied: watch::Receiver<Policy>) {
+        self.0.applied.get_or_init(|| applied);
+        let started_closed = self.gate().rules.member_tls() == MemberTls::Only;
+        self.update(|standing| standing.started_closed = started_closed);
+    }
+
     /// Follows the store from now on. `requests` must belong to `runtime`.
     pub(crate) fn follow(&self, handle: &Handle, requests: RequestSender, runtime: &Runtime) {
-        let (guard, mut applied) = (self.clone(), self.0.applied.get_or_init(|| handle.policy()).clone());
+        let (guard, mut applied) = (self.clone(), handle.policy());
+        self.follow_policy(applied.clone());
         let roster = self.0.summary.get_or_init(|| handle.summary()).borrow().roster.clone();
-        let started_closed = self.gate().rules.member_tls() == MemberTls::Only;
-        self.update(|standing| (standing.roster, standing.started_closed) = (roster, started_closed));
+        self.update(|standing| standing.roster = roster);
         runtime.spawn(async move {
             while applied.changed().await.is_ok() {
                 guard.update(|_| {});

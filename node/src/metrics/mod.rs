@@ -26,7 +26,7 @@ use tokio::time::timeout;
 use crate::api::{RequestTimes, Watching};
 use crate::guard::Guard;
 use crate::net::Rooms;
-use crate::store_loop::Handle;
+use crate::store_loop::{Handle, now};
 use crate::transport::TransportCounters;
 use page::{Labels, Page};
 use replica::{Sums, Totals};
@@ -153,6 +153,13 @@ impl Collector for Shown {
         for (name, help, value) in events {
             page.counters(name, help, [(Labels::new(), value as f64)])?;
         }
+        let oldest = status.bookmarks.values().map(|bookmark| bookmark.timestamp.millis()).min();
+        let age = oldest.map_or(0, |oldest| now().wall_millis.saturating_sub(oldest));
+        page.gauge(
+            "bookmark_age_seconds",
+            "Age of the oldest bookmark, 0 if there is none",
+            age as f64 / 1e3,
+        )?;
         ranges::write(&mut page, status)?;
         transactions::write(&mut page, &status.counters.transactions)?;
         status.first.as_ref().map_or(Ok(()), |first| replica::write(&mut page, first, self.sums.as_ref()))

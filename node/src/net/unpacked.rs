@@ -2,7 +2,8 @@
 //! hundreds of bytes in memory.
 
 use bytes::Bytes;
-use proto::admin::v1::{FormerTokenIssuer, Grant};
+use proto::admin::v1::{FormerTokenIssuer, Founder, Grant, PlannedRange};
+use proto::backup::v1::Row;
 use proto::peer::v1::NodeAddress;
 use proto::v1::batch_item::Request;
 use proto::v1::{BatchItem, Condition, Operation};
@@ -30,6 +31,11 @@ const BYTES: Shape = Shape { bytes: size_of::<Bytes>(), parts: &[] };
 const ADDRESS: Shape = Shape { bytes: size_of::<NodeAddress>(), parts: &[] };
 const HELLO: Shape = Shape { bytes: 0, parts: &[(8, &ADDRESS)] };
 const FRAME: Shape = Shape { bytes: 0, parts: &[(1, &HELLO), (2, &BYTES), (3, &ADDRESS)] };
+const LOAD: Shape = Shape { bytes: 0, parts: &[(2, &Shape { bytes: size_of::<Row>(), parts: &[] })] };
+const FOUNDER: Shape = Shape { bytes: size_of::<Founder>(), parts: &[] };
+const PLANNED_RANGE: Shape = Shape { bytes: size_of::<PlannedRange>(), parts: &[] };
+const PLAN: Shape = Shape { bytes: 0, parts: &[(3, &FOUNDER), (6, &PLANNED_RANGE)] };
+const BEGIN_FOUNDING: Shape = Shape { bytes: 0, parts: &[(1, &PLAN)] };
 /// A message that is small, or has no repeated fields.
 const PLAIN: Shape = Shape { bytes: 0, parts: &[] };
 
@@ -40,6 +46,8 @@ impl Shape {
             "/kvcluster.v1.Kv/Batch" => &BATCH,
             "/kvcluster.peer.v1.Forward/Batch" => &FORWARDED,
             "/kvcluster.admin.v1.Security/SetPolicy" => &SET_POLICY,
+            "/kvcluster.admin.v1.Founding/Begin" => &BEGIN_FOUNDING,
+            "/kvcluster.admin.v1.Founding/Load" => &LOAD,
             "/kvcluster.v1.Kv/Write" => &WRITE,
             "/kvcluster.peer.v1.Raft/Send" => &FRAME,
             _ => &PLAIN,

@@ -36,6 +36,9 @@ pub struct Termination {
     /// The id of the disk, as 32 hexadecimal digits. Only set if its data is damaged.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub disk: Option<String>,
+    /// The cluster that has replaced that of the node in a recovery.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub superseded_by: Option<String>,
     /// The version of the program.
     pub version: String,
 }
@@ -75,7 +78,15 @@ impl Termination {
         }
         message.truncate(end);
         let (reason, exit_code) = (reason(code).to_owned(), number(code));
-        Self { reason, exit_code, message, node, disk: None, version: env!("CARGO_PKG_VERSION").to_owned() }
+        Self {
+            reason,
+            exit_code,
+            message,
+            node,
+            disk: None,
+            superseded_by: None,
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+        }
     }
 
     /// Creates the termination that a fault of the store requires.
@@ -160,6 +171,23 @@ impl DamageMark {
             // The next start finds the damage again.
             tracing::error!(path = %self.path.display(), %error, "the damage could not be recorded");
         }
+    }
+
+    /// Returns the termination for a fault at the start, after setting the mark if that is needed.
+    pub(crate) fn end(&self, fault: &Fault) -> Termination {
+        let termination = Termination::of(fault, None);
+        self.leave(fault, &termination);
+        termination
+    }
+
+    /// Sets the mark durably, because a recovery has replaced the cluster of the node with `successor`.
+    pub(crate) fn supersede(&self, node: Option<u64>, successor: String) -> std::io::Result<()> {
+        let message = format!(
+            "a recovery took this node for lost, and replaced its cluster with {successor}. This data folder may \
+             have writes that the new cluster lacks: keep it if they are needed, and add an empty node instead"
+        );
+        let termination = Termination::new(ExitCode::LostDisk, message, node);
+        self.write(&Termination { disk: self.disk(), superseded_by: Some(successor), ..termination })
     }
 
     fn write(&self, termination: &Termination) -> std::io::Result<()> {

@@ -225,7 +225,7 @@ pub(super) fn options(pieces: Pieces) -> Result<Options, Cause> {
 }
 
 /// Creates a folder and its parents durably.
-pub(super) fn create_folder(path: &Path) -> io::Result<()> {
+pub(crate) fn create_folder(path: &Path) -> io::Result<()> {
     if path.is_dir() {
         return Ok(());
     }
@@ -236,6 +236,6 @@ pub(super) fn create_folder(path: &Path) -> io::Result<()> {
 }
 
 /// Syncs a folder, so that its entries are durable.
-pub(super) fn sync_folder(path: &Path) -> io::Result<()> {
+pub(crate) fn sync_folder(path: &Path) -> io::Result<()> {
     File::open(path)?.sync_all()
 }

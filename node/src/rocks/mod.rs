@@ -4,6 +4,7 @@
 //! Every failure is permanent: after a failed write, flush or sync, a handle refuses all further changes with the
 //! same error, because nobody knows what is on the disk.
 
+mod copy;
 mod database;
 mod engine;
 mod failure;
@@ -15,6 +16,9 @@ mod space;
 mod tables;
 mod tail;
 
+pub(crate) use copy::{DATABASE_PARTS, link_copy};
+pub(crate) use database::{create_folder, sync_folder};
+pub(crate) use engine::STAGED;
 pub use engine::{EngineSettings, RocksCursor, RocksEngine, RocksView};
 pub use levels::{Gauge, Levels};
 pub use log::{LogSettings, RocksLogReader, RocksLogStore};

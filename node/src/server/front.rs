@@ -97,7 +97,11 @@ fn is_administrative_change(path: &str) -> bool {
     path.strip_prefix("/kvcluster.admin.v1.").is_some_and(|method| {
         !matches!(
             method,
-            "Admin/NodeStatus" | "Ranges/ListRanges" | "Security/GetPolicy" | "Security/GetReport"
+            "Admin/NodeStatus"
+                | "Founding/Survey"
+                | "Ranges/ListRanges"
+                | "Security/GetPolicy"
+                | "Security/GetReport"
         )
     })
 }

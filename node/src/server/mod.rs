@@ -3,6 +3,7 @@
 mod connections;
 mod front;
 mod http;
+mod idle;
 mod local;
 mod node;
 mod services;

@@ -13,17 +13,21 @@ use store::replica::ExitCode;
 use tokio::sync::watch;
 
 use super::http::{self, Shown};
+use super::idle;
 use super::services::{self, Serving};
-use crate::admin::{DamagedAdmin, RangesService, SecurityService, look_for_removal};
+use crate::admin::{
+    FoundingService, RangesService, SecurityService, Stage, look_for_removal, look_for_successor,
+};
 use crate::api::{RequestTimes, Watching};
 use crate::config::{Budget, Config, memory_limit};
 use crate::guard::Guard;
+use crate::halted::Files;
 use crate::health::{Readiness, observe};
 use crate::metrics::{Scrape, Sources};
 use crate::net::{ConnectionLimits, Listener, Rooms, raise_open_files};
-use crate::process::{DamageMark, RuntimeThread, Termination, lock};
+use crate::process::{DamageMark, Restart, RuntimeThread, Termination, lock};
 use crate::rocks::{EngineSettings, LogSettings};
-use crate::store_loop::{self, Handle, InboxLimits, Parts, Running};
+use crate::store_loop::{self, Handle, InboxLimits, Offline, Parts, Running};
 use crate::transport::{AddressBook, Mine, PeerAddresses, Senders, TransportCounters, introduce};
 
 /// The maximum number of threads that serve clients. There is one for each core; more would not help, because a
@@ -51,6 +55,7 @@ pub struct Node {
     addresses: Addresses,
     pub(crate) readiness: watch::Sender<Readiness>,
     pub(crate) state: State,
+    pub(crate) restart: Restart,
     /// Held while the data is open.
     pub(crate) lock: File,
     pub(crate) peers: RuntimeThread,
@@ -71,14 +76,21 @@ pub(crate) enum State {
         /// The addresses of the other nodes.
         book: AddressBook,
     },
-    /// The data is damaged. The node reports that and does nothing else.
-    Damaged,
+    /// The node runs no store: its data are damaged, or it is halted.
+    Idle,
 }
 
 struct Listeners {
     client: Listener,
     peer: Listener,
     http: Listener,
+}
+
+/// Where a running node shows how it is doing.
+struct Reports<'a> {
+    readiness: &'a watch::Sender<Readiness>,
+    scrape: &'a Scrape,
+    restart: &'a Restart,
 }
 
 impl Node {
@@ -118,28 +130,24 @@ impl Node {
         let scrape = Arc::new(Scrape::default());
         let pages = http::serve(listeners.http, Shown { readiness: shown, scrape: Arc::clone(&scrape) });
         peers.runtime().spawn(services::report("http", pages));
-        let mark = DamageMark::of(&config.data_dir);
-        let state = match mark.read() {
-            Some(mut damage) => {
-                damage.message = format!("{}. {}", damage.message, mark.advice());
-                tracing::error!(
-                    reason = damage.reason,
-                    message = damage.message,
-                    "the data are damaged: this node takes no part, replace it"
-                );
-                readiness.send_replace(Readiness::not("damaged", damage.message.clone()));
-                let peer_address = mine(&config, addresses).peer;
-                let serving = services::damaged(listeners.peer, DamagedAdmin { damage, peer_address, guard });
-                peers.runtime().spawn(services::report("peers", serving));
-                State::Damaged
-            }
-            None => {
-                let listeners = (listeners.client, listeners.peer);
-                let book = address_book(&config, addresses).guarded(guard);
-                Self::open(&config, &budget, book, listeners, (&clients, &peers), &readiness, &scrape)?
-            }
+        let (mark, files) = (DamageMark::of(&config.data_dir), Files::of(&config.data_dir));
+        let (book, restart) = (address_book(&config, addresses).guarded(guard), Restart::default());
+        files.finish_opening().map_err(idle::file_error)?;
+        let state = if let Some(damage) = mark.read() {
+            let serving = idle::damaged(&mark, damage, &book, listeners.peer, &readiness);
+            peers.runtime().spawn(services::report("peers", serving));
+            State::Idle
+        } else if files.is_halted().map_err(idle::file_error)? {
+            let (offline, settings) = (offline(&config, &budget), config.store(&budget, budget.reserve()));
+            let serving = idle::halted(offline, settings, book, restart.clone(), listeners.peer, &readiness)?;
+            peers.runtime().spawn(services::report("peers", serving));
+            State::Idle
+        } else {
+            let listeners = (listeners.client, listeners.peer);
+            let reports = Reports { readiness: &readiness, scrape: &scrape, restart: &restart };
+            Self::open(&config, &budget, book, listeners, (&clients, &peers), &reports)?
         };
-        Ok(Self { config, addresses, readiness, state, lock, peers, clients })
+        Ok(Self { config, addresses, readiness, state, restart, lock, peers, clients })
     }
 
     fn open(
@@ -148,23 +156,18 @@ impl Node {
         book: AddressBook,
         listeners: (Listener, Listener),
         runtimes: (&[RuntimeThread], &RuntimeThread),
-        readiness: &watch::Sender<Readiness>,
-        scrape: &Scrape,
+        Reports { readiness, scrape, restart }: &Reports<'_>,
     ) -> Result<State, Termination> {
         let (_, peers) = runtimes;
         let reserve = budget.reserve();
         let transport = Arc::new(TransportCounters::default());
         let mut senders = Senders::new(peers.runtime().clone(), book.clone(), Arc::clone(&transport));
         let start_fetching = senders.fetching();
+        let Offline { data, engine, log } = offline(config, budget);
         let parts = Parts {
-            data: config.data_dir.clone(),
-            engine: EngineSettings {
-                memtable_bytes: budget.data_memtable,
-                cache_bytes: budget.block_cache,
-                table_bytes: budget.table,
-                reserve_bytes: reserve,
-            },
-            log: LogSettings { memtable_bytes: budget.log_memtable, cache_bytes: budget.log_blocks },
+            data,
+            engine,
+            log,
             settings: config.store(budget, reserve),
             snapshot_worker: config.snapshot_worker(budget, reserve),
             threads: config.store_threads,
@@ -178,11 +181,7 @@ impl Node {
             outbound: Box::new(senders),
         };
         let mark = DamageMark::of(&config.data_dir);
-        let (handle, running) = store_loop::start(parts).map_err(|fault| {
-            let termination = Termination::of(&fault, None);
-            mark.leave(&fault, &termination);
-            termination
-        })?;
+        let (handle, running) = store_loop::start(parts).map_err(|fault| mark.end(&fault))?;
         let (requests, replies) = handle.requests();
         peers.runtime().spawn(replies);
         book.guard().follow(&handle, requests.clone(), peers.runtime());
@@ -203,10 +202,18 @@ impl Node {
             guard: book.guard().clone(),
         });
         let election_timeout = config.election_timeout;
-        peers.runtime().spawn(observe(handle.summary(), readiness.clone(), election_timeout));
+        peers.runtime().spawn(observe(handle.summary(), (*readiness).clone(), election_timeout));
         let looks = look_for_removal(handle.clone(), book.clone(), election_timeout);
         peers.runtime().spawn(looks);
+        peers.runtime().spawn(obey_successor(handle.clone(), book.clone(), mark, (*restart).clone()));
+        let founding = FoundingService {
+            stage: Stage::Running(handle.clone()),
+            files: Files::of(&config.data_dir),
+            book: book.clone(),
+            restart: (*restart).clone(),
+        };
         let parts = services::Parts {
+            founding,
             watching,
             handle: handle.clone(),
             book: book.clone(),
@@ -241,7 +248,7 @@ impl Node {
             State::Running { running, handle, book, .. } => {
                 Some((running.fault(), handle.summary(), book.clone()))
             }
-            State::Damaged => None,
+            State::Idle => None,
         };
         let mark = DamageMark::of(&self.config.data_dir);
         async move {
@@ -268,6 +275,31 @@ impl Node {
             }
             termination
         }
+    }
+}
+
+/// Stops taking part for good, once a recovery turns out to have replaced the cluster of this node.
+async fn obey_successor(handle: Handle, book: AddressBook, mark: DamageMark, restart: Restart) {
+    loop {
+        let successor = look_for_successor(handle.clone(), book.clone()).await;
+        let node = handle.summary().borrow().identity.member.map(|(_, node)| node.0);
+        match mark.supersede(node, successor) {
+            Ok(()) => return restart.ask(),
+            Err(error) => tracing::error!(%error, "a recovery has replaced this cluster: stop this node"),
+        }
+    }
+}
+
+fn offline(config: &Config, budget: &Budget) -> Offline {
+    Offline {
+        data: config.data_dir.clone(),
+        engine: EngineSettings {
+            memtable_bytes: budget.data_memtable,
+            cache_bytes: budget.block_cache,
+            table_bytes: budget.table,
+            reserve_bytes: budget.reserve(),
+        },
+        log: LogSettings { memtable_bytes: budget.log_memtable, cache_bytes: budget.log_blocks },
     }
 }
 

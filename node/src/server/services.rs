@@ -8,6 +8,8 @@ use std::time::Duration;
 use futures_util::Stream;
 use futures_util::future::join_all;
 use proto::admin::v1::admin_server::AdminServer;
+use proto::admin::v1::bookmarks_server::BookmarksServer;
+use proto::admin::v1::founding_server::FoundingServer;
 use proto::admin::v1::ranges_server::RangesServer;
 use proto::admin::v1::security_server::SecurityServer;
 use proto::peer::v1::forward_server::ForwardServer;
@@ -25,7 +27,9 @@ use tonic_health::server::HealthReporter;
 
 use super::front::Services;
 use super::{connections, local};
-use crate::admin::{AdminService, Beginning, DamagedAdmin, RangesService, SecurityService};
+use crate::admin::{
+    AdminService, Beginning, BookmarksService, FoundingService, IdleAdmin, RangesService, SecurityService,
+};
 use crate::api::{ApiSettings, ClusterService, Executor, ForwardService, KvService, RequestTimes, Watching};
 use crate::config::{Config, PEER_MESSAGE_BYTES};
 use crate::health::Readiness;
@@ -45,6 +49,9 @@ const PEER_CONNECTION_WINDOW: u32 = 4 * PEER_WINDOW;
 /// The maximum size of an HTTP/2 frame between peers. Each frame costs the sender a system call.
 const PEER_FRAME: u32 = 256 << 10;
 
+/// The limit for the plan of a founding, and for the rows of one call.
+const FOUNDING_MESSAGE_BYTES: usize = 64 << 20;
+
 /// The parts that the services are made of.
 pub struct Parts {
     /// The store.
@@ -55,6 +62,8 @@ pub struct Parts {
     pub security: SecurityService,
     /// Lists and splits ranges.
     pub ranges: RangesService,
+    /// Surveys and halts this node.
+    pub(crate) founding: FoundingService,
     /// Whether this node is ready for traffic.
     pub readiness: watch::Receiver<Readiness>,
     /// Counters of the transport between nodes.
@@ -246,7 +255,13 @@ fn administration(parts: &Parts) -> Routes {
         addresses,
         readiness,
         beginning: Beginning::default(),
+        files: parts.founding.files.clone(),
     }))
+    .add_service(BookmarksServer::new(BookmarksService {
+        requests: parts.ranges.requests.clone(),
+        book: parts.book.clone(),
+    }))
+    .add_service(FoundingServer::new(parts.founding.clone()))
     .add_service(SecurityServer::new(parts.security.clone()))
     .add_service(RangesServer::new(parts.ranges.clone()))
     .add_service(ClusterServer::new(cluster))
@@ -304,18 +319,25 @@ fn server(config: &Config) -> Server {
         .http2_keepalive_timeout(Some(Duration::from_secs(10)))
 }
 
-/// Serves the administration of a node with damaged data.
-pub async fn damaged(peer: Listener, admin: DamagedAdmin) -> io::Result<()> {
-    let (others, request_memory) =
-        (Routes::new(AdminServer::new(admin)), RequestMemory::of_peers(PEER_MESSAGE_BYTES));
+/// Serves the administration of a node that runs no store. A halted one also takes the steps of a founding.
+pub(crate) async fn idle(
+    peer: Listener,
+    admin: IdleAdmin,
+    founding: Option<FoundingService>,
+) -> io::Result<()> {
+    let (mut others, mut most) = (Routes::new(AdminServer::new(admin)), PEER_MESSAGE_BYTES);
+    if let Some(founding) = founding {
+        most = FOUNDING_MESSAGE_BYTES;
+        others = others.add_service(FoundingServer::new(founding).max_decoding_message_size(most));
+    }
+    let server = Server::builder()
+        .tcp_nodelay(true)
+        .initial_stream_window_size(PEER_WINDOW)
+        .initial_connection_window_size(PEER_CONNECTION_WINDOW)
+        .max_frame_size(PEER_FRAME);
+    let services = Services { kv: None, others, request_memory: RequestMemory::of_peers(most) };
     let (_never, drained) = watch::channel(false);
-    connections::serve(
-        Server::builder(),
-        Services { kv: None, others, request_memory },
-        peer.incoming()?,
-        drained,
-    )
-    .await;
+    connections::serve(server, services, peer.incoming()?, drained).await;
     Ok(())
 }
 

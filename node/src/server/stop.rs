@@ -9,9 +9,10 @@ use store::store::{AdminRequest, NodeStatus};
 use store::types::FIRST_RANGE;
 use tokio::time::timeout;
 
-use super::Node;
 use super::node::State;
+use super::{Addresses, Node};
 use crate::admin::most_caught_up;
+use crate::config::Config;
 use crate::health::Readiness;
 use crate::process::Termination;
 use crate::store_loop::Handle;
@@ -19,21 +20,43 @@ use crate::store_loop::Handle;
 /// How long to wait before trying again to hand over leadership.
 const AGAIN: Duration = Duration::from_millis(200);
 
+/// How long a node that starts again waits for the calls of clients. It must not go on serving for long.
+const LAST_ANSWERS: Duration = Duration::from_millis(100);
+
 impl Node {
     /// Stops the node in order and closes its data. Call this on a runtime that does not belong to the node.
     ///
     /// # Errors
     /// The store failed, before or during the shutdown.
     pub async fn stop(self) -> Result<(), Termination> {
-        let id = self.id();
-        tracing::info!(node = id.map(|id| id.0), "kv-node is stopping");
+        tracing::info!(node = self.id().map(|id| id.0), "kv-node is stopping");
         self.readiness.send_replace(Readiness::stopping());
-        let Self { config, state, peers, clients, lock, .. } = self;
-        let State::Running { handle, running, serving, .. } = state else { return Ok(()) };
-        if timeout(config.transfer_timeout, join(hand_over(&handle), resign(&handle))).await.is_err() {
+        if let State::Running { handle, .. } = &self.state
+            && timeout(self.config.transfer_timeout, join(hand_over(handle), resign(handle))).await.is_err()
+        {
             tracing::warn!("leadership was not handed over in time: the other nodes will elect a leader");
         }
-        serving.drain(config.drain_timeout).await;
+        let patience = self.config.drain_timeout;
+        self.close(patience).await
+    }
+
+    /// Closes the node, and starts it again at the same addresses. It is about to leave its cluster, so it hands
+    /// nothing over.
+    pub(crate) async fn start_again(self) -> Result<Self, Termination> {
+        let Addresses { client, peer, http } = self.addresses();
+        let config =
+            Config { client_listen: client, peer_listen: peer, http_listen: http, ..self.config.clone() };
+        self.readiness.send_replace(Readiness::stopping());
+        self.close(LAST_ANSWERS).await?;
+        Self::start(config).await
+    }
+
+    /// Waits at most `patience` for the calls of clients, and then stops the threads.
+    async fn close(self, patience: Duration) -> Result<(), Termination> {
+        let id = self.id();
+        let Self { state, peers, clients, lock, .. } = self;
+        let State::Running { handle, running, serving, .. } = state else { return Ok(()) };
+        serving.drain(patience).await;
         drop(handle);
         let stopped = tokio::task::spawn_blocking(move || {
             // The runtimes go first, so that no new requests reach the store.

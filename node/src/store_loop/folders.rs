@@ -4,14 +4,15 @@
 use std::path::{Path, PathBuf};
 
 use super::fault::Fault;
+use crate::rocks::DATABASE_PARTS;
 
-pub(super) const LOG: &str = "log";
-pub(super) const ENGINE: &str = "engine";
+pub(crate) const LOG: &str = "log";
+pub(crate) const ENGINE: &str = "engine";
 
 /// Returns whether a folder contains no part of a database. Must be called before the database is opened, which
 /// creates one.
 fn is_empty(folder: &Path) -> bool {
-    ["mark", "db"].iter().all(|part| !folder.join(part).exists())
+    DATABASE_PARTS.iter().all(|part| !folder.join(part).exists())
 }
 
 /// Which of the two databases exist in a data folder at startup.

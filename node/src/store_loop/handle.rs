@@ -13,6 +13,7 @@ use thiserror::Error;
 use tokio::sync::{oneshot, watch};
 
 use super::prefetch::Prefetcher;
+use super::surveyor::Surveyor;
 use super::{
     Counters, Inbox, Input, Mailbox, Queue, RequestSender, SnapshotSummary, Summary, Task, distribute,
     folders,
@@ -44,6 +45,7 @@ pub struct Handle {
     pub(crate) background: Arc<Queue<Task>>,
     pub(crate) snapshots: watch::Receiver<SnapshotSummary>,
     pub(crate) databases: Databases,
+    pub(crate) surveyor: Surveyor,
 }
 
 /// Why an administration call failed, or why its result is unknown.

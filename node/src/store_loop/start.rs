@@ -4,12 +4,11 @@ use std::path::PathBuf;
 use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
 
-use raft::DiskId;
 use store::replica::Settings;
-use store::snapshot_worker::{self, SnapshotWorker, finish_open_intents};
+use store::snapshot_worker::{self, SnapshotWorker};
 use store::storage::engine::Engine;
-use store::storage::log_store::{LogReader, LogStore};
-use store::store::{Start, Store};
+use store::storage::log_store::LogStore;
+use store::store::Start;
 use tokio::sync::watch;
 
 use super::background::{Background, SnapshotSummary, free_bytes, free_for_snapshots};
@@ -24,17 +23,18 @@ use super::folders::{self, Folders};
 use super::inbox::{Inbox, InboxLimits};
 use super::load_meter::LoadMeter;
 use super::log_writer::LogWriter;
+use super::offline::{Offline, open_store};
 use super::prefetch::{self, Prefetcher};
 use super::queue::{Owner, Queue};
-use super::released::ReleasedSnapshots;
 use super::run::{Outbound, StoreLoop};
 use super::summary::Publisher;
+use super::surveyor::Surveyor;
 use super::waiting::Waiting;
 use super::watchdog::{Pulse, Watched, watch};
 use super::workers::{self, Sharing};
 use super::{Databases, Handle, clock, plan_runner};
 use crate::config::cpu_limit;
-use crate::rocks::{EngineSettings, LogSettings, RocksEngine, RocksLogStore};
+use crate::rocks::{EngineSettings, LogSettings};
 
 /// The parts that a store is made of.
 pub struct Parts {
@@ -69,14 +69,13 @@ pub(super) struct Shared {
 /// # Errors
 /// The process must exit with [`Fault::exit_code`].
 pub fn start(parts: Parts) -> Result<(Handle, Running), Fault> {
-    let folders = Folders::of(&parts.data);
-    folders.check_log()?;
+    // Nothing is written to a folder that is incomplete.
+    Folders::of(&parts.data).check_log()?;
     let free = free_bytes(&parts.data)?;
     let ballast = Ballast::open(&parts.data, parts.snapshot_worker.reserve_bytes, free)
         .map_err(|error| Fault::NoFreeSpace { detail: error.to_string() })?;
-    let log = RocksLogStore::open(&parts.data.join(folders::LOG), &parts.log)?;
-    folders.check_engine(!log.reader().replicas()?.is_empty())?;
-    let engine = RocksEngine::open(&parts.data.join(folders::ENGINE), &parts.engine)?;
+    let offline = Offline { data: parts.data.clone(), engine: parts.engine.clone(), log: parts.log.clone() };
+    let (log, engine) = offline.open()?;
     let databases: Databases = Arc::new([(folders::LOG, log.gauge()), (folders::ENGINE, engine.gauge())]);
     let has_hard_links = engine.has_hard_links();
     start_on(log, engine, has_hard_links, databases, ballast, parts)
@@ -95,20 +94,9 @@ where
     E: Engine<View: Send> + Send + Sync + 'static,
 {
     let Parts { data, settings, snapshot_worker, inbox, threads, outbound, .. } = parts;
-    let released = ReleasedSnapshots::of(&data);
-    finish_open_intents(&mut log, &engine, settings.supported, &|name| released.read(name))?;
-    released.delete()?;
-    let free_bytes = free_bytes(&data)?;
-    let start = Start {
-        now: clock::now(),
-        disk: DiskId(rand::random()),
-        nonce: rand::random(),
-        seed: rand::random(),
-        free_bytes,
-    };
     let caught_up_entries = settings.raft.caught_up_entries;
-    let boot = start.nonce;
-    let mut store = Store::open(&mut log, engine.clone(), settings, start)?;
+    let (mut store, Start { free_bytes, nonce: boot, .. }) = open_store(&mut log, &engine, &data, settings)?;
+    let surveyor = Surveyor::new(log.reader(), engine.clone());
     // If the node seemed smaller for a moment, its restart would move ranges.
     let mut capacity = Capacity::new();
     store.set_capacity_bytes(capacity.measure(&data)?);
@@ -141,6 +129,7 @@ where
         background: Arc::clone(&tasks),
         snapshots: snapshots.subscribe(),
         databases: Arc::clone(&databases),
+        surveyor: surveyor.clone(),
     };
 
     let cores = cpu_limit();
@@ -186,7 +175,7 @@ where
     let (stopped, stop) = mpsc::channel();
     let (faults, inbox) = (shared.faults.clone(), Arc::clone(&shared.inbox));
 
-    let mut running = Running { shared, prefetcher, threads: Vec::new(), watchdog: None };
+    let mut running = Running { shared, prefetcher, surveyor, threads: Vec::new(), watchdog: None };
     running.spawn("watchdog", move || watch(watched, &stop, &disk, &faults))?;
     running.watchdog = running.threads.pop().map(|thread| (stopped, thread));
     running.spawn("log", move || log_writer.run())?;
@@ -207,6 +196,7 @@ where
 pub struct Running {
     shared: Shared,
     prefetcher: Arc<Prefetcher>,
+    surveyor: Surveyor,
     threads: Vec<JoinHandle<()>>,
     /// Ends when the sender is dropped.
     watchdog: Option<(mpsc::Sender<()>, JoinHandle<()>)>,
@@ -248,6 +238,7 @@ impl Running {
     /// A thread failed, before or during the stop.
     pub fn stop(mut self) -> Result<(), Fault> {
         self.close();
+        self.surveyor.close();
         for thread in std::mem::take(&mut self.threads) {
             // A panic was already reported as a fault.
             let _ = thread.join();

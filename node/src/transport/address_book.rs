@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use raft::{Boot, NodeId};
 use serde::{Deserialize, Serialize};
 use tokio::runtime::Handle;
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 
 use super::lock;
 use crate::guard::Guard;
@@ -104,6 +104,9 @@ struct Inner {
     down: watch::Sender<BTreeSet<NodeId>>,
     /// Why this process must exit in favour of another one with the same disk.
     displaced: watch::Sender<Option<String>>,
+    /// The addresses that have refused a stream, and that nobody has looked at yet.
+    refusing: Mutex<BTreeSet<String>>,
+    refused: Notify,
     file: Option<PathBuf>,
     /// Held while the file is written.
     keeping: Mutex<()>,
@@ -153,6 +156,8 @@ impl AddressBook {
                 changed: watch::Sender::default(),
                 down: watch::Sender::default(),
                 displaced: watch::Sender::default(),
+                refusing: Mutex::default(),
+                refused: Notify::new(),
                 file,
                 keeping: Mutex::default(),
             }),
@@ -282,6 +287,21 @@ impl AddressBook {
         let why = displaced.wait_for(Option::is_some).await.map(|why| why.clone());
         // Cannot fail, because this book holds the sender.
         why.ok().flatten().unwrap_or_default()
+    }
+
+    /// Notes that a peer has refused a stream.
+    pub(super) fn report_refusal(&self, address: &str) {
+        let mut refusing = lock(&self.0.refusing);
+        if refusing.len() < MAX_NODES {
+            refusing.insert(address.to_owned());
+        }
+        self.0.refused.notify_one();
+    }
+
+    /// Waits for refusals, and returns the addresses that they came from. Only one task may call this.
+    pub(crate) async fn refusing(&self) -> BTreeSet<String> {
+        self.0.refused.notified().await;
+        std::mem::take(&mut lock(&self.0.refusing))
     }
 
     /// Notes the IP address from which a node has connected to this one.

@@ -214,6 +214,7 @@ pub(super) fn note_refusal(
     if status.code() == Code::AlreadyExists {
         book.displace(status.message());
     }
+    book.report_refusal(address);
     if let Some(times) = counters.broken.count() {
         let node = header.to.node;
         tracing::info!(%node, address, times, reason = status.message(), "a stream to a peer ended");

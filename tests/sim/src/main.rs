@@ -5,6 +5,7 @@ mod cli;
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
+use sim::disasters::Disasters;
 use sim::groups::Groups;
 use sim::nodes::Nodes;
 use sim::planner::Clusters;
@@ -33,6 +34,9 @@ enum Command {
     /// Simulate clusters under the planner: `run`, `replay` and `canaries`.
     #[command(subcommand, arg_required_else_help = true)]
     Plan(PlanCommand),
+    /// Simulate recoveries from the disks of some nodes: `run`, `replay` and `canaries`.
+    #[command(subcommand, arg_required_else_help = true)]
+    Recovery(RecoveryCommand),
 }
 
 #[derive(Subcommand)]
@@ -55,6 +59,16 @@ enum PlanCommand {
     Canaries(cli::canaries::Arguments),
 }
 
+#[derive(Subcommand)]
+enum RecoveryCommand {
+    /// Run many seeds with recoveries. A failing seed prints the command that replays it.
+    Run(cli::run::Arguments),
+    /// Replay one seed with recoveries and print every event.
+    Replay(cli::replay::Arguments),
+    /// Plant each known bug of a recovery and count the seeds it takes to find it.
+    Canaries(cli::canaries::Arguments),
+}
+
 fn main() -> ExitCode {
     sim::kit::run::catch_panics();
     let passed = match Arguments::parse().command {
@@ -68,6 +82,11 @@ fn main() -> ExitCode {
         Command::Plan(PlanCommand::Run(arguments)) => cli::run::run::<Clusters>(&arguments),
         Command::Plan(PlanCommand::Replay(arguments)) => cli::replay::replay::<Clusters>(&arguments),
         Command::Plan(PlanCommand::Canaries(arguments)) => cli::canaries::canaries::<Clusters>(&arguments),
+        Command::Recovery(RecoveryCommand::Run(arguments)) => cli::run::run::<Disasters>(&arguments),
+        Command::Recovery(RecoveryCommand::Replay(arguments)) => cli::replay::replay::<Disasters>(&arguments),
+        Command::Recovery(RecoveryCommand::Canaries(arguments)) => {
+            cli::canaries::canaries::<Disasters>(&arguments)
+        }
     };
     if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }

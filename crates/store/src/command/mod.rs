@@ -9,6 +9,7 @@
 //!   control      control messages: what nodes tell each other outside of Raft
 //! ```
 
+pub mod bookmark;
 pub mod control;
 pub mod directory;
 pub mod effects;

@@ -223,14 +223,10 @@ impl RangeState {
                 batch.put(local(self.range, Local::GcThreshold), codec::encode_timestamp(self.gc_threshold));
             }
             Body::Hold { id, timestamp, expires, owner } => {
-                let hold = Hold { timestamp, expires, owner };
-                batch.put(local(self.range, Local::Hold(id)), codec::encode_hold(&hold));
-                self.holds.insert(id, hold);
+                self.insert_hold(id, Hold { timestamp, expires, owner }, batch)
             }
-            Body::ReleaseHold { id } => {
-                batch.delete(local(self.range, Local::Hold(id)));
-                self.holds.remove(&id);
-            }
+            Body::ReleaseHold { id } => self.remove_hold(id, batch),
+            Body::Bookmark { bookmark, expires } => self.set_bookmark(timestamp.0, *bookmark, expires, batch),
             Body::SetClusterVersion { version } => self.raise_cluster_version(version, batch)?,
             Body::SetPolicy { content } => {
                 self.policy = Policy { version: timestamp, content };

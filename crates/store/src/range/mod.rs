@@ -11,10 +11,12 @@
 //! and the log alone.
 
 mod apply;
+mod bookmarks;
 mod bounds;
 mod error;
 mod evaluate;
 mod flushed;
+mod founding;
 mod kind;
 mod leases;
 mod merge;
@@ -31,6 +33,7 @@ pub use error::{RangeError, StateError};
 pub(crate) use evaluate::Voted;
 pub use evaluate::{Evaluated, Evaluator, Prescan, Proposal, Tick};
 pub use flushed::{applied_in, flushed_applied};
+pub use founding::{NewCluster, NewRange};
 pub use kind::RangeKind;
 pub(crate) use mvcc::effort::{ReadBudget, effort};
 pub use mvcc::hash::state_hash;

@@ -393,6 +393,15 @@ impl Overlay {
         }
     }
 
+    /// Returns the id of the bookmark with this name after the effects in flight.
+    pub(super) fn bookmark_named(&self, state: &RangeState, name: &[u8]) -> Option<u64> {
+        self.in_flight.iter().fold(state.bookmark_named(name), |found, (_, effects)| match &effects.body {
+            Body::Bookmark { bookmark, .. } if bookmark.name == name => Some(effects.timestamp.0),
+            Body::ReleaseHold { id } => found.filter(|found| found != id),
+            _ => found,
+        })
+    }
+
     /// Returns the holds after the effects in flight.
     pub(super) fn holds(&self, state: &RangeState) -> BTreeMap<u64, Hold> {
         let mut holds = state.holds().clone();
@@ -400,6 +409,9 @@ impl Overlay {
             match effects.body {
                 Body::Hold { id, timestamp, expires, owner } => {
                     holds.insert(id, Hold { timestamp, expires, owner });
+                }
+                Body::Bookmark { ref bookmark, expires } => {
+                    holds.insert(effects.timestamp.0, Hold::of_bookmark(bookmark, expires));
                 }
                 Body::ReleaseHold { id } => {
                     holds.remove(&id);

@@ -124,8 +124,8 @@ impl RangeState {
         Ok(created)
     }
 
-    /// Returns the changes that store the state of a new child, except for its sessions.
-    fn stored(&self) -> Batch {
+    /// Returns the changes that store the state of a new range, except for its sessions.
+    pub(super) fn stored(&self) -> Batch {
         let mut batch = Batch::default();
         self.leases.iter().for_each(|(key, of)| batch.put(lease(self.range, key), codec::encode_lease(*of)));
         let mut put = |what, value| batch.put(local(self.range, what), value);

@@ -121,7 +121,9 @@ impl Replica {
     fn maintain_cluster<L, E: Engine>(&mut self, context: &Context<'_, L, E>) -> Result<(), StoreFault> {
         self.hand_over_if_short(context);
         self.end_sessions(context)?;
-        for id in self.gc.expired_holds(context.now.time, self.state.holds()) {
+        let mut ended = self.gc.expired_holds(context.now.time, self.state.holds());
+        ended.extend(self.bookmarks_without_space(context));
+        for id in ended {
             self.propose_unasked(context, |evaluator, clock| evaluator.release_hold(id, clock))?;
         }
         self.pass_ceiling(context)?;
@@ -129,6 +131,15 @@ impl Replica {
             (self.gc.wanted_threshold(context, self.group.configuration()), self.wanted_version(context));
         self.propose_unasked(context, |evaluator, clock| evaluator.raise_gc_threshold(threshold, clock))?;
         self.propose_unasked(context, |evaluator, clock| evaluator.set_cluster_version(version, clock))
+    }
+
+    /// Returns all bookmarks if a member is short of space. Otherwise backups that fail would fill the disks.
+    fn bookmarks_without_space<L, E>(&self, context: &Context<'_, L, E>) -> Vec<u64> {
+        let window = context.settings.raft.election_timeout;
+        let is_short = context.peers.spare_bytes() == 0
+            || !context.peers.without_space(context.now, self.group.configuration(), window).is_empty();
+        let ends = is_short && !planted(Canary::BookmarksFillDisks);
+        self.state.bookmarks().keys().copied().filter(|_| ends).collect()
     }
 
     /// Returns the next entry that the leader of a user range should propose by itself. The rarest come first.

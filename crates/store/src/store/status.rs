@@ -1,10 +1,13 @@
 //! The status of a node.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use raft::{Boot, RangeId};
 
 use super::{PlacementStatus, RangeCounts, SetBack, Store, Tolerance};
+use crate::command::bookmark::Bookmark;
 use crate::command::layout::Layout;
 use crate::command::transaction::TransactionCounters;
 use crate::range::{Policy, RangeState};
@@ -42,6 +45,10 @@ pub struct NodeStatus {
     pub placement: Option<Arc<PlacementStatus>>,
     /// The failures that the cluster survives, if this node leads it and has judged its current members and layout.
     pub tolerance: Option<Arc<Tolerance>>,
+    /// The bookmarks that this node has applied, by their id.
+    pub bookmarks: BTreeMap<u64, Bookmark>,
+    /// Where the cluster got its first data. Empty if it began without any.
+    pub origin: Bytes,
 }
 
 impl NodeStatus {
@@ -94,6 +101,8 @@ impl<L, E: Engine> Store<L, E> {
             reserve_bytes: self.settings.reserve_bytes,
             counters: NodeCounters { transactions: self.outbox.transactions, ..self.counters },
             tolerance: first_status.as_ref().and_then(|status| self.tolerance(status)),
+            bookmarks: first.map(|of| of.state().bookmarks().clone()).unwrap_or_default(),
+            origin: first.map(|of| of.state().cluster_origin().clone()).unwrap_or_default(),
             first: first_status,
             ranges: self.replicas.counts(),
             layout: knows_ranges.map(|state| Arc::clone(state.layout())),

@@ -22,6 +22,8 @@ impl ClusterVersion {
     pub const WATCH: ClusterVersion = ClusterVersion(7);
     /// Keys can have a TTL.
     pub const LEASES: ClusterVersion = ClusterVersion(8);
+    /// There are bookmarks, and a cluster can have an origin.
+    pub const BACKUPS: ClusterVersion = ClusterVersion(9);
     /// The newest version that this program supports.
-    pub const NEWEST: ClusterVersion = Self::LEASES;
+    pub const NEWEST: ClusterVersion = Self::BACKUPS;
 }

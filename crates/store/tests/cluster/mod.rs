@@ -1,5 +1,6 @@
 //! Tests of whole nodes in one process, with in-memory engines and logs.
 
+mod bookmarks;
 mod catching_up;
 mod changes;
 mod check;

@@ -29,6 +29,9 @@ use super::space::free_bytes;
 pub use settings::EngineSettings;
 pub use view::{RocksCursor, RocksView};
 
+/// The folder of the staging areas, within that of the engine.
+pub(crate) const STAGED: &str = "staged";
+
 /// State machine data on a disk; implements [`Engine`]. All ranges share one column family, so that a flush takes
 /// whole batches, in order.
 #[derive(Clone)]
@@ -78,7 +81,7 @@ impl RocksEngine {
         database: Database,
         has_hard_links: impl FnOnce(&Path) -> bool,
     ) -> Result<Self, Cause> {
-        let (incoming, staged) = (path.join("incoming"), path.join("staged"));
+        let (incoming, staged) = (path.join("incoming"), path.join(STAGED));
         ingest::empty(&incoming)?;
         staging::clean_up(&staged)?;
         let mut unlogged = WriteOptions::default();

@@ -535,6 +535,7 @@ impl World {
             RequestError::Invalid { .. }
             | RequestError::AlreadyAcknowledged { .. }
             | RequestError::NotOwner { .. }
+            | RequestError::BookmarkChanged
             | RequestError::PolicyChanged => {
                 let detail = format!("client {client} receives: {error}");
                 Err(Violation::new("clients are refused for a reason", detail))

@@ -44,7 +44,7 @@ mod holders;
 pub(crate) mod host;
 mod inject;
 pub mod model;
-mod monitor;
+pub(crate) mod monitor;
 mod moves;
 mod observe;
 mod operator;
@@ -85,6 +85,7 @@ const IN_SCENARIOS: &[Canary] = &[
     Canary::TimersSurviveSnapshot,
     Canary::ElectionRenews,
     Canary::ExpiryIgnoresLocks,
+    Canary::BookmarksFillDisks,
 ];
 
 /// Whole nodes on simulated hosts.

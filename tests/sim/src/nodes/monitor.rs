@@ -180,6 +180,12 @@ impl Monitor {
         self.ranges.len() > 1
     }
 
+    /// Returns whether a range has just been split, is being merged, or has a part of a transaction.
+    pub fn is_between_steps(&self) -> bool {
+        self.user_ranges().any(|(_, of)| of.entries.is_empty() || of.state.merging().is_some())
+            || self.range_with_transaction().is_some()
+    }
+
     /// Returns the range that has a key.
     pub fn range_of(&self, key: &[u8]) -> RangeId {
         self.range_at(Place::at(key))

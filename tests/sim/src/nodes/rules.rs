@@ -268,6 +268,7 @@ impl Rules {
                 return broken("a command is in the right kind of range", format!("{:?}", effects.body));
             }
             Body::Tick
+            | Body::Bookmark { .. }
             | Body::KeepAlive(_)
             | Body::Written(_)
             | Body::ConditionFailed(_)

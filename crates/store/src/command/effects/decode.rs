@@ -90,6 +90,9 @@ pub fn decode(bytes: &Bytes) -> Result<Effects, DecodeError> {
         kind::CLOSE_SESSION => Body::CloseSession { session: reader.timestamp()? },
         kind::OPEN_SESSION => Body::OpenSession { owner: None },
         kind::OPEN_OWNED_SESSION => Body::OpenSession { owner: Some(reader.owner()?) },
+        kind::BOOKMARK => {
+            Body::Bookmark { bookmark: Box::new(reader.bookmark()?), expires: reader.timestamp()? }
+        }
         kind::SET_POLICY => Body::SetPolicy { content: reader.sized()? },
         kind::EXPIRE_SESSIONS => Body::ExpireSessions { floor: reader.timestamp()? },
         kind::GC_THRESHOLD => Body::GcThreshold { threshold: reader.timestamp()? },

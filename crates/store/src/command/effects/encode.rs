@@ -71,6 +71,10 @@ fn write(effects: &Effects, out: &mut impl Sink) {
         Body::Pin(is_pinned) => writer.flag(*is_pinned),
         Body::Merge(step) => writer.merge_step(*step),
         Body::OpenSession { owner } => writer.owner(*owner),
+        Body::Bookmark { bookmark, expires } => {
+            writer.bookmark(bookmark);
+            writer.timestamp(*expires);
+        }
         Body::SetPolicy { content } => writer.sized(content),
         Body::Written(written) => writer.written(written),
         Body::ConditionFailed(failed) => writer.condition_failed(failed),
@@ -108,6 +112,7 @@ fn kind_of(body: &Body) -> u8 {
         Body::GcThreshold { .. } => kind::GC_THRESHOLD,
         Body::Hold { owner: None, .. } => kind::HOLD,
         Body::Hold { owner: Some(_), .. } => kind::OWNED_HOLD,
+        Body::Bookmark { .. } => kind::BOOKMARK,
         Body::SetPolicy { .. } => kind::SET_POLICY,
         Body::ReleaseHold { .. } => kind::RELEASE_HOLD,
         Body::SetClusterVersion { .. } => kind::SET_CLUSTER_VERSION,

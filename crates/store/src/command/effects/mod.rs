@@ -82,6 +82,7 @@ mod kind {
     /// [`SPLIT`] with a pinned child.
     pub const PINNED_SPLIT: u8 = 31;
     pub const KEEP_ALIVE: u8 = 32;
+    pub const BOOKMARK: u8 = 33;
     /// Added to a kind if some of its changes have a TTL.
     pub const LEASED: u8 = 0x40;
     /// Added to a kind if an anchor follows the body.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use raft::{Configuration, LogIndex, RangeId};
 
+use crate::command::bookmark::Bookmark;
 use crate::command::directory::Description;
 use crate::command::layout::Layout;
 use crate::command::request::WriteOutcome;
@@ -120,6 +121,13 @@ pub enum Body {
     ForgetCommits(Vec<Timestamp>),
     /// Renews the leases on these keys. It changes nothing but the timers of the replicas.
     KeepAlive(Vec<Bytes>),
+    /// Sets a bookmark, and places its hold. Only in the first range.
+    Bookmark {
+        /// The bookmark.
+        bookmark: Box<Bookmark>,
+        /// As for [`Body::Hold`].
+        expires: Timestamp,
+    },
 }
 
 /// A key that has changed since it was read.
@@ -290,6 +298,7 @@ impl Effects {
         match self.body {
             _ if self.body.has_ttls() => ClusterVersion::LEASES,
             Body::KeepAlive(_) => ClusterVersion::LEASES,
+            Body::Bookmark { .. } => ClusterVersion::BACKUPS,
             Body::Conflict(_)
             | Body::Lock(_)
             | Body::Commit(..)

@@ -126,6 +126,9 @@ pub enum RequestError {
     /// The policy that was to be replaced is not the current one.
     #[error("the policy has changed since it was read")]
     PolicyChanged,
+    /// The bookmark that was to be replaced is not the current one.
+    #[error("the bookmark has changed since it was read")]
+    BookmarkChanged,
     /// Some members would not understand the effects of the request.
     #[error(
         "this request needs cluster version {}, but the cluster is at version {}: upgrade all members first",

@@ -22,6 +22,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use raft::{LogIndex, Time};
 
+use crate::command::bookmark::Bookmark;
 use crate::command::layout::LayoutChange;
 use crate::command::transaction::{Access, Message, Priority, TxnStep};
 use crate::types::{Timestamp, Ttl};
@@ -102,6 +103,13 @@ pub enum Request {
     ReleaseHold {
         /// The hold.
         id: u64,
+    },
+    /// Create or move a bookmark. The reply has the id of its hold, which [`Request::ReleaseHold`] takes.
+    SetBookmark {
+        /// The id of the bookmark with the same name, if there is one.
+        replaces: Option<u64>,
+        /// The new bookmark.
+        bookmark: Box<Bookmark>,
     },
     /// Replace the policy of the cluster.
     SetPolicy {

@@ -4,6 +4,7 @@
 //! order of evaluation is the order of the log, so no locks are held until an entry commits.
 
 mod access;
+mod bookmark;
 mod conditions;
 mod delete_range;
 mod fingerprint;

@@ -150,17 +150,7 @@ impl<E: Engine> Evaluator<'_, E> {
         owner: Option<Owner>,
         clock: &mut impl TimestampSource,
     ) -> Result<Proposal, RangeError> {
-        let oldest = self.overlay.gc_threshold(self.state);
-        if timestamp < oldest {
-            return Err(RequestError::TooOld { timestamp, oldest }.into());
-        }
-        // Effects in flight precede the hold, and a follower may already have returned them. The system range
-        // also issues timestamps that are not in its log.
-        let now = clock.next(self.overlay.timestamp());
-        let latest = if self.state.kind().is_oracle() { now } else { self.overlay.timestamp() };
-        if timestamp > latest {
-            return Err(RequestError::InTheFuture { timestamp, latest }.into());
-        }
+        let now = self.check_held(timestamp, clock)?;
         let limit = usize::try_from(self.limits.hold_millis).unwrap_or(usize::MAX);
         let millis = u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
         within(
@@ -168,17 +158,40 @@ impl<E: Engine> Evaluator<'_, E> {
             usize::try_from(millis).unwrap_or(usize::MAX),
             limit,
         )?;
-        if self.overlay.holds(self.state).len() >= self.limits.holds {
-            let what = "the limit of holds is reached";
-            return Err(RequestError::Busy { what, delay_millis: RETRY_MILLIS }.into());
-        }
-
+        self.check_room_for_hold()?;
         let expires = Timestamp(now.0.saturating_add(Timestamp::from_millis(millis).0));
         self.propose_at(
             now,
             Body::Hold { id: now.0, timestamp, expires, owner: self.recordable(owner) },
             None,
         )
+    }
+
+    /// Checks that the state at `timestamp` can be held. Returns the timestamp for the entry that does so.
+    pub(super) fn check_held(
+        &self,
+        timestamp: Timestamp,
+        clock: &mut impl TimestampSource,
+    ) -> Result<Timestamp, RequestError> {
+        let oldest = self.overlay.gc_threshold(self.state);
+        if timestamp < oldest {
+            return Err(RequestError::TooOld { timestamp, oldest });
+        }
+        // Effects in flight precede the hold, and a follower may already have returned them. The system range
+        // also issues timestamps that are not in its log.
+        let now = clock.next(self.overlay.timestamp());
+        let latest = if self.state.kind().is_oracle() { now } else { self.overlay.timestamp() };
+        if timestamp > latest { Err(RequestError::InTheFuture { timestamp, latest }) } else { Ok(now) }
+    }
+
+    pub(super) fn check_room_for_hold(&self) -> Result<(), RequestError> {
+        if self.overlay.holds(self.state).len() >= self.limits.holds {
+            return Err(RequestError::Busy {
+                what: "the limit of holds is reached",
+                delay_millis: RETRY_MILLIS,
+            });
+        }
+        Ok(())
     }
 
     /// Releases a hold. Returns `None` if it has already ended.

@@ -11,6 +11,7 @@
 //!            | REQUEST request CONFLICT timestamp index version key
 //!            | GIVEN-UP
 //! hold       = timestamp expires [owner]
+//! bookmark   = name timestamp content
 //! lease      = version ttl
 //! locked     = lock [ttls]
 //! policy     = version content
@@ -27,6 +28,7 @@ use bytes::Bytes;
 use raft::{LogIndex, RangeId, Term};
 
 use super::{Applied, Descriptor, Hold, Lease, Merging, Policy, RangeKind, Recorded, Session, SplitOrigin};
+use crate::command::bookmark::Bookmark;
 use crate::command::directory::Description;
 use crate::command::effects::{Ceiling, Fingerprint};
 use crate::command::layout::Layout;
@@ -247,6 +249,22 @@ pub(crate) fn decode_hold(what: Local, value: &Bytes) -> Result<Hold, StateError
     decoded(what, value, |from| {
         Ok(Hold { timestamp: from.timestamp()?, expires: from.timestamp()?, owner: owner(from)? })
     })
+}
+
+pub(crate) fn encode_bookmark(bookmark: &Bookmark) -> Bytes {
+    encoded(128, |out| out.bookmark(bookmark))
+}
+
+pub(crate) fn decode_bookmark(what: Local, value: &Bytes) -> Result<Bookmark, StateError> {
+    decoded(what, value, |from| from.bookmark())
+}
+
+pub(crate) fn encode_cluster_origin(origin: &[u8]) -> Bytes {
+    encoded(10 + origin.len(), |out| out.sized(origin))
+}
+
+pub(crate) fn decode_cluster_origin(value: &Bytes) -> Result<Bytes, StateError> {
+    decoded(Local::ClusterOrigin, value, |from| from.sized())
 }
 
 /// Reads the owner at the end of a value, if there is one. Owners exist since cluster version 3.

@@ -71,6 +71,10 @@ impl RangeState {
             Local::Hold(id) => {
                 self.holds.insert(id, codec::decode_hold(what, value)?);
             }
+            Local::Bookmark(id) => {
+                self.bookmarks.insert(id, codec::decode_bookmark(what, value)?);
+            }
+            Local::ClusterOrigin => self.cluster_origin = codec::decode_cluster_origin(value)?,
             Local::Term(first) => {
                 self.terms.insert(first, codec::decode_term(what, value)?);
             }

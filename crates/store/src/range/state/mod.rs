@@ -12,6 +12,7 @@ use bytes::Bytes;
 use raft::{Configuration, LogIndex, LogPosition, RangeId, SnapshotMeta, Term};
 
 use super::{FIRST_USER_RANGE, RangeKind};
+use crate::command::bookmark::Bookmark;
 use crate::command::directory::Directory;
 use crate::command::effects::{Ceiling, Effects, Fingerprint};
 use crate::command::layout::Layout;
@@ -197,6 +198,8 @@ pub struct RangeState {
     pub(super) directory: Directory,
     pub(super) sessions: BTreeMap<Timestamp, Session>,
     pub(super) holds: BTreeMap<u64, Hold>,
+    pub(super) bookmarks: BTreeMap<u64, Bookmark>,
+    pub(super) cluster_origin: Bytes,
     pub(super) terms: BTreeMap<LogIndex, Term>,
     pub(super) locks: Locks,
     pub(super) commits: BTreeMap<Timestamp, Commit>,
@@ -224,6 +227,8 @@ impl RangeState {
             directory: Directory::default(),
             sessions: BTreeMap::new(),
             holds: BTreeMap::new(),
+            bookmarks: BTreeMap::new(),
+            cluster_origin: Bytes::new(),
             terms: BTreeMap::new(),
             locks: Locks::default(),
             commits: BTreeMap::new(),
@@ -369,6 +374,18 @@ impl RangeState {
     #[must_use]
     pub fn leases(&self) -> &BTreeMap<Bytes, Lease> {
         &self.leases
+    }
+
+    /// Returns the bookmarks, by the id of their hold.
+    #[must_use]
+    pub fn bookmarks(&self) -> &BTreeMap<u64, Bookmark> {
+        &self.bookmarks
+    }
+
+    /// Returns where the cluster got its first data, if this is the first range. Empty if it began without any.
+    #[must_use]
+    pub fn cluster_origin(&self) -> &Bytes {
+        &self.cluster_origin
     }
 
     /// Returns the holds by id. This includes holds whose duration is over until the leader releases them.

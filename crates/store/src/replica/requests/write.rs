@@ -205,6 +205,11 @@ impl Replica {
                     evaluator.hold(timestamp, duration, owner, clock).map(Some)
                 })?
                 .and_then(|proposal| self.propose(context, proposal, Some(Awaits::Hold(token)))),
+            Request::SetBookmark { replaces, bookmark } => self
+                .evaluate(context, |evaluator, clock| {
+                    evaluator.set_bookmark(replaces, *bookmark, clock).map(Some)
+                })?
+                .and_then(|proposal| self.propose(context, proposal, Some(Awaits::Hold(token)))),
             Request::SetPolicy { replaces, content } => self
                 .evaluate(context, |evaluator, clock| {
                     evaluator.set_policy(replaces, content, clock).map(Some)

@@ -20,10 +20,12 @@ const FOLLOWED: u8 = 0x09;
 const LAYOUT: u8 = 0x0a;
 const PINNED: u8 = 0x0b;
 const MERGING: u8 = 0x0c;
+const CLUSTER_ORIGIN: u8 = 0x0d;
 const SESSION: u8 = 0x10;
 const SESSION_WRITE: u8 = 0x11;
 const HOLD: u8 = 0x20;
 const TERM: u8 = 0x21;
+const BOOKMARK: u8 = 0x22;
 const LOCK: u8 = 0x30;
 const COMMIT: u8 = 0x31;
 const DESCRIPTION: u8 = 0x40;
@@ -57,6 +59,8 @@ pub enum Local {
     Pinned,
     /// The merge that the range takes part in.
     Merging,
+    /// Where the cluster got its first data.
+    ClusterOrigin,
     /// A session.
     Session(
         /// Its id: the timestamp at which it was opened.
@@ -78,6 +82,11 @@ pub enum Local {
     Term(
         /// The index of the entry.
         LogIndex,
+    ),
+    /// A bookmark.
+    Bookmark(
+        /// The id of its hold.
+        u64,
     ),
     /// The lock of a transaction.
     Lock(
@@ -118,6 +127,8 @@ impl fmt::Display for Local {
             Local::Layout => f.write_str("the layout"),
             Local::Pinned => f.write_str("the pin of the range"),
             Local::Merging => f.write_str("the merge in progress"),
+            Local::ClusterOrigin => f.write_str("the origin of the cluster"),
+            Local::Bookmark(id) => write!(f, "bookmark {id}"),
             Local::Leases => f.write_str("the table of leases"),
             Local::Description(range) => write!(f, "the description of range {range}"),
             Local::Merged(range) => write!(f, "the end of range {range}"),
@@ -163,6 +174,8 @@ pub fn local(range: RangeId, what: Local) -> Vec<u8> {
         Local::Layout => (LAYOUT, [None; 2]),
         Local::Pinned => (PINNED, [None; 2]),
         Local::Merging => (MERGING, [None; 2]),
+        Local::ClusterOrigin => (CLUSTER_ORIGIN, [None; 2]),
+        Local::Bookmark(id) => (BOOKMARK, [Some(id), None]),
         Local::Leases => (LEASES, [None; 2]),
         Local::Description(of) => (DESCRIPTION, [Some(of.0), None]),
         Local::Merged(of) => (MERGED, [Some(of.0), None]),
@@ -241,6 +254,8 @@ pub fn decode_local(engine_key: &[u8]) -> Result<(RangeId, Local), DecodeError> 
         LAYOUT => Local::Layout,
         PINNED => Local::Pinned,
         MERGING => Local::Merging,
+        CLUSTER_ORIGIN => Local::ClusterOrigin,
+        BOOKMARK => Local::Bookmark(number(&mut rest)?),
         LEASES => Local::Leases,
         DESCRIPTION => Local::Description(RangeId(number(&mut rest)?)),
         MERGED => Local::Merged(RangeId(number(&mut rest)?)),

@@ -1,47 +1,39 @@
-//! The administration of a node with a damaged disk, which only reports the damage.
+//! The administration of a node that runs no store, because it is damaged or halted. It only reports its status.
 
 use proto::admin::v1 as pb;
 use proto::admin::v1::admin_server::Admin;
-use store::replica::ExitCode;
+use tokio::sync::watch;
 use tonic::{Request, Response, Status};
 
-use super::{errors, status};
+use super::errors;
 use crate::guard::Guard;
-use crate::process::{Termination, exit_number};
 
-/// Answers calls on a node that did not open its data.
+/// Answers calls on a node that runs no store.
 #[derive(Clone, Debug)]
-pub struct DamagedAdmin {
-    /// Why the node takes no part in the cluster.
-    pub damage: Termination,
-    /// The address that the node advertises to its peers.
-    pub peer_address: String,
-    /// The certificates of the node.
-    pub guard: Guard,
+pub(crate) struct IdleAdmin {
+    /// The part of the status that does not change.
+    pub(crate) status: pb::NodeStatusResponse,
+    /// Why all other calls are refused.
+    pub(crate) refusal: String,
+    /// The id of the cluster in the plan of a halted node.
+    pub(crate) founds: watch::Receiver<String>,
+    pub(crate) guard: Guard,
 }
 
-impl DamagedAdmin {
+impl IdleAdmin {
     fn refuse<T>(&self) -> Result<Response<T>, Status> {
-        let Termination { reason, message, .. } = &self.damage;
-        Err(errors::impossible(format!("this node takes no part ({reason}: {message}): replace it")))
+        Err(errors::impossible(&self.refusal))
     }
 }
 
 #[tonic::async_trait]
-impl Admin for DamagedAdmin {
+impl Admin for IdleAdmin {
     async fn node_status(
         &self,
         _: Request<pb::NodeStatusRequest>,
     ) -> Result<Response<pb::NodeStatusResponse>, Status> {
-        let lost = self.damage.exit_code == exit_number(ExitCode::LostDisk);
-        let state = if lost { pb::NodeState::LostDisk } else { pb::NodeState::Corruption };
-        let peer_address = self.peer_address.clone();
-        let security = Some(self.guard.status(&self.guard.gate()));
-        Ok(Response::new(pb::NodeStatusResponse {
-            peer_address,
-            security,
-            ..status::damaged(&self.damage, state)
-        }))
+        let (founds, security) = (self.founds.borrow().clone(), Some(self.guard.status(&self.guard.gate())));
+        Ok(Response::new(pb::NodeStatusResponse { founds, security, ..self.status.clone() }))
     }
 
     async fn bootstrap(

@@ -1,0 +1,75 @@
+//! The options that say how to reach a place, and the errors of backups.
+
+use std::path::PathBuf;
+
+use backup::storage::{Access, KeyRing, Storage};
+use backup::{Catalog, Error};
+use clap::{Args as ClapArgs, ValueHint};
+
+use crate::failure::Failure;
+use crate::output::tell;
+use crate::values;
+
+pub const HELP: &str = "\
+A place is s3://BUCKET/PATH, gs://BUCKET/PATH, az://CONTAINER/PATH, or a folder. Credentials come from variables:
+  S3      AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION, and AWS_ENDPOINT_URL for other servers
+  GCS     GOOGLE_SERVICE_ACCOUNT_KEY or GOOGLE_APPLICATION_CREDENTIALS
+  Azure   AZURE_STORAGE_ACCOUNT_NAME, and AZURE_STORAGE_ACCOUNT_KEY or AZURE_STORAGE_SAS_KEY";
+
+#[derive(ClapArgs, Debug)]
+pub struct PlaceArgs {
+    /// File with the keys of an encrypted backup, one on each line. The first one encrypts
+    #[arg(long = "key-file", value_name = "FILE", global = true, value_parser = values::path(), value_hint = ValueHint::FilePath)]
+    keys: Option<PathBuf>,
+    /// Use the credentials of this machine or pod for the bucket
+    #[arg(long, global = true)]
+    machine_credentials: bool,
+}
+
+impl PlaceArgs {
+    /// Opens a place. If `creates`, a folder need not exist yet.
+    pub fn open(&self, place: &str, creates: bool) -> Result<Storage, Failure> {
+        let read =
+            |file: &PathBuf| std::fs::read(file).map_err(|error| Failure::local(file.display(), error));
+        let keys =
+            self.keys.as_ref().map(|file| Ok::<_, Failure>(KeyRing::parse(&read(file)?)?)).transpose()?;
+        let variables = std::env::vars_os()
+            .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
+        let access =
+            Access { variables: variables.collect(), machine_credentials: self.machine_credentials, creates };
+        Ok(Storage::open(place, &access, keys.unwrap_or_default())?)
+    }
+}
+
+/// Names the manifests that cannot be used.
+pub fn warn_of_unreadable(catalog: &Catalog) {
+    if let Some((_, why)) = catalog.unreadable.first() {
+        tell(format!(
+            "warning: layers that cannot be read are left out ({}). The first: {why}",
+            catalog.unreadable.len()
+        ));
+    }
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Self {
+        match error {
+            Error::Cluster(cause) => {
+                cause.downcast().map_or_else(|other| Failure::Unavailable(other.to_string()), |own| *own)
+            }
+            Error::Setting(_) | Error::NoChoice(_) | Error::Occupied(_) => Failure::Usage(error.to_string()),
+            Error::Storage { .. } | Error::Object { .. } | Error::Unreadable(_) => {
+                Failure::Local(error.to_string())
+            }
+            Error::TooOld | Error::Contended(_) => Failure::Unhealthy(error.to_string()),
+        }
+    }
+}
+
+/// Passes the failure of a call to the cluster through the library.
+pub fn of_cluster(failure: impl Into<Failure>) -> Error {
+    match failure.into() {
+        Failure::Call(client::Error::TooOld { .. }) => Error::TooOld,
+        failure => Error::Cluster(Box::new(failure)),
+    }
+}

@@ -1,0 +1,144 @@
+//! Proves a backup. The base before the newest, with the changes in between, is restored into a scratch node. Its keys
+//! must be those of the newest base, which were read in another way. So even a change that was missed shows.
+
+use std::num::NonZeroU64;
+use std::path::PathBuf;
+
+use backup::storage::Storage;
+use backup::{At, Chain, Choice, Piece, Time};
+use clap::{Args as ClapArgs, ValueHint};
+use client::{Client, Scan};
+use founding::{Digest, Keys};
+use indicatif::ProgressBar;
+use proto::admin::v1::KeySpan;
+use proto::backup::v1::{Manifest, Span, Verification};
+
+use super::place::PlaceArgs;
+use super::scratch::Scratch;
+use super::{Stored, list};
+use crate::bytes::quoted;
+use crate::channel::Dialer;
+use crate::failure::Failure;
+use crate::output::{Object, progress};
+use crate::restore::nodes::restore_trial;
+use crate::signals::Signals;
+use crate::transfer::DEADLINE;
+use crate::{values, wall_time};
+
+#[derive(ClapArgs, Debug)]
+pub struct Verify {
+    #[command(flatten)]
+    stored: Stored,
+    /// The folder for the data of the scratch node, which are not encrypted; by default that for temporary files
+    #[arg(long, value_name = "FOLDER", value_parser = values::path(), value_hint = ValueHint::DirPath)]
+    scratch: Option<PathBuf>,
+    /// Restore about so much of the base at a time
+    #[arg(long, value_name = "SIZE", value_parser = values::size, default_value = "4GiB")]
+    scratch_bytes: NonZeroU64,
+}
+
+/// Divides the spans of a base into runs of about `bytes`. Returns the keys and the digest of each.
+fn runs(base: &Manifest, bytes: u64) -> Vec<(KeySpan, Digest)> {
+    let (mut runs, mut size) = (Vec::<(KeySpan, Digest)>::new(), bytes);
+    for span @ Span { files, digest, .. } in &base.spans {
+        if size >= bytes {
+            runs.push((span.keys(), Digest::default()));
+            size = 0;
+        }
+        size += files.iter().map(|file| file.row_bytes).sum::<u64>();
+        if let Some((keys, sum)) = runs.last_mut() {
+            keys.end = span.end.clone();
+            *sum += Digest::from_bytes(digest).unwrap_or_default();
+        }
+    }
+    runs
+}
+
+/// Reads files, and returns the digest of their rows without a TTL.
+async fn read(storage: &Storage, pieces: &[Piece<'_>], progress: &ProgressBar) -> Result<Digest, Failure> {
+    let mut digest = Digest::default();
+    for piece in pieces {
+        for rows in storage.read(piece).await? {
+            rows?.iter().filter(|row| row.ttl_millis == 0).for_each(|row| digest += Digest::of_row(row));
+        }
+        progress.inc(piece.file.row_bytes);
+    }
+    Ok(digest)
+}
+
+impl Verify {
+    pub async fn run(&self, access: &PlaceArgs) -> Result<(Object, String), Failure> {
+        let (storage, mut signals) = (access.open(&self.stored.place, false)?, Signals::catch()?);
+        let progress = progress("{spinner} {bytes} checked, {bytes_per_sec}, {elapsed}");
+        let verified = tokio::select! {
+            verified = self.verify(&storage, &progress) => verified,
+            _ = signals.next() => Err(Failure::Local("the verification was interrupted".to_owned())),
+        };
+        progress.finish_and_clear();
+        verified
+    }
+
+    async fn verify(&self, storage: &Storage, progress: &ProgressBar) -> Result<(Object, String), Failure> {
+        let catalog = storage.catalog(None).await?;
+        let (branch, latest) =
+            catalog.choose(&Choice { at: At::Latest, cluster: self.stored.cluster.clone(), layer: None })?;
+        let base = latest.base;
+        let alone = Chain::of(base);
+        let earlier = branch.bases.iter().rfind(|of| of.layer.manifest.timestamp < base.timestamp);
+        let other_path = earlier.and_then(|earlier| branch.chain_from(*earlier, base.timestamp));
+        for (keys, expected) in runs(base, self.scratch_bytes.get()) {
+            let differs = |what: &str| {
+                let (start, end) = (quoted(&keys.start, false), quoted(&keys.end, false));
+                Failure::Local(format!(
+                    "{what} differ from base {} between the keys {start} and {end}: take a new base",
+                    base.layer
+                ))
+            };
+            if read(storage, &alone.pieces(&keys), progress).await? != expected {
+                return Err(differs("the files"));
+            }
+            if self.restore(storage, other_path.as_ref().unwrap_or(&alone), &keys, progress).await?
+                != expected
+            {
+                return Err(differs("the restored keys"));
+            }
+        }
+        let later: Vec<_> =
+            latest.pieces(&KeySpan::default()).into_iter().filter(|of| of.layer.after.is_some()).collect();
+        read(storage, &later, progress).await?;
+
+        let verification = Verification { wall_millis: wall_time().0, along_two_paths: other_path.is_some() };
+        storage.store_verification(base, &verification).await?;
+        let how = match other_path {
+            Some(_) => "the base before it and the changes in between give the same keys",
+            None => "it restores to its digest. There is no earlier base to compare it with",
+        };
+        let (summary, _) = list::restorable(&storage.catalog(Some(&base.cluster_id)).await?, None);
+        let object =
+            summary.with("layer", base.layer.as_str()).with("along_two_paths", verification.along_two_paths);
+        Ok((object, format!("base {} of {} is verified: {how}", base.layer, Time(base.wall_millis))))
+    }
+
+    /// Restores some keys into a new scratch node, and returns the digest of a scan.
+    async fn restore(
+        &self,
+        storage: &Storage,
+        chain: &Chain<'_>,
+        keys: &KeySpan,
+        progress: &ProgressBar,
+    ) -> Result<Digest, Failure> {
+        let mut node = Scratch::start(&self.scratch.clone().unwrap_or_else(std::env::temp_dir))?;
+        let scanned = async {
+            restore_trial(&node.admin, &Dialer::plain(), storage, chain, keys, progress).await?;
+            let client = Client::connect([&node.client]).await?.with_deadline(DEADLINE);
+            let (mut pages, mut digest) = (client.pages(Scan::all()), Digest::default());
+            while let Some(page) = pages.next().await? {
+                page.rows
+                    .iter()
+                    .for_each(|row| digest += Digest::of(&row.key, row.version, Some(&row.value)));
+            }
+            Ok(digest)
+        };
+        scanned.await.map_err(|failure| node.explain(failure))
+    }
+}

@@ -1,0 +1,97 @@
+//! One node of a founding. It closes its ports for a moment whenever it is halted, opened or released.
+
+use std::time::Duration;
+
+use proto::admin::v1::admin_error_detail::Kind;
+use proto::admin::v1::founding_client::FoundingClient;
+use proto::admin::v1::{HaltRequest, NodeStatusResponse, ReleaseRequest, SurveyRequest, SurveyResponse};
+use tonic::{Code, Response, Status};
+
+use crate::admin::call::{Node, detail, patiently, reach, refusal};
+use crate::channel::{Channel, Dialer};
+use crate::failure::Failure;
+
+/// How long a node may take to start again, at least.
+const RESTART: Duration = Duration::from_secs(60);
+/// The limit for a survey, and for the changes of doubtful transactions.
+const MESSAGE_BYTES: usize = 1 << 30;
+
+pub struct Founder {
+    pub endpoint: String,
+    /// Its status when it was last asked.
+    pub status: NodeStatusResponse,
+    pub(super) patience: Duration,
+    admin: Node,
+    founding: FoundingClient<Channel>,
+}
+
+impl Founder {
+    pub async fn reach(endpoint: &str, dialer: &Dialer) -> Result<Self, Failure> {
+        let (admin, status) = reach(endpoint, dialer).await?;
+        let founding =
+            FoundingClient::new(dialer.unhurried(endpoint)?).max_decoding_message_size(MESSAGE_BYTES);
+        Ok(Self {
+            endpoint: endpoint.to_owned(),
+            status,
+            patience: dialer.timeout.max(RESTART),
+            admin,
+            founding,
+        })
+    }
+
+    pub(super) async fn refresh(&mut self) -> Result<(), Failure> {
+        self.status = self.admin.status().await?;
+        Ok(())
+    }
+
+    /// Repeats a call while the node does not answer.
+    pub async fn call<T>(
+        &self,
+        call: impl AsyncFn(FoundingClient<Channel>) -> Result<Response<T>, Status>,
+    ) -> Result<T, Failure> {
+        let endpoint = &self.endpoint;
+        let failed = |status: Status| match (detail(&status).and_then(|detail| detail.kind), status.code()) {
+            (Some(Kind::NotNow(_)), _) | (None, Code::Internal) => {
+                Failure::Unavailable(format!("{endpoint}: {}", status.message()))
+            }
+            (None, Code::Unimplemented) => {
+                Failure::Refused(format!("{endpoint} runs an older version: upgrade it first"))
+            }
+            _ => match refusal(status) {
+                Failure::Unavailable(why) => Failure::Unavailable(format!("{endpoint}: {why}")),
+                Failure::Refused(why) => Failure::Refused(format!("{endpoint}: {why}")),
+                other => other,
+            },
+        };
+        patiently(self.patience, async || {
+            call(self.founding.clone()).await.map(Response::into_inner).map_err(failed)
+        })
+        .await
+    }
+
+    pub async fn survey(&self) -> Result<SurveyResponse, Failure> {
+        self.call(async |mut node| node.survey(SurveyRequest {}).await).await
+    }
+
+    pub async fn halt(&mut self) -> Result<(), Failure> {
+        let request =
+            HaltRequest { disk_id: self.status.disk_id.clone(), cluster_id: self.status.cluster_id.clone() };
+        self.call(async |mut node| node.halt(request.clone()).await).await?;
+        self.wait_until_halted(true).await
+    }
+
+    pub async fn release(&mut self) -> Result<(), Failure> {
+        let request = ReleaseRequest { cluster_id: self.status.founds.clone() };
+        self.call(async |mut node| node.release(request.clone()).await).await?;
+        self.wait_until_halted(false).await
+    }
+
+    async fn wait_until_halted(&mut self, is_wanted: bool) -> Result<(), Failure> {
+        patiently(self.patience, async || {
+            self.refresh().await?;
+            let why = || format!("{} has not started again: {}", self.endpoint, self.status.not_ready_reason);
+            if self.is_halted() == is_wanted { Ok(()) } else { Err(Failure::Unavailable(why())) }
+        })
+        .await
+    }
+}

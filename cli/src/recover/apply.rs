@@ -1,0 +1,120 @@
+//! Carries out a recovery.
+
+use clap::Args as ClapArgs;
+use founding::plan::is_recovery;
+use founding::recovery::{Assessment, Condition};
+use futures_util::future::try_join_all;
+use proto::admin::v1::{FoundingPlan, PrepareRequest};
+
+use super::report;
+use super::survivors::Survivors;
+use crate::admin::bootstrap::peer_address;
+use crate::channel::Dialer;
+use crate::failure::Failure;
+use crate::founders::{Founder, Founders, beginning, left_halted, stored_plan};
+use crate::output::{Format, Object, ids};
+
+#[derive(ClapArgs, Debug)]
+pub struct Apply {
+    /// The hash that `kvctl recover plan` has printed
+    #[arg(value_parser = |hash: &str| Ok::<_, String>(hash.trim().to_lowercase()))]
+    hash: String,
+    /// Go on although some keys have no copy left. They are gone afterwards
+    #[arg(long)]
+    accept_empty: bool,
+    /// Open the clock above this timestamp, such as the highest fencing token that other systems have seen
+    #[arg(long, value_name = "TIMESTAMP")]
+    clock_above: Option<u64>,
+}
+
+impl Apply {
+    pub async fn run(
+        &self,
+        endpoints: &[String],
+        dialer: &Dialer,
+        format: Format,
+    ) -> Result<(Object, String), Failure> {
+        let mut survivors = Survivors::find(endpoints, dialer).await?;
+        let is_meant = |origin: &proto::admin::v1::Origin| origin.assessment == self.hash;
+        let is_done = |node: &Founder| !node.is_halted() && node.status.origin.as_ref().is_some_and(is_meant);
+        let mut founders = match stored_plan(&mut survivors.nodes).await? {
+            Some(plan) if is_recovery(&plan) && plan.origin.as_ref().is_some_and(is_meant) => {
+                let founders = Founders::of(plan, survivors.nodes, dialer).await?;
+                founders.check_resumable().map(|()| founders)?
+            }
+            Some(_) => {
+                let advice = "complete it, or undo it with `kvctl recover cancel`";
+                return Err(Failure::Refused(format!(
+                    "these nodes are halted for another recovery or a restore: {advice}"
+                )));
+            }
+            None if survivors.nodes.iter().all(is_done) => {
+                let members: Vec<_> = survivors.nodes.iter().map(|node| node.status.node).collect();
+                return Ok(result(&survivors.nodes[0].status.cluster_id, &members, "was already recovered"));
+            }
+            None => Founders::of(self.halt(&mut survivors).await?, survivors.nodes, dialer).await?,
+        };
+        if !founders.is_opening() {
+            founders.begin().await.map_err(left_halted)?;
+            let request =
+                PrepareRequest { cluster_id: founders.plan.cluster_id.clone(), ..PrepareRequest::default() };
+            let prepared = founders
+                .nodes
+                .iter()
+                .map(|node| node.call(async |mut node| node.prepare(request.clone()).await));
+            let prepared = try_join_all(prepared).await.map_err(left_halted)?;
+            // Before the opening, so that a command which is interrupted prints them again.
+            report::discarded(prepared.into_iter().flat_map(|of| of.discarded), format)
+                .map_err(left_halted)?;
+        }
+        founders.open().await.map_err(left_halted)?;
+        let members: Vec<_> = founders.plan.founders.iter().map(|founder| founder.node).collect();
+        Ok(result(&founders.plan.cluster_id, &members, "was recovered"))
+    }
+
+    /// Halts the survivors, and plans from what their disks hold then. Releases them if that is less than was shown.
+    async fn halt(&self, survivors: &mut Survivors) -> Result<FoundingPlan, Failure> {
+        let shown = survivors.assess().await?;
+        self.check(&shown)?;
+        self.plan(&shown, survivors)?;
+        try_join_all(survivors.nodes.iter_mut().map(Founder::halt)).await.map_err(left_halted)?;
+        let assessment = survivors.assess().await.map_err(left_halted)?;
+        if assessment.is_worse_than(&shown) {
+            try_join_all(survivors.nodes.iter_mut().map(Founder::release)).await.map_err(left_halted)?;
+            let why = "more would be lost than the plan has shown, so the nodes were released: plan again";
+            return Err(Failure::Refused(why.to_owned()));
+        }
+        self.plan(&assessment, survivors).map_err(left_halted)
+    }
+
+    fn check(&self, assessment: &Assessment) -> Result<(), Failure> {
+        let why = if !assessment.is_needed() {
+            report::UNNEEDED
+        } else if assessment.hash() != self.hash {
+            "that is not the hash of the present plan: other nodes answer, or other keys are affected. Run `kvctl recover plan` again"
+        } else if !self.accept_empty && assessment.damaged().any(|span| span.condition == Condition::Lost) {
+            "some keys have no copy left: restore a backup, or give them up with --accept-empty"
+        } else {
+            return Ok(());
+        };
+        Err(Failure::Refused(why.to_owned()))
+    }
+
+    fn plan(&self, assessment: &Assessment, survivors: &Survivors) -> Result<FoundingPlan, Failure> {
+        let plan = assessment.plan(&beginning(self.clock_above), &self.hash);
+        let mut plan = plan.map_err(|error| Failure::Usage(error.to_string()))?;
+        for (founder, node) in plan.founders.iter_mut().zip(&survivors.nodes) {
+            founder.peer_address = peer_address(&node.endpoint, &node.status);
+        }
+        Ok(plan)
+    }
+}
+
+fn result(cluster_id: &str, members: &[u64], what: &str) -> (Object, String) {
+    let text = format!(
+        "cluster {cluster_id} {what}, members: {}\nRestart its clients, add nodes with `kvctl admin add`, and take a \
+         backup. Once you have checked the data, run `kvctl recover finish`",
+        ids(members)
+    );
+    (Object::default().with("cluster_id", cluster_id).with("members", members), text)
+}

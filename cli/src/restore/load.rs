@@ -1,0 +1,90 @@
+//! Streams the rows of a backup to the nodes that get their ranges, and has each node prove that it holds them.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+
+use backup::Piece;
+use backup::storage::Storage;
+use founding::{Digest, plan};
+use futures_util::future::try_join_all;
+use futures_util::{StreamExt, TryStreamExt, stream};
+use indicatif::ProgressBar;
+use proto::admin::v1::{LoadRequest, PrepareRequest};
+use proto::backup::v1::Row;
+use tonic::{Code, Response};
+
+use crate::failure::Failure;
+use crate::founders::{Founder, Founders};
+use crate::output::tell;
+
+/// How many files are loaded at once.
+const AT_ONCE: usize = 3;
+/// How often all rows are sent, if nodes keep losing some.
+const ATTEMPTS: usize = 3;
+
+/// Loads and prepares all nodes.
+pub async fn load(
+    founders: &Founders,
+    storage: &Storage,
+    pieces: &[Piece<'_>],
+    progress: &ProgressBar,
+) -> Result<(), Failure> {
+    let (cluster_id, start) = (&founders.plan.cluster_id, progress.position());
+    for _ in 0..ATTEMPTS {
+        let digests = RefCell::new(BTreeMap::new());
+        progress.set_position(start);
+        let files = stream::iter(pieces).map(async |piece| {
+            for rows in storage.read(piece).await?.without_leases() {
+                let shares = divide(founders, rows?, &mut digests.borrow_mut());
+                try_join_all(shares.into_iter().map(|(node, rows)| send(node, cluster_id, rows))).await?;
+            }
+            progress.inc(piece.file.row_bytes);
+            Ok::<_, Failure>(())
+        });
+        files.buffer_unordered(AT_ONCE).try_collect::<()>().await?;
+        let digests = digests.into_inner();
+        let nodes = founders.nodes.iter().zip(&founders.plan.founders);
+        let prepared = nodes
+            .map(|(node, of)| prepare(node, cluster_id, digests.get(&of.node).copied().unwrap_or_default()));
+        if try_join_all(prepared).await?.into_iter().all(|has_all| has_all) {
+            return Ok(());
+        }
+        tell("a node lacks some of its rows, as after a restart: loading them again");
+    }
+    Err(Failure::Local(
+        "a node keeps holding other rows than were sent to it: check its disk and its log".to_owned(),
+    ))
+}
+
+/// Returns the rows for each node that gets any, and adds them to its digest.
+fn divide<'a>(
+    founders: &'a Founders,
+    rows: Vec<Row>,
+    digests: &mut BTreeMap<u64, Digest>,
+) -> Vec<(&'a Founder, Vec<Row>)> {
+    let mut shares = BTreeMap::<u64, Vec<Row>>::new();
+    for row in rows {
+        let digest = Digest::of_row(&row);
+        for node in plan::voters_at(&founders.plan, &row.key) {
+            *digests.entry(*node).or_default() += digest;
+            shares.entry(*node).or_default().push(row.clone());
+        }
+    }
+    let nodes = founders.nodes.iter().zip(&founders.plan.founders);
+    nodes.filter_map(|(node, of)| Some((node, shares.remove(&of.node)?))).collect()
+}
+
+async fn send(node: &Founder, cluster_id: &str, rows: Vec<Row>) -> Result<(), Failure> {
+    let request = LoadRequest { cluster_id: cluster_id.to_owned(), rows };
+    node.call(async |mut node| node.load(request.clone()).await).await.map(drop)
+}
+
+/// Returns whether the node has exactly the rows with this digest. Only then is it prepared.
+async fn prepare(node: &Founder, cluster_id: &str, digest: Digest) -> Result<bool, Failure> {
+    let request = PrepareRequest { cluster_id: cluster_id.to_owned(), digest: digest.to_bytes() };
+    node.call(async |mut node| match node.prepare(request.clone()).await {
+        Err(status) if status.code() == Code::DataLoss => Ok(Response::new(false)),
+        prepared => prepared.map(|_| Response::new(true)),
+    })
+    .await
+}

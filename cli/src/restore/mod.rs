@@ -1,0 +1,102 @@
+//! Restores a backup: into empty nodes, or one prefix into a cluster that runs.
+
+mod load;
+pub mod nodes;
+mod prefix;
+
+use std::process::ExitCode;
+
+use backup::storage::Storage;
+use backup::{At, Catalog, Chain, Choice, Time};
+use clap::Args as ClapArgs;
+
+use crate::admin::Endpoints;
+use crate::args::Connection;
+use crate::backup::place::{self, PlaceArgs, warn_of_unreadable};
+use crate::failure::Failure;
+use crate::output::{Format, Summary};
+use crate::values;
+
+const EXAMPLES: &str = "\
+Start the nodes with empty data folders, and run this in place of `kvctl admin bootstrap`. It is safe to repeat.
+
+  kvctl restore s3://bucket/kv --admin-endpoint n1:7401,n2:7401,n3:7401
+  kvctl restore s3://bucket/kv --at 2026-03-01T09:30:00Z --admin-endpoint n1:7401
+  kvctl restore s3://bucket/kv --prefix user/ --as old-user/     into the cluster at --endpoints";
+
+#[derive(ClapArgs, Debug)]
+#[command(after_help = format!("{EXAMPLES}\n\n{}", place::HELP))]
+pub struct RestoreArgs {
+    /// The bucket or the folder with the backup
+    place: String,
+    /// The state to restore: latest, a time such as 2026-03-01T09:30:00Z, or a timestamp
+    #[arg(long, value_name = "TIME", value_parser = values::moment, default_value = "latest")]
+    at: At,
+    /// The name or the id of the cluster, if the place has the backups of several
+    #[arg(long, value_parser = values::name)]
+    cluster: Option<String>,
+    /// Take only this layer and those that lead to it
+    #[arg(long, value_name = "ID", value_parser = values::id)]
+    layer: Option<String>,
+    /// Leave out a layer that is damaged. In place of a base, the one before it and its changes are used
+    #[arg(long, value_name = "ID", value_parser = values::id)]
+    without: Vec<String>,
+    /// Restore the policy too, with its grants and administrators
+    #[arg(long)]
+    with_policy: bool,
+    /// Open the clock above this timestamp, such as the highest fencing token that other systems have seen
+    #[arg(long, value_name = "TIMESTAMP")]
+    clock_above: Option<u64>,
+    /// The node ids, in the order of --admin-endpoint. By default those of their certificates, or 1, 2, 3 and so on
+    #[arg(long, value_name = "IDS")]
+    nodes: Vec<String>,
+    /// Restore only the keys with this prefix, into a cluster that runs
+    #[arg(long, conflicts_with_all = ["with_policy", "clock_above", "nodes"], allow_negative_numbers = true)]
+    pub prefix: Option<String>,
+    /// Give them this prefix instead. No key may have it yet
+    #[arg(long = "as", value_name = "PREFIX", requires = "prefix", allow_negative_numbers = true)]
+    new_prefix: Option<String>,
+    #[command(flatten)]
+    access: PlaceArgs,
+    #[command(flatten)]
+    pub endpoints: Endpoints,
+    #[command(flatten)]
+    summary: Summary,
+}
+
+pub async fn run(args: RestoreArgs, connection: &Connection, format: Format) -> Result<ExitCode, Failure> {
+    let storage = args.access.open(&args.place, false)?;
+    let (object, text) = match &args.prefix {
+        Some(prefix) => prefix::restore(&args, prefix, &storage, connection, format).await?,
+        None => nodes::restore(&args, &storage, connection).await?,
+    };
+    args.summary.print(format, object, text)
+}
+
+impl RestoreArgs {
+    async fn catalog(&self, storage: &Storage) -> Result<Catalog, Failure> {
+        let mut catalog = storage.catalog(None).await?;
+        catalog.layers.retain(|layer| !self.without.contains(&layer.manifest.layer));
+        catalog.unreadable.retain(|(folder, _)| !self.without.contains(&folder.layer));
+        Ok(catalog)
+    }
+
+    /// Returns the layers for the state that is asked for. `begun` is the one that an interrupted restore has chosen,
+    /// which was the latest then.
+    fn chain<'a>(&self, catalog: &'a Catalog, begun: Option<Choice>) -> Result<Chain<'a>, Failure> {
+        let asked = Choice { at: self.at, cluster: self.cluster.clone(), layer: self.layer.clone() };
+        let choice = match begun.filter(|_| self.at == At::Latest && self.layer.is_none()) {
+            Some(begun) => Choice { cluster: asked.cluster, ..begun },
+            None => asked,
+        };
+        let (_, chain) = catalog.choose(&choice)?;
+        warn_of_unreadable(catalog);
+        Ok(chain)
+    }
+}
+
+/// Says which state a chain gives.
+fn state(chain: &Chain<'_>) -> String {
+    let millis = founding::time::millis(chain.timestamp).min(chain.last().wall_millis);
+    format!("cluster {} as of {} (timestamp {})", chain.base.cluster_id, Time(millis), chain.timestamp)
+}

@@ -1,0 +1,262 @@
+//! Restores a backup into empty nodes, which found a new cluster with it.
+
+use backup::storage::Storage;
+use backup::{At, Chain, Choice};
+use bytes::Bytes;
+use founding::Keys;
+use founding::plan::{self, is_recovery};
+use founding::restore::Source;
+use indicatif::{HumanBytes, ProgressBar};
+use prost::Message;
+use proto::admin::v1::{self as pb, FoundingPlan, KeySpan, NodeState, Origin, PlannedRange, StoredPolicy};
+use proto::backup::v1::File;
+
+use super::load::load;
+use super::{RestoreArgs, state};
+use crate::admin::bootstrap::peer_address;
+use crate::args::Connection;
+use crate::channel::Dialer;
+use crate::failure::Failure;
+use crate::founders::{Founder, Founders, beginning, left_halted, stored_plan};
+use crate::output::{Object, progress, tell};
+use crate::values;
+
+pub(super) async fn restore(
+    args: &RestoreArgs,
+    storage: &Storage,
+    connection: &Connection,
+) -> Result<(Object, String), Failure> {
+    let (dialer, mut nodes) = (Dialer::for_administration(connection)?, Vec::new());
+    for endpoint in &args.endpoints.list {
+        nodes.push(Founder::reach(endpoint, &dialer).await?);
+    }
+    let stored = stored_plan(&mut nodes).await?;
+    if stored.as_ref().is_some_and(is_recovery) {
+        return Err(Failure::Refused(
+            "these nodes are halted for a recovery: complete it, or cancel it".to_owned(),
+        ));
+    }
+    let begun = stored.as_ref().map_or_else(|| restored_origin(&nodes), |plan| plan.origin.clone());
+    if begun.is_none() {
+        check_empty(&nodes)?;
+    }
+    let catalog = args.catalog(storage).await?;
+    let chain = args.chain(&catalog, begun.as_ref().map(choice))?;
+    let own = origin(&chain);
+    if begun.as_ref().is_some_and(|of| (&of.cluster_id, of.timestamp) != (&own.cluster_id, own.timestamp)) {
+        stored.as_ref().map_or_else(|| check_empty(&nodes), |_| Ok(()))?;
+        return Err(Failure::Refused(
+            "these nodes are restoring another state: repeat that command, or undo it with `kvctl recover cancel`".to_owned(),
+        ));
+    }
+    let mut founders = match stored {
+        Some(plan) => {
+            Founders::of(plan, nodes, &dialer).await.and_then(|of| of.check_resumable().map(|()| of))?
+        }
+        None if begun.is_some() => {
+            return Ok(result(&nodes[0].status.cluster_id, &chain, "was already restored from"));
+        }
+        None => {
+            let of_cluster = catalog
+                .layers
+                .iter()
+                .map(|layer| &layer.manifest)
+                .filter(|of| of.cluster_id == own.cluster_id);
+            let highest_timestamp = of_cluster.map(|layer| layer.timestamp).fold(chain.timestamp, u64::max);
+            let policy = if args.with_policy { policy(&chain, &nodes)? } else { Bytes::new() };
+            let source = Source { highest_timestamp, policy, ..source(&chain, &KeySpan::default()) };
+            let plan =
+                founding::restore::plan(&beginning(args.clock_above), source, members(&nodes, &args.nodes)?);
+            let plan = plan.map_err(|error| Failure::Usage(error.to_string()))?;
+            let founders = Founders::of(plan, nodes, &dialer).await?;
+            check_space(&founders)?;
+            founders
+        }
+    };
+    let progress = progress("{spinner} {bytes} of {total_bytes} loaded, {bytes_per_sec}, {elapsed}");
+    progress.set_length(chain.pieces(&KeySpan::default()).iter().map(|piece| piece.file.row_bytes).sum());
+    let founded = found(&mut founders, storage, &chain, &KeySpan::default(), &progress).await;
+    progress.finish_and_clear();
+    founded?;
+    if founders.plan.policy.is_empty() && chain.last().policy.is_some() {
+        tell("the policy of the backup was not restored: set one with `kvctl access`");
+    }
+    Ok(result(&founders.plan.cluster_id, &chain, "was restored from"))
+}
+
+/// Restores some keys into one empty node.
+pub async fn restore_trial(
+    endpoint: &str,
+    dialer: &Dialer,
+    storage: &Storage,
+    chain: &Chain<'_>,
+    keys: &KeySpan,
+    progress: &ProgressBar,
+) -> Result<(), Failure> {
+    let nodes = vec![Founder::reach(endpoint, dialer).await?];
+    check_empty(&nodes)?;
+    let plan = founding::restore::plan(&beginning(None), source(chain, keys), members(&nodes, &[])?);
+    let mut founders =
+        Founders::of(plan.map_err(|error| Failure::Usage(error.to_string()))?, nodes, dialer).await?;
+    check_space(&founders)?;
+    storage.check_files(&chain.pieces(keys)).await?;
+    founders.begin().await?;
+    load(&founders, storage, &chain.pieces(keys), progress).await?;
+    founders.open().await
+}
+
+async fn found(
+    founders: &mut Founders,
+    storage: &Storage,
+    chain: &Chain<'_>,
+    keys: &KeySpan,
+    progress: &ProgressBar,
+) -> Result<(), Failure> {
+    if !founders.is_opening() {
+        let pieces = chain.pieces(keys);
+        storage.check_files(&pieces).await?;
+        founders.begin().await.map_err(left_halted)?;
+        load(founders, storage, &pieces, progress).await.map_err(left_halted)?;
+    }
+    founders.open().await.map_err(left_halted)
+}
+
+fn result(cluster_id: &str, chain: &Chain<'_>, what: &str) -> (Object, String) {
+    let Origin { cluster_id: source, layer, timestamp, .. } = origin(chain);
+    let object = Object::default()
+        .with("cluster_id", cluster_id)
+        .with("source_cluster_id", source)
+        .with("layer", layer);
+    (object.timestamp("timestamp", timestamp), format!("cluster {cluster_id} {what} {}", state(chain)))
+}
+
+fn origin(chain: &Chain<'_>) -> Origin {
+    let (cluster_id, layer) = (chain.base.cluster_id.clone(), chain.end().to_owned());
+    Origin { cluster_id, layer, timestamp: chain.timestamp, ..Origin::default() }
+}
+
+fn choice(origin: &Origin) -> Choice {
+    Choice { at: At::Timestamp(origin.timestamp), cluster: None, layer: Some(origin.layer.clone()) }
+}
+
+/// Returns the origin of the nodes, if they all run in one cluster that a restore has founded.
+fn restored_origin(nodes: &[Founder]) -> Option<Origin> {
+    let first = &nodes.first()?.status;
+    let are_together =
+        nodes.iter().all(|node| node.status.cluster_id == first.cluster_id && !node.is_halted());
+    first.origin.clone().filter(|origin| are_together && origin.superseded.is_empty())
+}
+
+fn check_empty(nodes: &[Founder]) -> Result<(), Failure> {
+    for (at, Founder { endpoint, status, .. }) in nodes.iter().enumerate() {
+        if !status.cluster_id.is_empty() || !matches!(status.state(), NodeState::Waiting | NodeState::Halted)
+        {
+            return Err(Failure::Refused(format!(
+                "{endpoint} has data, and a restore needs empty nodes. To restore keys into a cluster that runs, use --prefix"
+            )));
+        }
+        if let Some(other) = nodes[..at].iter().find(|other| other.status.disk_id == status.disk_id) {
+            return Err(Failure::Usage(format!(
+                "{} and {endpoint} have the same disk id: they are the same node, or their data folders are copies",
+                other.endpoint
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// Returns the nodes with their ids, in the order of these.
+fn members(nodes: &[Founder], ids: &[String]) -> Result<Vec<pb::Founder>, Failure> {
+    let ids = values::node_ids(ids)?;
+    if !ids.is_empty() && ids.len() != nodes.len() {
+        return Err(Failure::Usage(format!("--nodes has {} ids for {} endpoints", ids.len(), nodes.len())));
+    }
+    let member = |(at, Founder { endpoint, status, .. }): (usize, &Founder)| {
+        let certified =
+            status.security.as_ref().map(|security| security.certified_node).filter(|node| *node > 0);
+        pb::Founder {
+            node: ids.get(at).copied().or(certified).unwrap_or(at as u64 + 1),
+            disk_id: status.disk_id.clone(),
+            peer_address: peer_address(endpoint, status),
+            ..pb::Founder::default()
+        }
+    };
+    let mut members: Vec<_> = nodes.iter().enumerate().map(member).collect();
+    members.sort_by_key(|member| member.node);
+    match members.windows(2).find(|pair| pair[0].node == pair[1].node) {
+        Some(pair) => Err(Failure::Usage(format!(
+            "two nodes would get the id {}: check --nodes and their certificates",
+            pair[0].node
+        ))),
+        None => Ok(members),
+    }
+}
+
+/// Returns about how much of a node's disk the rows of a file take. Nodes compress less than backups do.
+fn disk_bytes(file: &File) -> u64 {
+    file.row_bytes.min(2 * file.stored_bytes)
+}
+
+/// Returns what a chain has of some keys. The ranges are those of the time of its base.
+fn source(chain: &Chain<'_>, keys: &KeySpan) -> Source {
+    let later = chain.base.split_keys.iter().filter(|split| keys.contains(&split.key));
+    let later = later.map(|split| PlannedRange {
+        start: split.key.clone(),
+        pinned: split.pinned,
+        ..Default::default()
+    });
+    let mut ranges: Vec<_> = [PlannedRange::default()].into_iter().chain(later).collect();
+    let (mut changed, count) = (0, ranges.len() as u64);
+    for piece in chain.pieces(keys) {
+        match piece.layer.after {
+            Some(_) => changed += disk_bytes(piece.file),
+            None => {
+                let after = ranges.partition_point(|range| range.start <= piece.span.start);
+                ranges[after - 1].bytes += disk_bytes(piece.file);
+            }
+        }
+    }
+    ranges.iter_mut().for_each(|range| range.bytes += changed / count);
+    let layout = chain.last().layout.clone().unwrap_or_default();
+    Source { origin: origin(chain), highest_timestamp: chain.timestamp, ranges, layout, policy: Bytes::new() }
+}
+
+/// Returns the policy of a chain as a cluster stores it, already in effect.
+fn policy(chain: &Chain<'_>, nodes: &[Founder]) -> Result<Bytes, Failure> {
+    let Some(policy) = chain.last().policy.clone() else { return Ok(Bytes::new()) };
+    access::check_policy(&policy)
+        .map_err(|error| Failure::Usage(format!("the policy of the backup: {error}")))?;
+    let uncertified =
+        nodes.iter().find(|node| node.status.security.as_ref().is_none_or(|of| of.certified_node == 0));
+    let member_tls = match (access::stage::wanted(&policy), uncertified) {
+        (wanted, None) => wanted,
+        (pb::MemberTls::Only, Some(node)) => {
+            return Err(Failure::Refused(format!(
+                "the policy needs TLS, but {} has no member certificate",
+                node.endpoint
+            )));
+        }
+        _ => pb::MemberTls::Unused,
+    };
+    Ok(StoredPolicy { policy: Some(policy), member_tls: member_tls.into() }.encode_to_vec().into())
+}
+
+fn check_space(Founders { plan, nodes }: &Founders) -> Result<(), Failure> {
+    let needed = |plan: &FoundingPlan, node| {
+        plan::ranges(plan)
+            .filter(|(_, range)| range.voters.contains(&node))
+            .map(|(_, range)| range.bytes)
+            .sum()
+    };
+    for (founder, Founder { endpoint, status, .. }) in plan.founders.iter().zip(nodes) {
+        let (needed, spare) =
+            (needed(plan, founder.node), status.free_bytes.saturating_sub(status.reserve_bytes));
+        if needed > spare {
+            let (needed, spare) = (HumanBytes(needed), HumanBytes(spare));
+            return Err(Failure::Refused(format!(
+                "{endpoint} needs about {needed}, but has {spare} to spare: use larger disks, or more nodes"
+            )));
+        }
+    }
+    Ok(())
+}

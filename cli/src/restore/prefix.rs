@@ -1,0 +1,79 @@
+//! Restores the keys of one prefix into a cluster that runs.
+
+use backup::Error;
+use backup::import::{Change, Import, Target};
+use backup::storage::Storage;
+use bytes::Bytes;
+use client::{Client, Scan, Test, Write};
+use proto::admin::v1::KeySpan;
+
+use super::{RestoreArgs, state};
+use crate::args::Connection;
+use crate::backup::place::of_cluster;
+use crate::bytes::{parse, quoted};
+use crate::data::connect;
+use crate::failure::Failure;
+use crate::output::{Format, Object, progress};
+use crate::transfer::DEADLINE;
+
+struct Running(Client);
+
+impl Target for Running {
+    async fn get(&self, key: Bytes) -> Result<Option<(Bytes, u64)>, Error> {
+        Ok(self.0.value(key).await.map_err(of_cluster)?.map(|found| (found.value, found.version)))
+    }
+
+    async fn is_empty(&self, prefix: Bytes) -> Result<bool, Error> {
+        let mut pages = self.0.pages(Scan::prefix(prefix).keys_only().limit(1));
+        while let Some(page) = pages.next().await.map_err(of_cluster)? {
+            if !page.rows.is_empty() {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    async fn write(&self, key: Bytes, version: u64, changes: Vec<Change>) -> Result<Option<u64>, Error> {
+        let add = |write: Write, (key, value)| match value {
+            Some(value) => write.put(key, value),
+            None => write.delete(key),
+        };
+        let write = changes.into_iter().fold(Write::new().when(key, Test::VersionIs(version)), add);
+        let written = self.0.with_deadline(DEADLINE).write(write).await.map_err(of_cluster)?;
+        Ok(written.failure.is_none().then_some(written.timestamp))
+    }
+}
+
+pub(super) async fn restore(
+    args: &RestoreArgs,
+    prefix: &str,
+    storage: &Storage,
+    connection: &Connection,
+    format: Format,
+) -> Result<(Object, String), Failure> {
+    let new_prefix = parse(args.new_prefix.as_deref().unwrap_or(prefix), format.hex)?;
+    let (start, end) = Scan::prefix(parse(prefix, format.hex)?).bounds();
+    let (keys, target) = (KeySpan { start, end }, Running(connect(connection).await?));
+    let import = Import::open(&target, keys.clone(), new_prefix.clone()).await?;
+    let catalog = args.catalog(storage).await?;
+    let chain = args.chain(&catalog, import.resumes())?;
+    let pieces = import.pieces(&chain)?;
+    storage.check_files(&pieces).await?;
+    let progress = progress("{spinner} {bytes} of {total_bytes} read, {bytes_per_sec}, {elapsed}");
+    progress.set_length(pieces.iter().map(|piece| piece.file.row_bytes).sum());
+    let imported = import.run(storage, &chain, |bytes| progress.inc(bytes)).await;
+    progress.finish_and_clear();
+    target.0.close().await;
+    let shown = quoted(&new_prefix, format.hex);
+    let writes = imported.map_err(|error| {
+        let failure = Failure::from(error);
+        Failure::Unknown(format!(
+            "{failure}\nThe keys under {shown} may be incomplete: repeat the command to go on"
+        ))
+    })?;
+    let object = Object::default().bytes("prefix", &new_prefix, format).with("changes", writes);
+    Ok((
+        object.timestamp("timestamp", chain.timestamp),
+        format!("{shown} was restored from {}, changes: {writes}", state(&chain)),
+    ))
+}

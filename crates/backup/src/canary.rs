@@ -1,0 +1,28 @@
+//! Known bugs that the tests have to catch.
+
+canaries::canaries! {
+    /// Each span of a base is read at a timestamp of its own.
+    TimestampPerSpan,
+    /// Layers of changes leave out deletes.
+    DeletesOmitted,
+    /// The bookmark moves before the manifest is stored.
+    BookmarkMovesEarly,
+    /// A bookmark that announces the next layer no longer holds the end of the last one.
+    StartNotHeld,
+    /// The parent of a layer is the newest one in the place, whatever the bookmark says.
+    ParentFromPlace,
+    /// A layer of the log ends at the present, and not at a checkpoint.
+    LogEndsAtPresent,
+    /// A file is named before it is stored.
+    FileNamedEarly,
+    /// The last base before the window is pruned.
+    NeededBasePruned,
+    /// The hash of a file is not compared with the manifest.
+    HashUnchecked,
+    /// Keys with a TTL are restored.
+    LeaseRestored,
+    /// A resumed import does not fence off the worker before it.
+    DeadWorkerWrites,
+}
+
+canaries::planting!();

@@ -1,0 +1,68 @@
+//! Decides which layers of a cluster can go, and deletes them.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use crate::canary::{Canary, planted};
+use crate::storage::{Folder, Storage};
+use crate::{Base, Catalog, Error, Layer, Time};
+
+const HOUR: u64 = 3_600_000;
+/// How long an unfinished layer stays after it was last written to, in milliseconds.
+const UNFINISHED: u64 = 7 * 24 * HOUR;
+/// How long the parts of a folded layer stay after its end, in milliseconds. A restore may be reading them.
+const FOLDED: u64 = 3 * HOUR;
+
+/// Returns the layers that are no longer needed, oldest first. Without `keep_for`, every state stays restorable.
+fn expired(catalog: &Catalog, Time(now): Time, keep_for: Option<Duration>) -> Vec<Folder> {
+    let cutoff = keep_for
+        .map_or(0, |keep_for| now.saturating_sub(keep_for.as_millis().try_into().unwrap_or(u64::MAX)));
+    let is_before = |base: &Layer| base.manifest.wall_millis <= cutoff;
+    let (branches, mut kept) = (catalog.branches(), BTreeSet::new());
+    // However long backups have been failing, the last good one stays.
+    let newest = branches.iter().rposition(|branch| !branch.bases.is_empty());
+    for (_, branch) in
+        branches.iter().enumerate().filter(|(at, of)| of.head.wall_millis >= cutoff || Some(*at) >= newest)
+    {
+        let before = branch.bases.iter().rposition(|base| is_before(base.layer));
+        let first = before.map_or(0, |before| before + usize::from(planted(Canary::NeededBasePruned)));
+        let steps_before = before.and(branch.bases.get(first)).map_or(0, |base| base.steps_before);
+        kept.extend(branch.bases[first..].iter().map(|Base { layer, .. }| &layer.manifest.layer));
+        kept.extend(branch.changes().skip(steps_before).map(|layer| &layer.layer));
+    }
+    let last_before = catalog.bases().rfind(|base| is_before(base) && !planted(Canary::NeededBasePruned));
+    let verified = catalog.bases().rfind(|base| base.verification.is_some());
+    kept.extend(last_before.into_iter().chain(verified).map(|base| &base.manifest.layer));
+    let parts = catalog.folded().into_iter();
+    let parts = parts.filter(|(_, whole)| whole.wall_millis + FOLDED > now && kept.contains(&whole.layer));
+    kept.extend(parts.map(|(part, _)| &part.layer).collect::<Vec<_>>());
+
+    let layers =
+        catalog.layers.iter().map(|layer| &layer.manifest).filter(|layer| !kept.contains(&layer.layer));
+    let unfinished =
+        catalog.unfinished.iter().filter(|(_, modified)| modified.saturating_add(UNFINISHED) < now);
+    layers.map(Folder::of).chain(unfinished.map(|(folder, _)| folder.clone())).collect()
+}
+
+/// Deletes what is not needed to restore any state of the last `keep_for`. Returns the layers that were deleted.
+///
+/// # Errors
+/// The storage has refused a call. Or a manifest cannot be read, so that nobody knows which layers it needs.
+pub async fn prune(
+    storage: &Storage,
+    cluster_id: &str,
+    now: Time,
+    keep_for: Option<Duration>,
+) -> Result<Vec<Folder>, Error> {
+    let catalog = storage.catalog(Some(cluster_id)).await?;
+    if let Some((_, why)) = catalog.unreadable.first() {
+        return Err(Error::Unreadable(format!(
+            "nothing was pruned: {why}. If that layer is of no use, delete its folder"
+        )));
+    }
+    let expired = expired(&catalog, now, keep_for);
+    for folder in &expired {
+        storage.delete(folder).await?;
+    }
+    Ok(expired)
+}

@@ -1,0 +1,100 @@
+//! Finds the layers in a place, and what an unfinished one has already.
+
+use std::collections::BTreeMap;
+
+use futures_util::{StreamExt, TryStreamExt, stream};
+use object_store::path::Path;
+use proto::backup::v1::Span;
+
+use super::{Folder, MANIFEST, SPAN, Storage, VERIFIED};
+use crate::{Catalog, Error, Layer};
+
+/// How many small objects are read at once.
+const AT_ONCE: usize = 16;
+
+/// What a listing shows of a layer.
+#[derive(Default)]
+struct Listed {
+    has_manifest: bool,
+    is_verified: bool,
+    /// When its last object was written, in milliseconds since 1970.
+    modified: u64,
+}
+
+/// Returns the folder and the name of an object, unless something else has put it into the place.
+fn locate(path: &Path) -> Option<(Folder, &str)> {
+    let is_id =
+        |name: &str| name.len() == 32 && name.bytes().all(|digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f'));
+    let [cluster_id, layer, name] = path.as_ref().split('/').collect::<Vec<_>>()[..] else { return None };
+    let folder = Folder { cluster_id: cluster_id.to_owned(), layer: layer.to_owned() };
+    (is_id(cluster_id) && is_id(layer)).then_some((folder, name))
+}
+
+/// Treats an object that cannot be used like one that is not there.
+fn if_usable<T>(read: Result<T, Error>) -> Result<Option<T>, Error> {
+    if let Err(Error::Object { .. }) = read { Ok(None) } else { read.map(Some) }
+}
+
+impl Storage {
+    /// Reads the manifests of one cluster, or of all.
+    ///
+    /// # Errors
+    /// The storage does not answer. Manifests that cannot be used are listed in the catalog.
+    pub async fn catalog(&self, cluster_id: Option<&str>) -> Result<Catalog, Error> {
+        let (root, mut listed) = (Path::from_iter(cluster_id), BTreeMap::<Folder, Listed>::new());
+        let mut objects = self.store.list(Some(&root));
+        while let Some(object) =
+            objects.try_next().await.map_err(|cause| self.failed("list", &root, cause))?
+        {
+            let Some((folder, name)) = locate(&object.location) else { continue };
+            let of = listed.entry(folder).or_default();
+            of.has_manifest |= name == MANIFEST;
+            of.is_verified |= name == VERIFIED;
+            of.modified = of.modified.max(object.last_modified.timestamp_millis().try_into().unwrap_or(0));
+        }
+        let read = |(folder, listed): (Folder, Listed)| async move {
+            let layer = self.layer(&folder, &listed).await;
+            (folder, listed.modified, layer)
+        };
+        let (mut catalog, mut layers) =
+            (Catalog::default(), stream::iter(listed).map(read).buffered(AT_ONCE));
+        while let Some((folder, modified, layer)) = layers.next().await {
+            match layer {
+                Ok(Some(layer)) => catalog.layers.push(layer),
+                Ok(None) => catalog.unfinished.push((folder, modified)),
+                Err(error @ Error::Object { .. }) => catalog.unreadable.push((folder, error.to_string())),
+                Err(error) => return Err(error),
+            }
+        }
+        catalog.layers.sort_by_key(|layer| (layer.manifest.timestamp, layer.manifest.wall_millis));
+        Ok(catalog)
+    }
+
+    async fn layer(&self, folder: &Folder, listed: &Listed) -> Result<Option<Layer>, Error> {
+        let manifest = if listed.has_manifest { self.manifest(folder).await? } else { None };
+        let Some(manifest) = manifest else { return Ok(None) };
+        let verification = match listed.is_verified {
+            true => if_usable(self.get_message(&folder.object(VERIFIED)).await)?,
+            false => None,
+        };
+        Ok(Some(Layer { manifest, verification }))
+    }
+
+    /// Returns the complete spans of an unfinished layer, in order. Of those that overlap, only one is kept.
+    pub(crate) async fn complete_spans(&self, folder: &Folder) -> Result<Vec<Span>, Error> {
+        let objects = self.list(&folder.path()).await?;
+        let sizes: BTreeMap<_, _> =
+            objects.iter().map(|object| (object.location.filename(), object.size)).collect();
+        let records = objects.iter().filter(|object| object.location.extension() == Some(SPAN));
+        let read =
+            stream::iter(records).map(async |object| if_usable(self.get_message(&object.location).await));
+        let spans: Vec<Option<Span>> = read.buffer_unordered(AT_ONCE).try_collect().await?;
+        let has_files = |span: &Span| {
+            span.files.iter().all(|file| sizes.get(&Some(&file.name)) == Some(&file.stored_bytes))
+        };
+        let mut spans: Vec<_> = spans.into_iter().flatten().filter(has_files).collect();
+        spans.sort_by(|one, other| one.start.cmp(&other.start));
+        spans.dedup_by(|later, kept| kept.end.is_empty() || later.start < kept.end);
+        Ok(spans)
+    }
+}

@@ -1,0 +1,216 @@
+//! The objects of the backups in one place. Their names are random, so nothing needs a conditional put.
+//!
+//! ```text
+//!   CLUSTER/LAYER/ID.rows   a file of rows
+//!   CLUSTER/LAYER/ID.span   a span that is complete, so that a repeated run can keep it
+//!   CLUSTER/LAYER/manifest  comes last
+//!   CLUSTER/LAYER/verified  the last verification of a base
+//! ```
+
+mod keys;
+mod listing;
+mod object;
+mod place;
+mod rows;
+
+pub use keys::KeyRing;
+pub use object::Flaw;
+pub use place::Access;
+pub use rows::Blocks;
+pub(crate) use rows::memory;
+
+use std::io;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures_util::{StreamExt, TryStreamExt, stream};
+use object_store::path::Path;
+use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt};
+use prost::Message;
+use proto::backup::v1::{Manifest, Span, Verification};
+
+use crate::{Error, random_id};
+use object::{Reader, Writer};
+
+const MANIFEST: &str = "manifest";
+const VERIFIED: &str = "verified";
+const SPAN: &str = "span";
+/// No object is larger. Only manifests come near this.
+const MAX_OBJECT_BYTES: u64 = 1 << 30;
+
+/// The folder of a layer.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub struct Folder {
+    /// The id of the cluster.
+    pub cluster_id: String,
+    /// The id of the layer.
+    pub layer: String,
+}
+
+impl Folder {
+    /// Returns the folder of the layer with this manifest.
+    #[must_use]
+    pub fn of(manifest: &Manifest) -> Self {
+        Self { cluster_id: manifest.cluster_id.clone(), layer: manifest.layer.clone() }
+    }
+
+    fn path(&self) -> Path {
+        Path::from_iter([self.cluster_id.as_str(), &self.layer])
+    }
+
+    fn object(&self, name: &str) -> Path {
+        Path::from_iter([self.cluster_id.as_str(), &self.layer, name])
+    }
+}
+
+/// A place for backups.
+#[derive(Clone, Debug)]
+pub struct Storage {
+    store: Arc<dyn ObjectStore>,
+    name: String,
+    keys: KeyRing,
+}
+
+impl Storage {
+    /// Opens the place at a URL, or a folder. Nothing is sent yet.
+    ///
+    /// # Errors
+    /// It is misspelt, or credentials are missing.
+    pub fn open(place: &str, access: &Access, keys: KeyRing) -> Result<Self, Error> {
+        place::open(place, access).map(|(store, name)| Self::on(store, name, keys))
+    }
+
+    /// Returns the place in a store that is open.
+    #[must_use]
+    pub fn on(store: Arc<dyn ObjectStore>, name: String, keys: KeyRing) -> Self {
+        Self { store, name, keys }
+    }
+
+    /// Returns the name of the place, which does not depend on how it was spelt.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    fn flawed(&self, path: &Path, flaw: Flaw) -> Error {
+        Error::Object { object: format!("{}/{path}", self.name), flaw }
+    }
+
+    fn failed(&self, action: &'static str, path: &Path, cause: object_store::Error) -> Error {
+        if action == "list" && matches!(cause, object_store::Error::NotFound { .. }) {
+            return Error::Setting(format!(
+                "the bucket of {} does not exist: create it, or check the endpoint",
+                self.name
+            ));
+        }
+        Error::Storage { action, object: format!("{}/{path}", self.name), cause: Box::new(cause) }
+    }
+
+    fn unencodable(&self, path: &Path, cause: io::Error) -> Error {
+        self.failed("encode", path, object_store::Error::Generic { store: "backup", source: cause.into() })
+    }
+
+    async fn put(&self, path: &Path, object: Bytes) -> Result<(), Error> {
+        self.store.put(path, object.into()).await.map(drop).map_err(|cause| self.failed("write", path, cause))
+    }
+
+    async fn get(&self, path: &Path) -> Result<Reader, Error> {
+        let failed = |cause| match cause {
+            object_store::Error::NotFound { .. } => self.flawed(path, Flaw::Missing),
+            cause => self.failed("read", path, cause),
+        };
+        let found = self.store.get(path).await.map_err(failed)?;
+        if found.meta.size > MAX_OBJECT_BYTES {
+            return Err(self.flawed(path, Flaw::Foreign));
+        }
+        Reader::open(&found.bytes().await.map_err(failed)?, &self.keys)
+            .map_err(|flaw| self.flawed(path, flaw))
+    }
+
+    async fn put_message(&self, path: &Path, message: &impl Message) -> Result<(), Error> {
+        let encode = || {
+            let mut writer = Writer::new(&self.keys)?;
+            writer.add(message, Bytes::new())?;
+            writer.finish()
+        };
+        self.put(path, encode().map_err(|cause| self.unencodable(path, cause))?.0).await
+    }
+
+    async fn get_message<T: Message + Default>(&self, path: &Path) -> Result<T, Error> {
+        self.get(path).await?.block(0).map_err(|flaw| self.flawed(path, flaw))
+    }
+
+    async fn list(&self, folder: &Path) -> Result<Vec<ObjectMeta>, Error> {
+        self.store.list(Some(folder)).try_collect().await.map_err(|cause| self.failed("list", folder, cause))
+    }
+
+    /// Returns the manifest of a layer, or `None` if the layer is unfinished.
+    pub(crate) async fn manifest(&self, folder: &Folder) -> Result<Option<Manifest>, Error> {
+        let path = folder.object(MANIFEST);
+        let manifest: Manifest = match self.get_message(&path).await {
+            Err(Error::Object { flaw: Flaw::Missing, .. }) => return Ok(None),
+            read => read?,
+        };
+        if Folder::of(&manifest) != *folder {
+            return Err(self.flawed(&path, Flaw::Misplaced));
+        }
+        if !has_all_keys(&manifest.spans) || manifest.after > Some(manifest.timestamp) {
+            return Err(self.flawed(&path, Flaw::Damaged));
+        }
+        Ok(Some(manifest))
+    }
+
+    /// Completes a layer, unless another worker has. Returns the manifest that counts.
+    pub(crate) async fn store_manifest(&self, manifest: Manifest) -> Result<Manifest, Error> {
+        let folder = Folder::of(&manifest);
+        if let Some(stored) = self.manifest(&folder).await? {
+            return Ok(stored);
+        }
+        assert!(has_all_keys(&manifest.spans), "the spans of a layer leave no gap");
+        self.put_message(&folder.object(MANIFEST), &manifest).await.map(|()| manifest)
+    }
+
+    /// Records that a span of an unfinished layer is complete.
+    pub(crate) async fn store_span(&self, folder: &Folder, span: &Span) -> Result<(), Error> {
+        self.put_message(&folder.object(&format!("{}.{SPAN}", random_id())), span).await
+    }
+
+    /// Records that a base was verified.
+    ///
+    /// # Errors
+    /// The storage has refused it.
+    pub async fn store_verification(
+        &self,
+        base: &Manifest,
+        verification: &Verification,
+    ) -> Result<(), Error> {
+        self.put_message(&Folder::of(base).object(VERIFIED), verification).await
+    }
+
+    /// Deletes a layer. Its manifest goes first, so that an interruption leaves nothing that looks complete.
+    pub(crate) async fn delete(&self, folder: &Folder) -> Result<(), Error> {
+        let (manifests, files): (Vec<_>, Vec<_>) = self
+            .list(&folder.path())
+            .await?
+            .into_iter()
+            .map(|object| object.location)
+            .partition(|path| path.filename() == Some(MANIFEST));
+        for paths in [manifests, files] {
+            let mut deleted = self.store.delete_stream(stream::iter(paths.into_iter().map(Ok)).boxed());
+            while let Some(result) = deleted.next().await {
+                match result {
+                    Ok(_) | Err(object_store::Error::NotFound { .. }) => {}
+                    Err(cause) => return Err(self.failed("delete", &folder.path(), cause)),
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns whether the spans follow each other from the first key to the last.
+fn has_all_keys(spans: &[Span]) -> bool {
+    spans.first().is_some_and(|first| first.start.is_empty())
+        && spans.is_sorted_by(|one, next| one.start < one.end && one.end == next.start)
+        && spans.last().is_some_and(|last| last.end.is_empty())
+}

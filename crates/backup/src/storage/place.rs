@@ -1,0 +1,181 @@
+//! Opens a bucket or a folder. Credentials come from the variables that the providers' own tools use.
+
+use std::collections::BTreeMap;
+use std::io::ErrorKind;
+use std::str::FromStr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey as S3};
+use object_store::azure::{AzureConfigKey as Azure, MicrosoftAzureBuilder};
+use object_store::gcp::{GoogleCloudStorageBuilder, GoogleConfigKey as Google};
+use object_store::local::LocalFileSystem;
+use object_store::path::Path;
+use object_store::prefix::PrefixStore;
+use object_store::{ClientOptions, ObjectStore, RetryConfig};
+
+use crate::Error;
+
+/// How long the transfer of one object may take.
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(600);
+/// How long a server may be silent during a transfer.
+const SILENCE: Duration = Duration::from_secs(60);
+/// How often a failed call is repeated. The pauses add up to a few seconds.
+const RETRIES: usize = 7;
+
+/// How to reach a place.
+#[derive(Clone, Default)]
+pub struct Access {
+    /// The variables of the environment.
+    pub variables: BTreeMap<String, String>,
+    /// Whether the credentials of the machine or the pod may be used if the variables have none.
+    pub machine_credentials: bool,
+    /// Whether to create a folder that does not exist. Its parent must.
+    pub creates: bool,
+}
+
+/// Returns the store of a place, and its name in one spelling.
+pub(super) fn open(place: &str, access: &Access) -> Result<(Arc<dyn ObjectStore>, String), Error> {
+    let place = place.trim();
+    let wrong = || {
+        Error::Setting(format!(
+            "{place:?} is not a place: use s3://BUCKET/PATH, gs://BUCKET/PATH, az://CONTAINER/PATH, or a folder"
+        ))
+    };
+    let (scheme, rest) = match place.split_once(':') {
+        Some((scheme, rest)) if !scheme.contains('/') => (scheme.to_lowercase(), rest.strip_prefix("//")),
+        _ => ("file".to_owned(), Some(place)),
+    };
+    let rest = rest.filter(|rest| !rest.is_empty()).ok_or_else(wrong)?;
+    if scheme == "file" {
+        return folder(rest, access.creates);
+    }
+    let (bucket, path) = rest.split_once('/').unwrap_or((rest, ""));
+    let path = Path::parse(path).ok().filter(|_| !bucket.is_empty()).ok_or_else(wrong)?;
+    // It is an error only if there already is one.
+    let _ = rustls::crypto::ring::default_provider().install_default();
+    let store = match scheme.as_str() {
+        "s3" => s3(bucket, access)?,
+        "gs" => google(bucket, access)?,
+        "az" => azure(bucket, access)?,
+        _ => return Err(wrong()),
+    };
+    let name = format!("{scheme}://{bucket}/{path}").trim_end_matches('/').to_owned();
+    Ok((Arc::new(PrefixStore::new(store, path)), name))
+}
+
+fn folder(path: &str, creates: bool) -> Result<(Arc<dyn ObjectStore>, String), Error> {
+    let unusable =
+        |error: &dyn std::error::Error| Error::Setting(format!("the folder {path} cannot be used: {error}"));
+    match creates.then(|| std::fs::create_dir(path)) {
+        Some(Err(error)) if error.kind() != ErrorKind::AlreadyExists => return Err(unusable(&error)),
+        _ => {}
+    }
+    let folder = std::fs::read_dir(path)
+        .and_then(|_| std::fs::canonicalize(path))
+        .map_err(|error| unusable(&error))?;
+    let store = LocalFileSystem::new_with_prefix(&folder).map_err(|error| unusable(&error))?;
+    Ok((Arc::new(store.with_fsync(true).with_automatic_cleanup(true)), folder.display().to_string()))
+}
+
+impl Access {
+    /// Returns the settings among the variables that begin with `prefix`. Values from files often end with a line break.
+    fn settings<K: FromStr>(&self, prefix: &str) -> Vec<(K, &str)> {
+        let set = self
+            .variables
+            .iter()
+            .filter(|(name, value)| name.starts_with(prefix) && !value.trim().is_empty());
+        set.filter_map(|(name, value)| Some((name.to_ascii_lowercase().parse().ok()?, value.trim())))
+            .collect()
+    }
+
+    /// Refuses to go on without credentials, because the library would then ask the machine for its own.
+    fn require<K: PartialEq>(&self, settings: &[(K, &str)], any_of: &[K], advice: &str) -> Result<(), Error> {
+        if self.machine_credentials || settings.iter().any(|(key, _)| any_of.contains(key)) {
+            return Ok(());
+        }
+        Err(Error::Setting(format!(
+            "there are no credentials: set {advice}, or use those of this machine with --machine-credentials"
+        )))
+    }
+}
+
+/// An endpoint is only reached without TLS if its URL says so.
+fn client() -> ClientOptions {
+    ClientOptions::new().with_allow_http(true).with_timeout(TRANSFER_TIMEOUT).with_read_timeout(SILENCE)
+}
+
+fn retries() -> RetryConfig {
+    RetryConfig { max_retries: RETRIES, ..RetryConfig::default() }
+}
+
+fn built(store: object_store::Result<impl ObjectStore>) -> Result<Arc<dyn ObjectStore>, Error> {
+    Ok(Arc::new(store.map_err(|error| Error::Setting(format!("the place cannot be used: {error}")))?))
+}
+
+fn s3(bucket: &str, access: &Access) -> Result<Arc<dyn ObjectStore>, Error> {
+    let settings = access.settings("AWS_");
+    access.require(&settings, &[S3::AccessKeyId], "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")?;
+    let builder = AmazonS3Builder::new().with_client_options(client()).with_retry(retries());
+    let builder = settings.into_iter().fold(builder, |builder, (key, value)| builder.with_config(key, value));
+    built(builder.with_bucket_name(bucket).build())
+}
+
+fn google(bucket: &str, access: &Access) -> Result<Arc<dyn ObjectStore>, Error> {
+    let settings = access.settings("GOOGLE_");
+    let any_of = [Google::ServiceAccount, Google::ServiceAccountKey, Google::ApplicationCredentials];
+    access.require(&settings, &any_of, "GOOGLE_SERVICE_ACCOUNT_KEY or GOOGLE_APPLICATION_CREDENTIALS")?;
+    let builder = GoogleCloudStorageBuilder::new().with_client_options(client()).with_retry(retries());
+    let builder = settings.into_iter().fold(builder, |builder, (key, value)| builder.with_config(key, value));
+    built(builder.with_bucket_name(bucket).build())
+}
+
+fn azure(container: &str, access: &Access) -> Result<Arc<dyn ObjectStore>, Error> {
+    let settings = access.settings("AZURE_");
+    let advice = "AZURE_STORAGE_ACCOUNT_NAME, and AZURE_STORAGE_ACCOUNT_KEY or AZURE_STORAGE_SAS_KEY";
+    access.require(&settings, &[Azure::AccessKey, Azure::SasKey], advice)?;
+    let builder = MicrosoftAzureBuilder::new().with_client_options(client()).with_retry(retries());
+    let builder = settings.into_iter().fold(builder, |builder, (key, value)| builder.with_config(key, value));
+    built(builder.with_container_name(container).build())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn name(place: &str, variables: &[(&str, &str)]) -> Result<String, String> {
+        let variables =
+            variables.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
+        open(place, &Access { variables, ..Access::default() })
+            .map(|(_, name)| name)
+            .map_err(|error| error.to_string())
+    }
+
+    #[test]
+    fn a_place_has_one_name() {
+        let keys = [("AWS_ACCESS_KEY_ID", "id\n"), ("AWS_SECRET_ACCESS_KEY", "secret\r\n")];
+        for place in ["s3://bucket/kv", " S3://bucket/kv/\n"] {
+            assert_eq!(name(place, &keys).unwrap(), "s3://bucket/kv");
+        }
+        let keys = [("AZURE_STORAGE_ACCOUNT_NAME", "account"), ("AZURE_STORAGE_ACCOUNT_KEY", "a2V5")];
+        assert_eq!(name("az://container", &keys).unwrap(), "az://container");
+        assert_eq!(name("file:///usr/./", &[]), name("/usr", &[]));
+    }
+
+    #[test]
+    fn a_misspelt_url_is_not_taken_for_a_folder() {
+        for place in
+            ["", "s3:/bucket", "s3:bucket", "s3://", "s3:///kv", "https://example.org/kv", "s3://b/../kv"]
+        {
+            assert!(name(place, &[]).unwrap_err().contains("is not a place"), "{place}");
+        }
+    }
+
+    #[test]
+    fn the_credentials_of_the_machine_are_no_fallback() {
+        for place in ["s3://bucket", "gs://bucket", "az://container"] {
+            let error = name(place, &[("AWS_ACCESS_KEY_ID", " ")]).unwrap_err();
+            assert!(error.contains("--machine-credentials"), "{error}");
+        }
+    }
+}

@@ -1,0 +1,65 @@
+//! The bookmarks of one place. One stands at the end of the last layer, and another one at a base that is being written.
+//! Each announces a layer before any of it is read, so that a repeated run goes on with the same one.
+
+use prost::Message;
+use proto::admin::v1::Bookmark;
+use proto::backup::v1::{Part, Position};
+
+use super::{About, Cluster};
+use crate::Error;
+
+/// Returns the names of the bookmarks for a place: that of its changes, and that of a base.
+#[must_use]
+pub fn bookmark_names(place: &str) -> [String; 2] {
+    [place.to_owned(), format!("{place} (base)")]
+}
+
+/// A bookmark with its content.
+#[derive(Clone, PartialEq, Debug)]
+pub(super) struct Mark {
+    pub(super) name: String,
+    /// 0 if the cluster has no such bookmark.
+    pub(super) id: u64,
+    pub(super) timestamp: u64,
+    /// The stored layer that ends at the timestamp. Empty if there is none.
+    pub(super) layer: String,
+    pub(super) next: Option<Part>,
+}
+
+impl Mark {
+    pub(super) fn of_changes(about: &About, place: &str) -> Self {
+        let [name, _] = bookmark_names(place);
+        Self::find(about, name)
+    }
+
+    pub(super) fn of_base(about: &About, place: &str) -> Self {
+        let [_, name] = bookmark_names(place);
+        Self::find(about, name)
+    }
+
+    fn find(about: &About, name: String) -> Self {
+        let found =
+            about.bookmarks.iter().find(|bookmark| bookmark.name == name).cloned().unwrap_or_default();
+        let Position { layer, next } = Position::decode(found.content).unwrap_or_default();
+        Self { name, id: found.id, timestamp: found.timestamp, layer, next }
+    }
+
+    /// Returns the same bookmark as it is now.
+    pub(super) async fn current(&self, cluster: &impl Cluster) -> Result<Self, Error> {
+        Ok(Self::find(&cluster.about().await?, self.name.clone()))
+    }
+
+    /// Stores this in the cluster, unless the bookmark has changed since it was read.
+    pub(super) async fn store(self, cluster: &impl Cluster) -> Result<Self, Error> {
+        let content = Position { layer: self.layer.clone(), next: self.next.clone() }.encode_to_vec().into();
+        let bookmark = Bookmark { name: self.name.clone(), id: self.id, timestamp: self.timestamp, content };
+        let id =
+            cluster.set_bookmark(bookmark).await?.ok_or(Error::Contended("the bookmark of this place"))?;
+        Ok(Self { id, ..self })
+    }
+
+    /// Returns it at the end of a layer.
+    pub(super) fn at(self, layer: &str, timestamp: u64) -> Self {
+        Self { layer: layer.to_owned(), timestamp, next: None, ..self }
+    }
+}

@@ -1,0 +1,238 @@
+//! Takes layers from a cluster. A worker keeps nothing itself, so it may be killed at any step, and several may run.
+//!
+//! ```text
+//!   cluster  what it needs of a cluster
+//!   marks    the bookmarks, which say where to go on
+//!   copy     reads the rows of a base or of changes
+//!   log      cuts layers from a watch, and folds them
+//!   span     stores rows in files
+//! ```
+
+mod cluster;
+mod copy;
+mod log;
+mod marks;
+mod span;
+
+pub use cluster::{About, Cluster, Page};
+pub use marks::bookmark_names;
+
+use std::cell::Cell;
+use std::num::NonZeroU64;
+
+use proto::admin::v1::Layout;
+use proto::backup::v1::{Manifest, Part};
+use tokio::time::Instant;
+
+use crate::canary::{Canary, planted};
+use crate::storage::Storage;
+use crate::{Catalog, Error, Time, random_id};
+use marks::Mark;
+
+/// How often a run starts over, because another worker has moved a bookmark or because it has ended.
+const ATTEMPTS: usize = 20;
+
+/// What a run takes.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Wanted {
+    /// The changes since the last layer, or a base if there is none to go on from.
+    Changes,
+    /// These changes, and then a new base.
+    Base,
+    /// A base that leaves no bookmark, so that the cluster keeps no old versions for a next run.
+    Standalone,
+}
+
+/// The settings of a worker.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Options {
+    /// The name of the cluster in its manifests. May be empty.
+    pub cluster_name: String,
+    /// The limit for the keys and values that are read.
+    pub bytes_per_second: Option<NonZeroU64>,
+    /// A file ends once its rows take this much memory.
+    pub file_bytes: usize,
+}
+
+impl Default for Options {
+    fn default() -> Self {
+        Self { cluster_name: String::new(), bytes_per_second: None, file_bytes: 32 << 20 }
+    }
+}
+
+/// What a run has done.
+#[derive(Clone, PartialEq, Debug, Default)]
+pub struct Report {
+    /// The layers that it has completed, in order.
+    pub layers: Vec<Manifest>,
+    /// The times between which nothing can be restored, if it could not go on from the earlier layers.
+    pub gap: Option<(Time, Time)>,
+}
+
+/// Backs up one cluster to one place.
+pub struct Worker<'a, C> {
+    cluster: &'a C,
+    storage: &'a Storage,
+    options: Options,
+    advance: &'a dyn Fn(u64),
+    /// What was read so far has used up the rate until this time.
+    paid_until: Cell<Instant>,
+}
+
+impl<'a, C: Cluster> Worker<'a, C> {
+    /// Creates a worker that passes the size of the keys and values that it reads to `advance`.
+    pub fn new(cluster: &'a C, storage: &'a Storage, options: Options, advance: &'a dyn Fn(u64)) -> Self {
+        Self { cluster, storage, options, advance, paid_until: Cell::new(Instant::now()) }
+    }
+
+    /// Completes what an interrupted run has begun, and takes the wanted layers. The last one ends after this call began.
+    ///
+    /// # Errors
+    /// The cluster or the storage has failed. What was stored before stays as it is.
+    pub async fn run(&self, wanted: Wanted) -> Result<Report, Error> {
+        let (mut report, mut attempts) = (Report::default(), 1);
+        loop {
+            match self.attempt(wanted, &mut report).await {
+                Err(Error::Contended(_) | Error::TooOld) if attempts < ATTEMPTS => attempts += 1,
+                ended => return ended.map(|()| report),
+            }
+        }
+    }
+
+    async fn attempt(&self, wanted: Wanted, report: &mut Report) -> Result<(), Error> {
+        let about = self.cluster.about().await?;
+        // Read after the bookmarks, so that it has the layers which they name.
+        let catalog = self.storage.catalog(Some(&about.cluster_id)).await?;
+        let (mut mark, base) =
+            (Mark::of_changes(&about, self.storage.name()), Mark::of_base(&about, self.storage.name()));
+        if let Some(newest) =
+            catalog.layers.last().filter(|_| planted(Canary::ParentFromPlace) && mark.id > 0)
+        {
+            mark = mark.at(&newest.manifest.layer, newest.manifest.timestamp);
+        }
+        let is_resumed = base.next.is_some();
+        if wanted == Wanted::Standalone {
+            let (mut base, _) = self.base(&about, base, None, report).await?;
+            if is_resumed {
+                (base, _) = self.base(&about, Mark { next: None, ..base }, None, report).await?;
+            }
+            return self.cluster.remove_bookmark(base.id).await;
+        }
+        if !catalog.can_restore(&mark.layer, mark.timestamp) {
+            let (base, layer) = self.base(&about, base, None, report).await?;
+            report.gap = report.gap.or(gap_before(&catalog, &layer));
+            let mark = self.moved(mark, &layer).await?;
+            self.cluster.remove_bookmark(base.id).await?;
+            return if is_resumed { self.changes(&about, mark, report).await.map(drop) } else { Ok(()) };
+        }
+        let mark = self.changes(&about, mark, report).await?;
+        let is_stored = |next: &Part| catalog.layers.iter().any(|layer| layer.manifest.layer == next.layer);
+        if wanted == Wanted::Base {
+            let next = base.next.clone().filter(|next| !is_stored(next));
+            let (base, _) = self.base(&about, Mark { next, ..base }, Some(&mark), report).await?;
+            self.cluster.remove_bookmark(base.id).await?;
+        } else if base.next.as_ref().is_some_and(is_stored) {
+            self.cluster.remove_bookmark(base.id).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns a new layer that ends at the present.
+    async fn next_layer(&self) -> Result<Part, Error> {
+        let Time(wall_millis) = self.cluster.wall_time();
+        Ok(Part { layer: random_id(), wall_millis, timestamp: self.cluster.begin().await? })
+    }
+
+    /// Completes the base that `mark` announces, or else a new one: at the end of `parent`, or at the present.
+    async fn base(
+        &self,
+        about: &About,
+        mut mark: Mark,
+        parent: Option<&Mark>,
+        report: &mut Report,
+    ) -> Result<(Mark, Manifest), Error> {
+        let next = match mark.next.clone() {
+            Some(next) => next,
+            None => {
+                let next = match report
+                    .layers
+                    .last()
+                    .filter(|last| parent.is_some_and(|of| of.layer == last.layer))
+                {
+                    Some(last) => {
+                        Part { layer: random_id(), timestamp: last.timestamp, wall_millis: last.wall_millis }
+                    }
+                    None => self.next_layer().await?,
+                };
+                let layer = parent.filter(|of| of.timestamp == next.timestamp).map_or("", |of| &of.layer);
+                mark = Mark { next: Some(next.clone()), ..mark.at(layer, next.timestamp) }
+                    .store(self.cluster)
+                    .await?;
+                next
+            }
+        };
+        let layer = self.complete(self.manifest(about, &mark.layer, None, &next)).await?;
+        report.layers.push(layer.clone());
+        Ok((mark, layer))
+    }
+
+    /// Completes the changes that `mark` announces, and then those up to the present. Returns it at their end.
+    async fn changes(&self, about: &About, mut mark: Mark, report: &mut Report) -> Result<Mark, Error> {
+        loop {
+            let (announced, after) = (mark.next.clone(), mark.timestamp);
+            let next = match announced.clone() {
+                Some(next) => next,
+                None => {
+                    let next = self.next_layer().await?;
+                    let timestamp = if planted(Canary::StartNotHeld) { next.timestamp } else { after };
+                    mark = Mark { next: Some(next.clone()), timestamp, ..mark }.store(self.cluster).await?;
+                    next
+                }
+            };
+            let layer = self.manifest(about, &mark.layer, Some(after), &next);
+            if planted(Canary::BookmarkMovesEarly) {
+                mark = self.moved(mark, &layer).await?;
+            }
+            let layer = self.complete(layer).await?;
+            mark = self.moved(mark, &layer).await?;
+            report.layers.push(layer);
+            if announced.is_none() {
+                return Ok(mark);
+            }
+        }
+    }
+
+    /// Moves the bookmark to the end of a stored layer. If it has ended meanwhile, it is set anew.
+    async fn moved(&self, mark: Mark, layer: &Manifest) -> Result<Mark, Error> {
+        let current = mark.current(self.cluster).await?;
+        if current.layer == layer.layer && current.next.is_none() {
+            return Ok(current);
+        }
+        let id = if current.id == 0 { 0 } else { mark.id };
+        Mark { id, ..mark.at(&layer.layer, layer.timestamp) }.store(self.cluster).await
+    }
+
+    /// Returns the manifest of a layer, without its spans.
+    fn manifest(&self, about: &About, parent: &str, after: Option<u64>, next: &Part) -> Manifest {
+        let Layout { replication, merges, split_keys, .. } = about.layout.clone();
+        Manifest {
+            cluster_id: about.cluster_id.clone(),
+            cluster_name: self.options.cluster_name.clone(),
+            origin: about.origin.clone(),
+            layer: next.layer.clone(),
+            parent: parent.to_owned(),
+            after,
+            timestamp: next.timestamp,
+            wall_millis: next.wall_millis,
+            layout: Some(Layout { replication, merges, split_keys, ..Layout::default() }),
+            policy: about.policy.clone(),
+            ..Manifest::default()
+        }
+    }
+}
+
+/// Returns the times between the earlier layers and a base that does not go on from them.
+fn gap_before(catalog: &Catalog, base: &Manifest) -> Option<(Time, Time)> {
+    let ends = catalog.branches().into_iter().filter_map(|branch| Some(branch.interval()?.1));
+    ends.filter(|end| end.0 < base.wall_millis).max().map(|end| (end, Time(base.wall_millis)))
+}

@@ -1,0 +1,229 @@
+//! A model of a cluster. Between any two calls, clients write, ranges change, and old versions expire.
+
+use std::cell::{RefCell, RefMut};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use backup::storage::Storage;
+use backup::worker::{About, Cluster, Options, Page, Worker};
+use backup::{Error, Time};
+use bytes::Bytes;
+use founding::{Keys as _, time};
+use futures_util::{Stream, stream};
+use proto::admin::v1::{Bookmark, KeySpan};
+use proto::backup::v1::{Row, SplitKey};
+use rand::rngs::StdRng;
+use rand::{Rng, SeedableRng};
+
+use crate::Keys;
+use crate::bucket::Faults;
+
+pub const CLUSTER_ID: &str = "0123456789abcdef0123456789abcdef";
+const KEYS: u8 = 24;
+/// How long old versions stay without a bookmark, in milliseconds. One run takes less.
+const RETENTION: u64 = 600_000;
+
+struct State {
+    rng: StdRng,
+    wall_millis: u64,
+    clock: u64,
+    threshold: u64,
+    /// Every version that was ever written, oldest first.
+    history: Vec<Row>,
+    bookmarks: Vec<Bookmark>,
+    holds: BTreeMap<u64, u64>,
+}
+
+pub struct Model {
+    state: RefCell<State>,
+    faults: Faults,
+}
+
+impl State {
+    fn key(&mut self) -> Bytes {
+        let number = self.rng.random_range(0..KEYS);
+        format!("{}/{number:02}", if number < KEYS / 2 { "a" } else { "b" }).into()
+    }
+
+    fn tick(&mut self) -> u64 {
+        self.clock = (self.clock + 1).max(time::last_timestamp(self.wall_millis - 1) + 1);
+        self.clock
+    }
+
+    fn pass(&mut self, millis: u64) {
+        self.wall_millis += millis;
+        let version = self.tick();
+        let keys: BTreeSet<_> = (0..self.rng.random_range(0..4)).map(|_| self.key()).collect();
+        for key in keys {
+            let value = self.rng.random_bool(0.7).then(|| self.rng.random::<u32>().to_string().into());
+            let ttl_millis = u64::from(value.is_some() && self.rng.random_bool(0.1));
+            self.history.push(Row { key, version, value, ttl_millis });
+        }
+        let held =
+            self.bookmarks.iter().map(|bookmark| bookmark.timestamp).chain(self.holds.values().copied());
+        self.threshold =
+            self.threshold.max(held.fold(time::last_timestamp(self.wall_millis - RETENTION), u64::min));
+    }
+
+    fn check_kept(&self, timestamp: u64) -> Result<(), Error> {
+        if timestamp < self.threshold { Err(Error::TooOld) } else { Ok(()) }
+    }
+
+    fn between(&self, after: u64, until: u64) -> impl Iterator<Item = &Row> {
+        self.history.iter().filter(move |row| after < row.version && row.version <= until)
+    }
+
+    fn at(&self, timestamp: u64) -> impl Iterator<Item = Row> {
+        let newest: BTreeMap<_, _> = self.between(0, timestamp).map(|row| (&row.key, row)).collect();
+        newest.into_values().filter(|row| row.value.is_some()).cloned()
+    }
+
+    /// Cuts a page off at some key.
+    fn page(&mut self, keys: &KeySpan, mut rows: Vec<Row>, closed: u64) -> Page {
+        let resume = Some(self.key()).filter(|key| *key > keys.start && keys.contains(key));
+        rows.retain(|row| keys.contains(&row.key) && resume.as_ref().is_none_or(|resume| row.key < *resume));
+        Page { rows, closed, resume }
+    }
+
+    /// Returns a timestamp up to which the changes are known, which is often below `until`.
+    fn closed(&mut self, after: u64, until: u64) -> u64 {
+        if self.rng.random_bool(0.6) { until } else { self.rng.random_range(after..=until) }
+    }
+}
+
+impl Model {
+    pub fn new(seed: u64, faults: &Faults) -> Self {
+        let (rng, history, bookmarks, holds) = (StdRng::seed_from_u64(seed), vec![], vec![], BTreeMap::new());
+        let mut state =
+            State { rng, wall_millis: 1_700_000_000_000, clock: 0, threshold: 0, history, bookmarks, holds };
+        (0..40).for_each(|_| state.pass(1));
+        Self { state: state.into(), faults: faults.clone() }
+    }
+
+    /// Returns a cluster that runs on copies of the disks of this one.
+    pub fn cloned(&self, seed: u64) -> Self {
+        let (own, rng) = (self.state.borrow(), StdRng::seed_from_u64(!seed));
+        let (history, bookmarks, holds) = (own.history.clone(), own.bookmarks.clone(), own.holds.clone());
+        Self { state: State { rng, history, bookmarks, holds, ..*own }.into(), faults: self.faults.clone() }
+    }
+
+    /// Returns a worker with tiny files.
+    pub fn worker<'a>(&'a self, storage: &'a Storage) -> Worker<'a, Self> {
+        Worker::new(self, storage, Options { file_bytes: 1_000, ..Options::default() }, &|_| {})
+    }
+
+    pub fn pass(&self, millis: u64) {
+        (0..10).for_each(|_| self.state.borrow_mut().pass(millis / 10));
+    }
+
+    pub fn clock(&self) -> u64 {
+        self.state.borrow().clock
+    }
+
+    pub fn end_bookmarks(&self) {
+        self.state.borrow_mut().bookmarks.clear();
+    }
+
+    /// Returns the keys without a TTL at a timestamp.
+    pub fn keys_at(&self, timestamp: u64) -> Keys {
+        let state = self.state.borrow();
+        let lasting = state.at(timestamp).filter(|row| row.ttl_millis == 0);
+        lasting.map(|row| (row.key, (row.version, row.value.unwrap()))).collect()
+    }
+
+    fn step(&self) -> Result<RefMut<'_, State>, Error> {
+        let mut state = self.state.borrow_mut();
+        let millis = state.rng.random_range(0..3);
+        state.pass(millis);
+        if self.faults.strike() { Err(Error::Cluster("a fault".into())) } else { Ok(state) }
+    }
+
+    async fn call<T>(&self, call: impl FnOnce(&mut State) -> Result<T, Error>) -> Result<T, Error> {
+        tokio::task::yield_now().await;
+        let answer = call(&mut *self.step()?)?;
+        self.step().map(|_| answer)
+    }
+}
+
+impl Cluster for Model {
+    fn wall_time(&self) -> Time {
+        Time(self.state.borrow().wall_millis)
+    }
+
+    async fn about(&self) -> Result<About, Error> {
+        let cluster_id = CLUSTER_ID.to_owned();
+        self.call(|state| Ok(About { cluster_id, bookmarks: state.bookmarks.clone(), ..About::default() }))
+            .await
+    }
+
+    async fn split_keys(&self) -> Result<Vec<SplitKey>, Error> {
+        let keys: BTreeSet<_> = self.call(|state| Ok([state.key(), state.key()].into())).await?;
+        Ok(keys.into_iter().map(|key| SplitKey { key, pinned: false }).collect())
+    }
+
+    async fn begin(&self) -> Result<u64, Error> {
+        self.call(|state| Ok(state.tick())).await
+    }
+
+    async fn set_bookmark(&self, new: Bookmark) -> Result<Option<u64>, Error> {
+        self.call(|state| {
+            if state.bookmarks.iter().find(|old| old.name == new.name).map_or(0, |old| old.id) != new.id {
+                return Ok(None);
+            }
+            state.check_kept(new.timestamp)?;
+            let id = state.tick();
+            state.bookmarks.retain(|old| old.name != new.name);
+            state.bookmarks.push(Bookmark { id, ..new });
+            Ok(Some(id))
+        })
+        .await
+    }
+
+    async fn remove_bookmark(&self, id: u64) -> Result<(), Error> {
+        self.call(|state| Ok(state.bookmarks.extract_if(.., |bookmark| bookmark.id == id).count()))
+            .await
+            .map(drop)
+    }
+
+    async fn hold(&self, timestamp: u64, _: Duration) -> Result<u64, Error> {
+        self.call(|state| {
+            let id = state.check_kept(timestamp).map(|()| state.tick())?;
+            state.holds.insert(id, timestamp);
+            Ok(id)
+        })
+        .await
+    }
+
+    async fn release_hold(&self, id: u64) -> Result<(), Error> {
+        self.call(|state| Ok(state.holds.remove(&id))).await.map(drop)
+    }
+
+    async fn scan(&self, keys: &KeySpan, timestamp: u64) -> Result<Page, Error> {
+        self.call(|state| {
+            let rows = state.check_kept(timestamp).map(|()| state.at(timestamp).collect())?;
+            Ok(state.page(keys, rows, timestamp))
+        })
+        .await
+    }
+
+    async fn changes(&self, keys: &KeySpan, after: u64, until: u64) -> Result<Page, Error> {
+        self.call(|state| {
+            let closed = state.check_kept(after).map(|()| state.closed(after, until))?;
+            let rows = state.between(after, closed).cloned().collect();
+            Ok(state.page(keys, rows, closed))
+        })
+        .await
+    }
+
+    async fn watch(&self, after: u64) -> Result<impl Stream<Item = Result<Page, Error>>, Error> {
+        self.call(|state| state.check_kept(after)).await?;
+        Ok(stream::try_unfold(after, async |after| {
+            tokio::time::sleep(Duration::from_micros(100)).await;
+            let page = self.call(|state| {
+                let closed = state.closed(after, state.clock);
+                Ok(Page { rows: state.between(after, closed).cloned().collect(), closed, resume: None })
+            });
+            page.await.map(|page| Some((page.clone(), page.closed)))
+        }))
+    }
+}

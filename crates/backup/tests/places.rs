@@ -1,0 +1,146 @@
+//! Places that two copies of a cluster write to, that lose objects, or that nobody writes to any more.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use backup::retention::prune;
+use backup::storage::Storage;
+use backup::worker::{Cluster, Wanted};
+use backup::{At, Choice, Error, Time};
+use object_store::ObjectStoreExt;
+use proto::backup::v1::{Manifest, Verification};
+
+use crate::bucket::{Bucket, Faults};
+use crate::cluster::{CLUSTER_ID, Model};
+use crate::{Checked, Keys, restore};
+
+const DAY: u64 = 86_400_000;
+
+fn open(seed: u64) -> (Model, Arc<Bucket>, Storage) {
+    let faults = Faults::new(seed);
+    let (bucket, storage) = Bucket::open(&faults);
+    (Model::new(seed, &faults), bucket, storage)
+}
+
+async fn take(cluster: &Model, storage: &Storage, wanted: Wanted) -> Result<Manifest, String> {
+    let mut report = cluster.worker(storage).run(wanted).await.map_err(|error| error.to_string())?;
+    Ok(report.layers.pop().unwrap())
+}
+
+async fn restored(storage: &Storage, at: At, layer: Option<&Manifest>) -> Result<Keys, Error> {
+    let (catalog, layer) = (storage.catalog(None).await?, layer.map(|layer| layer.layer.clone()));
+    restore(storage, &catalog.choose(&Choice { at, cluster: None, layer })?.1).await
+}
+
+/// A clone goes on in the same place. The two histories must stay apart.
+pub async fn check_fork(seed: u64) -> Checked {
+    let (original, _, storage) = open(seed);
+    take(&original, &storage, Wanted::Changes).await?;
+    let clone = original.cloned(seed);
+    for cluster in [&original, &clone, &original, &clone] {
+        cluster.pass(original.wall_time().0.saturating_sub(cluster.wall_time().0) + 1_000);
+        let head = take(cluster, &storage, Wanted::Changes).await?;
+        if restored(&storage, At::Latest, Some(&head)).await.ok() != Some(cluster.keys_at(head.timestamp)) {
+            return Err("a branch differs from the history of its cluster".to_owned());
+        }
+    }
+    let latest = restored(&storage, At::Latest, None).await;
+    assert!(
+        matches!(&latest, Err(Error::NoChoice(why)) if why.matches("\n  --layer").count() == 2),
+        "{latest:?}"
+    );
+    Ok(())
+}
+
+/// A file is replaced by another one, which is whole.
+pub async fn check_swapped_files(seed: u64) -> Checked {
+    let (cluster, bucket, storage) = open(seed);
+    let mut files = Vec::new();
+    for _ in 0..2 {
+        let base = take(&cluster, &storage, Wanted::Standalone).await?;
+        files.extend(
+            bucket.paths(&base.layer).await.into_iter().find(|path| path.extension() == Some("rows")),
+        );
+    }
+    bucket.objects.copy(&files[0], &files[1]).await.unwrap();
+    match restored(&storage, At::Latest, None).await {
+        Err(error) if error.to_string().ends_with("belongs to another layer or cluster") => Ok(()),
+        _ => Err("a foreign file is not noticed".to_owned()),
+    }
+}
+
+#[tokio::test]
+async fn a_missing_layer_is_never_skipped() {
+    let (cluster, bucket, storage) = open(1);
+    let mut layers = Vec::new();
+    for _ in 0..4 {
+        layers.push(take(&cluster, &storage, Wanted::Changes).await.unwrap());
+    }
+    bucket.objects.delete(&bucket.paths(&format!("{}/manifest", layers[2].layer)).await[0]).await.unwrap();
+    for at in [At::Latest, At::Timestamp(layers[3].timestamp)] {
+        let error = restored(&storage, at, None).await.unwrap_err().to_string();
+        assert!(error.contains(&format!("layer {} is missing", layers[2].layer)), "{error}");
+    }
+    let before = layers[1].timestamp;
+    assert_eq!(restored(&storage, At::Timestamp(before), None).await.unwrap(), cluster.keys_at(before));
+
+    // The next run notices it, and begins anew.
+    let report = cluster.worker(&storage).run(Wanted::Changes).await.unwrap();
+    assert!(report.gap.is_some() && report.layers[0].after.is_none(), "{report:?}");
+    assert_eq!(
+        restored(&storage, At::Latest, None).await.unwrap(),
+        cluster.keys_at(report.layers[0].timestamp)
+    );
+}
+
+#[tokio::test]
+async fn a_time_gives_the_last_state_before_it() {
+    let (cluster, _, storage) = open(2);
+    let base = take(&cluster, &storage, Wanted::Changes).await.unwrap();
+    cluster.pass(1_000);
+    let (time, keys) = (cluster.wall_time(), cluster.keys_at(cluster.clock()));
+    cluster.pass(1_000);
+    let head = take(&cluster, &storage, Wanted::Changes).await.unwrap();
+    assert_eq!(restored(&storage, At::Time(time), None).await.unwrap(), keys);
+    for outside in [base.wall_millis - 1, head.wall_millis + 1] {
+        let error = restored(&storage, At::Time(Time(outside)), None).await.unwrap_err().to_string();
+        assert!(
+            error.contains(&format!("from {} to {}", Time(base.wall_millis), Time(head.wall_millis))),
+            "{error}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn the_newest_base_and_the_newest_verified_one_outlast_any_retention() {
+    let (cluster, bucket, storage) = open(3);
+    let mut bases = Vec::new();
+    for _ in 0..4 {
+        bases.push(take(&cluster, &storage, Wanted::Base).await.unwrap());
+        cluster.pass(DAY);
+    }
+    storage.store_verification(&bases[1], &Verification::default()).await.unwrap();
+    let foreign = format!("{}/{}/manifest", "f".repeat(32), bases[0].layer);
+    for path in [foreign.clone(), format!("{CLUSTER_ID}/notes.txt")] {
+        bucket.objects.put(&path.into(), "mine".into()).await.unwrap();
+    }
+    let later = Time(cluster.wall_time().0 + 365 * DAY);
+    prune(&storage, CLUSTER_ID, later, Some(Duration::from_millis(DAY))).await.unwrap();
+    let left = storage.catalog(Some(CLUSTER_ID)).await.unwrap().layers;
+    assert_eq!(Vec::from_iter(left.iter().map(|layer| &layer.manifest)), [&bases[1], &bases[3]]);
+    assert_eq!((bucket.paths(&foreign).await.len(), bucket.paths("notes.txt").await.len()), (1, 1));
+}
+
+#[tokio::test]
+async fn nothing_is_pruned_while_a_manifest_cannot_be_read() {
+    let (cluster, bucket, storage) = open(4);
+    take(&cluster, &storage, Wanted::Base).await.unwrap();
+    let newest = take(&cluster, &storage, Wanted::Base).await.unwrap();
+    let manifest = bucket.paths(&format!("{}/manifest", newest.layer)).await.remove(0);
+    bucket.objects.put(&manifest, "KVBACKUP".into()).await.unwrap();
+    let (before, later) = (bucket.paths("").await, Time(cluster.wall_time().0 + 365 * DAY));
+    let pruned = prune(&storage, CLUSTER_ID, later, Some(Duration::from_secs(1))).await;
+    assert!(matches!(pruned, Err(Error::Unreadable(_))), "{pruned:?}");
+    assert!(matches!(restored(&storage, At::Latest, None).await, Err(Error::Unreadable(_))));
+    assert_eq!(bucket.paths("").await, before);
+}

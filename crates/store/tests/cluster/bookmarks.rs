@@ -1,0 +1,71 @@
+//! Tests of bookmarks.
+
+use bytes::Bytes;
+use store::canary::Canary;
+use store::command::bookmark::Bookmark;
+use store::command::request::{Consistency, Reply, Request, RequestError};
+use store::types::{ClusterVersion, Timestamp};
+
+use crate::cluster::world::World;
+use crate::cluster::{catches, get, put, value, written};
+
+fn set(replaces: Option<u64>, timestamp: Timestamp) -> Request {
+    let bookmark = Bookmark { name: "place".into(), timestamp, content: "layer".into() };
+    Request::SetBookmark { replaces, bookmark: Box::new(bookmark) }
+}
+
+/// Returns a cluster with a bookmark at the first of two versions of a key, that version, and the id of the bookmark.
+fn bookmarked() -> (World, Timestamp, u64) {
+    let mut world = World::of(3, 3, ClusterVersion::NEWEST);
+    world.bootstrap(3);
+    let first = written(world.done(put("k", "1")));
+    let Reply::Hold { id } = world.done(set(None, first)) else { panic!("no id") };
+    world.done(put("k", "2"));
+    (world, first, id)
+}
+
+fn bookmarks(world: &mut World) -> Vec<u64> {
+    let leader = world.leader().unwrap();
+    world.call(leader, |store, now| store.status(now).bookmarks.into_keys().collect()).unwrap()
+}
+
+#[test]
+fn a_bookmark_keeps_versions_across_restarts_until_it_moves() {
+    let (mut world, first, id) = bookmarked();
+    (0..3).for_each(|at| world.crash(at));
+    world.settle();
+    let outlast_retention = |world: &mut World| (0..8_000).for_each(|_| world.pass(10_000));
+    outlast_retention(&mut world);
+    let leader = world.leader().unwrap();
+    assert_eq!(value(world.answer(leader, get("k", Consistency::Snapshot(first)))).1, Some(Bytes::from("1")));
+
+    let later = written(world.done(put("k", "3")));
+    for stale in [None, Some(id + 1)] {
+        assert_eq!(world.answer(leader, set(stale, later)), Err(RequestError::BookmarkChanged));
+    }
+    let Reply::Hold { id: moved } = world.done(set(Some(id), later)) else { panic!("no id") };
+    assert_eq!(bookmarks(&mut world), [moved]);
+    outlast_retention(&mut world);
+    assert!(matches!(world.answer(leader, set(Some(moved), first)), Err(RequestError::TooOld { .. })));
+    world.done(Request::ReleaseHold { id: moved });
+    assert_eq!(bookmarks(&mut world), []);
+}
+
+#[test]
+fn bookmarks_end_when_any_member_is_short_of_space() {
+    catches(Canary::BookmarksFillDisks, || {
+        let (mut world, ..) = bookmarked();
+        let follower = (world.leader().unwrap() + 1) % 3;
+        world.call(follower, |store, _| store.set_free_bytes(0));
+        world.pass_millis(200);
+        assert_eq!(bookmarks(&mut world), []);
+    });
+}
+
+#[test]
+fn bookmarks_wait_for_the_upgrade_of_all_members() {
+    let mut world = World::of(3, 1, ClusterVersion::LEASES);
+    world.bootstrap(1);
+    let first = written(world.done(put("k", "1")));
+    assert!(matches!(world.answer(0, set(None, first)), Err(RequestError::NeedsUpgrade { .. })));
+}

@@ -1,0 +1,199 @@
+//! What a founding keeps in the data folder.
+//!
+//! ```text
+//!   founding/halted     the node runs no store
+//!   founding/plan       the plan
+//!   founding/prepared   the new databases are complete; has the response of that step
+//!   founding/opening    they are replacing the old ones, which every start finishes first
+//!   log/new, engine/new        the new databases
+//!   log/former, engine/former  the old ones after a recovery, until it is finished
+//! ```
+//!
+//! The log and the engine may be on different volumes, so each has its other versions inside its own folder.
+
+use std::fs;
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
+
+use founding::plan::is_recovery;
+use prost::Message;
+use proto::admin::v1::{FoundingPlan, PrepareResponse};
+
+use crate::process::replace;
+use crate::rocks::{self, DATABASE_PARTS, create_folder, sync_folder};
+use crate::store_loop::{ENGINE, LOG};
+
+const HALTED: &str = "halted";
+const PLAN: &str = "plan";
+const PREPARED: &str = "prepared";
+const OPENING: &str = "opening";
+const NEW: &str = "new";
+const FORMER: &str = "former";
+
+/// The files of a founding in a data folder.
+#[derive(Clone, Debug)]
+pub(crate) struct Files {
+    data: PathBuf,
+}
+
+/// Deletes a file or a folder durably. Returns whether it existed.
+fn delete(path: &Path) -> io::Result<bool> {
+    match if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) } {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(false),
+        deleted => deleted.and_then(|()| path.parent().map_or(Ok(()), sync_folder)).map(|()| true),
+    }
+}
+
+fn rename(from: &Path, to: &Path) -> io::Result<()> {
+    fs::rename(from, to)?;
+    [to, from].into_iter().filter_map(Path::parent).try_for_each(sync_folder)
+}
+
+impl Files {
+    pub(crate) fn of(data: &Path) -> Self {
+        Self { data: data.to_owned() }
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.data.join("founding").join(name)
+    }
+
+    fn write(&self, name: &str, content: &[u8]) -> io::Result<()> {
+        create_folder(&self.data.join("founding"))?;
+        replace(&self.path(name), &[content, &crc32fast::hash(content).to_le_bytes()].concat())
+    }
+
+    fn read<T: Message + Default>(&self, name: &str) -> io::Result<Option<T>> {
+        let bytes = match fs::read(self.path(name)) {
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+            read => read?,
+        };
+        let content =
+            bytes.split_last_chunk().filter(|(content, crc)| crc32fast::hash(content).to_le_bytes() == **crc);
+        let damaged = || io::Error::other(format!("{} is damaged", self.path(name).display()));
+        content.and_then(|(content, _)| T::decode(content).ok()).ok_or_else(damaged).map(Some)
+    }
+
+    pub(crate) fn is_halted(&self) -> io::Result<bool> {
+        self.path(HALTED).try_exists()
+    }
+
+    pub(crate) fn halt(&self) -> io::Result<()> {
+        self.write(HALTED, &[])
+    }
+
+    pub(super) fn plan(&self) -> io::Result<Option<FoundingPlan>> {
+        self.read(PLAN)
+    }
+
+    pub(super) fn store_plan(&self, plan: &FoundingPlan) -> io::Result<()> {
+        self.write(PLAN, &plan.encode_to_vec())
+    }
+
+    pub(super) fn prepared(&self) -> io::Result<Option<PrepareResponse>> {
+        self.read(PREPARED)
+    }
+
+    pub(super) fn store_prepared(&self, response: &PrepareResponse) -> io::Result<()> {
+        self.write(PREPARED, &response.encode_to_vec())
+    }
+
+    /// Returns the folder for the new data engine.
+    pub(super) fn new_engine(&self) -> PathBuf {
+        self.data.join(ENGINE).join(NEW)
+    }
+
+    /// Makes the new data engine a copy of the old one, which must be closed. They share all large files.
+    pub(super) fn copy_engine(&self) -> io::Result<()> {
+        delete(&self.new_engine())?;
+        rocks::link_copy(&self.data.join(ENGINE), &self.new_engine())
+    }
+
+    /// Returns an empty folder for the new log.
+    pub(super) fn empty_new_log(&self) -> io::Result<PathBuf> {
+        let folder = self.data.join(LOG).join(NEW);
+        delete(&folder).map(|_| folder)
+    }
+
+    /// Deletes the new databases and then the records, those of the later steps first. The node is no longer halted.
+    pub(super) fn release(&self) -> io::Result<()> {
+        delete(&self.path(PREPARED))?;
+        [LOG, ENGINE].iter().try_for_each(|folder| delete(&self.data.join(folder).join(NEW)).map(drop))?;
+        [PLAN, HALTED].iter().try_for_each(|name| delete(&self.path(name)).map(drop))
+    }
+
+    /// Decides for good that the new databases replace the old ones.
+    pub(super) fn begin_opening(&self) -> io::Result<()> {
+        self.delete_former_state()?;
+        self.write(OPENING, &[])
+    }
+
+    /// Lets the new databases replace the old ones, if that was decided. Both must be closed. Safe to repeat.
+    pub(crate) fn finish_opening(&self) -> io::Result<()> {
+        if !self.path(OPENING).try_exists()? {
+            return Ok(());
+        }
+        for folder in [LOG, ENGINE].map(|folder| self.data.join(folder)) {
+            for part in DATABASE_PARTS {
+                let (current, new) = (folder.join(part), folder.join(NEW).join(part));
+                if !new.try_exists()? {
+                    continue;
+                }
+                if current.try_exists()? {
+                    create_folder(&folder.join(FORMER))?;
+                    rename(&current, &folder.join(FORMER).join(part))?;
+                }
+                rename(&new, &current)?;
+            }
+        }
+        // The new ranges have the ids of old ones, whose snapshots may be staged there.
+        delete(&self.data.join(ENGINE).join(rocks::STAGED))?;
+        if self.plan()?.is_some_and(|plan| !is_recovery(&plan)) {
+            self.delete_former_state()?;
+        }
+        self.release()?;
+        delete(&self.path(OPENING)).map(drop)
+    }
+
+    pub(crate) fn keeps_former_state(&self) -> bool {
+        self.data.join(ENGINE).join(FORMER).exists()
+    }
+
+    /// Returns whether there was any.
+    pub(crate) fn delete_former_state(&self) -> io::Result<bool> {
+        Ok(delete(&self.data.join(LOG).join(FORMER))? | delete(&self.data.join(ENGINE).join(FORMER))?)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Each rename can be the last before a crash.
+    #[test]
+    fn an_interrupted_opening_is_finished() {
+        let places =
+            || [LOG, ENGINE].into_iter().flat_map(|folder| DATABASE_PARTS.map(|part| (folder, part)));
+        for done in 0..=2 * places().count() {
+            let data = tempfile::tempdir().unwrap();
+            let (files, mut renames) = (Files::of(data.path()), Vec::new());
+            files.halt().unwrap();
+            files.begin_opening().unwrap();
+            for (folder, part) in places() {
+                let [current, new, former] = ["", NEW, FORMER].map(|of| data.path().join(folder).join(of));
+                [&new, &former].into_iter().for_each(|folder| create_folder(folder).unwrap());
+                fs::write(current.join(part), "old").unwrap();
+                fs::write(new.join(part), "new").unwrap();
+                renames
+                    .extend([(current.join(part), former.join(part)), (new.join(part), current.join(part))]);
+            }
+            renames.iter().take(done).for_each(|(from, to)| rename(from, to).unwrap());
+            files.finish_opening().unwrap();
+            for (folder, part) in places() {
+                let read = |of| fs::read_to_string(data.path().join(folder).join(of).join(part)).unwrap();
+                assert_eq!([read(""), read(FORMER)], ["new", "old"], "{done}");
+            }
+            assert!(!files.is_halted().unwrap() && files.keeps_former_state());
+        }
+    }
+}

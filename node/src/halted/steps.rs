@@ -1,0 +1,202 @@
+//! The steps of a founding on a halted node. They wait for the disk, and run one at a time.
+
+use std::io;
+
+use founding::Digest;
+use founding::plan::{InvalidPlan, is_recovery};
+use proto::admin::v1::{FoundingPlan, PrepareResponse, SurveyResponse};
+use proto::backup::v1::Row;
+use raft::RoleKind;
+use store::storage::engine::Engine;
+use store::storage::log_store::LogStore;
+use store::store::NodeStatus;
+use thiserror::Error;
+
+use super::Files;
+use crate::hex;
+use crate::rocks::{RocksEngine, RocksLogStore};
+use crate::store_loop::{Fault, Offline};
+
+/// Why a step was not taken.
+#[derive(Debug, Error)]
+pub(crate) enum Refusal {
+    #[error("this node is starting again: repeat the call")]
+    Restarting,
+    #[error("this node is halted for the founding of cluster {0}")]
+    OtherPlan(String),
+    #[error("this node has no plan: it was released, or the founding has not begun")]
+    NoPlan,
+    #[error("the plan does not fit this node: {0}")]
+    Misfit(&'static str),
+    #[error("the disk of this node has lost data, so it counts as lost")]
+    LostDisk,
+    #[error("this node is not prepared")]
+    NotPrepared,
+    #[error("this node does not have the rows that were loaded, as after a crash: load them again")]
+    OtherRows,
+    #[error(transparent)]
+    Invalid(#[from] InvalidPlan),
+    #[error(transparent)]
+    Disk(#[from] founding_disk::Error),
+    #[error(transparent)]
+    Fault(#[from] Fault),
+    #[error("a file of the founding cannot be used: {0}")]
+    File(#[from] io::Error),
+}
+
+/// A halted node.
+pub(crate) struct Halted {
+    files: Files,
+    offline: Offline,
+    /// The status of the old store.
+    status: NodeStatus,
+    plan: Option<FoundingPlan>,
+    /// The new data engine, while rows are loaded.
+    loading: Option<RocksEngine>,
+    /// Whether the node was opened or released. The data then belong to the next start.
+    is_over: bool,
+}
+
+impl Halted {
+    pub(crate) fn new(files: Files, offline: Offline, status: NodeStatus) -> io::Result<Self> {
+        Ok(Self { plan: files.plan()?, files, offline, status, loading: None, is_over: false })
+    }
+
+    /// Returns the id of the cluster in the plan, which is empty if there is none.
+    pub(crate) fn founds(&self) -> &str {
+        self.plan.as_ref().map_or("", |plan| &plan.cluster_id)
+    }
+
+    fn check_usable(&self) -> Result<(), Refusal> {
+        match &self.status.first {
+            _ if self.is_over => Err(Refusal::Restarting),
+            Some(first) if first.raft.role == RoleKind::LostDisk => Err(Refusal::LostDisk),
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns the id that a plan gives this node, after checking that its disk is what the plan expects.
+    fn me_in(&self, plan: &FoundingPlan) -> Result<u64, Refusal> {
+        let disk_id = hex::write(self.status.identity.disk.0);
+        let founder = plan.founders.iter().find(|founder| founder.disk_id == disk_id);
+        let me = founder.ok_or(Refusal::Misfit("it does not name its disk"))?.node;
+        let member = self.status.identity.member.map(|(cluster, node)| (hex::write(cluster.0), node.0));
+        let origin = plan.origin.as_ref().filter(|_| is_recovery(plan));
+        match origin.map(|origin| (origin.cluster_id.clone(), me)) {
+            expected if expected == member => Ok(me),
+            Some(_) => Err(Refusal::Misfit("its disk belongs to another cluster or node")),
+            None => Err(Refusal::Misfit("a restore needs an empty disk")),
+        }
+    }
+
+    fn check_plan(&self, cluster_id: &str) -> Result<(), Refusal> {
+        match self.founds() {
+            _ if self.is_over => Err(Refusal::Restarting),
+            own if own == cluster_id => Ok(()),
+            "" => Err(Refusal::NoPlan),
+            own => Err(Refusal::OtherPlan(own.to_owned())),
+        }
+    }
+
+    fn plan_of(&self, cluster_id: &str) -> Result<&FoundingPlan, Refusal> {
+        self.check_plan(cluster_id)?;
+        self.plan.as_ref().ok_or(Refusal::NoPlan)
+    }
+
+    pub(crate) fn survey(&self) -> Result<SurveyResponse, Refusal> {
+        self.check_usable()?;
+        let plan = self.plan.clone();
+        // There is only memory for one engine, and a node that loads has an empty disk.
+        if self.status.identity.member.is_none() {
+            let disk_id = hex::write(self.status.identity.disk.0);
+            return Ok(SurveyResponse { disk_id, plan, ..SurveyResponse::default() });
+        }
+        let (log, engine) = self.offline.open()?;
+        Ok(SurveyResponse { plan, ..founding_disk::survey(&log.reader(), &engine)? })
+    }
+
+    /// Stores a plan. `certified` is the node that this one has a member's certificate for.
+    pub(crate) fn begin(&mut self, plan: FoundingPlan, certified: Option<u64>) -> Result<(), Refusal> {
+        self.check_usable()?;
+        if let Some(own) = &self.plan {
+            return if *own == plan { Ok(()) } else { Err(Refusal::OtherPlan(own.cluster_id.clone())) };
+        }
+        founding_disk::check(&plan)?;
+        let me = self.me_in(&plan)?;
+        if certified.is_some_and(|certified| certified != me) {
+            return Err(Refusal::Misfit("its certificate is for another node id"));
+        }
+        self.files.store_plan(&plan)?;
+        self.plan = Some(plan);
+        Ok(())
+    }
+
+    /// Returns the new engine. It is closed unless it is put back, because it stays unusable after a failure.
+    fn take_new_engine(&mut self) -> Result<RocksEngine, Fault> {
+        let open = || RocksEngine::open(&self.files.new_engine(), &self.offline.engine);
+        Ok(self.loading.take().map_or_else(open, Ok)?)
+    }
+
+    pub(crate) fn load(&mut self, cluster_id: &str, rows: &[Row]) -> Result<(), Refusal> {
+        if is_recovery(self.plan_of(cluster_id)?) {
+            return Err(Refusal::Misfit("a recovery loads no rows"));
+        }
+        // The call is a repeated one, and the node has all rows.
+        if self.files.prepared()?.is_some() {
+            return Ok(());
+        }
+        let engine = self.take_new_engine()?;
+        let plan = self.plan_of(cluster_id)?;
+        founding_disk::load(&engine, plan, self.me_in(plan)?, rows)?;
+        engine.keep_up().map_err(Fault::from)?;
+        self.loading = Some(engine);
+        Ok(())
+    }
+
+    pub(crate) fn prepare(&mut self, cluster_id: &str, digest: &[u8]) -> Result<PrepareResponse, Refusal> {
+        let plan = &self.plan_of(cluster_id)?.clone();
+        if let Some(response) = self.files.prepared()? {
+            return Ok(response);
+        }
+        let me = self.me_in(plan)?;
+        let (engine, discarded) = if is_recovery(plan) {
+            self.files.copy_engine()?;
+            let (engine, log) = (self.take_new_engine()?, self.offline.open_log()?);
+            let discarded = founding_disk::adopt(&log.reader(), &engine, plan, me)?;
+            (engine, discarded)
+        } else {
+            let engine = self.take_new_engine()?;
+            let found = founding_disk::digest(&engine).map_err(founding_disk::Error::from)?;
+            if Digest::from_bytes(digest) != Some(found) {
+                return Err(Refusal::OtherRows);
+            }
+            (engine, Vec::new())
+        };
+        let mut log =
+            RocksLogStore::open(&self.files.empty_new_log()?, &self.offline.log).map_err(Fault::from)?;
+        founding_disk::found(&mut log, &engine, plan, me, self.status.boot.counter)?;
+        drop((log, engine));
+        let response = PrepareResponse { discarded };
+        self.files.store_prepared(&response)?;
+        Ok(response)
+    }
+
+    pub(crate) fn open(&mut self, cluster_id: &str) -> Result<(), Refusal> {
+        self.check_plan(cluster_id)?;
+        self.files.prepared()?.ok_or(Refusal::NotPrepared)?;
+        // Even if this fails, the decision may be on the disk.
+        self.is_over = true;
+        Ok(self.files.begin_opening()?)
+    }
+
+    pub(crate) fn release(&mut self, cluster_id: &str) -> Result<(), Refusal> {
+        self.check_plan(cluster_id)?;
+        (self.is_over, self.loading) = (true, None);
+        Ok(self.files.release()?)
+    }
+
+    /// Returns whether the node has to start again, to become what its files say.
+    pub(crate) fn is_over(&self) -> bool {
+        self.is_over
+    }
+}

@@ -1,0 +1,143 @@
+//! Compares a recovered cluster with everything that the old one has applied.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use founding::recovery::Condition;
+use founding::{Keys, plan};
+use proto::admin::v1::{KeySpan, RangeCopy};
+use store::command::effects::Body;
+use store::command::request::{Content, Event};
+use store::storage::engine::{Cursor, Engine, View};
+use store::storage::key::{decode_ttl, decode_value, decode_version, user_span};
+use store::types::{Bounds, Timestamp};
+
+use super::drill::{Drill, failed};
+use crate::kit::Violation;
+use crate::nodes::check::ensure;
+use crate::nodes::host::Disk;
+use crate::nodes::monitor::Monitor;
+
+/// The newest version of each key. It has no value if the key is deleted.
+type Newest = BTreeMap<Bytes, (Timestamp, Option<Bytes>)>;
+
+/// Returns how many keys were compared.
+pub(super) fn check(monitor: &Monitor, drill: &Drill) -> Result<u64, Violation> {
+    let recovered = recovered(drill)?;
+    let all = Bounds { start: Bytes::new(), end: Bytes::new() };
+    let mut applied = Newest::new();
+    for Event { key, version, content } in monitor.model.events(&all, Timestamp::ZERO, Timestamp::MAX) {
+        // Leases end with their keys.
+        let value = if let Content::Value { value, ttl: None } = content { Some(value) } else { None };
+        if let Some((_, found)) = recovered.get(&key).filter(|(found, _)| *found == version) {
+            ensure(*found == value, "a recovered version has its value", || {
+                format!("{key:?} at {version:?}")
+            })?;
+        }
+        applied.insert(key, (version, value));
+    }
+    for (key, (version, value)) in &applied {
+        let found = recovered.get(key);
+        let is_there = found.is_some_and(|(found, _)| found >= version)
+            || value.is_none() && found.is_none_or(|(_, value)| value.is_none());
+        if !is_there {
+            check_reported(monitor, drill, key, *version)?;
+        }
+    }
+    let highest = recovered.values().map(|(version, _)| version.0).max();
+    ensure(highest < Some(drill.plan.opening), "the clock opens above all versions", || {
+        format!("{highest:?}")
+    })?;
+    check_intact(monitor, drill)?;
+    Ok(applied.len() as u64)
+}
+
+/// Checks that the plan has warned of the loss of a version.
+fn check_reported(
+    monitor: &Monitor,
+    drill: &Drill,
+    key: &Bytes,
+    version: Timestamp,
+) -> Result<(), Violation> {
+    let Drill { assessment, surveys, .. } = drill;
+    let detail = || format!("{key:?} lacks {version:?}: {assessment:#?}\n{surveys:#?}");
+    let transaction = match &monitor.model.commands[&version].body {
+        Body::Commit(_, commit) => Some(commit.transaction.0),
+        _ => None,
+    };
+    if assessment.condition_at(key) == Condition::Intact {
+        let is_doubtful = transaction.is_some_and(|id| assessment.doubtful.contains_key(&id));
+        return ensure(is_doubtful, "intact spans keep every acknowledged write", detail);
+    }
+    let states = surveys.iter().flat_map(|survey| &survey.replicas).flat_map(|replica| &replica.committed);
+    let mut records = states.flat_map(|state| &state.commits).filter(|commit| !commit.parts.is_empty());
+    let is_known = records.any(|commit| Some(commit.transaction) == transaction);
+    let is_reported = assessment.torn.iter().any(|commit| Some(commit.transaction) == transaction);
+    ensure(is_reported || !is_known, "known commits that lack a part are reported", detail)
+}
+
+/// Checks that a range counts as intact if most of its voters survive with its latest bounds and members.
+fn check_intact(monitor: &Monitor, drill: &Drill) -> Result<(), Violation> {
+    let ranges = monitor.ranges.iter().filter(|(_, of)| !of.is_merged && of.state.kind().has_keys());
+    for (range, reference) in ranges {
+        let voters: Vec<u64> = reference.members.voters().map(|voter| voter.0).collect();
+        let logs = drill.surveys.iter().flat_map(|survey| {
+            let log = survey.replicas.iter().find(|replica| replica.range == range.0)?;
+            Some((survey.node, log.whole.as_ref().filter(|_| !log.blocked)?.copies.first()?))
+        });
+        let is_current = |(_, copy): &(u64, &RangeCopy)| {
+            (copy.epoch, copy.frozen_for) == (reference.descriptor().epoch, 0)
+                && copy.voters.keys().eq(&voters)
+        };
+        let votes = |(node, copy): &(u64, &RangeCopy)| copy.voters.get(node) == Some(&copy.replica);
+        if reference.state.merging().is_none()
+            && logs.clone().all(|of| is_current(&of))
+            && 2 * logs.filter(votes).count() > voters.len()
+        {
+            let condition = drill.assessment.condition_at(&reference.descriptor().start);
+            ensure(condition == Condition::Intact, "a range with a majority is intact", || {
+                format!("range {range}: {:#?}\n{:#?}", drill.assessment, drill.surveys)
+            })?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns the keys of the new cluster, after checking that the voters of each range agree, and that others have none.
+fn recovered(drill: &Drill) -> Result<Newest, Violation> {
+    let mut all = Newest::new();
+    for (keys, range) in plan::ranges(&drill.plan) {
+        let mut copies = Vec::new();
+        for (disk, survey) in drill.disks.iter().zip(&drill.surveys) {
+            let copy = newest(disk, &keys)?;
+            if range.voters.contains(&survey.node) {
+                copies.push(copy);
+            } else {
+                ensure(copy.is_empty(), "a node only has the keys of its ranges", || format!("{copy:?}"))?;
+            }
+        }
+        // Each replica sweeps its tombstones by itself.
+        let live = |copy: &Newest| copy.clone().into_iter().filter(|(_, (_, value))| value.is_some());
+        let agree = copies.windows(2).all(|pair| live(&pair[0]).eq(live(&pair[1])));
+        ensure(agree, "the voters of a new range have the same keys", || format!("{range:?}: {copies:?}"))?;
+        all.extend(copies.into_iter().flatten());
+    }
+    Ok(all)
+}
+
+fn newest(disk: &Disk, keys: &impl Keys) -> Result<Newest, Violation> {
+    let (KeySpan { start, end }, view) = (keys.keys(), disk.engine.view());
+    let span = user_span(&start, &end);
+    let (mut cursor, mut newest, mut buffer) = (view.cursor(&span), Newest::new(), Vec::new());
+    cursor.seek(&span.start).map_err(failed)?;
+    while let Some((key, stored)) = cursor.entry() {
+        let (key, version) = decode_version(key, &mut buffer).map_err(failed)?;
+        if !newest.contains_key(key) {
+            ensure(decode_ttl(stored).is_none(), "leases end with their keys", || format!("{key:?}"))?;
+            let value = decode_value(stored).map_err(failed)?.map(Bytes::copy_from_slice);
+            newest.insert(Bytes::copy_from_slice(key), (version, value));
+        }
+        cursor.next().map_err(failed)?;
+    }
+    Ok(newest)
+}

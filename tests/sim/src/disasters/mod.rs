@@ -1,0 +1,116 @@
+//! Simulation of recoveries. While [whole nodes](crate::nodes) run under faults, drills copy the disks of some of them,
+//! as if all others were lost at that moment, and found a new cluster on the copies.
+//!
+//! ```text
+//!   drill  surveys the copies, plans, and carries the plan out
+//!   check  compares the result with everything that the old cluster has applied
+//!   serve  starts the new cluster, and uses each of its ranges
+//! ```
+
+mod check;
+mod drill;
+mod serve;
+
+use founding::canary as of_plan;
+use founding_disk::canary as of_disk;
+
+use crate::kit::coverage::{Counts, Table, marks};
+use crate::kit::fault::Fault;
+use crate::kit::run::{Job, Report, Simulation, guarded};
+use crate::kit::{Rng, Trace, Violation};
+use crate::nodes::plan::Plan;
+use crate::nodes::world::World;
+
+/// The average number of drills in a run.
+const DRILLS: u64 = 24;
+/// The stream of random numbers for the drills, which the world does not use.
+const STREAM: u64 = 0xd1;
+
+marks! {
+    /// A drill found nothing to recover.
+    Unneeded => "drills in which every range had its majority",
+    /// A span was intact although nodes were lost.
+    Intact => "intact spans",
+    /// A span was possibly behind.
+    Behind => "spans that were possibly behind",
+    /// A span was lost.
+    Lost => "lost spans",
+    /// A lock was committed.
+    Committed => "locks that a recovery committed",
+    /// A transaction was doubtful.
+    Doubtful => "doubtful transactions",
+    /// A commit had parts in damaged spans.
+    Torn => "commits with parts in damaged spans",
+    /// A new cluster was started.
+    Served => "recovered clusters that served all ranges",
+}
+
+/// A bug in the plan of a recovery, or in what a node does for it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Canary {
+    /// In the plan.
+    Plan(of_plan::Canary),
+    /// On the disk.
+    Disk(of_disk::Canary),
+}
+
+/// Recoveries from the disks of whole nodes.
+#[derive(Debug)]
+pub struct Disasters;
+
+impl Simulation for Disasters {
+    type Canary = Canary;
+
+    const COMMAND: &str = "recovery ";
+    const LEAST: (u64, u64) = (100, 5);
+    const MOST_SEEDS: u64 = 5_000;
+
+    fn canaries() -> Vec<(&'static str, Canary)> {
+        let of_plan = of_plan::Canary::ALL.iter().map(|of| (of.name(), Canary::Plan(*of)));
+        of_plan.chain(of_disk::Canary::ALL.iter().map(|of| (of.name(), Canary::Disk(*of)))).collect()
+    }
+
+    fn faults(seed: u64) -> Vec<Fault> {
+        Plan::draw(seed).faults
+    }
+
+    fn run(job: &Job<Self>) -> Report {
+        let _planted = match job.canary {
+            Some(Canary::Plan(canary)) => (Some(of_plan::Planted::new(Some(canary))), None),
+            Some(Canary::Disk(canary)) => (None, Some(of_disk::Planted::new(Some(canary)))),
+            None => (None, None),
+        };
+        let (mut report, mut counts, mut checked) = (Report::default(), Counts::default(), 0);
+        let plan = Plan { faults: job.faults(), ..Plan::draw(job.seed) };
+        match guarded(|| World::new(plan, job.seed, Trace::new(job.keep_text))) {
+            Ok(mut world) => {
+                report.violation = guarded(|| run(&mut world, job.seed, &mut counts, &mut checked)).err();
+                world.report(&mut report);
+            }
+            Err(violation) => report.violation = Some(violation),
+        }
+        Report { checked, coverage: Table(counts.lines().collect()), ..report }
+    }
+}
+
+/// Runs the world until its faults end, with drills in between. `checked` counts the keys that they compare.
+fn run(world: &mut World, seed: u64, counts: &mut Counts<Mark>, checked: &mut u64) -> Result<(), Violation> {
+    let mut rng = Rng::new(seed, STREAM);
+    let mut next = 0;
+    world.start()?;
+    while world.now < world.plan.end {
+        world.step()?;
+        // The moments between the steps of a split, a merge or a commit are short.
+        if world.now >= next || world.monitor.is_between_steps() && rng.per_mille(2) {
+            next = world.now + rng.below(2 * world.plan.end / DRILLS);
+            let Some(drill) = drill::Drill::run(world, &mut rng)? else { continue };
+            drill.count(counts);
+            *checked += check::check(&world.monitor, &drill)?;
+            if rng.below(DRILLS) == 0 {
+                serve::serve(drill, &mut rng)?;
+                counts.hit(Mark::Served);
+            }
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,97 @@
+//! Starts a recovered cluster, without faults, and uses each of its ranges.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use bytes::Bytes;
+use store::command::request::{
+    Consistency, Operation, Query, Read, Reply, Request, RequestError, Result as Answer, Token, Write,
+    WriteOutcome,
+};
+use store::replica::Now;
+use store::storage::log_store::LogStore;
+use store::store::{Alone, Start, Store};
+use store::types::{LOWEST_KEY, Timestamp};
+
+use super::drill::{Drill, failed};
+use crate::kit::{Rng, Violation};
+use crate::nodes::check::ensure;
+use crate::nodes::host::{Disk, NodeStore};
+
+/// How many heartbeats a request may take, including the first elections.
+const PATIENCE: u64 = 2_000;
+
+struct Cluster {
+    nodes: BTreeMap<u64, (Disk, NodeStore)>,
+    now: Now,
+    heartbeat: std::time::Duration,
+    tokens: u64,
+}
+
+pub(super) fn serve(drill: Drill, rng: &mut Rng) -> Result<(), Violation> {
+    let Drill { surveys, plan, disks, settings, now, .. } = drill;
+    let mut cluster = Cluster { nodes: BTreeMap::new(), now, heartbeat: settings.raft.heartbeat, tokens: 0 };
+    for (mut disk, survey) in disks.into_iter().zip(surveys) {
+        let start = Start { now, disk: disk.id, nonce: rng.next(), seed: rng.next(), free_bytes: 1 << 40 };
+        let store =
+            Store::open(&mut disk.log, disk.engine.clone(), settings.clone(), start).map_err(failed)?;
+        cluster.nodes.insert(survey.node, (disk, store));
+    }
+    let opening = Timestamp(plan.opening);
+    for range in plan.ranges {
+        let key = range.start.max(Bytes::from_static(LOWEST_KEY));
+        let operations = vec![Operation::Put { key: key.clone(), value: "new".into() }];
+        let written = cluster.call(&Request::Write(Write { operations, ..Write::default() }))?;
+        let is_later = matches!(written, Ok(Reply::Write(WriteOutcome::Written { timestamp, .. })) if timestamp > opening);
+        ensure(is_later, "a recovered range takes writes", || format!("{key:?}: {written:?}"))?;
+        let consistency = Consistency::Snapshot(opening.previous());
+        let read = cluster.call(&Request::Read(Read { query: Query::Get { key }, consistency }))?;
+        let is_refused = matches!(read, Err(RequestError::TooOld { .. }));
+        ensure(is_refused, "no read reaches behind the opening", || format!("{read:?}"))?;
+    }
+    Ok(())
+}
+
+impl Cluster {
+    /// Sends a request to one node after the other, until it is served.
+    fn call(&mut self, request: &Request) -> Result<Answer<Reply>, Violation> {
+        let first = Token(self.tokens + 1);
+        for round in 0..PATIENCE {
+            self.tokens += 1;
+            let at = round as usize % self.nodes.len();
+            if let Some((_, store)) = self.nodes.values_mut().nth(at) {
+                store.request(self.now, Token(self.tokens), request.clone());
+            }
+            let is_served = |(token, answer): &(Token, Answer<Reply>)| {
+                *token >= first && matches!(answer, Ok(_) | Err(RequestError::TooOld { .. }))
+            };
+            if let Some((_, answer)) = self.beat()?.into_iter().find(is_served) {
+                return Ok(answer);
+            }
+        }
+        Err(Violation::new("a recovered cluster serves", format!("{request:?}")))
+    }
+
+    /// Lets a heartbeat pass, and does all work that follows at once. Returns the replies.
+    fn beat(&mut self) -> Result<Vec<(Token, Answer<Reply>)>, Violation> {
+        self.now.time = self.now.time + self.heartbeat;
+        let (now, mut replies) = (self.now, Vec::new());
+        let mut due: VecDeque<_> = self.nodes.keys().map(|node| (*node, None)).collect();
+        while let Some((node, envelope)) = due.pop_front() {
+            let Some((disk, store)) = self.nodes.get_mut(&node) else { continue };
+            match envelope {
+                Some(envelope) => store.receive(now, envelope),
+                None => store.tick(now),
+            }
+            while let Some(output) = store.poll_output(now, &mut Alone) {
+                output.fault.map_or(Ok(()), Err).map_err(failed)?;
+                due.extend(output.envelopes.into_iter().map(|of| (of.envelope.header.to.node.0, Some(of))));
+                replies.extend(output.replies);
+                if let Some((seq, batch)) = output.log {
+                    disk.log.write(&batch).map_err(failed)?;
+                    store.log_persisted(now, seq);
+                }
+            }
+        }
+        Ok(replies)
+    }
+}
