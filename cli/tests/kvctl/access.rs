@@ -3,7 +3,7 @@ use std::process::Command;
 use serde_json::json;
 use testing::{Cluster, Issuer, Options, wait_until};
 
-use crate::{Printed, kvctl, kvctl_with};
+use crate::{kvctl, kvctl_with};
 
 const GRANT: &str = "\
 apiVersion: kvcluster.dev/v1alpha1
@@ -11,10 +11,6 @@ kind: KvAccess
 metadata: {name: shop}
 spec: {cluster: kv, subjects: ['certificate:CN=shop'], prefixes: [shop/], verbs: [Read, write]}
 ";
-
-fn assert_fails(printed: &Printed, code: i32, cause: &str) {
-    assert!(printed.code == code && printed.errors.contains(cause), "{printed:?}");
-}
 
 #[tokio::test]
 async fn a_cluster_goes_from_open_to_enforced() {
@@ -41,14 +37,14 @@ async fn a_cluster_goes_from_open_to_enforced() {
         assert!(shown.contains(row) && !shown.contains("secret"), "{shown}");
     }
 
-    assert_fails(&run(&[], "access apply -", "access: enforced"), 6, "could not administer");
+    run(&[], "access apply -", "access: enforced").fails(6, "could not administer");
     run(&ann, "access apply -", "{access: enforced, tls: required}").success();
     run(&shop, "put shop/a 1", "").success();
     run(&shop, "scan --prefix shop/", "").success();
-    assert_fails(&run(&shop, "get bank/secret", ""), 7, "certificate:CN=shop may not read \"bank/secret\"");
-    assert_fails(&run(&shop, "scan --all", ""), 7, "the whole range");
-    assert_fails(&run(&shop, "admin remove 1", ""), 7, "may not administer");
-    assert_fails(&run(&ann, "access apply -", "tls: off"), 2, "while TLS is off");
+    run(&shop, "get bank/secret", "").fails(7, "certificate:CN=shop may not read \"bank/secret\"");
+    run(&shop, "scan --all", "").fails(7, "the whole range");
+    run(&shop, "admin remove 1", "").fails(7, "may not administer");
+    run(&ann, "access apply -", "tls: off").fails(2, "while TLS is off");
     assert_eq!(
         run(&ann, "access explain certificate:CN=shop write shop/a", "").success(),
         "yes, by the grant \"shop\"\n"
@@ -72,8 +68,8 @@ async fn a_cluster_goes_from_open_to_enforced() {
 async fn mistakes_are_refused_with_their_cause() {
     let cluster = Cluster::start(1, Options::default()).await;
     let apply = |input: &str| kvctl_with(&cluster.nodes, &["access", "apply", "-"], input.as_bytes());
-    assert_fails(&apply("access: enforced"), 6, "kvctl certs --member");
-    assert_fails(&kvctl(&cluster.nodes, &["--socket", "other.sock", "del", "k"]), 2, "different clusters");
+    apply("access: enforced").fails(6, "kvctl certs --member");
+    kvctl(&cluster.nodes, &["--socket", "other.sock", "del", "k"]).fails(2, "different clusters");
     let cases = [
         ("", "not a policy"),
         ("a.secret.token", "not a policy"),
@@ -92,7 +88,7 @@ async fn mistakes_are_refused_with_their_cause() {
     ];
     for (input, cause) in cases {
         let refused = apply(input);
-        assert_fails(&refused, 2, cause);
+        refused.fails(2, cause);
         assert!(!refused.errors.contains("secret"));
     }
 }

@@ -4,11 +4,14 @@
 
 mod access;
 mod administration;
+mod backup;
 mod data;
 mod leases;
 mod locks;
 mod placement;
 mod ranges;
+mod recover;
+mod restore;
 mod tls;
 mod transfer;
 mod txn;
@@ -33,9 +36,22 @@ impl Printed {
     }
 
     /// Asserts that the command succeeded, and returns its standard output.
+    #[track_caller]
     fn success(&self) -> &str {
         assert_eq!(self.code, 0, "{self:?}");
         self.text()
+    }
+
+    /// Asserts that the command failed with this exit code, and named this cause.
+    #[track_caller]
+    fn fails(&self, code: i32, cause: &str) {
+        assert!(self.code == code && self.errors.contains(cause), "{self:?}");
+    }
+
+    /// Returns the last JSON object of a command that succeeded.
+    #[track_caller]
+    fn summary(&self) -> serde_json::Value {
+        serde_json::from_str(self.success().lines().last().unwrap()).unwrap()
     }
 
     /// Returns a field of the first JSON object that was printed.
@@ -45,21 +61,25 @@ impl Printed {
     }
 }
 
-/// Starts `kvctl` with the addresses of these nodes.
-fn begin(nodes: &[NodeProcess], arguments: &[&str]) -> Child {
+/// Returns `kvctl` with the addresses of these nodes.
+fn command(nodes: &[NodeProcess], arguments: &[&str]) -> Command {
     let joined = |addresses: Vec<String>| addresses.join(",");
     let clients = joined(nodes.iter().map(|node| node.client_address().to_string()).collect());
     let peers = joined(nodes.iter().map(|node| node.peer_address().to_string()).collect());
-    Command::new(env!("CARGO_BIN_EXE_kvctl"))
+    let mut command = Command::new(env!("CARGO_BIN_EXE_kvctl"));
+    command
         .args(arguments)
         .env("KVCTL_ENDPOINTS", clients)
         .env("KVCTL_ADMIN_ENDPOINT", peers)
         .env("KVCTL_TIMEOUT", "20s")
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
-        .unwrap()
+        .stderr(Stdio::piped());
+    command
+}
+
+fn begin(nodes: &[NodeProcess], arguments: &[&str]) -> Child {
+    command(nodes, arguments).spawn().unwrap()
 }
 
 /// Waits for the next line of a running command, and reads nothing beyond it.

@@ -19,18 +19,8 @@ const NOBODY: u32 = 65_534;
 const INITDB: &[&str] =
     &["initdb", "--username=postgres", "--locale=C", "--encoding=UTF8", "--no-sync", "--auth=trust"];
 
-/// The folder with the programs: the value of `POSTGRES_BIN`, or what `dev/tool` installs.
-static PROGRAMS: LazyLock<PathBuf> = LazyLock::new(|| {
-    if let Some(folder) = std::env::var_os("POSTGRES_BIN") {
-        return folder.into();
-    }
-    let here = std::env::current_dir().unwrap();
-    let tool = here.ancestors().map(|folder| folder.join("dev/tool")).find(|tool| tool.exists());
-    let output = Command::new(tool.expect("run this in a checkout")).arg("postgres").output().unwrap();
-    let problem = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{problem}Set POSTGRES_BIN to the programs of PostgreSQL 18.");
-    String::from_utf8(output.stdout).unwrap().trim_end().into()
-});
+/// The folder with the programs of PostgreSQL 18.
+static PROGRAMS: LazyLock<PathBuf> = LazyLock::new(|| testing::tool_folder("postgres", "POSTGRES_BIN"));
 
 /// A server on loopback, with the collation `C`. It stops when this is dropped.
 #[derive(Debug)]

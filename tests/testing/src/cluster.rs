@@ -18,7 +18,7 @@ pub struct Cluster {
 impl Cluster {
     /// Starts this many nodes, and forms a cluster in which all of them are voters.
     pub async fn start(voters: usize, options: Options) -> Self {
-        let mut cluster = Self { nodes: Vec::new(), folder: TempDir::new().unwrap(), options };
+        let mut cluster = Self::empty(0, options).await;
         let mut first = Vec::new();
         for node in 1..=voters as u64 {
             let status = cluster.add_process().await;
@@ -31,6 +31,15 @@ impl Cluster {
             node.admin().bootstrap(request.clone()).await.unwrap();
         }
         cluster.leader().await;
+        cluster
+    }
+
+    /// Starts this many nodes with empty disks, which are no cluster yet.
+    pub async fn empty(nodes: usize, options: Options) -> Self {
+        let mut cluster = Self { nodes: Vec::new(), folder: TempDir::new().unwrap(), options };
+        for _ in 0..nodes {
+            cluster.add_process().await;
+        }
         cluster
     }
 

@@ -10,8 +10,10 @@ mod placement;
 mod ports;
 mod process;
 mod ranges;
+mod s3;
 mod signal;
 mod tokens;
+mod tool;
 
 pub use cluster::Cluster;
 pub use http::get;
@@ -19,5 +21,7 @@ pub use placement::Shares;
 pub use ports::free_address;
 pub use process::{NodeProcess, Options, kv_node, wait_until, wait_within};
 pub use rustix::process::Signal;
+pub use s3::S3;
 pub use signal::signal;
 pub use tokens::Issuer;
+pub use tool::tool_folder;

@@ -1,0 +1,129 @@
+use serde_json::Value;
+use testing::{Cluster, NodeProcess, Options, wait_until};
+
+use crate::backup::{contents, fill, filled};
+use crate::ranges::ranges;
+use crate::{begin, kvctl};
+
+fn plan(nodes: &[NodeProcess], lost: &str) -> (Value, String) {
+    let summary =
+        kvctl(nodes, &["recover", "plan", "--lost", lost, "-o", "json", "--timeout", "2s"]).summary();
+    (summary.clone(), summary["hash"].as_str().unwrap().to_owned())
+}
+
+/// Waits until the first node has all writes. A recovery would otherwise rightly lose some.
+async fn settled(cluster: &Cluster) -> Vec<Value> {
+    let has_all = async || {
+        let scanned = kvctl(&cluster.nodes[..1], &["scan", "--all", "--stale", "5m"]);
+        (scanned.out == kvctl(&cluster.nodes, &["scan", "--all"]).out).then_some(())
+    };
+    wait_until("the first node has all writes", has_all).await;
+    contents(&cluster.nodes)
+}
+
+#[tokio::test]
+async fn one_survivor_of_three_becomes_a_cluster_again() {
+    let mut cluster = filled(3).await;
+    let before = settled(&cluster).await;
+    kvctl(&cluster.nodes, &["recover", "plan", "--lost", "2,3"]).fails(6, "node 2 is not lost");
+    cluster.nodes[2].kill();
+    let unneeded = kvctl(&cluster.nodes, &["recover", "plan", "--lost", "3", "--timeout", "2s"]);
+    assert!(unneeded.success().contains("no recovery is needed"), "{unneeded:?}");
+    cluster.nodes[1].kill();
+    let survivor = &cluster.nodes[..1];
+    kvctl(survivor, &["put", "z", "v", "--timeout", "3s"]).fails(3, "runbooks.md#datalost");
+    kvctl(survivor, &["recover", "plan", "--lost", "3", "--timeout", "2s"])
+        .fails(6, "the members 2 do not answer");
+    kvctl(survivor, &["recover", "apply", "0123", "--timeout", "2s"])
+        .fails(6, "not the hash of the present plan");
+
+    let (summary, hash) = plan(survivor, "2,3");
+    assert_eq!((&summary["intact"], &summary["lost"]), (&0.into(), &0.into()));
+    let apply = || kvctl(survivor, &["recover", "apply", &hash, "--timeout", "2s"]);
+    assert!(apply().success().contains(" was recovered, members: 1\n"));
+    assert!(apply().success().contains(" was already recovered"));
+    // A write that got no answer may take effect.
+    kvctl(survivor, &["del", "z"]);
+    assert_eq!(contents(survivor), before);
+
+    // The lost nodes return, and would be a majority of the old cluster.
+    for node in &mut cluster.nodes[1..] {
+        node.start();
+        let is_told = async || node.status().await.filter(|status| !status.superseded_by.is_empty());
+        wait_until("the node is superseded", is_told).await;
+    }
+    assert_eq!(kvctl(&cluster.nodes[1..], &["put", "k", "v", "--timeout", "2s"]).code, 3);
+
+    let added = cluster.add_process().await;
+    kvctl(&cluster.nodes[..1], &["admin", "add", &added.peer_address]).success();
+    fill(&cluster.nodes[..1], "a", "second");
+    assert!(cluster.nodes[0].status().await.unwrap().keeps_former_state);
+    kvctl(&cluster.nodes[..1], &["recover", "finish"]).success();
+    assert!(!cluster.nodes[0].status().await.unwrap().keeps_former_state);
+}
+
+#[tokio::test]
+async fn a_cluster_that_was_never_split_is_recovered_although_the_command_is_killed() {
+    let mut cluster = Cluster::start(3, Options::default()).await;
+    fill(&cluster.nodes, "a", "first");
+    let before = settled(&cluster).await;
+    cluster.nodes.truncate(1);
+    let (_, hash) = plan(&cluster.nodes, "2,3");
+    let apply = ["recover", "apply", &hash, "--timeout", "2s"];
+    let mut first = begin(&cluster.nodes, &apply);
+    let is_halted = async || {
+        cluster.nodes[0]
+            .status()
+            .await
+            .filter(|of| of.keeps_former_state || of.not_ready_reason.contains("halted"))
+    };
+    wait_until("the node is halted", is_halted).await;
+    first.kill().and_then(|()| first.wait()).unwrap();
+    cluster.nodes[0].kill();
+    cluster.nodes[0].start();
+    cluster.nodes[0].wait_live().await;
+    kvctl(&cluster.nodes, &apply).success();
+    assert_eq!(contents(&cluster.nodes), before);
+}
+
+#[tokio::test]
+async fn a_range_without_any_copy_is_only_given_up_on_request() {
+    let mut cluster = Cluster::start(3, Options::default()).await;
+    for _ in 0..4 {
+        let added = cluster.add_process().await;
+        kvctl(&cluster.nodes[..3], &["admin", "add", &added.peer_address]).success();
+    }
+    let splits: Vec<_> = ('b'..='j').map(String::from).collect();
+    kvctl(&cluster.nodes, &[vec!["ranges", "split"], splits.iter().map(String::as_str).collect()].concat())
+        .success();
+    splits.iter().for_each(|prefix| _ = fill(&cluster.nodes, prefix, "first"));
+    let is_settled = async || {
+        let placement = kvctl(&cluster.nodes, &["admin", "status", "-o", "json"]).json("placement");
+        (placement["moving"] == 0 && placement["short_of_copies"] == 0).then_some(())
+    };
+    wait_until("the ranges are placed", is_settled).await;
+    let (before, ranges) = (contents(&cluster.nodes), ranges(&cluster.nodes));
+    let doomed = ranges.iter().find(|range| range["start"] == "e").unwrap();
+    let lost: Vec<_> =
+        doomed["voters"].as_array().unwrap().iter().map(|node| node.as_u64().unwrap()).collect();
+    let mut ids = 1..;
+    cluster.nodes.retain(|_| !lost.contains(&ids.next().unwrap()));
+
+    let lost = lost.iter().map(u64::to_string).collect::<Vec<_>>().join(",");
+    let shown = kvctl(&cluster.nodes, &["recover", "plan", "--lost", &lost, "-o", "json", "--timeout", "2s"]);
+    let hash = shown.summary()["hash"].as_str().unwrap().to_owned();
+    let apply = ["recover", "apply", &hash, "--timeout", "2s", "--accept-empty"];
+    kvctl(&cluster.nodes, &apply[..5]).fails(6, "--accept-empty");
+    kvctl(&cluster.nodes, &apply).success();
+
+    let spans = shown.text().lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
+    let spans: Vec<_> = spans.filter(|span| span.get("start").is_some()).collect();
+    let state =
+        |key: &Value| &spans.iter().rfind(|span| span["start"].as_str() <= key.as_str()).unwrap()["state"];
+    let after = contents(&cluster.nodes);
+    assert!(before.iter().any(|row| state(&row["key"]) == "intact"), "{shown:?}");
+    assert!(before.iter().all(|row| after.contains(row) || state(&row["key"]) != "intact"), "{shown:?}");
+    assert!(after.iter().all(|row| before.contains(row) && state(&row["key"]) != "lost"), "{shown:?}");
+    assert_eq!(state(&"e000".into()), "lost");
+    fill(&cluster.nodes, "e", "second");
+}

@@ -1,0 +1,154 @@
+use std::fs;
+
+use testing::{Cluster, Options, Signal, signal, wait_until};
+
+use crate::backup::{Folder, contents, files, fill, filled, restored};
+use crate::ranges::listed;
+use crate::{begin, end, kvctl, kvctl_with};
+
+#[tokio::test]
+async fn any_moment_is_restored_into_any_number_of_nodes() {
+    let (cluster, folder) = (filled(1).await, Folder::new());
+    let (nodes, place) = (&cluster.nodes, &folder.path("place"));
+    kvctl(nodes, &["backup", place]).success();
+    kvctl(nodes, &["del", "a007"]).success();
+    let (between, then) = (fill(nodes, "b", "second"), contents(nodes));
+    kvctl(nodes, &["ranges", "split", "b250"]).success();
+    let last = fill(nodes, "b", "third");
+    kvctl(nodes, &["del-range", "--prefix", "c"]).success();
+    let lasting = contents(nodes);
+    kvctl(nodes, &["put", "lease", "holder", "--ttl", "1h"]).success();
+    kvctl(nodes, &["backup", place]).success();
+    assert_eq!(restored(&[place]).await, lasting);
+    kvctl(nodes, &["restore", place]).fails(6, "a restore needs empty nodes");
+
+    let mut new = Cluster::empty(4, Options::default()).await;
+    kvctl(&new.nodes, &["restore", place, "--at", "2020-01-01T00:00Z"]).fails(2, "These can be restored");
+    let restore = || kvctl(&new.nodes, &["restore", place, "--at", &between]);
+    assert!(restore().success().contains(" was restored from"));
+    assert!(restore().success().contains(" was already restored from"));
+    kvctl(&new.nodes, &["restore", place, "--at", &last]).fails(6, "a restore needs empty nodes");
+    listed(&new.nodes, 3).await;
+    new.nodes[0].kill();
+    assert_eq!(contents(&new.nodes), then);
+    // Outside systems may have seen any timestamp of the old cluster.
+    assert!(fill(&new.nodes, "a", "new").parse::<u64>().unwrap() > last.parse().unwrap());
+
+    // The new cluster goes on in the same place.
+    kvctl(&new.nodes, &["backup", place]).success();
+    assert_eq!(restored(&[place]).await, contents(&new.nodes));
+}
+
+#[tokio::test]
+async fn a_damaged_backup_never_gives_a_cluster_that_serves() {
+    let (cluster, folder) = (filled(1).await, Folder::new());
+    let place = &folder.path("place");
+    kvctl(&cluster.nodes, &["backup", place]).success();
+    fill(&cluster.nodes, "b", "second");
+    let base = kvctl(&cluster.nodes, &["backup", place, "--base", "-o", "json"]);
+    let base: serde_json::Value = serde_json::from_str(base.success().lines().nth(1).unwrap()).unwrap();
+    let base = base["layer"].as_str().unwrap();
+    let file = files(place, &[base, ".rows"]).remove(0);
+    let (whole, mut new) = (fs::read(&file).unwrap(), Cluster::empty(1, Options::default()).await);
+    let (mut flipped, foreign) = (whole.clone(), vec![b'x'; whole.len()]);
+    flipped[50] ^= 1;
+
+    fs::remove_file(&file).unwrap();
+    kvctl(&new.nodes, &["restore", place]).fails(5, "is missing");
+    for (bytes, code, cause) in
+        [(&whole[..99], 5, "cut off"), (&foreign, 4, "not a file of a backup"), (&flipped, 4, "damaged")]
+    {
+        fs::write(&file, bytes).unwrap();
+        kvctl(&new.nodes, &["restore", place]).fails(code, cause);
+        kvctl(&new.nodes, &["backup", "verify", place]).fails(5, cause);
+    }
+    new.nodes[0].kill();
+    new.nodes[0].start();
+    new.nodes[0].wait_live().await;
+    assert_eq!(kvctl(&new.nodes, &["get", "a000", "--timeout", "1s"]).code, 3);
+    kvctl(&new.nodes, &["admin", "bootstrap", "--timeout", "1s"]).fails(6, "halted");
+
+    // The base before it gives the same state.
+    kvctl(&new.nodes, &["recover", "cancel"]).success();
+    kvctl(&new.nodes, &["restore", place, "--without", base]).success();
+    assert_eq!(contents(&new.nodes), contents(&cluster.nodes));
+}
+
+#[tokio::test]
+async fn a_restore_is_repeated_after_its_command_and_its_nodes_were_killed() {
+    let (cluster, folder) = (filled(1).await, Folder::new());
+    let place = &folder.path("place");
+    kvctl(&cluster.nodes, &["backup", place]).success();
+    let mut new = Cluster::empty(3, Options::default()).await;
+    let mut first = begin(&new.nodes, &["restore", place]);
+    let has_begun =
+        async || new.nodes[0].status().await.filter(|of| !of.founds.is_empty() || of.origin.is_some());
+    wait_until("the restore has begun", has_begun).await;
+    signal(first.id(), Signal::KILL);
+    first.wait().unwrap();
+    for node in &mut new.nodes {
+        node.kill();
+        node.start();
+    }
+    // It goes on with the state that was the latest then.
+    let then = contents(&cluster.nodes);
+    fill(&cluster.nodes, "a", "second");
+    kvctl(&cluster.nodes, &["backup", place]).success();
+    let [one, other] = [(); 2].map(|()| begin(&new.nodes, &["restore", place])).map(end);
+    assert!(one.code == 0 || other.code == 0, "{one:?} {other:?}");
+    assert_eq!(contents(&new.nodes), then);
+}
+
+#[tokio::test]
+async fn a_prefix_is_restored_into_a_cluster_that_runs() {
+    let (cluster, folder) = (filled(1).await, Folder::new());
+    let (nodes, place) = (&cluster.nodes, &folder.path("place"));
+    kvctl(nodes, &["backup", place]).success();
+    kvctl(nodes, &["del", "b007"]).success();
+    let then = kvctl(nodes, &["scan", "--prefix", "b"]).success().to_owned();
+    kvctl(nodes, &["backup", place]).success();
+    fill(nodes, "b", "mistake");
+
+    kvctl(nodes, &["restore", place, "--prefix", "b"]).fails(2, "there are keys with that prefix");
+    kvctl(nodes, &["restore", place, "--prefix", "b", "--as", "old/b"]).success();
+    assert_eq!(kvctl(nodes, &["scan", "--prefix", "old/"]).success().replace("old/", ""), then);
+}
+
+#[tokio::test]
+async fn the_policy_is_only_restored_on_request() {
+    let folder = Folder::new();
+    let options = || Options { authority: Some(folder.path("").into()), ..Options::default() };
+    let (cluster, place) = (Cluster::start(1, options()).await, &folder.path("place"));
+    let made = kvctl(&[], &["-o", "json", "certs", &folder.path(""), "--admin", "ann"]);
+    let [certificate, key] =
+        ["cert_file", "key_file"].map(|name| made.json(name).as_str().unwrap().to_owned());
+    let flags =
+        ["--tls-ca-file", &folder.path("ca.crt"), "--tls-cert-file", &certificate, "--tls-key-file", &key];
+    let run = |of: &Cluster, arguments: &[&str]| kvctl(&of.nodes, &[&flags, arguments].concat());
+    run(&cluster, &["put", "k", "v"]).success();
+    kvctl_with(
+        &cluster.nodes,
+        &[&flags[..], &["access", "apply", "-"]].concat(),
+        b"{access: enforced, tls: required}",
+    )
+    .success();
+    run(&cluster, &["backup", place]).success();
+
+    let (open, enforced) = (Cluster::empty(1, options()).await, Cluster::empty(3, options()).await);
+    assert!(run(&open, &["restore", place]).errors.contains("the policy of the backup was not restored"));
+    assert_eq!(kvctl(&open.nodes, &["get", "k"]).success(), "v");
+    run(&enforced, &["restore", place, "--with-policy"]).success();
+    assert_eq!(run(&enforced, &["get", "k"]).success(), "v");
+    assert_ne!(kvctl(&enforced.nodes, &["get", "k", "--timeout", "1s"]).code, 0);
+}
+
+/// These were written when format 1 was new. They must never be replaced.
+#[tokio::test]
+async fn stored_backups_of_format_1_are_restored() {
+    let stored = |name: &str| format!("{}/tests/backups/1/{name}", env!("CARGO_MANIFEST_DIR"));
+    let expected = fs::read_to_string(stored("keys.json")).unwrap();
+    let expected: Vec<serde_json::Value> =
+        expected.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+    assert_eq!(restored(&[&stored("plain")]).await, expected);
+    assert_eq!(restored(&[&stored("encrypted"), "--key-file", &stored("key")]).await, expected);
+}

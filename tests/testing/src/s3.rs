@@ -1,0 +1,74 @@
+//! A real S3 server: SeaweedFS.
+
+use std::fs::File;
+use std::net::SocketAddr;
+use std::process::{Child, Command};
+
+use rustix::process::Signal;
+use serde_json::json;
+use tempfile::TempDir;
+
+use crate::http::request;
+use crate::{free_address, get, tool_folder, wait_until};
+
+/// A server on loopback, with one bucket named `bucket`. It is killed when this is dropped.
+#[derive(Debug)]
+pub struct S3 {
+    address: SocketAddr,
+    child: Child,
+    _folder: TempDir,
+}
+
+impl S3 {
+    /// Starts a server, and waits until it answers.
+    pub async fn start() -> Self {
+        let (folder, address, filer) = (TempDir::new().unwrap(), free_address(), free_address());
+        let credentials = json!([{ "accessKey": "id", "secretKey": "secret" }]);
+        let config =
+            json!({ "identities": [{ "name": "test", "credentials": credentials, "actions": ["Admin"] }] });
+        std::fs::write(folder.path().join("s3.json"), config.to_string()).unwrap();
+        let ports = [
+            "master.port",
+            "master.port.grpc",
+            "volume.port",
+            "volume.port.grpc",
+            "filer.port.grpc",
+            "s3.port.grpc",
+        ];
+        let log = File::create(folder.path().join("log")).unwrap();
+        let child = Command::new(tool_folder("weed", "SEAWEEDFS_BIN").join("weed"))
+            .current_dir(folder.path())
+            .args(["server", "-dir=.", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false"])
+            .args(["-master.volumeSizeLimitMB=64", "-volume.max=100", "-filer.localSocket=filer.sock"])
+            .args(["-s3", "-s3.config=s3.json", "-s3.localSocket=s3.sock", "-s3.port.iceberg=0"])
+            .args([format!("-s3.port={}", address.port()), format!("-filer.port={}", filer.port())])
+            .args(ports.map(|flag| format!("-{flag}={}", free_address().port())))
+            .stdout(log.try_clone().unwrap())
+            .stderr(log)
+            .spawn()
+            .unwrap();
+        let server = Self { address, child, _folder: folder };
+        wait_until("the S3 server answers", async || get(address, "/").ok()).await;
+        let (status, body) = request(filer, "POST", "/buckets/bucket/").unwrap();
+        assert_eq!(status, 201, "{body}");
+        server
+    }
+
+    /// Returns the variables with which a client reaches it.
+    #[must_use]
+    pub fn variables(&self) -> [(&'static str, String); 3] {
+        let endpoint = format!("http://{}", self.address);
+        [
+            ("AWS_ENDPOINT_URL", endpoint),
+            ("AWS_ACCESS_KEY_ID", "id".into()),
+            ("AWS_SECRET_ACCESS_KEY", "secret".into()),
+        ]
+    }
+}
+
+impl Drop for S3 {
+    fn drop(&mut self) {
+        crate::signal(self.child.id(), Signal::KILL);
+        self.child.wait().unwrap();
+    }
+}
