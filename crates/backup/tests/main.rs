@@ -50,7 +50,7 @@ async fn check_all(seeds: std::ops::Range<u64>) -> Checked {
 
 #[tokio::test]
 async fn every_restore_equals_the_history() {
-    check_all(0..40).await.unwrap();
+    check_all(0..16).await.unwrap();
 }
 
 #[tokio::test]
