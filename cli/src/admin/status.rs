@@ -22,6 +22,7 @@ fn state(status: &NodeStatusResponse) -> &'static str {
         NodeState::Candidate => "candidate",
         NodeState::Leader => "leader",
         NodeState::Learner => "learner",
+        NodeState::LostDisk if !status.superseded_by.is_empty() => "superseded",
         NodeState::LostDisk => "lost disk",
         NodeState::Corruption => "corruption",
         NodeState::Halted => "halted",
@@ -73,6 +74,7 @@ fn object(endpoint: &str, status: &NodeStatusResponse) -> Object {
                 Object::default().with("name", of.name.as_str()).timestamp("timestamp", of.timestamp)
             })),
         )
+        .with("superseded_by", status.superseded_by.as_str())
         .with("keeps_former_state", status.keeps_former_state)
         .with("members", members)
         .with("ranges", status.ranges.map(ranges))
@@ -186,6 +188,10 @@ fn text(endpoint: &str, status: &NodeStatusResponse) -> String {
             "bookmark",
             format!("{:?} keeps the changes since {}", bookmark.name, Time::of(bookmark.timestamp)),
         );
+    }
+    if !status.superseded_by.is_empty() {
+        let advice = "keep this data folder until you are sure that it lacks no writes";
+        note("recovery", format!("cluster {} has replaced this one: {advice}", status.superseded_by));
     }
     if status.keeps_former_state {
         note(

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use backup::storage::{Access, KeyRing, Storage};
-use backup::{Catalog, Error};
+use backup::{Catalog, Error, Unreadable};
 use clap::{Args as ClapArgs, ValueHint};
 
 use crate::failure::Failure;
@@ -43,7 +43,7 @@ impl PlaceArgs {
 
 /// Names the manifests that cannot be used.
 pub fn warn_of_unreadable(catalog: &Catalog) {
-    if let Some((_, why)) = catalog.unreadable.first() {
+    if let Some(Unreadable { why, .. }) = catalog.unreadable.first() {
         tell(format!(
             "warning: layers that cannot be read are left out ({}). The first: {why}",
             catalog.unreadable.len()
@@ -61,7 +61,9 @@ impl From<Error> for Failure {
             Error::Storage { .. } | Error::Object { .. } | Error::Unreadable(_) => {
                 Failure::Local(error.to_string())
             }
-            Error::TooOld | Error::Contended(_) => Failure::Unhealthy(error.to_string()),
+            Error::TooOld | Error::BookmarkEnded | Error::Contended(_) => {
+                Failure::Unhealthy(error.to_string())
+            }
         }
     }
 }

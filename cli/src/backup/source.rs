@@ -18,6 +18,7 @@ use crate::args::Connection;
 use crate::channel::{Channel, Dialer};
 use crate::data::connect;
 use crate::failure::Failure;
+use crate::output::ids;
 use crate::ranges::call::Nodes;
 use crate::ranges::list::fetch;
 use crate::transfer::DEADLINE;
@@ -55,6 +56,17 @@ impl Source {
         // A new cluster takes a moment to find out that all its members know bookmarks, but an old one never does.
         let dialer = dialer.with_timeout(connection.timeout.max(Duration::from_secs(30)));
         Ok(Self { client, endpoints: endpoints.to_vec(), dialer, cluster_id })
+    }
+
+    /// Fails while bookmarks would end at once. Each attempt to go on would then take a base.
+    pub async fn check_space(&self) -> Result<(), Failure> {
+        match &leader(&self.endpoints, &self.dialer).await?.1.short_of_space[..] {
+            [] => Ok(()),
+            nodes => Err(Failure::Unhealthy(format!(
+                "no changes are kept while the members {} are short of space",
+                ids(nodes)
+            ))),
+        }
     }
 
     fn bookmarks(&self) -> Nodes<'_, BookmarksClient<Channel>> {

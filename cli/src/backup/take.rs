@@ -129,12 +129,13 @@ impl Take {
                 // After a recovery, the endpoints lead to a new cluster.
                 let source = Source::connect(connection, endpoints).await?;
                 if has_failed {
+                    source.check_space().await?;
                     self.once(&source, storage, Wanted::Changes, format).await?;
                 }
                 let worker = Worker::new(&source, storage, self.options(), &|_| {});
                 tokio::select! {
                     followed = worker.follow(INTERVAL, |layer| show(layer, format).is_ok()) => followed?,
-                    () = self.keep_up(&worker, storage, &source.cluster_id) => {}
+                    failure = self.keep_up(&worker, storage, &source.cluster_id) => return Err(failure),
                 }
                 Ok(Failure::Unread)
             };
@@ -147,9 +148,12 @@ impl Take {
         }
     }
 
-    /// Folds and prunes from time to time. The log goes on even if that fails.
-    async fn keep_up(&self, worker: &Worker<'_, Source>, storage: &Storage, cluster_id: &str) {
+    /// Folds and prunes from time to time. The log goes on even if that fails, but not if it has become useless.
+    async fn keep_up(&self, worker: &Worker<'_, Source>, storage: &Storage, cluster_id: &str) -> Failure {
         loop {
+            if matches!(worker.is_restorable().await, Ok(false)) {
+                return Failure::Local("the layers so far can no longer be restored".to_owned());
+            }
             let folded = worker.fold(cluster_id).await.map(drop);
             let pruned = prune(storage, cluster_id, wall_time(), self.keep_for).await.map(drop);
             [folded, pruned]

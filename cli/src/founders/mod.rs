@@ -31,47 +31,89 @@ pub async fn stored_plan(nodes: &mut [Founder]) -> Result<Option<FoundingPlan>, 
     }
 }
 
+/// Waits until every range of these nodes has a leader.
+pub async fn wait_until_serving(nodes: &mut [Founder]) -> Result<(), Failure> {
+    let serve = async |node: &mut Founder| {
+        patiently(node.patience, async || {
+            node.refresh().await?;
+            let leaderless = node.status.ranges.map_or(0, |ranges| ranges.leaderless);
+            if node.status.ready && node.status.leader > 0 && leaderless == 0 {
+                return Ok(());
+            }
+            let (endpoint, why) = (&node.endpoint, &node.status.not_ready_reason);
+            Err(Failure::Unavailable(format!(
+                "{endpoint} is not ready, with {leaderless} ranges without a leader: {why}"
+            )))
+        })
+        .await
+    };
+    let served: Result<(), _> = join_all(nodes.iter_mut().map(serve)).await.into_iter().collect();
+    served.map_err(|failure| {
+        Failure::Unknown(format!("the new cluster was opened, but does not serve yet: {failure}"))
+    })
+}
+
 /// The nodes of a plan, in its order.
 pub struct Founders {
     pub plan: FoundingPlan,
+    /// Once the cluster is opening, those that do not answer are left out.
     pub nodes: Vec<Founder>,
+    /// Their ids, and why they are.
+    missing: Vec<(u64, String)>,
 }
 
 impl Founders {
-    /// Finds the nodes of a plan by their disks: among those that were reached, or else at their addresses.
-    pub async fn of(plan: FoundingPlan, mut reached: Vec<Founder>, dialer: &Dialer) -> Result<Self, Failure> {
-        let mut nodes = Vec::new();
+    /// Finds the nodes of a plan by their disks. It takes them from those that were reached, or else calls their addresses.
+    pub async fn of(
+        plan: FoundingPlan,
+        reached: &mut Vec<Founder>,
+        dialer: &Dialer,
+    ) -> Result<Self, Failure> {
+        let (mut nodes, mut missing) = (Vec::new(), Vec::new());
         for founder in &plan.founders {
             let node = match reached.iter().position(|node| node.status.disk_id == founder.disk_id) {
-                Some(at) => reached.swap_remove(at),
-                None => Founder::reach(&founder.peer_address, dialer).await?,
+                Some(at) => Ok(reached.swap_remove(at)),
+                None => Founder::reach(&founder.peer_address, dialer).await,
             };
-            if node.status.disk_id != founder.disk_id {
-                return Err(Failure::Refused(format!(
-                    "{0} no longer has the disk of node {1}: run `kvctl recover cancel --lost {1}`, and begin anew",
-                    node.endpoint, founder.node
-                )));
+            match node {
+                Ok(node) if node.status.disk_id == founder.disk_id => nodes.push(node),
+                Ok(node) => missing.push((founder.node, format!("{} has another disk now", node.endpoint))),
+                Err(failure) => missing.push((founder.node, failure.to_string())),
             }
-            nodes.push(node);
         }
-        Ok(Self { plan, nodes })
+        let founders = Self { plan, nodes, missing };
+        match founders.missing.first().filter(|_| !founders.is_opening()) {
+            Some((node, why)) => Err(Failure::Refused(format!(
+                "node {node} is missing ({why}). If it is gone for good, run `kvctl recover cancel --lost {node}`, and begin anew"
+            ))),
+            None => Ok(founders),
+        }
+    }
+
+    /// Finds the nodes of a plan that an interrupted command has left on them, unless it cannot be carried on.
+    pub async fn resume(
+        plan: FoundingPlan,
+        reached: &mut Vec<Founder>,
+        dialer: &Dialer,
+        clock_above: Option<u64>,
+    ) -> Result<Self, Failure> {
+        let founders = Self::of(plan, reached, dialer).await?;
+        // The first node loses the plan first.
+        let is_whole =
+            founders.nodes.first().is_some_and(|first| first.status.founds == founders.plan.cluster_id);
+        let why = if clock_above >= Some(founders.plan.opening) {
+            "an earlier attempt has set a lower clock than --clock-above"
+        } else if !is_whole && !founders.is_opening() {
+            "an earlier attempt was only cancelled in part"
+        } else {
+            return Ok(founders);
+        };
+        Err(Failure::Refused(format!("{why}: run `kvctl recover cancel`")))
     }
 
     /// Returns whether the new cluster has been opened on some nodes. All are prepared then.
     pub fn is_opening(&self) -> bool {
         self.nodes.iter().any(|node| node.has_opened(&self.plan))
-    }
-
-    /// Fails unless a plan that was found on the nodes can be carried on. The first one loses it first.
-    pub fn check_resumable(&self) -> Result<(), Failure> {
-        if self.is_opening()
-            || self.nodes.first().is_some_and(|first| first.status.founds == self.plan.cluster_id)
-        {
-            return Ok(());
-        }
-        Err(Failure::Refused(
-            "an earlier attempt was only cancelled in part: run `kvctl recover cancel`".to_owned(),
-        ))
     }
 
     /// Halts all nodes, and stores the plan on them.
@@ -84,35 +126,32 @@ impl Founders {
         Ok(())
     }
 
-    /// Opens all nodes, which must be prepared, and waits until every range has a leader.
+    /// Opens the nodes, which must all be prepared, and waits until every range has a leader.
     pub async fn open(&mut self) -> Result<(), Failure> {
-        let request = OpenRequest { cluster_id: self.plan.cluster_id.clone() };
+        // This is the last moment at which the loss of a node can be undone.
+        try_join_all(self.nodes.iter_mut().map(Founder::refresh)).await?;
+        let (request, mut opened) =
+            (OpenRequest { cluster_id: self.plan.cluster_id.clone() }, self.is_opening());
         for node in &self.nodes {
-            node.call(async |mut node| node.open(request.clone()).await).await?;
+            let id = self
+                .plan
+                .founders
+                .iter()
+                .find(|of| of.disk_id == node.status.disk_id)
+                .map_or(0, |of| of.node);
+            match node.call(async |mut node| node.open(request.clone()).await).await {
+                Ok(_) => opened = true,
+                Err(failure) if opened => self.missing.push((id, failure.to_string())),
+                Err(failure) => return Err(failure),
+            }
         }
-        let plan = &self.plan;
-        let serve = async |node: &mut Founder| {
-            patiently(node.patience, async || {
-                node.refresh().await?;
-                let leaderless = node.status.ranges.map_or(0, |ranges| ranges.leaderless);
-                if node.has_opened(plan) && node.status.ready && leaderless == 0 {
-                    return Ok(());
-                }
-                let why = &node.status.not_ready_reason;
-                Err(Failure::Unavailable(format!(
-                    "{} is not ready, with {leaderless} ranges without a leader: {why}",
-                    node.endpoint
-                )))
-            })
-            .await
-        };
-        let served = join_all(self.nodes.iter_mut().map(serve)).await;
-        served.into_iter().collect::<Result<(), _>>().map_err(|failure| {
-            Failure::Unknown(format!(
-                "cluster {} was opened, but does not serve yet: {failure}",
-                plan.cluster_id
-            ))
-        })
+        if let Some((node, why)) = self.missing.first() {
+            return Err(Failure::Unknown(format!(
+                "the new cluster was opened, but not on node {node} ({why}). Repeat the command once it is back. If it is \
+                 gone for good, it is a lost member of the new cluster: run `kvctl recover plan --lost {node}`"
+            )));
+        }
+        wait_until_serving(&mut self.nodes).await
     }
 }
 

@@ -7,11 +7,11 @@ use futures_util::future::try_join_all;
 use proto::admin::v1::{FoundingPlan, PrepareRequest};
 
 use super::report;
-use super::survivors::Survivors;
+use super::survivors::{Survivors, assess};
 use crate::admin::bootstrap::peer_address;
 use crate::channel::Dialer;
 use crate::failure::Failure;
-use crate::founders::{Founder, Founders, beginning, left_halted, stored_plan};
+use crate::founders::{Founder, Founders, beginning, left_halted, stored_plan, wait_until_serving};
 use crate::output::{Format, Object, ids};
 
 #[derive(ClapArgs, Debug)]
@@ -39,8 +39,13 @@ impl Apply {
         let is_done = |node: &Founder| !node.is_halted() && node.status.origin.as_ref().is_some_and(is_meant);
         let mut founders = match stored_plan(&mut survivors.nodes).await? {
             Some(plan) if is_recovery(&plan) && plan.origin.as_ref().is_some_and(is_meant) => {
-                let founders = Founders::of(plan, survivors.nodes, dialer).await?;
-                founders.check_resumable().map(|()| founders)?
+                let founders = Founders::resume(plan, &mut survivors.nodes, dialer, self.clock_above).await?;
+                // They may have accepted writes since. That includes lost nodes that have returned.
+                let running = founders.nodes.iter().chain(&survivors.nodes).find(|node| !node.is_halted());
+                if let Some(node) = running.filter(|_| !founders.is_opening()) {
+                    return Err(outdated(&format!("{} is running", node.endpoint)));
+                }
+                founders
             }
             Some(_) => {
                 let advice = "complete it, or undo it with `kvctl recover cancel`";
@@ -48,14 +53,19 @@ impl Apply {
                     "these nodes are halted for another recovery or a restore: {advice}"
                 )));
             }
-            None if survivors.nodes.iter().all(is_done) => {
+            None if !survivors.nodes.is_empty() && survivors.nodes.iter().all(is_done) => {
+                wait_until_serving(&mut survivors.nodes).await?;
                 let members: Vec<_> = survivors.nodes.iter().map(|node| node.status.node).collect();
                 return Ok(result(&survivors.nodes[0].status.cluster_id, &members, "was already recovered"));
             }
-            None => Founders::of(self.halt(&mut survivors).await?, survivors.nodes, dialer).await?,
+            None => Founders::of(self.halt(&mut survivors).await?, &mut survivors.nodes, dialer).await?,
         };
         if !founders.is_opening() {
             founders.begin().await.map_err(left_halted)?;
+            // Until it had the plan, a node may have been released and halted again. From now on, that undoes the plan.
+            if !assess(&founders.nodes).await.map_err(left_halted)?.agrees_with(&founders.plan) {
+                return Err(outdated("the disks have changed"));
+            }
             let request =
                 PrepareRequest { cluster_id: founders.plan.cluster_id.clone(), ..PrepareRequest::default() };
             let prepared = founders
@@ -108,6 +118,12 @@ impl Apply {
         }
         Ok(plan)
     }
+}
+
+fn outdated(why: &str) -> Failure {
+    Failure::Refused(format!(
+        "the plan of this recovery is out of date, because {why}: run `kvctl recover cancel`, and plan again"
+    ))
 }
 
 fn result(cluster_id: &str, members: &[u64], what: &str) -> (Object, String) {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use founding::recovery::{Assessment, assess};
+use founding::recovery::{self, Assessment};
 use futures_util::future::{join_all, try_join_all};
 use proto::admin::v1::NodeState;
 
@@ -18,6 +18,12 @@ pub struct Survivors {
     failures: BTreeMap<String, String>,
 }
 
+/// Surveys the disks of some nodes, and judges them.
+pub async fn assess(nodes: &[Founder]) -> Result<Assessment, Failure> {
+    let surveys = try_join_all(nodes.iter().map(Founder::survey)).await?;
+    recovery::assess(&surveys).map_err(|error| Failure::Refused(error.to_string()))
+}
+
 impl Survivors {
     /// Asks the endpoints, and all members that any of them knows.
     pub async fn find(endpoints: &[String], dialer: &Dialer) -> Result<Self, Failure> {
@@ -25,11 +31,12 @@ impl Survivors {
         // For an address that a member has named: the disk that should be there.
         let mut next: BTreeMap<_, Option<String>> =
             endpoints.iter().map(|endpoint| (endpoint.clone(), None)).collect();
-        let mut asked = BTreeSet::new();
+        let (mut asked, mut has_answers) = (BTreeSet::new(), false);
         while !next.is_empty() {
             let answers = join_all(next.keys().map(|address| Founder::reach(address, dialer))).await;
             for ((address, disk_id), answer) in next.into_iter().zip(answers) {
                 asked.insert(address.clone());
+                has_answers |= answer.is_ok();
                 match answer {
                     Err(Failure::Unavailable(why)) => _ = found.failures.insert(address, why),
                     answer => found.add(answer?, disk_id),
@@ -42,8 +49,8 @@ impl Survivors {
             next = new.map(|of| (of.peer_address.clone(), Some(of.disk_id.clone()))).collect();
         }
         found.nodes.sort_by_key(|node| node.status.node);
-        match found.failures.values().next().filter(|_| found.nodes.is_empty()) {
-            Some(why) => Err(Failure::Unavailable(format!("no node with a sound disk answers: {why}"))),
+        match found.failures.values().next().filter(|_| !has_answers) {
+            Some(why) => Err(Failure::Unavailable(format!("no node answers: {why}"))),
             None => Ok(found),
         }
     }
@@ -52,6 +59,7 @@ impl Survivors {
         let status = &node.status;
         let why = match status.state() {
             _ if expected_disk.is_some_and(|disk_id| disk_id != status.disk_id) => "has another disk now",
+            _ if !status.superseded_by.is_empty() => "belongs to a cluster that a recovery has replaced",
             NodeState::LostDisk | NodeState::Corruption => "has a disk that is damaged or has lost data",
             NodeState::Waiting if status.cluster_id.is_empty() => "has an empty disk",
             // It is one process under two addresses.
@@ -62,8 +70,10 @@ impl Survivors {
     }
 
     pub async fn assess(&self) -> Result<Assessment, Failure> {
-        let surveys = try_join_all(self.nodes.iter().map(Founder::survey)).await?;
-        assess(&surveys).map_err(|error| Failure::Refused(error.to_string()))
+        match self.failures.values().next().filter(|_| self.nodes.is_empty()) {
+            Some(why) => Err(Failure::Refused(format!("no node with a sound disk answers: {why}"))),
+            None => assess(&self.nodes).await,
+        }
     }
 
     /// Checks that exactly the members that are named as lost do not answer. Otherwise a partition could be taken for a

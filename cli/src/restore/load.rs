@@ -52,7 +52,7 @@ pub async fn load(
         tell("a node lacks some of its rows, as after a restart: loading them again");
     }
     Err(Failure::Local(
-        "a node keeps holding other rows than were sent to it: check its disk and its log".to_owned(),
+        "a node keeps holding other rows than were sent to it, as after an attempt from other layers: cancel the restore, and begin anew".to_owned(),
     ))
 }
 

@@ -77,7 +77,7 @@ impl RestoreArgs {
     async fn catalog(&self, storage: &Storage) -> Result<Catalog, Failure> {
         let mut catalog = storage.catalog(None).await?;
         catalog.layers.retain(|layer| !self.without.contains(&layer.manifest.layer));
-        catalog.unreadable.retain(|(folder, _)| !self.without.contains(&folder.layer));
+        catalog.unreadable.retain(|of| !self.without.contains(&of.folder.layer));
         Ok(catalog)
     }
 

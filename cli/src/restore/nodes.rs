@@ -17,7 +17,7 @@ use crate::admin::bootstrap::peer_address;
 use crate::args::Connection;
 use crate::channel::Dialer;
 use crate::failure::Failure;
-use crate::founders::{Founder, Founders, beginning, left_halted, stored_plan};
+use crate::founders::{Founder, Founders, beginning, left_halted, stored_plan, wait_until_serving};
 use crate::output::{Object, progress, tell};
 use crate::values;
 
@@ -41,19 +41,32 @@ pub(super) async fn restore(
         check_empty(&nodes)?;
     }
     let catalog = args.catalog(storage).await?;
-    let chain = args.chain(&catalog, begun.as_ref().map(choice))?;
+    let another = || {
+        let advice = "repeat that command, or undo it with `kvctl recover cancel`";
+        Failure::Refused(format!("these nodes are restoring another state, or with other options: {advice}"))
+    };
+    let chain = match args.chain(&catalog, begun.as_ref().map(choice)) {
+        Err(Failure::Usage(_)) if stored.is_some() => return Err(another()),
+        chosen => chosen?,
+    };
     let own = origin(&chain);
     if begun.as_ref().is_some_and(|of| (&of.cluster_id, of.timestamp) != (&own.cluster_id, own.timestamp)) {
         stored.as_ref().map_or_else(|| check_empty(&nodes), |_| Ok(()))?;
-        return Err(Failure::Refused(
-            "these nodes are restoring another state: repeat that command, or undo it with `kvctl recover cancel`".to_owned(),
-        ));
+        return Err(another());
     }
     let mut founders = match stored {
         Some(plan) => {
-            Founders::of(plan, nodes, &dialer).await.and_then(|of| of.check_resumable().map(|()| of))?
+            let ids = values::node_ids(&args.nodes)?;
+            let wants_policy = args.with_policy && chain.last().policy.is_some();
+            if wants_policy == plan.policy.is_empty()
+                || ids.iter().any(|id| plan.founders.iter().all(|of| of.node != *id))
+            {
+                return Err(another());
+            }
+            Founders::resume(plan, &mut nodes, &dialer, args.clock_above).await?
         }
         None if begun.is_some() => {
+            wait_until_serving(&mut nodes).await?;
             return Ok(result(&nodes[0].status.cluster_id, &chain, "was already restored from"));
         }
         None => {
@@ -68,7 +81,7 @@ pub(super) async fn restore(
             let plan =
                 founding::restore::plan(&beginning(args.clock_above), source, members(&nodes, &args.nodes)?);
             let plan = plan.map_err(|error| Failure::Usage(error.to_string()))?;
-            let founders = Founders::of(plan, nodes, &dialer).await?;
+            let founders = Founders::of(plan, &mut nodes, &dialer).await?;
             check_space(&founders)?;
             founders
         }
@@ -93,11 +106,11 @@ pub async fn restore_trial(
     keys: &KeySpan,
     progress: &ProgressBar,
 ) -> Result<(), Failure> {
-    let nodes = vec![Founder::reach(endpoint, dialer).await?];
+    let mut nodes = vec![Founder::reach(endpoint, dialer).await?];
     check_empty(&nodes)?;
     let plan = founding::restore::plan(&beginning(None), source(chain, keys), members(&nodes, &[])?);
     let mut founders =
-        Founders::of(plan.map_err(|error| Failure::Usage(error.to_string()))?, nodes, dialer).await?;
+        Founders::of(plan.map_err(|error| Failure::Usage(error.to_string()))?, &mut nodes, dialer).await?;
     check_space(&founders)?;
     storage.check_files(&chain.pieces(keys)).await?;
     founders.begin().await?;
@@ -241,7 +254,7 @@ fn policy(chain: &Chain<'_>, nodes: &[Founder]) -> Result<Bytes, Failure> {
     Ok(StoredPolicy { policy: Some(policy), member_tls: member_tls.into() }.encode_to_vec().into())
 }
 
-fn check_space(Founders { plan, nodes }: &Founders) -> Result<(), Failure> {
+fn check_space(Founders { plan, nodes, .. }: &Founders) -> Result<(), Failure> {
     let needed = |plan: &FoundingPlan, node| {
         plan::ranges(plan)
             .filter(|(_, range)| range.voters.contains(&node))

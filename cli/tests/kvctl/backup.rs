@@ -71,6 +71,8 @@ async fn an_encrypted_backup_goes_to_s3_and_back() {
         |nodes, arguments: &[&str]| end(command(nodes, arguments).envs(variables.clone()).spawn().unwrap());
     let backup = |key| run(&cluster.nodes, &["backup", place, "--base", "--key-file", key]);
     backup(&old).success();
+    backup(&new).fails(2, "nothing was written");
+    run(&cluster.nodes, &["backup", place]).fails(2, "nothing was written");
     fill(&cluster.nodes, "b", "second");
     backup(&both).success();
     let verified = run(&cluster.nodes, &["backup", "verify", place, "--key-file", &both, "-o", "json"]);

@@ -1,3 +1,8 @@
+use founding::plan::Beginning;
+use founding::recovery::assess;
+use proto::admin::v1::{
+    BeginFoundingRequest, HaltRequest, NodeState, OpenRequest, PrepareRequest, ReleaseRequest, SurveyRequest,
+};
 use serde_json::Value;
 use testing::{Cluster, NodeProcess, Options, wait_until};
 
@@ -126,4 +131,93 @@ async fn a_range_without_any_copy_is_only_given_up_on_request() {
     assert!(after.iter().all(|row| before.contains(row) && state(&row["key"]) != "lost"), "{shown:?}");
     assert_eq!(state(&"e000".into()), "lost");
     fill(&cluster.nodes, "e", "second");
+}
+
+/// Takes the first steps of a recovery of these nodes, and stores its plan on the first one. Returns the hash.
+async fn interrupted(nodes: &[NodeProcess], lost: &str) -> String {
+    let (mut surveys, (_, hash)) = (Vec::new(), plan(nodes, lost));
+    for node in nodes {
+        halt(node).await;
+        surveys.push(node.founding().survey(SurveyRequest {}).await.unwrap().into_inner());
+    }
+    let wall_millis = jiff::Timestamp::now().as_millisecond().try_into().unwrap();
+    let beginning = Beginning { cluster_id: "e".repeat(32), wall_millis, clock_above: 0 };
+    let mut plan = assess(&surveys).unwrap().plan(&beginning, &hash).unwrap();
+    plan.founders
+        .iter_mut()
+        .zip(nodes)
+        .for_each(|(of, node)| of.peer_address = node.peer_address().to_string());
+    nodes[0].founding().begin(BeginFoundingRequest { plan: Some(plan) }).await.unwrap();
+    hash
+}
+
+async fn halt(node: &NodeProcess) {
+    let status = wait_until("the node answers", async || node.status().await).await;
+    node.founding()
+        .halt(HaltRequest { disk_id: status.disk_id, cluster_id: status.cluster_id })
+        .await
+        .unwrap();
+    wait_until("it is halted", async || node.status().await.filter(|of| of.state() == NodeState::Halted))
+        .await;
+}
+
+#[tokio::test]
+async fn an_interrupted_recovery_is_not_resumed_once_the_old_cluster_has_gone_on() {
+    let mut cluster = Cluster::start(5, Options::default()).await;
+    fill(&cluster.nodes, "a", "first");
+    cluster.nodes[2..].iter_mut().for_each(NodeProcess::kill);
+    let hash = interrupted(&cluster.nodes[..2], "3,4,5").await;
+    let apply = |nodes: &[NodeProcess], more: &[&str]| {
+        kvctl(nodes, &[&["recover", "apply", &hash, "--timeout", "2s"], more].concat())
+    };
+    apply(&cluster.nodes, &["--clock-above", &(1_u64 << 59).to_string()]).fails(6, "a lower clock");
+
+    cluster.nodes[2..].iter_mut().for_each(NodeProcess::start);
+    fill(&cluster.nodes[2..], "a", "second");
+    apply(&cluster.nodes, &[]).fails(6, "is running: run `kvctl recover cancel`");
+
+    // Only the disk of node 2 shows what has happened.
+    cluster.nodes[1].founding().release(ReleaseRequest::default()).await.unwrap();
+    cluster.nodes[4].kill();
+    fill(&cluster.nodes[1..4], "a", "third");
+    cluster.nodes.truncate(2);
+    halt(&cluster.nodes[1]).await;
+    apply(&cluster.nodes, &[]).fails(6, "the disks have changed");
+    for released in [2, 0] {
+        let cancelled = kvctl(&cluster.nodes, &["recover", "cancel", "--timeout", "2s"]);
+        assert_eq!(cancelled.success(), format!("nodes released: {released}\n"));
+    }
+    kvctl(&cluster.nodes, &["recover", "apply", &plan(&cluster.nodes, "3,4,5").1, "--timeout", "2s"])
+        .success();
+    assert_eq!(kvctl(&cluster.nodes, &["get", "a000"]).success(), "third");
+}
+
+#[tokio::test]
+async fn a_survivor_that_is_lost_during_the_opening_is_left_to_a_second_recovery() {
+    let mut cluster = Cluster::start(7, Options::default()).await;
+    fill(&cluster.nodes, "a", "first");
+    settled(&cluster).await;
+    cluster.nodes.truncate(3);
+    let (hash, cluster_id) = (interrupted(&cluster.nodes, "4,5,6,7").await, "e".repeat(32));
+    let stored = cluster.nodes[0].founding().survey(SurveyRequest {}).await.unwrap().into_inner().plan;
+    for mut node in cluster.nodes.iter().map(NodeProcess::founding) {
+        node.begin(BeginFoundingRequest { plan: stored.clone() }).await.unwrap();
+        node.prepare(PrepareRequest { cluster_id: cluster_id.clone(), ..Default::default() }).await.unwrap();
+    }
+    cluster.nodes[0].founding().open(OpenRequest { cluster_id: cluster_id.clone() }).await.unwrap();
+    wait_until("it has opened", async || {
+        cluster.nodes[0].status().await.filter(|of| of.cluster_id == cluster_id)
+    })
+    .await;
+    cluster.nodes.remove(1);
+
+    kvctl(&cluster.nodes, &["recover", "apply", &hash, "--timeout", "2s"])
+        .fails(4, "`kvctl recover plan --lost 2`");
+    wait_until("it has opened", async || {
+        cluster.nodes[1].status().await.filter(|of| of.cluster_id == cluster_id)
+    })
+    .await;
+    cluster.nodes.truncate(1);
+    kvctl(&cluster.nodes, &["recover", "apply", &plan(&cluster.nodes, "2,3").1, "--timeout", "2s"]).success();
+    assert_eq!(kvctl(&cluster.nodes, &["get", "a000"]).success(), "first");
 }

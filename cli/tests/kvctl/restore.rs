@@ -69,7 +69,13 @@ async fn a_damaged_backup_never_gives_a_cluster_that_serves() {
     kvctl(&new.nodes, &["admin", "bootstrap", "--timeout", "1s"]).fails(6, "halted");
 
     // The base before it gives the same state.
-    kvctl(&new.nodes, &["recover", "cancel"]).success();
+    kvctl(&new.nodes, &["restore", place, "--without", base]).fails(6, "`kvctl recover cancel`");
+    for released in [1, 0] {
+        assert_eq!(
+            kvctl(&new.nodes, &["recover", "cancel"]).success(),
+            format!("nodes released: {released}\n")
+        );
+    }
     kvctl(&new.nodes, &["restore", place, "--without", base]).success();
     assert_eq!(contents(&new.nodes), contents(&cluster.nodes));
 }

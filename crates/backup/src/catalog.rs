@@ -7,7 +7,8 @@ use founding::Keys;
 use proto::admin::v1::KeySpan;
 use proto::backup::v1::{File, Manifest, Span, Verification};
 
-use crate::storage::Folder;
+use crate::Error;
+use crate::storage::{Flaw, Folder};
 
 /// A complete layer.
 #[derive(Clone, PartialEq, Debug)]
@@ -25,8 +26,19 @@ pub struct Catalog {
     pub layers: Vec<Layer>,
     /// The layers without a manifest, and when each was last written to, in milliseconds since 1970.
     pub unfinished: Vec<(Folder, u64)>,
-    /// The layers whose manifest cannot be used, and why.
-    pub unreadable: Vec<(Folder, String)>,
+    /// The layers whose manifest cannot be used.
+    pub unreadable: Vec<Unreadable>,
+}
+
+/// A layer whose manifest cannot be used.
+#[derive(Clone, Debug)]
+pub struct Unreadable {
+    /// Its folder.
+    pub folder: Folder,
+    /// What is wrong with the manifest.
+    pub flaw: Flaw,
+    /// The same as a sentence, with the name of the object.
+    pub why: String,
 }
 
 /// The versions that are taken from a layer: those above `after` and up to `until`.
@@ -150,6 +162,20 @@ impl Catalog {
             branch.bases.extend(point.map(|steps_before| Base { layer, steps_before: *steps_before }));
         }
         branch
+    }
+
+    /// Fails unless the layers so far were written with the same keys. One forgotten flag would reveal all data.
+    pub(crate) fn check_keys(&self) -> Result<(), Error> {
+        let differs = |of: &&Unreadable| match of.flaw {
+            Flaw::NeedsKey => true,
+            Flaw::WrongKey | Flaw::NotEncrypted => self.layers.is_empty(),
+            _ => false,
+        };
+        self.unreadable.iter().find(differs).map_or(Ok(()), |Unreadable { why, .. }| {
+            Err(Error::Setting(format!(
+                "nothing was written, because {why}. To begin anew, choose another place"
+            )))
+        })
     }
 
     /// Returns whether the state at the end of a layer can be restored, so that changes may follow it.

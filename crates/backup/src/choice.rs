@@ -6,7 +6,7 @@ use founding::time;
 use proto::backup::v1::Manifest;
 
 use crate::catalog::end_of;
-use crate::{Branch, Catalog, Chain, Error};
+use crate::{Branch, Catalog, Chain, Error, Unreadable};
 
 /// How many branches an error lists.
 const LISTED: usize = 20;
@@ -147,7 +147,7 @@ impl Catalog {
     pub fn lacks(&self, cluster: Option<&str>) -> Error {
         let all = self.branches();
         match (self.unreadable.first(), cluster) {
-            (Some((_, why)), _) => Error::Unreadable(why.clone()),
+            (Some(Unreadable { why, .. }), _) => Error::Unreadable(why.clone()),
             (None, Some(cluster)) if !all.is_empty() => {
                 refused(&format!("no backup is of {cluster:?}. There are:"), &all.iter().collect::<Vec<_>>())
             }
@@ -161,9 +161,9 @@ impl Catalog {
             (choice.at, &choice.layer) == (At::Latest, &None)
                 && (choice.cluster.is_none() || branches.iter().any(|of| of.head.cluster_id == *cluster_id))
         };
-        match self.unreadable.iter().find(|(folder, _)| matters(&folder.cluster_id)) {
-            Some((folder, why)) => Err(Error::Unreadable(format!(
-                "{why}. It may be the newest layer: choose with --at or --cluster, or leave it out with --without {}",
+        match self.unreadable.iter().find(|of| matters(&of.folder.cluster_id)) {
+            Some(Unreadable { folder, why, .. }) => Err(Error::Unreadable(format!(
+                "{why}. It may be the newest layer: delete its folder, or restore with --at, --cluster or --without {}",
                 folder.layer
             ))),
             None => Ok(()),

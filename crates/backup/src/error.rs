@@ -39,6 +39,9 @@ pub enum Error {
         "the cluster no longer has the old versions that this layer needs: repeat the command to begin anew"
     )]
     TooOld,
+    /// The bookmark has ended during a run.
+    #[error("the bookmark of this place has ended: check that no member is short of space")]
+    BookmarkEnded,
     /// Another worker has got in between.
     #[error("another worker keeps changing {0}: stop one of them")]
     Contended(&'static str),

@@ -45,6 +45,9 @@ struct Progress {
     /// The name of the last file that is done.
     #[prost(string, tag = "4")]
     file: String,
+    /// A later base would not delete the keys that this one has written.
+    #[prost(string, tag = "5")]
+    base: String,
 }
 
 /// An import that has been looked up in its target.
@@ -101,6 +104,11 @@ impl<'a, T: Target> Import<'a, T> {
                 "an interrupted restore was writing another state there: complete it by leaving out --at, or delete its keys",
             ));
         }
+        if resumed.base != chain.base.layer {
+            return Err(Error::Occupied(
+                "an interrupted restore was writing there from another base: delete its keys, and begin anew",
+            ));
+        }
         // If the layers were folded since, all are written again. Each key still ends with its last version.
         Ok(pieces.split_off(done.unwrap_or(0)))
     }
@@ -117,8 +125,9 @@ impl<'a, T: Target> Import<'a, T> {
     ) -> Result<u64, Error> {
         let (pieces, mut changes) = (self.pieces(chain)?, 0);
         let file = self.resumed.as_ref().map(|resumed| resumed.file.clone()).unwrap_or_default();
-        let layer = chain.end().to_owned();
-        let mut progress = Progress { layer, timestamp: chain.timestamp, prefix: self.prefix.clone(), file };
+        let (layer, base) = (chain.end().to_owned(), chain.base.layer.clone());
+        let mut progress =
+            Progress { layer, timestamp: chain.timestamp, prefix: self.prefix.clone(), file, base };
         if self.resumed.is_none() || !planted(Canary::DeadWorkerWrites) {
             self.record(Some(&progress)).await?;
         }

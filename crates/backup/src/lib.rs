@@ -19,7 +19,7 @@ pub mod retention;
 pub mod storage;
 pub mod worker;
 
-pub use catalog::{Base, Branch, Catalog, Chain, Layer, Piece};
+pub use catalog::{Base, Branch, Catalog, Chain, Layer, Piece, Unreadable};
 pub use choice::{At, Choice, Time};
 pub use error::Error;
 

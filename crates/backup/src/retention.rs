@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::canary::{Canary, planted};
 use crate::storage::{Folder, Storage};
-use crate::{Base, Catalog, Error, Layer, Time};
+use crate::{Base, Catalog, Error, Layer, Time, Unreadable};
 
 const HOUR: u64 = 3_600_000;
 /// How long an unfinished layer stays after it was last written to, in milliseconds.
@@ -55,7 +55,7 @@ pub async fn prune(
     keep_for: Option<Duration>,
 ) -> Result<Vec<Folder>, Error> {
     let catalog = storage.catalog(Some(cluster_id)).await?;
-    if let Some((_, why)) = catalog.unreadable.first() {
+    if let Some(Unreadable { why, .. }) = catalog.unreadable.first() {
         return Err(Error::Unreadable(format!(
             "nothing was pruned: {why}. If that layer is of no use, delete its folder"
         )));

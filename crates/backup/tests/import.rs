@@ -87,3 +87,20 @@ pub async fn check(seed: u64) -> Checked {
     assert!(imported.is_empty() || matches!(open().await, Err(Error::Occupied(_))));
     Ok(())
 }
+
+#[tokio::test]
+async fn an_import_is_not_resumed_from_a_later_base() {
+    let faults = Faults::new(0);
+    let (cluster, (_, storage)) = (Model::new(0, &faults), Bucket::open(&faults));
+    for _ in 0..2 {
+        cluster.worker(&storage).run(Wanted::Base).await.unwrap();
+    }
+    let catalog = storage.catalog(None).await.unwrap();
+    let branch = catalog.branches().pop().unwrap();
+    let [earlier, later] =
+        [0, 1].map(|at| branch.chain_from(branch.bases[at], branch.head.timestamp).unwrap());
+    let target = Delaying { state: RefCell::default(), delayed: RefCell::default(), faults: faults.clone() };
+    let open = || Import::open(&target, KeySpan::default(), "copy/".into());
+    open().await.unwrap().run(&storage, &earlier, |_| faults.set_chance(1.0)).await.unwrap_err();
+    assert!(matches!(open().await.unwrap().pieces(&later), Err(Error::Occupied(_))));
+}

@@ -144,3 +144,17 @@ async fn nothing_is_pruned_while_a_manifest_cannot_be_read() {
     assert!(matches!(restored(&storage, At::Latest, None).await, Err(Error::Unreadable(_))));
     assert_eq!(bucket.paths("").await, before);
 }
+
+#[tokio::test]
+async fn the_log_notices_that_its_bookmark_or_its_base_is_gone() {
+    let (cluster, bucket, storage) = open(5);
+    let (worker, base) = (cluster.worker(&storage), take(&cluster, &storage, Wanted::Changes).await.unwrap());
+    let ending = |_: &Manifest| {
+        cluster.end_bookmarks();
+        true
+    };
+    assert!(worker.is_restorable().await.unwrap());
+    bucket.objects.delete(&bucket.paths(&format!("{}/manifest", base.layer)).await[0]).await.unwrap();
+    assert!(!worker.is_restorable().await.unwrap());
+    assert!(matches!(worker.follow(Duration::from_millis(2), ending).await, Err(Error::BookmarkEnded)));
+}

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use certificates::{Folder, Purpose};
 use proto::admin::v1::admin_client::AdminClient;
+use proto::admin::v1::founding_client::FoundingClient;
 use proto::admin::v1::ranges_client::RangesClient;
 use proto::admin::v1::security_client::SecurityClient;
 use proto::admin::v1::{NodeStatusRequest, NodeStatusResponse};
@@ -208,6 +209,12 @@ impl NodeProcess {
     #[must_use]
     pub fn ranges(&self) -> RangesClient<Channel> {
         RangesClient::new(self.channel(self.peer))
+    }
+
+    /// Returns a client for restores and recoveries.
+    #[must_use]
+    pub fn founding(&self) -> FoundingClient<Channel> {
+        FoundingClient::new(self.channel(self.peer))
     }
 
     /// Returns a client for keys and values.

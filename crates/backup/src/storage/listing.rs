@@ -7,7 +7,7 @@ use object_store::path::Path;
 use proto::backup::v1::Span;
 
 use super::{Folder, MANIFEST, SPAN, Storage, VERIFIED};
-use crate::{Catalog, Error, Layer};
+use crate::{Catalog, Error, Layer, Unreadable};
 
 /// How many small objects are read at once.
 const AT_ONCE: usize = 16;
@@ -62,7 +62,9 @@ impl Storage {
             match layer {
                 Ok(Some(layer)) => catalog.layers.push(layer),
                 Ok(None) => catalog.unfinished.push((folder, modified)),
-                Err(error @ Error::Object { .. }) => catalog.unreadable.push((folder, error.to_string())),
+                Err(ref error @ Error::Object { flaw, .. }) => {
+                    catalog.unreadable.push(Unreadable { folder, flaw, why: error.to_string() })
+                }
                 Err(error) => return Err(error),
             }
         }

@@ -35,6 +35,9 @@ impl<C: Cluster> Worker<'_, C> {
         mut stored: impl FnMut(&Manifest) -> bool,
     ) -> Result<(), Error> {
         let mut mark = Mark::of_changes(&self.cluster.about().await?, self.storage.name());
+        if mark.id == 0 {
+            return Err(Error::BookmarkEnded);
+        }
         if mark.layer.is_empty() || mark.next.is_some() {
             return Err(Error::Contended("the bookmark of this place"));
         }
@@ -85,6 +88,16 @@ impl<C: Cluster> Worker<'_, C> {
             ended = reading => ended,
             ended = writing => ended,
         }
+    }
+
+    /// Returns whether the last layer that was taken can still be restored.
+    ///
+    /// # Errors
+    /// The cluster or the storage has failed.
+    pub async fn is_restorable(&self) -> Result<bool, Error> {
+        let about = self.cluster.about().await?;
+        let mark = Mark::of_changes(&about, self.storage.name());
+        Ok(self.storage.catalog(Some(&about.cluster_id)).await?.can_restore(&mark.layer, mark.timestamp))
     }
 
     /// Folds the layers of each hour that is over into one, which can stand in for them. Returns the new layers.

@@ -53,9 +53,11 @@ impl Mark {
     pub(super) async fn store(self, cluster: &impl Cluster) -> Result<Self, Error> {
         let content = Position { layer: self.layer.clone(), next: self.next.clone() }.encode_to_vec().into();
         let bookmark = Bookmark { name: self.name.clone(), id: self.id, timestamp: self.timestamp, content };
-        let id =
-            cluster.set_bookmark(bookmark).await?.ok_or(Error::Contended("the bookmark of this place"))?;
-        Ok(Self { id, ..self })
+        match cluster.set_bookmark(bookmark).await? {
+            Some(id) => Ok(Self { id, ..self }),
+            None if self.current(cluster).await?.id == 0 => Err(Error::BookmarkEnded),
+            None => Err(Error::Contended("the bookmark of this place")),
+        }
     }
 
     /// Returns it at the end of a layer.

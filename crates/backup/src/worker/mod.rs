@@ -93,7 +93,9 @@ impl<'a, C: Cluster> Worker<'a, C> {
         let (mut report, mut attempts) = (Report::default(), 1);
         loop {
             match self.attempt(wanted, &mut report).await {
-                Err(Error::Contended(_) | Error::TooOld) if attempts < ATTEMPTS => attempts += 1,
+                Err(Error::Contended(_) | Error::BookmarkEnded | Error::TooOld) if attempts < ATTEMPTS => {
+                    attempts += 1
+                }
                 ended => return ended.map(|()| report),
             }
         }
@@ -103,6 +105,7 @@ impl<'a, C: Cluster> Worker<'a, C> {
         let about = self.cluster.about().await?;
         // Read after the bookmarks, so that it has the layers which they name.
         let catalog = self.storage.catalog(Some(&about.cluster_id)).await?;
+        catalog.check_keys()?;
         let (mut mark, base) =
             (Mark::of_changes(&about, self.storage.name()), Mark::of_base(&about, self.storage.name()));
         if let Some(newest) =

@@ -189,6 +189,17 @@ impl Assessment {
         check(&plan).map(|()| plan)
     }
 
+    /// Returns whether a plan that was made earlier takes from these disks what a new one would.
+    #[must_use]
+    pub fn agrees_with(&self, plan: &FoundingPlan) -> bool {
+        let logs = |of: &Founder| (of.disk_id.clone(), of.whole_logs.clone());
+        let sources = self.spans.iter().map(|span| (&span.keys.start, span.source));
+        self.founders.iter().map(logs).eq(plan.founders.iter().map(logs))
+            && sources.eq(plan.ranges.iter().map(|range| (&range.start, range.source)))
+            && (&self.committed, &self.cluster.policy) == (&plan.committed, &plan.policy)
+            && self.highest_timestamp < plan.opening
+    }
+
     /// Returns the survivors, with as many voters as before if there are enough. By default, ranges have as many
     /// copies, so fewer voters would make the cluster drop some.
     fn voting_founders(&self) -> Vec<Founder> {
