@@ -5,7 +5,7 @@ FAULTS ?= 50
 FUZZ_SECONDS = $(or $(SECONDS),60)
 
 .DEFAULT_GOAL := help
-.PHONY: help demo check test test-e2e test-elle soak bench bench-measures bench-full bench-core fuzz lint fmt clean-cache
+.PHONY: help demo check test test-e2e test-elle test-disks soak bench bench-measures bench-full bench-core fuzz lint fmt clean-cache
 
 help: ## show this help
 	@echo "KvCluster: a strongly consistent key-value store for Kubernetes"
@@ -27,6 +27,10 @@ test-e2e: ## run all tests on Kubernetes, on the same cluster as the demo
 test-elle: ## look for anomalies in transactions on real processes, with FAULTS=50 kills and partitions
 	@dev/build
 	@KVCLUSTER_ELLE_FAULTS=$(FAULTS) dev/cargo test --workspace --locked --features e2e-tests/kubernetes --test integration elle:: -- --include-ignored
+
+test-disks: ## fill small disks for as long as an hour of clients would, where "make test" does a part of that (root)
+	@dev/build
+	@KVCLUSTER_FULL_LENGTH=1 dev/cargo test --workspace --locked --features e2e-tests/kubernetes --test integration -- rocks::small:: small_disks
 
 soak: ## run SEEDS=100000 simulations; resumes where the last run stopped
 	@dev/soak $(SEEDS)

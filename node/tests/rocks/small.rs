@@ -157,8 +157,8 @@ impl Member {
 
 fn fills_again_and_again(size: usize) {
     let Some(mut member) = Member::new(size) else { return };
-    let mut round = 0;
-    while member.written < WORK {
+    let (mut round, work) = (0, if testing::at_full_length() { WORK } else { WORK / 4 });
+    while member.written < work {
         let readers = Readers::begin(&member);
         while member.look() {
             member.put();

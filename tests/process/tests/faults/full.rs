@@ -239,7 +239,8 @@ async fn nodes_survive_when_small_disks_fill_up() {
     for node in 1..=3 {
         disks.push(Small::of("768m", &mut cluster, node).await);
     }
-    for round in 0..2 {
+    let rounds = if testing::at_full_length() { 2 } else { 1 };
+    for round in 0..rounds {
         let leader = cluster.leader().await.node;
         let kv = cluster.node(leader).kv().max_decoding_message_size(16 << 20);
         let mut writers = JoinSet::new();
@@ -267,5 +268,5 @@ async fn nodes_survive_when_small_disks_fill_up() {
             assert_eq!(cluster.node_mut(node).ended(), None, "node {node} exited in round {round}");
         }
     }
-    say(&format!("{fault}: full twice, no node exited"));
+    say(&format!("{fault}: no node exited, rounds: {rounds}"));
 }

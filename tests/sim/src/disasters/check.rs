@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use founding::recovery::Condition;
 use founding::{Keys, plan};
-use proto::admin::v1::{KeySpan, RangeCopy};
+use proto::admin::v1::{KeySpan, RangeCopy, Replayed};
+use raft::RangeId;
 use store::command::effects::Body;
 use store::command::request::{Content, Event};
 use store::storage::engine::{Cursor, Engine, View};
@@ -49,6 +50,7 @@ pub(super) fn check(monitor: &Monitor, drill: &Drill) -> Result<u64, Violation> 
         format!("{highest:?}")
     })?;
     check_intact(monitor, drill)?;
+    check_epochs(monitor, drill)?;
     Ok(applied.len() as u64)
 }
 
@@ -99,6 +101,17 @@ fn check_intact(monitor: &Monitor, drill: &Drill) -> Result<(), Violation> {
                 format!("range {range}: {:#?}\n{:#?}", drill.assessment, drill.surveys)
             })?;
         }
+    }
+    Ok(())
+}
+
+/// Checks that no copy has an epoch that its range has not reached. It would win against copies with later writes.
+fn check_epochs(monitor: &Monitor, drill: &Drill) -> Result<(), Violation> {
+    let logs = drill.surveys.iter().flat_map(|survey| &survey.replicas);
+    let own = |replayed: &Option<Replayed>| Some(replayed.as_ref()?.copies.first()?.epoch);
+    for (log, reference) in logs.filter_map(|log| Some((log, monitor.ranges.get(&RangeId(log.range))?))) {
+        let reached = own(&log.committed).max(Some(reference.descriptor().epoch));
+        ensure(own(&log.whole) <= reached, "only committed splits and merges count", || format!("{log:#?}"))?;
     }
     Ok(())
 }
