@@ -164,6 +164,418 @@ spec:
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
+  name: kvbackups.kvcluster.dev
+  labels:
+    app.kubernetes.io/instance: kvcluster
+    app.kubernetes.io/name: kvcluster-operator
+    app.kubernetes.io/version: 0.2.0
+spec:
+  group: kvcluster.dev
+  names:
+    kind: KvBackup
+    plural: kvbackups
+    shortNames:
+    - kvb
+    singular: kvbackup
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.cluster
+      name: Cluster
+      type: string
+    - jsonPath: .spec.place.url
+      name: Place
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: State
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: Takes one backup of a KvCluster. Deleting it deletes no data.
+        properties:
+          spec:
+            description: The backup to take.
+            properties:
+              bytesPerSecond:
+                description: 'Maximum rate at which keys and values are read. Default: no limit.'
+                format: int64
+                minimum: 0.0
+                type: integer
+                x-kubernetes-validations:
+                - message: bytesPerSecond is in bytes, and must be at least 65536
+                  rule: self >= 65536
+              cluster:
+                description: Name of the KvCluster, in the same namespace.
+                maxLength: 40
+                minLength: 1
+                type: string
+              place:
+                description: The bucket to write to.
+                properties:
+                  credentialsSecret:
+                    description: Secret whose entries become variables of kvctl, such as `AWS_ACCESS_KEY_ID`.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  keySecret:
+                    description: Secret whose entry `keys` is the key file of an encrypted backup.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  machineCredentials:
+                    description: Uses the credentials of the pod or its machine.
+                    type: boolean
+                  serviceAccountName:
+                    description: ServiceAccount of the pods, for `machineCredentials`.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  url:
+                    description: '`s3://BUCKET/PATH`, `gs://BUCKET/PATH` or `az://CONTAINER/PATH`. Several clusters can share one.'
+                    maxLength: 512
+                    type: string
+                    x-kubernetes-validations:
+                    - message: place.url must be s3://BUCKET/PATH, gs://BUCKET/PATH or az://CONTAINER/PATH, without credentials
+                      rule: self.matches('^(s3|gs|az)://[^/@[:space:]]+(/[^[:space:]]*)?$')
+                required:
+                - url
+                type: object
+                x-kubernetes-validations:
+                - message: 'place needs credentialsSecret, or machineCredentials: true'
+                  rule: has(self.credentialsSecret) || has(self.machineCredentials) && self.machineCredentials
+              type:
+                default: Standalone
+                description: What to take.
+                enum:
+                - Standalone
+                - Base
+                - Changes
+                type: string
+            required:
+            - cluster
+            - place
+            type: object
+            x-kubernetes-validations:
+            - message: 'a KvBackup cannot be changed: create another one'
+              rule: self == oldSelf
+          status:
+            description: The observed state of the backup.
+            properties:
+              clusterId:
+                description: Id under which the place has the backup.
+                type: string
+              conditions:
+                description: Ready is true once the backup is complete. Its reasons Complete and Failed are final.
+                items:
+                  description: Condition contains details for one aspect of the current state of this API Resource.
+                  properties:
+                    lastTransitionTime:
+                      description: lastTransitionTime is the last time the condition transitioned from one status to another. This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
+                      format: date-time
+                      type: string
+                    message:
+                      description: message is a human readable message indicating details about the transition. This may be an empty string.
+                      type: string
+                    observedGeneration:
+                      description: observedGeneration represents the .metadata.generation that the condition was set based upon. For instance, if .metadata.generation is currently 12, but the .status.conditions[x].observedGeneration is 9, the condition is out of date with respect to the current state of the instance.
+                      format: int64
+                      type: integer
+                    reason:
+                      description: reason contains a programmatic identifier indicating the reason for the condition's last transition. Producers of specific condition types may define expected values and meanings for this field, and whether the values are considered a guaranteed API. The value should be a CamelCase string. This field may not be empty.
+                      type: string
+                    status:
+                      description: status of the condition, one of True, False, Unknown.
+                      type: string
+                    type:
+                      description: type of condition in CamelCase or in foo.example.com/CamelCase.
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              restorable:
+                description: What could be restored of this cluster afterwards.
+                items:
+                  description: Every moment in it can be restored.
+                  properties:
+                    from:
+                      description: The first moment.
+                      type: string
+                    to:
+                      description: The last moment.
+                      type: string
+                  required:
+                  - from
+                  - to
+                  type: object
+                type: array
+            type: object
+        required:
+        - spec
+        title: KvBackup
+        type: object
+        x-kubernetes-validations:
+        - message: the name of a KvBackup can have at most 56 characters and no dot, because its Job is named after it
+          rule: size(self.metadata.name) <= 56 && !self.metadata.name.contains('.')
+    served: true
+    storage: true
+    subresources:
+      status: {}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: kvbackupschedules.kvcluster.dev
+  labels:
+    app.kubernetes.io/instance: kvcluster
+    app.kubernetes.io/name: kvcluster-operator
+    app.kubernetes.io/version: 0.2.0
+spec:
+  group: kvcluster.dev
+  names:
+    kind: KvBackupSchedule
+    plural: kvbackupschedules
+    shortNames:
+    - kvbs
+    singular: kvbackupschedule
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.cluster
+      name: Cluster
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: State
+      type: string
+    - jsonPath: .status.newest
+      name: Newest
+      type: date
+    - jsonPath: .status.verified
+      name: Verified
+      type: date
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: Backs up a KvCluster at regular times. Deleting it deletes no data.
+        properties:
+          spec:
+            description: When to take backups, and how long to keep them.
+            properties:
+              bases:
+                description: 'When to take a full copy: five cron fields in UTC, as in `0 2 * * 0`.'
+                maxLength: 128
+                type: string
+                x-kubernetes-validations:
+                - message: a schedule needs five cron fields (minute, hour, day, month, weekday), as in "0 2 * * *"
+                  rule: self.matches('^ *[-0-9*,/]+( +[-0-9A-Za-z*?,/]+){4} *$')
+              bytesPerSecond:
+                description: 'Maximum rate at which keys and values are read. Default: no limit.'
+                format: int64
+                minimum: 0.0
+                type: integer
+                x-kubernetes-validations:
+                - message: bytesPerSecond is in bytes, and must be at least 65536
+                  rule: self >= 65536
+              changes:
+                description: 'When to take the changes, at least twice a day. Default: `30 * * * *`.'
+                maxLength: 128
+                type: string
+                x-kubernetes-validations:
+                - message: a schedule needs five cron fields (minute, hour, day, month, weekday), as in "0 2 * * *"
+                  rule: self.matches('^ *[-0-9*,/]+( +[-0-9A-Za-z*?,/]+){4} *$')
+              cluster:
+                description: Name of the KvCluster, in the same namespace.
+                maxLength: 40
+                minLength: 1
+                type: string
+                x-kubernetes-validations:
+                - message: 'cluster cannot be changed: create another schedule'
+                  rule: self == oldSelf
+              keepFor:
+                description: 'How long every moment stays restorable, as in `30d`. Default: for ever.'
+                maxLength: 8
+                type: string
+                x-kubernetes-validations:
+                - message: keepFor must be a number of hours or days, as in 12h or 30d
+                  rule: self.matches('^[1-9][0-9]{0,4}[hd]$')
+              log:
+                description: Takes the changes every 10 s instead, in a Deployment. The status follows every 5 minutes.
+                type: boolean
+              maxAge:
+                description: 'Age of the newest restorable moment at which an alert fires. Default: `3h`, or `30m` with `log`.'
+                maxLength: 8
+                type: string
+                x-kubernetes-validations:
+                - message: an age must be a number of minutes, hours or days, as in 30m, 3h or 8d
+                  rule: self.matches('^[1-9][0-9]{0,4}[mhd]$')
+              maxTrialAge:
+                description: 'Age of the last successful trial at which an alert fires. Default: `8d`.'
+                maxLength: 8
+                type: string
+                x-kubernetes-validations:
+                - message: an age must be a number of minutes, hours or days, as in 30m, 3h or 8d
+                  rule: self.matches('^[1-9][0-9]{0,4}[mhd]$')
+              place:
+                description: The bucket to write to.
+                properties:
+                  credentialsSecret:
+                    description: Secret whose entries become variables of kvctl, such as `AWS_ACCESS_KEY_ID`.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  keySecret:
+                    description: Secret whose entry `keys` is the key file of an encrypted backup.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  machineCredentials:
+                    description: Uses the credentials of the pod or its machine.
+                    type: boolean
+                  serviceAccountName:
+                    description: ServiceAccount of the pods, for `machineCredentials`.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  url:
+                    description: '`s3://BUCKET/PATH`, `gs://BUCKET/PATH` or `az://CONTAINER/PATH`. Several clusters can share one.'
+                    maxLength: 512
+                    type: string
+                    x-kubernetes-validations:
+                    - message: place.url must be s3://BUCKET/PATH, gs://BUCKET/PATH or az://CONTAINER/PATH, without credentials
+                      rule: self.matches('^(s3|gs|az)://[^/@[:space:]]+(/[^[:space:]]*)?$')
+                required:
+                - url
+                type: object
+                x-kubernetes-validations:
+                - message: 'place needs credentialsSecret, or machineCredentials: true'
+                  rule: has(self.credentialsSecret) || has(self.machineCredentials) && self.machineCredentials
+              suspend:
+                description: Starts no more runs, and stops the log. A pause of more than a day leaves a gap.
+                type: boolean
+              trials:
+                description: 'When to prove the newest base by a trial restore. Default: never.'
+                maxLength: 128
+                type: string
+                x-kubernetes-validations:
+                - message: a schedule needs five cron fields (minute, hour, day, month, weekday), as in "0 2 * * *"
+                  rule: self.matches('^ *[-0-9*,/]+( +[-0-9A-Za-z*?,/]+){4} *$')
+            required:
+            - bases
+            - cluster
+            - place
+            type: object
+            x-kubernetes-validations:
+            - message: 'set either changes or log: the log takes the changes all the time'
+              rule: '!(has(self.changes) && has(self.log) && self.log)'
+            - message: maxTrialAge needs trials
+              rule: has(self.trials) || !has(self.maxTrialAge)
+          status:
+            description: What the place holds of the cluster, as the last successful run has read it.
+            properties:
+              conditions:
+                description: Ready says whether there is a backup and the last runs have succeeded, or why not.
+                items:
+                  description: Condition contains details for one aspect of the current state of this API Resource.
+                  properties:
+                    lastTransitionTime:
+                      description: lastTransitionTime is the last time the condition transitioned from one status to another. This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
+                      format: date-time
+                      type: string
+                    message:
+                      description: message is a human readable message indicating details about the transition. This may be an empty string.
+                      type: string
+                    observedGeneration:
+                      description: observedGeneration represents the .metadata.generation that the condition was set based upon. For instance, if .metadata.generation is currently 12, but the .status.conditions[x].observedGeneration is 9, the condition is out of date with respect to the current state of the instance.
+                      format: int64
+                      type: integer
+                    reason:
+                      description: reason contains a programmatic identifier indicating the reason for the condition's last transition. Producers of specific condition types may define expected values and meanings for this field, and whether the values are considered a guaranteed API. The value should be a CamelCase string. This field may not be empty.
+                      type: string
+                    status:
+                      description: status of the condition, one of True, False, Unknown.
+                      type: string
+                    type:
+                      description: type of condition in CamelCase or in foo.example.com/CamelCase.
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              forked:
+                description: Whether the latest state is ambiguous, as when copies of the cluster have written to the place.
+                type: boolean
+              lastGap:
+                description: The end of the last gap, in which nothing can be restored.
+                format: date-time
+                type: string
+              newest:
+                description: The newest moment in these.
+                format: date-time
+                type: string
+              place:
+                description: The place that the other fields describe.
+                type: string
+              readAt:
+                description: When it was read.
+                format: date-time
+                type: string
+              restorable:
+                description: The 16 newest intervals that can be restored.
+                items:
+                  description: Every moment in it can be restored.
+                  properties:
+                    from:
+                      description: The first moment.
+                      type: string
+                    to:
+                      description: The last moment.
+                      type: string
+                  required:
+                  - from
+                  - to
+                  type: object
+                type: array
+              verified:
+                description: When a trial restore last succeeded.
+                format: date-time
+                type: string
+            type: object
+        required:
+        - spec
+        title: KvBackupSchedule
+        type: object
+        x-kubernetes-validations:
+        - message: the name of a KvBackupSchedule can have at most 40 characters and no dot, because its Jobs are named after it
+          rule: size(self.metadata.name) <= 40 && !self.metadata.name.contains('.')
+    served: true
+    storage: true
+    subresources:
+      status: {}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
   name: kvclusters.kvcluster.dev
   labels:
     app.kubernetes.io/instance: kvcluster
@@ -1096,6 +1508,80 @@ spec:
                 x-kubernetes-validations:
                 - message: the memory limit of a member must be at least 192Mi
                   rule: '!has(self.limits) || !(''memory'' in self.limits) || quantity(string(self.limits[''memory''])).compareTo(quantity(''192Mi'')) >= 0'
+              restoreFrom:
+                description: |-
+                  The backup that a new cluster starts from. It has no effect on a cluster that exists or is adopted. If the restore
+                  fails, the cluster does not start.
+                properties:
+                  at:
+                    description: 'The state to restore: `latest` (the default), a time such as `2026-03-01T09:30:00Z`, or a timestamp in quotes.'
+                    maxLength: 64
+                    type: string
+                    x-kubernetes-validations:
+                    - message: restoreFrom.at must be latest, a timestamp, or a time with its zone, as in 2026-03-01T09:30:00Z
+                      rule: self.matches('^(latest|[0-9]{17,20}|[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9:.]+(Z|[-+][0-9:]+))$')
+                  clockAbove:
+                    description: Opens the clock above this timestamp in quotes, such as the highest fencing token that other systems have seen.
+                    maxLength: 20
+                    type: string
+                    x-kubernetes-validations:
+                    - message: restoreFrom.clockAbove must be a timestamp
+                      rule: self.matches('^[0-9]+$')
+                  cluster:
+                    description: 'The cluster that was backed up, if the place has several: `NAMESPACE/NAME`, or its id.'
+                    maxLength: 256
+                    minLength: 1
+                    type: string
+                  layer:
+                    description: Takes only this layer and those that lead to it, to choose at a fork.
+                    maxLength: 32
+                    minLength: 32
+                    type: string
+                  place:
+                    description: The bucket with the backup.
+                    properties:
+                      credentialsSecret:
+                        description: Secret whose entries become variables of kvctl, such as `AWS_ACCESS_KEY_ID`.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      keySecret:
+                        description: Secret whose entry `keys` is the key file of an encrypted backup.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      machineCredentials:
+                        description: Uses the credentials of the pod or its machine.
+                        type: boolean
+                      serviceAccountName:
+                        description: ServiceAccount of the pods, for `machineCredentials`.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      url:
+                        description: '`s3://BUCKET/PATH`, `gs://BUCKET/PATH` or `az://CONTAINER/PATH`. Several clusters can share one.'
+                        maxLength: 512
+                        type: string
+                        x-kubernetes-validations:
+                        - message: place.url must be s3://BUCKET/PATH, gs://BUCKET/PATH or az://CONTAINER/PATH, without credentials
+                          rule: self.matches('^(s3|gs|az)://[^/@[:space:]]+(/[^[:space:]]*)?$')
+                    required:
+                    - url
+                    type: object
+                    x-kubernetes-validations:
+                    - message: 'place needs credentialsSecret, or machineCredentials: true'
+                      rule: has(self.credentialsSecret) || has(self.machineCredentials) && self.machineCredentials
+                  without:
+                    description: Damaged layers to leave out.
+                    items:
+                      maxLength: 32
+                      minLength: 32
+                      type: string
+                    maxItems: 64
+                    type: array
+                required:
+                - place
+                type: object
               retainedVolumes:
                 description: |-
                   What to do with volumes left by an earlier KvCluster of the same name. If this is not set and there are such
@@ -1475,6 +1961,9 @@ spec:
                 - diskId
                 - node
                 type: object
+              foundedClusterId:
+                description: The id that members and backups have instead, after a restore or a recovery.
+                type: string
               leader:
                 description: Node id of the leader. Once the cluster has been split, this is the leader of the system range.
                 format: int64
@@ -1630,11 +2119,105 @@ spec:
                 required:
                 - total
                 type: object
+              recovery:
+                description: The recovery from the loss of a majority.
+                properties:
+                  applying:
+                    description: The plan that is being applied.
+                    properties:
+                      acceptEmpty:
+                        description: Whether lost spans are given up.
+                        type: boolean
+                      hash:
+                        description: Its hash.
+                        type: string
+                      survivors:
+                        description: The members that have data.
+                        items:
+                          format: int64
+                          minimum: 0.0
+                          type: integer
+                        type: array
+                    required:
+                    - acceptEmpty
+                    - hash
+                    - survivors
+                    type: object
+                  plan:
+                    description: The plan on offer.
+                    properties:
+                      doubtful:
+                        description: Transactions that are discarded, but may have been committed.
+                        format: int64
+                        minimum: 0.0
+                        type: integer
+                      hash:
+                        description: The value for the annotation `kvcluster.dev/recover`.
+                        type: string
+                      intact:
+                        description: Key spans that keep every acknowledged write.
+                        format: int64
+                        minimum: 0.0
+                        type: integer
+                      latestBackup:
+                        description: Time of the latest known backup.
+                        type: string
+                      lost:
+                        description: Key spans without a copy.
+                        format: int64
+                        minimum: 0.0
+                        type: integer
+                      possiblyBehind:
+                        description: Key spans that may lack their last writes.
+                        format: int64
+                        minimum: 0.0
+                        type: integer
+                      torn:
+                        description: Committed transactions that may be incomplete.
+                        format: int64
+                        minimum: 0.0
+                        type: integer
+                    required:
+                    - doubtful
+                    - hash
+                    - intact
+                    - lost
+                    - possiblyBehind
+                    - torn
+                    type: object
+                  usedHash:
+                    description: A hash in the annotation that has been used, and does not count again.
+                    type: string
+                type: object
               replicas:
                 description: Number of members in the Raft configuration, as reported by the leader.
                 format: int64
                 minimum: 0.0
                 type: integer
+              restore:
+                description: The restore that the cluster started from.
+                properties:
+                  layer:
+                    description: The last layer of the chain.
+                    type: string
+                  nodes:
+                    description: The members that it was loaded into.
+                    items:
+                      format: int64
+                      minimum: 0.0
+                      type: integer
+                    type: array
+                  sourceClusterId:
+                    description: Id of the cluster that was backed up.
+                    type: string
+                  time:
+                    description: The same as a time.
+                    format: date-time
+                    type: string
+                  timestamp:
+                    description: The timestamp of the restored state.
+                    type: string
+                type: object
               security:
                 description: Encryption and access as they are in effect.
                 properties:
@@ -1723,10 +2306,10 @@ rules:
     resources: [kvclusters]
     verbs: [get, list, watch]
   - apiGroups: [kvcluster.dev]
-    resources: [kvaccesses]
+    resources: [kvaccesses, kvbackups, kvbackupschedules]
     verbs: [list, watch]
   - apiGroups: [kvcluster.dev]
-    resources: [kvclusters/status, kvaccesses/status]
+    resources: [kvclusters/status, kvaccesses/status, kvbackups/status, kvbackupschedules/status]
     verbs: [patch]
   # Needed for owner references with blockOwnerDeletion if the API server checks them
   # (OwnerReferencesPermissionEnforcement).
@@ -1736,6 +2319,16 @@ rules:
   - apiGroups: [apps]
     resources: [statefulsets]
     verbs: [get, list, watch, create, patch, delete]
+  # Backups, restores and recoveries run kvctl in pods of their own.
+  - apiGroups: [batch]
+    resources: [jobs]
+    verbs: [get, list, create, patch, delete]
+  - apiGroups: [batch]
+    resources: [cronjobs]
+    verbs: [get, create, patch, delete]
+  - apiGroups: [apps]
+    resources: [deployments]
+    verbs: [get, create, patch, delete]
   # The operator never deletes Services, but on OpenShift it needs this permission to change their owner.
   - apiGroups: [""]
     resources: [services]
@@ -1782,6 +2375,9 @@ rules:
   - apiGroups: [kvcluster.dev]
     resources: [kvclusters, kvclusters/status, kvclusters/scale, kvaccesses, kvaccesses/status]
     verbs: [get, list, watch]
+  - apiGroups: [kvcluster.dev]
+    resources: [kvbackups, kvbackups/status, kvbackupschedules, kvbackupschedules/status]
+    verbs: [get, list, watch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -1795,7 +2391,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
   - apiGroups: [kvcluster.dev]
-    resources: [kvclusters, kvaccesses]
+    resources: [kvclusters, kvaccesses, kvbackups, kvbackupschedules]
     verbs: [create, update, patch, delete]
   - apiGroups: [kvcluster.dev]
     resources: [kvclusters/scale]

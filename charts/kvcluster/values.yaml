@@ -33,7 +33,7 @@ rbac:
   # and keeps them, and you have to delete them yourself. On OpenShift, claims then also stay when their KvCluster is
   # deleted.
   deleteClaims: true
-  # Allows users with the standard roles view, edit and admin to view or change KvClusters and KvAccess objects.
+  # Allows users with the standard roles view, edit and admin to view or change the custom resources.
   aggregate: true
 
 logLevel: info
@@ -60,8 +60,8 @@ networkPolicy:
   apiServerPorts: [443, 6443]
   # Namespaces with KvClusters. Defaults to watchNamespace or, if that is empty, to the namespace of this release.
   memberNamespaces: []
-  # NetworkPolicy peers that may connect to the client port 7400. Members and "helm test" always may. Empty for
-  # everybody.
+  # NetworkPolicy peers that may connect to the client port 7400. Members, backups and "helm test" always may.
+  # Empty for everybody.
   clients: []
   # NetworkPolicy peers that may read metrics. Empty for everybody.
   monitoring: []

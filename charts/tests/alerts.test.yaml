@@ -193,3 +193,42 @@ tests:
         exp_samples:
           - { labels: '{alertname="KvClusterWatchLags", pod="stuck"}', value: 1 }
           - { labels: '{alertname="KvClusterWatchLags", pod="slow"}', value: 1 }
+
+  - name: backups and trials that stop, but not those that keep succeeding
+    interval: 1m
+    input_series:
+      - { series: 'kvcluster_operator_backup_newest_timestamp_seconds{namespace="data",kvcluster="dead",schedule="s"}', values: 0x90 }
+      - { series: 'kvcluster_operator_backup_max_age_seconds{namespace="data",kvcluster="dead",schedule="s"}', values: 1800x90 }
+      - { series: 'kvcluster_operator_backup_newest_timestamp_seconds{namespace="data",kvcluster="kv",schedule="s"}', values: 0+60x90 }
+      - { series: 'kvcluster_operator_backup_max_age_seconds{namespace="data",kvcluster="kv",schedule="s"}', values: 1800x90 }
+      - { series: 'kvcluster_operator_backup_newest_timestamp_seconds{namespace="data",kvcluster="rare",schedule="s"}', values: 0x90 }
+      - { series: 'kvcluster_operator_backup_max_age_seconds{namespace="data",kvcluster="rare",schedule="s"}', values: 10800x90 }
+      - { series: 'kvcluster_operator_backup_verified_timestamp_seconds{namespace="data",kvcluster="unproven",schedule="s"}', values: 0x90 }
+      - { series: 'kvcluster_operator_backup_max_trial_age_seconds{namespace="data",kvcluster="unproven",schedule="s"}', values: 3600x90 }
+      - { series: 'kvcluster_operator_backup_verified_timestamp_seconds{namespace="data",kvcluster="kv",schedule="s"}', values: 0x45 2700x44 }
+      - { series: 'kvcluster_operator_backup_max_trial_age_seconds{namespace="data",kvcluster="kv",schedule="s"}', values: 3600x90 }
+      - { series: 'kvcluster_bookmark_age_seconds{namespace="data",kvcluster="dead",pod="dead-m1-0"}', values: 45000+60x90 }
+      - { series: 'kvcluster_bookmark_age_seconds{namespace="data",kvcluster="kv",pod="kv-m1-0"}', values: 40000+60x50 0+60x39 }
+      - { series: 'kvcluster_operator_lease_held{pod="operator-a"}', values: 1x90 }
+    promql_expr_test:
+      - expr: count by (alertname, kvcluster) (max_over_time(ALERTS{alertstate="firing"}[90m]))
+        eval_time: 90m
+        exp_samples:
+          - { labels: '{alertname="KvClusterBackupOld", kvcluster="dead"}', value: 1 }
+          - { labels: '{alertname="KvClusterBookmarkOld", kvcluster="dead"}', value: 1 }
+          - { labels: '{alertname="KvClusterBackupUnverified", kvcluster="unproven"}', value: 1 }
+
+  - name: a fork and a new gap, but not a gap of the day before
+    interval: 1m
+    input_series:
+      - { series: 'kvcluster_operator_backup_gap_timestamp_seconds{namespace="data",kvcluster="new",schedule="s"}', values: 0x20 }
+      - { series: 'kvcluster_operator_backup_gap_timestamp_seconds{namespace="data",kvcluster="kv",schedule="s"}', values: -90000x20 }
+      - { series: 'kvcluster_operator_backup_forked{namespace="data",kvcluster="cloned",schedule="s"}', values: 1x20 }
+      - { series: 'kvcluster_operator_backup_forked{namespace="data",kvcluster="kv",schedule="s"}', values: 0x20 }
+      - { series: 'kvcluster_operator_lease_held{pod="operator-a"}', values: 1x20 }
+    promql_expr_test:
+      - expr: count by (alertname, kvcluster) (max_over_time(ALERTS{alertstate="firing"}[20m]))
+        eval_time: 20m
+        exp_samples:
+          - { labels: '{alertname="KvClusterBackupGap", kvcluster="new"}', value: 1 }
+          - { labels: '{alertname="KvClusterBackupForked", kvcluster="cloned"}', value: 1 }

@@ -27,10 +27,10 @@ rules:
     resources: [kvclusters]
     verbs: [get, list, watch]
   - apiGroups: [kvcluster.dev]
-    resources: [kvaccesses]
+    resources: [kvaccesses, kvbackups, kvbackupschedules]
     verbs: [list, watch]
   - apiGroups: [kvcluster.dev]
-    resources: [kvclusters/status, kvaccesses/status]
+    resources: [kvclusters/status, kvaccesses/status, kvbackups/status, kvbackupschedules/status]
     verbs: [patch]
   # Needed for owner references with blockOwnerDeletion if the API server checks them
   # (OwnerReferencesPermissionEnforcement).
@@ -40,6 +40,16 @@ rules:
   - apiGroups: [apps]
     resources: [statefulsets]
     verbs: [get, list, watch, create, patch, delete]
+  # Backups, restores and recoveries run kvctl in pods of their own.
+  - apiGroups: [batch]
+    resources: [jobs]
+    verbs: [get, list, create, patch, delete]
+  - apiGroups: [batch]
+    resources: [cronjobs]
+    verbs: [get, create, patch, delete]
+  - apiGroups: [apps]
+    resources: [deployments]
+    verbs: [get, create, patch, delete]
   # The operator never deletes Services, but on OpenShift it needs this permission to change their owner.
   - apiGroups: [""]
     resources: [services]
@@ -88,6 +98,9 @@ rules:
   - apiGroups: [kvcluster.dev]
     resources: [kvclusters, kvclusters/status, kvclusters/scale, kvaccesses, kvaccesses/status]
     verbs: [get, list, watch]
+  - apiGroups: [kvcluster.dev]
+    resources: [kvbackups, kvbackups/status, kvbackupschedules, kvbackupschedules/status]
+    verbs: [get, list, watch]
 ---
 # Source: kvcluster/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -103,7 +116,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
   - apiGroups: [kvcluster.dev]
-    resources: [kvclusters, kvaccesses]
+    resources: [kvclusters, kvaccesses, kvbackups, kvbackupschedules]
     verbs: [create, update, patch, delete]
   - apiGroups: [kvcluster.dev]
     resources: [kvclusters/scale]

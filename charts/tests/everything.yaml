@@ -73,16 +73,22 @@ spec:
         - podSelector:
             matchLabels:
               app.kubernetes.io/name: kvcluster-test
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: kvcluster-worker
         - namespaceSelector:
             matchLabels:
               team: applications
-    # Only peers and the operator may reach the administration port.
+    # Only peers, the operator and its pods for backups and recoveries may reach the administration port.
     - ports:
         - port: 7401
       from:
         - podSelector:
             matchLabels:
               app.kubernetes.io/name: kvcluster
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: kvcluster-worker
         - namespaceSelector:
             matchLabels:
               kubernetes.io/metadata.name: kvcluster-system
@@ -142,16 +148,22 @@ spec:
         - podSelector:
             matchLabels:
               app.kubernetes.io/name: kvcluster-test
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: kvcluster-worker
         - namespaceSelector:
             matchLabels:
               team: applications
-    # Only peers and the operator may reach the administration port.
+    # Only peers, the operator and its pods for backups and recoveries may reach the administration port.
     - ports:
         - port: 7401
       from:
         - podSelector:
             matchLabels:
               app.kubernetes.io/name: kvcluster
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: kvcluster-worker
         - namespaceSelector:
             matchLabels:
               kubernetes.io/metadata.name: kvcluster-system
@@ -1541,10 +1553,10 @@ rules:
     resources: [kvclusters]
     verbs: [get, list, watch]
   - apiGroups: [kvcluster.dev]
-    resources: [kvaccesses]
+    resources: [kvaccesses, kvbackups, kvbackupschedules]
     verbs: [list, watch]
   - apiGroups: [kvcluster.dev]
-    resources: [kvclusters/status, kvaccesses/status]
+    resources: [kvclusters/status, kvaccesses/status, kvbackups/status, kvbackupschedules/status]
     verbs: [patch]
   # Needed for owner references with blockOwnerDeletion if the API server checks them
   # (OwnerReferencesPermissionEnforcement).
@@ -1554,6 +1566,16 @@ rules:
   - apiGroups: [apps]
     resources: [statefulsets]
     verbs: [get, list, watch, create, patch, delete]
+  # Backups, restores and recoveries run kvctl in pods of their own.
+  - apiGroups: [batch]
+    resources: [jobs]
+    verbs: [get, list, create, patch, delete]
+  - apiGroups: [batch]
+    resources: [cronjobs]
+    verbs: [get, create, patch, delete]
+  - apiGroups: [apps]
+    resources: [deployments]
+    verbs: [get, create, patch, delete]
   # The operator never deletes Services, but on OpenShift it needs this permission to change their owner.
   - apiGroups: [""]
     resources: [services]
@@ -1602,6 +1624,9 @@ rules:
   - apiGroups: [kvcluster.dev]
     resources: [kvclusters, kvclusters/status, kvclusters/scale, kvaccesses, kvaccesses/status]
     verbs: [get, list, watch]
+  - apiGroups: [kvcluster.dev]
+    resources: [kvbackups, kvbackups/status, kvbackupschedules, kvbackupschedules/status]
+    verbs: [get, list, watch]
 ---
 # Source: kvcluster/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -1617,7 +1642,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
   - apiGroups: [kvcluster.dev]
-    resources: [kvclusters, kvaccesses]
+    resources: [kvclusters, kvaccesses, kvbackups, kvbackupschedules]
     verbs: [create, update, patch, delete]
   - apiGroups: [kvcluster.dev]
     resources: [kvclusters/scale]
@@ -2035,10 +2060,67 @@ spec:
           annotations:
             summary: KvCluster {{ $labels.namespace }}/{{ $labels.kvcluster }} keeps refusing calls ({{ $labels.reason }})
             runbook_url: https://example.org/runbooks#kvclustercallsrefused
+        - alert: KvClusterBackupOld
+          # By age, so that it also fires if nothing runs, and so nothing fails.
+          expr: |
+            max by (namespace, kvcluster, schedule) (
+              time() - kvcluster_operator_backup_newest_timestamp_seconds > kvcluster_operator_backup_max_age_seconds)
+          for: 5m
+          labels:
+            severity: critical
+          annotations:
+            summary: >-
+              The newest backup of KvBackupSchedule {{ $labels.namespace }}/{{ $labels.schedule }} is
+              {{ $value | humanizeDuration }} old
+            runbook_url: https://example.org/runbooks#kvclusterbackupold
+        - alert: KvClusterBackupUnverified
+          expr: |
+            max by (namespace, kvcluster, schedule) (
+              time() - kvcluster_operator_backup_verified_timestamp_seconds > kvcluster_operator_backup_max_trial_age_seconds)
+          for: 5m
+          labels:
+            severity: warning
+          annotations:
+            summary: >-
+              No trial restore of KvBackupSchedule {{ $labels.namespace }}/{{ $labels.schedule }} has succeeded for
+              {{ $value | humanizeDuration }}
+            runbook_url: https://example.org/runbooks#kvclusterbackupunverified
+        - alert: KvClusterBackupGap
+          expr: |
+            max by (namespace, kvcluster, schedule) (time() - kvcluster_operator_backup_gap_timestamp_seconds) < 86400
+          for: 5m
+          labels:
+            severity: warning
+          annotations:
+            summary: >-
+              The backups of KvBackupSchedule {{ $labels.namespace }}/{{ $labels.schedule }} have a new gap
+            runbook_url: https://example.org/runbooks#kvclusterbackupgap
+        - alert: KvClusterBackupForked
+          expr: |
+            max by (namespace, kvcluster, schedule) (kvcluster_operator_backup_forked) == 1
+          for: 5m
+          labels:
+            severity: warning
+          annotations:
+            summary: >-
+              The backups of KvBackupSchedule {{ $labels.namespace }}/{{ $labels.schedule }} have no single latest state
+            runbook_url: https://example.org/runbooks#kvclusterbackupforked
+        - alert: KvClusterBookmarkOld
+          # A bookmark ends after a day. This metric comes from the members, and needs no operator.
+          expr: |
+            max by (namespace, kvcluster) (kvcluster_bookmark_age_seconds) > 13 * 3600
+          for: 5m
+          labels:
+            severity: warning
+          annotations:
+            summary: >-
+              KvCluster {{ $labels.namespace }}/{{ $labels.kvcluster }} keeps the versions of
+              {{ $value | humanizeDuration }} for a backup
+            runbook_url: https://example.org/runbooks#kvclusterbookmarkold
         - alert: KvClusterNeedsAttention
           expr: |
             max by (namespace, kvcluster, condition) (kvcluster_operator_cluster_condition{
-              condition=~"Degraded|QuorumLost|DataLost|LostDisk|CatchUpStalled|DiskReserve|ClockSkew|CertificateTrouble"}) == 1
+              condition=~"Degraded|QuorumLost|DataLost|RestoreFailed|LostDisk|CatchUpStalled|DiskReserve|ClockSkew|CertificateTrouble"}) == 1
           for: 10m
           labels:
             severity: warning

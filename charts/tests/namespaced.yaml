@@ -28,10 +28,10 @@ rules:
     resources: [kvclusters]
     verbs: [get, list, watch]
   - apiGroups: [kvcluster.dev]
-    resources: [kvaccesses]
+    resources: [kvaccesses, kvbackups, kvbackupschedules]
     verbs: [list, watch]
   - apiGroups: [kvcluster.dev]
-    resources: [kvclusters/status, kvaccesses/status]
+    resources: [kvclusters/status, kvaccesses/status, kvbackups/status, kvbackupschedules/status]
     verbs: [patch]
   # Needed for owner references with blockOwnerDeletion if the API server checks them
   # (OwnerReferencesPermissionEnforcement).
@@ -41,6 +41,16 @@ rules:
   - apiGroups: [apps]
     resources: [statefulsets]
     verbs: [get, list, watch, create, patch, delete]
+  # Backups, restores and recoveries run kvctl in pods of their own.
+  - apiGroups: [batch]
+    resources: [jobs]
+    verbs: [get, list, create, patch, delete]
+  - apiGroups: [batch]
+    resources: [cronjobs]
+    verbs: [get, create, patch, delete]
+  - apiGroups: [apps]
+    resources: [deployments]
+    verbs: [get, create, patch, delete]
   # The operator never deletes Services, but on OpenShift it needs this permission to change their owner.
   - apiGroups: [""]
     resources: [services]

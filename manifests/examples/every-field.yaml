@@ -87,6 +87,18 @@ spec:
   # replaced if its data is certainly lost.
   replaceAfter: 2h
 
+  # The backup that the cluster starts from, if it is new. Without this field, it starts empty.
+  restoreFrom:
+    place:
+      url: s3://backups/orders
+      credentialsSecret: bucket # or machineCredentials: true, with a serviceAccountName
+      keySecret: backup-keys
+    at: "2026-03-01T09:30:00Z"
+    cluster: shop/orders
+    layer: 5f0c2d9e41b7a8630c1e7f52d94ab836
+    without: [9b1e64c07d2fa35881c4e0b7a6d3f529]
+    clockAbove: "464612858265600000"
+
   # If true, the operator does not change the cluster, and only updates the status.
   paused: false
 

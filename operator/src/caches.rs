@@ -26,7 +26,7 @@ use crate::trigger::Triggers;
 pub type Written = DeserializeGuard<KvCluster>;
 
 /// Timeout after which the server ends a watch, in seconds. A dead connection is noticed within about this time.
-const WATCH_SECONDS: u32 = 60;
+pub(crate) const WATCH_SECONDS: u32 = 60;
 
 /// The cached objects of all clusters.
 #[derive(Clone, Debug)]

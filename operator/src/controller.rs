@@ -63,11 +63,10 @@ impl Context {
 
 /// Manages all clusters until `stop`, and then waits for the passes in progress.
 pub async fn run(
-    context: Context,
+    context: Arc<Context>,
     concurrency: u16,
     stop: impl Future<Output = ()> + Clone + Send + 'static,
 ) {
-    let context = Arc::new(context);
     tokio::select! {
         () = context.caches.filled() => {}
         () = stop.clone() => return,

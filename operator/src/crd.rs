@@ -8,7 +8,7 @@ use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomRe
 use kube::CustomResourceExt;
 use serde_json::{Map, Value};
 
-use crate::api::{KvAccess, KvCluster};
+use crate::api::{KvAccess, KvBackup, KvBackupSchedule, KvCluster};
 
 pub use reference::reference;
 
@@ -22,6 +22,10 @@ pub enum Kind {
     KvCluster,
     /// A grant of rights.
     KvAccess,
+    /// A single backup.
+    KvBackup,
+    /// Backups at regular times.
+    KvBackupSchedule,
 }
 
 /// Returns the definition as YAML.
@@ -39,6 +43,8 @@ pub fn definition(kind: Kind) -> Value {
     let crd: CustomResourceDefinition = match kind {
         Kind::KvCluster => KvCluster::crd(),
         Kind::KvAccess => KvAccess::crd(),
+        Kind::KvBackup => KvBackup::crd(),
+        Kind::KvBackupSchedule => KvBackupSchedule::crd(),
     };
     // A definition always serializes to JSON.
     let mut value = serde_json::to_value(crd).unwrap_or_default();

@@ -3,6 +3,7 @@
 pub mod act;
 pub mod admin;
 pub mod api;
+pub mod backups;
 pub mod caches;
 pub mod claim_labels;
 pub mod clock;
@@ -30,3 +31,4 @@ pub mod security;
 pub mod status;
 pub mod trigger;
 pub mod volumes;
+pub mod workers;

@@ -1,4 +1,4 @@
-//! Maintains what is always safe to update: Services, the disruption budget, and labels of pods.
+//! Maintains what is always safe to update: Services, the disruption budget, labels of pods, and certificates of Jobs.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -39,6 +39,9 @@ impl Maintainer<'_> {
     pub async fn run(self, seen: &Seen, plan: &Plan, contests: &mut Contests) -> Result<(), Error> {
         let mut kept = self.service(objects::peer_service(self.live.cluster), contests).await;
         kept = kept.and(self.service(objects::client_service(self.live.cluster), contests).await);
+        for job in seen.jobs.iter().flatten() {
+            kept = kept.and(unless_race(job.certify(self.live).await));
+        }
         for (node, sight) in &seen.members {
             if let Some(set) = &sight.set {
                 kept = kept.and(self.owner(set).await);

@@ -12,6 +12,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
 
+use crate::backups;
 use crate::caches::Watching;
 use crate::controller::{self, Context};
 use crate::crash::CrashSwitch;
@@ -98,7 +99,7 @@ pub async fn run(options: RunOptions) -> Result<(), Ended> {
             Kube::new(client.clone(), claim, namespace).on(platform).in_domain(&options.cluster_domain);
         let events = Events::new(kube.clone(), identity.clone());
         let crash = CrashSwitch::new(options.exit_after.clone());
-        let context = Context {
+        let context = Arc::new(Context {
             kube,
             caches,
             triggers,
@@ -106,8 +107,12 @@ pub async fn run(options: RunOptions) -> Result<(), Ended> {
             events,
             crash,
             memories: Mutex::default(),
-        };
-        controller::run(context, options.concurrency, stop.clone()).await;
+        });
+        // A pass over a backup can be dropped at any point, so only those over clusters are waited for.
+        tokio::select! {
+            () = controller::run(Arc::clone(&context), options.concurrency, stop.clone()) => {}
+            () = backups::run(context, options.scope()) => {}
+        }
     };
     let enough = async {
         stop.clone().await;

@@ -11,7 +11,7 @@ use k8s_openapi::api::core::v1::{ConfigMap, Namespace, Pod, PodSpec, ServiceAcco
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use k8s_openapi::api::rbac::v1::{ClusterRole, ClusterRoleBinding, PolicyRule, Role, RoleBinding};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
-use operator::metrics::{ClusterKey, ClusterSample, Metrics};
+use operator::metrics::{ClusterKey, ClusterSample, Metrics, ScheduleSample};
 use planner::{Observed, Recorded, Remembered, Retention, Spec, Template};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -232,6 +232,14 @@ fn the_custom_resource_is_the_generated_one_and_stays_when_the_chart_goes() {
             include_str!("../../crds/kvcluster.dev_kvaccesses.yaml"),
             include_str!("../../charts/kvcluster/files/crd-kvaccess.yaml"),
         ),
+        (
+            include_str!("../../crds/kvcluster.dev_kvbackups.yaml"),
+            include_str!("../../charts/kvcluster/files/crd-kvbackup.yaml"),
+        ),
+        (
+            include_str!("../../crds/kvcluster.dev_kvbackupschedules.yaml"),
+            include_str!("../../charts/kvcluster/files/crd-kvbackupschedule.yaml"),
+        ),
     ] {
         assert!(generated == copy, "run \"dev/chart render\"");
         let generated: Value = serde_yaml::from_str(generated).unwrap();
@@ -300,6 +308,7 @@ fn every_condition_has_a_runbook() {
         retained_volumes: None,
         replace_after_millis: None,
         template: Template(String::new()),
+        founding: planner::FoundingSpec::default(),
     };
     let recorded = Recorded::default();
     let observed = Observed {
@@ -312,6 +321,7 @@ fn every_condition_has_a_runbook() {
         misled: None,
         not_kept: None,
         security: planner::security::Findings::default(),
+        jobs: None,
     };
     for condition in planner::plan(&observed).conditions {
         let name = condition.kind.name();
@@ -344,6 +354,9 @@ fn every_metric_of_the_operator_is_documented_and_there() {
     let conditions = vec![("Available", 1)];
     let sample = ClusterSample { replicas: 3, members: 3, voters: 3, conditions };
     metrics.clusters().set(ClusterKey::new("data", "kv"), sample);
+    let schedule =
+        ScheduleSample { verified: Some(1), max_trial_age: Some(1), gap: Some(1), ..Default::default() };
+    metrics.schedules().set(ClusterKey::new("data", "nightly"), schedule);
     let page = metrics.page().unwrap();
     let samples = page.lines().filter(|line| !line.starts_with('#'));
     let names = samples.filter_map(|line| line.split(['{', ' ']).next());

@@ -43,6 +43,10 @@ fn the_files_are_what_the_types_make() {
     hold("docs/reference/kvcluster.md", &["crd", "--reference"]);
     hold("crds/kvcluster.dev_kvaccesses.yaml", &["crd", "kvaccess"]);
     hold("docs/reference/kvaccess.md", &["crd", "kvaccess", "--reference"]);
+    for kind in ["kvbackup", "kvbackupschedule"] {
+        hold(&format!("crds/kvcluster.dev_{kind}s.yaml"), &["crd", kind]);
+        hold(&format!("docs/reference/{kind}.md"), &["crd", kind, "--reference"]);
+    }
 }
 
 #[test]
@@ -64,8 +68,9 @@ fn scale_goes_by_the_selector() {
 #[test]
 fn every_field_is_described_and_every_rule_has_a_message() {
     let mut fields = 0;
-    let access = &crd::definition(Kind::KvAccess)["spec"]["versions"][0]["schema"]["openAPIV3Schema"];
-    walk("", &serde_json::json!([schema(), access]), &mut |path, value| {
+    let schemas = [Kind::KvCluster, Kind::KvAccess, Kind::KvBackup, Kind::KvBackupSchedule]
+        .map(|kind| crd::definition(kind)["spec"]["versions"][0]["schema"]["openAPIV3Schema"].take());
+    walk("", &serde_json::json!(schemas), &mut |path, value| {
         if path.ends_with(".properties") {
             for (name, field) in value.as_object().unwrap() {
                 let standard =
@@ -156,6 +161,7 @@ fn one_example_shows_every_field_of_the_spec() {
         ("spec.storage", "/properties/storage"),
         ("spec.raft", "/properties/raft"),
         ("spec.ranges", "/properties/ranges"),
+        ("spec.restoreFrom", "/properties/restoreFrom"),
         ("spec.tls", "/properties/tls"),
     ] {
         let fields = schema()["properties"]["spec"].pointer(&format!("{path}/properties")).cloned().unwrap();

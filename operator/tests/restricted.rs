@@ -102,11 +102,7 @@ fn every_pod_that_people_are_shown_is_restricted() {
         }
     }
     checked.sort();
-    assert_eq!(
-        checked,
-        ["CronJob", "Deployment", "Deployment"],
-        "update this list when a manifest with a pod is added"
-    );
+    assert_eq!(checked, ["Deployment", "Deployment"], "update this list when a manifest with a pod is added");
 }
 
 #[test]

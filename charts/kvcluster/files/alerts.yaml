@@ -170,10 +170,67 @@ groups:
         annotations:
           summary: KvCluster {{ $labels.namespace }}/{{ $labels.kvcluster }} keeps refusing calls ({{ $labels.reason }})
           runbook_url: RUNBOOK_URL#kvclustercallsrefused
+      - alert: KvClusterBackupOld
+        # By age, so that it also fires if nothing runs, and so nothing fails.
+        expr: |
+          max by (namespace, kvcluster, schedule) (
+            time() - kvcluster_operator_backup_newest_timestamp_seconds > kvcluster_operator_backup_max_age_seconds)
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            The newest backup of KvBackupSchedule {{ $labels.namespace }}/{{ $labels.schedule }} is
+            {{ $value | humanizeDuration }} old
+          runbook_url: RUNBOOK_URL#kvclusterbackupold
+      - alert: KvClusterBackupUnverified
+        expr: |
+          max by (namespace, kvcluster, schedule) (
+            time() - kvcluster_operator_backup_verified_timestamp_seconds > kvcluster_operator_backup_max_trial_age_seconds)
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            No trial restore of KvBackupSchedule {{ $labels.namespace }}/{{ $labels.schedule }} has succeeded for
+            {{ $value | humanizeDuration }}
+          runbook_url: RUNBOOK_URL#kvclusterbackupunverified
+      - alert: KvClusterBackupGap
+        expr: |
+          max by (namespace, kvcluster, schedule) (time() - kvcluster_operator_backup_gap_timestamp_seconds) < 86400
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            The backups of KvBackupSchedule {{ $labels.namespace }}/{{ $labels.schedule }} have a new gap
+          runbook_url: RUNBOOK_URL#kvclusterbackupgap
+      - alert: KvClusterBackupForked
+        expr: |
+          max by (namespace, kvcluster, schedule) (kvcluster_operator_backup_forked) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            The backups of KvBackupSchedule {{ $labels.namespace }}/{{ $labels.schedule }} have no single latest state
+          runbook_url: RUNBOOK_URL#kvclusterbackupforked
+      - alert: KvClusterBookmarkOld
+        # A bookmark ends after a day. This metric comes from the members, and needs no operator.
+        expr: |
+          max by (namespace, kvcluster) (kvcluster_bookmark_age_seconds) > 13 * 3600
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            KvCluster {{ $labels.namespace }}/{{ $labels.kvcluster }} keeps the versions of
+            {{ $value | humanizeDuration }} for a backup
+          runbook_url: RUNBOOK_URL#kvclusterbookmarkold
       - alert: KvClusterNeedsAttention
         expr: |
           max by (namespace, kvcluster, condition) (kvcluster_operator_cluster_condition{
-            condition=~"Degraded|QuorumLost|DataLost|LostDisk|CatchUpStalled|DiskReserve|ClockSkew|CertificateTrouble"}) == 1
+            condition=~"Degraded|QuorumLost|DataLost|RestoreFailed|LostDisk|CatchUpStalled|DiskReserve|ClockSkew|CertificateTrouble"}) == 1
         for: 10m
         labels:
           severity: warning

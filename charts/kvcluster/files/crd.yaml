@@ -929,6 +929,80 @@ spec:
                 x-kubernetes-validations:
                 - message: the memory limit of a member must be at least 192Mi
                   rule: '!has(self.limits) || !(''memory'' in self.limits) || quantity(string(self.limits[''memory''])).compareTo(quantity(''192Mi'')) >= 0'
+              restoreFrom:
+                description: |-
+                  The backup that a new cluster starts from. It has no effect on a cluster that exists or is adopted. If the restore
+                  fails, the cluster does not start.
+                properties:
+                  at:
+                    description: 'The state to restore: `latest` (the default), a time such as `2026-03-01T09:30:00Z`, or a timestamp in quotes.'
+                    maxLength: 64
+                    type: string
+                    x-kubernetes-validations:
+                    - message: restoreFrom.at must be latest, a timestamp, or a time with its zone, as in 2026-03-01T09:30:00Z
+                      rule: self.matches('^(latest|[0-9]{17,20}|[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9:.]+(Z|[-+][0-9:]+))$')
+                  clockAbove:
+                    description: Opens the clock above this timestamp in quotes, such as the highest fencing token that other systems have seen.
+                    maxLength: 20
+                    type: string
+                    x-kubernetes-validations:
+                    - message: restoreFrom.clockAbove must be a timestamp
+                      rule: self.matches('^[0-9]+$')
+                  cluster:
+                    description: 'The cluster that was backed up, if the place has several: `NAMESPACE/NAME`, or its id.'
+                    maxLength: 256
+                    minLength: 1
+                    type: string
+                  layer:
+                    description: Takes only this layer and those that lead to it, to choose at a fork.
+                    maxLength: 32
+                    minLength: 32
+                    type: string
+                  place:
+                    description: The bucket with the backup.
+                    properties:
+                      credentialsSecret:
+                        description: Secret whose entries become variables of kvctl, such as `AWS_ACCESS_KEY_ID`.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      keySecret:
+                        description: Secret whose entry `keys` is the key file of an encrypted backup.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      machineCredentials:
+                        description: Uses the credentials of the pod or its machine.
+                        type: boolean
+                      serviceAccountName:
+                        description: ServiceAccount of the pods, for `machineCredentials`.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      url:
+                        description: '`s3://BUCKET/PATH`, `gs://BUCKET/PATH` or `az://CONTAINER/PATH`. Several clusters can share one.'
+                        maxLength: 512
+                        type: string
+                        x-kubernetes-validations:
+                        - message: place.url must be s3://BUCKET/PATH, gs://BUCKET/PATH or az://CONTAINER/PATH, without credentials
+                          rule: self.matches('^(s3|gs|az)://[^/@[:space:]]+(/[^[:space:]]*)?$')
+                    required:
+                    - url
+                    type: object
+                    x-kubernetes-validations:
+                    - message: 'place needs credentialsSecret, or machineCredentials: true'
+                      rule: has(self.credentialsSecret) || has(self.machineCredentials) && self.machineCredentials
+                  without:
+                    description: Damaged layers to leave out.
+                    items:
+                      maxLength: 32
+                      minLength: 32
+                      type: string
+                    maxItems: 64
+                    type: array
+                required:
+                - place
+                type: object
               retainedVolumes:
                 description: |-
                   What to do with volumes left by an earlier KvCluster of the same name. If this is not set and there are such
@@ -1308,6 +1382,9 @@ spec:
                 - diskId
                 - node
                 type: object
+              foundedClusterId:
+                description: The id that members and backups have instead, after a restore or a recovery.
+                type: string
               leader:
                 description: Node id of the leader. Once the cluster has been split, this is the leader of the system range.
                 format: int64
@@ -1463,11 +1540,105 @@ spec:
                 required:
                 - total
                 type: object
+              recovery:
+                description: The recovery from the loss of a majority.
+                properties:
+                  applying:
+                    description: The plan that is being applied.
+                    properties:
+                      acceptEmpty:
+                        description: Whether lost spans are given up.
+                        type: boolean
+                      hash:
+                        description: Its hash.
+                        type: string
+                      survivors:
+                        description: The members that have data.
+                        items:
+                          format: int64
+                          minimum: 0.0
+                          type: integer
+                        type: array
+                    required:
+                    - acceptEmpty
+                    - hash
+                    - survivors
+                    type: object
+                  plan:
+                    description: The plan on offer.
+                    properties:
+                      doubtful:
+                        description: Transactions that are discarded, but may have been committed.
+                        format: int64
+                        minimum: 0.0
+                        type: integer
+                      hash:
+                        description: The value for the annotation `kvcluster.dev/recover`.
+                        type: string
+                      intact:
+                        description: Key spans that keep every acknowledged write.
+                        format: int64
+                        minimum: 0.0
+                        type: integer
+                      latestBackup:
+                        description: Time of the latest known backup.
+                        type: string
+                      lost:
+                        description: Key spans without a copy.
+                        format: int64
+                        minimum: 0.0
+                        type: integer
+                      possiblyBehind:
+                        description: Key spans that may lack their last writes.
+                        format: int64
+                        minimum: 0.0
+                        type: integer
+                      torn:
+                        description: Committed transactions that may be incomplete.
+                        format: int64
+                        minimum: 0.0
+                        type: integer
+                    required:
+                    - doubtful
+                    - hash
+                    - intact
+                    - lost
+                    - possiblyBehind
+                    - torn
+                    type: object
+                  usedHash:
+                    description: A hash in the annotation that has been used, and does not count again.
+                    type: string
+                type: object
               replicas:
                 description: Number of members in the Raft configuration, as reported by the leader.
                 format: int64
                 minimum: 0.0
                 type: integer
+              restore:
+                description: The restore that the cluster started from.
+                properties:
+                  layer:
+                    description: The last layer of the chain.
+                    type: string
+                  nodes:
+                    description: The members that it was loaded into.
+                    items:
+                      format: int64
+                      minimum: 0.0
+                      type: integer
+                    type: array
+                  sourceClusterId:
+                    description: Id of the cluster that was backed up.
+                    type: string
+                  time:
+                    description: The same as a time.
+                    format: date-time
+                    type: string
+                  timestamp:
+                    description: The timestamp of the restored state.
+                    type: string
+                type: object
               security:
                 description: Encryption and access as they are in effect.
                 properties:

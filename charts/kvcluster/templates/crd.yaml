@@ -1,5 +1,7 @@
 {{- if .Values.crd.install }}
-{{- range $name, $file := dict "kvclusters" "files/crd.yaml" "kvaccesses" "files/crd-kvaccess.yaml" }}
+{{- $files := dict "kvclusters" "files/crd.yaml" "kvaccesses" "files/crd-kvaccess.yaml" }}
+{{- $files = merge $files (dict "kvbackups" "files/crd-kvbackup.yaml" "kvbackupschedules" "files/crd-kvbackupschedule.yaml") }}
+{{- range $name, $file := $files }}
 {{- /* Includes the file as text, because parsing it could change how numbers in the schema are written. */}}
 {{- $crd := $.Files.Get $file }}
 {{- $head := printf "metadata:\n  name: %s.kvcluster.dev\n" $name }}

@@ -62,15 +62,21 @@ spec:
         - podSelector:
             matchLabels:
               app.kubernetes.io/name: kvcluster-test
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: kvcluster-worker
         {{- toYaml . | nindent 8 }}
       {{- end }}
-    # Only peers and the operator may reach the administration port.
+    # Only peers, the operator and its pods for backups and recoveries may reach the administration port.
     - ports:
         - port: 7401
       from:
         - podSelector:
             matchLabels:
               app.kubernetes.io/name: kvcluster
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: kvcluster-worker
         - namespaceSelector:
             matchLabels:
               kubernetes.io/metadata.name: {{ $.Release.Namespace }}

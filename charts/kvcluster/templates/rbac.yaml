@@ -134,6 +134,9 @@ rules:
   - apiGroups: [kvcluster.dev]
     resources: [kvclusters, kvclusters/status, kvclusters/scale, kvaccesses, kvaccesses/status]
     verbs: [get, list, watch]
+  - apiGroups: [kvcluster.dev]
+    resources: [kvbackups, kvbackups/status, kvbackupschedules, kvbackupschedules/status]
+    verbs: [get, list, watch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -145,7 +148,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
   - apiGroups: [kvcluster.dev]
-    resources: [kvclusters, kvaccesses]
+    resources: [kvclusters, kvaccesses, kvbackups, kvbackupschedules]
     verbs: [create, update, patch, delete]
   - apiGroups: [kvcluster.dev]
     resources: [kvclusters/scale]

@@ -1,7 +1,10 @@
 //! The actions that the operator can carry out.
 
+use crate::founding::Origin;
 use crate::ids::{ClusterId, DiskId, NodeId, Position, Uid};
+use crate::jobs::Task;
 use crate::layout::LayoutChange;
+use crate::recover::Accepted;
 
 /// One action of the operator. Repeating an action is harmless, or is refused because something else has changed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -48,6 +51,31 @@ pub enum Action {
     },
     /// Records in the status that the cluster has been bootstrapped.
     RecordBootstrapped,
+    /// Records in the status that the cluster starts from a backup.
+    RecordRestore {
+        /// The nodes to restore into.
+        nodes: Vec<NodeId>,
+    },
+    /// Records in the status that a person has accepted the plan of a recovery.
+    RecordRecovery(Accepted),
+    /// Records in the status that the recovery is over, whether or not it has succeeded.
+    RecordRecoveryEnd,
+    /// Records in the status the cluster that a restore or a recovery has founded.
+    RecordFounded {
+        /// The id that its nodes report.
+        cluster_id: ClusterId,
+        /// How it was founded.
+        origin: Origin,
+    },
+    /// Creates a Job.
+    CreateJob(Task),
+    /// Deletes a Job with its pod.
+    DeleteJob {
+        /// The name of the Job.
+        name: String,
+        /// Its uid.
+        uid: Uid,
+    },
     /// Records in the status that all voters are ready, after which clients are admitted.
     RecordAvailable,
     /// Reserves a new node id, or returns the one that is already reserved.
@@ -165,6 +193,10 @@ impl Action {
                 | Self::RecordAdoption { .. }
                 | Self::RecordFirst { .. }
                 | Self::RecordBootstrapped
+                | Self::RecordRestore { .. }
+                | Self::RecordRecovery(_)
+                | Self::RecordRecoveryEnd
+                | Self::RecordFounded { .. }
                 | Self::RecordAvailable
         )
     }
@@ -185,6 +217,12 @@ impl Action {
             Self::RecordFirst { .. } => "record-first",
             Self::Bootstrap { .. } => "bootstrap",
             Self::RecordBootstrapped => "record-bootstrapped",
+            Self::RecordRestore { .. } => "record-restore",
+            Self::RecordRecovery(_) => "record-recovery",
+            Self::RecordRecoveryEnd => "record-recovery-end",
+            Self::RecordFounded { .. } => "record-founded",
+            Self::CreateJob(_) => "create-job",
+            Self::DeleteJob { .. } => "delete-job",
             Self::RecordAvailable => "record-available",
             Self::Reserve { .. } => "reserve",
             Self::AddLearner { .. } => "add-learner",

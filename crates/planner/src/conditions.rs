@@ -5,7 +5,7 @@ use crate::ids::NodeId;
 use crate::members::{Members, voters_of};
 use crate::observed::{MemberView, Observed, Report, ReportedState, Role, VolumeSize};
 use crate::security::{self, HANDSHAKE_REFUSED};
-use crate::{complete, ranges, retained, tolerance, zones};
+use crate::{complete, ranges, recover, restore, retained, tolerance, zones};
 
 /// Time without a leader after which it no longer counts as an election, in milliseconds.
 pub(crate) const LEADERLESS_MILLIS: u64 = 30_000;
@@ -13,6 +13,9 @@ pub(crate) const LEADERLESS_MILLIS: u64 = 30_000;
 /// Time at the same step after which a pending change is reported as overdue, in milliseconds: the default progress
 /// deadline of a Deployment.
 pub(crate) const DEADLINE_MILLIS: u64 = 600_000;
+
+/// What to do about a lost majority.
+const RUNBOOK: &str = "docs/operate/runbooks.md#datalost";
 
 /// A condition of the status.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -57,6 +60,8 @@ pub enum Kind {
     LostDisk,
     /// The disks of a majority of some range are gone. The operator does not start over by itself.
     DataLost,
+    /// The backup in the spec cannot be restored. The cluster does not start empty instead.
+    RestoreFailed,
     /// The log repeatedly overtakes the snapshots sent to a member.
     CatchUpStalled,
     /// Ranges have to move for a repair or a drain, but no member can take them.
@@ -93,6 +98,7 @@ impl Kind {
             Self::ZoneHoldsMajority => "ZoneHoldsMajority",
             Self::LostDisk => "LostDisk",
             Self::DataLost => "DataLost",
+            Self::RestoreFailed => "RestoreFailed",
             Self::CatchUpStalled => "CatchUpStalled",
             Self::RangesBlocked => "RangesBlocked",
             Self::RetainedVolumes => "RetainedVolumes",
@@ -123,6 +129,7 @@ pub(crate) fn all(
         zones::condition(observed, members, doing),
         damaged(observed),
         data_lost(observed, members),
+        restore::condition(observed),
         listed(Kind::CatchUpStalled, members.view.map(|view| &view.catch_up_stalled), |nodes| {
             format!(
                 "the log overtakes the snapshots sent to member {nodes}: write less, or raise spec.snapshotBytesPerSecond if it is set"
@@ -294,7 +301,7 @@ fn damaged(observed: &Observed) -> Condition {
 }
 
 /// Whether the data of a member is certainly gone.
-fn has_lost_data(observed: &Observed, node: NodeId) -> bool {
+pub(crate) fn has_lost_data(observed: &Observed, node: NodeId) -> bool {
     let claim = observed.objects.get(&node).and_then(|objects| objects.claim.as_ref());
     let is_empty = observed.report(node).is_some_and(Report::has_empty_disk);
     claim.is_none_or(|claim| claim.lost) || is_empty || is_damaged(observed, node)
@@ -326,20 +333,22 @@ fn data_lost(observed: &Observed, members: &Members<'_>) -> Condition {
                 .to_owned()
         });
     }
+    let (reason, what) = lost_majority(observed, members).unzip();
+    when(Kind::DataLost, reason.is_some(), reason.unwrap_or_default(), "NotLost", || {
+        let (what, advice) = (what.unwrap_or_default(), recover::advice(observed, members));
+        format!("{what}: bring back a volume, restore a backup or recover, see {RUNBOOK}. {advice}")
+    })
+}
+
+/// Returns a reason and a description if the disks of a majority of some range are gone.
+pub(crate) fn lost_majority(observed: &Observed, members: &Members<'_>) -> Option<(&'static str, String)> {
     let lost = tolerance::lost_with_ranges(observed, members);
     if !lost.is_empty() {
-        return when(Kind::DataLost, true, "RangeDisksGone", "", || {
-            format!(
-                "some ranges have no majority without the lost disk of member {}: bring back a volume, or restore an \
-                 export into a new cluster",
-                join(&lost)
-            )
-        });
+        let what = format!("some ranges have no majority without the lost disk of member {}", join(&lost));
+        return Some(("RangeDisksGone", what));
     }
-    let holds = lost_half(observed, members, |node| has_lost_data(observed, node));
-    when(Kind::DataLost, holds, "MajorityOfDisksGone", "NotLost", || {
-        "the disks of at least half of the voters are gone: bring back a volume, or restore an export into a new cluster".to_owned()
-    })
+    lost_half(observed, members, |node| has_lost_data(observed, node))
+        .then(|| ("MajorityOfDisksGone", "the disks of at least half of the voters are gone".to_owned()))
 }
 
 /// Whether the adopted volumes belong to an earlier cluster that was never bootstrapped. Only adopted clusters have no
@@ -391,6 +400,9 @@ fn quorum_lost(observed: &Observed, members: &Members<'_>) -> Condition {
     let long = observed.leaderless_millis >= LEADERLESS_MILLIS;
     let holds = long && lost_half(observed, members, unreachable);
     when(Kind::QuorumLost, holds, "VotersUnreachable", "QuorumReachable", || {
-        "at least half of the voters cannot be reached: the cluster cannot serve until they are back, and no member is removed".to_owned()
+        format!(
+            "at least half of the voters cannot be reached: the cluster cannot serve until they are back, and no member is \
+             removed. If their disks are gone for good, see {RUNBOOK}"
+        )
     })
 }

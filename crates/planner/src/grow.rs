@@ -130,7 +130,7 @@ fn add(observed: &Observed, members: &Members<'_>, view: &LeaderView) -> Step {
     // same request again.
     let takes_part = report.state == ReportedState::Member
         && report.node == Some(node)
-        && report.cluster_id == observed.recorded.cluster_id;
+        && report.cluster_id.as_ref() == observed.recorded.id_of_nodes();
     if !report.has_empty_disk() && !takes_part {
         return other_id("its disk is damaged or holds other data");
     }

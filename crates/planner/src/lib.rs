@@ -7,8 +7,9 @@
 //! itself.
 //!
 //! ```text
-//!   plan        the next action, by rules in order of priority: start, admit, layout, repair, cleanup, grow, zones,
-//!               shrink, roll, decommission
+//!   plan        the next action, by rules in order of priority: start, recover, admit, layout, repair, cleanup,
+//!               grow, zones, shrink, roll, decommission
+//!   founding    the new cluster id after a restore or a recovery; jobs: the Jobs that carry these out
 //!   conditions  the conditions of the status
 //!   ranges      what waits for the ranges of a cluster that has been split
 //!   tolerance   whether a member may go now; budget: how many a drain may evict
@@ -33,8 +34,10 @@ mod confirm;
 mod contests;
 mod decommission;
 mod failure;
+mod founding;
 mod grow;
 mod ids;
+mod jobs;
 mod layout;
 mod lease;
 mod look;
@@ -47,7 +50,9 @@ mod plan;
 mod pods;
 mod ranges;
 mod record;
+mod recover;
 mod repair;
+mod restore;
 mod retained;
 mod roll;
 pub mod security;
@@ -63,7 +68,9 @@ pub use conditions::{Condition, Kind, Truth};
 pub use confirm::Doubt;
 pub use contests::Contests;
 pub use failure::Failure;
+pub use founding::{FoundingRecord, FoundingSpec, Origin, Restored};
 pub use ids::{ClusterId, DiskId, Fingerprint, NodeId, Position, Template, Uid};
+pub use jobs::{Job, JobState, Task};
 pub use layout::{Layout, LayoutChange, Site};
 pub use lease::{Candidate, Claiming, Lease, Timing};
 pub use look::{Answer, Look, is_from};
@@ -77,5 +84,6 @@ pub use pace::News;
 pub use pass::{Contested, Pass, Step, Version};
 pub use plan::{Plan, plan};
 pub use ranges::{Placement, RangeSummary, Ranges};
+pub use recover::{Accepted, Offer, RECOVER, Request};
 pub use tolerance::Tolerance;
 pub use volumes::{Owners, Resize, Volume, Volumes};

@@ -36,6 +36,7 @@ pub struct Look {
     /// member whose deleted pod had the address before.
     pub leader_at: Option<NodeId>,
     answers: BTreeMap<NodeId, Option<Answer>>,
+    cluster_id: Option<ClusterId>,
     view: Option<LeaderView>,
     leaderless: Duration,
     remembered: Remembered,
@@ -69,7 +70,8 @@ impl Look {
         let is_member =
             |node| view.as_ref().is_some_and(|view| view.members.iter().any(|one| one.node == node));
         memory.keep(|node| answers.contains_key(&node) || is_member(node));
-        Self { leader, leader_at, answers, view, leaderless, remembered: memory.remembered(now) }
+        let cluster_id = cluster_id.cloned();
+        Self { leader, leader_at, answers, cluster_id, view, leaderless, remembered: memory.remembered(now) }
     }
 
     /// Returns the input of a plan for this spec and status. `objects` are the listed objects, by member.
@@ -90,16 +92,20 @@ impl Look {
             }
             volumes::compare(*node, claim, &spec, &recorded, &self.remembered);
         }
+        // The status may have been read again since, and name the successor of the cluster that was looked at.
+        let is_replaced =
+            recorded.founding.cluster_id.is_some() && recorded.founding.cluster_id != self.cluster_id;
         Observed {
             spec,
             recorded,
             remembered: self.remembered.clone(),
-            leader: self.view.clone(),
+            leader: self.view.clone().filter(|_| !is_replaced),
             leaderless_millis: millis(self.leaderless),
             objects,
             misled: None,
             not_kept: None,
             security: Findings::default(),
+            jobs: None,
         }
     }
 }

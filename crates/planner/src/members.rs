@@ -226,7 +226,7 @@ impl Observed {
     pub(crate) fn report(&self, node: NodeId) -> Option<&Report> {
         let report = self.objects.get(&node)?.report.as_ref()?;
         let is_own = report.node.is_none_or(|named| named == node)
-            && (report.cluster_id.is_none() || report.cluster_id == self.recorded.cluster_id);
+            && (report.cluster_id.is_none() || report.cluster_id.as_ref() == self.recorded.id_of_nodes());
         (is_own || planted(Canary::ForeignReportBelieved)).then_some(report)
     }
 

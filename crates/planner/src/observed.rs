@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::action::Action;
+use crate::founding::{FoundingRecord, FoundingSpec, Origin};
 use crate::ids::{ClusterId, DiskId, NodeId, Position, Template, Uid};
+use crate::jobs::Job;
 use crate::layout::{Layout, Site};
 use crate::ranges::{Placement, Ranges};
 use crate::security::Findings;
@@ -31,6 +33,8 @@ pub struct Observed {
     pub not_kept: Option<String>,
     /// The outcome of maintaining certificates and modes.
     pub security: Findings,
+    /// The Jobs for restores and recoveries. `None` if they cannot be listed.
+    pub jobs: Option<Vec<Job>>,
 }
 
 /// The wishes of the user, from the spec and metadata of the KvCluster.
@@ -60,6 +64,8 @@ pub struct Spec {
     pub replace_after_millis: Option<u64>,
     /// The template that every pod should have.
     pub template: Template,
+    /// The restore and the recovery to carry out.
+    pub founding: FoundingSpec,
 }
 
 /// What happens to the volumes of removed members.
@@ -98,6 +104,8 @@ pub struct Recorded {
     pub voters: Vec<NodeId>,
     /// The configuration at that look. Older ones are not trusted.
     pub configuration_at: Position,
+    /// Restores and recoveries.
+    pub founding: FoundingRecord,
 }
 
 impl Recorded {
@@ -326,6 +334,8 @@ pub struct Report {
     pub below_reserve: bool,
     /// Its replicas. `None` if it knows of no split.
     pub ranges: Option<Ranges>,
+    /// How its cluster was founded. `None` if that began empty.
+    pub origin: Option<Origin>,
 }
 
 /// The state of a node.
@@ -335,7 +345,9 @@ pub enum ReportedState {
     Waiting,
     /// It takes part in the cluster, in any role.
     Member,
-    /// Its disk lost data.
+    /// A restore or a recovery has halted it.
+    Halted,
+    /// Its disk lost data, or a recovery has replaced its cluster.
     LostDisk,
     /// Its data is damaged.
     Corruption,

@@ -10,7 +10,10 @@ use crate::ids::NodeId;
 use crate::members::Members;
 use crate::observed::{Observed, Role, VolumeSize};
 use crate::ranges::{self, RangeSummary};
-use crate::{admit, cleanup, decommission, grow, layout, repair, roll, shrink, start, zones};
+use crate::recover::Offer;
+use crate::{
+    admit, cleanup, decommission, founding, grow, layout, recover, repair, roll, shrink, start, zones,
+};
 
 /// What to do next, and what to report.
 #[derive(Clone, Debug)]
@@ -35,6 +38,8 @@ pub struct Plan {
     pub budget: Option<Budget>,
     /// The ranges. `None` without a leader.
     pub ranges: Option<RangeSummary>,
+    /// The recovery that a person can accept.
+    pub offer: Option<Offer>,
 }
 
 impl Plan {
@@ -83,8 +88,10 @@ impl Step {
 type Rule = fn(&Observed, &Members<'_>) -> Step;
 
 /// In order of priority. If a rule only waits, the next ones still apply.
-const RULES: [Rule; 12] = [
+const RULES: [Rule; 14] = [
+    founding::follow,
     start::restore,
+    recover::step,
     admit::step,
     layout::step,
     decommission::cancel,
@@ -117,6 +124,7 @@ pub fn plan(observed: &Observed) -> Plan {
         outgoing: outgoing(observed, &members),
         budget: budget::of(observed, &members),
         ranges: ranges::summary(observed, &members),
+        offer: recover::offer(observed, &members).cloned(),
         action,
         doing,
     }
@@ -166,6 +174,9 @@ fn next(observed: &Observed, members: &Members<'_>) -> (Option<Action>, Vec<Stri
                 let Some(reason) = observed.refusal(&action) else { return (Some(action), vec![why]) };
                 doing.push(refused(&why, reason));
                 put_off.get_or_insert(action);
+                if observed.recorded.founding.applying.is_some() {
+                    break;
+                }
             }
             Step::Wait(why) => doing.push(why),
             Step::Stop(why) => {

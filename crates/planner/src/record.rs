@@ -3,7 +3,7 @@
 use crate::action::Action;
 use crate::canary::{Canary, planted};
 use crate::conditions::{Kind, Truth};
-use crate::ids::ClusterId;
+use crate::ids::{ClusterId, Position};
 use crate::observed::{Observed, Recorded, Role};
 use crate::plan::Plan;
 
@@ -19,6 +19,7 @@ pub(crate) fn record(observed: &Observed, plan: &Plan, serves: bool, random: u12
         recorded.voters = voters.map(|member| member.node).collect();
         recorded.configuration_at = view.configuration_at;
     }
+    recorded.founding.spent.take_if(|spent| observed.requested_hash() != Some(&*spent));
     match &plan.action {
         Some(Action::RecordClusterId) => recorded.cluster_id = Some(ClusterId(format!("{random:032x}"))),
         Some(Action::RecordAdoption { cluster_id }) => {
@@ -29,6 +30,19 @@ pub(crate) fn record(observed: &Observed, plan: &Plan, serves: bool, random: u12
         }
         Some(Action::RecordFirst { node, disk }) => recorded.first = Some((*node, disk.clone())),
         Some(Action::RecordBootstrapped) => recorded.bootstrapped = true,
+        Some(Action::RecordRestore { nodes }) => recorded.founding.restores_into.clone_from(nodes),
+        Some(Action::RecordRecovery(accepted)) => recorded.founding.applying = Some(accepted.clone()),
+        Some(Action::RecordRecoveryEnd) => {
+            recorded.founding.spent = recorded.founding.applying.take().map(|accepted| accepted.hash);
+        }
+        Some(Action::RecordFounded { cluster_id, origin }) => {
+            recorded.founding.cluster_id = Some(cluster_id.clone());
+            recorded.founding.restored =
+                recorded.founding.restored.take().or_else(|| origin.restored.clone());
+            recorded.bootstrapped = true;
+            // Its log starts anew, so its leader would otherwise be taken for one with an older member list.
+            (recorded.voters, recorded.configuration_at) = (origin.voters.clone(), Position::default());
+        }
         Some(Action::RecordAvailable) => recorded.became_available = true,
         Some(action) if !planted(Canary::PromotionUnrecorded) => recorded.promote(action),
         _ => {}

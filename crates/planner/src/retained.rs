@@ -34,7 +34,9 @@ fn left_running(observed: &Observed) -> impl Iterator<Item = (&MemberObjects, &C
 pub(crate) fn running(observed: &Observed) -> Option<&ClusterId> {
     left_running(observed).find_map(|(objects, claim)| {
         let takes_part = objects.report.as_ref().is_some_and(|report| {
-            report.state == ReportedState::Member && report.cluster_id == claim.cluster_id
+            // A restore or a recovery gives the nodes another id than their volumes have.
+            report.state == ReportedState::Member
+                && (report.cluster_id == claim.cluster_id || report.origin.is_some())
         });
         claim.cluster_id.as_ref().filter(|_| takes_part)
     })

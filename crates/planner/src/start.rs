@@ -6,7 +6,7 @@ use crate::ids::{ClusterId, DiskId, NodeId};
 use crate::members::Members;
 use crate::observed::{MemberObjects, Observed, Report, ReportedState, RetainedVolumes};
 use crate::plan::Step;
-use crate::{pods, retained};
+use crate::{pods, restore, retained};
 
 /// How long the recorded voters get to elect a leader before all other nodes are run, too.
 const ELECTION_MILLIS: u64 = 60_000;
@@ -16,6 +16,9 @@ const ELECTION_MILLIS: u64 = 60_000;
 pub(crate) fn step(observed: &Observed) -> Step {
     let Some(cluster_id) = &observed.recorded.cluster_id else { return choose(observed) };
     let node = first_node(observed);
+    if let Some(step) = restore::step(observed, node) {
+        return step;
+    }
     let objects = observed.objects.get(&node).cloned().unwrap_or_default();
     match &objects.claim {
         None if observed.recorded.first.is_some() => {

@@ -31,7 +31,13 @@ impl Act<'_> {
             | Action::RecordAdoption { .. }
             | Action::RecordFirst { .. }
             | Action::RecordBootstrapped
+            | Action::RecordRestore { .. }
+            | Action::RecordRecovery(_)
+            | Action::RecordRecoveryEnd
+            | Action::RecordFounded { .. }
             | Action::RecordAvailable => Ok(()),
+            Action::CreateJob(task) => self.create_job(task).await,
+            Action::DeleteJob { name, uid } => self.delete_job(name, uid).await,
             Action::Bootstrap { cluster_id, node, disk } => self.bootstrap(cluster_id, *node, disk).await,
             Action::Reserve { planned_on, abandon } => self.reserve(*planned_on, *abandon).await,
             Action::AddLearner { planned_on, node, disk, boot } => {

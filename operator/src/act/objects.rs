@@ -1,16 +1,18 @@
-//! Creates, changes and deletes the objects of a member.
+//! Creates, changes and deletes the objects of a member, and Jobs.
 
 use k8s_openapi::api::apps::v1::StatefulSet;
+use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
-use planner::{NodeId, Uid};
+use planner::{NodeId, Task, Uid};
 use serde_json::{Value, json};
 
 use super::Act;
 use crate::error::Error;
 use crate::live::{MANAGER, Object, described};
 use crate::objects::{self, annotations, edits, labels, names};
+use crate::workers::tasks;
 
 /// The field manager for marks on a claim, which must survive every apply of the claim itself.
 const MARKING_MANAGER: &str = "kvcluster-operator-removal";
@@ -33,6 +35,14 @@ impl Act<'_> {
             Some(stored) => self.accept(&stored).await,
             None => Ok(()),
         }
+    }
+
+    pub(super) async fn create_job(self, task: &Task) -> Result<(), Error> {
+        self.create(tasks::job(self.live.cluster, task, self.live.kube.platform())).await.map(drop)
+    }
+
+    pub(super) async fn delete_job(self, name: &str, uid: &Uid) -> Result<(), Error> {
+        self.live.delete(&self.live.same::<Job>(name, uid).await?).await
     }
 
     /// Accepts what an admission webhook has changed in a StatefulSet.

@@ -1,19 +1,26 @@
-//! The resources KvCluster and KvAccess. The custom resource definitions are generated from these types, and their
-//! doc comments become its descriptions.
+//! The custom resources. Their definitions are generated from these types, whose doc comments become the descriptions.
 
 mod access;
+mod backup;
+mod founding;
+mod place;
 mod pods;
 mod raft;
 mod ranges;
+mod schedule;
 mod security;
 mod spec;
 mod status;
 mod storage;
 
 pub use access::{KvAccess, Verb};
+pub use backup::{BackupKind, Interval, KvBackup, KvBackupStatus};
+pub use founding::{AcceptedPlan, RecoveryPlan, RecoveryStatus, RestoreFrom, RestoreStatus};
+pub use place::Place;
 pub use pods::PullPolicy;
 pub use raft::{RaftTimings, ReadMode};
 pub use ranges::RangesStatus;
+pub use schedule::{KvBackupSchedule, KvBackupScheduleStatus};
 pub use security::{AUTHORITY_HOURS, Access, CERTIFICATE_HOURS, FormerAuthority, SecurityStatus, TlsMode};
 pub use spec::{KvCluster, KvClusterSpec};
 pub use status::{

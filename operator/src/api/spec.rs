@@ -10,6 +10,7 @@ use kube::core::Duration;
 use kube::{CustomResource, KubeSchema};
 use serde::{Deserialize, Serialize};
 
+use super::founding::RestoreFrom;
 use super::pods::{self, PullPolicy};
 use super::raft::{self, RaftTimings, ReadMode};
 use super::ranges::RangesSpec;
@@ -211,6 +212,11 @@ pub struct KvClusterSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retained_volumes: Option<RetainedVolumes>,
 
+    /// The backup that a new cluster starts from. It has no effect on a cluster that exists or is adopted. If the restore
+    /// fails, the cluster does not start.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restore_from: Option<RestoreFrom>,
+
     /// Scheduling constraints of pods, relative to nodes and other pods. A podAntiAffinity term without labelSelector
     /// matches the pods of this cluster. Default: members prefer different machines.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -321,6 +327,15 @@ pub struct KvClusterSpec {
         )
     )]
     pub max_token_lifetime: Option<Duration>,
+}
+
+impl KvCluster {
+    /// Whether its members and its administrators connect with TLS.
+    #[must_use]
+    pub fn uses_tls(&self) -> bool {
+        let security = self.status.as_ref().and_then(|status| status.security.as_ref());
+        security.is_some_and(|security| security.members_use_tls)
+    }
 }
 
 impl KvClusterSpec {

@@ -6,6 +6,7 @@ use proto::admin::v1 as pb;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::founding::{RecoveryStatus, RestoreStatus};
 use super::ranges::RangesStatus;
 use super::security::SecurityStatus;
 
@@ -69,6 +70,18 @@ pub struct KvClusterStatus {
     /// Random id of the cluster, which never changes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster_id: Option<String>,
+
+    /// The id that members and backups have instead, after a restore or a recovery.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub founded_cluster_id: Option<String>,
+
+    /// The restore that the cluster started from.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restore: Option<RestoreStatus>,
+
+    /// The recovery from the loss of a majority.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recovery: Option<RecoveryStatus>,
 
     /// The member that bootstraps the cluster. It is recorded before the bootstrap, so that no other disk can do it
     /// again.

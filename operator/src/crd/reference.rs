@@ -19,6 +19,18 @@ of its prefixes. Grants add up, and count once `spec.access` of the KvCluster sa
 has an example.
 ";
 
+const KV_BACKUP: &str = "# Fields of KvBackup
+
+This page is generated from the custom resource definition. [Back up on Kubernetes](../operate/back-up-on-kubernetes.md)
+has an example.
+";
+
+const KV_BACKUP_SCHEDULE: &str = "# Fields of KvBackupSchedule
+
+This page is generated from the custom resource definition. [Back up on Kubernetes](../operate/back-up-on-kubernetes.md)
+has an example.
+";
+
 /// Fields with a Kubernetes type, whose nested fields are not listed.
 const OF_KUBERNETES: [&str; 7] = [
     "affinity",
@@ -38,6 +50,8 @@ pub fn reference(resource: Kind) -> String {
     let mut out = String::from(match resource {
         Kind::KvCluster => KV_CLUSTER,
         Kind::KvAccess => KV_ACCESS,
+        Kind::KvBackup => KV_BACKUP,
+        Kind::KvBackupSchedule => KV_BACKUP_SCHEDULE,
     });
     let mut rules = Vec::new();
     collect_rules(root, &mut rules);

@@ -1,6 +1,7 @@
 //! Prometheus metrics. All names start with `kvcluster_operator_`, and all values are in base units.
 
 mod clusters;
+mod schedules;
 
 use std::fmt;
 use std::time::Duration;
@@ -13,6 +14,7 @@ use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
 
 pub use clusters::{ClusterKey, ClusterSample, Clusters};
+pub use schedules::{ScheduleSample, Schedules};
 
 const PREFIX: &str = "kvcluster_operator";
 
@@ -47,6 +49,7 @@ pub struct Metrics {
     watch_up: Family<Resource, Gauge>,
     watch_errors: Family<Resource, Counter>,
     clusters: Clusters,
+    schedules: Schedules,
 }
 
 impl Default for Metrics {
@@ -74,7 +77,19 @@ impl Default for Metrics {
         registry.register("watch_up", "Whether the watch of a resource works", watch_up.clone());
         registry.register("watch_errors", "Failures of the watch of a resource", watch_errors.clone());
         registry.register_collector(Box::new(clusters.clone()));
-        Self { registry, pass_duration, errors, actions, lease_held, watch_up, watch_errors, clusters }
+        let schedules = Schedules::default();
+        registry.register_collector(Box::new(schedules.clone()));
+        Self {
+            registry,
+            pass_duration,
+            errors,
+            actions,
+            lease_held,
+            watch_up,
+            watch_errors,
+            clusters,
+            schedules,
+        }
     }
 }
 
@@ -123,6 +138,11 @@ impl Metrics {
     /// Returns the metrics for each cluster.
     pub fn clusters(&self) -> &Clusters {
         &self.clusters
+    }
+
+    /// Returns the metrics for each schedule of backups.
+    pub fn schedules(&self) -> &Schedules {
+        &self.schedules
     }
 }
 

@@ -45,13 +45,18 @@ pub(super) fn container(cluster: &KvCluster, node: u64, platform: Platform) -> C
         // Much longer than a node needs to exit by itself when its disk hangs.
         liveness_probe: Some(Probe { failure_threshold: Some(6), ..probe("/livez", 10, 5) }),
         readiness_probe: Some(Probe { failure_threshold: Some(3), ..probe("/readyz", 2, 2) }),
-        security_context: Some(SecurityContext {
-            allow_privilege_escalation: Some(false),
-            read_only_root_filesystem: Some(true),
-            capabilities: Some(Capabilities { drop: Some(vec!["ALL".into()]), add: None }),
-            ..SecurityContext::default()
-        }),
+        security_context: Some(security()),
         ..Container::default()
+    }
+}
+
+/// Returns the security context of every container.
+pub(crate) fn security() -> SecurityContext {
+    SecurityContext {
+        allow_privilege_escalation: Some(false),
+        read_only_root_filesystem: Some(true),
+        capabilities: Some(Capabilities { drop: Some(vec!["ALL".into()]), add: None }),
+        ..SecurityContext::default()
     }
 }
 

@@ -31,6 +31,14 @@ pub const SERVING: &str = "kvcluster.dev/serving";
 pub const OUTGOING: &str = "kvcluster.dev/outgoing";
 /// On a claim, with the value "true": it belonged to a removed member, and no other member uses it.
 pub const REMOVED: &str = "kvcluster.dev/removed";
+/// The value of [`NAME`] for the pods that run kvctl.
+pub const WORKER: &str = "kvcluster-worker";
+/// On those pods and the objects of backups: the name of the KvCluster.
+pub const WORKER_OF: &str = "kvcluster.dev/worker-of";
+/// On the pods of a KvBackupSchedule: its uid.
+pub const SCHEDULE: &str = "kvcluster.dev/schedule-uid";
+/// On those pods: the kind of their run.
+pub const RUN: &str = "kvcluster.dev/run";
 /// The value of boolean labels and annotations that are set.
 pub const TRUE: &str = "true";
 
@@ -62,6 +70,13 @@ pub fn of_claim(cluster: &KvCluster, node: u64) -> BTreeMap<String, String> {
     let mut labels = of_member(cluster, node);
     labels.remove(INSTANCE);
     labels
+}
+
+/// Returns the labels of the objects that take backups of a cluster.
+#[must_use]
+pub fn of_worker(cluster: &KvCluster) -> BTreeMap<String, String> {
+    let labels = [(NAME, WORKER), (MANAGED_BY, OPERATOR), (WORKER_OF, &cluster.name_any())];
+    labels.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
 }
 
 /// Returns the labels of the Secret with the authorities. Like a [claim](of_claim), it has no owner.

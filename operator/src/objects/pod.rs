@@ -51,7 +51,8 @@ pub(super) fn template(cluster: &KvCluster, node: u64, hash: String, platform: P
     }
 }
 
-fn some<T: Clone>(list: &[T]) -> Option<Vec<T>> {
+/// Returns a list, unless it is empty.
+pub(crate) fn some<T: Clone>(list: &[T]) -> Option<Vec<T>> {
     Some(list.to_vec()).filter(|list| !list.is_empty())
 }
 
@@ -78,7 +79,7 @@ fn tls_volume(cluster: &KvCluster, node: u64) -> Volume {
 
 /// Returns the security context from the spec, completed to meet the pod security standard "restricted". By default, it
 /// sets ids that can write to the volume, unless Kubernetes assigns them.
-fn security(cluster: &KvCluster, platform: Platform) -> PodSecurityContext {
+pub(crate) fn security(cluster: &KvCluster, platform: Platform) -> PodSecurityContext {
     let id = Some(USER).filter(|_| !platform.assigns_ids);
     let by_default = || PodSecurityContext {
         run_as_user: id,

@@ -26,10 +26,12 @@ use crate::api::{self, KvCluster};
 use crate::caches::Caches;
 use crate::clock;
 use crate::kubernetes::Kube;
+use crate::live::Live;
 use crate::memory::Memory;
 use crate::objects::{is_current, labels, quantity, template_hash};
 use crate::security::Stored;
 use crate::status;
+use crate::workers::tasks::{self, SeenJob};
 
 /// What was observed of a current or former member.
 #[derive(Clone, Debug, Default)]
@@ -86,6 +88,8 @@ pub struct Seen {
     pub members: BTreeMap<NodeId, Sight>,
     /// The Secrets, or why they cannot be read.
     pub stored: Result<Stored, String>,
+    /// The Jobs for restores and recoveries. `None` if they cannot be listed.
+    pub jobs: Option<Vec<SeenJob>>,
     /// The combined reports of the nodes.
     look: Look,
 }
@@ -100,6 +104,10 @@ impl Seen {
 
     /// Observes the cluster. All nodes are queried concurrently.
     pub async fn look(kube: &Kube, caches: &Caches, cluster: &KvCluster, memory: &mut Memory) -> Self {
+        // Before the nodes are asked, so that their reports show all that a finished Job has done.
+        let jobs = tasks::look(Live { kube, cluster }).await;
+        // The roles of earlier versions do not allow this, and only restores and recoveries need it.
+        let jobs = jobs.inspect_err(|error| tracing::debug!(%error, "cannot list Jobs")).ok();
         let mut members = objects::of(caches, cluster);
         let stored = Stored::read(kube, cluster, &members).await.map_err(|error| error.to_string());
         let reconnects = memory.dialer.follow(cluster, stored.as_ref().ok());
@@ -117,9 +125,9 @@ impl Seen {
         let namespace = cluster.metadata.namespace.as_deref().unwrap_or_default();
         creation::check(kube, namespace, &mut members, &mut memory.passes).await;
         let answers = members.iter().map(|(node, sight)| (*node, sight.status.as_ref().map(answer)));
-        let id = status::recorded(cluster).cluster_id;
-        let look = Look::new(answers.collect(), id.as_ref(), &mut memory.passes, clock::now());
-        Self { members, stored, look }
+        let recorded = status::recorded(cluster);
+        let look = Look::new(answers.collect(), recorded.id_of_nodes(), &mut memory.passes, clock::now());
+        Self { members, stored, jobs, look }
     }
 
     /// Returns the node that leads, as far as is known.
@@ -178,7 +186,8 @@ impl Seen {
             (*node, objects)
         };
         let objects = self.members.iter().map(member).collect();
-        self.look.observed(spec(cluster), status::recorded(cluster), objects)
+        let jobs = self.jobs.as_ref().map(|jobs| jobs.iter().map(|job| job.planned(cluster)).collect());
+        Observed { jobs, ..self.look.observed(spec(cluster), status::recorded(cluster), objects) }
     }
 }
 
@@ -210,5 +219,9 @@ pub fn spec(cluster: &KvCluster) -> planner::Spec {
         }),
         replace_after_millis: spec.replace_after.map(|after| millis(after.into())),
         template: planner::Template(template_hash(spec)),
+        founding: planner::FoundingSpec {
+            restores: spec.restore_from.is_some(),
+            recover: cluster.annotations().get(planner::RECOVER).map(|text| planner::Request::parse(text)),
+        },
     }
 }

@@ -5,8 +5,8 @@ use std::time::Instant;
 
 use futures_util::future::join_all;
 use planner::{
-    Answer, ClusterId, DiskId, Layout, LeaderView, MemberView, NodeId, Placement, Position, Ranges, Report,
-    ReportedState, Role, Site, Tolerance,
+    Answer, ClusterId, DiskId, Layout, LeaderView, MemberView, NodeId, Origin, Placement, Position, Ranges,
+    Report, ReportedState, Restored, Role, Site, Tolerance,
 };
 use proto::admin::v1::{self as pb, MemberRole, NodeState, NodeStatusResponse, RangeCounts};
 
@@ -88,6 +88,7 @@ fn report(status: &NodeStatusResponse) -> Report {
         disk: some(&status.disk_id).map(DiskId),
         boot: status.boot_counter,
         state: match status.state() {
+            NodeState::Halted => ReportedState::Halted,
             NodeState::LostDisk => ReportedState::LostDisk,
             NodeState::Corruption => ReportedState::Corruption,
             NodeState::Waiting | NodeState::Unspecified => ReportedState::Waiting,
@@ -98,6 +99,23 @@ fn report(status: &NodeStatusResponse) -> Report {
         fault: status.fault.clone(),
         below_reserve: status.free_bytes < status.reserve_bytes,
         ranges: ranges(status),
+        origin: status.origin.clone().map(|founded| origin(founded, status)),
+    }
+}
+
+fn origin(origin: pb::Origin, status: &NodeStatusResponse) -> Origin {
+    let pb::Origin { cluster_id, layer, timestamp, superseded, assessment, .. } = origin;
+    let voters = status.members.iter().filter(|member| member.role() == MemberRole::Voter);
+    Origin {
+        restored: superseded.is_empty().then_some(Restored {
+            source: ClusterId(cluster_id),
+            layer,
+            timestamp,
+        }),
+        superseded: superseded.into_iter().map(ClusterId).collect(),
+        hash: assessment,
+        voters: voters.map(|member| NodeId(member.node)).collect(),
+        keeps_former_state: status.keeps_former_state,
     }
 }
 

@@ -7,7 +7,7 @@
 //!   input          the input of the planner
 //!   rotation       replaces authorities, and publishes them for clients
 //!   files          the Secrets of members; custom adds the user's certificates, and client_authorities their overlap
-//!   administrator  an administrator's certificate on request
+//!   administrator  an administrator's certificate on request; worker has those of the pods that run kvctl
 //!   policy         the policy of the cluster, with grants and the token issuer
 //!   report         the status
 //! ```
@@ -27,6 +27,7 @@ mod report;
 mod rotation;
 mod secret;
 mod stored;
+pub mod worker;
 
 use planner::security::{Findings, Situation, Trouble};
 

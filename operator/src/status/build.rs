@@ -5,7 +5,7 @@ use kube::Resource;
 use planner::{Kind, Plan, Recorded, Truth};
 
 use super::recorded::record;
-use super::{conditions, members, ranges};
+use super::{conditions, founding, members, ranges};
 use crate::api::{KvCluster, KvClusterStatus, Phase, SecurityStatus};
 use crate::objects::labels;
 use crate::observe::Seen;
@@ -50,6 +50,7 @@ pub fn build(source: Source<'_>, now: Timestamp) -> KvClusterStatus {
     status.members = members::table(cluster, seen, &status.members);
     status.security = security.cloned().or(status.security);
     record(&mut status, recorded);
+    founding::record(&mut status, &recorded.founding, plan.offer.as_ref());
     status
 }
 

@@ -2,6 +2,7 @@
 
 mod build;
 mod conditions;
+mod founding;
 mod members;
 mod news;
 mod ranges;

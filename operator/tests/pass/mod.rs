@@ -1,6 +1,7 @@
 //! Passes over clusters, with a fake API server and fake nodes.
 
 mod api;
+mod backups;
 mod node;
 mod ranges;
 mod security;

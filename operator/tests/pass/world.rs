@@ -154,6 +154,7 @@ impl World {
     ) -> Result<Next, Error> {
         let context = self.context(caches);
         let pass = Pass { context: &context, key: &ClusterKey::new("shop", "kv") };
-        pass.run(&DeserializeGuard(Ok(cluster)), memory).await
+        // Boxed as in the controller: a test with many passes would overflow its stack.
+        Box::pin(pass.run(&DeserializeGuard(Ok(cluster)), memory)).await
     }
 }

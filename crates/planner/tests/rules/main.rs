@@ -7,6 +7,7 @@ mod chance;
 mod common;
 mod conditions;
 mod decommissions;
+mod founding;
 mod layout;
 mod modes;
 mod objects;

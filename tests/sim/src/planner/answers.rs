@@ -53,6 +53,7 @@ impl World {
                 fault: "damaged".to_owned(),
                 below_reserve: false,
                 ranges: None,
+                origin: None,
             };
             return Some(Answer { report, leads: None });
         };
@@ -209,5 +210,6 @@ fn report(status: &NodeStatus) -> Report {
         fault: String::new(),
         below_reserve: status.free_bytes < status.reserve_bytes,
         ranges: ranges(status),
+        origin: None,
     }
 }

@@ -44,7 +44,9 @@ enum Callee {
 impl World {
     /// Carries out an action of an operator. Objects are read again right before they are changed.
     pub(super) fn act(&mut self, at: usize, action: &Action) {
-        self.coverage.hit(mark(action));
+        if let Some(mark) = mark(action) {
+            self.coverage.hit(mark);
+        }
         if action.is_recorded() {
             return self.done(at, 0);
         }
@@ -427,8 +429,8 @@ fn raft_change(change: Change) -> raft::Change {
 }
 
 /// Returns the mark that counts actions of this kind.
-fn mark(action: &Action) -> Mark {
-    match action {
+fn mark(action: &Action) -> Option<Mark> {
+    Some(match action {
         Action::RecordClusterId | Action::RecordAdoption { .. } => Mark::RecordClusterId,
         Action::CreateClaim { .. } => Mark::CreateClaim,
         Action::MarkUsed { .. } => Mark::ClaimUsed,
@@ -449,5 +451,12 @@ fn mark(action: &Action) -> Mark {
         Action::DeletePod { .. } => Mark::DeletePod,
         Action::DeleteSet { .. } => Mark::DeleteSet,
         Action::DeleteClaim { .. } => Mark::DeleteClaim,
-    }
+        // The simulated Kubernetes has no Jobs.
+        Action::RecordRestore { .. }
+        | Action::RecordRecovery(_)
+        | Action::RecordRecoveryEnd
+        | Action::RecordFounded { .. }
+        | Action::CreateJob(_)
+        | Action::DeleteJob { .. } => return None,
+    })
 }

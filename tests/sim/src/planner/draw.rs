@@ -77,6 +77,7 @@ impl Draw {
                 retained_volumes: None,
                 replace_after_millis: None,
                 template: template(0, false),
+                founding: planner::FoundingSpec::default(),
             },
             zones: of_layout.range(1, 3),
             lag: rng.pick(&[0, 1, 3, 8]),

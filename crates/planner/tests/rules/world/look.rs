@@ -75,6 +75,7 @@ impl World {
             misled: None,
             not_kept: None,
             security: planner::security::Findings::default(),
+            jobs: None,
         }
     }
 
@@ -120,6 +121,7 @@ impl World {
             fault: String::new(),
             below_reserve: false,
             ranges: self.ranges(node),
+            origin: None,
         })
     }
 

@@ -101,6 +101,7 @@ impl World {
                 retained_volumes: None,
                 replace_after_millis: None,
                 template: Template("1".to_owned()),
+                founding: planner::FoundingSpec::default(),
             },
             recorded: Recorded::default(),
             remembered: Remembered::default(),

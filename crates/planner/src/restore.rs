@@ -1,0 +1,101 @@
+//! Starts a cluster from a backup. Its nodes are recorded first, and from then on nothing bootstraps an empty cluster.
+
+use crate::action::Action;
+use crate::conditions::{Condition, Kind, when};
+use crate::ids::NodeId;
+use crate::jobs::{self, Job, JobState, Task};
+use crate::observed::Observed;
+use crate::plan::Step;
+use crate::pods;
+use crate::recover::Request;
+
+const WITHDRAWN: &str = "spec.restoreFrom was removed before the restore was complete: set it again. For an empty \
+                         cluster, delete the KvCluster and its volume claims, and apply it again";
+
+/// Returns the next step of the restore. `None` if the cluster starts empty. `first`: the lowest free node id.
+pub(crate) fn step(observed: &Observed, first: NodeId) -> Option<Step> {
+    if !observed.recorded.founding.restores_into.is_empty() {
+        return Some(proceed(observed));
+    }
+    // A disk that has been recorded may already have bootstrapped the cluster.
+    if !observed.spec.founding.restores || observed.recorded.first.is_some() {
+        return None;
+    }
+    // All members take part, because the data may not fit on one.
+    let nodes = (first.0..).take(observed.spec.replicas.max(1) as usize).map(NodeId).collect();
+    Some(Step::Act(Action::RecordRestore { nodes }, "the cluster starts from a backup".to_owned()))
+}
+
+fn task(observed: &Observed) -> Task {
+    Task::Restore { nodes: observed.recorded.founding.restores_into.clone() }
+}
+
+fn proceed(observed: &Observed) -> Step {
+    let (nodes, task) = (&observed.recorded.founding.restores_into, task(observed));
+    if observed.job(&task).is_some_and(Job::is_done)
+        && let Some((id, origin)) = observed.founded().next()
+    {
+        let action = Action::RecordFounded { cluster_id: id.clone(), origin: origin.clone() };
+        return Step::Act(action, format!("the backup was restored as cluster {id}"));
+    }
+    let steps = || nodes.iter().map(|node| prepare(observed, *node));
+    // All pods start at once.
+    if let Some(step) = steps().find(|step| matches!(step, Step::Act(..))) {
+        return step;
+    }
+    let idle = |why: &str| match jobs::keep(observed, None) {
+        Step::Done => Step::Stop(why.to_owned()),
+        step => step,
+    };
+    if observed.spec.founding.recover == Some(Request::Cancel) {
+        return match observed.halted().is_empty() {
+            true => {
+                idle("the restore is cancelled: remove the annotation kvcluster.dev/recover to repeat it")
+            }
+            false => jobs::run(observed, &Task::Cancel { nodes: nodes.clone(), lost: Vec::new() }),
+        };
+    }
+    if !observed.spec.founding.restores {
+        return idle(WITHDRAWN);
+    }
+    // Nodes close their ports while they are halted or opened, so only a new Job waits for them.
+    let waiting = steps().find(|step| !matches!(step, Step::Done));
+    waiting.filter(|_| observed.job(&task).is_none()).unwrap_or_else(|| jobs::run(observed, &task))
+}
+
+/// Runs a node on a volume of this cluster.
+fn prepare(observed: &Observed, node: NodeId) -> Step {
+    let objects = observed.objects.get(&node).cloned().unwrap_or_default();
+    if objects.claim.is_none() {
+        return Step::Act(Action::CreateClaim { node }, format!("member {node} needs a volume"));
+    }
+    if observed.usable_claim(&objects).is_none() {
+        return Step::Stop(format!(
+            "the volume claim of member {node} is being deleted, or does not belong to this cluster"
+        ));
+    }
+    match pods::run(observed, node, &objects) {
+        Step::Done if objects.report.is_none() => Step::Wait(pods::waits(node, &objects)),
+        Step::Done => pods::use_volume(node, &objects, Step::Done),
+        step => step,
+    }
+}
+
+pub(crate) fn condition(observed: &Observed) -> Condition {
+    let (recorded, task) = (&observed.recorded, task(observed));
+    let fine = |reason| when(Kind::RestoreFailed, false, "", reason, String::new);
+    let failed = |reason, message| when(Kind::RestoreFailed, true, reason, "", || message);
+    match (recorded.founding.restores_into.is_empty(), observed.spec.founding.restores) {
+        (true, true) if recorded.bootstrapped || recorded.first.is_some() => {
+            let message = "spec.restoreFrom has no effect, because the cluster already exists".to_owned();
+            Condition { message, ..fine("Ignored") }
+        }
+        (true, _) => fine("NoRestore"),
+        _ if recorded.bootstrapped => fine("Restored"),
+        (false, false) => failed("DecisionNeeded", WITHDRAWN.to_owned()),
+        (false, true) => match observed.job(&task).map(|job| &job.state) {
+            Some(JobState::Failing { .. }) => failed("JobFails", jobs::progress(observed, &task)),
+            _ => fine("Restoring"),
+        },
+    }
+}

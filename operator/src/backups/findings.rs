@@ -1,0 +1,64 @@
+//! What the pods of a schedule have found.
+
+use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use k8s_openapi::jiff::Timestamp;
+use kube::ResourceExt;
+
+use super::runs::Run;
+use crate::api::{Interval, KvBackupSchedule, KvBackupScheduleStatus};
+use crate::objects::labels;
+use crate::workers::{Outcome, Summary};
+
+/// Returns the run that a pod belongs to.
+pub(super) fn run_of(pod: &Pod) -> Option<Run> {
+    let label = pod.labels().get(labels::RUN)?;
+    Run::TIMED.into_iter().chain([Run::Log]).find(|run| run.label() == label)
+}
+
+/// Adds the summaries of `pods`, which are ordered by age, to the status. Returns why the last attempt of a run has
+/// failed, if one has.
+pub(super) fn add(
+    status: &mut KvBackupScheduleStatus,
+    schedule: &KvBackupSchedule,
+    pods: &[Pod],
+    now: Timestamp,
+) -> Option<String> {
+    let mut last: Vec<(Run, Option<String>)> = Vec::new();
+    for pod in pods {
+        let Some(run) = run_of(pod) else { continue };
+        let failure = match Outcome::of(pod, now) {
+            Outcome::Running => continue,
+            Outcome::Succeeded(summary, at) => {
+                note(status, *summary, at);
+                None
+            }
+            // The log ends only if it cannot begin, and is never done with its last failure.
+            Outcome::Failed { .. } if run == Run::Log && crate::observe::is_ready(pod) => None,
+            Outcome::Failed { why, .. } => Some(format!("{} fails: {why}", run.name(schedule))),
+        };
+        last.retain(|(other, _)| *other != run);
+        last.push((run, failure));
+    }
+    last.into_iter().find_map(|(_, failure)| failure)
+}
+
+fn note(status: &mut KvBackupScheduleStatus, summary: Summary, at: Time) {
+    let times: Vec<(Time, Time)> = summary.restorable.iter().filter_map(Interval::times).collect();
+    // The intervals show a gap even if no operator saw the run that began after it.
+    let gaps = times.windows(2).filter(|pair| pair[0].1 < pair[1].0).map(|pair| pair[1].0.clone());
+    let gap = gaps.max().or_else(|| summary.gap.then(|| at.clone()));
+    status.last_gap = status.last_gap.take().max(gap.map(whole));
+    status.verified = status.verified.take().max(summary.verified.map(whole));
+    // Of two runs that end within the same second, the one that has seen more counts.
+    let newest = times.into_iter().map(|(_, to)| whole(to)).max();
+    if (Some(&at), &newest) > (status.read_at.as_ref(), &status.newest) {
+        (status.read_at, status.newest) = (Some(at), newest);
+        (status.restorable, status.forked) = (summary.restorable, summary.ambiguous);
+    }
+}
+
+/// Drops the fraction of a second, which the status would lose.
+fn whole(time: Time) -> Time {
+    Timestamp::from_second(time.0.as_second()).map_or(time, Time)
+}

@@ -1,0 +1,74 @@
+//! The administrator's certificate of the pods that run kvctl. It exists only while they need it.
+
+use certificates::{Purpose, files};
+use k8s_openapi::api::core::v1::Secret;
+use kube::{Resource, ResourceExt};
+
+use super::keyring::{self, Keyring};
+use super::secret::{self, PAIR};
+use super::{input, stored};
+use crate::error::Error;
+use crate::live::Live;
+use crate::objects::{labels, metadata, names};
+
+/// The entry with the fingerprint of the authority that has signed.
+const ISSUER: &str = "issuer";
+/// The name in the certificate, which audit logs show.
+const NAME: &str = "kvcluster-worker";
+
+/// Keeps a valid certificate in the Secret `name`, which is deleted with `owner`. Does nothing without TLS.
+///
+/// # Errors
+/// Fails if the cluster has no authority, or if a Secret cannot be read or written.
+pub async fn certify<K: Resource<DynamicType = ()>>(
+    live: Live<'_>,
+    name: &str,
+    owner: &K,
+) -> Result<(), Error> {
+    let Live { kube, cluster } = live;
+    if !cluster.uses_tls() {
+        return Ok(());
+    }
+    let authority = names::keyring(&cluster.namespace().unwrap_or_default(), &cluster.name_any());
+    let authority = secret::read(kube, kube.home(), &authority).await?;
+    let keyring = authority.filter(|found| stored::belongs(found, cluster)).as_ref().map(Keyring::read);
+    let keyring = keyring.unwrap_or_default();
+    let trust = input::authorities(cluster, &keyring);
+    let issuer = trust.signer().map(|signer| signer.id.0.clone()).unwrap_or_default();
+    let found = live.read::<Secret>(name).await?;
+    let signed = found.as_ref().filter(|found| secret::text(found, ISSUER) == Some(&issuer));
+    let fresh = signed.and_then(|found| secret::pair(found, PAIR)).filter(|pair| {
+        keyring::about(&pair.certificate)
+            .is_some_and(|(_, life)| trust.now < life.issued.midpoint(life.expires))
+    });
+    let pair = match fresh {
+        Some(pair) => pair,
+        None => keyring.sign(&trust, NAME, &Purpose::Administrator, trust.lifetimes.certificate)?,
+    };
+    let mut entries = secret::entries(PAIR, &pair);
+    entries.extend([(files::AUTHORITIES, keyring.bundle() + &of_server(live).await?), (ISSUER, issuer)]);
+    let mut metadata = metadata::free(cluster, name.to_owned(), labels::of_cluster(cluster));
+    metadata.owner_references = owner.owner_ref(&()).map(|owner| vec![owner]);
+    secret::write(live, found.as_ref(), metadata, entries).await.map(drop)
+}
+
+/// Returns the authorities of the user's certificate for the client port, or else its chain.
+async fn of_server(live: Live<'_>) -> Result<String, Error> {
+    let named = live.cluster.spec.tls.as_ref().and_then(|tls| tls.secrets.as_ref()?.server.as_ref());
+    let Some(name) = named else { return Ok(String::new()) };
+    let Some(server) = live.read::<Secret>(name).await? else { return Ok(String::new()) };
+    let text =
+        secret::text(&server, files::AUTHORITIES).or_else(|| secret::text(&server, files::CERTIFICATE));
+    Ok(keyring::split(text.unwrap_or_default()).into_values().collect())
+}
+
+/// Deletes a Secret that [`certify`] has written.
+///
+/// # Errors
+/// Fails if it cannot be read or deleted.
+pub async fn revoke(live: Live<'_>, name: &str) -> Result<(), Error> {
+    match live.read::<Secret>(name).await?.filter(|found| live.owns(found)) {
+        Some(found) => live.delete(&found).await,
+        None => Ok(()),
+    }
+}

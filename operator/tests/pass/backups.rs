@@ -1,0 +1,191 @@
+//! Passes over KvBackups and KvBackupSchedules, and the Jobs of a KvCluster.
+
+use kube::runtime::{reflector, watcher};
+use operator::api::KvCluster;
+use operator::backups::{once, schedule};
+use operator::caches::Caches;
+use operator::controller::Context;
+use operator::objects::{Platform, labels};
+use operator::workers::tasks;
+use planner::{NodeId, Task};
+use serde_json::{Value, json};
+
+use super::world::{PODS, World, cluster};
+
+const SCHEDULE: &str = "/apis/kvcluster.dev/v1alpha1/namespaces/shop/kvbackupschedules/s";
+const BACKUP: &str = "/apis/kvcluster.dev/v1alpha1/namespaces/shop/kvbackups/b";
+const CRON_JOBS: &str = "/apis/batch/v1/namespaces/shop/cronjobs";
+const JOBS: &str = "/apis/batch/v1/namespaces/shop/jobs";
+const LOG: &str = "/apis/apps/v1/namespaces/shop/deployments/s-log";
+const URL: &str = "s3://backups/kv";
+
+fn context(world: &World, cluster: Option<KvCluster>) -> Context {
+    let (clusters, mut writer) = reflector::store();
+    if let Some(cluster) = cluster {
+        writer.apply_watcher_event(&watcher::Event::Apply(kube::core::DeserializeGuard(Ok(cluster))));
+    }
+    world.context(Caches { clusters, ..world.caches() })
+}
+
+fn put(world: &World, path: &str, mut spec: Value) {
+    (spec["cluster"], spec["place"]) = (json!("kv"), json!({ "url": URL, "credentialsSecret": "bucket" }));
+    let name = path.rsplit('/').next();
+    let metadata = json!({ "name": name, "namespace": "shop", "uid": name, "creationTimestamp": time(0) });
+    let status = world.api.get(path).map(|mut found| found["status"].take());
+    world.api.put(path, &json!({ "metadata": metadata, "spec": spec, "status": status }));
+}
+
+fn time(minute: u32) -> String {
+    format!("1970-01-01T00:{minute:02}:00Z")
+}
+
+/// Returns a pod of a run that has ended in this minute.
+fn ended(run: &str, minute: u32, code: i32, message: &str) -> Value {
+    let end = json!({ "exitCode": code, "message": message, "finishedAt": time(minute) });
+    let container = json!({ "name": "kvctl", "state": { "terminated": end } });
+    json!({ "status": { "containerStatuses": [container] }, "metadata": { "creationTimestamp": time(minute),
+        "labels": { labels::RUN: run }, "annotations": { "kvcluster.dev/place": URL } } })
+}
+
+fn summary(intervals: &[(u32, u32)]) -> String {
+    let interval =
+        |(from, to): &(u32, u32)| json!({ "from": time(*from), "to": time(*to).replace('Z', ".250Z") });
+    json!({ "restorable": Value::from_iter(intervals.iter().map(interval)), "verified": null }).to_string()
+}
+
+/// Runs a pass over the schedule. Returns its status.
+async fn pass(world: &World, context: &Context) -> Value {
+    schedule::pass(&serde_json::from_value(world.api.get(SCHEDULE).unwrap()).unwrap(), context)
+        .await
+        .unwrap();
+    world.api.get(SCHEDULE).unwrap()["status"].take()
+}
+
+fn cron_jobs(world: &World) -> Vec<String> {
+    let names = world.api.list::<Value>(CRON_JOBS).into_iter();
+    names.map(|one| one["metadata"]["name"].as_str().unwrap().to_owned()).collect()
+}
+
+#[tokio::test]
+async fn the_runs_follow_the_schedule_and_end_with_the_cluster() {
+    let world = World::new().await;
+    let running = context(&world, Some(cluster(json!({}))));
+    put(&world, SCHEDULE, json!({ "bases": "0 2 * * *", "trials": "0 6 * * *" }));
+    assert_eq!(pass(&world, &running).await["conditions"][0]["reason"], "NoBackupYet");
+    assert_eq!(cron_jobs(&world), ["s-base", "s-changes", "s-trial"]);
+
+    put(&world, SCHEDULE, json!({ "bases": "0 2 * * *", "log": true }));
+    pass(&world, &running).await;
+    assert_eq!(cron_jobs(&world), ["s-base", "s-list"]);
+    let pod = world.api.get(LOG).unwrap()["spec"]["template"].take();
+    assert!(pod["metadata"]["labels"][labels::CLUSTER].is_null(), "it would count as a member");
+
+    assert_eq!(pass(&world, &context(&world, None)).await["conditions"][0]["reason"], "NoCluster");
+    assert!(cron_jobs(&world).is_empty() && world.api.get(LOG).is_none());
+}
+
+#[tokio::test]
+async fn objects_of_others_are_left_alone() {
+    let world = World::new().await;
+    let (base, trial) = (format!("{CRON_JOBS}/s-base"), format!("{CRON_JOBS}/s-trial"));
+    for path in [&base, &trial] {
+        world.api.put(path, &json!({ "metadata": {} }));
+    }
+    put(&world, SCHEDULE, json!({ "bases": "0 2 * * *" }));
+    let status = pass(&world, &context(&world, Some(cluster(json!({}))))).await;
+    assert!(status["conditions"][0]["message"].as_str().unwrap().starts_with("CronJob s-base exists"));
+    assert!(world.api.get(&base).unwrap()["spec"].is_null() && world.api.get(&trial).is_some());
+}
+
+#[tokio::test]
+async fn the_status_and_the_metrics_show_what_the_runs_have_found() {
+    let world = World::new().await;
+    let context = context(&world, Some(cluster(json!({}))));
+    put(&world, SCHEDULE, json!({ "bases": "0 2 * * *", "trials": "0 6 * * *", "maxAge": "2d" }));
+    let mut elsewhere = ended("base", 50, 0, &summary(&[(1, 50)]));
+    elsewhere["metadata"]["annotations"]["kvcluster.dev/place"] = json!("s3://former");
+    let pods = [
+        ended("changes", 30, 0, &summary(&[(1, 5), (20, 29)])),
+        ended("changes", 25, 5, "kvctl: forgotten"),
+        ended("base", 5, 0, &summary(&[(1, 5)])),
+        ended("trial", 31, 5, "kvctl: the files differ"),
+        elsewhere,
+    ];
+    pods.iter().enumerate().for_each(|(at, pod)| world.api.put(&format!("{PODS}/{at}"), pod));
+    let status = pass(&world, &context).await;
+    assert_eq!((&status["newest"], &status["lastGap"]), (&json!(time(29)), &json!(time(20))));
+    assert_eq!(status["conditions"][0]["message"], "s-trial fails: kvctl: the files differ");
+    let page = context.metrics.page().unwrap();
+    for (name, value) in [("newest_timestamp", 1_740), ("max_age", 172_800), ("verified_timestamp", 0)] {
+        let line =
+            format!("backup_{name}_seconds{{namespace=\"shop\",cluster=\"kv\",schedule=\"s\"}} {value}\n");
+        assert!(page.contains(&line), "{line} is not in\n{page}");
+    }
+
+    world.api.changes();
+    pass(&world, &context).await;
+    assert_eq!(world.api.changes(), Vec::<String>::new(), "at rest, nothing is written");
+    (0..pods.len()).for_each(|at| world.api.remove(&format!("{PODS}/{at}")));
+    assert_eq!(pass(&world, &context).await["newest"], time(29), "it outlives the pods");
+}
+
+#[tokio::test]
+async fn a_run_that_can_never_start_makes_way_for_the_corrected_one() {
+    let world = World::new().await;
+    let context = context(&world, Some(cluster(json!({}))));
+    put(&world, SCHEDULE, json!({ "bases": "0 2 * * *" }));
+    pass(&world, &context).await;
+    let mut pod =
+        world.api.get(&format!("{CRON_JOBS}/s-base")).unwrap()["spec"]["jobTemplate"]["spec"]["template"]
+            .take();
+    pod["metadata"]["ownerReferences"] =
+        json!([{ "apiVersion": "batch/v1", "kind": "Job", "name": "j", "uid": "j" }]);
+    pod["status"] = json!({ "phase": "Pending" });
+    world.api.put(&format!("{PODS}/p"), &pod);
+    let job = format!("{JOBS}/j");
+    world.api.put(&job, &json!({ "metadata": { "uid": "j" } }));
+    pass(&world, &context).await;
+    assert!(world.api.get(&job).is_some());
+    put(&world, SCHEDULE, json!({ "bases": "0 2 * * *", "keepFor": "7d" }));
+    pass(&world, &context).await;
+    assert!(world.api.get(&job).is_none());
+}
+
+#[tokio::test]
+async fn a_backup_that_has_failed_says_why_and_is_not_repeated() {
+    let world = World::new().await;
+    let context = context(&world, Some(cluster(json!({}))));
+    let pass = async || {
+        once::pass(&serde_json::from_value(world.api.get(BACKUP).unwrap()).unwrap(), &context).await.unwrap();
+        world.api.get(BACKUP).unwrap()["status"]["conditions"][0].take()
+    };
+    put(&world, BACKUP, json!({}));
+    assert_eq!(pass().await["reason"], "Running");
+    let path = format!("{JOBS}/b-backup");
+    let (mut job, mut pod) = (world.api.get(&path).unwrap(), ended("", 1, 5, "kvctl: access denied"));
+    pod["metadata"]["ownerReferences"] = json!([{ "kind": "Job", "uid": job["metadata"]["uid"] }]);
+    world.api.put(&format!("{PODS}/p"), &pod);
+    assert_eq!(pass().await["reason"], "Retrying");
+    job["status"] = json!({ "conditions": [{ "type": "Failed", "status": "True" }] });
+    world.api.put(&path, &job);
+    assert_eq!(pass().await["message"], "Job b-backup has given up: kvctl: access denied");
+    world.api.remove(&path);
+    assert_eq!(pass().await["reason"], "Failed");
+    assert!(world.api.get(&path).is_none());
+}
+
+#[test]
+fn only_the_restore_gets_the_credentials_and_no_field_can_expand_them() {
+    let place = json!({ "url": URL, "credentialsSecret": "bucket" });
+    let cluster =
+        cluster(json!({ "restoreFrom": { "place": place, "cluster": "$(AWS_SECRET_ACCESS_KEY)" } }));
+    let container = |task: Task| {
+        let pod = tasks::job(&cluster, &task, Platform::default()).spec.unwrap().template.spec.unwrap();
+        pod.containers[0].clone()
+    };
+    let restore = container(Task::Restore { nodes: vec![NodeId(4)] });
+    assert!(restore.env_from.is_some());
+    let endpoint = "--admin-endpoint=kv-m4-0.kv-peers.shop.svc:7401";
+    assert_eq!(restore.args.unwrap()[3..6], ["--cluster=$$(AWS_SECRET_ACCESS_KEY)", "--nodes=4", endpoint]);
+    assert!(container(Task::Finish { nodes: vec![NodeId(4)] }).env_from.is_none());
+}
