@@ -3,6 +3,7 @@
 
 mod application;
 mod audit;
+mod bucket;
 mod command;
 mod helm;
 mod kv_cluster;

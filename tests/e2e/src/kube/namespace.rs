@@ -68,7 +68,7 @@ impl Namespace {
         let wanted: [(&str, &[&str]); 4] = [
             (
                 "objects.yaml",
-                &["get", "kvclusters,kvaccesses,statefulsets,pods,pvc,services,pdb", "-o", "yaml"],
+                &["get", "kvc,kva,kvb,kvbs,jobs,statefulsets,pods,pvc,services,pdb", "-o", "yaml"],
             ),
             ("events", &["get", "events", "--sort-by=.lastTimestamp"]),
             ("pods", &["describe", "pods"]),
@@ -80,7 +80,7 @@ impl Namespace {
                     "--prefix",
                     "--tail=2000",
                     "-l",
-                    "app.kubernetes.io/name=kvcluster",
+                    "app.kubernetes.io/name in (kvcluster, kvcluster-worker)",
                 ],
             ),
         ];

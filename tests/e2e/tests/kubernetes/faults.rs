@@ -116,7 +116,10 @@ async fn two_of_three_disks_are_lost() {
         for condition in ["Available=False", "LostDisk", "DataLost", "QuorumLost"] {
             cluster.wait(&format!("condition={condition}"), 120).await?;
         }
-        assert_eq!(Operator::actions().await?, acted, "the operator acted without a majority");
+        // It only finds out what a recovery would keep.
+        let mut actions = Operator::actions().await?.split_off(acted.len());
+        actions.retain(|line| line["action"] != "create-job" && line["action"] != "delete-job");
+        assert!(actions.is_empty(), "the operator acted without a majority: {actions:?}");
         assert_eq!(cluster.members().await?, members);
 
         while_stopped(namespace, &cluster, &members[1..2], async || {

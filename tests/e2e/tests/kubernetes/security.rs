@@ -11,7 +11,7 @@ use time::Duration;
 use crate::{Ended, assert_undisturbed};
 
 const OWN: Credential<'_> = Credential::Authority;
-const CLOSED: &str = "tls: {mode: Required}\naccess: Enforced\naudit: true";
+pub const CLOSED: &str = "tls: {mode: Required}\naccess: Enforced\naudit: true";
 
 /// Changes the spec, and waits until the change is in effect.
 async fn change(cluster: &KvCluster<'_>, spec: Value) -> Ended {
@@ -19,7 +19,7 @@ async fn change(cluster: &KvCluster<'_>, spec: Value) -> Ended {
     Ok(cluster.wait("condition=Ready", 180).await?)
 }
 
-async fn annotate(cluster: &KvCluster<'_>, key: &str, value: Value) -> Ended {
+pub async fn annotate(cluster: &KvCluster<'_>, key: &str, value: Value) -> Ended {
     let annotations = json!({ format!("kvcluster.dev/{key}"): value });
     Ok(cluster.patch(&json!({ "metadata": { "annotations": annotations } }).to_string()).await?)
 }
@@ -36,7 +36,7 @@ async fn event(namespace: &Namespace, reason: &str, seconds: u32) -> Ended {
 }
 
 /// Lets the ServiceAccount of the namespace and the certificate `app` use the keys that begin with `load`.
-async fn grant(namespace: &Namespace) -> Ended {
+pub async fn grant(namespace: &Namespace) -> Ended {
     let subjects = [format!("serviceaccount:{}/default", namespace.name()), "certificate:CN=app".to_owned()];
     let spec =
         json!({ "cluster": "kv", "subjects": subjects, "prefixes": ["load"], "verbs": ["read", "write"] });
@@ -46,7 +46,7 @@ async fn grant(namespace: &Namespace) -> Ended {
     Ok(namespace.wait("kvaccess/app", "condition=Ready", 60).await?)
 }
 
-async fn load_with_token<'a>(
+pub async fn load_with_token<'a>(
     namespace: &'a Namespace,
     cluster: &KvCluster<'_>,
 ) -> Result<LoadPod<'a>, Box<dyn Error>> {
@@ -68,7 +68,7 @@ async fn is_refused(namespace: &Namespace, credentials: &[Credential<'_>], key: 
 }
 
 /// Stores a certificate in a Secret, as cert-manager does.
-async fn issue(namespace: &Namespace, authority: &Authority, name: &str, purpose: &Purpose) -> Ended {
+pub async fn issue(namespace: &Namespace, authority: &Authority, name: &str, purpose: &Purpose) -> Ended {
     let pair = authority.sign(name, purpose, Duration::DAY)?;
     let files =
         json!({ "tls.crt": pair.certificate, "tls.key": pair.key, "ca.crt": authority.pair().certificate });
