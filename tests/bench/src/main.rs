@@ -1,6 +1,7 @@
 //! kvbench: benchmarks KvCluster and etcd side by side.
 
 mod arguments;
+mod backup;
 mod bank;
 mod bed;
 mod catch_up;

@@ -7,6 +7,7 @@ use std::time::Duration;
 use clap::{Args, Parser, Subcommand};
 
 use crate::arguments::{Common, Servers, Times, above_zero, listed, positive, trimmed};
+use crate::backup::BackupOptions;
 use crate::bank::BankOptions;
 use crate::catch_up::{CatchUp, Data, Part};
 use crate::certificates::trusting;
@@ -58,6 +59,8 @@ enum Command {
     Bank(BankOptions),
     /// Measure watches and leases against their targets, some of them beside etcd.
     Watch(WatchOptions),
+    /// Measure a base, a restore, what backups cost clients, and a forced recovery.
+    Backup(BackupOptions),
 }
 
 #[derive(Debug, Args)]
@@ -207,6 +210,7 @@ impl Options {
             Command::Placement(options) => &options.servers,
             Command::Bank(options) => &options.servers,
             Command::Watch(options) => &options.servers,
+            Command::Backup(options) => &options.servers,
             Command::Memory(options) => &options.servers,
         };
         let (setup, seed, json) = (servers.setup()?, servers.common.seed(), servers.common.json.clone());
@@ -226,6 +230,7 @@ impl Options {
             Command::Placement(options) => options.run(&setup, seed).await,
             Command::Bank(options) => options.run(&setup, seed).await,
             Command::Watch(options) => options.run(&setup, seed).await,
+            Command::Backup(options) => options.run(&setup, seed).await,
             Command::CatchUp(_) if setup.ranges > 1 => {
                 Err(BenchError::Unable("catch-up measures a single range: leave out --ranges".to_owned()))
             }
