@@ -74,6 +74,35 @@ async fn replaced_data_is_noticed_although_it_has_the_same_version() {
 }
 
 #[tokio::test]
+async fn tables_come_back_whole_from_a_backup() {
+    let ((cluster, gateway), place) = (Gateway::with_node(&[]).await, tempfile::tempdir().unwrap());
+    let kvctl = async |verb: &str, of: &Cluster| {
+        let mut command = tokio::process::Command::new(testing::kv_node().with_file_name("kvctl"));
+        command.arg(verb).arg(place.path()).arg(format!("--endpoints={}", of.nodes[0].client_address()));
+        let output =
+            command.arg(format!("--admin-endpoint={}", of.nodes[0].peer_address())).output().await.unwrap();
+        assert!(output.status.success(), "{output:?}");
+    };
+    let mut old = gateway.connect().await;
+    old.rows(
+        "CREATE TABLE t (id serial PRIMARY KEY, name text UNIQUE); INSERT INTO t (name) VALUES ('a'), ('b')",
+    )
+    .await;
+    kvctl("backup", &cluster).await;
+    old.rows("UPDATE t SET name = 'c' WHERE name = 'a'; CREATE TABLE u AS SELECT 7").await;
+    kvctl("backup", &cluster).await;
+
+    let restored = Cluster::empty(1, Options::default()).await;
+    kvctl("restore", &restored).await;
+    let gateway = Gateway::start(&restored, &[]).await;
+    let mut new = gateway.connect().await;
+    assert_eq!(new.query("INSERT INTO t (name) VALUES ('c')").await.state(), Some("23505"));
+    new.rows("INSERT INTO t (name) VALUES ('a')").await;
+    assert_eq!(new.rows("SELECT name FROM t ORDER BY id").await, ["c", "b", "a"]);
+    assert_eq!(new.rows("TABLE u").await, ["7"]);
+}
+
+#[tokio::test]
 async fn smaller_limit_of_the_nodes_is_adopted() {
     let flags = vec!["--batch-operations=1000".to_owned()];
     let cluster = Cluster::start(1, Options { flags, ..Options::default() }).await;
