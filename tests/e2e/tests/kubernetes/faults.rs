@@ -109,7 +109,7 @@ async fn two_of_three_disks_are_lost() {
         let (damaged, detached) = (cluster.volume(members[0]).await?, cluster.volume(members[1]).await?);
         let (data, away) = (detached.join("kv"), detached.join("away"));
         while_stopped(namespace, &cluster, &members[..2], async || {
-            std::fs::remove_dir_all(damaged.join("kv/log"))?;
+            std::fs::write(damaged.join("kv/log/db/CURRENT"), "damaged")?;
             Ok(std::fs::rename(&data, &away)?)
         })
         .await?;
