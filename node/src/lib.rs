@@ -17,6 +17,8 @@
 //!   rocks                   the Raft log and the data in RocksDB
 //! ```
 
+#![allow(clippy::result_large_err, reason = "a `Termination` is returned once, when the process ends")]
+
 pub mod admin;
 pub mod api;
 pub mod command;

@@ -151,7 +151,7 @@ async fn the_policy_is_only_restored_on_request() {
 /// These were written when format 1 was new. They must never be replaced.
 #[tokio::test]
 async fn stored_backups_of_format_1_are_restored() {
-    let stored = |name: &str| format!("{}/tests/backups/1/{name}", env!("CARGO_MANIFEST_DIR"));
+    let stored = |name: &str| format!("tests/backups/1/{name}");
     let expected = fs::read_to_string(stored("keys.json")).unwrap();
     let expected: Vec<serde_json::Value> =
         expected.lines().map(|line| serde_json::from_str(line).unwrap()).collect();

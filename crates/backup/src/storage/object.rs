@@ -192,7 +192,9 @@ mod tests {
 
     fn object(keys: &KeyRing) -> Vec<u8> {
         let mut writer = Writer::new(keys).unwrap();
-        ["secret one", "secret two"].map(|text| writer.add(&text.to_owned(), "secret".into()).unwrap());
+        for text in ["secret one", "secret two"] {
+            writer.add(&text.to_owned(), "secret".into()).unwrap();
+        }
         writer.finish().unwrap().0.to_vec()
     }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use founding::recovery::Condition;
 use founding::{Keys, plan};
-use proto::admin::v1::{KeySpan, RangeCopy, Replayed};
+use proto::admin::v1::{CopyId, KeySpan, RangeCopy, Replayed, SurveyedLock};
 use raft::RangeId;
 use store::command::effects::Body;
 use store::command::request::{Content, Event};
@@ -67,15 +67,29 @@ fn check_reported(
         Body::Commit(_, commit) => Some(commit.transaction.0),
         _ => None,
     };
+    let is_doubtful = transaction.is_some_and(|id| assessment.doubtful.contains_key(&id));
     if assessment.condition_at(key) == Condition::Intact {
-        let is_doubtful = transaction.is_some_and(|id| assessment.doubtful.contains_key(&id));
         return ensure(is_doubtful, "intact spans keep every acknowledged write", detail);
     }
+    let is_locked = locks_at(drill, key).any(|lock| Some(lock.transaction) == transaction);
+    ensure(is_doubtful || !is_locked, "discarded locks of committed transactions are reported", detail)?;
     let states = surveys.iter().flat_map(|survey| &survey.replicas).flat_map(|replica| &replica.committed);
     let mut records = states.flat_map(|state| &state.commits).filter(|commit| !commit.parts.is_empty());
     let is_known = records.any(|commit| Some(commit.transaction) == transaction);
     let is_reported = assessment.torn.iter().any(|commit| Some(commit.transaction) == transaction);
     ensure(is_reported || !is_known, "known commits that lack a part are reported", detail)
+}
+
+/// Returns the locks around a key in the copy that it is taken from.
+fn locks_at<'a>(drill: &'a Drill, key: &'a Bytes) -> impl Iterator<Item = &'a SurveyedLock> {
+    let source =
+        plan::ranges(&drill.plan).find(|(keys, _)| keys.contains(key)).and_then(|(_, range)| range.source);
+    let logs = drill.surveys.iter().flat_map(|survey| &survey.replicas);
+    let mut copies = logs.flat_map(|log| log.whole.iter().chain(&log.committed)).flat_map(|of| &of.copies);
+    let copy = copies
+        .find(|of| Some(CopyId { range: of.range, epoch: of.epoch, timestamp: of.timestamp }) == source);
+    let locks = copy.into_iter().flat_map(|copy| &copy.locks);
+    locks.filter(move |lock| lock.keys.as_ref().is_some_and(|keys| keys.contains(key)))
 }
 
 /// Checks that a range counts as intact if most of its voters survive with its latest bounds and members.
