@@ -153,10 +153,8 @@ async fn interrupted(nodes: &[NodeProcess], lost: &str) -> String {
 
 async fn halt(node: &NodeProcess) {
     let status = wait_until("the node answers", async || node.status().await).await;
-    node.founding()
-        .halt(HaltRequest { disk_id: status.disk_id, cluster_id: status.cluster_id })
-        .await
-        .unwrap();
+    // Here and below, the node may close its ports before it has answered.
+    node.founding().halt(HaltRequest { disk_id: status.disk_id, cluster_id: status.cluster_id }).await.ok();
     wait_until("it is halted", async || node.status().await.filter(|of| of.state() == NodeState::Halted))
         .await;
 }
@@ -177,7 +175,11 @@ async fn an_interrupted_recovery_is_not_resumed_once_the_old_cluster_has_gone_on
     apply(&cluster.nodes, &[]).fails(6, "is running: run `kvctl recover cancel`");
 
     // Only the disk of node 2 shows what has happened.
-    cluster.nodes[1].founding().release(ReleaseRequest::default()).await.unwrap();
+    cluster.nodes[1].founding().release(ReleaseRequest::default()).await.ok();
+    let follows = async || {
+        cluster.nodes[1].status().await.filter(|of| of.state() != NodeState::Halted && of.leader > 0)
+    };
+    wait_until("it follows again", follows).await;
     cluster.nodes[4].kill();
     fill(&cluster.nodes[1..4], "a", "third");
     cluster.nodes.truncate(2);
@@ -204,7 +206,7 @@ async fn a_survivor_that_is_lost_during_the_opening_is_left_to_a_second_recovery
         node.begin(BeginFoundingRequest { plan: stored.clone() }).await.unwrap();
         node.prepare(PrepareRequest { cluster_id: cluster_id.clone(), ..Default::default() }).await.unwrap();
     }
-    cluster.nodes[0].founding().open(OpenRequest { cluster_id: cluster_id.clone() }).await.unwrap();
+    cluster.nodes[0].founding().open(OpenRequest { cluster_id: cluster_id.clone() }).await.ok();
     wait_until("it has opened", async || {
         cluster.nodes[0].status().await.filter(|of| of.cluster_id == cluster_id)
     })

@@ -8,15 +8,15 @@ use rustix::process::Signal;
 use serde_json::json;
 use tempfile::TempDir;
 
-use crate::http::request;
-use crate::{free_address, get, tool_folder, wait_until};
+use crate::http::status_line;
+use crate::{free_address, tool_folder, wait_until};
 
 /// A server on loopback, with one bucket named `bucket`. It is killed when this is dropped.
 #[derive(Debug)]
 pub struct S3 {
     address: SocketAddr,
     child: Child,
-    _folder: TempDir,
+    folder: TempDir,
 }
 
 impl S3 {
@@ -40,6 +40,8 @@ impl S3 {
             .current_dir(folder.path())
             .args(["server", "-dir=.", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false"])
             .args(["-master.volumeSizeLimitMB=64", "-volume.max=100", "-filer.localSocket=filer.sock"])
+            // Otherwise it holds an election with itself first.
+            .arg("-master.peers=none")
             .args(["-s3", "-s3.config=s3.json", "-s3.localSocket=s3.sock", "-s3.port.iceberg=0"])
             .args([format!("-s3.port={}", address.port()), format!("-filer.port={}", filer.port())])
             .args(ports.map(|flag| format!("-{flag}={}", free_address().port())))
@@ -47,10 +49,10 @@ impl S3 {
             .stderr(log)
             .spawn()
             .unwrap();
-        let server = Self { address, child, _folder: folder };
-        wait_until("the S3 server answers", async || get(address, "/").ok()).await;
-        let (status, body) = request(filer, "POST", "/buckets/bucket/").unwrap();
-        assert_eq!(status, 201, "{body}");
+        let server = Self { address, child, folder };
+        wait_until("the S3 server answers", async || status_line(address, "GET", "/").ok()).await;
+        let created = status_line(filer, "POST", "/buckets/bucket/").unwrap();
+        assert!(created.contains(" 201 "), "{created}");
         server
     }
 
@@ -70,5 +72,8 @@ impl Drop for S3 {
     fn drop(&mut self) {
         crate::signal(self.child.id(), Signal::KILL);
         self.child.wait().unwrap();
+        if std::thread::panicking() {
+            eprintln!("{}", std::fs::read_to_string(self.folder.path().join("log")).unwrap_or_default());
+        }
     }
 }
