@@ -102,7 +102,7 @@ impl Failure {
                 "the node answers, but the TLS handshake fails: --tls-ca-file and --tls-name say what kvctl expects of \
                  the node, and --tls-cert-file says who you are"
             }
-            Failure::Unavailable(message) | Failure::Unhealthy(message) | Failure::Refused(message)
+            Failure::Unavailable(message) | Failure::Refused(message)
                 if message.contains("no leader") || message.contains("no majority") =>
             {
                 "if the disks of a majority are gone for good, see docs/operate/runbooks.md#datalost"
