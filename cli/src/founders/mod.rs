@@ -1,5 +1,5 @@
-//! Takes the steps of a founding on its nodes. Each is safe to repeat, and goes to the nodes in the order of their ids.
-//! So the first node decides between two commands that run at once, and no node has opened unless that one has.
+//! Takes the steps of a founding on its nodes. Each is safe to repeat. The plan and the opening go to the nodes in the
+//! order of their ids, so the first one decides between two commands that run at once.
 
 mod node;
 

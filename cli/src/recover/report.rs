@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use backup::Time;
 use founding::recovery::{Assessment, Condition, Span};
-use founding::time::millis;
 use proto::admin::v1::KeySpan;
 use proto::backup::v1::Row;
 use serde_json::Value;
@@ -26,7 +25,7 @@ fn name(condition: Condition) -> &'static str {
 
 /// Returns the time of a timestamp, unless it is 0.
 fn time(timestamp: u64) -> Option<String> {
-    (timestamp > 0).then(|| Time(millis(timestamp)).to_string())
+    (timestamp > 0).then(|| Time::of(timestamp).to_string())
 }
 
 fn bounds(keys: &KeySpan, format: Format) -> [String; 2] {

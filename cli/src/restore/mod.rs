@@ -97,6 +97,6 @@ impl RestoreArgs {
 
 /// Says which state a chain gives.
 fn state(chain: &Chain<'_>) -> String {
-    let millis = founding::time::millis(chain.timestamp).min(chain.last().wall_millis);
-    format!("cluster {} as of {} (timestamp {})", chain.base.cluster_id, Time(millis), chain.timestamp)
+    let time = Time::of(chain.timestamp).min(Time(chain.last().wall_millis));
+    format!("cluster {} as of {time} (timestamp {})", chain.base.cluster_id, chain.timestamp)
 }
