@@ -5,14 +5,14 @@
 //!   groups    Raft groups: consensus cores, with a model of everything around them
 //!   nodes     whole nodes, as shipped
 //!   planner   clusters of whole nodes, run by the planner and by operators that crash
-//!   disasters recoveries from the disks of some of these nodes
-//!   kit       shared by these four: runs, faults, random numbers, network, clocks
+//!   kit       shared by these three: runs, faults, random numbers, network, clocks
 //!   monitor   invariants of Raft groups, checked after every event
 //!   history   linearizability checker for client histories
 //!   explore   exhaustive search of the states of small groups
+//!   cli       the commands that run them
 //! ```
 
-pub mod disasters;
+pub mod cli;
 pub mod explore;
 pub mod groups;
 pub mod history;

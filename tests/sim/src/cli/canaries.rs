@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Mutex;
 
-use sim::kit::run::{Job, Simulation};
+use crate::kit::run::{Job, Simulation};
 
 use super::canary_asked;
 use super::pool::{for_all, now};

@@ -1,12 +1,37 @@
-//! The subcommands of `sim`.
+//! The commands that run simulations.
 
-pub mod canaries;
-pub mod explore;
-pub mod pool;
-pub mod replay;
-pub mod run;
+mod canaries;
+mod explore;
+mod pool;
+mod replay;
+mod run;
 
-use sim::kit::run::{Job, Simulation};
+use clap::Subcommand;
+pub use explore::explore;
+
+use crate::kit::run::{Job, Simulation};
+
+/// What can be done with every kind of simulation.
+#[derive(Subcommand)]
+pub enum Command {
+    /// Run many seeds. A failing seed prints the command that replays it.
+    Run(run::Arguments),
+    /// Replay one seed and print every event.
+    Replay(replay::Arguments),
+    /// Plant each known bug and count the seeds it takes to find it.
+    Canaries(canaries::Arguments),
+}
+
+impl Command {
+    /// Returns whether the simulation has passed.
+    pub fn run<S: Simulation>(&self) -> bool {
+        match self {
+            Self::Run(arguments) => run::run::<S>(arguments),
+            Self::Replay(arguments) => replay::replay::<S>(arguments),
+            Self::Canaries(arguments) => canaries::canaries::<S>(arguments),
+        }
+    }
+}
 
 /// Looks up a planted bug by name.
 fn canary_called<S: Simulation>(name: &str) -> Result<S::Canary, String> {
@@ -31,7 +56,7 @@ fn canary_asked<S: Simulation>(name: Option<&str>) -> Option<Option<S::Canary>> 
 
 /// Returns the command line that replays this job and prints every event.
 fn replay_command<S: Simulation>(job: &Job<S>) -> String {
-    let mut command = format!("dev/cargo run --locked -p sim -- {}replay {}", S::COMMAND, job.seed);
+    let mut command = format!("dev/cargo run --locked -p {}replay {}", S::COMMAND, job.seed);
     if let Some((name, _)) = S::canaries().into_iter().find(|(_, canary)| Some(*canary) == job.canary) {
         command += &format!(" --canary {name}");
     }

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use sim::kit::run::{Job, Simulation};
+use crate::kit::run::{Job, Simulation};
 
 use super::canary_asked;
 

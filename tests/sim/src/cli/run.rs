@@ -2,9 +2,9 @@
 
 use std::sync::Mutex;
 
-use sim::kit::coverage::Table;
-use sim::kit::run::{Job, Report, Simulation};
-use sim::kit::shrink::shrink;
+use crate::kit::coverage::Table;
+use crate::kit::run::{Job, Report, Simulation};
+use crate::kit::shrink::shrink;
 
 use super::pool::{for_all, now};
 use super::replay_command;
@@ -111,7 +111,7 @@ fn run_checked<S: Simulation>(seed: u64) -> Report {
         let again = S::run(&Job::of(seed));
         if again.hash != report.hash {
             let detail = format!("trace {:016x}, then {:016x}", report.hash, again.hash);
-            report.violation = Some(sim::kit::Violation::new("two runs of a seed are equal", detail));
+            report.violation = Some(crate::kit::Violation::new("two runs of a seed are equal", detail));
         }
     }
     report

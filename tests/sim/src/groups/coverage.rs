@@ -2,7 +2,8 @@
 
 use raft::Counters;
 
-use crate::kit::coverage::{Counts, Table, marks};
+use crate::kit::coverage::{Counts, Table};
+use crate::marks;
 
 marks! {
     Crash => "fault: crash",

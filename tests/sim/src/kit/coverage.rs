@@ -51,13 +51,15 @@ impl<M: Counted> Counts<M> {
     }
 }
 
+/// Declares the `Mark`s that a simulation counts, each with its line in the coverage table.
+#[macro_export]
 macro_rules! marks {
     ($($(#[$doc:meta])* $name:ident => $words:literal,)*) => {
         /// A fault or path to count.
         #[derive(Clone, Copy, PartialEq, Eq, Debug)]
         pub enum Mark { $($(#[$doc])* $name,)* }
 
-        impl crate::kit::coverage::Counted for Mark {
+        impl $crate::kit::coverage::Counted for Mark {
             const WORDS: &[&str] = &[$($words,)*];
 
             fn number(self) -> usize {
@@ -66,8 +68,6 @@ macro_rules! marks {
         }
     };
 }
-
-pub(crate) use marks;
 
 /// Lines of a coverage table: label, count, and whether a count of zero is a gap in the tests.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]

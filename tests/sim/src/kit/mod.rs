@@ -23,11 +23,14 @@ mod trace;
 mod violation;
 
 pub(crate) use clock::{Clock, TRUE_RATE};
-pub(crate) use disk::{Condition, random_disk};
+pub use disk::Condition;
+pub(crate) use disk::random_disk;
 pub(crate) use fault::Armed;
+pub use fault::Fault;
 pub(crate) use network::{Network, Weather};
 pub(crate) use queue::Queue;
-pub(crate) use rng::{Rng, Streams, mix};
+pub use rng::Rng;
+pub(crate) use rng::{Streams, mix};
 pub(crate) use settings::core_settings;
-pub(crate) use trace::Trace;
+pub use trace::Trace;
 pub use violation::Violation;

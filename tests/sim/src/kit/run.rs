@@ -13,7 +13,7 @@ pub trait Simulation: 'static {
     /// The bugs that can be planted.
     type Canary: Copy + PartialEq + Debug + Send + Sync + 'static;
 
-    /// Prefix of its commands, between `sim` and the subcommand.
+    /// What stands between `cargo run -p` and the name of a command.
     const COMMAND: &str;
     /// The minimum per seed, on average: operations checked, and faults injected.
     const LEAST: (u64, u64);
@@ -116,7 +116,7 @@ pub fn catch_panics() {
 }
 
 /// Runs `act` and turns a panic into a violation.
-pub(crate) fn guarded<T>(act: impl FnOnce() -> Result<T, Violation>) -> Result<T, Violation> {
+pub fn guarded<T>(act: impl FnOnce() -> Result<T, Violation>) -> Result<T, Violation> {
     GUARDED.set(true);
     let ended = catch_unwind(AssertUnwindSafe(act));
     GUARDED.set(false);

@@ -28,7 +28,7 @@ pub struct Check<'a> {
 }
 
 /// Reports a violation of `rule` unless it `holds`.
-pub(crate) fn ensure(holds: bool, rule: &str, detail: impl FnOnce() -> String) -> Result<(), Violation> {
+pub fn ensure(holds: bool, rule: &str, detail: impl FnOnce() -> String) -> Result<(), Violation> {
     if holds { Ok(()) } else { Err(Violation::new(rule, detail())) }
 }
 

@@ -13,7 +13,8 @@ use store::store::NodeStatus;
 use super::history::{Done, Outcome};
 use super::holders::is_expiry;
 use super::model::Model;
-use crate::kit::coverage::{Counts, Table, marks};
+use crate::kit::coverage::{Counts, Table};
+use crate::marks;
 
 marks! {
     Crash => "fault: crash",

@@ -41,15 +41,15 @@ mod filters;
 mod heal;
 pub mod history;
 mod holders;
-pub(crate) mod host;
+pub mod host;
 mod inject;
 pub mod model;
-pub(crate) mod monitor;
+pub mod monitor;
 mod moves;
 mod observe;
 mod operator;
 pub(crate) mod outside;
-pub(crate) mod plan;
+pub mod plan;
 mod probes;
 mod process;
 mod removals;
@@ -62,7 +62,7 @@ mod transaction;
 mod watchers;
 mod workers;
 mod workload;
-pub(crate) mod world;
+pub mod world;
 
 use store::canary::{Canary, Planted};
 
@@ -95,7 +95,7 @@ pub struct Nodes;
 impl Simulation for Nodes {
     type Canary = Canary;
 
-    const COMMAND: &str = "store ";
+    const COMMAND: &str = "sim -- store ";
     const LEAST: (u64, u64) = (100, 5);
     const MOST_SEEDS: u64 = 20_000;
 

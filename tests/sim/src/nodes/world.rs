@@ -36,13 +36,16 @@ const WALL: u64 = 1_700_000_000_000;
 
 /// The state of the whole simulation.
 pub struct World {
-    pub(crate) plan: Plan,
-    pub(crate) now: u64,
+    /// What the seed has drawn.
+    pub plan: Plan,
+    /// The real time, in nanoseconds.
+    pub now: u64,
     pub(crate) queue: Queue<Event>,
     pub(crate) trace: Trace,
     pub(crate) rng: Streams,
     pub(crate) net: Network,
-    pub(crate) hosts: Vec<Host>,
+    /// All machines.
+    pub hosts: Vec<Host>,
     pub(crate) address: BTreeMap<NodeId, usize>,
     pub(crate) clients: Vec<Client>,
     pub(crate) watchers: Watchers,
@@ -53,7 +56,8 @@ pub struct World {
     /// The external driver that replaces the operator, if any.
     pub(crate) outside: Option<Outside>,
     pub(crate) history: Vec<Done>,
-    pub(crate) monitor: Monitor,
+    /// What the cluster has applied.
+    pub monitor: Monitor,
     pub(crate) tails: Tails,
     pub(crate) splits: Splits,
     pub(crate) probes: Probes,
@@ -66,7 +70,8 @@ pub struct World {
     /// Clients start no requests before this time.
     pub(crate) idle_until: u64,
     pub(crate) coverage: Coverage,
-    pub(crate) cluster: ClusterId,
+    /// The id of the cluster.
+    pub cluster: ClusterId,
     pub(crate) watch: Option<Watch>,
     pub(crate) healing: Option<Healing>,
     pub(crate) tokens: u64,
@@ -188,7 +193,7 @@ impl World {
     ///
     /// # Errors
     /// An invariant that is violated.
-    pub(crate) fn step(&mut self) -> Result<(), Violation> {
+    pub fn step(&mut self) -> Result<(), Violation> {
         let Some((at, event)) = self.queue.pop() else {
             return Err(Violation::new("liveness", "no event is pending".to_owned()));
         };

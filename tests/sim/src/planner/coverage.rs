@@ -1,6 +1,7 @@
 //! Counts the faults injected into clusters under the planner, and the actions and rare paths of the operators.
 
-use crate::kit::coverage::{Counts, marks};
+use crate::kit::coverage::Counts;
+use crate::marks;
 
 marks! {
     Scaled => "user: number of members changed",

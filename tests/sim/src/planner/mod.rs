@@ -43,7 +43,7 @@ pub struct Clusters;
 impl Simulation for Clusters {
     type Canary = Canary;
 
-    const COMMAND: &str = "plan ";
+    const COMMAND: &str = "sim -- plan ";
     const LEAST: (u64, u64) = (100, 5);
     const MOST_SEEDS: u64 = 2_000;
 

@@ -12,10 +12,10 @@ use store::storage::log_store::LogStore;
 use store::store::{Alone, Start, Store};
 use store::types::{LOWEST_KEY, Timestamp};
 
-use super::drill::{Drill, failed};
-use crate::kit::{Rng, Violation};
-use crate::nodes::check::ensure;
-use crate::nodes::host::{Disk, NodeStore};
+use crate::drill::{Drill, failed};
+use sim::kit::{Rng, Violation};
+use sim::nodes::check::ensure;
+use sim::nodes::host::{Disk, NodeStore};
 
 /// How many heartbeats a request may take, including the first elections.
 const PATIENCE: u64 = 2_000;
@@ -27,7 +27,7 @@ struct Cluster {
     tokens: u64,
 }
 
-pub(super) fn serve(drill: Drill, rng: &mut Rng) -> Result<(), Violation> {
+pub(crate) fn serve(drill: Drill, rng: &mut Rng) -> Result<(), Violation> {
     let Drill { surveys, plan, disks, settings, now, .. } = drill;
     let mut cluster = Cluster { nodes: BTreeMap::new(), now, heartbeat: settings.raft.heartbeat, tokens: 0 };
     for (mut disk, survey) in disks.into_iter().zip(surveys) {

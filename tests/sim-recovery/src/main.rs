@@ -1,5 +1,7 @@
-//! Simulation of recoveries. While [whole nodes](crate::nodes) run under faults, drills copy the disks of some of them,
-//! as if all others were lost at that moment, and found a new cluster on the copies.
+//! `sim-recovery`: while [whole nodes](sim::nodes) run under faults, drills copy the disks of some of them, as if all
+//! others were lost at that moment, and found a new cluster on the copies.
+//!
+//! Surveys and plans are protobuf messages, and `sim` must not depend on protobuf. So this is a program of its own.
 //!
 //! ```text
 //!   drill  surveys the copies, plans, and carries the plan out
@@ -11,15 +13,31 @@ mod check;
 mod drill;
 mod serve;
 
+use std::process::ExitCode;
+
+use clap::Parser;
 use founding::canary as of_plan;
 use founding_disk::canary as of_disk;
+use sim::cli::Command;
+use sim::kit::coverage::{Counts, Table};
+use sim::kit::run::{Job, Report, Simulation, guarded};
+use sim::kit::{Fault, Rng, Trace, Violation};
+use sim::marks;
+use sim::nodes::plan::Plan;
+use sim::nodes::world::World;
 
-use crate::kit::coverage::{Counts, Table, marks};
-use crate::kit::fault::Fault;
-use crate::kit::run::{Job, Report, Simulation, guarded};
-use crate::kit::{Rng, Trace, Violation};
-use crate::nodes::plan::Plan;
-use crate::nodes::world::World;
+/// Simulates forced recoveries from the disks of some nodes.
+#[derive(Parser)]
+#[command(version, arg_required_else_help = true)]
+struct Arguments {
+    #[command(subcommand)]
+    command: Command,
+}
+
+fn main() -> ExitCode {
+    sim::kit::run::catch_panics();
+    if Arguments::parse().command.run::<Recoveries>() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
 
 /// The average number of drills in a run.
 const DRILLS: u64 = 24;
@@ -47,7 +65,7 @@ marks! {
 
 /// A bug in the plan of a recovery, or in what a node does for it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Canary {
+enum Canary {
     /// In the plan.
     Plan(of_plan::Canary),
     /// On the disk.
@@ -56,12 +74,12 @@ pub enum Canary {
 
 /// Recoveries from the disks of whole nodes.
 #[derive(Debug)]
-pub struct Disasters;
+struct Recoveries;
 
-impl Simulation for Disasters {
+impl Simulation for Recoveries {
     type Canary = Canary;
 
-    const COMMAND: &str = "recovery ";
+    const COMMAND: &str = "sim-recovery -- ";
     const LEAST: (u64, u64) = (100, 5);
     const MOST_SEEDS: u64 = 5_000;
 

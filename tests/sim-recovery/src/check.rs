@@ -13,17 +13,17 @@ use store::storage::engine::{Cursor, Engine, View};
 use store::storage::key::{decode_ttl, decode_value, decode_version, user_span};
 use store::types::{Bounds, Timestamp};
 
-use super::drill::{Drill, failed};
-use crate::kit::Violation;
-use crate::nodes::check::ensure;
-use crate::nodes::host::Disk;
-use crate::nodes::monitor::Monitor;
+use crate::drill::{Drill, failed};
+use sim::kit::Violation;
+use sim::nodes::check::ensure;
+use sim::nodes::host::Disk;
+use sim::nodes::monitor::Monitor;
 
 /// The newest version of each key. It has no value if the key is deleted.
 type Newest = BTreeMap<Bytes, (Timestamp, Option<Bytes>)>;
 
 /// Returns how many keys were compared.
-pub(super) fn check(monitor: &Monitor, drill: &Drill) -> Result<u64, Violation> {
+pub(crate) fn check(monitor: &Monitor, drill: &Drill) -> Result<u64, Violation> {
     let recovered = recovered(drill)?;
     let all = Bounds { start: Bytes::new(), end: Bytes::new() };
     let mut applied = Newest::new();

@@ -13,24 +13,24 @@ use store::storage::log_store::LogStore;
 use store::store::{Start, Store};
 use store::types::ClusterVersion;
 
-use super::Mark;
-use crate::kit::coverage::Counts;
-use crate::kit::{self, Rng, Violation};
-use crate::nodes::host::{Disk, Host};
-use crate::nodes::world::World;
+use crate::Mark;
+use sim::kit::coverage::Counts;
+use sim::kit::{self, Rng, Violation};
+use sim::nodes::host::{Disk, Host};
+use sim::nodes::world::World;
 
 /// A recovery that was carried out.
-pub(super) struct Drill {
-    pub(super) surveys: Vec<SurveyResponse>,
-    pub(super) assessment: Assessment,
-    pub(super) plan: FoundingPlan,
+pub(crate) struct Drill {
+    pub(crate) surveys: Vec<SurveyResponse>,
+    pub(crate) assessment: Assessment,
+    pub(crate) plan: FoundingPlan,
     /// The disks of the new cluster, in the order of the surveys.
-    pub(super) disks: Vec<Disk>,
-    pub(super) settings: Settings,
-    pub(super) now: Now,
+    pub(crate) disks: Vec<Disk>,
+    pub(crate) settings: Settings,
+    pub(crate) now: Now,
 }
 
-pub(super) fn failed(error: impl Display) -> Violation {
+pub(crate) fn failed(error: impl Display) -> Violation {
     Violation::new("a recovery can be carried out", error.to_string())
 }
 
@@ -52,7 +52,7 @@ fn halt(host: &Host, world: &World, now: Now) -> Result<Option<Disk>, Violation>
 
 impl Drill {
     /// Returns `None` if the survivors have no data.
-    pub(super) fn run(world: &World, rng: &mut Rng) -> Result<Option<Self>, Violation> {
+    pub(crate) fn run(world: &World, rng: &mut Rng) -> Result<Option<Self>, Violation> {
         let now = world.hosts[rng.index(world.hosts.len())].now(world.now);
         let (survival, mut disks) = (rng.pick(&[300, 500, 800]), Vec::new());
         for host in world.hosts.iter().filter(|_| rng.per_mille(survival)) {
@@ -77,7 +77,7 @@ impl Drill {
         Ok(Some(Self { surveys, assessment, plan, disks, settings, now }))
     }
 
-    pub(super) fn count(&self, counts: &mut Counts<Mark>) {
+    pub(crate) fn count(&self, counts: &mut Counts<Mark>) {
         counts.hit_if(!self.assessment.is_needed(), Mark::Unneeded);
         for span in self.assessment.spans.iter().filter(|_| !self.assessment.lost.is_empty()) {
             counts.hit(match span.condition {
