@@ -28,7 +28,7 @@ impl Cluster {
         let cluster_id = format!("{:032x}", rand::random::<u128>());
         let request = BootstrapRequest { cluster_id, voters: first };
         for node in &cluster.nodes {
-            // A node that the leader has reached first refuses until it has learnt the first voters.
+            // A node that the leader has reached first is unavailable until it has learnt the first voters.
             let bootstrap = async || node.admin().bootstrap(request.clone()).await.ok();
             wait_until("the node is bootstrapped", bootstrap).await;
         }

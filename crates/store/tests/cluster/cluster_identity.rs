@@ -61,6 +61,22 @@ fn a_cluster_is_bootstrapped_only_once() {
 }
 
 #[test]
+fn a_node_that_the_leader_reaches_first_accepts_its_bootstrap_later() {
+    let mut world = World::new(5, 3);
+    let all = || bootstrap(&[(1, 0), (2, 1), (3, 2)]);
+    for at in 0..2 {
+        world.admin(at, all());
+    }
+    while world.status(2).is_none() {
+        world.pass(100);
+    }
+    assert!(world.status(2).unwrap().raft.configuration.members.is_empty());
+    assert_eq!(world.administer(2, all()), Err(AdminError::BecomingMember));
+    world.settle();
+    assert_eq!(world.administer(2, all()), Ok(AdminReply::Bootstrapped));
+}
+
+#[test]
 fn a_bootstrap_cannot_replace_a_lost_disk() {
     let mut world = World::new(3, 3);
     world.bootstrap(3);

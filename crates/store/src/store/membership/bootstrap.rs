@@ -37,6 +37,10 @@ pub(super) fn check_repeated(
     // A cluster that no longer knows its first voters still knows its current members. A request that names only
     // some of those cannot damage any other disk.
     let Some(known) = recorded.cloned().or_else(|| current.map(disks_of)) else { return Ok(()) };
+    // A leader has reached this node first, and has yet to tell it the members.
+    if known.is_empty() {
+        return Err(AdminError::BecomingMember);
+    }
     let is_repeated = |(node, disk): (&NodeId, &DiskId)| known.get(node) == Some(disk);
     if voters.iter().all(is_repeated) && !(recorded.is_some() && voters.len() < known.len()) {
         return Ok(());
