@@ -203,14 +203,8 @@ impl<E: Engine> Evaluator<'_, E> {
         Ok(Evaluated::Reply { outcome, depends: lookup.depends() })
     }
 
-    /// Checks that all members support a version. An idle user range may not have noted that in its own log yet.
     pub(crate) fn check_version(&self, needed: ClusterVersion) -> Result<(), RequestError> {
-        let present = self
-            .system
-            .into_iter()
-            .map(RangeState::cluster_version)
-            .fold(self.state.cluster_version(), Ord::max);
-        if needed > present { Err(RequestError::NeedsUpgrade { needed, present }) } else { Ok(()) }
+        self.state.check_version(self.system, needed)
     }
 
     fn anchor(&self, first_key: &[u8]) -> Option<Bytes> {

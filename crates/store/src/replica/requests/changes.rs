@@ -37,10 +37,7 @@ impl Replica {
         if !self.is_ready_to_lead() {
             return Err(self.not_ready());
         }
-        let of_system = context.system.map(|system| system.state().cluster_version());
-        let (needed, present) =
-            (ClusterVersion::WATCH, of_system.into_iter().fold(self.state.cluster_version(), Ord::max));
-        if present < needed { Err(RequestError::NeedsUpgrade { needed, present }) } else { Ok(()) }
+        self.state.check_version(context.system.map(Replica::state), ClusterVersion::WATCH)
     }
 
     /// Answers with a page, or lets the request wait. All writes up to a snapshot timestamp are applied by now.
