@@ -5,8 +5,7 @@ use std::time::Duration;
 use backup::worker::{About, Cluster, Page};
 use backup::{Error, Time};
 use bytes::Bytes;
-use client::{Client, Consistency, Scan, Watch};
-use futures_util::{Stream, TryStreamExt};
+use client::{Client, Consistency, Scan};
 use proto::admin::v1::bookmarks_client::BookmarksClient;
 use proto::admin::v1::{Bookmark, GetPolicyRequest, KeySpan, RemoveBookmarkRequest, SetBookmarkRequest};
 use proto::backup::v1::{Row, SplitKey};
@@ -155,15 +154,5 @@ impl Cluster for Source {
             .map_err(of_cluster)?;
         let rows = page.events.into_iter().map(|of| row(of.key, of.version, of.value, of.ttl));
         Ok(Page { rows: rows.collect(), closed: page.closed, resume: page.resume })
-    }
-
-    async fn watch(&self, after: u64) -> Result<impl Stream<Item = Result<Page, Error>>, Error> {
-        let watcher =
-            self.client.watch(Watch::prefix("").after(after).with_checkpoints()).await.map_err(of_cluster)?;
-        Ok(watcher.into_stream().map_err(of_cluster).map_ok(|changes| Page {
-            rows: changes.events.into_iter().map(|of| row(of.key, of.version, of.value, of.ttl)).collect(),
-            closed: changes.checkpoint,
-            resume: None,
-        }))
     }
 }

@@ -11,8 +11,8 @@ canaries::canaries! {
     StartNotHeld,
     /// The parent of a layer is the newest one in the place, whatever the bookmark says.
     ParentFromPlace,
-    /// A layer of the log ends at the present, and not at a checkpoint.
-    LogEndsAtPresent,
+    /// A layer of changes ends although a page was closed at an earlier timestamp.
+    EndsBeforeClosed,
     /// A file is named before it is stored.
     FileNamedEarly,
     /// The last base before the window is pruned.

@@ -9,7 +9,6 @@ use backup::worker::{About, Cluster, Options, Page, Worker};
 use backup::{Error, Time};
 use bytes::Bytes;
 use founding::{Keys as _, time};
-use futures_util::{Stream, stream};
 use proto::admin::v1::{Bookmark, KeySpan};
 use proto::backup::v1::{Row, SplitKey};
 use rand::rngs::StdRng;
@@ -213,17 +212,5 @@ impl Cluster for Model {
             Ok(state.page(keys, rows, closed))
         })
         .await
-    }
-
-    async fn watch(&self, after: u64) -> Result<impl Stream<Item = Result<Page, Error>>, Error> {
-        self.call(|state| state.check_kept(after)).await?;
-        Ok(stream::try_unfold(after, async |after| {
-            tokio::time::sleep(Duration::from_micros(100)).await;
-            let page = self.call(|state| {
-                let closed = state.closed(after, state.clock);
-                Ok(Page { rows: state.between(after, closed).cloned().collect(), closed, resume: None })
-            });
-            page.await.map(|page| Some((page.clone(), page.closed)))
-        }))
     }
 }

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::Stream;
 use proto::admin::v1::{Bookmark, KeySpan, Layout, Origin, Policy};
 use proto::backup::v1::{Row, SplitKey};
 
@@ -59,6 +58,4 @@ pub trait Cluster {
     async fn scan(&self, keys: &KeySpan, timestamp: u64) -> Result<Page, Error>;
     /// Returns the first page of the changes to some keys above `after` and up to `until`.
     async fn changes(&self, keys: &KeySpan, after: u64, until: u64) -> Result<Page, Error>;
-    /// Returns the changes to all keys above `after`, as they happen. Each page is closed at a checkpoint.
-    async fn watch(&self, after: u64) -> Result<impl Stream<Item = Result<Page, Error>>, Error>;
 }

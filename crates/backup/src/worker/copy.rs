@@ -6,7 +6,7 @@ use bytes::Bytes;
 use founding::Keys;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use proto::admin::v1::KeySpan;
-use proto::backup::v1::{Manifest, Row, Span};
+use proto::backup::v1::{Manifest, Row, Span, SplitKey};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::span::SpanWriter;
@@ -16,7 +16,7 @@ use crate::canary::{Canary, planted};
 use crate::storage::{Folder, memory};
 
 /// How many spans are copied at once.
-const AT_ONCE: usize = 4;
+pub(super) const AT_ONCE: usize = 4;
 /// Changes are divided at so many ranges at most. Most of them have few, and would each get a tiny file.
 const CHANGES_PARTS: usize = 16;
 /// A layer that takes longer gets a hold of its own, because its bookmark may end. This is below the least retention.
@@ -24,8 +24,13 @@ const HELD_AFTER: Duration = Duration::from_secs(20);
 /// The duration of that hold, which ends by itself if the worker is killed.
 const HOLD: Duration = Duration::from_secs(3_600);
 
+/// Returns the keys at which a layer of changes is divided.
+pub(super) fn cuts_for_changes(split_keys: &[SplitKey]) -> Vec<Bytes> {
+    split_keys.iter().step_by(split_keys.len() / CHANGES_PARTS + 1).map(|split| split.key.clone()).collect()
+}
+
 /// Returns the keys that `done` leaves out, divided at `cuts`. Both are in order.
-fn remaining(done: &[Span], cuts: &[Bytes]) -> Vec<KeySpan> {
+pub(super) fn remaining(done: &[Span], cuts: &[Bytes]) -> Vec<KeySpan> {
     let starts = [Some(Bytes::new())]
         .into_iter()
         .chain(done.iter().map(|of| Some(of.end.clone()).filter(|end| !end.is_empty())));
@@ -55,8 +60,10 @@ impl<C: Cluster> Worker<'_, C> {
             return Ok(stored);
         }
         let split_keys = self.cluster.split_keys().await?;
-        let step = if layer.after.is_some() { split_keys.len() / CHANGES_PARTS + 1 } else { 1 };
-        let cuts: Vec<_> = split_keys.iter().step_by(step).map(|split| split.key.clone()).collect();
+        let cuts = match layer.after {
+            Some(_) => cuts_for_changes(&split_keys),
+            None => split_keys.iter().map(|split| split.key.clone()).collect(),
+        };
         let mut spans = self.storage.complete_spans(&folder).await?;
         let copies = stream::iter(remaining(&spans, &cuts)).map(|keys| self.copy(&layer, &folder, keys));
         let mut hold = None;
@@ -101,7 +108,10 @@ impl<C: Cluster> Worker<'_, C> {
         while let Some(start) = next {
             let rest = KeySpan { start, end: keys.end.clone() };
             next = match layer.after {
-                Some(after) => self.copy_changes(&mut writer, rest, after, layer.timestamp).await?,
+                Some(after) => {
+                    let take = async |rows| self.take(&mut writer, rows).await;
+                    self.copy_changes(rest, after, layer.timestamp, take).await?
+                }
                 None => {
                     let page = self.cluster.scan(&rest, timestamp).await?;
                     self.take(&mut writer, page.rows).await.map(|()| page.resume)?
@@ -120,20 +130,20 @@ impl<C: Cluster> Worker<'_, C> {
         Ok(spans)
     }
 
-    /// Copies all changes to the first of some keys, and returns where the others begin.
-    async fn copy_changes(
+    /// Passes all changes to the first of some keys to `take`, and returns where the others begin.
+    pub(super) async fn copy_changes(
         &self,
-        writer: &mut SpanWriter<'_>,
         keys: KeySpan,
         after: u64,
         until: u64,
+        mut take: impl AsyncFnMut(Vec<Row>) -> Result<(), Error>,
     ) -> Result<Option<Bytes>, Error> {
         // A page may end before its last key, before `until`, or both.
         let (mut open, mut rest) = (vec![(keys, after)], None);
         while let Some((keys, after)) = open.pop() {
             let mut page = self.cluster.changes(&keys, after, until).await?;
             page.rows.retain(|row| row.value.is_some() || !planted(Canary::DeletesOmitted));
-            self.take(writer, page.rows).await?;
+            take(page.rows).await?;
             let resume = page.resume.filter(|resume| *resume != keys.end);
             match (&rest, resume.clone()) {
                 (None, resume) => rest = Some(resume),
@@ -141,7 +151,7 @@ impl<C: Cluster> Worker<'_, C> {
                     open.extend(resume.map(|start| (KeySpan { start, end: keys.end.clone() }, after)))
                 }
             }
-            if page.closed < until {
+            if page.closed < until && !planted(Canary::EndsBeforeClosed) {
                 open.push((
                     KeySpan { start: keys.start, end: resume.unwrap_or(keys.end) },
                     page.closed.max(after),

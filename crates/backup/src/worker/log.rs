@@ -1,27 +1,30 @@
-//! The log: a layer of changes every few seconds, cut from a watch. Each hour of it is folded into one layer.
+//! The log: a layer of changes every few seconds. Each hour of it is folded into one layer.
+//!
+//! The changes are read in rounds, while the leaders still have them in memory. A watch would bring them sooner, but
+//! takes a request for nearly every commit, which slows writers down.
 
-use std::pin::pin;
 use std::time::Duration;
 
 use bytes::Bytes;
-use founding::time;
-use futures_util::StreamExt;
+use futures_util::{StreamExt, TryStreamExt, stream};
 use proto::admin::v1::KeySpan;
-use proto::backup::v1::{Manifest, Part};
-use tokio::sync::{Semaphore, mpsc};
-use tokio::time::{Instant, timeout_at};
+use proto::backup::v1::{Manifest, Part, Row};
+use tokio::sync::Mutex;
+use tokio::time::{Instant, sleep_until};
 
+use super::copy::{AT_ONCE, cuts_for_changes, remaining};
 use super::marks::Mark;
 use super::span::SpanWriter;
-use super::{Cluster, Page, Worker};
-use crate::canary::{Canary, planted};
+use super::{Cluster, Worker};
 use crate::catalog::Step;
 use crate::storage::{Folder, memory};
 use crate::{Error, random_id};
 
 const HOUR: u64 = 3_600_000;
-/// How much of the watch is read ahead while a layer is stored, in bytes. Beyond that, the watch falls behind.
-const READ_AHEAD: u32 = 64 << 20;
+/// Rounds follow each other faster while they bring more than this, in bytes. A node keeps 32 MiB of recent changes.
+const ROUND_BYTES: usize = 2 << 20;
+/// The least and the most rounds for one layer.
+const ROUNDS: (u32, u32) = (4, 64);
 
 impl<C: Cluster> Worker<'_, C> {
     /// Follows the changes after the last layer, and stores a layer of them after each `interval`. Passes each to
@@ -41,53 +44,56 @@ impl<C: Cluster> Worker<'_, C> {
         if mark.layer.is_empty() || mark.next.is_some() {
             return Err(Error::Contended("the bookmark of this place"));
         }
-        let (room, (sender, mut pages)) = (Semaphore::new(READ_AHEAD as usize), mpsc::unbounded_channel());
-        let mut watch = pin!(self.cluster.watch(mark.timestamp).await?);
-        let reading = async {
-            while let Some(page) = watch.next().await {
-                let page = page?;
-                let bytes = size_of::<Page>() + page.rows.iter().map(memory).sum::<usize>();
-                let taken = room.acquire_many(u32::try_from(bytes).unwrap_or(u32::MAX).min(READ_AHEAD)).await;
-                let _ = sender.send((page, taken));
+        let mut rounds = ROUNDS.0;
+        loop {
+            let (deadline, about) = (Instant::now() + interval, self.cluster.about().await?);
+            let parts = remaining(&[], &cuts_for_changes(&self.cluster.split_keys().await?));
+            let folder = Folder { cluster_id: about.cluster_id.clone(), layer: random_id() };
+            let writer = SpanWriter::new(self.storage, &folder, self.options.file_bytes, Bytes::new(), false);
+            let (writer, mut after, mut due) = (Mutex::new(writer), mark.timestamp, Instant::now());
+            let next = loop {
+                due = deadline.min(due + interval / rounds);
+                sleep_until(due).await;
+                let next = Part { layer: folder.layer.clone(), ..self.next_layer().await? };
+                let bytes = self.round(&writer, &parts, after, next.timestamp).await?;
+                rounds = if bytes > ROUND_BYTES { rounds * 2 } else { rounds / 2 }.clamp(ROUNDS.0, ROUNDS.1);
+                after = next.timestamp;
+                if Instant::now() >= deadline {
+                    break next;
+                }
+            };
+            let layer = self.manifest(&about, &mark.layer, Some(mark.timestamp), &next);
+            mark = Mark { next: Some(next), ..mark }.store(self.cluster).await?;
+            let spans = vec![writer.into_inner().close(Bytes::new()).await?];
+            let layer = self.storage.store_manifest(Manifest { spans, ..layer }).await?;
+            mark = mark.at(&layer.layer, layer.timestamp).store(self.cluster).await?;
+            if !stored(&layer) {
+                return Ok(());
             }
-            Err(Error::Cluster("the watch has ended".into()))
-        };
-        let writing = async {
-            loop {
-                let (deadline, about) = (Instant::now() + interval, self.cluster.about().await?);
-                let folder = Folder { cluster_id: about.cluster_id.clone(), layer: random_id() };
-                let mut writer =
-                    SpanWriter::new(self.storage, &folder, self.options.file_bytes, Bytes::new(), false);
-                // Only a checkpoint proves that no lock will still be resolved at an earlier timestamp.
-                let mut timestamp = mark.timestamp;
-                while Instant::now() < deadline
-                    && let Ok(Some((page, _taken))) = timeout_at(deadline, pages.recv()).await
-                {
-                    timestamp = page.closed;
-                    self.take(&mut writer, page.rows).await?;
-                }
-                let (now, present) = (self.cluster.wall_time().0, self.cluster.begin().await?);
-                let timestamp = if planted(Canary::LogEndsAtPresent) { present } else { timestamp };
-                if timestamp == mark.timestamp && timestamp < present {
-                    continue;
-                }
-                let wall_millis = if timestamp < present { now.min(time::millis(timestamp)) } else { now };
-                let next = Part { layer: folder.layer.clone(), timestamp, wall_millis };
-                let layer = self.manifest(&about, &mark.layer, Some(mark.timestamp), &next);
-                mark = Mark { next: Some(next), ..mark }.store(self.cluster).await?;
-                let spans = vec![writer.close(Bytes::new()).await?];
-                let layer = self.storage.store_manifest(Manifest { spans, ..layer }).await?;
-                mark = mark.at(&layer.layer, layer.timestamp).store(self.cluster).await?;
-                if !stored(&layer) {
-                    return Ok(());
-                }
-            }
-        };
-        tokio::select! {
-            biased;
-            ended = reading => ended,
-            ended = writing => ended,
         }
+    }
+
+    /// Copies the changes above `after` and up to `until`, and returns their memory.
+    async fn round(
+        &self,
+        writer: &Mutex<SpanWriter<'_>>,
+        parts: &[KeySpan],
+        after: u64,
+        until: u64,
+    ) -> Result<usize, Error> {
+        let copies = stream::iter(parts).map(async |keys| {
+            let (mut next, mut bytes) = (Some(keys.start.clone()), 0);
+            while let Some(start) = next {
+                let take = async |rows: Vec<Row>| {
+                    bytes += rows.iter().map(memory).sum::<usize>();
+                    self.take(&mut *writer.lock().await, rows).await
+                };
+                next =
+                    self.copy_changes(KeySpan { start, end: keys.end.clone() }, after, until, take).await?;
+            }
+            Ok(bytes)
+        });
+        copies.buffer_unordered(AT_ONCE).try_fold(0, async |all, bytes| Ok(all + bytes)).await
     }
 
     /// Returns whether the last layer that was taken can still be restored.

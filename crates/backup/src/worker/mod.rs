@@ -4,7 +4,7 @@
 //!   cluster  what it needs of a cluster
 //!   marks    the bookmarks, which say where to go on
 //!   copy     reads the rows of a base or of changes
-//!   log      cuts layers from a watch, and folds them
+//!   log      takes layers continuously, and folds them
 //!   span     stores rows in files
 //! ```
 
