@@ -1,24 +1,26 @@
 //! Streams the rows of a backup to the nodes that get their ranges, and has each node prove that it holds them.
 
-use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 use backup::Piece;
 use backup::storage::Storage;
 use founding::{Digest, plan};
-use futures_util::future::try_join_all;
-use futures_util::{StreamExt, TryStreamExt, stream};
+use futures_util::future::{try_join, try_join_all};
+use futures_util::{StreamExt, TryFutureExt, TryStreamExt, stream};
 use indicatif::ProgressBar;
 use proto::admin::v1::{LoadRequest, PrepareRequest};
 use proto::backup::v1::Row;
+use tokio::sync::mpsc;
 use tonic::{Code, Response};
 
 use crate::failure::Failure;
 use crate::founders::{Founder, Founders};
 use crate::output::tell;
 
-/// How many files are loaded at once.
-const AT_ONCE: usize = 3;
+/// How many files are read at once. They are loaded one after the other: rows that arrive in order need no compaction.
+const FILES_AT_ONCE: usize = 3;
+/// How many blocks are on their way to the nodes.
+const BLOCKS_AT_ONCE: usize = 4;
 /// How often all rows are sent, if nodes keep losing some.
 const ATTEMPTS: usize = 3;
 
@@ -31,18 +33,29 @@ pub async fn load(
 ) -> Result<(), Failure> {
     let (cluster_id, start) = (&founders.plan.cluster_id, progress.position());
     for _ in 0..ATTEMPTS {
-        let digests = RefCell::new(BTreeMap::new());
+        let mut digests = BTreeMap::new();
         progress.set_position(start);
-        let files = stream::iter(pieces).map(async |piece| {
-            for rows in storage.read(piece).await?.without_leases() {
-                let shares = divide(founders, rows?, &mut digests.borrow_mut());
-                try_join_all(shares.into_iter().map(|(node, rows)| send(node, cluster_id, rows))).await?;
+        // The channel lets the next files arrive while one is loaded.
+        let (sender, mut receiver) = mpsc::channel(1);
+        let reading = async move {
+            let mut files = stream::iter(pieces)
+                .map(|piece| storage.read(piece))
+                .buffered(FILES_AT_ONCE)
+                .zip(stream::iter(pieces));
+            while let Some((file, piece)) = files.next().await
+                && sender.send(file?).await.is_ok()
+            {
+                progress.inc(piece.file.row_bytes);
             }
-            progress.inc(piece.file.row_bytes);
             Ok::<_, Failure>(())
+        };
+        let blocks = stream::poll_fn(|context| receiver.poll_recv(context))
+            .flat_map(|file| stream::iter(file.without_leases()));
+        let sent = blocks.err_into::<Failure>().map_ok(|rows| {
+            let shares = divide(founders, rows, &mut digests);
+            try_join_all(shares.into_iter().map(|(node, rows)| send(node, cluster_id, rows))).map_ok(drop)
         });
-        files.buffer_unordered(AT_ONCE).try_collect::<()>().await?;
-        let digests = digests.into_inner();
+        try_join(reading, sent.try_buffered(BLOCKS_AT_ONCE).try_collect::<()>()).await?;
         let nodes = founders.nodes.iter().zip(&founders.plan.founders);
         let prepared = nodes
             .map(|(node, of)| prepare(node, cluster_id, digests.get(&of.node).copied().unwrap_or_default()));

@@ -88,7 +88,7 @@ pub(super) async fn restore(
     };
     let progress = progress("{spinner} {bytes} of {total_bytes} loaded, {bytes_per_sec}, {elapsed}");
     progress.set_length(chain.pieces(&KeySpan::default()).iter().map(|piece| piece.file.row_bytes).sum());
-    let founded = found(&mut founders, storage, &chain, &KeySpan::default(), &progress).await;
+    let founded = found(&mut founders, storage, &chain, &KeySpan::default(), &progress, left_halted).await;
     progress.finish_and_clear();
     founded?;
     if founders.plan.policy.is_empty() && chain.last().policy.is_some() {
@@ -112,26 +112,26 @@ pub async fn restore_trial(
     let mut founders =
         Founders::of(plan.map_err(|error| Failure::Usage(error.to_string()))?, &mut nodes, dialer).await?;
     check_space(&founders)?;
-    storage.check_files(&chain.pieces(keys)).await?;
-    founders.begin().await?;
-    load(&founders, storage, &chain.pieces(keys), progress).await?;
-    founders.open().await
+    // Nobody goes on with a trial, so its failures need no advice.
+    found(&mut founders, storage, chain, keys, progress, |failure| failure).await
 }
 
+/// Loads and opens the nodes. `advise` is applied to the failures that leave them halted.
 async fn found(
     founders: &mut Founders,
     storage: &Storage,
     chain: &Chain<'_>,
     keys: &KeySpan,
     progress: &ProgressBar,
+    advise: fn(Failure) -> Failure,
 ) -> Result<(), Failure> {
     if !founders.is_opening() {
         let pieces = chain.pieces(keys);
         storage.check_files(&pieces).await?;
-        founders.begin().await.map_err(left_halted)?;
-        load(founders, storage, &pieces, progress).await.map_err(left_halted)?;
+        founders.begin().await.map_err(advise)?;
+        load(founders, storage, &pieces, progress).await.map_err(advise)?;
     }
-    founders.open().await.map_err(left_halted)
+    founders.open().await.map_err(advise)
 }
 
 fn result(cluster_id: &str, chain: &Chain<'_>, what: &str) -> (Object, String) {

@@ -1,7 +1,7 @@
 //! Adds the rows of a backup to an engine that no store runs on. So nothing is swept, and rows may come in any order.
 
 use founding::{Digest, plan};
-use proto::admin::v1::FoundingPlan;
+use proto::admin::v1::{FoundingPlan, KeySpan};
 use proto::backup::v1::Row;
 use store::range::StateError;
 use store::storage::engine::{Batch, Cursor, Engine, View};
@@ -31,12 +31,12 @@ pub fn load<E: Engine>(engine: &E, plan: &FoundingPlan, me: u64, rows: &[Row]) -
     Ok(engine.write(batch)?)
 }
 
-/// Returns the digest of all versions in an engine.
+/// Returns the digest of all versions of some keys.
 ///
 /// # Errors
 /// They cannot be read.
-pub fn digest<E: Engine>(engine: &E) -> Result<Digest, StateError> {
-    let (view, span) = (engine.view().in_passing(), user_span(&[], &[]));
+pub fn digest<E: Engine>(engine: &E, keys: &KeySpan) -> Result<Digest, StateError> {
+    let (view, span) = (engine.view().in_passing(), user_span(&keys.start, &keys.end));
     let (mut cursor, mut digest, mut buffer) = (view.cursor(&span), Digest::default(), Vec::new());
     cursor.seek(&span.start)?;
     while let Some((key, value)) = cursor.entry() {

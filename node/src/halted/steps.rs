@@ -1,6 +1,8 @@
 //! The steps of a founding on a halted node. They wait for the disk, and run one at a time.
 
-use std::io;
+use std::panic::resume_unwind;
+use std::sync::{Mutex, PoisonError};
+use std::{io, thread};
 
 use founding::Digest;
 use founding::plan::{InvalidPlan, is_recovery};
@@ -42,6 +44,26 @@ pub(crate) enum Refusal {
     Fault(#[from] Fault),
     #[error("a file of the founding cannot be used: {0}")]
     File(#[from] io::Error),
+}
+
+/// Reads all rows again, which takes a third of a restore on one core. So each core takes some ranges.
+fn digest_of(engine: &RocksEngine, plan: &FoundingPlan) -> Result<Digest, founding_disk::Error> {
+    let (ranges, sum) = (Mutex::new(founding::plan::ranges(plan)), Mutex::new(Digest::default()));
+    let next = || ranges.lock().unwrap_or_else(PoisonError::into_inner).next();
+    let work = || {
+        while let Some((keys, _)) = next() {
+            let digest = founding_disk::digest(engine, &keys)?;
+            *sum.lock().unwrap_or_else(PoisonError::into_inner) += digest;
+        }
+        Ok::<_, founding_disk::Error>(())
+    };
+    thread::scope(|scope| {
+        let workers = Vec::from_iter(
+            (0..thread::available_parallelism().map_or(1, usize::from)).map(|_| scope.spawn(work)),
+        );
+        workers.into_iter().try_for_each(|worker| worker.join().unwrap_or_else(|panic| resume_unwind(panic)))
+    })?;
+    Ok(sum.into_inner().unwrap_or_else(PoisonError::into_inner))
 }
 
 /// A halted node.
@@ -166,8 +188,7 @@ impl Halted {
             (engine, discarded)
         } else {
             let engine = self.take_new_engine()?;
-            let found = founding_disk::digest(&engine).map_err(founding_disk::Error::from)?;
-            if Digest::from_bytes(digest) != Some(found) {
+            if Digest::from_bytes(digest) != Some(digest_of(&engine, plan)?) {
                 return Err(Refusal::OtherRows);
             }
             (engine, Vec::new())
