@@ -1,10 +1,11 @@
 //! Measures backups, restores and a forced recovery, as `kvctl` does them.
 
+use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use clap::Args;
+use clap::{Args, ValueEnum};
 use serde::Serialize;
 use tokio::time::sleep;
 
@@ -27,7 +28,9 @@ const LIMITED: &str = "20000000";
 const PACED: f64 = 2_000.0;
 /// How long clients are measured beside a base, and beside the log. The log stores two layers in that time.
 const BESIDE_BASE: Duration = Duration::from_secs(5);
-const BESIDE_LOG: Duration = Duration::from_secs(22);
+const BESIDE_LOG: Duration = Duration::from_secs(21);
+/// How often that is done, in turns with and without a backup.
+const ROUNDS: usize = 3;
 const MB: f64 = 1e6;
 
 /// Settings of the `backup` command.
@@ -41,9 +44,26 @@ pub struct BackupOptions {
     /// Size of each value.
     #[arg(long, default_value_t = 4096, value_parser = positive)]
     value_bytes: usize,
+    /// Folder for the backups that run beside clients, such as one on another disk. By default, the nodes' own.
+    #[arg(long)]
+    place: Option<PathBuf>,
+    /// Measurements to leave out, separated by commas.
+    #[arg(long, value_delimiter = ',')]
+    skip: Vec<Part>,
 }
 
-/// Speeds are in MB/s of values. Pairs are without a backup, and with one.
+/// A measurement that follows the base and its restore.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
+enum Part {
+    /// The latency of clients beside a base.
+    Latency,
+    /// Their throughput beside a continuous backup.
+    Log,
+    /// A forced recovery.
+    Recovery,
+}
+
+/// Speeds are in MB/s of values. Pairs are without a backup and with one, for each round.
 #[derive(Debug, Default, Serialize)]
 struct Figures {
     disk_speed: f64,
@@ -51,8 +71,8 @@ struct Figures {
     restore_speed: f64,
     /// The highest resident memory of `kvctl`.
     worker_mebibytes: u64,
-    p99_micros_beside_base: [u64; 2],
-    puts_per_second_beside_log: [f64; 2],
+    p99_micros_beside_base: Vec<[u64; 2]>,
+    puts_per_second_beside_log: Vec<[f64; 2]>,
     /// The highest age of the newest state that could be restored.
     log_lag_seconds: u64,
     recovery_seconds: f64,
@@ -126,9 +146,21 @@ impl BackupOptions {
         let mut bed = self.filled(setup, self.servers.ranges.unwrap_or(RANGES), seed).await?;
         figures.disk_speed = disk::speed(&setup.folder, self.mebibytes << 20).await? / MB;
         self.copy(&mut bed, &mut figures).await?;
-        beside_clients(&bed, seed, &mut figures).await?;
+        let places =
+            self.place.as_ref().unwrap_or(&setup.folder).join(format!("places-{}", std::process::id()));
+        std::fs::create_dir(&places).map_err(BenchError::file(&places))?;
+        let place = |name: String| places.join(name).display().to_string();
+        for round in (0..ROUNDS).filter(|_| !self.skip.contains(&Part::Latency)) {
+            beside_base(&bed, &place(format!("base-{round}")), seed, &mut figures).await?;
+        }
+        for round in (0..ROUNDS).filter(|_| !self.skip.contains(&Part::Log)) {
+            beside_log(&bed, &place(format!("log-{round}")), seed, &mut figures).await?;
+        }
         bed.cluster.stop().await;
-        figures.recovery_seconds = recover(self.filled(setup, RECOVERED_RANGES, seed).await?).await?;
+        std::fs::remove_dir_all(&places).map_err(BenchError::file(&places))?;
+        if !self.skip.contains(&Part::Recovery) {
+            figures.recovery_seconds = recover(self.filled(setup, RECOVERED_RANGES, seed).await?).await?;
+        }
         println!("seed {seed}\n{figures:#.1?}");
         save(self.servers.common.json.as_deref(), &figures)
     }
@@ -149,34 +181,53 @@ impl BackupOptions {
         let place = scratch(first, "place");
         figures.base_speed = megabytes / Kvctl::start(first, &["backup", &place])?.end(memory).await?;
         figures.restore_speed = megabytes / Kvctl::start(&empty, &["restore", &place])?.end(memory).await?;
-        Ok(())
+        end_backup(first, &place).await
     }
 }
 
-async fn beside_clients(bed: &Bed, seed: u64, figures: &mut Figures) -> Result<(), BenchError> {
-    let puts = Load {
+/// Ends the bookmarks of a place, which would otherwise be the oldest.
+async fn end_backup(server: &Server, place: &str) -> Result<(), BenchError> {
+    Kvctl::start(server, &["backup", "end", place])?.end(&mut 0).await.map(drop)
+}
+
+fn puts(rate: Option<f64>, seed: u64) -> Load {
+    Load {
         workload: Workload::Put,
         clients: 64,
         value_bytes: 256,
-        rate: None,
+        rate,
         scatter: false,
         warm_up: Duration::from_secs(1),
         measure: BESIDE_LOG,
         begin_within: DEADLINE,
         deadline: DEADLINE,
         seed,
-    };
-    let (paced, first) = (Load { rate: Some(PACED), ..puts.clone() }, &bed.cluster.servers[0]);
-    let p99 = |(outcome, ()): (Outcome, ())| outcome.recorder.latencies.value_at_quantile(0.99);
-    let alone = p99(during(bed, &paced, sleep(BESIDE_BASE)).await?);
-    let base = Kvctl::start(first, &["backup", &scratch(first, "limited"), "--bytes-per-second", LIMITED])?;
-    figures.p99_micros_beside_base = [alone, p99(during(bed, &paced, sleep(BESIDE_BASE)).await?)];
-    drop(base);
+    }
+}
 
-    // Its bookmark would be the oldest.
-    let memory = &mut figures.worker_mebibytes;
-    Kvctl::start(first, &["backup", "end", &scratch(first, "limited")])?.end(memory).await?;
-    let log = Kvctl::start(first, &["backup", &scratch(first, "place"), "--continuous"])?;
+async fn beside_base(bed: &Bed, place: &str, seed: u64, figures: &mut Figures) -> Result<(), BenchError> {
+    let (paced, first) = (puts(Some(PACED), seed), &bed.cluster.servers[0]);
+    let p99 = |(outcome, ()): (Outcome, ())| outcome.recorder.latencies.value_at_quantile(0.99);
+    until_calm(&bed.cluster.pids()).await;
+    let alone = p99(during(bed, &paced, sleep(BESIDE_BASE)).await?);
+    let base = Kvctl::start(first, &["backup", place, "--bytes-per-second", LIMITED])?;
+    figures.p99_micros_beside_base.push([alone, p99(during(bed, &paced, sleep(BESIDE_BASE)).await?)]);
+    drop(base);
+    end_backup(first, place).await
+}
+
+async fn beside_log(bed: &Bed, place: &str, seed: u64, figures: &mut Figures) -> Result<(), BenchError> {
+    let (puts, first) = (puts(None, seed), &bed.cluster.servers[0]);
+    // Both runs follow a base, and begin with no compactions left from the one before.
+    let settle = async |options: &[&str], mebibytes: &mut u64| {
+        Kvctl::start(first, &[&["backup", place], options].concat())?.end(mebibytes).await?;
+        until_calm(&bed.cluster.pids()).await;
+        Ok::<_, BenchError>(())
+    };
+    settle(&["--standalone"], &mut figures.worker_mebibytes).await?;
+    let (alone, ()) = during(bed, &puts, sleep(BESIDE_LOG)).await?;
+    settle(&[], &mut figures.worker_mebibytes).await?;
+    let log = Kvctl::start(first, &["backup", place, "--continuous"])?;
     let age = async || first.metric("kvcluster_bookmark_age_seconds").await.unwrap_or(0);
     while age().await > 5 {
         sleep(POLL).await;
@@ -190,11 +241,11 @@ async fn beside_clients(bed: &Bed, seed: u64, figures: &mut Figures) -> Result<(
         lag
     };
     let (beside, lag) = during(bed, &puts, watch_lag).await?;
-    *memory = (Usage::of(log.child.id()).rss_most_bytes >> 20).max(*memory);
+    figures.worker_mebibytes = (Usage::of(log.child.id()).rss_most_bytes >> 20).max(figures.worker_mebibytes);
+    figures.puts_per_second_beside_log.push([alone.rate(), beside.rate()]);
+    figures.log_lag_seconds = lag.max(figures.log_lag_seconds);
     drop(log);
-    let (alone, ()) = during(bed, &puts, sleep(BESIDE_LOG)).await?;
-    (figures.puts_per_second_beside_log, figures.log_lag_seconds) = ([alone.rate(), beside.rate()], lag);
-    Ok(())
+    end_backup(first, place).await
 }
 
 /// Kills all nodes but the first. Returns the seconds from asking for the plan until all ranges serve.
