@@ -2,11 +2,14 @@
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use clap::builder::BoolishValueParser;
 use clap::{Parser, ValueHint};
 use client::{Builder, Client};
+
+use crate::failure::Failure;
 
 /// The least memory with which the gateway works, in bytes.
 const LEAST_MEMORY: usize = 64 << 20;
@@ -17,7 +20,8 @@ Examples:
   kv-sql --listen 127.0.0.1:5433            use another port
   kv-sql --endpoints kv-1:7400,kv-2:7400    serve another cluster
 
-Any user and any database name are accepted, without a password. All of them see the same tables.
+Without --server-cert-file, kv-sql listens only on loopback and asks for no password. A user that is no role is then a
+superuser. With it, clients need TLS, and a role with a password. Any database name leads to the same tables.
 
 Exit codes:
   0     stopped by SIGTERM or SIGINT
@@ -29,9 +33,15 @@ Exit codes:
 #[derive(Parser, Debug)]
 #[command(name = "kv-sql", version, after_help = EXAMPLES)]
 pub struct Args {
-    /// Accept clients at this loopback address. Port 0 picks a free one
-    #[arg(long, value_name = "ADDRESS", env = "KV_SQL_LISTEN", value_parser = loopback, default_value = "127.0.0.1:5432")]
+    /// Accept clients at this address. Any but loopback needs --server-cert-file. Port 0 picks a free one
+    #[arg(long, value_name = "ADDRESS", env = "KV_SQL_LISTEN", value_parser = address, default_value = "127.0.0.1:5432")]
     pub listen: SocketAddr,
+    /// Show clients the certificate in this PEM file, and require TLS and passwords. A renewed one needs no restart
+    #[arg(long, value_name = "FILE", env = "KV_SQL_SERVER_CERT_FILE", requires = "server_key_file")]
+    server_cert_file: Option<PathBuf>,
+    /// PEM file with the key of that certificate
+    #[arg(long, value_name = "FILE", env = "KV_SQL_SERVER_KEY_FILE", requires = "server_cert_file")]
+    server_key_file: Option<PathBuf>,
     /// Addresses of nodes as host:port, separated by commas
     #[arg(short, long, env = "KV_SQL_ENDPOINTS", value_parser = endpoints, default_value = "127.0.0.1:7400")]
     endpoints: Vec<Endpoints>,
@@ -86,6 +96,24 @@ struct Tls {
 struct Endpoints(Vec<String>);
 
 impl Args {
+    /// Reads the certificate that clients see. Only a gateway on loopback may have none.
+    pub fn certificates(&self) -> Result<Option<tls::Server>, Failure> {
+        let Some((certificate, key)) = self.server_cert_file.clone().zip(self.server_key_file.clone()) else {
+            return if self.listen.ip().is_loopback() {
+                Ok(None)
+            } else {
+                Err(Failure::Exposed(self.listen))
+            };
+        };
+        let files = tls::ServerFiles { certificate, key, client_authorities: None, member: None };
+        Ok(Some(tls::Server::with_protocol(files, Arc::new(tls::DefaultTimeProvider), b"postgresql")?))
+    }
+
+    /// Returns a secret that all gateways with the same certificate share.
+    pub fn secret(&self) -> std::io::Result<Vec<u8>> {
+        self.server_key_file.as_ref().map_or(Ok(Vec::new()), std::fs::read)
+    }
+
     /// Returns how to connect to the cluster.
     pub fn cluster(&self) -> Builder {
         let builder = Client::builder(self.endpoints.iter().flat_map(|list| list.0.clone()));
@@ -116,18 +144,12 @@ fn endpoints(text: &str) -> Result<Endpoints, String> {
     }
 }
 
-fn loopback(text: &str) -> Result<SocketAddr, &'static str> {
+fn address(text: &str) -> Result<SocketAddr, &'static str> {
     let text = text.trim();
     let port = text.strip_prefix("localhost:").unwrap_or(text).parse();
     let address =
         port.map(|port| SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), port)).or_else(|_| text.parse());
-    match address {
-        Ok(address) if address.ip().is_loopback() => Ok(address),
-        Ok(_) => Err(
-            "kv-sql asks for no password and has no TLS, so it listens only on loopback, such as 127.0.0.1:5432",
-        ),
-        Err(_) => Err("use an IP address and a port, as in 127.0.0.1:5432 or [::1]:5432"),
-    }
+    address.map_err(|_| "use an IP address and a port, as in 127.0.0.1:5432, [::1]:5432 or 0.0.0.0:5432")
 }
 
 fn memory(text: &str) -> Result<usize, String> {
@@ -156,12 +178,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_loopback_is_accepted() {
+    fn only_loopback_needs_no_certificate() {
+        let args = |listen| Args::parse_from(["kv-sql", "--listen", listen]);
         for text in ["127.0.0.1:5432", " localhost:5432\n", "5432", "[::1]:5432"] {
-            assert_eq!(loopback(text).map(|address| address.port()), Ok(5432), "{text:?}");
+            assert_eq!(args(text).listen.port(), 5432, "{text:?}");
+            assert!(matches!(args(text).certificates(), Ok(None)), "{text:?}");
         }
         for text in ["0.0.0.0:5432", "[::]:5432", "192.0.2.1:5432"] {
-            assert!(loopback(text).unwrap_err().contains("no password"), "{text:?}");
+            assert!(matches!(args(text).certificates(), Err(Failure::Exposed(_))), "{text:?}");
         }
     }
 

@@ -6,21 +6,21 @@ use std::sync::atomic::Ordering::SeqCst;
 use std::task::Poll;
 use std::time::Duration;
 
-use bytes::BytesMut;
 use sql_session::{Gateway, Login, Session, fatal_message};
+use sql_txn::Database;
 use sql_types::{Budget, Error, Reservation, Result, SqlState, error};
-use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
-use tokio::net::tcp::OwnedWriteHalf;
 use tokio::runtime::Handle;
 use tokio::time::timeout;
 
+use crate::authentication::authenticate;
 use crate::handshake::{self, Greeting, Startup};
-use crate::link::{Link, disconnected};
+use crate::link::Link;
 use crate::reader::{Incoming, Reader};
 use crate::registry::{Registry, Seat, Signals, shutdown, terminated};
+use crate::socket::Socket;
 
-/// How long a client may take to say who it is.
+/// How long a client may take to say who it is, and then to prove that.
 const STARTUP_TIME: Duration = Duration::from_secs(10);
 /// The memory of an idle session with its buffers, in bytes.
 const SESSION_BYTES: usize = 96 << 10;
@@ -28,6 +28,11 @@ const SESSION_BYTES: usize = 96 << 10;
 /// What all connections use.
 pub struct Shared {
     pub gateway: Arc<Gateway>,
+    pub database: Database,
+    /// If present, clients need TLS and a password.
+    pub certificates: Option<Arc<tls::Server>>,
+    /// Gives users that do not exist a salt that lasts, like those of real ones.
+    pub secret: Vec<u8>,
     pub budget: Budget,
     pub registry: Registry,
     /// The runtime of the sessions.
@@ -38,40 +43,41 @@ pub struct Shared {
 pub async fn serve(socket: TcpStream, shared: Arc<Shared>) {
     // Without this, answers are only slower.
     let _ = socket.set_nodelay(true);
-    let (reader, mut socket) = socket.into_split();
-    let mut reader = Reader::new(reader, BytesMut::new(), &shared.budget);
-    let startup = match timeout(STARTUP_TIME, handshake::greeting(&mut reader, &mut socket)).await {
-        Ok(Ok(Greeting::Start(startup))) => startup,
-        Ok(Ok(Greeting::Cancel { process_id, secret })) => return shared.registry.cancel(process_id, secret),
-        Ok(Err(error)) => return say_why(&socket, &error),
-        Err(_) => return,
-    };
-    // A socket is polled by the runtime that has created it. Moving it only fails if it is broken.
-    let (reader, unread) = reader.into_parts();
-    if let Ok(Ok(socket)) = reader.reunite(socket).map(TcpStream::into_std) {
+    let (socket, greeting) =
+        match timeout(STARTUP_TIME, handshake::greet(socket, shared.certificates.as_deref())).await {
+            Ok(Ok(greeted)) => greeted,
+            Ok(Err(error)) => return tracing::debug!(%error, "closing a connection"),
+            Err(_) => return,
+        };
+    match greeting {
         // The runtime has reported a panic already.
-        let _ = shared.workers.spawn(run_session(socket, unread, startup, shared.clone())).await;
+        Ok(Greeting::Start(startup)) => {
+            drop(shared.workers.spawn(run_session(socket, startup, shared.clone())).await)
+        }
+        Ok(Greeting::Cancel { process_id, secret }) => shared.registry.cancel(process_id, secret),
+        Err(error) => say_why(&socket, &error),
     }
 }
 
-async fn run_session(socket: std::net::TcpStream, unread: BytesMut, startup: Startup, shared: Arc<Shared>) {
-    let Ok((reader, mut socket)) = TcpStream::from_std(socket).map(TcpStream::into_split) else { return };
-    // Until the runtime has seen the socket to be ready, `say_why` would write nothing. The next write reports errors.
-    let _ = socket.writable().await;
-    let mut reader = Reader::new(reader, unread, &shared.budget);
+async fn run_session(mut socket: Socket, startup: Startup, shared: Arc<Shared>) {
+    if let Err(error) = socket.adopt() {
+        return tracing::warn!(%error, "cannot accept a client");
+    }
+    socket.writable().await;
     let (seat, login, _memory) = match admit(&startup, &mut socket, &shared).await {
         Ok(admitted) => admitted,
         Err(error) => return say_why(&socket, &error),
     };
-    let link = Arc::new(Link::new(socket, seat.signals.clone()));
-    let mut session = match Session::new(shared.gateway.clone(), link.clone(), login) {
+    let link = Arc::new(Link::new(socket.clone(), seat.signals.clone()));
+    let mut session = match Session::new(shared.gateway.clone(), link, login) {
         Ok(session) => session,
-        Err(error) => return say_why(&link.socket, &error),
+        Err(error) => return say_why(&socket, &error),
     };
+    let mut reader = Reader::new(socket.clone(), &shared.budget);
     if let Err(error) = converse(&mut session, &mut reader, &seat.signals).await
         && !session.is_sending()
     {
-        say_why(&link.socket, &error);
+        say_why(&socket, &error);
     }
     // A client that connects again at once must find its place free.
     drop((seat, reader));
@@ -80,17 +86,23 @@ async fn run_session(socket: std::net::TcpStream, unread: BytesMut, startup: Sta
 
 async fn admit<'a>(
     startup: &Startup,
-    socket: &mut OwnedWriteHalf,
+    socket: &mut Socket,
     shared: &'a Shared,
 ) -> Result<(Seat<'a>, Login, Reservation)> {
+    socket.send(&handshake::negotiation(startup)).await?;
+    let role =
+        timeout(STARTUP_TIME, authenticate(startup.user()?, socket, shared)).await.map_err(|_| {
+            error!(CANNOT_CONNECT_NOW, "the login has taken too long")
+                .with_hint("kvctl status shows whether the cluster is available.")
+        })??;
     let (seat, mut memory) = (shared.registry.admit()?, shared.budget.reserve());
     memory.grow(SESSION_BYTES).map_err(|_| {
         error!(TOO_MANY_CONNECTIONS, "sorry, too many clients already").with_hint(
             "The other sessions use all memory. Try again later, or raise --memory-bytes of kv-sql.",
         )
     })?;
-    socket.write_all(&handshake::welcome(startup, &seat)).await.map_err(|_| disconnected())?;
-    let login = handshake::login(startup, seat.process_id)?;
+    socket.send(&handshake::welcome(&seat)).await?;
+    let login = handshake::login(startup, &role, socket, seat.process_id)?;
     Ok((seat, login, memory))
 }
 
@@ -98,7 +110,7 @@ async fn admit<'a>(
 async fn converse(session: &mut Session, reader: &mut Reader, signals: &Signals) -> Result<()> {
     session.flush().await?;
     loop {
-        let must_wait = reader.is_empty();
+        let must_wait = reader.is_empty() && !session.is_receiving();
         let incoming = next(session, reader, signals).await?;
         if must_wait {
             // A cancel request that found the session idle is not for the next statement.
@@ -137,9 +149,9 @@ async fn next(session: &mut Session, reader: &mut Reader, signals: &Signals) -> 
 }
 
 /// Tells a client why its connection ends, if it is still there and that needs no waiting.
-fn say_why(socket: &OwnedWriteHalf, error: &Error) {
+fn say_why(socket: &Socket, error: &Error) {
     tracing::debug!(%error, "closing a connection");
     if error.state != SqlState::CONNECTION_DOES_NOT_EXIST {
-        let _ = socket.try_write(&fatal_message(error));
+        socket.try_send(&fatal_message(error));
     }
 }

@@ -18,6 +18,12 @@ pub enum Failure {
          another port, as in --listen 127.0.0.1:5433"
     )]
     PortTaken(SocketAddr),
+    #[error(
+        "{0} is not a loopback address, so clients need TLS and passwords: add --server-cert-file and --server-key-file"
+    )]
+    Exposed(SocketAddr),
+    #[error(transparent)]
+    Certificate(#[from] tls::Error),
     #[error("cannot listen on {0}: {1}")]
     Listen(SocketAddr, io::Error),
     #[error(

@@ -1,14 +1,15 @@
 //! The first messages of a connection.
 
 use bytes::{Buf, BufMut, Bytes};
+use sql_catalog::Role;
 use sql_session::Login;
 use sql_types::{Error, Result, bail, error, text};
-use tokio::io::AsyncWriteExt;
-use tokio::net::tcp::OwnedWriteHalf;
+use tls::Stream;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
 
-use crate::link::disconnected;
-use crate::reader::Reader;
 use crate::registry::Seat;
+use crate::socket::{Socket, disconnected};
 
 /// The newest minor version of protocol 3 that the gateway speaks.
 const NEWEST_MINOR: u16 = 2;
@@ -43,49 +44,83 @@ impl Startup {
         found.map(|(_, value)| value.as_str()).filter(|value| !value.is_empty())
     }
 
-    fn user(&self) -> Result<&str> {
+    pub fn user(&self) -> Result<&str> {
         let missing = || {
             error!(INVALID_AUTHORIZATION_SPECIFICATION, "no PostgreSQL user name specified in startup packet")
         };
-        self.get("user").ok_or_else(missing)
+        self.get("user").map(cut).ok_or_else(missing)
     }
 }
 
-/// Reads the first message, after declining any requests for encryption.
-pub async fn greeting(reader: &mut Reader, socket: &mut OwnedWriteHalf) -> Result<Greeting> {
+fn cut(name: &str) -> &str {
+    &name[..name.floor_char_boundary(NAME_BYTES)]
+}
+
+/// Turns TLS on if the client asks for it and there are certificates, and reads the first message.
+///
+/// It never reads ahead, so nothing that was sent in the clear can pass for encrypted.
+pub async fn greet(
+    socket: TcpStream,
+    certificates: Option<&tls::Server>,
+) -> Result<(Socket, Result<Greeting>)> {
+    let accept = async |certificates: &tls::Server, socket| {
+        certificates
+            .current()
+            .clients
+            .accept(socket)
+            .await
+            .map_err(|error| error!(CONNECTION_FAILURE, "TLS has failed: {error}"))
+    };
+    // With `sslnegotiation=direct`, a client begins with TLS.
+    let mut stream = match certificates {
+        Some(certificates) => accept(certificates, socket).await?,
+        None => Stream::Plain(socket),
+    };
     loop {
-        let mut packet = packet(reader).await?;
-        match (packet.get_u16(), packet.get_u16()) {
-            (SPECIAL, TLS | GSSAPI) => socket.write_all(b"N").await.map_err(|_| disconnected())?,
-            (SPECIAL, CANCEL) if packet.len() == 8 => {
-                return Ok(Greeting::Cancel { process_id: packet.get_i32(), secret: packet.get_i32() });
+        let mut packet = match packet(&mut stream).await {
+            Ok(packet) => packet,
+            Err(error) => return Ok((Socket::new(stream), Err(error))),
+        };
+        stream = match ((packet.get_u16(), packet.get_u16()), stream, certificates) {
+            ((SPECIAL, TLS), Stream::Plain(mut socket), Some(certificates)) => {
+                socket.write_all(b"S").await.map_err(|_| disconnected())?;
+                accept(certificates, socket).await?
             }
-            (3, minor_version) => {
-                let startup = Startup { minor_version, parameters: parameters(&packet)? };
-                startup.user()?;
-                return Ok(Greeting::Start(startup));
+            ((SPECIAL, TLS | GSSAPI), Stream::Plain(mut socket), _) => {
+                socket.write_all(b"N").await.map_err(|_| disconnected())?;
+                Stream::Plain(socket)
             }
-            (major, minor) => bail!(
-                FEATURE_NOT_SUPPORTED,
-                "unsupported frontend protocol {major}.{minor}: server supports 3.0 to 3.{NEWEST_MINOR}"
-            ),
-        }
+            (version, stream, _) => return Ok((Socket::new(stream), greeting(version, packet))),
+        };
     }
 }
 
-/// Reads a first message, and returns what follows its length: at least four bytes.
-async fn packet(reader: &mut Reader) -> Result<Bytes> {
-    loop {
-        match reader.buffer.first_chunk().map(|length| u32::from_be_bytes(*length) as usize) {
-            Some(length) if !(8..=PACKET_BYTES).contains(&length) => {
-                bail!(PROTOCOL_VIOLATION, "invalid startup packet: kv-sql speaks the protocol of PostgreSQL")
-            }
-            Some(length) if length <= reader.buffer.len() => {
-                return Ok(reader.buffer.split_to(length).freeze().slice(4..));
-            }
-            _ => reader.fill().await?,
+fn greeting(version: (u16, u16), mut packet: Bytes) -> Result<Greeting> {
+    match version {
+        (SPECIAL, CANCEL) if packet.len() == 8 => {
+            Ok(Greeting::Cancel { process_id: packet.get_i32(), secret: packet.get_i32() })
         }
+        (3, minor_version) => {
+            let startup = Startup { minor_version, parameters: parameters(&packet)? };
+            startup.user()?;
+            Ok(Greeting::Start(startup))
+        }
+        (major, minor) => bail!(
+            FEATURE_NOT_SUPPORTED,
+            "unsupported frontend protocol {major}.{minor}: server supports 3.0 to 3.{NEWEST_MINOR}"
+        ),
     }
+}
+
+/// Reads a message of the handshake from its length on, and returns what follows that: at least four bytes.
+pub async fn packet(stream: &mut (impl AsyncRead + Unpin)) -> Result<Bytes> {
+    let length = stream.read_u32().await.map_err(|_| disconnected())? as usize;
+    if !(8..=PACKET_BYTES).contains(&length) {
+        bail!(PROTOCOL_VIOLATION, "invalid startup packet: kv-sql speaks the protocol of PostgreSQL");
+    }
+    let mut packet = vec![0; length - 4];
+    stream.read_exact(&mut packet).await.map_err(|_| disconnected())?;
+    Ok(packet.into())
 }
 
 fn parameters(packet: &[u8]) -> Result<Vec<(String, String)>> {
@@ -106,7 +141,7 @@ fn parameters(packet: &[u8]) -> Result<Vec<(String, String)>> {
 }
 
 /// Returns who a client says it is, and the settings that it asks for.
-pub fn login(startup: &Startup, process_id: i32) -> Result<Login> {
+pub fn login(startup: &Startup, role: &Role, socket: &Socket, process_id: i32) -> Result<Login> {
     let given = |key| startup.get(key);
     let user = startup.user()?;
     if given("replication").is_some_and(|value| !["false", "off", "no", "0"].contains(&value)) {
@@ -117,39 +152,43 @@ pub fn login(startup: &Startup, process_id: i32) -> Result<Login> {
         !["user", "database", "options", "replication"].contains(&key) && !key.starts_with(EXTENSION)
     };
     settings.extend(startup.parameters.clone().into_iter().filter(|(key, _)| is_setting(key)));
-    let cut = |name: &str| name[..name.floor_char_boundary(NAME_BYTES)].to_owned();
     Ok(Login {
-        user: cut(user),
-        database: cut(given("database").unwrap_or(user)),
+        user: user.to_owned(),
+        role: role.id,
+        is_superuser: role.is_superuser,
+        is_encrypted: socket.is_encrypted(),
+        database: given("database").map_or(user, cut).to_owned(),
         settings,
         process_id,
         seed: rand::random(),
     })
 }
 
-/// Returns the messages that accept a client.
-pub fn welcome(startup: &Startup, seat: &Seat<'_>) -> Vec<u8> {
-    let mut out = Vec::new();
-    let mut send = |kind, body: &[u8]| {
-        out.put_u8(kind);
-        out.put_u32(4 + body.len() as u32);
-        out.put_slice(body);
-    };
+/// Returns a message for a client.
+pub fn message(kind: u8, body: &[&[u8]]) -> Vec<u8> {
+    let body = body.concat();
+    [&[kind][..], &(4 + body.len() as u32).to_be_bytes(), &body].concat()
+}
+
+/// Returns `NegotiateProtocolVersion` if the client has asked for more than the gateway speaks, and otherwise nothing.
+pub fn negotiation(startup: &Startup) -> Vec<u8> {
     let names = startup.parameters.iter().map(|(name, _)| name);
     let extensions = Vec::from_iter(names.filter(|name| name.starts_with(EXTENSION)));
-    if startup.minor_version > NEWEST_MINOR || !extensions.is_empty() {
-        // NegotiateProtocolVersion
-        let mut body = Vec::new();
-        body.put_u16(3);
-        body.put_u16(startup.minor_version.min(NEWEST_MINOR));
-        body.put_u32(extensions.len() as u32);
-        body.extend(extensions.iter().flat_map(|name| name.bytes().chain([0])));
-        send(b'v', &body);
+    if startup.minor_version <= NEWEST_MINOR && extensions.is_empty() {
+        return Vec::new();
     }
-    // AuthenticationOk and BackendKeyData
-    send(b'R', &[0; 4]);
-    send(b'K', [seat.process_id, seat.secret].map(i32::to_be_bytes).as_flattened());
-    out
+    let mut body = Vec::new();
+    body.put_u16(3);
+    body.put_u16(startup.minor_version.min(NEWEST_MINOR));
+    body.put_u32(extensions.len() as u32);
+    body.extend(extensions.iter().flat_map(|name| name.bytes().chain([0])));
+    message(b'v', &[&body])
+}
+
+/// Returns `AuthenticationOk` and `BackendKeyData`.
+pub fn welcome(seat: &Seat<'_>) -> Vec<u8> {
+    [message(b'R', &[&[0; 4]]), message(b'K', &[&seat.process_id.to_be_bytes(), &seat.secret.to_be_bytes()])]
+        .concat()
 }
 
 /// Reads settings such as `-c a=1 --b=2`. A backslash makes the next character part of the word.

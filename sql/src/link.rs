@@ -1,6 +1,5 @@
 //! Sends a session's answers, and watches for reasons to stop its statement.
 
-use std::io;
 use std::pin::Pin;
 use std::sync::atomic::Ordering::SeqCst;
 use std::sync::{Arc, Mutex};
@@ -11,21 +10,16 @@ use futures_util::FutureExt;
 use sql_session::{Client, Pause, Signal};
 use sql_types::datetime::Timestamp;
 use sql_types::{Error, Result, error};
-use tokio::io::Interest;
-use tokio::net::tcp::OwnedWriteHalf;
 use tokio::time::{Instant, Sleep, sleep};
 
 use crate::lock;
 use crate::registry::{Signals, shutdown, terminated};
+use crate::socket::{Socket, disconnected};
 
 /// How often a running statement checks that its client is still there.
 const CHECK_PERIOD: Duration = Duration::from_millis(250);
 /// The time from 1970 to 2000, from which SQL counts, in microseconds.
 const EPOCH_MICROS: i64 = 946_684_800_000_000;
-
-pub fn disconnected() -> Error {
-    error!(CONNECTION_DOES_NOT_EXIST, "connection to client lost")
-}
 
 /// One timer serves all statements of a session, so that a quick statement need not set one.
 struct Watch {
@@ -37,13 +31,13 @@ struct Watch {
 }
 
 pub struct Link {
-    pub socket: OwnedWriteHalf,
+    socket: Socket,
     signals: Arc<Signals>,
     watch: Mutex<Watch>,
 }
 
 impl Link {
-    pub fn new(socket: OwnedWriteHalf, signals: Arc<Signals>) -> Self {
+    pub fn new(socket: Socket, signals: Arc<Signals>) -> Self {
         let watch = Watch {
             timer: Box::pin(sleep(CHECK_PERIOD)),
             started: Instant::now(),
@@ -71,12 +65,7 @@ impl Link {
             return Some(error!(QUERY_CANCELED, "canceling statement due to statement timeout"));
         }
         // A client may send a quick statement and leave without waiting for the answer.
-        (now >= watch.started + CHECK_PERIOD && self.is_closed()).then(disconnected)
-    }
-
-    fn is_closed(&self) -> bool {
-        let readiness = self.socket.ready(Interest::READABLE).now_or_never();
-        readiness.is_some_and(|readiness| readiness.map_or(true, |readiness| readiness.is_read_closed()))
+        (now >= watch.started + CHECK_PERIOD && self.socket.is_closed()).then(disconnected)
     }
 }
 
@@ -87,14 +76,7 @@ impl Client for Link {
     }
 
     fn poll_send(&self, context: &mut Context<'_>, bytes: &[u8]) -> Poll<Result<usize>> {
-        loop {
-            match ready!(self.socket.as_ref().poll_write_ready(context))
-                .and_then(|()| self.socket.try_write(bytes))
-            {
-                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
-                result => return Poll::Ready(result.map_err(|_| disconnected())),
-            }
-        }
+        self.socket.poll_send(context, bytes)
     }
 
     fn start_statement(&self, timeout: Option<Duration>) {

@@ -1,6 +1,7 @@
 //! kv-sql, the gateway that speaks the protocol of PostgreSQL.
 
 mod args;
+mod authentication;
 mod connection;
 mod failure;
 mod handshake;
@@ -8,6 +9,7 @@ mod link;
 mod reader;
 mod registry;
 mod server;
+mod socket;
 mod store;
 mod witness;
 

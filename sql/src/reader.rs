@@ -4,9 +4,8 @@ use bytes::{Buf, Bytes, BytesMut};
 use sql_session::Request;
 use sql_types::{Budget, Error, Reservation, Result, bail, error};
 use tokio::io::AsyncReadExt;
-use tokio::net::tcp::OwnedReadHalf;
 
-use crate::link::disconnected;
+use crate::socket::{Socket, disconnected};
 
 /// The size of the largest message, in bytes.
 const MESSAGE_BYTES: usize = 16 << 20;
@@ -26,8 +25,8 @@ pub enum Incoming {
 }
 
 pub struct Reader {
-    socket: OwnedReadHalf,
-    pub buffer: BytesMut,
+    socket: Socket,
+    buffer: BytesMut,
     /// How many bytes of a refused message are still to be dropped.
     unwanted: usize,
     /// The memory of a large message. It is kept until the next one is asked for.
@@ -35,17 +34,12 @@ pub struct Reader {
 }
 
 impl Reader {
-    /// `buffer` holds what has been read from the socket already.
-    pub fn new(socket: OwnedReadHalf, buffer: BytesMut, budget: &Budget) -> Self {
-        Self { socket, buffer, unwanted: 0, memory: budget.reserve() }
-    }
-
-    pub fn into_parts(self) -> (OwnedReadHalf, BytesMut) {
-        (self.socket, self.buffer)
+    pub fn new(socket: Socket, budget: &Budget) -> Self {
+        Self { socket, buffer: BytesMut::new(), unwanted: 0, memory: budget.reserve() }
     }
 
     /// Reads at least one byte into the buffer.
-    pub async fn fill(&mut self) -> Result<()> {
+    async fn fill(&mut self) -> Result<()> {
         if self.buffer.capacity() - self.buffer.len() < BUFFER_BYTES / 8 {
             self.buffer.reserve(BUFFER_BYTES);
         }

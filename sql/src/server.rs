@@ -50,6 +50,7 @@ impl StopSignals {
 /// Serves clients until a signal arrives. Sessions, and all that talks to the cluster, run on `workers`.
 pub async fn run(args: Arc<Args>, workers: &Handle) -> Result<(), Failure> {
     let mut signals = StopSignals([signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?]);
+    let certificates = args.certificates()?.map(Arc::new);
     let listener = listen(args.listen).map_err(|error| match error.kind() {
         io::ErrorKind::AddrInUse => Failure::PortTaken(args.listen),
         _ => Failure::Listen(args.listen, error),
@@ -59,7 +60,7 @@ pub async fn run(args: Arc<Args>, workers: &Handle) -> Result<(), Failure> {
     let mut tasks = JoinSet::new();
     let service = loop {
         let service = tokio::select! {
-            service = workers.spawn(Service::start(args.clone(), budget.clone())) => {
+            service = workers.spawn(Service::start(args.clone(), certificates.clone(), budget.clone())) => {
                 service.map_err(io::Error::from)??
             }
             () = signals.next() => return Ok(()),
@@ -100,7 +101,11 @@ struct Service {
 }
 
 impl Service {
-    async fn start(args: Arc<Args>, budget: Budget) -> Result<Self, Failure> {
+    async fn start(
+        args: Arc<Args>,
+        certificates: Option<Arc<tls::Server>>,
+        budget: Budget,
+    ) -> Result<Self, Failure> {
         let store = Arc::new(ClusterStore::new(args.cluster().connect().await?));
         let database = Database::new(store.clone(), rand::random());
         database.refresh().await.map_err(Failure::Catalog)?;
@@ -109,9 +114,20 @@ impl Service {
         let mut chores = JoinSet::new();
         chores.spawn(sweep(gateway.clone()));
         chores.spawn(watch(database.clone()));
-        chores.spawn(async move { database.maintain().await });
+        let maintained = database.clone();
+        chores.spawn(async move { maintained.maintain().await });
+        // After an import, the tables of a large commit can no longer be read as they were before it.
+        database.await_large_commit().await.map_err(Failure::Catalog)?;
         let (registry, workers) = (Registry::new(connections), Handle::current());
-        let shared = Arc::new(Shared { gateway, budget, registry, workers });
+        let shared = Arc::new(Shared {
+            gateway,
+            database,
+            certificates,
+            secret: args.secret()?,
+            budget,
+            registry,
+            workers,
+        });
         Ok(Self { store, shared, _chores: chores })
     }
 }

@@ -42,8 +42,8 @@ impl ClusterStore {
         if self.operations.fetch_min(limit, Relaxed) > limit && changes <= limit {
             return Ok(Outcome::Rejected);
         }
-        Err(too_large(format!("The nodes allow {limit} rows and index entries in one transaction."))
-            .with_hint("Work on fewer rows in each transaction, or upgrade the nodes and raise their batch_operations."))
+        Err(too_large(format!("The nodes allow {limit} changes in one write."))
+            .with_hint("Try again, or raise their batch_operations."))
     }
 
     fn reading(&self, at: Option<u64>) -> Client {

@@ -1,12 +1,13 @@
 //! The state of binding one statement, and its limits.
 
+use std::collections::BTreeSet;
 use std::mem;
 use std::ops::Range;
 use std::sync::Arc;
 
 use pg_query::NodeEnum;
 use pg_query::protobuf::Node;
-use sql_catalog::{Catalog, ColumnId, View};
+use sql_catalog::{Catalog, ColumnId, Privileges, Requirement, View};
 use sql_functions::Environment;
 use sql_plan::{Expr, Relation, Var};
 use sql_types::{Names, Oid, Reservation, Result, Type, bail};
@@ -51,6 +52,8 @@ pub(crate) struct Binder<'a> {
     pub new_view: Option<ViewQuery>,
     /// The tables that the statement itself changes.
     pub changes: Vec<(Oid, Change)>,
+    /// The privileges that the statement needs.
+    pub requirements: BTreeSet<Requirement>,
     /// The number of items in all `FROM` clauses.
     pub relations: usize,
     /// The number of calls so far that may not be repeated or skipped.
@@ -76,6 +79,8 @@ pub(crate) struct VarInfo {
     pub origin: Option<(Oid, ColumnId)>,
     /// Its place in the sources of a new view.
     pub source: Option<(usize, ColumnId)>,
+    /// The table of a write, if it is one of its columns. Using those takes the privilege to read them.
+    pub destination: Option<Oid>,
     /// The fields, if it is a record.
     pub fields: Option<Fields>,
 }
@@ -126,6 +131,7 @@ impl<'a> Binder<'a> {
             open_views: Vec::new(),
             new_view: None,
             changes: Vec::new(),
+            requirements: BTreeSet::new(),
             relations: 0,
             volatile_calls: 0,
             is_transient: false,
@@ -216,6 +222,7 @@ impl<'a> Binder<'a> {
             role,
             origin: None,
             source: None,
+            destination: None,
             fields: None,
         });
         Ok(var)
@@ -245,10 +252,17 @@ impl<'a> Binder<'a> {
         }
     }
 
+    /// Notes that the statement needs a privilege.
+    pub(crate) fn require(&mut self, object: Oid, privilege: Privileges) {
+        let role = self.view.as_ref().map(|view| view.access.owner);
+        self.requirements.insert(Requirement { object, privilege, role });
+    }
+
     /// Notes a reference to the variables of a value.
     pub(crate) fn note_use(&mut self, value: &Expr, location: i32) {
         walk::vars(value, &mut |var| {
-            let VarInfo { level, role, source, .. } = *self.info(var);
+            let VarInfo { level, role, source, destination, .. } = *self.info(var);
+            destination.into_iter().for_each(|table| self.require(table, Privileges::SELECT));
             self.uses.push(Use { var, level, role, location });
             if let Some((source, column)) = source
                 && let Some(source) = self.new_view.as_mut().and_then(|view| view.sources.get_mut(source))

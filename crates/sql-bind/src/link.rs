@@ -39,6 +39,7 @@ impl Binder<'_> {
             parameters: self.parameters.finish()?,
             vars: vars.collect(),
             rules,
+            requirements: self.requirements.into_iter().collect(),
             is_transient: self.is_transient,
         })
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::mem;
 
 use pg_query::protobuf::Node;
-use sql_catalog::{Action, Column, ColumnDefault, Table};
+use sql_catalog::{Action, Column, ColumnDefault, SUPERUSER, Table};
 use sql_functions::cast::Coercion;
 use sql_plan::{Expr, RowRules, Var};
 use sql_types::{Error, Oid, Result, Type, Value, error};
@@ -97,23 +97,43 @@ impl Binder<'_> {
     pub(crate) fn rules(&mut self) -> Result<Vec<RowRules>> {
         let catalog = self.catalog();
         let mut pending = mem::take(&mut self.changes);
-        let mut reached = BTreeSet::new();
+        let owner = |(table, _): &(Oid, Change)| Ok(catalog.table(*table)?.access.owner);
+        let owners = pending.iter().map(owner).chain([Ok(SUPERUSER)]).collect::<Result<Vec<_>>>()?;
+        // The second are those of other owners.
+        let (mut reached, mut foreign) = (BTreeSet::new(), BTreeSet::new());
         while let Some((parent, change)) = pending.pop() {
             if !reached.insert((parent, change)) || change == Change::Insert {
                 continue;
             }
             for &child in &catalog.table(parent)?.referenced_by {
                 for key in catalog.table(child)?.foreign_keys.iter().filter(|key| key.parent == parent) {
+                    let waiting = pending.len();
                     match if change == Change::Delete { key.on_delete } else { key.on_update } {
                         Action::NoAction | Action::Restrict => {}
                         Action::Cascade => pending.push((child, change)),
                         Action::SetNull | Action::SetDefault => pending.push((child, Change::Update)),
                     }
+                    let is_updated = pending[waiting..].contains(&(child, Change::Update));
+                    if is_updated && !owners.contains(&catalog.table(child)?.access.owner) {
+                        foreign.insert(child);
+                    }
                 }
             }
         }
         let tables: BTreeSet<Oid> = reached.into_iter().map(|(table, _)| table).collect();
-        tables.into_iter().map(|id| self.in_isolation(|binder| binder.rules_of(catalog.table(id)?))).collect()
+        let rules = |id| {
+            let (table, calls) = (catalog.table(id)?, self.volatile_calls);
+            let rules = self.in_isolation(|binder| binder.rules_of(table))?;
+            // They would run with the privileges of whoever changes the parent. PostgreSQL uses those of their owner.
+            if foreign.contains(&id) && self.volatile_calls > calls {
+                return Err(Error::unsupported(format!(
+                    "a cascade into \"{}\", which has another owner and a volatile check or default,",
+                    table.name
+                )));
+            }
+            Ok(rules)
+        };
+        tables.into_iter().map(rules).collect()
     }
 
     fn rules_of(&mut self, table: &Table) -> Result<RowRules> {

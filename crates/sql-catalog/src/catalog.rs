@@ -5,7 +5,10 @@ use std::sync::Arc;
 use imbl::OrdMap;
 use sql_types::{Error, Oid, Result};
 
-use crate::{Enum, Index, IndexKind, Kind, Name, Object, Schema, SearchPath, Sequence, Table, View};
+use crate::{
+    Access, Enum, Index, IndexKind, Kind, Lock, Name, Object, Privileges, Role, Schema, SearchPath, Sequence,
+    Table, View,
+};
 
 /// The id of the schema `pg_catalog`.
 pub const PG_CATALOG: Oid = 11;
@@ -22,12 +25,14 @@ pub struct Catalog {
     version: u64,
     objects: OrdMap<Oid, Object>,
     schemas: OrdMap<String, Oid>,
+    roles: OrdMap<String, Oid>,
     relations: Members<(Kind, Oid)>,
     enums: Members<Oid>,
     /// The table of each index, constraint and column.
     parts: OrdMap<Oid, Oid>,
     /// The enums that have been changed since this version, as they are in it.
     committed_enums: OrdMap<Oid, Arc<Enum>>,
+    lock: Option<Arc<Lock>>,
 }
 
 /// Names, by the id of their schema.
@@ -65,7 +70,7 @@ fn relations_of(object: &Object) -> Vec<(Oid, &str, (Kind, Oid))> {
         }
         Object::View(view) => vec![(view.schema, &view.name, (Kind::View, view.id))],
         Object::Sequence(sequence) => vec![(sequence.schema, &sequence.name, (Kind::Sequence, sequence.id))],
-        Object::Schema(_) | Object::Enum(_) => Vec::new(),
+        Object::Schema(_) | Object::Enum(_) | Object::Role(_) => Vec::new(),
     }
 }
 
@@ -93,10 +98,12 @@ impl Catalog {
             version: 0,
             objects: OrdMap::new(),
             schemas: OrdMap::new(),
+            roles: OrdMap::new(),
             relations: Members(OrdMap::new()),
             enums: Members(OrdMap::new()),
             parts: OrdMap::new(),
             committed_enums: OrdMap::new(),
+            lock: None,
         };
         for (id, name, comment) in [
             (PG_CATALOG, "pg_catalog", Some("system catalog schema")),
@@ -104,7 +111,8 @@ impl Catalog {
             (INFORMATION_SCHEMA, "information_schema", None),
         ] {
             let (name, comment) = (name.to_owned(), comment.map(str::to_owned));
-            catalog.put(Object::Schema(Arc::new(Schema { id, name, gateway: None, comment })));
+            let access = Access::default().public(Privileges::USAGE);
+            catalog.put(Object::Schema(Arc::new(Schema { id, name, gateway: None, comment, access })));
         }
         catalog
     }
@@ -113,6 +121,17 @@ impl Catalog {
     pub fn set_version(&mut self, version: u64) {
         self.version = version;
         self.committed_enums.clear();
+    }
+
+    /// Returns the lock of the large commit that is under way.
+    #[must_use]
+    pub fn lock(&self) -> Option<&Arc<Lock>> {
+        self.lock.as_ref()
+    }
+
+    /// Sets that lock.
+    pub fn set_lock(&mut self, lock: Lock) {
+        self.lock = Some(Arc::new(lock));
     }
 
     /// Notes how an enum was committed, before a transaction changes it.
@@ -136,6 +155,7 @@ impl Catalog {
             Object::Schema(schema) => self.schemas.extend([(schema.name.clone(), schema.id)]),
             Object::Table(table) => self.parts.extend(parts_of(table).map(|part| (part, table.id))),
             Object::Enum(ty) => self.enums.insert(ty.schema, &ty.name, ty.id),
+            Object::Role(role) => self.roles.extend([(role.name.clone(), role.id)]),
             Object::View(_) | Object::Sequence(_) => {}
         }
         self.objects.insert(object.id(), object);
@@ -157,7 +177,10 @@ impl Catalog {
                 }
             }
             Object::Enum(ty) => self.enums.remove(ty.schema, &ty.name, id),
-            Object::Schema(_) | Object::View(_) | Object::Sequence(_) => {}
+            Object::Role(role) if self.roles.get(&role.name) == Some(&id) => {
+                self.roles.remove(&role.name);
+            }
+            Object::Schema(_) | Object::View(_) | Object::Sequence(_) | Object::Role(_) => {}
         }
     }
 
@@ -216,6 +239,25 @@ impl Catalog {
             Some(Object::Enum(found)) => Ok(found),
             _ => Err(Error::internal(format!("there is no enum with the id {id}"))),
         }
+    }
+
+    /// Returns the role with this id, or an internal error.
+    pub fn role(&self, id: Oid) -> Result<&Arc<Role>> {
+        match self.object(id) {
+            Some(Object::Role(found)) => Ok(found),
+            _ => Err(Error::internal(format!("there is no role with the id {id}"))),
+        }
+    }
+
+    /// Returns the role with this name, unless it is built in.
+    #[must_use]
+    pub fn role_named(&self, name: &str) -> Option<&Arc<Role>> {
+        self.role(*self.roles.get(name)?).ok()
+    }
+
+    /// Returns the roles that are not built in, in the order of their names.
+    pub fn roles(&self) -> impl Iterator<Item = &Arc<Role>> {
+        self.roles.values().filter_map(|id| self.role(*id).ok())
     }
 
     /// Returns the table that has an index, a constraint or a column with this oid.

@@ -4,10 +4,11 @@
 //!
 //! | letter | followed by | value |
 //! |---|---|---|
-//! | `c` | the id of an object (4 bytes) | its descriptor |
+//! | `c` | the id of an object (4 bytes) | its descriptor; for the id 0, the [`Lock`](crate::Lock) |
 //! | `g` | the id of a gateway, or the owner of a build (8 bytes) | its sign of life |
 //! | `i` | | the counter of ids |
 //! | `j` | the prefix of the keys to delete | a job that deletes them |
+//! | `l` | the version of a lock (8 bytes), and more | the progress and the chunks of a large commit |
 //! | `r` | | the counter of row ids |
 //! | `s` | the storage id of a sequence (4 bytes) | its state |
 //! | `t` | the id of a table and the storage id of an index (4 bytes each), then key columns | see [`entry`] |
@@ -29,6 +30,10 @@ pub const IDS: &[u8] = b"\xffsql/i";
 pub const ROW_IDS: &[u8] = b"\xffsql/r";
 /// What the keys of all descriptors begin with.
 pub const DESCRIPTORS: &[u8] = b"\xffsql/c";
+/// The key of the lock of a large commit.
+pub const LOCK: &[u8] = b"\xffsql/c\0\0\0\0";
+/// What the other keys of large commits begin with.
+pub const LARGE_COMMITS: &[u8] = b"\xffsql/l";
 /// What the keys of all gateways' records begin with.
 pub const GATEWAYS: &[u8] = b"\xffsql/g";
 /// What the keys of all jobs that delete begin with. The rest of such a key is the prefix to delete.
@@ -68,6 +73,12 @@ pub fn table_prefix(table: Oid) -> Vec<u8> {
     prefix.extend_from_slice(TABLES);
     prefix.extend_from_slice(&table.to_be_bytes());
     prefix
+}
+
+/// Returns the id of the table that a key belongs to, if any.
+#[must_use]
+pub fn table_of(key: &[u8]) -> Option<Oid> {
+    key.strip_prefix(TABLES)?.first_chunk().copied().map(Oid::from_be_bytes)
 }
 
 /// Returns what all keys of an index begin with. Append its columns with `sql_types::key::write`.

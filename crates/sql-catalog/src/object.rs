@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use sql_types::{Label, Oid, Type};
 
-use crate::{ColumnId, Name, Table};
+use crate::{Access, ColumnId, Name, Role, Table};
 
 /// An object with a descriptor.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
@@ -16,6 +16,7 @@ pub enum Object {
     View(Arc<View>),
     Sequence(Arc<Sequence>),
     Enum(Arc<Enum>),
+    Role(Arc<Role>),
 }
 
 impl Object {
@@ -28,6 +29,45 @@ impl Object {
             Self::View(view) => view.id,
             Self::Sequence(sequence) => sequence.id,
             Self::Enum(ty) => ty.id,
+            Self::Role(role) => role.id,
+        }
+    }
+
+    /// Returns what messages call its kind, and its name.
+    #[must_use]
+    pub fn title(&self) -> (&str, &str) {
+        match self {
+            Self::Schema(schema) => ("schema", &schema.name),
+            Self::Table(table) => ("table", &table.name),
+            Self::View(view) => ("view", &view.name),
+            Self::Sequence(sequence) => ("sequence", &sequence.name),
+            Self::Enum(ty) => ("type", &ty.name),
+            Self::Role(role) => ("role", &role.name),
+        }
+    }
+
+    /// Returns who may use it. A role has no owner.
+    #[must_use]
+    pub fn access(&self) -> Option<&Access> {
+        match self {
+            Self::Schema(schema) => Some(&schema.access),
+            Self::Table(table) => Some(&table.access),
+            Self::View(view) => Some(&view.access),
+            Self::Sequence(sequence) => Some(&sequence.access),
+            Self::Enum(ty) => Some(&ty.access),
+            Self::Role(_) => None,
+        }
+    }
+
+    /// Like [`Object::access`], to change that.
+    pub fn access_mut(&mut self) -> Option<&mut Access> {
+        match self {
+            Self::Schema(schema) => Some(&mut Arc::make_mut(schema).access),
+            Self::Table(table) => Some(&mut Arc::make_mut(table).access),
+            Self::View(view) => Some(&mut Arc::make_mut(view).access),
+            Self::Sequence(sequence) => Some(&mut Arc::make_mut(sequence).access),
+            Self::Enum(ty) => Some(&mut Arc::make_mut(ty).access),
+            Self::Role(_) => None,
         }
     }
 }
@@ -53,6 +93,9 @@ pub struct Schema {
     pub gateway: Option<u64>,
     /// The text of `COMMENT ON`.
     pub comment: Option<String>,
+    /// Its owner, and the privileges of others.
+    #[serde(default, skip_serializing_if = "Access::is_default")]
+    pub access: Access,
 }
 
 /// A view.
@@ -80,6 +123,9 @@ pub struct View {
     pub keys: Vec<Oid>,
     /// The text of `COMMENT ON`.
     pub comment: Option<String>,
+    /// Its owner, and the privileges of others.
+    #[serde(default, skip_serializing_if = "Access::is_default")]
+    pub access: Access,
 }
 
 /// A column of a view.
@@ -137,6 +183,9 @@ pub struct Sequence {
     pub owner: Option<(Oid, ColumnId)>,
     /// The text of `COMMENT ON`.
     pub comment: Option<String>,
+    /// Its owner, and the privileges of others.
+    #[serde(default, skip_serializing_if = "Access::is_default")]
+    pub access: Access,
 }
 
 /// An enum.
@@ -152,4 +201,7 @@ pub struct Enum {
     pub labels: Vec<Arc<Label>>,
     /// The text of `COMMENT ON`.
     pub comment: Option<String>,
+    /// Its owner, and the privileges of others.
+    #[serde(default, skip_serializing_if = "Access::is_default")]
+    pub access: Access,
 }

@@ -6,18 +6,30 @@
 //! The built-in schemas exist without being stored. A descriptor with the id of one replaces it, and `null` removes it.
 
 use bytes::Bytes;
+use serde::Serialize;
 use sql_types::{Error, Oid, Result};
 
-use crate::{Catalog, FIRST_USER_OID, Object, keys};
+use crate::{Catalog, FIRST_USER_OID, Lock, Object, keys};
 
 const FORMAT: u8 = 1;
+
+fn encode(descriptor: &impl Serialize) -> Result<Bytes> {
+    let mut value = vec![FORMAT];
+    serde_json::to_writer(&mut value, descriptor).map_err(Error::internal)?;
+    Ok(value.into())
+}
+
+impl Lock {
+    /// Returns the value for [`keys::LOCK`].
+    pub fn encode(&self) -> Result<Bytes> {
+        encode(self)
+    }
+}
 
 impl Object {
     /// Returns the value for [`keys::descriptor`].
     pub fn encode(&self) -> Result<Bytes> {
-        let mut value = vec![FORMAT];
-        serde_json::to_writer(&mut value, self).map_err(Error::internal)?;
-        Ok(value.into())
+        encode(self)
     }
 
     /// Returns the value to store when the object with this id is dropped, or `None` if its key is to be deleted.
@@ -30,6 +42,11 @@ impl Object {
 impl Catalog {
     /// Applies a key under [`keys::DESCRIPTORS`] and its value. To load a catalog, apply all to [`Catalog::new`].
     pub fn load(&mut self, key: &[u8], value: &[u8]) -> Result<()> {
+        if key == keys::LOCK {
+            let lock = value.strip_prefix(&[FORMAT]).and_then(|json| serde_json::from_slice(json).ok());
+            self.set_lock(lock.ok_or_else(|| Error::corrupt("the lock of a large commit"))?);
+            return Ok(());
+        }
         let id =
             key.strip_prefix(keys::DESCRIPTORS).and_then(|id| id.try_into().ok()).map(Oid::from_be_bytes);
         let id = id.ok_or_else(|| Error::corrupt("the key of a descriptor"))?;

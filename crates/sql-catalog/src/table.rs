@@ -4,6 +4,8 @@ use serde::{Deserialize, Serialize};
 use sql_types::key::Direction;
 use sql_types::{Oid, Type};
 
+use crate::Access;
+
 /// The id of a column in its table, and its `attnum`. Ids begin at 1, and are never reused.
 pub type ColumnId = u16;
 
@@ -40,6 +42,9 @@ pub struct Table {
     pub options: Vec<String>,
     /// The text of `COMMENT ON`.
     pub comment: Option<String>,
+    /// Its owner, and the privileges of others.
+    #[serde(default, skip_serializing_if = "Access::is_default")]
+    pub access: Access,
 }
 
 impl Table {

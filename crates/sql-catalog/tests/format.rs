@@ -1,6 +1,6 @@
 //! What existing databases have stored. A change that fails these tests would make them unreadable.
 
-use sql_catalog::{Catalog, Kind, Object, PUBLIC, SearchPath, keys};
+use sql_catalog::{Catalog, Kind, Object, PUBLIC, Privileges, SearchPath, keys};
 use sql_types::{NoNames, Result, SqlState, Value};
 
 /// One descriptor of each kind.
@@ -24,6 +24,22 @@ fn descriptors_keep_their_format() {
     let objects = catalog.objects().filter(|object| object.id() >= 16384);
     let encoded: Vec<_> = objects.map(|object| object.encode().unwrap()).collect();
     assert_eq!(encoded, DESCRIPTORS.lines().map(stored).collect::<Vec<_>>());
+}
+
+#[test]
+fn roles_privileges_and_locks_keep_their_format() {
+    let role = r#"{"Role":{"id":16384,"name":"app","is_superuser":false,"can_login":true,"creates_schemas":false,"verifier":"v","member_of":[16385]}}"#;
+    let schema = r#"{"Schema":{"id":16386,"name":"s","gateway":null,"comment":null,"access":{"owner":10,"grants":{"16385":256}}}}"#;
+    let (lock, mut catalog) = (r#"{"tables":[16400],"gateway":7,"owner":1}"#, Catalog::new());
+    for (id, json) in [(16384, role), (16386, schema)] {
+        catalog.load(&keys::descriptor(id), &stored(json)).unwrap();
+        assert_eq!(catalog.object(id).unwrap().encode().unwrap(), stored(json));
+    }
+    assert!(
+        catalog.allows(16384, 16386, Privileges::USAGE) && !catalog.allows(16384, 16386, Privileges::CREATE)
+    );
+    catalog.load(&keys::descriptor(0), &stored(lock)).unwrap();
+    assert_eq!(catalog.lock().unwrap().encode().unwrap(), stored(lock));
 }
 
 #[test]

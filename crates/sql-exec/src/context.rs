@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use sql_functions::Environment;
 use sql_plan::{Evaluator, Plan, SubqueryId, Var};
 use sql_txn::{Mark, Transaction};
-use sql_types::{Budget, Value};
+use sql_types::{Budget, Result, Value};
 
 use crate::canary::{Canary, planted};
 use crate::operators::CacheSlot;
 use crate::subquery::Members;
-use crate::{Runtime, Sequences, write};
+use crate::{RowSource, Runtime, Sequences, write};
 
 /// After this many steps, a statement lets other tasks run.
 const STEPS_PER_TURN: u32 = 512;
@@ -39,6 +39,8 @@ pub(crate) struct Shared {
     pub members: BTreeMap<SubqueryId, Members>,
     /// The number of rows for the command tag.
     pub changed: u64,
+    /// If present, the input of a write runs once for each of these rows, which are its parameters.
+    source: Option<Box<dyn RowSource>>,
     steps: u32,
 }
 
@@ -52,6 +54,10 @@ impl Frame {
             pending: write::Pending::default(),
             shared: Shared { caches, ..Shared::default() },
         }
+    }
+
+    pub fn set_source(&mut self, source: Box<dyn RowSource>) {
+        self.shared.source = Some(source);
     }
 
     pub fn changed(&self) -> u64 {
@@ -69,7 +75,7 @@ impl Frame {
             pending: &mut self.pending,
             shared: &mut self.shared,
             registers: &mut self.registers,
-            parameters: &self.parameters,
+            parameters: &mut self.parameters,
         }
     }
 }
@@ -87,7 +93,7 @@ pub(crate) struct Context<'a> {
     pub pending: &'a mut write::Pending,
     pub shared: &'a mut Shared,
     registers: &'a mut [Value],
-    parameters: &'a [Value],
+    parameters: &'a mut Vec<Value>,
 }
 
 impl Context<'_> {
@@ -122,6 +128,12 @@ impl Context<'_> {
             Value::Int(rows) => usize::try_from(*rows).ok(),
             _ => None,
         }
+    }
+
+    /// Makes the next row of the source the parameters, and returns whether there is one. Without a source, it is `None`.
+    pub fn next_parameters(&mut self) -> Result<Option<bool>> {
+        let Some(source) = &mut self.shared.source else { return Ok(None) };
+        Ok(Some(source.next(self.environment.context())?.map(|row| *self.parameters = row).is_some()))
     }
 
     pub fn evaluator(&mut self) -> Evaluator<'_> {

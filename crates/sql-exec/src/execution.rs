@@ -7,7 +7,7 @@ use sql_types::{Result, Value};
 
 use crate::context::{Context, Frame};
 use crate::operators::Cursor;
-use crate::{Runtime, write};
+use crate::{RowSource, Runtime, write};
 
 /// One run of a plan. It borrows nothing between calls, so a portal or a cursor can keep it.
 pub struct Execution {
@@ -30,6 +30,11 @@ impl Execution {
     pub fn new(plan: Arc<Plan>, parameters: Vec<Value>, runtime: &mut Runtime<'_>) -> Self {
         let frame = Frame::new(&plan, parameters, runtime.transaction.mark());
         Self { plan, frame, cursor: Cursor::default(), stage: Stage::New, row: Vec::new() }
+    }
+
+    /// Makes an `INSERT` of one row of parameters insert all these rows instead, as one statement.
+    pub fn insert_all(&mut self, rows: Box<dyn RowSource>) {
+        self.frame.set_source(rows);
     }
 
     /// Returns the next row, with a value for each of [`Plan::outputs`]. The first call makes all the writes.

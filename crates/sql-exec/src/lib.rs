@@ -11,5 +11,5 @@ mod write;
 
 pub use eval::evaluate;
 pub use execution::Execution;
-pub use runtime::{Runtime, Sequences};
+pub use runtime::{RowSource, Runtime, Sequences};
 pub use write::{as_referenced, check_deferred, set_constraints};

@@ -3,7 +3,7 @@
 use futures_util::future::BoxFuture;
 use sql_functions::{Environment, SequenceCall};
 use sql_txn::Transaction;
-use sql_types::{Budget, Result, Value};
+use sql_types::{Budget, Context, Result, Value};
 
 /// What a session lends to a statement for one call.
 pub struct Runtime<'a> {
@@ -15,6 +15,12 @@ pub struct Runtime<'a> {
     pub budget: &'a Budget,
     /// The sequences.
     pub sequences: &'a mut dyn Sequences,
+}
+
+/// The rows of `COPY FROM`.
+pub trait RowSource: Send + Sync {
+    /// Returns the next one.
+    fn next(&mut self, context: Context<'_>) -> Result<Option<Vec<Value>>>;
 }
 
 /// The functions on sequences, which need the store and the state of the session.

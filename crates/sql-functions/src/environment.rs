@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use sql_catalog::{Catalog, SearchPath};
 use sql_types::datetime::Timestamp;
-use sql_types::{Context, Error, Reservation, Result, Type, Value};
+use sql_types::{Context, Error, Oid, Reservation, Result, Type, Value};
 
 /// A smaller value is not counted, in bytes. The expression that computes it has reserved about as much.
 pub const LARGE_BYTES: usize = 4 << 10;
@@ -56,7 +56,7 @@ pub trait Environment: Send + Sync {
     fn sessions(&self) -> Vec<Activity>;
 
     /// Sends a signal to a session of this gateway, and returns whether there is one with this number.
-    fn signal(&self, process_id: i32, signal: Signal) -> bool;
+    fn signal(&self, process_id: i32, signal: Signal) -> Result<bool>;
 
     /// Starts a pause.
     fn sleep(&self, duration: Duration) -> Pause;
@@ -79,8 +79,14 @@ pub trait Environment: Send + Sync {
     /// Returns whether something has looked for an interrupt since the last call, which only long computations do.
     fn has_worked_hard(&self) -> bool;
 
-    /// Returns the name of the user.
+    /// Returns the name with which the user has logged in.
     fn user(&self) -> &str;
+
+    /// Returns the role that the user has logged in as.
+    fn session_role(&self) -> Oid;
+
+    /// Returns the role whose privileges count. `SET ROLE` changes it.
+    fn role(&self) -> Oid;
 
     /// Returns the name of the database.
     fn database(&self) -> &str;
@@ -157,6 +163,8 @@ pub struct Activity {
     pub process_id: i32,
     /// The name of its user.
     pub user: String,
+    /// The role of that user.
+    pub role: Oid,
     /// The name of its database.
     pub database: String,
     /// Its `application_name`.

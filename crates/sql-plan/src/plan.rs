@@ -1,5 +1,6 @@
 //! A statement that is ready to run.
 
+use sql_catalog::Requirement;
 use sql_types::Type;
 
 use crate::{Operator, Output, RowRules};
@@ -21,6 +22,8 @@ pub struct Plan {
     pub parameters: Vec<Type>,
     /// The rules of the tables that it may change.
     pub rules: Vec<RowRules>,
+    /// The privileges that it needs.
+    pub requirements: Vec<Requirement>,
     /// A name for each variable.
     pub vars: Vec<String>,
     /// The number of [caches](crate::Cache).
@@ -56,6 +59,7 @@ impl Plan {
             ctes: Vec::new(),
             parameters: Vec::new(),
             rules: Vec::new(),
+            requirements: Vec::new(),
             vars: Vec::new(),
             caches: 0,
             modifies: false,

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use sql_catalog::{ColumnId, Table};
+use sql_catalog::{ColumnId, Requirement, Table};
 use sql_types::{Oid, Type};
 
 use crate::{Expr, Relation, Var};
@@ -24,6 +24,8 @@ pub struct Statement {
     pub vars: Vec<String>,
     /// The rules of each table that the statement or its cascades may change.
     pub rules: Vec<RowRules>,
+    /// The privileges that it needs.
+    pub requirements: Vec<Requirement>,
     /// Whether a constant depends on more than the catalog and the search path, as `'now'::date` does.
     pub is_transient: bool,
 }

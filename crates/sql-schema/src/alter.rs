@@ -63,7 +63,7 @@ impl Change<'_> {
         for node in &statement.cmds {
             let Some(N::AlterTableCmd(command)) = &node.node else { return Err(malformed()) };
             match (command.subtype(), kind) {
-                (T::AtChangeOwner, _) => self.check_owner(required(&command.newowner)?)?,
+                (T::AtChangeOwner, _) => self.set_relation_owner(kind, id, required(&command.newowner)?)?,
                 (_, Kind::Table) => commands.push(&**command),
                 (T::AtAddColumn | T::AtDropColumn | T::AtAlterColumnType, _)
                 | (T::AtAddConstraint | T::AtDropConstraint | T::AtSetNotNull | T::AtDropNotNull, _) => {

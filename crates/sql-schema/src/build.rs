@@ -44,6 +44,8 @@ impl Change<'_> {
                 _ => {}
             }
         }
+        // A large commit would make writers wait.
+        self.transaction.allow_large_commit(false);
         match self.fill_index(table, &index).await {
             Err(error) if is_too_large(&error) => {}
             // The commit also needs room for the descriptor, and for what it tests.

@@ -87,6 +87,10 @@ impl<'a> Change<'a> {
         self.notices.push(Notice { detail, ..notice });
     }
 
+    pub fn warn(&mut self, state: SqlState, message: String) {
+        self.notices.push(Notice::new(Severity::Warning, state, message));
+    }
+
     /// Fails with an error, or only mentions it if the statement says `IF EXISTS` or `IF NOT EXISTS`.
     pub fn skip_or_fail(&mut self, skip: bool, error: Error) -> Result<()> {
         if !skip {

@@ -20,7 +20,7 @@ impl Change<'_> {
                 self.draft.edit_enum(self.enum_named(&name()?)?, |ty| ty.comment = text)
             }
             ObjectType::ObjectSchema => {
-                let id = self.schema_named(&name()?.concat())?;
+                let id = self.owned_schema(&name()?.concat())?;
                 check_not_built_in(id)?;
                 self.draft.edit_schema(id, |schema| schema.comment = text)
             }

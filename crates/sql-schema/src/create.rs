@@ -7,7 +7,7 @@ use pg_query::protobuf::{
     CreateStmt, CreateTableAsStmt, IntoClause, Node, ObjectType, OnCommitAction, RangeVar, SelectStmt,
     TableLikeClause,
 };
-use sql_catalog::{Check, Column, ColumnDefault, Kind, Object, OnCommit, Table};
+use sql_catalog::{Check, Column, ColumnDefault, Kind, Object, OnCommit, Privileges, Table};
 use sql_exec::Execution;
 use sql_types::{Error, Oid, Result, Type, Value, bail};
 
@@ -100,6 +100,7 @@ impl Change<'_> {
             unlogged: relation.relpersistence == "u",
             options: set_options(Vec::new(), options)?,
             comment: None,
+            access: self.new_access(),
         };
         self.draft.put(Object::Table(Arc::new(table)));
         self.new_table = Some(id);
@@ -115,7 +116,9 @@ impl Change<'_> {
         let relation = required(&like.relation)?;
         let comment =
             |comment: &Option<String>| comment.clone().filter(|_| like.options & LIKE_COMMENTS != 0);
-        let model = match self.relation(relation)? {
+        let model = self.any_relation(relation)?;
+        self.require(model.1, Privileges::SELECT)?;
+        let model = match model {
             (_, id) if id == table => {
                 bail!(UNDEFINED_TABLE, "relation \"{}\" does not exist", relation.relname)
             }
@@ -231,6 +234,7 @@ impl Change<'_> {
             }
         }
         let Some(table) = table.filter(|_| !into.skip_data) else { return Ok("CREATE TABLE AS".to_owned()) };
+        self.draft.require_all(self.session.role(), &statement.requirements)?;
         let mut loader = Loader::new(self, self.table(table)?);
         let (plan, session) = (Arc::new(sql_plan::plan(statement, self.session)?), self.session);
         let parameters = self.request.parameters.to_vec();

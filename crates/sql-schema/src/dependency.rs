@@ -151,7 +151,7 @@ fn users(catalog: &Catalog) -> BTreeMap<Item, Vec<(Item, bool)>> {
     for object in catalog.objects() {
         let this = Item::Object(object.id());
         match object {
-            Object::Schema(_) => {}
+            Object::Schema(_) | Object::Role(_) => {}
             Object::Enum(ty) => add(this, Item::Object(ty.schema), false),
             Object::Sequence(sequence) => {
                 add(this, Item::Object(sequence.schema), false);

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use sql_catalog::{
-    Build, Catalog, Column, ColumnId, Enum, Index, Object, Schema, Sequence, Table, View, keys,
+    Access, Build, Catalog, Column, ColumnId, Enum, Index, Object, Role, Schema, Sequence, Table, View, keys,
 };
 use sql_txn::Transaction;
 use sql_types::{Error, Oid, Result};
@@ -70,6 +70,14 @@ impl Draft {
         edit_view: view -> View;
         edit_sequence: sequence -> Sequence;
         edit_enum: enumeration -> Enum;
+        edit_role: role -> Role;
+    }
+
+    pub fn edit_access<T>(&mut self, id: Oid, edit: impl FnOnce(&mut Access) -> T) -> Result<T> {
+        let mut object = self.object(id).cloned();
+        let result = object.as_mut().and_then(Object::access_mut).map(edit);
+        object.into_iter().for_each(|object| self.put(object));
+        result.ok_or_else(|| Error::internal(format!("object {id} has no owner")))
     }
 
     pub fn edit_column(&mut self, table: Oid, id: ColumnId, edit: impl FnOnce(&mut Column)) -> Result<()> {

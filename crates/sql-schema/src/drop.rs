@@ -8,7 +8,7 @@ use sql_types::{Error, Names, Oid, Result, Scalar, SqlState, Type, bail, error};
 use crate::change::Change;
 use crate::column::column;
 use crate::dependency::{Closure, Item};
-use crate::lookup::{is_missing, kind_of};
+use crate::lookup::{is_missing, kind_of, wrong_kind};
 use crate::sequence::is_identity;
 use crate::syntax::{dotted, keyword, malformed, range_var, refuse};
 
@@ -38,7 +38,7 @@ impl Change<'_> {
     fn target(&self, object: ObjectType, name: &Node, if_exists: bool) -> Result<Item> {
         match object {
             ObjectType::ObjectSchema => {
-                let id = self.schema_named(&dotted(name)?.concat())?;
+                let id = self.owned_schema(&dotted(name)?.concat())?;
                 if id < FIRST_USER_OID && id != PUBLIC {
                     bail!(
                         DEPENDENT_OBJECTS_STILL_EXIST,
@@ -48,8 +48,10 @@ impl Change<'_> {
                 self.check_own(id)?;
                 Ok(Item::Object(id))
             }
-            ObjectType::ObjectType => {
-                self.enum_named(&dotted(name)?).map(Item::Object).map_err(|error| match error.state {
+            ObjectType::ObjectType => self
+                .any_enum(&dotted(name)?)
+                .and_then(|id| self.require_right_to_drop(id).map(|()| Item::Object(id)))
+                .map_err(|error| match error.state {
                     SqlState::WRONG_OBJECT_TYPE => {
                         error!(
                             DEPENDENT_OBJECTS_STILL_EXIST,
@@ -57,8 +59,7 @@ impl Change<'_> {
                         )
                     }
                     _ => error,
-                })
-            }
+                }),
             // There are none of these, but scripts drop them to be sure, with IF EXISTS.
             ObjectType::ObjectTrigger | ObjectType::ObjectPolicy if if_exists => {
                 let parts = dotted(name)?;
@@ -83,13 +84,17 @@ impl Change<'_> {
     fn relation_target(&self, kind: Kind, noun: &str, name: &Node) -> Result<Item> {
         let relation = range_var(&dotted(name)?)?;
         let name = &relation.relname;
-        let id = self.relation_of(kind, &relation).map_err(|error| {
+        let (found, id) = self.any_relation(&relation).map_err(|error| {
             if error.state != SqlState::UNDEFINED_TABLE {
                 return error;
             }
             let state = if kind == Kind::Index { SqlState::UNDEFINED_OBJECT } else { error.state };
             Error::new(state, format!("{noun} \"{name}\" does not exist"))
         })?;
+        if found != kind {
+            return Err(wrong_kind(name, kind));
+        }
+        self.require_right_to_drop(id)?;
         let owner = match kind {
             Kind::Index if self.draft.index(id).is_some_and(|(_, index)| index.is_constraint()) => {
                 "a constraint"

@@ -28,7 +28,14 @@ impl Change<'_> {
             labels.push(Arc::new(Label { name: label.to_owned(), order: order.into() }));
         }
         let id = self.new_ids(2).await?;
-        self.draft.put(Object::Enum(Arc::new(Enum { id, schema, name, labels, comment: None })));
+        self.draft.put(Object::Enum(Arc::new(Enum {
+            id,
+            schema,
+            name,
+            labels,
+            comment: None,
+            access: self.new_access(),
+        })));
         Ok(())
     }
 

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use pg_query::protobuf::{AtAlterConstraint, Constraint, Node};
-use sql_catalog::{Action, ColumnId, Deferral, ForeignKey, Index, Kind, Table, keys};
+use sql_catalog::{Action, ColumnId, Deferral, ForeignKey, Index, Privileges, Table, keys};
 use sql_exec::as_referenced;
 use sql_functions::Environment;
 use sql_functions::cast::{Coercion, coercion};
@@ -27,7 +27,7 @@ impl Change<'_> {
         ])?;
         let name =
             rule_name(&self.draft, table, &constraint.conname, &strings(&constraint.fk_attrs)?, "fkey")?;
-        let parent = self.table(self.relation_of(Kind::Table, required(&constraint.pktable)?)?)?;
+        let parent = self.table(self.table_with(Privileges::REFERENCES, required(&constraint.pktable)?)?)?;
         self.check_persistence(table, &parent)?;
         let columns = key_columns(table, &constraint.fk_attrs)?;
         let (index, parent_columns) = referenced(&parent, &constraint.pk_attrs)?;
@@ -140,7 +140,11 @@ impl Change<'_> {
             let wanted = batch.iter().map_while(key_of).collect();
             let found = self.transaction.get_many(wanted, Mark::LATEST).await?;
             if let Some(row) = batch.get(found.iter().take_while(|found| found.is_some()).count()) {
-                let text = key_text(table, key.columns.iter().copied().zip(row), scope.context())?;
+                // The owner of the parent can get here too, by changing the type of its key.
+                let text = match self.require(table.id, Privileges::SELECT) {
+                    Ok(()) => key_text(table, key.columns.iter().copied().zip(row), scope.context())?,
+                    Err(_) => "Key".to_owned(),
+                };
                 return Err(
                     violation.with_detail(format!("{text} is not present in table \"{}\".", parent.name))
                 );

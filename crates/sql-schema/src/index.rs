@@ -2,7 +2,7 @@
 
 use pg_query::NodeEnum as N;
 use pg_query::protobuf::{IndexStmt, Node, SortByDir, SortByNulls};
-use sql_catalog::{Index, IndexKind, KeyColumn, Kind, OperatorClass, Table};
+use sql_catalog::{Index, IndexKind, KeyColumn, Kind, OperatorClass, Privileges, Table};
 use sql_types::key::Direction;
 use sql_types::{Error, Oid, Result, Type, bail, error};
 
@@ -55,6 +55,7 @@ impl Change<'_> {
         if new.columns.len() > MAX_KEY_COLUMNS {
             bail!(TOO_MANY_COLUMNS, "cannot use more than {MAX_KEY_COLUMNS} columns in an index");
         }
+        self.require(table.schema, Privileges::CREATE)?;
         new.columns.iter().try_for_each(|part| self.check_indexable(&table, part))?;
         if new.kind == IndexKind::PrimaryKey {
             check_no_primary_key(&table)?;

@@ -1,8 +1,8 @@
 //! Runs schema changes, each as a part of an ordinary transaction.
 //!
 //! A statement edits a draft of the catalog, and hands the changed descriptors to the transaction when it ends. Indexes
-//! are filled and constraints validated with the transaction's own reads and writes, so its limits apply to them.
-//! Only a lone `CREATE INDEX` can go beyond these.
+//! are filled and constraints validated with the transaction's own reads and writes, so they must fit into its
+//! memory. Only a lone `CREATE INDEX` can go beyond that.
 
 mod alter;
 mod build;
@@ -18,12 +18,15 @@ mod drop;
 mod enums;
 mod expression;
 mod foreign_key;
+mod grant;
 mod index;
 mod lookup;
 mod naming;
+mod owner;
 mod print;
 mod rename;
 mod retype;
+mod role;
 mod rows;
 mod scope;
 mod sequence;

@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use pg_query::protobuf::{CreateSchemaStmt, ObjectType, RangeVar, RoleSpec, RoleSpecType};
+use pg_query::protobuf::{CreateSchemaStmt, ObjectType, RangeVar};
 use sql_catalog::{
-    Catalog, Column, INFORMATION_SCHEMA, Kind, Name, Object, PG_CATALOG, Schema, SearchPath, Table,
+    Access, Catalog, Column, INFORMATION_SCHEMA, Kind, Name, Object, PG_CATALOG, Privileges, Schema,
+    SearchPath, Table,
 };
 use sql_system::Found;
 use sql_types::{Error, Oid, Result, Scalar, bail, error};
@@ -18,6 +19,12 @@ impl Change<'_> {
         schema.ok_or_else(|| error!(INVALID_SCHEMA_NAME, "schema \"{name}\" does not exist"))
     }
 
+    /// Looks up a schema that the role owns.
+    pub fn owned_schema(&self, name: &str) -> Result<Oid> {
+        let id = self.schema_named(name)?;
+        self.require_owner(id).map(|()| id)
+    }
+
     /// Returns a name whose schema, if it has one, exists.
     fn name(&self, relation: &RangeVar) -> Result<Name> {
         let name = sql_bind::relation_name(relation, self.session)?;
@@ -25,12 +32,28 @@ impl Change<'_> {
         Ok(name)
     }
 
-    /// Looks up a relation of the user.
+    /// Looks up a relation that the role owns.
     pub fn relation(&self, relation: &RangeVar) -> Result<(Kind, Oid)> {
+        let (kind, id) = self.any_relation(relation)?;
+        self.require_owner(id).map(|()| (kind, id))
+    }
+
+    /// Looks up a table on which the role has a privilege.
+    pub fn table_with(&self, privilege: Privileges, relation: &RangeVar) -> Result<Oid> {
+        match self.any_relation(relation)? {
+            (Kind::Table, id) => self.require(id, privilege).map(|()| id),
+            _ => Err(wrong_kind(&relation.relname, Kind::Table)),
+        }
+    }
+
+    /// Looks up a relation, whoever owns it. The caller has to check the privileges.
+    pub fn any_relation(&self, relation: &RangeVar) -> Result<(Kind, Oid)> {
         let name = self.name(relation)?;
         match sql_system::find_relation(&self.draft, &self.path, &name)? {
             Some(Found::User(kind, id)) => {
-                self.check_own(place(&self.draft, id)?.0)?;
+                let schema = place(&self.draft, id)?.0;
+                self.check_own(schema)?;
+                self.require(schema, Privileges::USAGE)?;
                 Ok((kind, id))
             }
             Some(Found::System(_)) => {
@@ -43,7 +66,7 @@ impl Change<'_> {
         }
     }
 
-    /// Looks up a relation of this kind.
+    /// Looks up a relation of this kind that the role owns.
     pub fn relation_of(&self, kind: Kind, relation: &RangeVar) -> Result<Oid> {
         match self.relation(relation)? {
             (found, id) if found == kind => Ok(id),
@@ -67,12 +90,20 @@ impl Change<'_> {
         }
     }
 
-    /// Looks up an enum.
+    /// Looks up an enum that the role owns.
     pub fn enum_named(&self, parts: &[&str]) -> Result<Oid> {
+        let id = self.any_enum(parts)?;
+        self.require_owner(id).map(|()| id)
+    }
+
+    /// Looks up an enum, whoever owns it. The caller has to check the privileges.
+    pub fn any_enum(&self, parts: &[&str]) -> Result<Oid> {
         let name = self.name(&range_var(parts)?)?;
         match sql_system::find_type(&self.draft, &self.path, &name)? {
             Some(ty) => match ty.scalar {
-                Scalar::Enum(id) if !ty.is_array => Ok(id),
+                Scalar::Enum(id) if !ty.is_array => {
+                    self.require(place(&self.draft, id)?.0, Privileges::USAGE).map(|()| id)
+                }
                 _ => bail!(WRONG_OBJECT_TYPE, "{} is not an enum", self.type_text(ty)),
             },
             None => bail!(UNDEFINED_OBJECT, "type \"{}\" does not exist", parts.join(".")),
@@ -108,6 +139,7 @@ impl Change<'_> {
         }
         self.check_own(schema)?;
         check_not_built_in(schema)?;
+        self.require(schema, Privileges::CREATE)?;
         Ok(schema)
     }
 
@@ -117,32 +149,37 @@ impl Change<'_> {
         }
         let id = self.new_ids(1).await?;
         let (name, gateway) = (self.request.temporary_schema.to_owned(), Some(self.request.gateway));
-        self.draft.put(Object::Schema(Arc::new(Schema { id, name, gateway, comment: None })));
+        // Its session may change its role. Other sessions cannot use it anyway.
+        let access = Access::default().public(Privileges::USAGE | Privileges::CREATE);
+        self.draft.put(Object::Schema(Arc::new(Schema { id, name, gateway, comment: None, access })));
         self.path = Arc::new(SearchPath { temporary: Some(id), schemas: self.path.schemas.clone() });
         Ok(id)
     }
 
     pub async fn create_schema(&mut self, statement: &CreateSchemaStmt) -> Result<()> {
         refuse(&[(!statement.schema_elts.is_empty(), "CREATE SCHEMA with objects")])?;
-        statement.authrole.iter().try_for_each(|role| self.check_owner(role))?;
-        let name = optional(&statement.schemaname).unwrap_or(self.session.user()).to_owned();
+        self.require_new_schemas()?;
+        let owner =
+            statement.authrole.as_ref().map_or(Ok(self.session.role()), |role| self.new_owner(role))?;
+        let scope = self.scope();
+        let name = optional(&statement.schemaname)
+            .or(sql_system::role_name(&scope, owner))
+            .unwrap_or_default()
+            .to_owned();
         check_schema_name(&name)?;
         if self.schema_named(&name).is_ok() {
             let error = error!(DUPLICATE_SCHEMA, "schema \"{name}\" already exists");
             return self.skip_or_fail(statement.if_not_exists, error);
         }
         let id = self.new_ids(1).await?;
-        self.draft.put(Object::Schema(Arc::new(Schema { id, name, gateway: None, comment: None })));
+        self.draft.put(Object::Schema(Arc::new(Schema {
+            id,
+            name,
+            gateway: None,
+            comment: None,
+            access: Access::of(owner),
+        })));
         Ok(())
-    }
-
-    /// Accepts the session's user as an owner. There are no other roles.
-    pub fn check_owner(&self, role: &RoleSpec) -> Result<()> {
-        let is_other = match role.roletype() {
-            RoleSpecType::RolespecCstring => role.rolename != self.session.user(),
-            other => other == RoleSpecType::RolespecPublic,
-        };
-        refuse(&[(is_other, "an owner other than the current user")])
     }
 
     /// Fails if a schema has a relation with this name.

@@ -1,7 +1,7 @@
-//! `RENAME`, `SET SCHEMA` and `OWNER TO`.
+//! `RENAME` and `SET SCHEMA`.
 
-use pg_query::protobuf::{AlterObjectSchemaStmt, AlterOwnerStmt, ObjectType, RenameStmt};
-use sql_catalog::{Catalog, Kind};
+use pg_query::protobuf::{AlterObjectSchemaStmt, ObjectType, RenameStmt};
+use sql_catalog::{Catalog, Kind, Privileges};
 use sql_types::{Oid, Result, bail};
 
 use crate::change::Change;
@@ -17,6 +17,7 @@ impl Change<'_> {
         let (old, new) = (&*statement.subname, statement.newname.clone());
         match statement.rename_type() {
             ObjectType::ObjectSchema => self.rename_schema(old, new)?,
+            ObjectType::ObjectRole => return self.rename_role(old, new),
             ObjectType::ObjectType => {
                 let id = self.enum_named(&dotted(required(&statement.object)?)?)?;
                 self.check_no_type(place(&self.draft, id)?.0, &new)?;
@@ -41,7 +42,10 @@ impl Change<'_> {
                         return Err(no_rule(&relation.relname, old));
                     }
                     ObjectType::ObjectTabconstraint => self.rename_constraint(id, old, new)?,
-                    _ => self.rename_relation(kind, id, new)?,
+                    _ => {
+                        self.require(place(&self.draft, id)?.0, Privileges::CREATE)?;
+                        self.rename_relation(kind, id, new)?;
+                    }
                 }
             }
         }
@@ -49,7 +53,8 @@ impl Change<'_> {
     }
 
     fn rename_schema(&mut self, old: &str, new: String) -> Result<()> {
-        let id = self.schema_named(old)?;
+        let id = self.owned_schema(old)?;
+        self.require_new_schemas()?;
         if self.schema_named(&new).is_ok() {
             bail!(DUPLICATE_SCHEMA, "schema \"{new}\" already exists");
         }
@@ -116,17 +121,6 @@ impl Change<'_> {
         })
     }
 
-    /// Everything belongs to the session's user already, so this only checks the names.
-    pub fn set_owner(&self, statement: &AlterOwnerStmt) -> Result<()> {
-        self.check_owner(required(&statement.newowner)?)?;
-        let name = || dotted(required(&statement.object)?);
-        match statement.object_type() {
-            ObjectType::ObjectSchema => self.schema_named(&name()?.concat()).map(drop),
-            ObjectType::ObjectType => self.enum_named(&name()?).map(drop),
-            other => refuse(&[(true, &format!("ALTER {}", keyword(other)))]),
-        }
-    }
-
     pub fn set_schema(&mut self, statement: &AlterObjectSchemaStmt) -> Result<()> {
         let before = Catalog::clone(&self.draft);
         let (kind, id) = match (statement.object_type(), &statement.relation) {
@@ -151,6 +145,7 @@ impl Change<'_> {
         ])?;
         let schema = self.schema_named(&statement.newschema)?;
         check_not_built_in(schema)?;
+        self.require(schema, Privileges::CREATE)?;
         if schema == old {
             return Ok(());
         }

@@ -172,8 +172,8 @@ pub(crate) fn key_text<'v>(
 
 /// Says what to do about a table that is too large for one transaction.
 fn with_advice(error: Error) -> Error {
-    if error.state != SqlState::PROGRAM_LIMIT_EXCEEDED {
+    if error.state != SqlState::OUT_OF_MEMORY {
         return error;
     }
-    error.with_hint("Define a large table before loading its rows. Only CREATE INDEX outside a transaction block works at any size.")
+    error.with_hint("Define a large table before loading its rows, or raise --memory-bytes of kv-sql. Only CREATE INDEX outside a transaction block works at any size.")
 }

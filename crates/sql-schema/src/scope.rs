@@ -6,7 +6,7 @@ use sql_catalog::{Catalog, SearchPath};
 use sql_functions::{Activity, Environment, Pause, PreparedStatement, Setting, Signal};
 use sql_system::Namespace;
 use sql_types::datetime::Timestamp;
-use sql_types::{Context, Reservation, Result, Value};
+use sql_types::{Context, Oid, Reservation, Result, Value};
 
 /// A session with another catalog than the one at the start of its statement.
 pub(crate) struct Scope<'a> {
@@ -59,7 +59,7 @@ impl Environment for Scope<'_> {
         self.session.sessions()
     }
 
-    fn signal(&self, process_id: i32, signal: Signal) -> bool {
+    fn signal(&self, process_id: i32, signal: Signal) -> Result<bool> {
         self.session.signal(process_id, signal)
     }
 
@@ -93,6 +93,14 @@ impl Environment for Scope<'_> {
 
     fn user(&self) -> &str {
         self.session.user()
+    }
+
+    fn session_role(&self) -> Oid {
+        self.session.session_role()
+    }
+
+    fn role(&self) -> Oid {
+        self.session.role()
     }
 
     fn database(&self) -> &str {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use pg_query::NodeEnum as N;
 use pg_query::protobuf::{AlterSeqStmt, CreateSeqStmt, DefElem, ObjectType};
-use sql_catalog::{Catalog, ColumnDefault, ColumnId, Kind, Object, Sequence};
+use sql_catalog::{Access, Catalog, ColumnDefault, ColumnId, Kind, Object, Privileges, Sequence};
 use sql_types::{Error, Oid, Result, Type, bail, text};
 
 use crate::change::Change;
@@ -134,9 +134,11 @@ impl Change<'_> {
             }
             name = given.relname;
         }
+        self.require(table.schema, Privileges::CREATE)?;
         self.is_free(table.schema, &name, false)?;
         let sequence = self.new_sequence(table.schema, name, column(&table, id)?.ty, &options).await?;
-        self.draft.edit_sequence(sequence, |sequence| sequence.owner = Some((table.id, id)))?;
+        let (owner, access) = (Some((table.id, id)), Access::of(table.access.owner));
+        self.draft.edit_sequence(sequence, |sequence| (sequence.owner, sequence.access) = (owner, access))?;
         Ok(sequence)
     }
 
@@ -145,7 +147,17 @@ impl Change<'_> {
         let (id, name) = (self.new_ids(1).await?, self.sequence_name(table, column)?);
         let (model, schema) = (Sequence::clone(self.draft.sequence(model)?), self.draft.table(table)?.schema);
         let (first, owner) = (model.start, Some((table, column)));
-        let sequence = Sequence { id, schema, name, storage: id, first, owner, comment: None, ..model };
+        let sequence = Sequence {
+            id,
+            schema,
+            name,
+            storage: id,
+            first,
+            owner,
+            comment: None,
+            access: self.new_access(),
+            ..model
+        };
         self.draft.put(Object::Sequence(Arc::new(sequence)));
         Ok(id)
     }
@@ -181,6 +193,7 @@ impl Change<'_> {
             cycle,
             owner,
             comment,
+            access: self.new_access(),
         };
         self.apply_options(&mut sequence, options, true)?;
         sequence.first = self.number(options, "restart")?.unwrap_or(sequence.start);
@@ -265,6 +278,9 @@ impl Change<'_> {
             _ => bail!(SYNTAX_ERROR, "invalid OWNED BY option"),
         };
         let table = self.draft.table(self.relation_of(Kind::Table, &table)?)?;
+        if table.access.owner != sequence.access.owner {
+            bail!(OBJECT_NOT_IN_PREREQUISITE_STATE, "sequence must have same owner as table it is linked to");
+        }
         if table.schema != sequence.schema {
             bail!(
                 OBJECT_NOT_IN_PREREQUISITE_STATE,

@@ -31,6 +31,11 @@ pub fn is_schema_change(node: &Node) -> bool {
             | N::TruncateStmt(_)
             | N::RenameStmt(_)
             | N::AlterOwnerStmt(_)
+            | N::CreateRoleStmt(_)
+            | N::AlterRoleStmt(_)
+            | N::DropRoleStmt(_)
+            | N::GrantStmt(_)
+            | N::GrantRoleStmt(_)
             | N::AlterObjectSchemaStmt(_),
         ) => true,
         Some(other) => refused(other).is_some(),
@@ -69,6 +74,13 @@ async fn dispatch(change: &mut Change<'_>, node: &Node) -> Result<String> {
         Some(N::TruncateStmt(it)) => (change.truncate(it).await, "TRUNCATE TABLE".into()),
         Some(N::AlterObjectSchemaStmt(it)) => (change.set_schema(it), tag("ALTER", it.object_type())),
         Some(N::AlterOwnerStmt(it)) => (change.set_owner(it), tag("ALTER", it.object_type())),
+        Some(N::CreateRoleStmt(it)) => (change.create_role(it).await, "CREATE ROLE".into()),
+        Some(N::AlterRoleStmt(it)) => (change.alter_role(it), "ALTER ROLE".into()),
+        Some(N::DropRoleStmt(it)) => (change.drop_roles(it), "DROP ROLE".into()),
+        Some(N::GrantStmt(it)) => (change.grant(it), if it.is_grant { "GRANT" } else { "REVOKE" }.into()),
+        Some(N::GrantRoleStmt(it)) => {
+            (change.grant_roles(it), if it.is_grant { "GRANT ROLE" } else { "REVOKE ROLE" }.into())
+        }
         Some(N::RenameStmt(it)) => {
             let object = match it.rename_type() {
                 ObjectType::ObjectColumn => it.relation_type(),
@@ -93,10 +105,7 @@ fn refused(node: &N) -> Option<&'static str> {
         N::CreateFunctionStmt(_) => "CREATE FUNCTION",
         N::AlterFunctionStmt(_) => "ALTER FUNCTION",
         N::CreatePlangStmt(_) => "CREATE LANGUAGE",
-        N::CreateRoleStmt(_) => "CREATE ROLE",
-        N::AlterRoleStmt(_) | N::AlterRoleSetStmt(_) => "ALTER ROLE",
-        N::DropRoleStmt(_) => "DROP ROLE",
-        N::GrantStmt(_) | N::GrantRoleStmt(_) => "GRANT or REVOKE",
+        N::AlterRoleSetStmt(_) => "ALTER ROLE ... SET",
         N::AlterDefaultPrivilegesStmt(_) => "ALTER DEFAULT PRIVILEGES",
         N::ReassignOwnedStmt(_) => "REASSIGN OWNED",
         N::DropOwnedStmt(_) => "DROP OWNED",

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use pg_query::NodeEnum as N;
 use pg_query::protobuf::{DropBehavior, TruncateStmt};
-use sql_catalog::Kind;
+use sql_catalog::Privileges;
 use sql_types::{Result, error};
 
 use crate::change::Change;
@@ -16,7 +16,7 @@ impl Change<'_> {
         let mut tables = BTreeSet::new();
         for node in &statement.relations {
             let Some(N::RangeVar(relation)) = &node.node else { return Err(malformed()) };
-            tables.insert(self.relation_of(Kind::Table, relation)?);
+            tables.insert(self.table_with(Privileges::TRUNCATE, relation)?);
         }
         let mut queue: Vec<_> = tables.iter().copied().collect();
         while let Some(id) = queue.pop() {
@@ -33,6 +33,7 @@ impl Change<'_> {
                         "Truncate table \"{name}\" at the same time, or use TRUNCATE ... CASCADE."
                     )));
                 }
+                self.require(child, Privileges::TRUNCATE)?;
                 self.notice(format!("truncate cascades to table \"{name}\""), None);
                 queue.push(child);
             }
@@ -43,6 +44,7 @@ impl Change<'_> {
             self.replace_storage(&table).await?;
             if statement.restart_seqs {
                 for sequence in owned_by(&self.draft, id) {
+                    self.require_owner(sequence)?;
                     self.restart_sequence(sequence, self.draft.sequence(sequence)?.start).await?;
                 }
             }

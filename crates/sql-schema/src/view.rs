@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use pg_query::protobuf::{RangeVar, Token, ViewCheckOption, ViewStmt};
-use sql_catalog::{Kind, Object, View, ViewColumn};
+use sql_catalog::{Kind, Object, Privileges, View, ViewColumn};
 use sql_types::{Error, Result, bail};
 
 use crate::change::Change;
@@ -24,22 +24,27 @@ impl Change<'_> {
         let sql_bind::ViewQuery { mut columns, sources, types, keys, literals } =
             sql_bind::view(required(&statement.query)?, &self.scope())?;
         name_columns(&mut columns, &strings(&statement.aliases)?)?;
+        sources
+            .iter()
+            .try_for_each(|source| self.require(place(&self.draft, source.id)?.0, Privileges::USAGE))?;
         let is_temporary = |id| place(&self.draft, id).is_ok_and(|(schema, _)| self.is_temporary(schema));
         if relation.relpersistence != "t" && sources.iter().any(|source| is_temporary(source.id)) {
             "t".clone_into(&mut relation.relpersistence);
             self.notice(format!("view \"{}\" will be a temporary view", relation.relname), None);
         }
         let (schema, name) = (self.schema_for(&relation).await?, relation.relname);
-        let (id, comment) = match self.draft.relation_in(schema, &name).filter(|_| statement.replace) {
+        let (id, comment, access) = match self.draft.relation_in(schema, &name).filter(|_| statement.replace)
+        {
             Some((Kind::View, id)) => {
+                self.require_owner(id)?;
                 let old = self.draft.view(id)?;
                 self.inherit_columns(&old.columns, &mut columns)?;
-                (id, old.comment.clone())
+                (id, old.comment.clone(), old.access.clone())
             }
             Some(_) => return Err(wrong_kind(&name, Kind::View)),
             None => {
                 self.is_free(schema, &name, false)?;
-                (self.new_ids(1).await?, None)
+                (self.new_ids(1).await?, None, self.new_access())
             }
         };
         let query = query_text(self.request.text)?.to_owned();
@@ -54,6 +59,7 @@ impl Change<'_> {
             keys,
             literals,
             comment,
+            access,
         })));
         Ok(())
     }

@@ -14,6 +14,7 @@ pub(crate) fn new(login: &Login, application: &str, now: Timestamp) -> Activity 
     Activity {
         process_id: login.process_id,
         user: login.user.clone(),
+        role: login.role,
         database: login.database.clone(),
         application: application.to_owned(),
         session_start: now,

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use sql_functions::{Pause, Signal};
 use sql_types::datetime::Timestamp;
-use sql_types::{Error, Result};
+use sql_types::{Error, Oid, Result};
 
 /// The connection to a client, and the clock.
 pub trait Client: Send + Sync {
@@ -45,6 +45,12 @@ pub trait Client: Send + Sync {
 pub struct Login {
     /// The name of the user.
     pub user: String,
+    /// The role that the user is.
+    pub role: Oid,
+    /// Whether that is a superuser now.
+    pub is_superuser: bool,
+    /// Whether the connection has TLS.
+    pub is_encrypted: bool,
     /// The name of the database.
     pub database: String,
     /// The settings that the session starts with, and that `RESET` returns to.

@@ -10,13 +10,13 @@ use sql_catalog::{Catalog, SearchPath};
 use sql_functions::{Activity, Environment, Pause, PreparedStatement, Setting, Signal};
 use sql_system::Namespace;
 use sql_types::datetime::Timestamp;
-use sql_types::{Budget, Context, Reservation, Result, Value};
+use sql_types::{Budget, Context, Oid, Reservation, Result, Value, bail};
 
 use crate::inputs::Inputs;
 use crate::large_values::LargeValues;
 use crate::settings::{Settings, Values};
 use crate::statement::Prepared;
-use crate::{Client, Gateway, Login, lock};
+use crate::{Client, Gateway, Login, lock, role};
 
 /// What stays the same for a whole session.
 pub(crate) struct Identity {
@@ -33,6 +33,7 @@ pub(crate) struct Identity {
 /// The session as it was when a statement started.
 pub(crate) struct Scope {
     pub identity: Arc<Identity>,
+    pub role: Oid,
     pub namespace: Namespace,
     /// The version of the catalog, unless the transaction has changed that.
     pub version: Option<u64>,
@@ -42,6 +43,17 @@ pub(crate) struct Scope {
     pub prepared: OrdMap<String, Arc<Prepared>>,
     pub transaction_time: Timestamp,
     pub statement_time: Timestamp,
+}
+
+impl Scope {
+    /// Returns whether it may see the queries of a session, and stop them. These are not part of any snapshot, so the
+    /// newest catalog decides.
+    fn oversees(&self, session: &Identity) -> bool {
+        let (catalog, other) = (self.identity.gateway.database.latest_catalog(), session.login.role);
+        catalog.acts_for(self.identity.login.role, self.role)
+            && catalog.acts_for(self.role, other)
+            && (catalog.is_superuser(self.role) || !catalog.is_superuser(other))
+    }
 }
 
 impl Environment for Scope {
@@ -80,6 +92,9 @@ impl Environment for Scope {
     }
 
     fn set_setting(&self, name: &str, value: Option<&str>, local: bool) -> Result<String> {
+        if name.eq_ignore_ascii_case("role") {
+            role::current(&self.identity.login, value.filter(|role| *role != "none"), self.catalog())?;
+        }
         let mut settings = lock(&self.settings);
         settings.check_late_change(name, value)?;
         settings.set(name, value, local)
@@ -105,15 +120,23 @@ impl Environment for Scope {
     }
 
     fn sessions(&self) -> Vec<Activity> {
-        self.identity.gateway.sessions().iter().map(|session| lock(&session.activity).clone()).collect()
+        let show = |session: &Arc<Identity>| {
+            let activity = lock(&session.activity).clone();
+            let query =
+                if self.oversees(session) { activity.query } else { "<insufficient privilege>".to_owned() };
+            Activity { query, ..activity }
+        };
+        self.identity.gateway.sessions().iter().map(show).collect()
     }
 
-    fn signal(&self, process_id: i32, signal: Signal) -> bool {
-        lock(&self.identity.inputs).signal(process_id, signal, || {
-            let sessions = self.identity.gateway.sessions();
-            let session = sessions.iter().find(|session| session.login.process_id == process_id);
-            session.map(|session| session.client.signal(signal)).is_some()
-        })
+    fn signal(&self, process_id: i32, signal: Signal) -> Result<bool> {
+        let sessions = self.identity.gateway.sessions();
+        let session = sessions.iter().find(|session| session.login.process_id == process_id);
+        if session.is_some_and(|session| !self.oversees(session)) {
+            bail!(INSUFFICIENT_PRIVILEGE, "permission denied to stop the session of another role");
+        }
+        let send = || session.map(|session| session.client.signal(signal)).is_some();
+        Ok(lock(&self.identity.inputs).signal(process_id, signal, send))
     }
 
     fn sleep(&self, duration: Duration) -> Pause {
@@ -149,6 +172,14 @@ impl Environment for Scope {
 
     fn user(&self) -> &str {
         &self.identity.login.user
+    }
+
+    fn session_role(&self) -> Oid {
+        self.identity.login.role
+    }
+
+    fn role(&self) -> Oid {
+        self.role
     }
 
     fn database(&self) -> &str {

@@ -2,7 +2,7 @@
 
 use futures_util::future::BoxFuture;
 use imbl::OrdMap;
-use sql_catalog::Object;
+use sql_catalog::{Catalog, ColumnDefault, Object, Privileges, Sequence};
 use sql_exec::Sequences;
 use sql_functions::SequenceCall;
 use sql_txn::Transaction;
@@ -15,9 +15,27 @@ pub(crate) struct SequenceValues {
     last: Option<Oid>,
     /// Whether the running statement may change only temporary objects.
     pub is_read_only: bool,
+    /// The role of the running statement.
+    pub role: Oid,
 }
 
 impl SequenceValues {
+    fn check_privilege(&self, function: SequenceCall, sequence: &Sequence, catalog: &Catalog) -> Result<()> {
+        // An identity column takes no privileges beyond those for its table.
+        let is_own_identity = |(table, column)| {
+            let default = catalog.table(table).ok().and_then(|table| table.column(column)?.default.as_ref());
+            matches!(default, Some(ColumnDefault::Identity(_, id)) if *id == sequence.id)
+                && catalog.allows(self.role, table, Privileges::INSERT | Privileges::UPDATE)
+        };
+        let any_of = match function {
+            SequenceCall::Nextval if sequence.owner.is_some_and(is_own_identity) => return Ok(()),
+            SequenceCall::Nextval => Privileges::USAGE | Privileges::UPDATE,
+            SequenceCall::Currval | SequenceCall::Lastval => Privileges::USAGE | Privileges::SELECT,
+            SequenceCall::Setval => Privileges::UPDATE,
+        };
+        catalog.require(self.role, sequence.id, any_of)
+    }
+
     async fn run(
         &mut self,
         function: SequenceCall,
@@ -26,8 +44,9 @@ impl SequenceValues {
     ) -> Result<i64> {
         let catalog = transaction.catalog();
         let Some(id) = arguments.first() else {
-            let last =
-                self.last.filter(|id| catalog.object(*id).is_some()).and_then(|id| self.current.get(&id));
+            let last = self.last.and_then(|id| catalog.sequence(id).ok());
+            last.map(|sequence| self.check_privilege(function, sequence, catalog)).transpose()?;
+            let last = last.and_then(|sequence| self.current.get(&sequence.id));
             let undefined =
                 || error!(OBJECT_NOT_IN_PREREQUISITE_STATE, "lastval is not yet defined in this session");
             return last.copied().ok_or_else(undefined);
@@ -37,6 +56,7 @@ impl SequenceValues {
             Some(Object::Sequence(sequence)) => sequence,
             _ => bail!(WRONG_OBJECT_TYPE, "relation with OID {id} is not a sequence"),
         };
+        self.check_privilege(function, sequence, catalog)?;
         let name = match function {
             SequenceCall::Nextval => "nextval",
             SequenceCall::Setval => "setval",

@@ -17,5 +17,6 @@ mod unsupported;
 pub use functions::FUNCTIONS;
 pub use lookup::{Found, find_relation, find_type};
 pub use namespace::Namespace;
+pub use role::{name as role_name, named as role_named};
 pub use table::SystemTable;
 pub use unsupported::missing_setting;

@@ -1,30 +1,94 @@
-//! Roles. There are no privileges, so each session sees its own user as the superuser who owns everything.
+//! The names of roles, and what the catalogs show of privileges.
 
+use sql_catalog::{Access, Catalog, EVERYBODY, Object, Privileges, Role, SUPERUSER, SUPERUSER_NAME};
 use sql_functions::Environment;
+use sql_types::text::quote_identifier;
 use sql_types::{Oid, Result, error};
 
-/// The id of the user.
-pub(crate) const USER: Oid = 10;
-/// The id of `pg_database_owner`, which owns the schema `public`.
-pub(crate) const DATABASE_OWNER: Oid = 6171;
+/// The id of `pg_database_owner`, which stands for the superuser as the owner of the schema `public`.
+const DATABASE_OWNER: Oid = 6171;
+/// The roles of PostgreSQL that clients ask for. They have no members.
+const PREDEFINED: [(Oid, &str); 2] = [(DATABASE_OWNER, "pg_database_owner"), (3375, "pg_read_all_stats")];
 
-/// Returns the ids and names of all roles.
-pub(crate) fn all(environment: &dyn Environment) -> [(Oid, &str); 3] {
-    [(USER, environment.user()), (DATABASE_OWNER, "pg_database_owner"), (3375, "pg_read_all_stats")]
+/// Without passwords, a user who is no role is the built-in superuser, and sees that under their own name.
+fn superuser_name(environment: &dyn Environment) -> &str {
+    let user = environment.user();
+    let is_alias =
+        environment.session_role() == SUPERUSER && environment.catalog().role_named(user).is_none();
+    if is_alias { user } else { SUPERUSER_NAME }
+}
+
+/// Returns all roles, without their verifiers.
+pub(crate) fn all(environment: &dyn Environment) -> Vec<Role> {
+    let built_in = |(id, name): (Oid, &str)| {
+        let is_superuser = id == SUPERUSER;
+        Role { id, name: name.to_owned(), is_superuser, can_login: is_superuser, ..Role::default() }
+    };
+    let stored = environment.catalog().roles().map(|role| Role { verifier: None, ..Role::clone(role) });
+    [(SUPERUSER, superuser_name(environment))]
+        .into_iter()
+        .chain(PREDEFINED)
+        .map(built_in)
+        .chain(stored)
+        .collect()
 }
 
 /// Returns the name of a role.
-pub(crate) fn name(environment: &dyn Environment, id: Oid) -> Option<&str> {
-    all(environment).into_iter().find(|role| role.0 == id).map(|role| role.1)
+pub fn name(environment: &dyn Environment, id: Oid) -> Option<&str> {
+    match environment.catalog().role(id) {
+        Ok(role) => Some(&role.name),
+        Err(_) if id == SUPERUSER => Some(superuser_name(environment)),
+        Err(_) => PREDEFINED.iter().find(|role| role.0 == id).map(|role| role.1),
+    }
 }
 
 /// Returns the id of a role, or fails with `42704`.
-pub(crate) fn named(environment: &dyn Environment, name: &str) -> Result<Oid> {
-    let role = all(environment).into_iter().find(|role| role.1 == name);
-    role.map(|role| role.0).ok_or_else(|| error!(UNDEFINED_OBJECT, "role \"{name}\" does not exist"))
+pub fn named(environment: &dyn Environment, name: &str) -> Result<Oid> {
+    let mut built_in = [SUPERUSER_NAME, superuser_name(environment)]
+        .map(|name| (SUPERUSER, name))
+        .into_iter()
+        .chain(PREDEFINED);
+    let id = environment
+        .catalog()
+        .role_named(name)
+        .map(|role| role.id)
+        .or_else(|| Some(built_in.find(|role| role.1 == name)?.0));
+    id.ok_or_else(|| error!(UNDEFINED_OBJECT, "role \"{name}\" does not exist"))
 }
 
-/// Returns the owner of a schema.
-pub(crate) fn owner_of_schema(schema: Oid) -> Oid {
-    if schema == sql_catalog::PUBLIC { DATABASE_OWNER } else { USER }
+/// Returns the owner of an object, an index, or the array type of an enum.
+pub(crate) fn owner(catalog: &Catalog, id: Oid) -> Oid {
+    let element = || catalog.enumeration(id.checked_sub(1)?).ok().map(|ty| &ty.access);
+    let access = catalog
+        .object(id)
+        .and_then(Object::access)
+        .or_else(|| Some(&catalog.index(id)?.0.access))
+        .or_else(element);
+    match access.map_or(SUPERUSER, |access| access.owner) {
+        SUPERUSER if id == sql_catalog::PUBLIC => DATABASE_OWNER,
+        owner => owner,
+    }
+}
+
+/// Returns the name of that owner.
+pub(crate) fn owner_name(environment: &dyn Environment, id: Oid) -> Option<&str> {
+    name(environment, owner(environment.catalog(), id))
+}
+
+/// Returns the privileges on an object as `aclitem`s, unless only its owner has any.
+pub(crate) fn acl(environment: &dyn Environment, id: Oid) -> Option<Vec<String>> {
+    let (catalog, object) = (environment.catalog(), environment.catalog().object(id)?);
+    let Access { grants, .. } = object.access().filter(|access| !access.grants.is_empty())?;
+    let spell = |role| {
+        if role == EVERYBODY {
+            String::new()
+        } else {
+            quote_identifier(name(environment, role).unwrap_or_default())
+        }
+    };
+    let owner = owner(catalog, id);
+    let item = |(role, privileges): (&Oid, &Privileges)| {
+        format!("{}={}/{}", spell(*role), privileges.letters(), spell(owner))
+    };
+    Some([(&owner, &Privileges::all_on(object))].into_iter().chain(grants).map(item).collect())
 }

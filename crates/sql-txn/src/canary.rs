@@ -26,6 +26,18 @@ canaries::canaries! {
     CoarseningLosesReads,
     /// A block of a counter is taken without a condition.
     BlockIsTakenBlindly,
+    /// A writer does not wait for the lock of a large commit.
+    WriterIgnoresLock,
+    /// A large commit does not validate its reads.
+    ReadsAreNotValidated,
+    /// A large commit does not lock the tables that it has only read.
+    ReadTableIsNotLocked,
+    /// A locked table is read at the snapshot, and not at the timestamp of its lock.
+    LockedTableIsReadInPresent,
+    /// A chunk is applied without a condition.
+    ChunkIsAppliedTwice,
+    /// A large commit is decided although it was aborted.
+    AbortedCommitIsDecided,
 }
 
 canaries::planting!();

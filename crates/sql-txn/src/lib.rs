@@ -3,10 +3,12 @@
 //!
 //! A [`Transaction`] reads at a snapshot and keeps its writes. Its commit is one write of the [`Store`], on the condition
 //! that nothing which it read has changed. It uses the catalog of its snapshot, and commits only if that is still the
-//! present one, so two schemas are never in use at once.
+//! present one, so two schemas are never in use at once. If one write is not enough, it locks its tables, and commits in
+//! many.
 
 pub mod canary;
 mod database;
+mod large_commit;
 mod span;
 mod store;
 mod transaction;
@@ -27,12 +29,10 @@ pub fn conflict() -> Error {
         .with_hint("The transaction might succeed if retried.")
 }
 
-/// Returns the error `54000` for a transaction that does not fit into one write of the store.
+/// Returns the error `54000` for a transaction that does not fit into a write of the store.
 #[must_use]
 pub fn too_large(detail: String) -> Error {
-    error!(PROGRAM_LIMIT_EXCEEDED, "transaction is too large").with_detail(detail).with_hint(
-        "Work on fewer rows in each transaction. Create indexes and constraints before a table is filled.",
-    )
+    error!(PROGRAM_LIMIT_EXCEEDED, "transaction is too large").with_detail(detail)
 }
 
 /// Locks a mutex even if it is poisoned: the data behind each one in this crate is consistent after every statement.

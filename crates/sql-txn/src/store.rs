@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use sql_types::Result;
+use sql_types::{Error, Result, error};
 
-use crate::Span;
+use crate::canary::{Canary, planted};
+use crate::{Span, conflict};
 
 /// An ordered store with snapshots and conditional writes.
 ///
@@ -49,7 +50,55 @@ pub trait Store: Send + Sync {
     fn sleep(&self, duration: Duration) -> BoxFuture<'_, ()>;
 }
 
-/// The limits of one write.
+/// How often a write of unknown outcome is asked about, and the pause between two questions.
+const SETTLE_TRIES: u32 = 3;
+const SETTLE_PAUSE: Duration = Duration::from_millis(200);
+
+impl dyn Store + '_ {
+    /// Applies a write, and returns its timestamp. Fails with a conflict if it was rejected, and with `08007` if nobody
+    /// can tell.
+    pub(crate) async fn commit(&self, write: Write) -> Result<u64> {
+        let name = match self.write(write).await? {
+            Outcome::Applied(timestamp) => return Ok(timestamp),
+            Outcome::Rejected => return Err(conflict()),
+            Outcome::Unknown(_) if planted(Canary::UnknownOutcomeIsReplayed) => return Err(conflict()),
+            Outcome::Unknown(name) => name.ok_or_else(unknown)?,
+        };
+        for _ in 0..SETTLE_TRIES {
+            match self.settle(name.clone()).await {
+                Ok(Outcome::Applied(timestamp)) => return Ok(timestamp),
+                Ok(Outcome::Rejected) => return Err(conflict()),
+                Ok(Outcome::Unknown(_)) => return Err(unknown()),
+                Err(_) => self.sleep(SETTLE_PAUSE).await,
+            }
+        }
+        Err(unknown().with_hint(format!("Before you repeat it, find out with: kvctl settle {name}")))
+    }
+
+    /// Passes all rows of a span at a timestamp to `take`, in order.
+    pub(crate) async fn scan_all(
+        &self,
+        span: Span,
+        at: u64,
+        mut take: impl FnMut(&Bytes, &Bytes) -> Result<()>,
+    ) -> Result<()> {
+        let mut rest = Some(span);
+        while let Some(span) = rest {
+            let (page, _) = self.scan(span, false, usize::MAX, Some(at)).await?;
+            page.rows.iter().try_for_each(|(key, value)| take(key, value))?;
+            rest = page.rest;
+        }
+        Ok(())
+    }
+}
+
+pub(crate) fn unknown() -> Error {
+    error!(TRANSACTION_RESOLUTION_UNKNOWN, "it is unknown whether the transaction has committed")
+        .with_detail("The cluster did not answer in time.")
+        .with_hint("Before you repeat it, check whether its changes are there.")
+}
+
+/// The limits of one write, and of the patience with other gateways.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
     /// The bytes of a key.
@@ -60,12 +109,20 @@ pub struct Limits {
     pub request_bytes: usize,
     /// The number of changes, and separately that of conditions.
     pub operations: usize,
+    /// How long the owner of a large commit may be silent before others end that.
+    pub silence: Duration,
 }
 
 impl Default for Limits {
     /// Returns the defaults of a node.
     fn default() -> Self {
-        Self { key_bytes: 4 << 10, value_bytes: 1 << 20, request_bytes: 4 << 20, operations: 10_000 }
+        Self {
+            key_bytes: 4 << 10,
+            value_bytes: 1 << 20,
+            request_bytes: 4 << 20,
+            operations: 10_000,
+            silence: Duration::from_secs(5),
+        }
     }
 }
 

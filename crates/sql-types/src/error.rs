@@ -39,6 +39,8 @@ pub struct Notice {
     pub hint: Option<String>,
     /// Where in the text of the statement, in bytes from 0.
     pub position: Option<usize>,
+    /// Where in the data of `COPY`.
+    pub context: Option<String>,
     /// The schema and the name of the table that it is about.
     pub table: Option<(String, String)>,
     /// The column that it is about.
@@ -51,8 +53,8 @@ impl Notice {
     /// Returns a message without further fields.
     pub fn new(severity: Severity, state: SqlState, message: impl Into<String>) -> Self {
         let message = message.into();
-        let (detail, hint, position, table, column, constraint) = Default::default();
-        Self { severity, state, message, detail, hint, position, table, column, constraint }
+        let (detail, hint, position, context, table, column, constraint) = Default::default();
+        Self { severity, state, message, detail, hint, position, context, table, column, constraint }
     }
 }
 
@@ -101,6 +103,13 @@ impl Error {
     #[must_use]
     pub fn at(mut self, location: i32) -> Self {
         self.0.position = self.0.position.or(usize::try_from(location).ok());
+        self
+    }
+
+    /// Says where in the data of `COPY` it is.
+    #[must_use]
+    pub fn in_context(mut self, context: String) -> Self {
+        self.0.context = Some(context);
         self
     }
 

@@ -63,6 +63,8 @@ pub struct MemberFiles {
 pub struct Server {
     files: ServerFiles,
     clock: Arc<dyn TimeProvider>,
+    /// The name of what clients speak, for ALPN.
+    protocol: &'static [u8],
     loaded: Reloaded<Loaded>,
 }
 
@@ -100,19 +102,31 @@ impl Server {
     /// # Errors
     /// A file is missing or invalid, or they do not fit together.
     pub fn new(files: ServerFiles, clock: Arc<dyn TimeProvider>) -> Result<Self, Error> {
+        Self::with_protocol(files, clock, HTTP_2)
+    }
+
+    /// Like [`Server::new`], for clients that speak another protocol than HTTP/2.
+    ///
+    /// # Errors
+    /// A file is missing or invalid, or they do not fit together.
+    pub fn with_protocol(
+        files: ServerFiles,
+        clock: Arc<dyn TimeProvider>,
+        protocol: &'static [u8],
+    ) -> Result<Self, Error> {
         let ServerFiles { certificate, key, client_authorities, member } = &files;
         let member = member.iter().flat_map(|member| [&member.certificate, &member.key, &member.authorities]);
         let watched =
             [certificate, key].into_iter().chain(client_authorities).chain(member).cloned().collect();
         // A node whose certificate has expired still starts, so that it can say so and pick up a new one.
-        let loaded = Reloaded::new(watched, || load(&files, &clock, true))?;
-        Ok(Self { files, clock, loaded })
+        let loaded = Reloaded::new(watched, || load(&files, &clock, protocol, true))?;
+        Ok(Self { files, clock, protocol, loaded })
     }
 
     /// Returns the last valid set of files. Looks for changes at most once per second.
     #[must_use]
     pub fn current(&self) -> Arc<Loaded> {
-        self.loaded.get(|_| load(&self.files, &self.clock, false))
+        self.loaded.get(|_| load(&self.files, &self.clock, self.protocol, false))
     }
 
     /// Returns why changed files are not used.
@@ -122,14 +136,20 @@ impl Server {
     }
 }
 
-fn load(files: &ServerFiles, clock: &Arc<dyn TimeProvider>, at_any_date: bool) -> Result<Loaded, Error> {
+fn load(
+    files: &ServerFiles,
+    clock: &Arc<dyn TimeProvider>,
+    protocol: &[u8],
+    at_any_date: bool,
+) -> Result<Loaded, Error> {
     let member = files.member.as_ref().map(|files| Member::load(files, clock, at_any_date)).transpose()?;
     let mut trusted = RootCertStore::empty();
     trusted.add_parsable_certificates(member.iter().flat_map(|member| member.authorities.clone()));
     if let Some(path) = &files.client_authorities {
         trusted.extend(authorities(path)?.roots.clone());
     }
-    let clients = Acceptor::new(identity(&files.certificate, &files.key)?, Arc::new(trusted), clock);
+    let clients =
+        Acceptor::new(identity(&files.certificate, &files.key)?, Arc::new(trusted), clock, protocol);
     Ok(Loaded { clients: clients.map_err(content(&files.certificate, "certificate"))?, member })
 }
 
@@ -140,7 +160,7 @@ impl Member {
         let mut trusted = RootCertStore::empty();
         trusted.add_parsable_certificates(authorities.clone());
         let trusted = Arc::new(trusted);
-        let acceptor = Acceptor::new(Arc::clone(&identity), Arc::clone(&trusted), clock)
+        let acceptor = Acceptor::new(Arc::clone(&identity), Arc::clone(&trusted), clock, HTTP_2)
             .map_err(content(&files.certificate, "certificate"))?;
         match acceptor.verify(&identity.cert) {
             Ok(()) => {}
@@ -167,6 +187,7 @@ impl Acceptor {
         identity: Arc<CertifiedKey>,
         trusted: Arc<RootCertStore>,
         clock: &Arc<dyn TimeProvider>,
+        protocol: &[u8],
     ) -> Result<Self, rustls::Error> {
         let builder = ServerConfig::builder_with_details(provider(), Arc::clone(clock))
             .with_safe_default_protocol_versions()?;
@@ -180,7 +201,7 @@ impl Acceptor {
             Some(verifier) => builder.with_client_cert_verifier(Arc::clone(verifier)),
         };
         let mut config = builder.with_cert_resolver(Arc::new(SingleCertAndKey::from(Arc::clone(&identity))));
-        config.alpn_protocols = vec![HTTP_2.to_vec()];
+        config.alpn_protocols = vec![protocol.to_vec()];
         // Connections last long, and a resumed one would skip the check of a certificate that has expired since.
         config.session_storage = Arc::new(NoServerSessionStorage {});
         config.send_tls13_tickets = 0;

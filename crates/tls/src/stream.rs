@@ -32,6 +32,15 @@ impl Stream {
         }
     }
 
+    /// Like [`Stream::socket`], to change it.
+    pub fn socket_mut(&mut self) -> &mut TcpStream {
+        match self {
+            Self::Plain(socket) => socket,
+            Self::Accepted(stream) => stream.get_mut().0,
+            Self::Opened(stream) => stream.get_mut().0,
+        }
+    }
+
     /// Returns the verified certificate of the other side and those of intermediate authorities, if it has shown any.
     #[must_use]
     pub fn certificates(&self) -> &[CertificateDer<'static>] {

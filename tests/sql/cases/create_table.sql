@@ -169,5 +169,3 @@ CREATE MATERIALIZED VIEW refused AS SELECT 1;
 CREATE DOMAIN refused AS int;
 -- unsupported
 CREATE FUNCTION refused() RETURNS int LANGUAGE sql RETURN 1;
--- unsupported
-GRANT SELECT ON t TO PUBLIC;

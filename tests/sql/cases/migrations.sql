@@ -65,7 +65,6 @@ SELECT * FROM "public"."flyway_schema_history" FOR UPDATE;
 SELECT COUNT(*) FROM pg_namespace WHERE nspname='public';
 SELECT set_config('search_path', 'public', false);
 SET ROLE NONE;
--- unsupported
 SET ROLE postgres;
 RESET ROLE;
 BEGIN;

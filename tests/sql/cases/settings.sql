@@ -96,7 +96,6 @@ SET client_encoding = 'LATIN1';
 SET standard_conforming_strings = off;
 -- unsupported
 SET bytea_output = 'escape';
--- unsupported
 SET ROLE somebody;
 -- unsupported
 SET TRANSACTION SNAPSHOT '1';

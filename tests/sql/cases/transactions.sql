@@ -172,8 +172,6 @@ LISTEN channel;
 -- unsupported
 NOTIFY channel;
 -- unsupported
-COPY t TO STDOUT;
--- unsupported
 DO $$ BEGIN END $$;
 -- unsupported
 EXPLAIN ANALYZE SELECT 1;

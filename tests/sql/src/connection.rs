@@ -38,6 +38,10 @@ pub struct Failure {
     pub state: String,
     /// The message.
     pub message: String,
+    /// The detail.
+    pub detail: String,
+    /// Where in the data of `COPY` it is.
+    pub context: String,
 }
 
 /// Everything up to `ReadyForQuery`.
@@ -45,7 +49,7 @@ pub struct Failure {
 pub struct Answer {
     /// The columns of the last result.
     pub columns: Vec<Column>,
-    /// The rows of all results.
+    /// The rows of all results. One of `COPY` has a single value.
     pub rows: Vec<Vec<Option<Bytes>>>,
     /// The command tags.
     pub tags: Vec<String>,
@@ -86,11 +90,19 @@ pub struct Connection {
 impl Connection {
     /// Connects as the user `postgres`, to the database of that name.
     pub async fn open(address: SocketAddr) -> io::Result<Self> {
+        Self::open_as("postgres", address).await
+    }
+
+    /// Connects as any user, without a password.
+    pub async fn open_as(user: &str, address: SocketAddr) -> io::Result<Self> {
         let socket = TcpStream::connect(address).await?;
         socket.set_nodelay(true)?;
         let mut connection = Self { socket, received: BytesMut::new(), key: Bytes::new() };
         let mut startup = BytesMut::new();
-        frontend::startup_message([("user", "postgres"), ("TimeZone", "UTC")], &mut startup)?;
+        frontend::startup_message(
+            [("user", user), ("database", "postgres"), ("TimeZone", "UTC")],
+            &mut startup,
+        )?;
         match connection.exchange(&startup).await?.failure {
             Some(failure) => Err(io::Error::other(failure.message)),
             None => Ok(connection),
@@ -126,6 +138,17 @@ impl Connection {
         self.exchange(&request).await
     }
 
+    /// Runs `COPY FROM STDIN`. The pieces of the data end anywhere, even within a character.
+    pub async fn copy(&mut self, sql: &str, data: &[u8]) -> Answer {
+        let mut request = BytesMut::new();
+        frontend::query(sql, &mut request).unwrap();
+        for piece in data.chunks(data.len() / 20 + 1) {
+            frontend::CopyData::new(piece).unwrap().write(&mut request);
+        }
+        frontend::copy_done(&mut request);
+        self.exchange(&request).await.unwrap_or_else(|error| panic!("{sql}: {error}"))
+    }
+
     /// Prepares a statement, and returns its columns.
     pub async fn describe(&mut self, sql: &str) -> io::Result<Vec<Column>> {
         let mut request = BytesMut::new();
@@ -158,6 +181,7 @@ impl Connection {
             match kind {
                 b'T' => answer.columns = (0..body.get_u16()).map(|_| column(&mut body)).collect(),
                 b'D' => answer.rows.push((0..body.get_u16()).map(|_| cell(&mut body)).collect()),
+                b'd' => answer.rows.push(vec![Some(body)]),
                 b'K' => self.key = body,
                 b'C' => answer.tags.push(string(&mut body)),
                 b'E' => answer.failure = Some(failure(body)),
@@ -206,6 +230,8 @@ fn failure(mut body: Bytes) -> Failure {
             0 => return failure,
             b'C' => failure.state = string(&mut body),
             b'M' => failure.message = string(&mut body),
+            b'D' => failure.detail = string(&mut body),
+            b'W' => failure.context = string(&mut body),
             _ => drop(string(&mut body)),
         }
     }

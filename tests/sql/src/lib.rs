@@ -15,4 +15,4 @@ pub mod sim;
 pub use connection::{Answer, Column, Connection, Failure, Protocol};
 pub use gateway::{Gateway, kv_sql};
 pub use oracle::{Oracle, Pair};
-pub use postgres::Postgres;
+pub use postgres::{Postgres, program};

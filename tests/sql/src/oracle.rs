@@ -37,6 +37,12 @@ impl Oracle {
                 connection.rows(&format!("DROP SCHEMA {schema} CASCADE")).await;
             }
             connection.rows("CREATE SCHEMA public").await;
+            for role in connection.rows("SELECT quote_ident(rolname) FROM pg_roles WHERE oid >= 16384").await
+            {
+                connection
+                    .rows(&format!("REVOKE ALL ON DATABASE postgres FROM {role}; DROP ROLE {role}"))
+                    .await;
+            }
         }
         pair
     }

@@ -77,7 +77,8 @@ impl Postgres {
 }
 
 /// Returns the path of one of PostgreSQL's programs.
-pub(crate) fn program(name: &str) -> PathBuf {
+#[must_use]
+pub fn program(name: &str) -> PathBuf {
     PROGRAMS.join(name)
 }
 

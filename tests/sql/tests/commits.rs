@@ -116,23 +116,20 @@ async fn hot_row_loses_no_update_and_fails_nobody() {
 }
 
 #[tokio::test]
-async fn only_what_exceeds_one_write_is_refused() {
+async fn only_what_exceeds_the_limits_of_the_cluster_is_refused() {
     let (_cluster, gateway) = Gateway::with_node(&[]).await;
     let mut a = gateway.connect().await;
     a.rows("CREATE TABLE t (id int PRIMARY KEY, s text)").await;
     for sql in [
-        "INSERT INTO t SELECT generate_series(1, 1000000000)",
-        "INSERT INTO t SELECT generate_series(1, 5), repeat('x', 1000000)",
         "INSERT INTO t VALUES (1, repeat('x', 2000000))",
         "CREATE TABLE k (s text PRIMARY KEY); INSERT INTO k VALUES (repeat('x', 5000))",
     ] {
         assert_eq!(state(&mut a, sql).await, "54000", "{sql}");
     }
-    a.rows("INSERT INTO t SELECT generate_series(1, 10000)").await;
-    a.rows("INSERT INTO t SELECT generate_series(10001, 20000)").await;
-    a.rows("INSERT INTO t SELECT generate_series(20001, 20100)").await;
-    assert_eq!(a.rows("SELECT count(*) FROM t").await, ["20100"]);
-    assert_eq!(state(&mut a, "UPDATE t SET s = '' WHERE id % 20000 = 0").await, "54000");
+    a.rows("INSERT INTO t SELECT generate_series(1, 20100)").await;
+    // It reads more keys than the cluster tests for one write.
+    a.rows("UPDATE t SET s = '' WHERE id % 20000 = 0").await;
+    assert_eq!(a.rows("SELECT count(*), count(s) FROM t").await, ["20100|1"]);
     // These are more keys than a write has conditions.
     let keys = "id = ANY (ARRAY(SELECT generate_series(1, 10500)))";
     a.rows(&format!("INSERT INTO t SELECT -count(*) FROM t WHERE {keys}")).await;

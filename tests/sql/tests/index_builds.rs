@@ -68,9 +68,6 @@ async fn a_failed_build_leaves_nothing() {
     let (_cluster, gateway) = Gateway::with_node(&[]).await;
     let mut connection = gateway.connect().await;
     load(&mut connection).await;
-    assert_eq!(connection.query("BEGIN; CREATE INDEX ON t (u)").await.state(), Some("54000"));
-    connection.rows("ROLLBACK").await;
-
     connection.rows(&format!("INSERT INTO t VALUES ({ROWS}, 0, 0)")).await;
     assert_eq!(connection.query("CREATE UNIQUE INDEX ON t (u)").await.state(), Some("23505"));
     assert_eq!(connection.rows("SELECT indexname FROM pg_indexes WHERE tablename = 't'").await, ["t_pkey"]);

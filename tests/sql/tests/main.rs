@@ -3,15 +3,19 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test may fail")]
 
 mod commits;
+mod copy;
 mod dependencies;
 mod explain;
 mod faults;
 mod index_builds;
 mod interruptions;
+mod large_commits;
 mod limits;
+mod logins;
 mod manual;
 mod operation;
 mod oracle;
+mod privileges;
 mod protocol;
 mod reads;
 mod simulation;

@@ -21,18 +21,21 @@ async fn mistakes_are_explained() {
     let (mut cluster, gateway) = Gateway::with_node(&[]).await;
     for (flags, advice) in [
         (["--listen", &gateway.address.to_string()], "choose another port"),
-        (["--listen", "0.0.0.0:0"], "only on loopback"),
+        (["--listen", "0.0.0.0:0"], "not a loopback address"),
         (["--memory-bytes", "1MiB"], "at least 64MiB"),
         (["--tls-ca-file", "missing.pem"], "missing.pem"),
     ] {
         let (code, message) = failure(&cluster, &flags).await;
         assert!(code == 64 && message.contains(advice), "{code}: {message}");
     }
+    let mut connection = gateway.connect().await;
     client(&cluster).await.put(&b"\xffsql/c\0\0\x40\0"[..], "\x02{}").await.unwrap();
     client(&cluster).await.put(sql_catalog::keys::VERSION, &b"\0\0\0\0\0\0\0\x01"[..]).await.unwrap();
     let (code, message) = failure(&cluster, &[]).await;
     assert!(code == 70 && message.contains("newer kv-sql"), "{code}: {message}");
-    assert_eq!(gateway.connect().await.query("TABLE t").await.state(), Some("XX001"));
+    assert_eq!(connection.query("TABLE t").await.state(), Some("XX001"));
+    let refusal = Connection::open(gateway.address).await.unwrap_err();
+    assert!(refusal.to_string().contains("newer kv-sql"), "{refusal}");
 
     cluster.nodes[0].kill();
     let (code, message) = failure(&cluster, &[]).await;
@@ -109,13 +112,14 @@ async fn smaller_limit_of_the_nodes_is_adopted() {
     let (first, second) = (Gateway::start(&cluster, &[]).await, Gateway::start(&cluster, &[]).await);
     let mut connection = first.connect().await;
     connection.rows("CREATE TABLE t (id int PRIMARY KEY)").await;
-    connection.rows("BEGIN; INSERT INTO t SELECT generate_series(1, 1001)").await;
-    let failure = connection.query("COMMIT").await.failure.unwrap();
-    assert_eq!(failure.state, "54000");
+    connection.rows("INSERT INTO t SELECT generate_series(1, 1001)").await;
+    // The first write of this gateway is too large even for the limit that it assumes.
+    let third = Gateway::start(&cluster, &[]).await;
+    third.connect().await.rows("INSERT INTO t SELECT generate_series(2000, 12000)").await;
     // It reads more keys than a write has conditions.
-    let sql = "INSERT INTO t SELECT count(*) FROM t WHERE id = ANY (ARRAY(SELECT generate_series(1, 1500)))";
+    let sql = "INSERT INTO t SELECT -count(*) FROM t WHERE id = ANY (ARRAY(SELECT generate_series(1, 1500)))";
     second.connect().await.rows(sql).await;
-    assert_eq!(connection.rows("TABLE t").await, ["0"]);
+    assert_eq!(connection.rows("SELECT count(*), min(id) FROM t").await, ["11003|-1001"]);
 }
 
 #[tokio::test]

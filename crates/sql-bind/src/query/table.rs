@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use pg_query::protobuf::RangeVar;
-use sql_catalog::{ColumnId, IndexKind, Kind, Name, Object, Table, View, ViewSource};
+use sql_catalog::{ColumnId, IndexKind, Kind, Name, Object, Privileges, Table, View, ViewSource};
 use sql_plan::{Expr, Relation, Var};
 use sql_system::{Found, SystemTable};
 use sql_types::{Error, Oid, Result, Type, Value, bail, error};
@@ -48,6 +48,14 @@ impl Binder<'_> {
             Found::System(table) => self.system_item(table)?,
         };
         if let Found::User(_, id) = found {
+            self.require(id, Privileges::SELECT);
+            if is_locked {
+                self.require(id, Privileges::UPDATE);
+            }
+            // A view has looked its names up when it was created.
+            if let (None, Some(schema)) = (&self.view, item.schema) {
+                self.require(schema, Privileges::USAGE);
+            }
             self.track_source(name, id, &mut item);
         }
         Ok((relation, item.with_alias(alias)?))
@@ -73,6 +81,13 @@ impl Binder<'_> {
                 },
                 _ => find(name)?,
             };
+        if let Some(Found::User(_, id)) = found
+            && let Ok(schema) = self.catalog().table(id).map(|table| table.schema)
+            && self.catalog().schema(schema)?.gateway.is_some()
+            && self.environment.search_path().temporary != Some(schema)
+        {
+            return Err(Error::unsupported("using the temporary tables of another session"));
+        }
         found.ok_or_else(|| error!(UNDEFINED_TABLE, "relation \"{}\" does not exist", dotted(name)))
     }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use pg_query::protobuf::{
     IndexElem, InferClause, OnConflictAction, OnConflictClause, SortByDir, SortByNulls,
 };
-use sql_catalog::{ColumnId, Index, IndexKind, Table};
+use sql_catalog::{ColumnId, Index, IndexKind, Privileges, Table};
 use sql_plan::{ConflictAction, OnConflict};
 use sql_types::{Error, Oid, Result, bail};
 
@@ -41,6 +41,9 @@ impl Binder<'_> {
         let updates = clause.action() == OnConflictAction::OnconflictUpdate;
         let (existing, item) = self.destination_row(destination)?;
         self.level.items.push(item);
+        if clause.infer.is_some() {
+            self.require(table.id, Privileges::SELECT);
+        }
         let indexes = match clause.infer.as_deref() {
             Some(target) if target.conname.is_empty() => {
                 Some(self.infer_indexes(table, target)?).filter(|it| !it.is_empty())
@@ -55,7 +58,7 @@ impl Binder<'_> {
         };
         let mut update = None;
         if updates {
-            self.changes.push((table.id, Change::Update));
+            self.note_change(table.id, Change::Update);
             let (excluded, columns) =
                 self.new_columns(table.columns.iter().map(|it| (it.name.as_str(), it.ty)))?;
             self.level.items.push(Item::new(Some("excluded"), columns));

@@ -8,10 +8,10 @@ mod returning;
 use std::sync::Arc;
 
 use pg_query::protobuf::{DeleteStmt, Node, RangeVar, UpdateStmt};
-use sql_catalog::{Kind, Table};
+use sql_catalog::{Kind, Privileges, Table};
 use sql_plan::{Relation, Var, Write, WriteKind};
 use sql_system::Found;
-use sql_types::{Error, Result};
+use sql_types::{Error, Oid, Result};
 
 use self::returning::Versions;
 use crate::binder::Binder;
@@ -70,8 +70,10 @@ impl<'a> Binder<'a> {
             .map_err(|error| error.at(location))?;
         match found {
             Found::User(Kind::Table, id) => {
-                self.changes.push((id, change));
-                Ok(Destination { table: self.catalog().table(id)?, name })
+                let table = self.catalog().table(id)?;
+                self.require(table.schema, Privileges::USAGE);
+                self.note_change(id, change);
+                Ok(Destination { table, name })
             }
             Found::User(Kind::View, _) => Err(Error::unsupported("changing the rows of a view").at(location)),
             Found::System(_) => Err(Error::unsupported("changing a system table").at(location)),
@@ -84,9 +86,20 @@ impl<'a> Binder<'a> {
         }
     }
 
+    fn note_change(&mut self, table: Oid, change: Change) {
+        self.changes.push((table, change));
+        let privilege = match change {
+            Change::Insert => Privileges::INSERT,
+            Change::Update => Privileges::UPDATE,
+            Change::Delete => Privileges::DELETE,
+        };
+        self.require(table, privilege);
+    }
+
     /// Returns new variables for a whole row, and the item that shows them under the name or alias of the table.
     fn destination_row(&mut self, destination: Destination<'_>) -> Result<(Vec<Var>, Item)> {
         let (row, item) = self.table_row(destination.table)?;
+        row.iter().for_each(|var| self.info_mut(*var).destination = Some(destination.table.id));
         Ok((row, Item { witness: None, ..item }.with_alias(destination.name.alias.as_ref())?))
     }
 

@@ -88,6 +88,11 @@ async fn fill(
 ) -> Result<bool> {
     let mut bytes = 0;
     while batch.len() < BATCH_ROWS && bytes < BATCH_BYTES {
+        match cx.next_parameters()? {
+            Some(true) => *cursor = Cursor::default(),
+            Some(false) => return Ok(false),
+            None => {}
+        }
         if !cx.next(&write.input, cursor).await? {
             return Ok(false);
         }

@@ -1,6 +1,6 @@
 //! The errors for rows that violate a constraint.
 
-use sql_catalog::{Check, Column, ColumnId, Index, Table};
+use sql_catalog::{Check, Column, ColumnId, Index, Privileges, Table};
 use sql_functions::Environment;
 use sql_types::{Error, Type, Value, error, text};
 
@@ -94,6 +94,11 @@ fn in_table(error: Error, table: &Table, environment: &dyn Environment) -> Error
     error.in_table(environment.catalog().schema(table.schema).map_or("", |schema| &schema.name), &table.name)
 }
 
+/// An error must not show values that the role cannot read.
+fn may_show(table: &Table, environment: &dyn Environment) -> bool {
+    environment.catalog().allows(environment.role(), table.id, Privileges::SELECT)
+}
+
 /// Returns a text such as `Key (a, b)=(1, 2)`.
 fn key(
     table: &Table,
@@ -102,6 +107,9 @@ fn key(
     spell: fn(&str) -> String,
     environment: &dyn Environment,
 ) -> String {
+    if !may_show(table, environment) {
+        return "Key".to_owned();
+    }
     let columns = columns.iter().filter_map(|id| table.column(*id)).zip(values);
     let (names, values): (Vec<_>, Vec<_>) =
         columns.map(|(column, value)| (spell(&column.name), show(value, column.ty, environment))).unzip();
@@ -109,6 +117,9 @@ fn key(
 }
 
 fn failing_row(table: &Table, row: &[Value], environment: &dyn Environment) -> String {
+    if !may_show(table, environment) {
+        return "The failing row is only shown to roles that may read the table.".to_owned();
+    }
     let values = table.columns.iter().zip(row).map(|(column, value)| {
         let text = show(value, column.ty, environment);
         if text.len() <= SHOWN_BYTES {

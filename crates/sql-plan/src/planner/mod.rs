@@ -33,7 +33,7 @@ pub fn plan(mut statement: Statement, environment: &dyn Environment) -> Result<P
     let result_types = modifier::result_types(&statement);
     alias::remove_aliases(&mut statement);
     let analysis = Analysis::new(&statement)?;
-    let Statement { root, outputs, subqueries, ctes, parameters, vars, rules, .. } = statement;
+    let Statement { root, outputs, subqueries, ctes, parameters, vars, rules, requirements, .. } = statement;
     let mut planner = Planner {
         analysis,
         vars,
@@ -63,7 +63,7 @@ pub fn plan(mut statement: Statement, environment: &dyn Environment) -> Result<P
     pruner.operator(&mut root)?;
 
     // What is nested comes after all that uses it, because only then are its columns known.
-    let mut plan = Plan { root, outputs, result_types, parameters, rules, ..Plan::empty() };
+    let mut plan = Plan { root, outputs, result_types, parameters, rules, requirements, ..Plan::empty() };
     loop {
         let (plans, position, mut subplan) = if let Some(id) = usage.subqueries.pop() {
             let Some(relation) = planner.subqueries[id.0].take() else { continue };

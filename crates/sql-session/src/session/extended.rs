@@ -4,6 +4,7 @@ use sql_catalog::Catalog;
 use sql_functions::Environment;
 use sql_types::{Error, Oid, Result, Scalar, Type, Value, bail, binary, error, text};
 
+use super::copy_in::Origin;
 use super::{Block, Ending, Session, Started};
 use crate::portal::{Portal, Progress};
 use crate::scope::Scope;
@@ -185,6 +186,10 @@ impl Session {
             Started::Ends(ending) => return Ok(Some(ending)),
             Started::Empty => {
                 self.output.signal(Signal::EmptyQuery);
+                return Ok(None);
+            }
+            Started::Receiving(copy) => {
+                self.begin_receiving(copy, Origin::Execute);
                 return Ok(None);
             }
             Started::Done(tag) => Some(tag),

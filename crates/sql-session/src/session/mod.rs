@@ -3,6 +3,7 @@
 //! Each request becomes one or more *steps*. A transaction logs its steps, and after a conflict it returns to the state
 //! at its start and runs them again.
 
+mod copy_in;
 mod extended;
 mod planning;
 mod replay;
@@ -23,6 +24,8 @@ use sql_txn::Transaction;
 use sql_types::datetime::Timestamp;
 use sql_types::{Error, Notice, Oid, Result, Severity, SqlState, bail, error};
 
+pub(crate) use self::copy_in::CopyIn;
+use self::copy_in::Receiving;
 use self::replay::{Fallback, Log};
 pub(crate) use self::run::{Layout, Started};
 use self::step::{Action, Skip, Step};
@@ -35,7 +38,7 @@ use crate::sequences::SequenceValues;
 use crate::settings::{Settings, Values};
 use crate::statement::Prepared;
 use crate::wire::Output;
-use crate::{Client, Gateway, Login, Request, activity};
+use crate::{Client, Gateway, Login, Request, activity, role};
 
 pub(crate) type Portals = BTreeMap<String, Box<Portal>>;
 
@@ -78,6 +81,8 @@ pub struct Session {
     /// The text that the position of an error refers to, and where the statement starts in it.
     source: Option<(Arc<str>, usize)>,
     queue: VecDeque<Step>,
+    /// The `COPY` whose data the steps wait for.
+    receiving: Option<Receiving>,
     log: Log,
     fallback: Option<Box<Fallback>>,
 }
@@ -128,6 +133,7 @@ impl Session {
             transaction: None,
             is_doomed: false,
             queue: VecDeque::new(),
+            receiving: None,
             fallback: None,
         })
     }
@@ -136,11 +142,17 @@ impl Session {
     ///
     /// Do not drop the future: it may be committing. [`Client::poll_interrupt`] stops a statement.
     pub async fn handle(&mut self, request: Request) -> Result<()> {
+        if self.is_receiving() {
+            return Box::pin(self.receive(Ok(request))).await;
+        }
         self.answer(request.kind, Action::Request(request)).await
     }
 
     /// Like [`Session::handle`], for a message of this kind that fails before it is read.
     pub async fn refuse(&mut self, kind: u8, error: Error) -> Result<()> {
+        if self.is_receiving() {
+            return self.receive(Err(error)).await;
+        }
         self.answer(kind, Action::Refusal { kind, error }).await?;
         self.flush().await
     }
@@ -157,7 +169,7 @@ impl Session {
         let is_awaited = next.is_some() || kind == b'H';
         self.queue.extend([action].into_iter().chain(next).map(|action| Step::new(action, time)));
         self.run_steps().await?;
-        if !is_awaited {
+        if !is_awaited && !self.is_receiving() {
             if !self.output.is_full() {
                 return Ok(());
             }
@@ -219,7 +231,11 @@ impl Session {
         if self.is_doomed {
             return Err(sql_txn::conflict());
         }
-        Ok(self.transaction.get_or_insert_with(|| self.gateway.database.begin(&self.identity.budget)))
+        Ok(self.transaction.get_or_insert_with(|| {
+            let mut transaction = self.gateway.database.begin(&self.identity.budget);
+            transaction.allow_large_commit(true);
+            transaction
+        }))
     }
 
     /// Returns the id of the temporary schema, if it exists.
@@ -233,12 +249,15 @@ impl Session {
         let catalog = transaction.catalog().clone();
         let version = Some(catalog.version()).filter(|_| !transaction.changes_schema());
         let values = self.state.settings.current.clone();
+        let role = role::current(&self.identity.login, values.role.as_deref(), &catalog)?;
         let mut search_path = values.search_path.clone();
+        role::restrict(&mut search_path, role, &catalog);
         if let Some(schema) = self.temporary_schema() {
             Arc::make_mut(&mut search_path).temporary = Some(schema);
         }
         Ok(Scope {
             identity: self.identity.clone(),
+            role,
             namespace: Namespace { catalog, search_path },
             version,
             values,
@@ -253,7 +272,7 @@ impl Session {
     pub(crate) fn runtime<'a>(&'a mut self, scope: &'a Scope) -> Result<(Runtime<'a>, &'a mut Output)> {
         let transaction = self.transaction.as_mut().ok_or_else(sql_txn::conflict)?;
         let sequences = &mut self.state.sequences;
-        sequences.is_read_only = scope.values.is_read_only;
+        (sequences.is_read_only, sequences.role) = (scope.values.is_read_only, scope.role);
         Ok((
             Runtime { transaction, environment: scope, budget: &self.identity.budget, sequences },
             &mut self.output,

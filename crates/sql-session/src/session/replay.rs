@@ -92,6 +92,7 @@ impl Session {
                 result => break result?,
             }
         }
+        self.receiving = None;
         let state = std::mem::replace(&mut self.state, state.clone());
         let portals = std::mem::replace(&mut self.portals, held_cursors(portals));
         if self.output.replay() == Replay::Done {
@@ -120,7 +121,9 @@ impl Session {
 
     /// Ends a replay that has repeated what the client saw, or that no longer can.
     pub(super) fn check_replay(&mut self) {
-        let goes_on = self.transaction.is_some() && self.queue.front().is_some_and(|step| step.is_repeated);
+        let goes_on = self.transaction.is_some()
+            && self.has_step()
+            && self.queue.front().is_some_and(|step| step.is_repeated);
         match self.output.replay() {
             Replay::Done => self.fallback = None,
             Replay::Behind(_) if goes_on => {}

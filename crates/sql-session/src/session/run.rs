@@ -6,7 +6,7 @@ use sql_exec::Execution;
 use sql_functions::Environment;
 use sql_types::{Result, Value, bail, error};
 
-use super::{Block, Ending, Session};
+use super::{Block, CopyIn, Ending, Session};
 use crate::portal::{Lifetime, Portal, Progress, Rows, Source, Tag};
 use crate::scope::Scope;
 use crate::statement::{Command, Planned, Verb, check_same_result};
@@ -23,6 +23,7 @@ pub(crate) enum Started {
     Ends(Ending),
     /// [`Session::resume`] does the rest.
     Returning,
+    Receiving(Box<CopyIn>),
 }
 
 /// How rows are sent. Without it, they are skipped.
@@ -69,6 +70,7 @@ impl Session {
                 match Box::pin(self.utility(&tree, parameters, &types)).await? {
                     Outcome::Done(tag) => return Ok(Started::Done(tag)),
                     Outcome::Ends(ending) => return Ok(Started::Ends(ending)),
+                    Outcome::Receives(copy) => return Ok(Started::Receiving(copy)),
                     Outcome::Returns(progress) => (progress, self.utility_columns(&tree.node)?),
                 }
             }
@@ -92,13 +94,23 @@ impl Session {
         parameters: Vec<Value>,
         scope: &Scope,
     ) -> Result<Progress> {
+        let execution = Box::new(self.new_execution(planned, parameters, scope)?);
+        Ok(Progress::Returning(Source::Running(execution), Tag::Counted(planned.verb.tag(), 0)))
+    }
+
+    pub(crate) fn new_execution(
+        &mut self,
+        planned: &Planned,
+        parameters: Vec<Value>,
+        scope: &Scope,
+    ) -> Result<Execution> {
         if planned.writes && scope.values.is_read_only {
             check_only_temporary(planned, scope)?;
         }
+        scope.catalog().require_all(scope.role, &planned.plan.requirements)?;
         self.state.has_queried = true;
         self.state.has_written |= planned.writes;
-        let execution = Execution::new(planned.plan.clone(), parameters, &mut self.runtime(scope)?.0);
-        Ok(Progress::Returning(Source::Running(Box::new(execution)), Tag::Counted(planned.verb.tag(), 0)))
+        Ok(Execution::new(planned.plan.clone(), parameters, &mut self.runtime(scope)?.0))
     }
 
     /// Sends the next rows of a portal that has started. Returns its tag, or `None` if it has stopped at the limit.
@@ -137,8 +149,6 @@ impl Session {
             bail!(OBJECT_NOT_IN_PREREQUISITE_STATE, "portal cannot be run");
         };
         let scope = self.scope()?;
-        // A single write is answered after its commit, so that it can always be repeated.
-        let may_send = !(self.state.has_written && self.state.block == Block::None);
         let mut rows = 0;
         while rows < limit {
             let (mut runtime, output) = self.runtime(&scope)?;
@@ -155,15 +165,7 @@ impl Session {
                 output.row(row, columns, formats, scope.context())?;
             }
             rows += 1;
-            if may_send && output.is_full() {
-                self.send_part().await?;
-            }
-            if rows % ROWS_PER_TURN == 0 {
-                if self.output.replay() == Replay::Diverged {
-                    return Err(sql_txn::conflict());
-                }
-                self.identity.client.yield_now().await;
-            }
+            self.after_row(rows).await?;
         }
         self.leave(scope);
         if let (None, Source::Running(execution)) = (&portal.columns, &source) {
@@ -175,6 +177,21 @@ impl Session {
         portal.position += rows;
         portal.progress = Progress::Returning(source, tag);
         Ok(rows)
+    }
+
+    /// Sends the answers if there are enough of them, and now and then lets other tasks run.
+    pub(crate) async fn after_row(&mut self, rows: u64) -> Result<()> {
+        // A single write is answered after its commit, so that it can always be repeated.
+        if self.output.is_full() && !(self.state.has_written && self.state.block == Block::None) {
+            self.send_part().await?;
+        }
+        if rows.is_multiple_of(ROWS_PER_TURN) {
+            if self.output.replay() == Replay::Diverged {
+                return Err(sql_txn::conflict());
+            }
+            self.identity.client.yield_now().await;
+        }
+        Ok(())
     }
 
     /// Sends the answers until now, and waits until the connection has taken them.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use sql_functions::Environment;
 use sql_types::{Error, Result, Value};
 
+use super::copy_in::Origin;
 use super::step::{Action, Script, Step};
 use super::{Block, Ending, Session, Started};
 use crate::literals::Lifted;
@@ -121,6 +122,10 @@ impl Session {
                 None
             }
             Started::Ends(ending) => return Ok(Some(ending)),
+            Started::Receiving(copy) => {
+                self.begin_receiving(copy, Origin::Query { is_last });
+                return Ok(None);
+            }
             Started::Done(tag) => Some(tag),
             Started::Returning => {
                 if let Some(columns) = &portal.columns {

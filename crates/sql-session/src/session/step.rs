@@ -8,6 +8,7 @@ use sql_types::{Error, Reservation, Result, SqlState, bail};
 
 use super::{Block, Ending, Session};
 use crate::client::interruptible;
+use crate::copy::Data;
 use crate::wire::Replay;
 use crate::{Request, lock};
 
@@ -30,6 +31,11 @@ pub(super) enum Action {
         script: Arc<Script>,
         span: Range<usize>,
         is_last: bool,
+    },
+    /// The data of `COPY FROM`, or why it has broken off.
+    Copy {
+        data: Result<Arc<Data>>,
+        is_simple: bool,
     },
     /// Makes sure that the answers until now may be sent.
     Confirm,
@@ -65,7 +71,9 @@ pub(super) enum Skip {
 impl Session {
     /// Runs steps until there are none. An error ends the session.
     pub(super) async fn run_steps(&mut self) -> Result<()> {
-        while let Some(step) = self.queue.pop_front() {
+        while self.has_step()
+            && let Some(step) = self.queue.pop_front()
+        {
             self.log.record(&step, &self.state, &self.portals);
             if step.is_repeated && !self.output.has_rows_to_repeat() {
                 self.discard_unseen_values();
@@ -110,6 +118,7 @@ impl Session {
             Action::Statement { script, span, is_last } => {
                 return Box::pin(self.script_statement(script, span.clone(), *is_last)).await;
             }
+            Action::Copy { data, .. } => return Box::pin(self.insert_copied(data.clone()?)).await,
             Action::Refusal { error, .. } => return Err(error.clone()),
             _ => return self.confirm().await.map(|()| None),
         };
@@ -198,9 +207,11 @@ impl Session {
             .zip(self.source.take())
             .and_then(|(position, (text, start))| Some(text.get(..start + position)?.chars().count() + 1));
         self.output.notice(error, position);
+        self.receiving = None;
         self.state.skip = match &step.action {
             Action::Request(Request { kind: b'Q' | b'F', .. })
             | Action::Refusal { kind: b'Q' | b'F', .. }
+            | Action::Copy { is_simple: true, .. }
             | Action::Statement { .. } => Skip::RestOfQuery,
             _ => Skip::UntilSync,
         };

@@ -95,7 +95,7 @@ pub(super) static DEFINITIONS: &[Definition] = &[
     pinned("lc_numeric", "C", Kind::Locale),
     pinned("lc_time", "C", Kind::Locale),
     pinned("quote_all_identifiers", "off", Kind::Bool),
-    pinned("role", "none", Kind::Text),
+    free("role", "none", Kind::Text),
     pinned("session_authorization", "", Kind::Text),
     pinned("session_replication_role", "origin", Kind::Choice(&["origin", "replica", "local"])),
     pinned("standard_conforming_strings", "on", Kind::Bool),

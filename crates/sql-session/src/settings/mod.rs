@@ -39,6 +39,8 @@ pub(crate) struct Values {
     pub time_zone: TimeZone,
     /// It lacks the temporary schema.
     pub search_path: Arc<SearchPath>,
+    /// What `SET ROLE` has chosen.
+    pub role: Option<Arc<str>>,
     pub extra_float_digits: i32,
     pub has_iso_intervals: bool,
     pub is_read_only: bool,
@@ -72,19 +74,19 @@ impl Values {
             "statement_timeout" => self.statement_timeout = timeout(),
             "idle_session_timeout" => self.idle_timeout = timeout(),
             "idle_in_transaction_session_timeout" => self.idle_in_transaction_timeout = timeout(),
-            "search_path" => {
-                if text.len() > PATH_BYTES {
-                    bail!(PROGRAM_LIMIT_EXCEEDED, "search_path is longer than {PATH_BYTES} bytes");
-                }
-                let user = self.get("session_authorization").unwrap_or_default();
-                let names = kind::identifiers(text).unwrap_or_default().into_iter();
-                let schemas =
-                    names.map(|name| if name == "$user" { user.to_owned() } else { name }).collect();
-                self.search_path = Arc::new(SearchPath { schemas, temporary: None });
+            "search_path" if text.len() > PATH_BYTES => {
+                bail!(PROGRAM_LIMIT_EXCEEDED, "search_path is longer than {PATH_BYTES} bytes");
             }
+            "role" => self.role = (text != "none").then(|| text.into()),
             _ => {}
         }
         self.texts.insert(name.into(), value);
+        if matches!(name, "search_path" | "role") {
+            let user = self.role.as_deref().or(self.get("session_authorization")).unwrap_or_default();
+            let names = self.get("search_path").and_then(kind::identifiers).unwrap_or_default().into_iter();
+            let schemas = names.map(|name| if name == "$user" { user.to_owned() } else { name }).collect();
+            self.search_path = Arc::new(SearchPath { schemas, temporary: None });
+        }
         self.is_read_only = self.get("transaction_read_only") == Some("on");
         Ok(())
     }
@@ -131,6 +133,7 @@ impl Settings {
             texts: OrdMap::new(),
             time_zone: TimeZone::UTC,
             search_path: Arc::default(),
+            role: None,
             extra_float_digits: 1,
             has_iso_intervals: false,
             is_read_only: false,
@@ -139,6 +142,9 @@ impl Settings {
             idle_in_transaction_timeout: None,
         };
         values.put("session_authorization", counted("", login.user.clone(), budget)?)?;
+        for (name, is_on) in [("is_superuser", login.is_superuser), ("ssl", login.is_encrypted)] {
+            values.put(name, counted("", switch(is_on).to_owned(), budget)?)?;
+        }
         values.put("max_connections", counted("", connections.to_string(), budget)?)?;
         for name in ["search_path", "statement_timeout"] {
             values.put(name, counted(name, values.get(name).unwrap_or_default().to_owned(), budget)?)?;
@@ -176,6 +182,9 @@ impl Settings {
             // The present transaction keeps its mode.
             let kept = counted(mode, self.get(mode)?.1.to_owned(), &self.budget)?;
             Arc::make_mut(&mut self.current).put(mode, kept)?;
+        }
+        if name == "session_authorization" {
+            self.set("role", None, is_local)?;
         }
         let value = counted(&name, text.clone(), &self.budget)?;
         Arc::make_mut(&mut self.current).put(&name, value.clone())?;
@@ -218,10 +227,14 @@ impl Settings {
         bail!(ACTIVE_SQL_TRANSACTION, "{message} before any query")
     }
 
-    /// Resets all settings but the modes of the transaction.
+    /// Resets all settings but the role, and the modes of the transaction.
     pub fn reset_all(&mut self) -> Result<()> {
         let modes = self.modes();
-        (self.current, self.lasting) = (self.initial.clone(), self.initial.clone());
+        for values in [&mut self.current, &mut self.lasting] {
+            if let Some(role) = std::mem::replace(values, self.initial.clone()).texts.get("role") {
+                Arc::make_mut(values).put("role", role.clone())?;
+            }
+        }
         self.set_modes(&modes)
     }
 

@@ -20,7 +20,9 @@ impl Session {
             NodeEnum::ExecuteStmt(execute) => self.arguments(execute).await?,
             _ => (self.plan(query, Some(types).filter(|types| !types.is_empty()))?, parameters),
         };
-        let lines = planned.plan.explain(&parameters, &self.scope()?)?;
+        let scope = self.scope()?;
+        scope.namespace.catalog.require_all(scope.role, &planned.plan.requirements)?;
+        let lines = planned.plan.explain(&parameters, &scope)?;
         self.returns("EXPLAIN", lines.into_iter().map(|line| vec![Value::text(without_controls(&line))]))
     }
 }

@@ -43,6 +43,7 @@ impl Session {
                 self.state.prepared.clear();
                 self.state.sequences = Default::default();
                 self.state.settings.reset_all()?;
+                self.state.settings.set("role", None, false)?;
                 "DISCARD ALL"
             }
         })

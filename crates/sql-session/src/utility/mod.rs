@@ -1,6 +1,8 @@
 //! The statements that have no plan.
 
 mod control;
+mod copy;
+mod copy_options;
 mod cursor;
 mod explain;
 mod maintenance;
@@ -15,7 +17,7 @@ use sql_types::{Error, Result, Type, Value, bail};
 
 use crate::Session;
 use crate::portal::{Lifetime, Progress, Rows, Source, Tag};
-use crate::session::{Block, Ending};
+use crate::session::{Block, CopyIn, Ending};
 use crate::settings::boolean;
 use crate::statement::{Tree, Verb};
 use crate::wire::Column;
@@ -25,6 +27,7 @@ pub(crate) enum Outcome {
     Done(Tag),
     Ends(Ending),
     Returns(Progress),
+    Receives(Box<CopyIn>),
 }
 
 impl Session {
@@ -40,6 +43,7 @@ impl Session {
             NodeEnum::FetchStmt(statement) => return self.fetch(statement).await,
             NodeEnum::ExecuteStmt(statement) => return self.execute_prepared(statement).await,
             NodeEnum::ExplainStmt(statement) => return self.explain(statement, parameters, types).await,
+            NodeEnum::CopyStmt(statement) => return self.copy(statement).await,
             NodeEnum::VariableSetStmt(statement) => self.set(statement)?,
             NodeEnum::ConstraintsSetStmt(statement) => self.set_constraints(statement).await?,
             NodeEnum::DeclareCursorStmt(statement) => self.declare(statement, parameters, types)?,

@@ -38,7 +38,11 @@ impl Session {
         if self.state.has_queried || !self.state.savepoints.is_empty() {
             self.state.settings.check_late_change(name, value)?;
         }
-        self.state.settings.set(name, value, is_local).map(drop)
+        self.state.settings.set(name, value, is_local)?;
+        if name.eq_ignore_ascii_case("role") && self.state.settings.current.role.is_some() {
+            self.scope()?;
+        }
+        Ok(())
     }
 
     /// Applies a list such as `ISOLATION LEVEL SERIALIZABLE, READ ONLY` to the settings with this prefix.

@@ -6,7 +6,7 @@ mod output;
 mod request;
 mod response;
 
-pub(crate) use output::{Output, Replay};
+pub(crate) use output::{Output, Replay, check_row_size};
 pub use request::Request;
 pub(crate) use request::{Bind, Execute, Formats, Parse, Target, query};
 pub use response::fatal_message;

@@ -17,6 +17,15 @@ const BUFFER_BYTES: usize = 32 << 10;
 const ROW_BYTES: usize = 4 * Value::MAX_BYTES;
 /// The type of the message that carries a row.
 pub(super) const DATA_ROW: u8 = b'D';
+/// The same for `COPY`.
+const COPY_DATA: u8 = b'd';
+
+pub(crate) fn check_row_size(bytes: usize) -> Result<()> {
+    if bytes > ROW_BYTES {
+        bail!(PROGRAM_LIMIT_EXCEEDED, "a row of the result exceeds {} MiB", ROW_BYTES >> 20);
+    }
+    Ok(())
+}
 
 /// How far a replay has come.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -89,9 +98,7 @@ impl Output {
         self.buffer.extend((parts as u16).to_be_bytes());
         let result = (0..parts).try_for_each(|position| {
             part(position, &mut self.buffer, &mut self.scratch)?;
-            if self.buffer.len() - start > ROW_BYTES {
-                bail!(PROGRAM_LIMIT_EXCEEDED, "a row of the result exceeds {} MiB", ROW_BYTES >> 20);
-            }
+            check_row_size(self.buffer.len() - start)?;
             self.reserve()
         });
         if self.scratch.capacity() > BUFFER_BYTES {
@@ -108,6 +115,12 @@ impl Output {
             }
         }
         result
+    }
+
+    /// Adds a row of `COPY TO`. It stays even if there is no memory for it.
+    pub fn copy_data(&mut self, row: &[u8]) -> Result<()> {
+        self.message(COPY_DATA, |out| out.extend(row));
+        self.reserve()
     }
 
     fn reserve(&mut self) -> Result<()> {
@@ -130,7 +143,7 @@ impl Output {
         match self.replay {
             Replay::Done => {
                 self.unsent += 1;
-                if self.buffer[start] == DATA_ROW {
+                if matches!(self.buffer[start], DATA_ROW | COPY_DATA) {
                     self.last_row = self.sent + self.unsent;
                 }
                 return;

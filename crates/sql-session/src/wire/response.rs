@@ -31,6 +31,7 @@ pub(crate) enum Signal {
     ParseComplete = b'1',
     BindComplete = b'2',
     CloseComplete = b'3',
+    CopyDone = b'c',
     EmptyQuery = b'I',
     NoData = b'n',
     PortalSuspended = b's',
@@ -102,6 +103,14 @@ impl Output {
         })
     }
 
+    pub fn begin_copy_in(&mut self, is_binary: bool, columns: usize) {
+        self.message(b'G', |out| put_copy_formats(out, is_binary, columns));
+    }
+
+    pub fn begin_copy_out(&mut self, is_binary: bool, columns: usize) {
+        self.message(b'H', |out| put_copy_formats(out, is_binary, columns));
+    }
+
     /// Adds an error or a notice. Its `position` counts characters from 1.
     pub fn notice(&mut self, notice: &Notice, position: Option<usize>) {
         let (kind, severity) = match notice.severity {
@@ -128,6 +137,12 @@ pub(super) fn set_length(out: &mut [u8], at: usize, uncounted: usize) {
     out[at..at + 4].copy_from_slice(&length.to_be_bytes());
 }
 
+fn put_copy_formats(out: &mut Vec<u8>, is_binary: bool, columns: usize) {
+    out.put_u8(is_binary.into());
+    out.put_u16(columns as u16);
+    (0..columns).for_each(|_| out.put_u16(is_binary.into()));
+}
+
 fn put_string(out: &mut Vec<u8>, text: &str) {
     // A NUL would end the string early, and turn the rest into further fields.
     out.extend(text.bytes().filter(|byte| *byte != 0));
@@ -144,6 +159,7 @@ fn put_notice(out: &mut Vec<u8>, severity: &str, notice: &Notice, position: Opti
         (b'D', notice.detail.as_deref()),
         (b'H', notice.hint.as_deref()),
         (b'P', position.as_deref()),
+        (b'W', notice.context.as_deref()),
         (b's', notice.table.as_ref().map(|(schema, _)| schema.as_str())),
         (b't', notice.table.as_ref().map(|(_, table)| table.as_str())),
         (b'c', notice.column.as_deref()),

@@ -17,9 +17,9 @@ const ENCODINGS: &str = "\
 
 pub(super) static FUNCTIONS: &[Function] = &[
     stable("version", &[], TEXT, version),
-    stable("current_user", &[], NAME, user),
+    stable("current_user", &[], NAME, current_user),
     stable("session_user", &[], NAME, user),
-    stable("getpgusername", &[], NAME, user),
+    stable("getpgusername", &[], NAME, current_user),
     stable("current_database", &[], NAME, |call, _| Ok(call.environment.database().value())),
     stable("current_schema", &[], NAME, |call, _| Ok(schemas(call, false)?.into_iter().next().value())),
     stable("current_schemas", &[BOOL], Slot::Is(Type::NAME.array()), |call, arguments| {
@@ -61,6 +61,13 @@ fn version(call: Call<'_>, _: &[Value]) -> Result<Value> {
     let setting = call.environment.setting("server_version").unwrap_or_default();
     let version = setting.split(' ').next().unwrap_or_default();
     Ok(format!("PostgreSQL {version} on KvCluster {}, 64-bit", env!("CARGO_PKG_VERSION")).value())
+}
+
+fn current_user(call: Call<'_>, _: &[Value]) -> Result<Value> {
+    let environment = call.environment;
+    let other = crate::role_name(environment, environment.role())
+        .filter(|_| environment.role() != environment.session_role());
+    Ok(other.unwrap_or(environment.user()).value())
 }
 
 fn user(call: Call<'_>, _: &[Value]) -> Result<Value> {

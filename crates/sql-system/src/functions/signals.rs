@@ -20,7 +20,7 @@ fn send(call: Call<'_>, arguments: &[Value], signal: Signal) -> Result<Value> {
     // A session only looks at its signals when it waits, and this statement may end before that.
     match signal {
         _ if process_id != call.environment.process_id() => {
-            Ok(Value::Bool(call.environment.signal(process_id, signal)))
+            call.environment.signal(process_id, signal).map(Value::Bool)
         }
         Signal::Cancel => bail!(QUERY_CANCELED, "canceling statement due to user request"),
         Signal::Terminate => bail!(ADMIN_SHUTDOWN, "terminating connection due to administrator command"),

@@ -4,10 +4,6 @@ use crate::SystemTable;
 use crate::table::table;
 
 pub(super) static TABLES: &[SystemTable] = &[
-    table!("pg_auth_members", 1261, {
-        oid: OID, roleid: OID, member: OID, grantor: OID, admin_option: BOOL, inherit_option: BOOL,
-        set_option: BOOL,
-    }),
     table!("pg_available_extensions", 12081, {
         name: NAME, default_version: TEXT, installed_version: TEXT, comment: TEXT,
     }),

@@ -12,7 +12,7 @@ use bytes::Bytes;
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, Shared, try_join};
 use futures_util::lock::Mutex as AsyncMutex;
-use sql_catalog::{Catalog, keys};
+use sql_catalog::{Catalog, Lock, keys};
 use sql_types::Result;
 
 use super::{decode_number, encode_number};
@@ -158,11 +158,12 @@ impl Catalogs {
         }
         let mut catalog = Catalog::new();
         catalog.set_version(version);
-        let mut rest = Some(Span::prefix(keys::DESCRIPTORS));
-        while let Some(span) = rest {
-            let (page, _) = self.store.scan(span, false, usize::MAX, Some(timestamp)).await?;
-            page.rows.iter().try_for_each(|(key, value)| catalog.load(key, value))?;
-            rest = page.rest;
+        self.store
+            .scan_all(Span::prefix(keys::DESCRIPTORS), timestamp, |key, value| catalog.load(key, value))
+            .await?;
+        if let Some(lock) = catalog.lock().cloned() {
+            let written = self.store.get(keys::LOCK.into(), Some(timestamp)).await?.written;
+            catalog.set_lock(Lock { timestamp: written.unwrap_or(timestamp), ..Lock::clone(&lock) });
         }
         let catalog = Arc::new(catalog);
         self.install(catalog.clone(), timestamp);

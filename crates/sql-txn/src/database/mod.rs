@@ -4,14 +4,15 @@ mod catalogs;
 mod counters;
 mod gateways;
 mod jobs;
+mod locks;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
-use futures_util::future::join;
+use futures_util::future::join3;
 use futures_util::lock::Mutex as AsyncMutex;
 use sql_catalog::Catalog;
 use sql_types::{Budget, Error, Oid, Result};
@@ -21,6 +22,7 @@ use catalogs::Catalogs;
 pub(crate) use catalogs::{Sighting, version_is, version_value};
 pub(crate) use counters::Series;
 use counters::{Block, SharedBlock};
+pub(crate) use locks::Owner;
 
 /// The database as one gateway sees it. Clones are cheap.
 #[derive(Clone)]
@@ -39,6 +41,8 @@ struct Shared {
     /// The number of values that were drawn from sequences.
     draws: AtomicU64,
     dead_gateways: Mutex<Vec<u64>>,
+    /// The transactions that have the lock of a large commit, or are trying to take it.
+    owners: Mutex<BTreeSet<u64>>,
 }
 
 impl Database {
@@ -54,6 +58,7 @@ impl Database {
             sequences: Mutex::default(),
             draws: AtomicU64::default(),
             dead_gateways: Mutex::default(),
+            owners: Mutex::default(),
         }))
     }
 
@@ -69,14 +74,20 @@ impl Database {
         Transaction::new(self.clone(), budget)
     }
 
+    /// Returns the newest catalog that the gateway has seen.
+    #[must_use]
+    pub fn latest_catalog(&self) -> Arc<Catalog> {
+        self.catalogs().cached()
+    }
+
     /// Brings the cached catalog up to date, and returns it.
     pub async fn refresh(&self) -> Result<Catalog> {
         Ok(Arc::unwrap_or_clone(self.catalogs().present().await?))
     }
 
-    /// Runs the jobs that delete, and watches the gateways that have temporary schemas. It never returns.
+    /// Runs the jobs that delete, and watches the gateways that have temporary schemas or a lock. It never returns.
     pub async fn maintain(&self) {
-        join(jobs::run(self.store()), gateways::watch(self)).await;
+        join3(jobs::run(self.store()), gateways::watch(self), locks::watch(self)).await;
     }
 
     /// Returns the gateways that have temporary schemas, and have been silent for a minute.

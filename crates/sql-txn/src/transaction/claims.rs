@@ -21,6 +21,9 @@ impl Transaction {
     /// Claims keys for `FOR UPDATE`. If one has changed since the snapshot, this fails with a conflict.
     pub async fn claim(&mut self, mut keys: Vec<Bytes>) -> Result<()> {
         let snapshot = self.snapshot().await?;
+        if self.is_blocked() {
+            return Err(conflict());
+        }
         let priority = self.priority_from(snapshot);
         keys.retain(|key| self.this.writes.get(key, Mark::LATEST).is_none());
         keys.iter().for_each(|key| self.this.reads.add(Span::key(key.clone())));

@@ -1,20 +1,15 @@
 //! The end of a try: it commits, or the transaction starts over.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use sql_catalog::keys;
-use sql_types::{Error, Result, error};
+use sql_types::{Result, SqlState};
 
 use super::claims::MAX_CLAIMS;
 use super::{Mark, Transaction, Try};
 use crate::canary::{Canary, planted};
 use crate::database::{Sighting, version_is, version_value};
-use crate::{Condition, Outcome, Span, Write, conflict};
-
-/// How often a commit of unknown outcome is asked about, and the pause between two questions.
-const SETTLE_TRIES: u32 = 3;
-const SETTLE_PAUSE: Duration = Duration::from_millis(200);
+use crate::{Condition, Span, Write, conflict};
 
 impl Transaction {
     /// Commits, or only confirms if there is nothing to write. Do not drop the future. To roll back, drop `self`.
@@ -29,23 +24,37 @@ impl Transaction {
     }
 
     async fn commit_writes(&mut self) -> Result<()> {
-        let version = self.this.base.version();
+        if self.is_blocked() {
+            return Err(conflict());
+        }
         if self.changes_schema() {
             self.store_new_sequences()?;
-            let (key, value) = version_value(version + 1);
-            self.this.writes.set(key, value, self.this.now)?;
         }
+        if !self.has_lock() {
+            match self.commit_at_once().await {
+                Err(error) if error.state == SqlState::PROGRAM_LIMIT_EXCEEDED && self.may_be_large => {}
+                result => return result,
+            }
+        }
+        Box::pin(self.commit_large()).await
+    }
+
+    async fn commit_at_once(&mut self) -> Result<()> {
+        let version = self.this.base.version();
+        let next = self.changes_schema().then(|| version_value(version + 1));
+        self.this.writes.check_fit(next.iter().len())?;
         let write = Write {
             conditions: self.conditions(),
-            changes: self.this.writes.latest().map(|(key, change)| (key.clone(), change.clone())).collect(),
+            changes: self
+                .this
+                .writes
+                .latest()
+                .map(|(key, change)| (key.clone(), change.clone()))
+                .chain(next)
+                .collect(),
             priority: self.this.snapshot.map(|snapshot| self.priority_from(snapshot)),
         };
-        let timestamp = match self.database.store().write(write).await? {
-            Outcome::Applied(timestamp) => timestamp,
-            Outcome::Rejected => return Err(conflict()),
-            Outcome::Unknown(_) if planted(Canary::UnknownOutcomeIsReplayed) => return Err(conflict()),
-            Outcome::Unknown(name) => self.settle(name).await?,
-        };
+        let timestamp = self.database.store().commit(write).await?;
         match self.this.catalogs.pop() {
             Some((_, mut catalog)) => {
                 catalog.set_version(version + 1);
@@ -87,24 +96,14 @@ impl Transaction {
         conditions
     }
 
-    /// Returns the timestamp of a commit whose outcome was unknown, or a conflict if it will never be applied.
-    async fn settle(&self, name: Option<String>) -> Result<u64> {
-        let Some(name) = name else { return Err(unknown()) };
-        let store = self.database.store();
-        for _ in 0..SETTLE_TRIES {
-            match store.settle(name.clone()).await {
-                Ok(Outcome::Applied(timestamp)) => return Ok(timestamp),
-                Ok(Outcome::Rejected) => return Err(conflict()),
-                Ok(Outcome::Unknown(_)) => return Err(unknown()),
-                Err(_) => store.sleep(SETTLE_PAUSE).await,
-            }
-        }
-        Err(unknown().with_hint(format!("Before you repeat it, find out with: kvctl settle {name}")))
-    }
-
     /// Begins the next try after a conflict: with the same age, under claims, and with the catalog of a new snapshot.
     pub async fn start_over(&mut self) -> Result<()> {
-        if let Some(snapshot) = self.this.snapshot
+        self.count_conflict();
+        if self.is_blocked() {
+            self.release_claims();
+            self.database.await_large_commit().await?;
+        } else if let Some(snapshot) = self.this.snapshot
+            && self.owner.is_none()
             && !(self.this.writes.is_empty() && self.claims.is_empty())
         {
             self.priority_from(snapshot);
@@ -147,10 +146,4 @@ impl Transaction {
             self.want(span, shared);
         }
     }
-}
-
-fn unknown() -> Error {
-    error!(TRANSACTION_RESOLUTION_UNKNOWN, "it is unknown whether the transaction has committed")
-        .with_detail("The cluster did not answer in time.")
-        .with_hint("Before you repeat it, check whether its changes are there.")
 }

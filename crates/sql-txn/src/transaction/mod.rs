@@ -3,6 +3,7 @@
 mod claims;
 mod commit;
 mod deferred;
+mod large;
 mod reading;
 mod reads;
 mod schema;
@@ -17,6 +18,7 @@ use sql_catalog::Catalog;
 use sql_types::{Budget, Oid, Reservation, Result};
 
 use crate::canary::{Canary, planted};
+use crate::database::Owner;
 use crate::{Database, Priority};
 use claims::Claims;
 use deferred::Deferrals;
@@ -44,6 +46,9 @@ pub struct Transaction {
     priority: Option<Priority>,
     claims: Claims,
     drawn: Drawn,
+    may_be_large: bool,
+    /// It is there from when a try asks for the lock of a large commit.
+    owner: Option<Owner>,
     this: Try,
 }
 
@@ -68,6 +73,8 @@ struct Try {
     /// The last values of the sequences that this try has created or restarted, by their id and storage.
     new_sequences: BTreeMap<(Oid, Oid), i64>,
     deferrals: Deferrals,
+    /// Whether it has read a locked table, or wants the lock itself.
+    needs_unlock: bool,
 }
 
 impl Try {
@@ -86,6 +93,7 @@ impl Try {
             has_assumed: false,
             new_sequences: BTreeMap::new(),
             deferrals: Deferrals::new(budget.reserve()),
+            needs_unlock: false,
         }
     }
 }
@@ -94,7 +102,16 @@ impl Transaction {
     pub(crate) fn new(database: Database, budget: &Budget) -> Self {
         let this = Try::new(&database, budget, database.catalogs().cached(), None);
         let drawn = Drawn::new(budget.reserve());
-        Self { database, budget: budget.clone(), priority: None, claims: Claims::new(), drawn, this }
+        Self {
+            database,
+            budget: budget.clone(),
+            priority: None,
+            claims: Claims::new(),
+            drawn,
+            may_be_large: false,
+            owner: None,
+            this,
+        }
     }
 
     /// Returns the present point. A statement reads from the mark at its start, and a savepoint is a mark.
@@ -116,12 +133,17 @@ impl Transaction {
 
     /// Sets a key.
     pub fn put(&mut self, key: Bytes, value: Bytes) -> Result<()> {
-        self.this.writes.set(key, Some(value), self.this.now)
+        self.set(key, Some(value))
     }
 
     /// Deletes a key.
     pub fn delete(&mut self, key: Bytes) -> Result<()> {
-        self.this.writes.set(key, None, self.this.now)
+        self.set(key, None)
+    }
+
+    fn set(&mut self, key: Bytes, change: Option<Bytes>) -> Result<()> {
+        self.this.writes.set(key, change, self.this.now)?;
+        if self.may_be_large { Ok(()) } else { self.this.writes.check_fit(0) }
     }
 
     /// Returns the first mark that sees the transaction's latest write of a key, if it has written that.

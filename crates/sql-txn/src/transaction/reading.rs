@@ -177,9 +177,18 @@ impl Transaction {
         self.this.writes.get(key, from).cloned()
     }
 
+    /// Returns the timestamp at which to read a key. A read of a locked table cannot choose the snapshot.
+    async fn prepare_read(&mut self, key: &[u8]) -> Result<Option<u64>> {
+        if self.this.base.lock().is_some() {
+            Box::pin(self.snapshot()).await?;
+        }
+        Ok(self.timestamp_for(key))
+    }
+
     async fn get_stored(&mut self, key: Bytes) -> Result<Option<Bytes>> {
-        let read = self.database.store().get(key, self.this.snapshot);
-        if self.this.snapshot.is_some() {
+        let at = self.prepare_read(&key).await?;
+        let read = self.database.store().get(key, at);
+        if at.is_some() {
             return Ok(read.await?.value);
         }
         let (read, sighting) = self.database.catalogs().beside_probe(read, |read| read.timestamp).await?;
@@ -200,8 +209,9 @@ impl Transaction {
         {
             values.push(self.get_stored(first).await?);
         }
-        let (store, snapshot) = (self.database.store(), self.this.snapshot);
-        let mut reads = stream::iter(keys).map(|key| store.get(key, snapshot)).buffered(AT_ONCE).boxed();
+        let keys = Vec::from_iter(keys.map(|key| (self.timestamp_for(&key), key)));
+        let store = self.database.store();
+        let mut reads = stream::iter(keys).map(|(at, key)| store.get(key, at)).buffered(AT_ONCE).boxed();
         let mut memory = self.budget.reserve();
         while let Some(read) = reads.try_next().await? {
             memory.grow(read.value.as_ref().map_or(0, Bytes::len))?;
@@ -211,8 +221,9 @@ impl Transaction {
     }
 
     async fn scan_stored(&mut self, span: Span, reverse: bool, limit: usize) -> Result<Page> {
-        let scan = self.database.store().scan(span, reverse, limit, self.this.snapshot);
-        if self.this.snapshot.is_some() {
+        let at = self.prepare_read(&span.start).await?;
+        let scan = self.database.store().scan(span, reverse, limit, at);
+        if at.is_some() {
             return Ok(scan.await?.0);
         }
         let ((page, timestamp), _) =

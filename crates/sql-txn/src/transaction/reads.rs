@@ -37,6 +37,10 @@ impl Reads {
         self.spans.range::<Bytes, _>(..=key).next_back().is_some_and(|(_, end)| key < end)
     }
 
+    pub fn overlap(&self, span: &Span) -> bool {
+        self.spans.range::<Bytes, _>(..&span.end).next_back().is_some_and(|(_, end)| span.start < *end)
+    }
+
     pub fn clear(&mut self) {
         self.spans.clear();
         self.memory.clear();

@@ -31,7 +31,7 @@ impl Transaction {
 
     /// Removes a descriptor.
     pub fn remove_object(&mut self, id: Oid) -> Result<()> {
-        self.this.writes.set(keys::descriptor(id), Object::tombstone(id), self.this.now)?;
+        self.set(keys::descriptor(id), Object::tombstone(id))?;
         self.change_catalog(|catalog| catalog.remove(id));
         Ok(())
     }

@@ -73,9 +73,21 @@ impl Writes {
         self.changes.iter().filter_map(|(key, changes)| Some((key, &changes.last()?.1)))
     }
 
-    /// Adds a change. It fails as soon as the commit would be too large.
+    /// Fails unless one write can have all changes, and so many `more`.
+    pub fn check_fit(&self, more: usize) -> Result<()> {
+        let Limits { request_bytes, operations, .. } = self.limits;
+        if self.changes.len() + more > operations {
+            return Err(too_large(format!("It may change {operations} rows and index entries in all.")));
+        }
+        if self.bytes + VERSION_BYTES > request_bytes {
+            return Err(too_large(format!("It may write {request_bytes} bytes of rows and index entries.")));
+        }
+        Ok(())
+    }
+
+    /// Adds a change.
     pub fn set(&mut self, key: Bytes, change: Change, now: Mark) -> Result<()> {
-        let Limits { key_bytes, value_bytes, request_bytes, operations } = self.limits;
+        let Limits { key_bytes, value_bytes, .. } = self.limits;
         if key.len() > key_bytes {
             bail!(PROGRAM_LIMIT_EXCEEDED, "index row size {} exceeds maximum {key_bytes}", key.len());
         }
@@ -83,15 +95,8 @@ impl Writes {
             bail!(PROGRAM_LIMIT_EXCEEDED, "row is too big: size {size}, maximum size {value_bytes}");
         }
         let replaced = self.get(&key, Mark::LATEST).map(|old| size(&key, old));
-        if replaced.is_none() && self.changes.len() >= operations {
-            return Err(too_large(format!("It may change {operations} rows and index entries in all.")));
-        }
-        let bytes = self.bytes - replaced.unwrap_or(0) + size(&key, &change);
-        if bytes + VERSION_BYTES > request_bytes {
-            return Err(too_large(format!("It may write {request_bytes} bytes of rows and index entries.")));
-        }
         self.memory.grow(size(&key, &change) + OVERHEAD)?;
-        self.bytes = bytes;
+        self.bytes = self.bytes - replaced.unwrap_or(0) + size(&key, &change);
         let changes = self.changes.entry(key.clone()).or_insert_with(|| Vec::with_capacity(1));
         match changes.pop_if(|(mark, _)| *mark == now) {
             Some((_, unseen)) => self.memory.shrink(size(&key, &unseen) + OVERHEAD),
@@ -130,10 +135,8 @@ mod tests {
         writes.set("a".into(), None, Mark(2)).unwrap();
         writes.set("b".into(), Some("2".into()), Mark(2)).unwrap();
         writes.set("b".into(), Some("33".into()), Mark(2)).unwrap();
-        assert_eq!(
-            writes.set("c".into(), None, Mark(2)).unwrap_err().state,
-            SqlState::PROGRAM_LIMIT_EXCEEDED
-        );
+        assert_eq!(writes.check_fit(0), Ok(()));
+        assert_eq!(writes.check_fit(1).unwrap_err().state, SqlState::PROGRAM_LIMIT_EXCEEDED);
         assert_eq!(writes.get(b"a", Mark(1)), Some(&Some("1".into())));
         assert_eq!(writes.get(b"a", Mark::LATEST), Some(&None));
         writes.roll_back_to(Mark(1));

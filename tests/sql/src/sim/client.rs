@@ -65,7 +65,13 @@ impl Client {
             next_cancel: Mutex::default(),
         });
         let seed = cluster.state().random.random();
-        let login = Login { user: "sim".into(), database: "sim".into(), seed, ..Login::default() };
+        let login = Login {
+            user: "sim".into(),
+            database: "sim".into(),
+            role: sql_catalog::SUPERUSER,
+            seed,
+            ..Login::default()
+        };
         Self {
             session: Session::new(gateway.clone(), socket.clone(), login).unwrap(),
             socket,

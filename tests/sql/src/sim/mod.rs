@@ -26,7 +26,7 @@ use futures_util::future::{join, select};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use rand::Rng;
 use sql_session::Gateway;
-use sql_txn::Database;
+use sql_txn::{Database, Limits};
 
 pub use bug::Bug;
 use client::{Answer, Client, start_gateway};
@@ -39,6 +39,8 @@ const GATEWAYS: usize = 3;
 const TRANSACTIONS: usize = 60;
 /// The longest life of a gateway, in milliseconds.
 const LIFE: u64 = 600;
+/// How long the owner of a large commit may be silent. Pauses are often longer.
+const SILENCE: Duration = Duration::from_millis(50);
 /// After this time without faults, the jobs are done and dead gateways forgotten.
 const TIDY_AFTER: Duration = Duration::from_secs(160);
 
@@ -51,6 +53,10 @@ pub struct Tally {
     pub commits: usize,
     /// The writes with which indexes were built in the background.
     pub build_steps: usize,
+    /// The large commits that were completed.
+    pub large_commits: usize,
+    /// Those that were aborted.
+    pub aborted: usize,
     /// The transactions that ended with `40001`.
     pub conflicts: usize,
     /// Those that ended with `08007`.
@@ -61,8 +67,10 @@ pub struct Tally {
 
 impl Display for Tally {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        let Self { transactions, commits, build_steps, conflicts, unknown, deaths } = self;
+        let Self { transactions, commits, build_steps, large_commits, aborted, conflicts, unknown, deaths } =
+            self;
         write!(f, "{transactions} transactions, {commits} commits, {conflicts} serialization failures, ")?;
+        write!(f, "{large_commits} large commits, {aborted} aborted ones, ")?;
         write!(f, "{unknown} unknown outcomes, {build_steps} steps of builds, {deaths} dead gateways")
     }
 }
@@ -97,6 +105,8 @@ pub fn run(seed: u64, bug: Option<Bug>, tally: &mut Tally) -> Result<(), String>
     tally.conflicts += ending_in("40001");
     tally.unknown += ending_in("08007");
     tally.deaths += deaths.get();
+    tally.large_commits += state.large_commits[0];
+    tally.aborted += state.large_commits[1];
 
     let mut commits = state.commits.clone();
     commits.retain(|&(position, at)| !history[position].may_build() || stored::adds_index(&state.data, at));
@@ -118,12 +128,14 @@ impl Run {
         {
             let state = &mut *self.cluster.state();
             state.limits.operations = state.random.random_range(6..12);
+            state.limits.silence = SILENCE;
             (state.has_faults, state.is_split) = (true, state.random.random());
         }
         // Unlike `join_all`, this polls only the tasks that were woken.
         FuturesUnordered::from_iter([(); GATEWAYS].map(|()| self.gateways_in_turn())).count().await;
 
         self.cluster.state().has_faults = false;
+        self.cluster.state().limits.silence = Limits::default().silence;
         let (database, gateway) = self.start_gateway();
         select(
             pin!(maintain(&self.cluster, &database, &gateway)),

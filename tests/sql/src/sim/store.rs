@@ -36,10 +36,31 @@ pub struct State {
     pub running: Option<usize>,
     /// The transactions whose writes were applied, in that order, each with its timestamp.
     pub commits: Vec<(usize, u64)>,
+    /// The transaction that has last taken the lock of a large commit.
+    locker: Option<usize>,
+    /// How many of these were completed, and how many aborted.
+    pub large_commits: [usize; 2],
     /// The writes on their way, by their arrival and their number, each with the transaction that it commits.
     in_flight: BTreeMap<(Duration, usize), (Write, Option<usize>)>,
     /// The outcome of each write by its number, once it has one.
     outcomes: Vec<Option<Outcome>>,
+}
+
+impl State {
+    /// Returns the transaction that takes effect with a write, which the session of `sender` has sent.
+    fn committed_by(&mut self, write: &Write, sender: Option<usize>) -> Option<usize> {
+        match (write.changes.iter().find(|(key, _)| key == keys::LOCK), &write.conditions[..]) {
+            (Some((_, Some(_))), _) => self.locker = sender,
+            (Some(_), [Condition::Is(key, _)]) if key == keys::VERSION => self.large_commits[1] += 1,
+            (Some(_), _) => {
+                self.large_commits[0] += 1;
+                return self.locker;
+            }
+            _ if write.changes.iter().any(|(key, _)| key.starts_with(keys::LARGE_COMMITS)) => {}
+            _ => return sender,
+        }
+        None
+    }
 }
 
 impl Cluster {
@@ -53,6 +74,8 @@ impl Cluster {
             refuses_commits: false,
             running: None,
             commits: Vec::new(),
+            locker: None,
+            large_commits: [0; 2],
             in_flight: BTreeMap::new(),
             outcomes: Vec::new(),
         };
@@ -66,8 +89,9 @@ impl Cluster {
             let ((_, number), (write, transaction)) = first.remove_entry();
             if state.outcomes[number].is_none() {
                 let outcome = state.data.write(&write);
-                if let (Outcome::Applied(timestamp), Some(transaction)) = (&outcome, transaction) {
-                    state.commits.push((transaction, *timestamp));
+                if let Outcome::Applied(timestamp) = outcome {
+                    let committed = state.committed_by(&write, transaction);
+                    state.commits.extend(committed.map(|transaction| (transaction, timestamp)));
                 }
                 state.outcomes[number] = Some(outcome);
             }

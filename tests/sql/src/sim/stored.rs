@@ -17,7 +17,8 @@ pub fn check_indexes(data: &Data, timestamps: impl Iterator<Item = u64>) -> Resu
         if present != version {
             (version, catalog) = (present, catalog_at(data, timestamp));
         }
-        for table in tables(&catalog).filter(|table| !table.indexes.is_empty()) {
+        let is_locked = |table: &Table| catalog.lock().is_some_and(|lock| lock.tables.contains(&table.id));
+        for table in tables(&catalog).filter(|table| !table.indexes.is_empty() && !is_locked(table)) {
             let rows = data.with_prefix(&keys::index_prefix(table, &table.primary), timestamp);
             let rows = Vec::from_iter(rows.values().map(|row| decode(table, row)));
             for index in &table.indexes {
@@ -44,8 +45,8 @@ pub fn check_tidy(data: &Data) -> Result<(), String> {
     let prefixes =
         tables(&catalog).flat_map(|table| table.all_indexes().map(|index| keys::index_prefix(table, index)));
     let prefixes = Vec::from_iter(prefixes);
-    let keys =
-        [&data_prefix(), keys::JOBS, keys::GATEWAYS].map(|prefix| data.with_prefix(prefix, data.latest));
+    let keys = [&data_prefix(), keys::JOBS, keys::GATEWAYS, keys::LOCK, keys::LARGE_COMMITS]
+        .map(|prefix| data.with_prefix(prefix, data.latest));
     let is_used = |key: &Bytes| prefixes.iter().any(|prefix| key.starts_with(prefix));
     match keys.iter().flat_map(BTreeMap::keys).find(|key| !is_used(key)) {
         Some(key) => Err(format!("the key {key:?} is left")),

@@ -145,6 +145,27 @@ const DUPLICATES: &[&str] = &[
     "SELECT id FROM items WHERE code = 0 ORDER BY id",
 ];
 
+/// Transactions that do not fit into one write.
+const LARGE: &[&str] = &[
+    "UPDATE items SET code = code + 100",
+    "UPDATE items SET code = id + 100 * (SELECT sum(balance) FROM accounts) RETURNING code",
+    "BEGIN; SELECT sum(code) FROM items; \
+     INSERT INTO extra SELECT id, code FROM items ON CONFLICT (id) DO UPDATE SET n = excluded.n; COMMIT",
+    "BEGIN; DROP INDEX IF EXISTS by_code; CREATE INDEX by_code ON items (code); COMMIT",
+    "INSERT INTO cards SELECT n, $a FROM generate_series(10, 22) n",
+    "DELETE FROM cards",
+];
+
+/// What meets them.
+const BYSTANDERS: &[&str] = &[
+    "SELECT * FROM items ORDER BY id",
+    "SELECT sum(code), (SELECT sum(n) FROM extra), (SELECT count(*) FROM cards) FROM items",
+    "UPDATE items SET code = code + 100 WHERE id = $a * 3 RETURNING code",
+    "UPDATE accounts SET balance = balance + 1 WHERE id = $a RETURNING balance",
+    "UPDATE accounts SET balance = (SELECT code % 7 FROM items WHERE id = 11) WHERE id = $a RETURNING balance",
+    "BEGIN; SELECT code FROM items WHERE id = $a FOR UPDATE; INSERT INTO cards VALUES ($a + 10, 0); COMMIT",
+];
+
 /// The kinds of transactions of each run, in turn. A narrow mix meets its own rare cases sooner.
 const MIXES: &[&[&[&str]]] = &[
     &[TRANSFERS],
@@ -154,7 +175,8 @@ const MIXES: &[&[&[&str]]] = &[
     &[AUDITS],
     &[SWAPS],
     &[DUPLICATES],
-    &[TRANSFERS, INSERTS, SCHEMA, USES, BUILDS, ITEMS],
+    &[LARGE, BYSTANDERS, BYSTANDERS],
+    &[TRANSFERS, INSERTS, SCHEMA, USES, BUILDS, ITEMS, LARGE],
 ];
 
 /// Returns the statements of a transaction for the run with this seed.

@@ -75,8 +75,11 @@ async fn each_type_is_the_same_as_text_and_binary() {
 async fn what_is_not_supported_is_refused_and_the_connection_lives_on() {
     let (_cluster, gateway) = Gateway::with_node(&[]).await;
     for (lines, refusal) in [
-        (&["Query COPY t FROM STDIN", "Raw d 1", "Raw c"][..], &["E ERROR 0A000", "Z I"][..]),
-        (&["Parse | COPY t TO STDOUT", "Bind", "Execute", "Sync"], &["1", "2", "E ERROR 0A000", "Z I"]),
+        (&["Query COPY t FROM '/file'", "Raw d 1", "Raw c"][..], &["E ERROR 0A000", "Z I"][..]),
+        (
+            &["Parse | COPY t TO PROGRAM 'true'", "Bind", "Execute", "Sync"],
+            &["1", "2", "E ERROR 0A000", "Z I"],
+        ),
         (&[r"Raw F \x00\x00\x03\xbd\x00\x00\x00\x00\x00\x00"], &["E ERROR 0A000", "Z I"]),
         (&["Query SET client_encoding = 'LATIN1'"], &["E ERROR 0A000", "Z I"]),
     ] {

@@ -6,15 +6,15 @@ use sql_types::{Oid, Scalar};
 use super::class;
 use crate::constraint::{Constraint, Rule};
 use crate::relation::{Attribute, Relation, Source, is_identity};
-use crate::table::{NULL, Scope, objects, table};
+use crate::table::{Scope, objects, table};
 use crate::{SystemTable, role};
 
 pub(in crate::tables) static TABLES: &[SystemTable] = &[
     table!("pg_namespace", 2615, |scope| for schema in objects!(scope, Schema) => {
         oid: OID = schema.id,
         nspname: NAME = &schema.name,
-        nspowner: OID = role::owner_of_schema(schema.id),
-        nspacl: [TEXT] = NULL,
+        nspowner: OID = role::owner(scope.catalog, schema.id),
+        nspacl: [TEXT] = role::acl(scope.environment, schema.id),
     })
     .keyed_by(&["oid"]),
     table!("pg_description", 2609, |scope| for Description { object, text } in Description::all(scope) => {

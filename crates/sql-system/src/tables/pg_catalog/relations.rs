@@ -15,7 +15,7 @@ pub(in crate::tables) static TABLES: &[SystemTable] = &[
         relnamespace: OID = relation.schema,
         reltype: OID = if relation.has_row_type() { relation.id } else { 0 },
         reloftype: OID = 0,
-        relowner: OID = role::USER,
+        relowner: OID = role::owner(scope.catalog, relation.id),
         relam: OID = match relation.kind() { 'r' => HEAP, 'i' => BTREE, _ => 0 },
         relfilenode: OID = if relation.kind() == 'v' { 0 } else { relation.id },
         reltablespace: OID = 0,
@@ -42,7 +42,7 @@ pub(in crate::tables) static TABLES: &[SystemTable] = &[
         relrewrite: OID = 0,
         relfrozenxid: OID = 0,
         relminmxid: OID = 0,
-        relacl: [TEXT] = NULL,
+        relacl: [TEXT] = role::acl(scope.environment, relation.id),
         reloptions: [TEXT] = Some(relation.options().to_vec()).filter(|options| !options.is_empty()),
         relpartbound: TEXT = NULL,
     })

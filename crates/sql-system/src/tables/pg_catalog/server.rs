@@ -1,6 +1,6 @@
 //! What does not come from the catalog: the database, roles, functions, and the state of the session.
 
-use sql_catalog::PG_CATALOG;
+use sql_catalog::{PG_CATALOG, SUPERUSER};
 use sql_functions::{Body, SessionState, Volatility};
 use sql_types::{Oid, Type, Value};
 
@@ -20,7 +20,7 @@ pub(in crate::tables) static TABLES: &[SystemTable] = &[
     table!("pg_database", 1262, |scope| for name in [scope.database()] => {
         oid: OID = DATABASE,
         datname: NAME = name,
-        datdba: OID = role::USER,
+        datdba: OID = SUPERUSER,
         encoding: INT4 = UTF8,
         datlocprovider: CHAR = 'c',
         datistemplate: BOOL = false,
@@ -40,7 +40,7 @@ pub(in crate::tables) static TABLES: &[SystemTable] = &[
     table!("pg_tablespace", 1213, |_| for (id, name) in [(DEFAULT_TABLESPACE, "pg_default"), (1664, "pg_global")] => {
         oid: OID = id,
         spcname: NAME = name,
-        spcowner: OID = role::USER,
+        spcowner: OID = SUPERUSER,
         spcacl: [TEXT] = NULL,
         spcoptions: [TEXT] = NULL,
     }),
@@ -50,36 +50,47 @@ pub(in crate::tables) static TABLES: &[SystemTable] = &[
         amhandler: REGPROC = support_function(handler, "handler"),
         amtype: CHAR = if id == HEAP { 't' } else { 'i' },
     }),
-    table!("pg_roles", 12000, |scope| for (id, name) in role::all(scope.environment) => {
-        rolname: NAME = name,
-        rolsuper: BOOL = id == role::USER,
+    table!("pg_roles", 12000, |scope| for it in role::all(scope.environment) => {
+        rolname: NAME = &it.name,
+        rolsuper: BOOL = it.is_superuser,
         rolinherit: BOOL = true,
-        rolcreaterole: BOOL = id == role::USER,
-        rolcreatedb: BOOL = id == role::USER,
-        rolcanlogin: BOOL = id == role::USER,
-        rolreplication: BOOL = id == role::USER,
+        rolcreaterole: BOOL = it.id == SUPERUSER,
+        rolcreatedb: BOOL = it.id == SUPERUSER,
+        rolcanlogin: BOOL = it.can_login,
+        rolreplication: BOOL = it.id == SUPERUSER,
         rolconnlimit: INT4 = -1,
         rolpassword: TEXT = "********",
         rolvaliduntil: TIMESTAMPTZ = NULL,
-        rolbypassrls: BOOL = id == role::USER,
+        rolbypassrls: BOOL = it.id == SUPERUSER,
         rolconfig: [TEXT] = NULL,
-        oid: OID = id,
+        oid: OID = it.id,
     }),
-    table!("pg_user", 12014, |scope| for name in [scope.environment.user()] => {
-        usename: NAME = name,
-        usesysid: OID = role::USER,
-        usecreatedb: BOOL = true,
-        usesuper: BOOL = true,
-        userepl: BOOL = true,
-        usebypassrls: BOOL = true,
+    table!("pg_user", 12014, |scope| for it in role::all(scope.environment).into_iter().filter(|it| it.can_login) => {
+        usename: NAME = &it.name,
+        usesysid: OID = it.id,
+        usecreatedb: BOOL = it.id == SUPERUSER,
+        usesuper: BOOL = it.is_superuser,
+        userepl: BOOL = it.id == SUPERUSER,
+        usebypassrls: BOOL = it.id == SUPERUSER,
         passwd: TEXT = "********",
         valuntil: TIMESTAMPTZ = NULL,
         useconfig: [TEXT] = NULL,
     }),
+    table!("pg_auth_members", 1261, |scope| for (member, group) in scope.catalog.roles().flat_map(|it| {
+        it.member_of.iter().map(move |group| (it.id, *group))
+    }) => {
+        oid: OID = 0,
+        roleid: OID = group,
+        member: OID = member,
+        grantor: OID = SUPERUSER,
+        admin_option: BOOL = false,
+        inherit_option: BOOL = true,
+        set_option: BOOL = true,
+    }),
     table!("pg_language", 2612, |_| for name in ["internal"] => {
         oid: OID = INTERNAL_LANGUAGE,
         lanname: NAME = name,
-        lanowner: OID = role::USER,
+        lanowner: OID = SUPERUSER,
         lanispl: BOOL = false,
         lanpltrusted: BOOL = false,
         lanplcallfoid: OID = 0,
@@ -93,7 +104,7 @@ pub(in crate::tables) static TABLES: &[SystemTable] = &[
         oid: OID = it.id,
         proname: NAME = it.name,
         pronamespace: OID = PG_CATALOG,
-        proowner: OID = role::USER,
+        proowner: OID = SUPERUSER,
         prolang: OID = INTERNAL_LANGUAGE,
         procost: FLOAT4 = 1_f32,
         prorows: FLOAT4 = if matches!(body, Some(Body::Set(_))) { 1000_f32 } else { 0.0 },
@@ -153,7 +164,7 @@ pub(in crate::tables) static TABLES: &[SystemTable] = &[
         datname: NAME = &session.database,
         pid: INT4 = session.process_id,
         leader_pid: INT4 = NULL,
-        usesysid: OID = role::USER,
+        usesysid: OID = session.role,
         usename: NAME = &session.user,
         application_name: TEXT = &session.application,
         client_addr: INET = NULL,

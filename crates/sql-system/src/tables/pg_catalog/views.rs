@@ -1,14 +1,14 @@
 //! The views that list relations by name.
 
-use crate::SystemTable;
 use crate::relation::{Relation, Source, index_definition, indexes, view_definition};
 use crate::table::{NULL, objects, table};
+use crate::{SystemTable, role};
 
 pub(in crate::tables) static TABLES: &[SystemTable] = &[
     table!("pg_tables", 12033, |scope| for table in Relation::all(scope).filter(|it| it.kind() == 'r') => {
         schemaname: NAME = scope.schema_name(table.schema)?,
         tablename: NAME = table.name,
-        tableowner: NAME = scope.environment.user(),
+        tableowner: NAME = role::owner_name(scope.environment, table.id),
         tablespace: NAME = NULL,
         hasindexes: BOOL = table.has_indexes(),
         hasrules: BOOL = false,
@@ -18,7 +18,7 @@ pub(in crate::tables) static TABLES: &[SystemTable] = &[
     table!("pg_views", 12028, |scope| for view in Relation::all(scope).filter(|it| it.kind() == 'v') => {
         schemaname: NAME = scope.schema_name(view.schema)?,
         viewname: NAME = view.name,
-        viewowner: NAME = scope.environment.user(),
+        viewowner: NAME = role::owner_name(scope.environment, view.id),
         definition: TEXT = match view.source { Source::View(view) => Some(view_definition(view)), _ => None },
     }),
     table!("pg_indexes", 12043, |scope| for (table, index) in scope.tables().flat_map(indexes) => {
@@ -31,7 +31,7 @@ pub(in crate::tables) static TABLES: &[SystemTable] = &[
     table!("pg_sequences", 12048, |scope| for sequence in objects!(scope, Sequence) => {
         schemaname: NAME = scope.schema_name(sequence.schema)?,
         sequencename: NAME = &sequence.name,
-        sequenceowner: NAME = scope.environment.user(),
+        sequenceowner: NAME = role::owner_name(scope.environment, sequence.id),
         data_type: REGTYPE = sequence.ty.oid(),
         start_value: INT8 = sequence.start,
         min_value: INT8 = sequence.min,

@@ -1,0 +1,192 @@
+//! Turns the data of `COPY FROM` into rows.
+
+use std::sync::Arc;
+
+use sql_exec::RowSource;
+use sql_types::{Budget, Context, Error, Reservation, Result, Value, bail, binary, error, text};
+
+use super::lines::Lines;
+use super::{Column, Format, Header, Layout, SIGNATURE, fields};
+
+/// How much of a value an error shows, in bytes.
+const SHOWN_BYTES: usize = 100;
+
+/// All that the client has sent.
+pub(crate) struct Data {
+    bytes: Vec<u8>,
+    memory: Reservation,
+}
+
+impl Data {
+    pub fn new(budget: &Budget) -> Self {
+        Self { bytes: Vec::new(), memory: budget.reserve() }
+    }
+
+    pub fn append(&mut self, bytes: &[u8]) -> Result<()> {
+        let (length, capacity) = (self.bytes.len(), self.bytes.capacity());
+        if length + bytes.len() > capacity {
+            let wanted = (length + bytes.len()).max(capacity + capacity / 4);
+            self.memory.grow(wanted - capacity)?;
+            self.bytes.reserve_exact(wanted - length);
+        }
+        self.bytes.extend_from_slice(bytes);
+        Ok(())
+    }
+}
+
+pub(crate) struct Reader {
+    table: String,
+    layout: Layout,
+    data: Arc<Data>,
+    lines: Lines,
+    /// How far binary data has been read.
+    at: usize,
+}
+
+impl RowSource for Reader {
+    fn next(&mut self, context: Context<'_>) -> Result<Option<Vec<Value>>> {
+        let row = if self.layout.format == Format::Binary {
+            self.binary_row(context)
+        } else {
+            self.text_row(context)
+        };
+        row.map_err(|error| {
+            let within = error.context.clone().unwrap_or_default();
+            error.in_context(format!("COPY {}, line {}{within}", self.table, self.lines.number))
+        })
+    }
+}
+
+impl Reader {
+    pub fn new(table: String, layout: Layout, data: Arc<Data>) -> Self {
+        Self { table, layout, data, lines: Lines::default(), at: 0 }
+    }
+
+    /// Returns the fields of the next line, with at most one more than there are columns.
+    fn fields(&mut self) -> Result<Option<Vec<Option<String>>>> {
+        let Layout { format, encoding, columns, .. } = &self.layout;
+        let Some(line) = self.lines.next(&self.data.bytes, *format)? else { return Ok(None) };
+        let most = if columns.is_empty() && line.is_empty() { 0 } else { columns.len() + 1 };
+        fields::split(&encoding.decode(bounded(line)?)?, &self.layout, most).map(Some)
+    }
+
+    fn text_row(&mut self, context: Context<'_>) -> Result<Option<Vec<Value>>> {
+        match self.layout.header {
+            Header::Present if self.lines.number == 0 => {
+                let line = self.lines.next(&self.data.bytes, self.layout.format)?;
+                self.layout.encoding.decode(bounded(line.unwrap_or_default())?)?;
+            }
+            Header::Match if self.lines.number == 0 => self.check_header()?,
+            _ => {}
+        }
+        let Some(fields) = self.fields()? else { return Ok(None) };
+        let (Layout { columns, null, .. }, count) = (&self.layout, fields.len());
+        if count > columns.len() {
+            bail!(BAD_COPY_FILE_FORMAT, "extra data after last expected column");
+        }
+        let value = |(column, field): (&Column, Option<String>)| match field
+            .as_ref()
+            .or(column.force_not_null.then_some(null))
+        {
+            Some(text) if !(column.force_null && field.as_ref() == Some(null)) => {
+                text::parse(text, column.ty, context).map_err(|error| in_field(error, column, text))
+            }
+            _ => Ok(Value::Null),
+        };
+        let row = columns.iter().zip(fields).map(value).collect::<Result<_>>()?;
+        match columns.get(count) {
+            Some(column) => bail!(BAD_COPY_FILE_FORMAT, "missing data for column \"{}\"", column.name),
+            None => Ok(Some(row)),
+        }
+    }
+
+    fn check_header(&mut self) -> Result<()> {
+        let (names, columns) = (self.fields()?.unwrap_or_default(), &self.layout.columns);
+        if names.len() != columns.len() {
+            bail!(BAD_COPY_FILE_FORMAT, "wrong number of fields in header line: expected {}", columns.len());
+        }
+        for (number, (name, column)) in (1..).zip(names.iter().zip(columns)) {
+            if name.as_ref() != Some(&column.name) {
+                let (name, expected) = (name.as_ref().unwrap_or(&self.layout.null), &column.name);
+                let error = error!(
+                    BAD_COPY_FILE_FORMAT,
+                    "column name mismatch in header line field {number}: got \"{name}\", expected \"{expected}\""
+                );
+                return Err(with_advice(error, name));
+            }
+        }
+        Ok(())
+    }
+
+    fn binary_row(&mut self, context: Context<'_>) -> Result<Option<Vec<Value>>> {
+        let (mut rest, columns) = (&self.data.bytes[self.at..], &self.layout.columns);
+        self.lines.number += 1;
+        if self.at == 0 {
+            skip_binary_header(&mut rest)?;
+        }
+        let count = match rest.split_first_chunk() {
+            None | Some(([0xff, 0xff], [])) => return Ok(None),
+            Some(([0xff, 0xff], _)) => bail!(BAD_COPY_FILE_FORMAT, "received copy data after EOF marker"),
+            Some((count, later)) => {
+                rest = later;
+                i16::from_be_bytes(*count)
+            }
+        };
+        if usize::try_from(count) != Ok(columns.len()) {
+            bail!(BAD_COPY_FILE_FORMAT, "row field count is {count}, expected {}", columns.len());
+        }
+        let mut row = Vec::with_capacity(columns.len());
+        for column in columns {
+            row.push(match take_number(&mut rest)? {
+                -1 => Value::Null,
+                length => binary::parse(bounded(take(&mut rest, length)?)?, column.ty, context)
+                    .map_err(|error| error.in_context(format!(", column {}", column.name)))?,
+            });
+        }
+        self.at = self.data.bytes.len() - rest.len();
+        Ok(Some(row))
+    }
+}
+
+/// A line is copied several times before its values count against the memory of the session.
+fn bounded(line: &[u8]) -> Result<&[u8]> {
+    if line.len() > Value::MAX_BYTES {
+        bail!(PROGRAM_LIMIT_EXCEEDED, "a line of COPY exceeds {} MiB", Value::MAX_BYTES >> 20);
+    }
+    Ok(line)
+}
+
+fn skip_binary_header(rest: &mut &[u8]) -> Result<()> {
+    if rest.split_off(..SIGNATURE.len()) != Some(SIGNATURE) {
+        bail!(BAD_COPY_FILE_FORMAT, "COPY file signature not recognized");
+    }
+    if take_number(rest)? >> 16 != 0 {
+        bail!(BAD_COPY_FILE_FORMAT, "unrecognized critical flags in COPY file header");
+    }
+    let extension = take_number(rest)?;
+    take(rest, extension).map(drop)
+}
+
+fn take<'a>(rest: &mut &'a [u8], length: i32) -> Result<&'a [u8]> {
+    let Ok(length) = usize::try_from(length) else { bail!(BAD_COPY_FILE_FORMAT, "invalid field size") };
+    rest.split_off(..length).ok_or_else(|| error!(BAD_COPY_FILE_FORMAT, "unexpected EOF in COPY data"))
+}
+
+fn take_number(rest: &mut &[u8]) -> Result<i32> {
+    take(rest, 4)?.try_into().map(i32::from_be_bytes).map_err(Error::internal)
+}
+
+fn in_field(error: Error, column: &Column, text: &str) -> Error {
+    let shown = &text[..text.floor_char_boundary(SHOWN_BYTES)];
+    let more = if shown.len() < text.len() { "..." } else { "" };
+    with_advice(error, text).in_context(format!(", column {}: \"{shown}{more}\"", column.name))
+}
+
+/// Spreadsheets begin a file with a mark that nobody sees, and that PostgreSQL takes for data.
+fn with_advice(error: Error, field: &str) -> Error {
+    if !field.starts_with('\u{feff}') {
+        return error;
+    }
+    error
+        .with_hint("The file begins with a byte order mark. Remove that, or skip the first line with HEADER.")
+}
