@@ -28,7 +28,7 @@ pub struct FoundingRecord {
     pub restored: Option<Restored>,
     /// The recovery that is being carried out.
     pub applying: Option<Accepted>,
-    /// The hash of the last recovery that has ended, for as long as the annotation has it. It does not count again.
+    /// The hash of a recovery that has ended or was not needed, for as long as the annotation has it. It no longer counts.
     pub spent: Option<String>,
 }
 

@@ -6,6 +6,7 @@ use crate::conditions::{Kind, Truth};
 use crate::ids::{ClusterId, Position};
 use crate::observed::{Observed, Recorded, Role};
 use crate::plan::Plan;
+use crate::recover;
 
 /// Returns what the status must record before the action of a plan is carried out. `serves`: whether the client Service
 /// already reaches members. `random`: the id for a new cluster.
@@ -20,6 +21,9 @@ pub(crate) fn record(observed: &Observed, plan: &Plan, serves: bool, random: u12
         recorded.configuration_at = view.configuration_at;
     }
     recorded.founding.spent.take_if(|spent| observed.requested_hash() != Some(&*spent));
+    if let Some(hash) = recover::needless_hash(observed) {
+        recorded.founding.spent = Some(hash.clone());
+    }
     match &plan.action {
         Some(Action::RecordClusterId) => recorded.cluster_id = Some(ClusterId(format!("{random:032x}"))),
         Some(Action::RecordAdoption { cluster_id }) => {

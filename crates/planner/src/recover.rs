@@ -113,6 +113,16 @@ pub(crate) fn offer<'a>(observed: &'a Observed, members: &Members<'_>) -> Option
     }
 }
 
+/// Returns the hash in the annotation if the cluster works without a recovery. Left as it is, that hash would accept a
+/// later plan that nobody has read.
+pub(crate) fn needless_hash(observed: &Observed) -> Option<&String> {
+    let is_needless = |_: &&String| {
+        let members = Members::of(observed);
+        members.view.is_some() && planning(observed, &members).is_none()
+    };
+    observed.requested_hash().filter(is_needless)
+}
+
 pub(crate) fn step(observed: &Observed, members: &Members<'_>) -> Step {
     if let Some(accepted) = &observed.recorded.founding.applying {
         return apply(observed, accepted);
@@ -159,11 +169,16 @@ fn apply(observed: &Observed, accepted: &Accepted) -> Step {
     let end = |how: &str| Step::Act(Action::RecordRecoveryEnd, format!("the recovery {hash} {how}"));
     let has_halted = !observed.halted().is_empty();
     let has_opened = observed.founded().any(|(_, origin)| origin.hash == *hash);
+    let is_silent = |node: &NodeId| {
+        observed.own_reports().all(|(own, _)| own != *node) && !has_lost_data(observed, *node)
+    };
     let is_cancelled = observed.spec.founding.recover == Some(Request::Cancel);
     match observed.job(&task).map(|job| &job.state) {
         Some(JobState::Done(_)) => end("is complete"),
         // Once a node has opened the new cluster, the others can only follow.
-        _ if has_opened && has_halted => jobs::run(observed, &task),
+        _ if has_opened && (has_halted || accepted.survivors.iter().any(is_silent)) => {
+            jobs::run(observed, &task)
+        }
         _ if is_cancelled => end("was cancelled"),
         _ if has_halted => jobs::run(observed, &task),
         Some(JobState::Failing { why, refused: true }) => end(&format!("was refused: {why}")),
@@ -190,7 +205,7 @@ pub(crate) fn advice(observed: &Observed, members: &Members<'_>) -> String {
     let hint = match observed.requested_hash() {
         Some(asked) if asked != hash => ". The annotation has another hash",
         Some(asked) if observed.recorded.founding.spent.as_ref() == Some(asked) => {
-            ". The last attempt has failed, as the events tell: remove the annotation first"
+            ". Its hash is from an earlier attempt or outage: remove the annotation first"
         }
         _ => "",
     };

@@ -1,10 +1,10 @@
 //! Starts a cluster from a backup. Its nodes are recorded first, and from then on nothing bootstraps an empty cluster.
 
 use crate::action::Action;
-use crate::conditions::{Condition, Kind, when};
+use crate::conditions::{Condition, Kind, has_lost_data, when};
 use crate::ids::NodeId;
 use crate::jobs::{self, Job, JobState, Task};
-use crate::observed::Observed;
+use crate::observed::{Observed, ReportedState};
 use crate::plan::Step;
 use crate::pods;
 use crate::recover::Request;
@@ -32,7 +32,7 @@ fn task(observed: &Observed) -> Task {
 
 fn proceed(observed: &Observed) -> Step {
     let (nodes, task) = (&observed.recorded.founding.restores_into, task(observed));
-    if observed.job(&task).is_some_and(Job::is_done)
+    if (observed.job(&task).is_some_and(Job::is_done) || only_lost_are_unopened(observed))
         && let Some((id, origin)) = observed.founded().next()
     {
         let action = Action::RecordFounded { cluster_id: id.clone(), origin: origin.clone() };
@@ -61,6 +61,16 @@ fn proceed(observed: &Observed) -> Step {
     // Nodes close their ports while they are halted or opened, so only a new Job waits for them.
     let waiting = steps().find(|step| !matches!(step, Step::Done));
     waiting.filter(|_| observed.job(&task).is_none()).unwrap_or_else(|| jobs::run(observed, &task))
+}
+
+/// Whether some nodes have lost their volumes, and all others are open. The Job can then never succeed, so those members
+/// are replaced like any others.
+fn only_lost_are_unopened(observed: &Observed) -> bool {
+    let open = observed.own_reports().filter(|(_, report)| report.state == ReportedState::Member);
+    let open: Vec<NodeId> = open.map(|(node, _)| node).collect();
+    let mut others =
+        observed.recorded.founding.restores_into.iter().filter(|node| !open.contains(node)).peekable();
+    others.peek().is_some() && others.all(|node| has_lost_data(observed, *node))
 }
 
 /// Runs a node on a volume of this cluster.

@@ -127,6 +127,18 @@ fn a_restore_is_recorded_once_its_job_has_opened_all_nodes() {
 }
 
 #[test]
+fn a_restore_is_recorded_if_a_volume_is_lost_after_the_opening() {
+    let mut observed = restoring();
+    job(&mut observed).state = failing(true);
+    open(&mut observed, 1, Origin::default());
+    report(&mut observed, 2).state = ReportedState::Halted;
+    report(&mut observed, 2).cluster_id = Some(ClusterId("new".to_owned()));
+    assert_eq!(pass(&mut observed), None, "the Job has yet to open member 2");
+    open(&mut observed, 2, Origin::default());
+    assert!(matches!(pass(&mut observed), Some(Action::RecordFounded { .. })));
+}
+
+#[test]
 fn a_failed_restore_never_starts_an_empty_cluster() {
     let mut observed = restoring();
     job(&mut observed).state = failing(true);
@@ -205,6 +217,25 @@ fn an_offer_ends_when_a_volume_comes_back() {
     annotate(&mut observed, HASH);
     assert_eq!(plan(&observed).offer, None);
     assert_eq!(passes(&mut observed), ["delete-job"]);
+
+    // The annotation is forgotten, and later the same volumes are lost again.
+    let mut observed = Observed { recorded: observed.recorded, spec: observed.spec, ..offering(0) };
+    assert_eq!(pass(&mut observed), None);
+}
+
+#[test]
+fn a_recovery_that_has_opened_a_node_waits_for_the_silent_ones() {
+    let mut observed = applying();
+    let origin = recovered(&observed);
+    open(&mut observed, 1, origin);
+    let mut silent = at_rest(3).observe().objects.remove(&NodeId(2)).unwrap();
+    silent.report = None;
+    observed.objects.insert(NodeId(2), silent);
+    observed.recorded.founding.applying.as_mut().unwrap().survivors = nodes(&[1, 2]);
+    annotate(&mut observed, "cancel");
+    assert!(!passes(&mut observed).contains(&"record-recovery-end"));
+    observed.objects.remove(&NodeId(2));
+    assert_eq!(pass(&mut observed), Some(Action::RecordRecoveryEnd));
 }
 
 #[test]
