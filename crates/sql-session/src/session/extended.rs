@@ -154,8 +154,9 @@ impl Session {
         }
         if let Some(prepared) = prepared {
             self.output.parameters(&prepared.parameters);
-            if columns.is_some() {
-                // The schema may have changed.
+            // The schema may have changed. If the planner has failed, its error is left for Bind.
+            let has_command = lock(&prepared.command).0.is_some();
+            if columns.is_some() && has_command {
                 let scope = self.scope()?;
                 self.command_of(&prepared, Some(&scope))?;
             }
