@@ -363,6 +363,7 @@ fn set_attempt(request: &mut Request, attempt: Attempt) {
         | Request::Begin(_)
         | Request::Claim(_)
         | Request::ReleaseClaims(_)
+        | Request::RaiseBarrier(_)
         | Request::Hold(_)
         | Request::ReleaseHold(_) => return,
     };

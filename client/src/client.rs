@@ -9,8 +9,8 @@ use proto::v1::batch_result::Result as Answer;
 use proto::v1::{
     self, Attempt, BeginRequest, ClaimRequest, ClaimResponse, ConditionalPutRequest, DeleteRangeRequest,
     DeleteRangeResponse, DeleteRequest, DeleteResponse, GetClusterResponse, GetRequest, HoldRequest,
-    HoldResponse, KeepAliveRequest, Priority, PutRequest, PutResponse, ReleaseClaimsRequest,
-    ReleaseHoldRequest, VersionedValue, WriteRequest,
+    HoldResponse, KeepAliveRequest, Priority, PutRequest, PutResponse, RaiseBarrierRequest,
+    ReleaseClaimsRequest, ReleaseHoldRequest, VersionedValue, WriteRequest,
 };
 
 use crate::builder::Builder;
@@ -310,6 +310,19 @@ impl Client {
     pub async fn release_hold(&self, hold: u64) -> Result<(), Error> {
         let release = ReleaseHoldRequest { hold, keyspace: String::new() };
         answer!(self.to_leader(Request::ReleaseHold(release)), ReleaseHold).map(drop)
+    }
+
+    /// Raises the barrier, a number of the cluster that never falls. Whoever still finds it lower, in a read or with
+    /// [`Write::when_barrier_at_most`], has an earlier timestamp than any write that is sent after this has returned.
+    /// `kv-sql` announces changes of its schema that way, so leave the barrier to it if the cluster has tables.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn raise_barrier(&self, barrier: u64) -> Result<(), Error> {
+        let raise = Request::RaiseBarrier(RaiseBarrierRequest { barrier, keyspace: String::new() });
+        let deadline = self.deadline();
+        let call = || self.core.repeatable(raise.clone(), ReadFrom::Leader, deadline);
+        answer!(once_upgraded(deadline, call), RaiseBarrier).map(drop)
     }
 
     /// Returns the writes of this client and its clones whose outcome is unknown, oldest first. The client remembers

@@ -1,4 +1,4 @@
-//! The responses to reads that include TTLs. Unlike those in `outcome`, they may gain fields.
+//! The responses to reads that include TTLs and the barrier. Unlike those in `outcome`, they may gain fields.
 
 use std::time::Duration;
 
@@ -27,6 +27,8 @@ pub struct EntryResponse {
     pub entry: Option<Entry>,
     /// The timestamp of the state that was read.
     pub timestamp: u64,
+    /// The [barrier](crate::Client::raise_barrier), if the read is linearizable. Otherwise 0.
+    pub barrier: u64,
 }
 
 /// The response of [`Client::scan_entries`](crate::Client::scan_entries).
@@ -39,6 +41,8 @@ pub struct EntryPage {
     pub resume: Option<Bytes>,
     /// The timestamp of the state that was read.
     pub timestamp: u64,
+    /// The [barrier](crate::Client::raise_barrier), if the read is linearizable. Otherwise 0.
+    pub barrier: u64,
 }
 
 impl EntryResponse {
@@ -46,7 +50,7 @@ impl EntryResponse {
         let ttl = ttl(answer.ttl_millis);
         let entry =
             answer.value.map(|v1::VersionedValue { value, version }| Entry { key, value, version, ttl });
-        Self { entry, timestamp: answer.timestamp }
+        Self { entry, timestamp: answer.timestamp, barrier: answer.barrier }
     }
 }
 
@@ -55,7 +59,7 @@ impl EntryPage {
         let entry =
             |v1::Row { key, value, version, ttl_millis }| Entry { key, value, version, ttl: ttl(ttl_millis) };
         let entries = page.rows.into_iter().map(entry).collect();
-        Self { entries, resume: page.resume, timestamp: page.timestamp }
+        Self { entries, resume: page.resume, timestamp: page.timestamp, barrier: page.barrier }
     }
 }
 

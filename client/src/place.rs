@@ -55,6 +55,7 @@ fn first_key(request: &Request) -> Option<&Bytes> {
         Request::Begin(_)
         | Request::OpenSession(_)
         | Request::CloseSession(_)
+        | Request::RaiseBarrier(_)
         | Request::Hold(_)
         | Request::ReleaseHold(_) => return None,
     })

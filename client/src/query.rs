@@ -110,6 +110,14 @@ impl Write {
         self.unchanged(start.into(), Some(end.into()), since)
     }
 
+    /// Adds the condition that the [barrier](crate::Client::raise_barrier) is no higher than this.
+    #[must_use]
+    pub fn when_barrier_at_most(mut self, barrier: u64) -> Self {
+        let test = condition::Test::BarrierAtMost(barrier);
+        self.conditions.push(v1::Condition { key: Bytes::new(), test: Some(test) });
+        self
+    }
+
     pub(crate) fn unchanged(mut self, key: Bytes, end: Option<Bytes>, since: u64) -> Self {
         let test = condition::Test::Unchanged(v1::Unchanged { since, end });
         self.conditions.push(v1::Condition { key, test: Some(test) });

@@ -94,7 +94,7 @@ mod tests {
 
     fn page(rows: usize, resume: Option<&'static str>) -> v1::ScanResponse {
         let resume = resume.map(|key| Bytes::from_static(key.as_bytes()));
-        v1::ScanResponse { rows: vec![v1::Row::default(); rows], resume, timestamp: 1 }
+        v1::ScanResponse { rows: vec![v1::Row::default(); rows], resume, timestamp: 1, barrier: 0 }
     }
 
     #[test]

@@ -311,6 +311,12 @@ impl Kv for Node {
     ) -> Result<Response<ReleaseHoldResponse>, Status> {
         unary()
     }
+    async fn raise_barrier(
+        &self,
+        _: Request<RaiseBarrierRequest>,
+    ) -> Result<Response<RaiseBarrierResponse>, Status> {
+        unary()
+    }
     async fn settle(&self, _: Request<SettleRequest>) -> Result<Response<SettleResponse>, Status> {
         unary()
     }

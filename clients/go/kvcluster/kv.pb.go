@@ -244,7 +244,8 @@ func (x *Attempt) GetRetry() bool {
 // A condition on one key, or on a span of keys. Exactly one test must be set.
 type Condition struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The key, or the start of the span. A key must not be empty, except in a ConditionalPutRequest, where it must be.
+	// The key, or the start of the span. A key must not be empty, except in a ConditionalPutRequest and with
+	// `barrier_at_most`, where it must be.
 	Key []byte `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	// Types that are valid to be assigned to Test:
 	//
@@ -252,6 +253,7 @@ type Condition struct {
 	//	*Condition_Value
 	//	*Condition_Version
 	//	*Condition_Unchanged
+	//	*Condition_BarrierAtMost
 	Test          isCondition_Test `protobuf_oneof:"test"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -337,6 +339,15 @@ func (x *Condition) GetUnchanged() *Unchanged {
 	return nil
 }
 
+func (x *Condition) GetBarrierAtMost() uint64 {
+	if x != nil {
+		if x, ok := x.Test.(*Condition_BarrierAtMost); ok {
+			return x.BarrierAtMost
+		}
+	}
+	return 0
+}
+
 type isCondition_Test interface {
 	isCondition_Test()
 }
@@ -362,6 +373,11 @@ type Condition_Unchanged struct {
 	Unchanged *Unchanged `protobuf:"bytes,5,opt,name=unchanged,proto3,oneof"`
 }
 
+type Condition_BarrierAtMost struct {
+	// The barrier must not be higher than this: see Kv.RaiseBarrier. Only in a WriteRequest with operations.
+	BarrierAtMost uint64 `protobuf:"varint,6,opt,name=barrier_at_most,json=barrierAtMost,proto3,oneof"`
+}
+
 func (*Condition_Exists) isCondition_Test() {}
 
 func (*Condition_Value) isCondition_Test() {}
@@ -369,6 +385,8 @@ func (*Condition_Value) isCondition_Test() {}
 func (*Condition_Version) isCondition_Test() {}
 
 func (*Condition_Unchanged) isCondition_Test() {}
+
+func (*Condition_BarrierAtMost) isCondition_Test() {}
 
 // Requires that no key was set or deleted after a timestamp. That includes new keys in a span. By default, the spans of
 // one write may contain 20,000 keys in each range. Deleted keys do not count.
@@ -741,7 +759,9 @@ type GetResponse struct {
 	// The timestamp of the state that was read. 0 if the request set `omit_timestamp`, which version 0.1.0 ignores.
 	Timestamp uint64 `protobuf:"varint,2,opt,name=timestamp,proto3" json:"timestamp,omitempty"`
 	// The TTL that the value was put with, in milliseconds. 0: it has none. This is not the time that is left.
-	TtlMillis     uint64 `protobuf:"varint,3,opt,name=ttl_millis,json=ttlMillis,proto3" json:"ttl_millis,omitempty"`
+	TtlMillis uint64 `protobuf:"varint,3,opt,name=ttl_millis,json=ttlMillis,proto3" json:"ttl_millis,omitempty"`
+	// The barrier, if the read is linearizable and has a timestamp. Otherwise 0, as before the first Kv.RaiseBarrier.
+	Barrier       uint64 `protobuf:"varint,4,opt,name=barrier,proto3" json:"barrier,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -793,6 +813,13 @@ func (x *GetResponse) GetTimestamp() uint64 {
 func (x *GetResponse) GetTtlMillis() uint64 {
 	if x != nil {
 		return x.TtlMillis
+	}
+	return 0
+}
+
+func (x *GetResponse) GetBarrier() uint64 {
+	if x != nil {
+		return x.Barrier
 	}
 	return 0
 }
@@ -1484,7 +1511,9 @@ type ScanResponse struct {
 	// `end`, if `reverse` is set) and with `timestamp` as the snapshot timestamp. All pages then show the same state.
 	Resume []byte `protobuf:"bytes,2,opt,name=resume,proto3,oneof" json:"resume,omitempty"`
 	// The timestamp of the state that was read.
-	Timestamp     uint64 `protobuf:"varint,3,opt,name=timestamp,proto3" json:"timestamp,omitempty"`
+	Timestamp uint64 `protobuf:"varint,3,opt,name=timestamp,proto3" json:"timestamp,omitempty"`
+	// The barrier, if the read is linearizable. Otherwise 0, as before the first Kv.RaiseBarrier.
+	Barrier       uint64 `protobuf:"varint,4,opt,name=barrier,proto3" json:"barrier,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1536,6 +1565,13 @@ func (x *ScanResponse) GetResume() []byte {
 func (x *ScanResponse) GetTimestamp() uint64 {
 	if x != nil {
 		return x.Timestamp
+	}
+	return 0
+}
+
+func (x *ScanResponse) GetBarrier() uint64 {
+	if x != nil {
+		return x.Barrier
 	}
 	return 0
 }
@@ -3399,6 +3435,98 @@ func (*ReleaseHoldResponse) Descriptor() ([]byte, []int) {
 	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{51}
 }
 
+// The request of Kv.RaiseBarrier.
+type RaiseBarrierRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The new barrier. It is no error if the barrier is higher already.
+	Barrier uint64 `protobuf:"varint,1,opt,name=barrier,proto3" json:"barrier,omitempty"`
+	// Reserved. Must be empty.
+	Keyspace      string `protobuf:"bytes,15,opt,name=keyspace,proto3" json:"keyspace,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RaiseBarrierRequest) Reset() {
+	*x = RaiseBarrierRequest{}
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[52]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RaiseBarrierRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RaiseBarrierRequest) ProtoMessage() {}
+
+func (x *RaiseBarrierRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[52]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RaiseBarrierRequest.ProtoReflect.Descriptor instead.
+func (*RaiseBarrierRequest) Descriptor() ([]byte, []int) {
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{52}
+}
+
+func (x *RaiseBarrierRequest) GetBarrier() uint64 {
+	if x != nil {
+		return x.Barrier
+	}
+	return 0
+}
+
+func (x *RaiseBarrierRequest) GetKeyspace() string {
+	if x != nil {
+		return x.Keyspace
+	}
+	return ""
+}
+
+// The response of Kv.RaiseBarrier.
+type RaiseBarrierResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RaiseBarrierResponse) Reset() {
+	*x = RaiseBarrierResponse{}
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[53]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RaiseBarrierResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RaiseBarrierResponse) ProtoMessage() {}
+
+func (x *RaiseBarrierResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[53]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RaiseBarrierResponse.ProtoReflect.Descriptor instead.
+func (*RaiseBarrierResponse) Descriptor() ([]byte, []int) {
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{53}
+}
+
 // A group of requests on a Batch stream. It does not matter how requests are grouped.
 type BatchRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3411,7 +3539,7 @@ type BatchRequest struct {
 
 func (x *BatchRequest) Reset() {
 	*x = BatchRequest{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[52]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3423,7 +3551,7 @@ func (x *BatchRequest) String() string {
 func (*BatchRequest) ProtoMessage() {}
 
 func (x *BatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[52]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3436,7 +3564,7 @@ func (x *BatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchRequest.ProtoReflect.Descriptor instead.
 func (*BatchRequest) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{52}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *BatchRequest) GetItems() []*BatchItem {
@@ -3473,6 +3601,7 @@ type BatchItem struct {
 	//	*BatchItem_ReleaseClaims
 	//	*BatchItem_Changes
 	//	*BatchItem_KeepAlive
+	//	*BatchItem_RaiseBarrier
 	Request       isBatchItem_Request `protobuf_oneof:"request"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3480,7 +3609,7 @@ type BatchItem struct {
 
 func (x *BatchItem) Reset() {
 	*x = BatchItem{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[53]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3492,7 +3621,7 @@ func (x *BatchItem) String() string {
 func (*BatchItem) ProtoMessage() {}
 
 func (x *BatchItem) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[53]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3505,7 +3634,7 @@ func (x *BatchItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchItem.ProtoReflect.Descriptor instead.
 func (*BatchItem) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{53}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *BatchItem) GetId() uint64 {
@@ -3682,6 +3811,15 @@ func (x *BatchItem) GetKeepAlive() *KeepAliveRequest {
 	return nil
 }
 
+func (x *BatchItem) GetRaiseBarrier() *RaiseBarrierRequest {
+	if x != nil {
+		if x, ok := x.Request.(*BatchItem_RaiseBarrier); ok {
+			return x.RaiseBarrier
+		}
+	}
+	return nil
+}
+
 type isBatchItem_Request interface {
 	isBatchItem_Request()
 }
@@ -3771,6 +3909,11 @@ type BatchItem_KeepAlive struct {
 	KeepAlive *KeepAliveRequest `protobuf:"bytes,19,opt,name=keep_alive,json=keepAlive,proto3,oneof"`
 }
 
+type BatchItem_RaiseBarrier struct {
+	// Calls Kv.RaiseBarrier.
+	RaiseBarrier *RaiseBarrierRequest `protobuf:"bytes,20,opt,name=raise_barrier,json=raiseBarrier,proto3,oneof"`
+}
+
 func (*BatchItem_Get) isBatchItem_Request() {}
 
 func (*BatchItem_Put) isBatchItem_Request() {}
@@ -3805,6 +3948,8 @@ func (*BatchItem_Changes) isBatchItem_Request() {}
 
 func (*BatchItem_KeepAlive) isBatchItem_Request() {}
 
+func (*BatchItem_RaiseBarrier) isBatchItem_Request() {}
+
 // A group of results on a Batch stream.
 type BatchResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3816,7 +3961,7 @@ type BatchResponse struct {
 
 func (x *BatchResponse) Reset() {
 	*x = BatchResponse{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[54]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3828,7 +3973,7 @@ func (x *BatchResponse) String() string {
 func (*BatchResponse) ProtoMessage() {}
 
 func (x *BatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[54]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3841,7 +3986,7 @@ func (x *BatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchResponse.ProtoReflect.Descriptor instead.
 func (*BatchResponse) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{54}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *BatchResponse) GetResults() []*BatchResult {
@@ -3876,6 +4021,7 @@ type BatchResult struct {
 	//	*BatchResult_ReleaseClaims
 	//	*BatchResult_Changes
 	//	*BatchResult_KeepAlive
+	//	*BatchResult_RaiseBarrier
 	Result        isBatchResult_Result `protobuf_oneof:"result"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3883,7 +4029,7 @@ type BatchResult struct {
 
 func (x *BatchResult) Reset() {
 	*x = BatchResult{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[55]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3895,7 +4041,7 @@ func (x *BatchResult) String() string {
 func (*BatchResult) ProtoMessage() {}
 
 func (x *BatchResult) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[55]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3908,7 +4054,7 @@ func (x *BatchResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchResult.ProtoReflect.Descriptor instead.
 func (*BatchResult) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{55}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *BatchResult) GetId() uint64 {
@@ -4087,6 +4233,15 @@ func (x *BatchResult) GetKeepAlive() *KeepAliveResponse {
 	return nil
 }
 
+func (x *BatchResult) GetRaiseBarrier() *RaiseBarrierResponse {
+	if x != nil {
+		if x, ok := x.Result.(*BatchResult_RaiseBarrier); ok {
+			return x.RaiseBarrier
+		}
+	}
+	return nil
+}
+
 type isBatchResult_Result interface {
 	isBatchResult_Result()
 }
@@ -4181,6 +4336,11 @@ type BatchResult_KeepAlive struct {
 	KeepAlive *KeepAliveResponse `protobuf:"bytes,19,opt,name=keep_alive,json=keepAlive,proto3,oneof"`
 }
 
+type BatchResult_RaiseBarrier struct {
+	// The response of Kv.RaiseBarrier.
+	RaiseBarrier *RaiseBarrierResponse `protobuf:"bytes,20,opt,name=raise_barrier,json=raiseBarrier,proto3,oneof"`
+}
+
 func (*BatchResult_Error) isBatchResult_Result() {}
 
 func (*BatchResult_Get) isBatchResult_Result() {}
@@ -4216,6 +4376,8 @@ func (*BatchResult_ReleaseClaims) isBatchResult_Result() {}
 func (*BatchResult_Changes) isBatchResult_Result() {}
 
 func (*BatchResult_KeepAlive) isBatchResult_Result() {}
+
+func (*BatchResult_RaiseBarrier) isBatchResult_Result() {}
 
 // Why a call failed. The field that is set in `kind` names the reason, and its message has the details. The comment of
 // each field begins with the gRPC status code that a unary call returns.
@@ -4257,7 +4419,7 @@ type ErrorDetail struct {
 
 func (x *ErrorDetail) Reset() {
 	*x = ErrorDetail{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[56]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4269,7 +4431,7 @@ func (x *ErrorDetail) String() string {
 func (*ErrorDetail) ProtoMessage() {}
 
 func (x *ErrorDetail) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[56]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4282,7 +4444,7 @@ func (x *ErrorDetail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErrorDetail.ProtoReflect.Descriptor instead.
 func (*ErrorDetail) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{56}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ErrorDetail) GetMessage() string {
@@ -4599,7 +4761,7 @@ type Locked struct {
 
 func (x *Locked) Reset() {
 	*x = Locked{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[57]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4611,7 +4773,7 @@ func (x *Locked) String() string {
 func (*Locked) ProtoMessage() {}
 
 func (x *Locked) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[57]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4624,7 +4786,7 @@ func (x *Locked) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Locked.ProtoReflect.Descriptor instead.
 func (*Locked) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{57}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Locked) GetKey() []byte {
@@ -4659,7 +4821,7 @@ type SpansRanges struct {
 
 func (x *SpansRanges) Reset() {
 	*x = SpansRanges{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[58]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4671,7 +4833,7 @@ func (x *SpansRanges) String() string {
 func (*SpansRanges) ProtoMessage() {}
 
 func (x *SpansRanges) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[58]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4684,7 +4846,7 @@ func (x *SpansRanges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpansRanges.ProtoReflect.Descriptor instead.
 func (*SpansRanges) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{58}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *SpansRanges) GetBoundary() []byte {
@@ -4709,7 +4871,7 @@ type Denied struct {
 
 func (x *Denied) Reset() {
 	*x = Denied{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[59]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4721,7 +4883,7 @@ func (x *Denied) String() string {
 func (*Denied) ProtoMessage() {}
 
 func (x *Denied) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[59]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4734,7 +4896,7 @@ func (x *Denied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Denied.ProtoReflect.Descriptor instead.
 func (*Denied) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{59}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Denied) GetCaller() string {
@@ -4771,7 +4933,7 @@ type NotLeader struct {
 
 func (x *NotLeader) Reset() {
 	*x = NotLeader{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[60]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4783,7 +4945,7 @@ func (x *NotLeader) String() string {
 func (*NotLeader) ProtoMessage() {}
 
 func (x *NotLeader) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[60]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4796,7 +4958,7 @@ func (x *NotLeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotLeader.ProtoReflect.Descriptor instead.
 func (*NotLeader) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{60}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *NotLeader) GetLeaderNode() uint64 {
@@ -4822,7 +4984,7 @@ type NoLeader struct {
 
 func (x *NoLeader) Reset() {
 	*x = NoLeader{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[61]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4834,7 +4996,7 @@ func (x *NoLeader) String() string {
 func (*NoLeader) ProtoMessage() {}
 
 func (x *NoLeader) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[61]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4847,7 +5009,7 @@ func (x *NoLeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoLeader.ProtoReflect.Descriptor instead.
 func (*NoLeader) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{61}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{63}
 }
 
 // The cluster is busy.
@@ -4861,7 +5023,7 @@ type Busy struct {
 
 func (x *Busy) Reset() {
 	*x = Busy{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[62]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4873,7 +5035,7 @@ func (x *Busy) String() string {
 func (*Busy) ProtoMessage() {}
 
 func (x *Busy) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[62]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4886,7 +5048,7 @@ func (x *Busy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Busy.ProtoReflect.Descriptor instead.
 func (*Busy) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{62}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Busy) GetRetryAfterMillis() uint64 {
@@ -4905,7 +5067,7 @@ type Invalid struct {
 
 func (x *Invalid) Reset() {
 	*x = Invalid{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[63]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4917,7 +5079,7 @@ func (x *Invalid) String() string {
 func (*Invalid) ProtoMessage() {}
 
 func (x *Invalid) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[63]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4930,7 +5092,7 @@ func (x *Invalid) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invalid.ProtoReflect.Descriptor instead.
 func (*Invalid) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{63}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{65}
 }
 
 // The request exceeds a limit.
@@ -4948,7 +5110,7 @@ type TooLarge struct {
 
 func (x *TooLarge) Reset() {
 	*x = TooLarge{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[64]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4960,7 +5122,7 @@ func (x *TooLarge) String() string {
 func (*TooLarge) ProtoMessage() {}
 
 func (x *TooLarge) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[64]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4973,7 +5135,7 @@ func (x *TooLarge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TooLarge.ProtoReflect.Descriptor instead.
 func (*TooLarge) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{64}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *TooLarge) GetWhat() string {
@@ -5008,7 +5170,7 @@ type TooOld struct {
 
 func (x *TooOld) Reset() {
 	*x = TooOld{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[65]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5020,7 +5182,7 @@ func (x *TooOld) String() string {
 func (*TooOld) ProtoMessage() {}
 
 func (x *TooOld) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[65]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5033,7 +5195,7 @@ func (x *TooOld) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TooOld.ProtoReflect.Descriptor instead.
 func (*TooOld) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{65}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *TooOld) GetOldest() uint64 {
@@ -5054,7 +5216,7 @@ type InTheFuture struct {
 
 func (x *InTheFuture) Reset() {
 	*x = InTheFuture{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[66]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5066,7 +5228,7 @@ func (x *InTheFuture) String() string {
 func (*InTheFuture) ProtoMessage() {}
 
 func (x *InTheFuture) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[66]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5079,7 +5241,7 @@ func (x *InTheFuture) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InTheFuture.ProtoReflect.Descriptor instead.
 func (*InTheFuture) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{66}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *InTheFuture) GetLatest() uint64 {
@@ -5098,7 +5260,7 @@ type TooStale struct {
 
 func (x *TooStale) Reset() {
 	*x = TooStale{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[67]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5110,7 +5272,7 @@ func (x *TooStale) String() string {
 func (*TooStale) ProtoMessage() {}
 
 func (x *TooStale) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[67]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5123,7 +5285,7 @@ func (x *TooStale) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TooStale.ProtoReflect.Descriptor instead.
 func (*TooStale) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{67}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{69}
 }
 
 // A majority of the voters is low on disk space.
@@ -5137,7 +5299,7 @@ type DiskReserve struct {
 
 func (x *DiskReserve) Reset() {
 	*x = DiskReserve{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[68]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5149,7 +5311,7 @@ func (x *DiskReserve) String() string {
 func (*DiskReserve) ProtoMessage() {}
 
 func (x *DiskReserve) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[68]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5162,7 +5324,7 @@ func (x *DiskReserve) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskReserve.ProtoReflect.Descriptor instead.
 func (*DiskReserve) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{68}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *DiskReserve) GetNodes() []uint64 {
@@ -5181,7 +5343,7 @@ type SessionExpired struct {
 
 func (x *SessionExpired) Reset() {
 	*x = SessionExpired{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[69]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5193,7 +5355,7 @@ func (x *SessionExpired) String() string {
 func (*SessionExpired) ProtoMessage() {}
 
 func (x *SessionExpired) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[69]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5206,7 +5368,7 @@ func (x *SessionExpired) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionExpired.ProtoReflect.Descriptor instead.
 func (*SessionExpired) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{69}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{71}
 }
 
 // The client has acknowledged the write, and its record is gone.
@@ -5218,7 +5380,7 @@ type AlreadyAcknowledged struct {
 
 func (x *AlreadyAcknowledged) Reset() {
 	*x = AlreadyAcknowledged{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[70]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5230,7 +5392,7 @@ func (x *AlreadyAcknowledged) String() string {
 func (*AlreadyAcknowledged) ProtoMessage() {}
 
 func (x *AlreadyAcknowledged) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[70]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5243,7 +5405,7 @@ func (x *AlreadyAcknowledged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlreadyAcknowledged.ProtoReflect.Descriptor instead.
 func (*AlreadyAcknowledged) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{70}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{72}
 }
 
 // The deadline has expired. A write may still take effect.
@@ -5255,7 +5417,7 @@ type DeadlineExceeded struct {
 
 func (x *DeadlineExceeded) Reset() {
 	*x = DeadlineExceeded{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[71]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5267,7 +5429,7 @@ func (x *DeadlineExceeded) String() string {
 func (*DeadlineExceeded) ProtoMessage() {}
 
 func (x *DeadlineExceeded) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[71]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5280,7 +5442,7 @@ func (x *DeadlineExceeded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeadlineExceeded.ProtoReflect.Descriptor instead.
 func (*DeadlineExceeded) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{71}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{73}
 }
 
 // The write may have taken effect or may still do so. Settle returns its outcome.
@@ -5292,7 +5454,7 @@ type OutcomeUnknown struct {
 
 func (x *OutcomeUnknown) Reset() {
 	*x = OutcomeUnknown{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[72]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5304,7 +5466,7 @@ func (x *OutcomeUnknown) String() string {
 func (*OutcomeUnknown) ProtoMessage() {}
 
 func (x *OutcomeUnknown) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[72]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5317,7 +5479,7 @@ func (x *OutcomeUnknown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutcomeUnknown.ProtoReflect.Descriptor instead.
 func (*OutcomeUnknown) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{72}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{74}
 }
 
 // The node is not a member of the cluster that the client expects.
@@ -5331,7 +5493,7 @@ type WrongCluster struct {
 
 func (x *WrongCluster) Reset() {
 	*x = WrongCluster{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[73]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5343,7 +5505,7 @@ func (x *WrongCluster) String() string {
 func (*WrongCluster) ProtoMessage() {}
 
 func (x *WrongCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[73]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5356,7 +5518,7 @@ func (x *WrongCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrongCluster.ProtoReflect.Descriptor instead.
 func (*WrongCluster) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{73}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *WrongCluster) GetClusterId() string {
@@ -5375,7 +5537,7 @@ type GivenUp struct {
 
 func (x *GivenUp) Reset() {
 	*x = GivenUp{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[74]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5387,7 +5549,7 @@ func (x *GivenUp) String() string {
 func (*GivenUp) ProtoMessage() {}
 
 func (x *GivenUp) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[74]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5400,7 +5562,7 @@ func (x *GivenUp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GivenUp.ProtoReflect.Descriptor instead.
 func (*GivenUp) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{74}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{76}
 }
 
 // Some members run a version that does not know the call. Nodes of the first release do not send this message: they
@@ -5417,7 +5579,7 @@ type NeedsUpgrade struct {
 
 func (x *NeedsUpgrade) Reset() {
 	*x = NeedsUpgrade{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[75]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5429,7 +5591,7 @@ func (x *NeedsUpgrade) String() string {
 func (*NeedsUpgrade) ProtoMessage() {}
 
 func (x *NeedsUpgrade) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[75]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5442,7 +5604,7 @@ func (x *NeedsUpgrade) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NeedsUpgrade.ProtoReflect.Descriptor instead.
 func (*NeedsUpgrade) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{75}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *NeedsUpgrade) GetNeeded() uint32 {
@@ -5474,13 +5636,14 @@ const file_kvcluster_v1_kv_proto_rawDesc = "" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12-\n" +
 	"\x12acknowledged_below\x18\x03 \x01(\x04R\x11acknowledgedBelow\x12\x14\n" +
-	"\x05retry\x18\x04 \x01(\bR\x05retry\"\xac\x01\n" +
+	"\x05retry\x18\x04 \x01(\bR\x05retry\"\xd6\x01\n" +
 	"\tCondition\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x18\n" +
 	"\x06exists\x18\x02 \x01(\bH\x00R\x06exists\x12\x16\n" +
 	"\x05value\x18\x03 \x01(\fH\x00R\x05value\x12\x1a\n" +
 	"\aversion\x18\x04 \x01(\x04H\x00R\aversion\x127\n" +
-	"\tunchanged\x18\x05 \x01(\v2\x17.kvcluster.v1.UnchangedH\x00R\tunchangedB\x06\n" +
+	"\tunchanged\x18\x05 \x01(\v2\x17.kvcluster.v1.UnchangedH\x00R\tunchanged\x12(\n" +
+	"\x0fbarrier_at_most\x18\x06 \x01(\x04H\x00R\rbarrierAtMostB\x06\n" +
 	"\x04test\"@\n" +
 	"\tUnchanged\x12\x14\n" +
 	"\x05since\x18\x01 \x01(\x04R\x05since\x12\x15\n" +
@@ -5504,12 +5667,13 @@ const file_kvcluster_v1_kv_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12;\n" +
 	"\vconsistency\x18\x02 \x01(\v2\x19.kvcluster.v1.ConsistencyR\vconsistency\x12%\n" +
 	"\x0eomit_timestamp\x18\x03 \x01(\bR\romitTimestamp\x12\x1a\n" +
-	"\bkeyspace\x18\x0f \x01(\tR\bkeyspace\"~\n" +
+	"\bkeyspace\x18\x0f \x01(\tR\bkeyspace\"\x98\x01\n" +
 	"\vGetResponse\x122\n" +
 	"\x05value\x18\x01 \x01(\v2\x1c.kvcluster.v1.VersionedValueR\x05value\x12\x1c\n" +
 	"\ttimestamp\x18\x02 \x01(\x04R\ttimestamp\x12\x1d\n" +
 	"\n" +
-	"ttl_millis\x18\x03 \x01(\x04R\tttlMillis\"\x81\x01\n" +
+	"ttl_millis\x18\x03 \x01(\x04R\tttlMillis\x12\x18\n" +
+	"\abarrier\x18\x04 \x01(\x04R\abarrier\"\x81\x01\n" +
 	"\n" +
 	"PutRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
@@ -5555,11 +5719,12 @@ const file_kvcluster_v1_kv_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\x04R\aversion\x12\x1d\n" +
 	"\n" +
-	"ttl_millis\x18\x04 \x01(\x04R\tttlMillis\"{\n" +
+	"ttl_millis\x18\x04 \x01(\x04R\tttlMillis\"\x95\x01\n" +
 	"\fScanResponse\x12%\n" +
 	"\x04rows\x18\x01 \x03(\v2\x11.kvcluster.v1.RowR\x04rows\x12\x1b\n" +
 	"\x06resume\x18\x02 \x01(\fH\x00R\x06resume\x88\x01\x01\x12\x1c\n" +
-	"\ttimestamp\x18\x03 \x01(\x04R\ttimestampB\t\n" +
+	"\ttimestamp\x18\x03 \x01(\x04R\ttimestamp\x12\x18\n" +
+	"\abarrier\x18\x04 \x01(\x04R\abarrierB\t\n" +
 	"\a_resume\"\x8c\x02\n" +
 	"\tOperation\x12.\n" +
 	"\x03put\x18\x01 \x01(\v2\x1a.kvcluster.v1.PutOperationH\x00R\x03put\x127\n" +
@@ -5685,9 +5850,13 @@ const file_kvcluster_v1_kv_proto_rawDesc = "" +
 	"\x12ReleaseHoldRequest\x12\x12\n" +
 	"\x04hold\x18\x01 \x01(\x04R\x04hold\x12\x1a\n" +
 	"\bkeyspace\x18\x0f \x01(\tR\bkeyspace\"\x15\n" +
-	"\x13ReleaseHoldResponse\"=\n" +
+	"\x13ReleaseHoldResponse\"K\n" +
+	"\x13RaiseBarrierRequest\x12\x18\n" +
+	"\abarrier\x18\x01 \x01(\x04R\abarrier\x12\x1a\n" +
+	"\bkeyspace\x18\x0f \x01(\tR\bkeyspace\"\x16\n" +
+	"\x14RaiseBarrierResponse\"=\n" +
 	"\fBatchRequest\x12-\n" +
-	"\x05items\x18\x01 \x03(\v2\x17.kvcluster.v1.BatchItemR\x05items\"\xce\b\n" +
+	"\x05items\x18\x01 \x03(\v2\x17.kvcluster.v1.BatchItemR\x05items\"\x98\t\n" +
 	"\tBatchItem\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12'\n" +
 	"\x0fdeadline_millis\x18\x02 \x01(\rR\x0edeadlineMillis\x12,\n" +
@@ -5709,10 +5878,11 @@ const file_kvcluster_v1_kv_proto_rawDesc = "" +
 	"\x0erelease_claims\x18\x11 \x01(\v2\".kvcluster.v1.ReleaseClaimsRequestH\x00R\rreleaseClaims\x128\n" +
 	"\achanges\x18\x12 \x01(\v2\x1c.kvcluster.v1.ChangesRequestH\x00R\achanges\x12?\n" +
 	"\n" +
-	"keep_alive\x18\x13 \x01(\v2\x1e.kvcluster.v1.KeepAliveRequestH\x00R\tkeepAliveB\t\n" +
+	"keep_alive\x18\x13 \x01(\v2\x1e.kvcluster.v1.KeepAliveRequestH\x00R\tkeepAlive\x12H\n" +
+	"\rraise_barrier\x18\x14 \x01(\v2!.kvcluster.v1.RaiseBarrierRequestH\x00R\fraiseBarrierB\t\n" +
 	"\arequest\"D\n" +
 	"\rBatchResponse\x123\n" +
-	"\aresults\x18\x01 \x03(\v2\x19.kvcluster.v1.BatchResultR\aresults\"\xea\b\n" +
+	"\aresults\x18\x01 \x03(\v2\x19.kvcluster.v1.BatchResultR\aresults\"\xb5\t\n" +
 	"\vBatchResult\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x121\n" +
 	"\x05error\x18\x02 \x01(\v2\x19.kvcluster.v1.ErrorDetailH\x00R\x05error\x12-\n" +
@@ -5734,7 +5904,8 @@ const file_kvcluster_v1_kv_proto_rawDesc = "" +
 	"\x0erelease_claims\x18\x11 \x01(\v2#.kvcluster.v1.ReleaseClaimsResponseH\x00R\rreleaseClaims\x129\n" +
 	"\achanges\x18\x12 \x01(\v2\x1d.kvcluster.v1.ChangesResponseH\x00R\achanges\x12@\n" +
 	"\n" +
-	"keep_alive\x18\x13 \x01(\v2\x1f.kvcluster.v1.KeepAliveResponseH\x00R\tkeepAliveB\b\n" +
+	"keep_alive\x18\x13 \x01(\v2\x1f.kvcluster.v1.KeepAliveResponseH\x00R\tkeepAlive\x12I\n" +
+	"\rraise_barrier\x18\x14 \x01(\v2\".kvcluster.v1.RaiseBarrierResponseH\x00R\fraiseBarrierB\b\n" +
 	"\x06result\"\xaa\t\n" +
 	"\vErrorDetail\x12\x18\n" +
 	"\amessage\x18\x01 \x01(\tR\amessage\x128\n" +
@@ -5802,8 +5973,7 @@ const file_kvcluster_v1_kv_proto_rawDesc = "" +
 	"\aGivenUp\"@\n" +
 	"\fNeedsUpgrade\x12\x16\n" +
 	"\x06needed\x18\x01 \x01(\rR\x06needed\x12\x18\n" +
-	"\apresent\x18\x02 \x01(\rR\apresent2\xf4\n" +
-	"\n" +
+	"\apresent\x18\x02 \x01(\rR\apresent2\xcb\v\n" +
 	"\x02Kv\x12:\n" +
 	"\x03Get\x12\x18.kvcluster.v1.GetRequest\x1a\x19.kvcluster.v1.GetResponse\x12:\n" +
 	"\x03Put\x12\x18.kvcluster.v1.PutRequest\x1a\x19.kvcluster.v1.PutResponse\x12[\n" +
@@ -5822,7 +5992,8 @@ const file_kvcluster_v1_kv_proto_rawDesc = "" +
 	"\x06Settle\x12\x1b.kvcluster.v1.SettleRequest\x1a\x1c.kvcluster.v1.SettleResponse\x12U\n" +
 	"\fCloseSession\x12!.kvcluster.v1.CloseSessionRequest\x1a\".kvcluster.v1.CloseSessionResponse\x12=\n" +
 	"\x04Hold\x12\x19.kvcluster.v1.HoldRequest\x1a\x1a.kvcluster.v1.HoldResponse\x12R\n" +
-	"\vReleaseHold\x12 .kvcluster.v1.ReleaseHoldRequest\x1a!.kvcluster.v1.ReleaseHoldResponse\x12D\n" +
+	"\vReleaseHold\x12 .kvcluster.v1.ReleaseHoldRequest\x1a!.kvcluster.v1.ReleaseHoldResponse\x12U\n" +
+	"\fRaiseBarrier\x12!.kvcluster.v1.RaiseBarrierRequest\x1a\".kvcluster.v1.RaiseBarrierResponse\x12D\n" +
 	"\x05Batch\x12\x1a.kvcluster.v1.BatchRequest\x1a\x1b.kvcluster.v1.BatchResponse(\x010\x01b\x06proto3"
 
 var (
@@ -5837,7 +6008,7 @@ func file_kvcluster_v1_kv_proto_rawDescGZIP() []byte {
 	return file_kvcluster_v1_kv_proto_rawDescData
 }
 
-var file_kvcluster_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 76)
+var file_kvcluster_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 78)
 var file_kvcluster_v1_kv_proto_goTypes = []any{
 	(*Consistency)(nil),            // 0: kvcluster.v1.Consistency
 	(*Linearizable)(nil),           // 1: kvcluster.v1.Linearizable
@@ -5891,30 +6062,32 @@ var file_kvcluster_v1_kv_proto_goTypes = []any{
 	(*HoldResponse)(nil),           // 49: kvcluster.v1.HoldResponse
 	(*ReleaseHoldRequest)(nil),     // 50: kvcluster.v1.ReleaseHoldRequest
 	(*ReleaseHoldResponse)(nil),    // 51: kvcluster.v1.ReleaseHoldResponse
-	(*BatchRequest)(nil),           // 52: kvcluster.v1.BatchRequest
-	(*BatchItem)(nil),              // 53: kvcluster.v1.BatchItem
-	(*BatchResponse)(nil),          // 54: kvcluster.v1.BatchResponse
-	(*BatchResult)(nil),            // 55: kvcluster.v1.BatchResult
-	(*ErrorDetail)(nil),            // 56: kvcluster.v1.ErrorDetail
-	(*Locked)(nil),                 // 57: kvcluster.v1.Locked
-	(*SpansRanges)(nil),            // 58: kvcluster.v1.SpansRanges
-	(*Denied)(nil),                 // 59: kvcluster.v1.Denied
-	(*NotLeader)(nil),              // 60: kvcluster.v1.NotLeader
-	(*NoLeader)(nil),               // 61: kvcluster.v1.NoLeader
-	(*Busy)(nil),                   // 62: kvcluster.v1.Busy
-	(*Invalid)(nil),                // 63: kvcluster.v1.Invalid
-	(*TooLarge)(nil),               // 64: kvcluster.v1.TooLarge
-	(*TooOld)(nil),                 // 65: kvcluster.v1.TooOld
-	(*InTheFuture)(nil),            // 66: kvcluster.v1.InTheFuture
-	(*TooStale)(nil),               // 67: kvcluster.v1.TooStale
-	(*DiskReserve)(nil),            // 68: kvcluster.v1.DiskReserve
-	(*SessionExpired)(nil),         // 69: kvcluster.v1.SessionExpired
-	(*AlreadyAcknowledged)(nil),    // 70: kvcluster.v1.AlreadyAcknowledged
-	(*DeadlineExceeded)(nil),       // 71: kvcluster.v1.DeadlineExceeded
-	(*OutcomeUnknown)(nil),         // 72: kvcluster.v1.OutcomeUnknown
-	(*WrongCluster)(nil),           // 73: kvcluster.v1.WrongCluster
-	(*GivenUp)(nil),                // 74: kvcluster.v1.GivenUp
-	(*NeedsUpgrade)(nil),           // 75: kvcluster.v1.NeedsUpgrade
+	(*RaiseBarrierRequest)(nil),    // 52: kvcluster.v1.RaiseBarrierRequest
+	(*RaiseBarrierResponse)(nil),   // 53: kvcluster.v1.RaiseBarrierResponse
+	(*BatchRequest)(nil),           // 54: kvcluster.v1.BatchRequest
+	(*BatchItem)(nil),              // 55: kvcluster.v1.BatchItem
+	(*BatchResponse)(nil),          // 56: kvcluster.v1.BatchResponse
+	(*BatchResult)(nil),            // 57: kvcluster.v1.BatchResult
+	(*ErrorDetail)(nil),            // 58: kvcluster.v1.ErrorDetail
+	(*Locked)(nil),                 // 59: kvcluster.v1.Locked
+	(*SpansRanges)(nil),            // 60: kvcluster.v1.SpansRanges
+	(*Denied)(nil),                 // 61: kvcluster.v1.Denied
+	(*NotLeader)(nil),              // 62: kvcluster.v1.NotLeader
+	(*NoLeader)(nil),               // 63: kvcluster.v1.NoLeader
+	(*Busy)(nil),                   // 64: kvcluster.v1.Busy
+	(*Invalid)(nil),                // 65: kvcluster.v1.Invalid
+	(*TooLarge)(nil),               // 66: kvcluster.v1.TooLarge
+	(*TooOld)(nil),                 // 67: kvcluster.v1.TooOld
+	(*InTheFuture)(nil),            // 68: kvcluster.v1.InTheFuture
+	(*TooStale)(nil),               // 69: kvcluster.v1.TooStale
+	(*DiskReserve)(nil),            // 70: kvcluster.v1.DiskReserve
+	(*SessionExpired)(nil),         // 71: kvcluster.v1.SessionExpired
+	(*AlreadyAcknowledged)(nil),    // 72: kvcluster.v1.AlreadyAcknowledged
+	(*DeadlineExceeded)(nil),       // 73: kvcluster.v1.DeadlineExceeded
+	(*OutcomeUnknown)(nil),         // 74: kvcluster.v1.OutcomeUnknown
+	(*WrongCluster)(nil),           // 75: kvcluster.v1.WrongCluster
+	(*GivenUp)(nil),                // 76: kvcluster.v1.GivenUp
+	(*NeedsUpgrade)(nil),           // 77: kvcluster.v1.NeedsUpgrade
 }
 var file_kvcluster_v1_kv_proto_depIdxs = []int32{
 	1,   // 0: kvcluster.v1.Consistency.linearizable:type_name -> kvcluster.v1.Linearizable
@@ -5946,7 +6119,7 @@ var file_kvcluster_v1_kv_proto_depIdxs = []int32{
 	37,  // 26: kvcluster.v1.ChangesResponse.events:type_name -> kvcluster.v1.Event
 	2,   // 27: kvcluster.v1.SettleRequest.attempt:type_name -> kvcluster.v1.Attempt
 	28,  // 28: kvcluster.v1.SettleResponse.answer:type_name -> kvcluster.v1.WriteResponse
-	53,  // 29: kvcluster.v1.BatchRequest.items:type_name -> kvcluster.v1.BatchItem
+	55,  // 29: kvcluster.v1.BatchRequest.items:type_name -> kvcluster.v1.BatchItem
 	9,   // 30: kvcluster.v1.BatchItem.get:type_name -> kvcluster.v1.GetRequest
 	11,  // 31: kvcluster.v1.BatchItem.put:type_name -> kvcluster.v1.PutRequest
 	13,  // 32: kvcluster.v1.BatchItem.conditional_put:type_name -> kvcluster.v1.ConditionalPutRequest
@@ -5964,87 +6137,91 @@ var file_kvcluster_v1_kv_proto_depIdxs = []int32{
 	33,  // 44: kvcluster.v1.BatchItem.release_claims:type_name -> kvcluster.v1.ReleaseClaimsRequest
 	38,  // 45: kvcluster.v1.BatchItem.changes:type_name -> kvcluster.v1.ChangesRequest
 	40,  // 46: kvcluster.v1.BatchItem.keep_alive:type_name -> kvcluster.v1.KeepAliveRequest
-	55,  // 47: kvcluster.v1.BatchResponse.results:type_name -> kvcluster.v1.BatchResult
-	56,  // 48: kvcluster.v1.BatchResult.error:type_name -> kvcluster.v1.ErrorDetail
-	10,  // 49: kvcluster.v1.BatchResult.get:type_name -> kvcluster.v1.GetResponse
-	12,  // 50: kvcluster.v1.BatchResult.put:type_name -> kvcluster.v1.PutResponse
-	14,  // 51: kvcluster.v1.BatchResult.conditional_put:type_name -> kvcluster.v1.ConditionalPutResponse
-	16,  // 52: kvcluster.v1.BatchResult.delete:type_name -> kvcluster.v1.DeleteResponse
-	18,  // 53: kvcluster.v1.BatchResult.delete_range:type_name -> kvcluster.v1.DeleteRangeResponse
-	21,  // 54: kvcluster.v1.BatchResult.scan:type_name -> kvcluster.v1.ScanResponse
-	28,  // 55: kvcluster.v1.BatchResult.write:type_name -> kvcluster.v1.WriteResponse
-	43,  // 56: kvcluster.v1.BatchResult.open_session:type_name -> kvcluster.v1.OpenSessionResponse
-	49,  // 57: kvcluster.v1.BatchResult.hold:type_name -> kvcluster.v1.HoldResponse
-	51,  // 58: kvcluster.v1.BatchResult.release_hold:type_name -> kvcluster.v1.ReleaseHoldResponse
-	45,  // 59: kvcluster.v1.BatchResult.settle:type_name -> kvcluster.v1.SettleResponse
-	47,  // 60: kvcluster.v1.BatchResult.close_session:type_name -> kvcluster.v1.CloseSessionResponse
-	30,  // 61: kvcluster.v1.BatchResult.begin:type_name -> kvcluster.v1.BeginResponse
-	32,  // 62: kvcluster.v1.BatchResult.claim:type_name -> kvcluster.v1.ClaimResponse
-	34,  // 63: kvcluster.v1.BatchResult.release_claims:type_name -> kvcluster.v1.ReleaseClaimsResponse
-	39,  // 64: kvcluster.v1.BatchResult.changes:type_name -> kvcluster.v1.ChangesResponse
-	41,  // 65: kvcluster.v1.BatchResult.keep_alive:type_name -> kvcluster.v1.KeepAliveResponse
-	60,  // 66: kvcluster.v1.ErrorDetail.not_leader:type_name -> kvcluster.v1.NotLeader
-	61,  // 67: kvcluster.v1.ErrorDetail.no_leader:type_name -> kvcluster.v1.NoLeader
-	62,  // 68: kvcluster.v1.ErrorDetail.busy:type_name -> kvcluster.v1.Busy
-	63,  // 69: kvcluster.v1.ErrorDetail.invalid:type_name -> kvcluster.v1.Invalid
-	64,  // 70: kvcluster.v1.ErrorDetail.too_large:type_name -> kvcluster.v1.TooLarge
-	65,  // 71: kvcluster.v1.ErrorDetail.too_old:type_name -> kvcluster.v1.TooOld
-	66,  // 72: kvcluster.v1.ErrorDetail.in_the_future:type_name -> kvcluster.v1.InTheFuture
-	67,  // 73: kvcluster.v1.ErrorDetail.too_stale:type_name -> kvcluster.v1.TooStale
-	68,  // 74: kvcluster.v1.ErrorDetail.disk_reserve:type_name -> kvcluster.v1.DiskReserve
-	69,  // 75: kvcluster.v1.ErrorDetail.session_expired:type_name -> kvcluster.v1.SessionExpired
-	70,  // 76: kvcluster.v1.ErrorDetail.already_acknowledged:type_name -> kvcluster.v1.AlreadyAcknowledged
-	71,  // 77: kvcluster.v1.ErrorDetail.deadline_exceeded:type_name -> kvcluster.v1.DeadlineExceeded
-	72,  // 78: kvcluster.v1.ErrorDetail.outcome_unknown:type_name -> kvcluster.v1.OutcomeUnknown
-	73,  // 79: kvcluster.v1.ErrorDetail.wrong_cluster:type_name -> kvcluster.v1.WrongCluster
-	74,  // 80: kvcluster.v1.ErrorDetail.given_up:type_name -> kvcluster.v1.GivenUp
-	75,  // 81: kvcluster.v1.ErrorDetail.needs_upgrade:type_name -> kvcluster.v1.NeedsUpgrade
-	59,  // 82: kvcluster.v1.ErrorDetail.denied:type_name -> kvcluster.v1.Denied
-	58,  // 83: kvcluster.v1.ErrorDetail.spans_ranges:type_name -> kvcluster.v1.SpansRanges
-	57,  // 84: kvcluster.v1.ErrorDetail.locked:type_name -> kvcluster.v1.Locked
-	9,   // 85: kvcluster.v1.Kv.Get:input_type -> kvcluster.v1.GetRequest
-	11,  // 86: kvcluster.v1.Kv.Put:input_type -> kvcluster.v1.PutRequest
-	13,  // 87: kvcluster.v1.Kv.ConditionalPut:input_type -> kvcluster.v1.ConditionalPutRequest
-	15,  // 88: kvcluster.v1.Kv.Delete:input_type -> kvcluster.v1.DeleteRequest
-	17,  // 89: kvcluster.v1.Kv.DeleteRange:input_type -> kvcluster.v1.DeleteRangeRequest
-	19,  // 90: kvcluster.v1.Kv.Scan:input_type -> kvcluster.v1.ScanRequest
-	27,  // 91: kvcluster.v1.Kv.Write:input_type -> kvcluster.v1.WriteRequest
-	29,  // 92: kvcluster.v1.Kv.Begin:input_type -> kvcluster.v1.BeginRequest
-	31,  // 93: kvcluster.v1.Kv.Claim:input_type -> kvcluster.v1.ClaimRequest
-	33,  // 94: kvcluster.v1.Kv.ReleaseClaims:input_type -> kvcluster.v1.ReleaseClaimsRequest
-	35,  // 95: kvcluster.v1.Kv.Watch:input_type -> kvcluster.v1.WatchRequest
-	38,  // 96: kvcluster.v1.Kv.Changes:input_type -> kvcluster.v1.ChangesRequest
-	40,  // 97: kvcluster.v1.Kv.KeepAlive:input_type -> kvcluster.v1.KeepAliveRequest
-	42,  // 98: kvcluster.v1.Kv.OpenSession:input_type -> kvcluster.v1.OpenSessionRequest
-	44,  // 99: kvcluster.v1.Kv.Settle:input_type -> kvcluster.v1.SettleRequest
-	46,  // 100: kvcluster.v1.Kv.CloseSession:input_type -> kvcluster.v1.CloseSessionRequest
-	48,  // 101: kvcluster.v1.Kv.Hold:input_type -> kvcluster.v1.HoldRequest
-	50,  // 102: kvcluster.v1.Kv.ReleaseHold:input_type -> kvcluster.v1.ReleaseHoldRequest
-	52,  // 103: kvcluster.v1.Kv.Batch:input_type -> kvcluster.v1.BatchRequest
-	10,  // 104: kvcluster.v1.Kv.Get:output_type -> kvcluster.v1.GetResponse
-	12,  // 105: kvcluster.v1.Kv.Put:output_type -> kvcluster.v1.PutResponse
-	14,  // 106: kvcluster.v1.Kv.ConditionalPut:output_type -> kvcluster.v1.ConditionalPutResponse
-	16,  // 107: kvcluster.v1.Kv.Delete:output_type -> kvcluster.v1.DeleteResponse
-	18,  // 108: kvcluster.v1.Kv.DeleteRange:output_type -> kvcluster.v1.DeleteRangeResponse
-	21,  // 109: kvcluster.v1.Kv.Scan:output_type -> kvcluster.v1.ScanResponse
-	28,  // 110: kvcluster.v1.Kv.Write:output_type -> kvcluster.v1.WriteResponse
-	30,  // 111: kvcluster.v1.Kv.Begin:output_type -> kvcluster.v1.BeginResponse
-	32,  // 112: kvcluster.v1.Kv.Claim:output_type -> kvcluster.v1.ClaimResponse
-	34,  // 113: kvcluster.v1.Kv.ReleaseClaims:output_type -> kvcluster.v1.ReleaseClaimsResponse
-	36,  // 114: kvcluster.v1.Kv.Watch:output_type -> kvcluster.v1.WatchResponse
-	39,  // 115: kvcluster.v1.Kv.Changes:output_type -> kvcluster.v1.ChangesResponse
-	41,  // 116: kvcluster.v1.Kv.KeepAlive:output_type -> kvcluster.v1.KeepAliveResponse
-	43,  // 117: kvcluster.v1.Kv.OpenSession:output_type -> kvcluster.v1.OpenSessionResponse
-	45,  // 118: kvcluster.v1.Kv.Settle:output_type -> kvcluster.v1.SettleResponse
-	47,  // 119: kvcluster.v1.Kv.CloseSession:output_type -> kvcluster.v1.CloseSessionResponse
-	49,  // 120: kvcluster.v1.Kv.Hold:output_type -> kvcluster.v1.HoldResponse
-	51,  // 121: kvcluster.v1.Kv.ReleaseHold:output_type -> kvcluster.v1.ReleaseHoldResponse
-	54,  // 122: kvcluster.v1.Kv.Batch:output_type -> kvcluster.v1.BatchResponse
-	104, // [104:123] is the sub-list for method output_type
-	85,  // [85:104] is the sub-list for method input_type
-	85,  // [85:85] is the sub-list for extension type_name
-	85,  // [85:85] is the sub-list for extension extendee
-	0,   // [0:85] is the sub-list for field type_name
+	52,  // 47: kvcluster.v1.BatchItem.raise_barrier:type_name -> kvcluster.v1.RaiseBarrierRequest
+	57,  // 48: kvcluster.v1.BatchResponse.results:type_name -> kvcluster.v1.BatchResult
+	58,  // 49: kvcluster.v1.BatchResult.error:type_name -> kvcluster.v1.ErrorDetail
+	10,  // 50: kvcluster.v1.BatchResult.get:type_name -> kvcluster.v1.GetResponse
+	12,  // 51: kvcluster.v1.BatchResult.put:type_name -> kvcluster.v1.PutResponse
+	14,  // 52: kvcluster.v1.BatchResult.conditional_put:type_name -> kvcluster.v1.ConditionalPutResponse
+	16,  // 53: kvcluster.v1.BatchResult.delete:type_name -> kvcluster.v1.DeleteResponse
+	18,  // 54: kvcluster.v1.BatchResult.delete_range:type_name -> kvcluster.v1.DeleteRangeResponse
+	21,  // 55: kvcluster.v1.BatchResult.scan:type_name -> kvcluster.v1.ScanResponse
+	28,  // 56: kvcluster.v1.BatchResult.write:type_name -> kvcluster.v1.WriteResponse
+	43,  // 57: kvcluster.v1.BatchResult.open_session:type_name -> kvcluster.v1.OpenSessionResponse
+	49,  // 58: kvcluster.v1.BatchResult.hold:type_name -> kvcluster.v1.HoldResponse
+	51,  // 59: kvcluster.v1.BatchResult.release_hold:type_name -> kvcluster.v1.ReleaseHoldResponse
+	45,  // 60: kvcluster.v1.BatchResult.settle:type_name -> kvcluster.v1.SettleResponse
+	47,  // 61: kvcluster.v1.BatchResult.close_session:type_name -> kvcluster.v1.CloseSessionResponse
+	30,  // 62: kvcluster.v1.BatchResult.begin:type_name -> kvcluster.v1.BeginResponse
+	32,  // 63: kvcluster.v1.BatchResult.claim:type_name -> kvcluster.v1.ClaimResponse
+	34,  // 64: kvcluster.v1.BatchResult.release_claims:type_name -> kvcluster.v1.ReleaseClaimsResponse
+	39,  // 65: kvcluster.v1.BatchResult.changes:type_name -> kvcluster.v1.ChangesResponse
+	41,  // 66: kvcluster.v1.BatchResult.keep_alive:type_name -> kvcluster.v1.KeepAliveResponse
+	53,  // 67: kvcluster.v1.BatchResult.raise_barrier:type_name -> kvcluster.v1.RaiseBarrierResponse
+	62,  // 68: kvcluster.v1.ErrorDetail.not_leader:type_name -> kvcluster.v1.NotLeader
+	63,  // 69: kvcluster.v1.ErrorDetail.no_leader:type_name -> kvcluster.v1.NoLeader
+	64,  // 70: kvcluster.v1.ErrorDetail.busy:type_name -> kvcluster.v1.Busy
+	65,  // 71: kvcluster.v1.ErrorDetail.invalid:type_name -> kvcluster.v1.Invalid
+	66,  // 72: kvcluster.v1.ErrorDetail.too_large:type_name -> kvcluster.v1.TooLarge
+	67,  // 73: kvcluster.v1.ErrorDetail.too_old:type_name -> kvcluster.v1.TooOld
+	68,  // 74: kvcluster.v1.ErrorDetail.in_the_future:type_name -> kvcluster.v1.InTheFuture
+	69,  // 75: kvcluster.v1.ErrorDetail.too_stale:type_name -> kvcluster.v1.TooStale
+	70,  // 76: kvcluster.v1.ErrorDetail.disk_reserve:type_name -> kvcluster.v1.DiskReserve
+	71,  // 77: kvcluster.v1.ErrorDetail.session_expired:type_name -> kvcluster.v1.SessionExpired
+	72,  // 78: kvcluster.v1.ErrorDetail.already_acknowledged:type_name -> kvcluster.v1.AlreadyAcknowledged
+	73,  // 79: kvcluster.v1.ErrorDetail.deadline_exceeded:type_name -> kvcluster.v1.DeadlineExceeded
+	74,  // 80: kvcluster.v1.ErrorDetail.outcome_unknown:type_name -> kvcluster.v1.OutcomeUnknown
+	75,  // 81: kvcluster.v1.ErrorDetail.wrong_cluster:type_name -> kvcluster.v1.WrongCluster
+	76,  // 82: kvcluster.v1.ErrorDetail.given_up:type_name -> kvcluster.v1.GivenUp
+	77,  // 83: kvcluster.v1.ErrorDetail.needs_upgrade:type_name -> kvcluster.v1.NeedsUpgrade
+	61,  // 84: kvcluster.v1.ErrorDetail.denied:type_name -> kvcluster.v1.Denied
+	60,  // 85: kvcluster.v1.ErrorDetail.spans_ranges:type_name -> kvcluster.v1.SpansRanges
+	59,  // 86: kvcluster.v1.ErrorDetail.locked:type_name -> kvcluster.v1.Locked
+	9,   // 87: kvcluster.v1.Kv.Get:input_type -> kvcluster.v1.GetRequest
+	11,  // 88: kvcluster.v1.Kv.Put:input_type -> kvcluster.v1.PutRequest
+	13,  // 89: kvcluster.v1.Kv.ConditionalPut:input_type -> kvcluster.v1.ConditionalPutRequest
+	15,  // 90: kvcluster.v1.Kv.Delete:input_type -> kvcluster.v1.DeleteRequest
+	17,  // 91: kvcluster.v1.Kv.DeleteRange:input_type -> kvcluster.v1.DeleteRangeRequest
+	19,  // 92: kvcluster.v1.Kv.Scan:input_type -> kvcluster.v1.ScanRequest
+	27,  // 93: kvcluster.v1.Kv.Write:input_type -> kvcluster.v1.WriteRequest
+	29,  // 94: kvcluster.v1.Kv.Begin:input_type -> kvcluster.v1.BeginRequest
+	31,  // 95: kvcluster.v1.Kv.Claim:input_type -> kvcluster.v1.ClaimRequest
+	33,  // 96: kvcluster.v1.Kv.ReleaseClaims:input_type -> kvcluster.v1.ReleaseClaimsRequest
+	35,  // 97: kvcluster.v1.Kv.Watch:input_type -> kvcluster.v1.WatchRequest
+	38,  // 98: kvcluster.v1.Kv.Changes:input_type -> kvcluster.v1.ChangesRequest
+	40,  // 99: kvcluster.v1.Kv.KeepAlive:input_type -> kvcluster.v1.KeepAliveRequest
+	42,  // 100: kvcluster.v1.Kv.OpenSession:input_type -> kvcluster.v1.OpenSessionRequest
+	44,  // 101: kvcluster.v1.Kv.Settle:input_type -> kvcluster.v1.SettleRequest
+	46,  // 102: kvcluster.v1.Kv.CloseSession:input_type -> kvcluster.v1.CloseSessionRequest
+	48,  // 103: kvcluster.v1.Kv.Hold:input_type -> kvcluster.v1.HoldRequest
+	50,  // 104: kvcluster.v1.Kv.ReleaseHold:input_type -> kvcluster.v1.ReleaseHoldRequest
+	52,  // 105: kvcluster.v1.Kv.RaiseBarrier:input_type -> kvcluster.v1.RaiseBarrierRequest
+	54,  // 106: kvcluster.v1.Kv.Batch:input_type -> kvcluster.v1.BatchRequest
+	10,  // 107: kvcluster.v1.Kv.Get:output_type -> kvcluster.v1.GetResponse
+	12,  // 108: kvcluster.v1.Kv.Put:output_type -> kvcluster.v1.PutResponse
+	14,  // 109: kvcluster.v1.Kv.ConditionalPut:output_type -> kvcluster.v1.ConditionalPutResponse
+	16,  // 110: kvcluster.v1.Kv.Delete:output_type -> kvcluster.v1.DeleteResponse
+	18,  // 111: kvcluster.v1.Kv.DeleteRange:output_type -> kvcluster.v1.DeleteRangeResponse
+	21,  // 112: kvcluster.v1.Kv.Scan:output_type -> kvcluster.v1.ScanResponse
+	28,  // 113: kvcluster.v1.Kv.Write:output_type -> kvcluster.v1.WriteResponse
+	30,  // 114: kvcluster.v1.Kv.Begin:output_type -> kvcluster.v1.BeginResponse
+	32,  // 115: kvcluster.v1.Kv.Claim:output_type -> kvcluster.v1.ClaimResponse
+	34,  // 116: kvcluster.v1.Kv.ReleaseClaims:output_type -> kvcluster.v1.ReleaseClaimsResponse
+	36,  // 117: kvcluster.v1.Kv.Watch:output_type -> kvcluster.v1.WatchResponse
+	39,  // 118: kvcluster.v1.Kv.Changes:output_type -> kvcluster.v1.ChangesResponse
+	41,  // 119: kvcluster.v1.Kv.KeepAlive:output_type -> kvcluster.v1.KeepAliveResponse
+	43,  // 120: kvcluster.v1.Kv.OpenSession:output_type -> kvcluster.v1.OpenSessionResponse
+	45,  // 121: kvcluster.v1.Kv.Settle:output_type -> kvcluster.v1.SettleResponse
+	47,  // 122: kvcluster.v1.Kv.CloseSession:output_type -> kvcluster.v1.CloseSessionResponse
+	49,  // 123: kvcluster.v1.Kv.Hold:output_type -> kvcluster.v1.HoldResponse
+	51,  // 124: kvcluster.v1.Kv.ReleaseHold:output_type -> kvcluster.v1.ReleaseHoldResponse
+	53,  // 125: kvcluster.v1.Kv.RaiseBarrier:output_type -> kvcluster.v1.RaiseBarrierResponse
+	56,  // 126: kvcluster.v1.Kv.Batch:output_type -> kvcluster.v1.BatchResponse
+	107, // [107:127] is the sub-list for method output_type
+	87,  // [87:107] is the sub-list for method input_type
+	87,  // [87:87] is the sub-list for extension type_name
+	87,  // [87:87] is the sub-list for extension extendee
+	0,   // [0:87] is the sub-list for field type_name
 }
 
 func init() { file_kvcluster_v1_kv_proto_init() }
@@ -6062,6 +6239,7 @@ func file_kvcluster_v1_kv_proto_init() {
 		(*Condition_Value)(nil),
 		(*Condition_Version)(nil),
 		(*Condition_Unchanged)(nil),
+		(*Condition_BarrierAtMost)(nil),
 	}
 	file_kvcluster_v1_kv_proto_msgTypes[4].OneofWrappers = []any{}
 	file_kvcluster_v1_kv_proto_msgTypes[21].OneofWrappers = []any{}
@@ -6077,7 +6255,7 @@ func file_kvcluster_v1_kv_proto_init() {
 	file_kvcluster_v1_kv_proto_msgTypes[37].OneofWrappers = []any{}
 	file_kvcluster_v1_kv_proto_msgTypes[38].OneofWrappers = []any{}
 	file_kvcluster_v1_kv_proto_msgTypes[39].OneofWrappers = []any{}
-	file_kvcluster_v1_kv_proto_msgTypes[53].OneofWrappers = []any{
+	file_kvcluster_v1_kv_proto_msgTypes[55].OneofWrappers = []any{
 		(*BatchItem_Get)(nil),
 		(*BatchItem_Put)(nil),
 		(*BatchItem_ConditionalPut)(nil),
@@ -6095,8 +6273,9 @@ func file_kvcluster_v1_kv_proto_init() {
 		(*BatchItem_ReleaseClaims)(nil),
 		(*BatchItem_Changes)(nil),
 		(*BatchItem_KeepAlive)(nil),
+		(*BatchItem_RaiseBarrier)(nil),
 	}
-	file_kvcluster_v1_kv_proto_msgTypes[55].OneofWrappers = []any{
+	file_kvcluster_v1_kv_proto_msgTypes[57].OneofWrappers = []any{
 		(*BatchResult_Error)(nil),
 		(*BatchResult_Get)(nil),
 		(*BatchResult_Put)(nil),
@@ -6115,8 +6294,9 @@ func file_kvcluster_v1_kv_proto_init() {
 		(*BatchResult_ReleaseClaims)(nil),
 		(*BatchResult_Changes)(nil),
 		(*BatchResult_KeepAlive)(nil),
+		(*BatchResult_RaiseBarrier)(nil),
 	}
-	file_kvcluster_v1_kv_proto_msgTypes[56].OneofWrappers = []any{
+	file_kvcluster_v1_kv_proto_msgTypes[58].OneofWrappers = []any{
 		(*ErrorDetail_NotLeader)(nil),
 		(*ErrorDetail_NoLeader)(nil),
 		(*ErrorDetail_Busy)(nil),
@@ -6140,7 +6320,7 @@ func file_kvcluster_v1_kv_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_kvcluster_v1_kv_proto_rawDesc), len(file_kvcluster_v1_kv_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   76,
+			NumMessages:   78,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -37,6 +37,7 @@ const (
 	Kv_CloseSession_FullMethodName   = "/kvcluster.v1.Kv/CloseSession"
 	Kv_Hold_FullMethodName           = "/kvcluster.v1.Kv/Hold"
 	Kv_ReleaseHold_FullMethodName    = "/kvcluster.v1.Kv/ReleaseHold"
+	Kv_RaiseBarrier_FullMethodName   = "/kvcluster.v1.Kv/RaiseBarrier"
 	Kv_Batch_FullMethodName          = "/kvcluster.v1.Kv/Batch"
 )
 
@@ -113,6 +114,11 @@ type KvClient interface {
 	Hold(ctx context.Context, in *HoldRequest, opts ...grpc.CallOption) (*HoldResponse, error)
 	// Releases a hold. Safe to retry.
 	ReleaseHold(ctx context.Context, in *ReleaseHoldRequest, opts ...grpc.CallOption) (*ReleaseHoldResponse, error)
+	// Raises the barrier, a number of the cluster that never falls. It lets clients cache something that every transaction
+	// depends on, such as a schema, without reading it each time: whoever still finds the barrier lower has an earlier
+	// timestamp than any write that is sent after this call has returned. There is one barrier, and kv-sql uses it. So the
+	// call takes the right to write the key "\xffsql/v". Safe to retry.
+	RaiseBarrier(ctx context.Context, in *RaiseBarrierRequest, opts ...grpc.CallOption) (*RaiseBarrierResponse, error)
 	// Carries many requests on one stream. Each gets its own result, in any order. If the metadata of the call has a
 	// cluster id under "kvcluster-cluster", nodes of any other cluster reject the stream and execute nothing on it.
 	Batch(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[BatchRequest, BatchResponse], error)
@@ -315,6 +321,16 @@ func (c *kvClient) ReleaseHold(ctx context.Context, in *ReleaseHoldRequest, opts
 	return out, nil
 }
 
+func (c *kvClient) RaiseBarrier(ctx context.Context, in *RaiseBarrierRequest, opts ...grpc.CallOption) (*RaiseBarrierResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RaiseBarrierResponse)
+	err := c.cc.Invoke(ctx, Kv_RaiseBarrier_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *kvClient) Batch(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[BatchRequest, BatchResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	stream, err := c.cc.NewStream(ctx, &Kv_ServiceDesc.Streams[1], Kv_Batch_FullMethodName, cOpts...)
@@ -401,6 +417,11 @@ type KvServer interface {
 	Hold(context.Context, *HoldRequest) (*HoldResponse, error)
 	// Releases a hold. Safe to retry.
 	ReleaseHold(context.Context, *ReleaseHoldRequest) (*ReleaseHoldResponse, error)
+	// Raises the barrier, a number of the cluster that never falls. It lets clients cache something that every transaction
+	// depends on, such as a schema, without reading it each time: whoever still finds the barrier lower has an earlier
+	// timestamp than any write that is sent after this call has returned. There is one barrier, and kv-sql uses it. So the
+	// call takes the right to write the key "\xffsql/v". Safe to retry.
+	RaiseBarrier(context.Context, *RaiseBarrierRequest) (*RaiseBarrierResponse, error)
 	// Carries many requests on one stream. Each gets its own result, in any order. If the metadata of the call has a
 	// cluster id under "kvcluster-cluster", nodes of any other cluster reject the stream and execute nothing on it.
 	Batch(grpc.BidiStreamingServer[BatchRequest, BatchResponse]) error
@@ -467,6 +488,9 @@ func (UnimplementedKvServer) Hold(context.Context, *HoldRequest) (*HoldResponse,
 }
 func (UnimplementedKvServer) ReleaseHold(context.Context, *ReleaseHoldRequest) (*ReleaseHoldResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReleaseHold not implemented")
+}
+func (UnimplementedKvServer) RaiseBarrier(context.Context, *RaiseBarrierRequest) (*RaiseBarrierResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RaiseBarrier not implemented")
 }
 func (UnimplementedKvServer) Batch(grpc.BidiStreamingServer[BatchRequest, BatchResponse]) error {
 	return status.Error(codes.Unimplemented, "method Batch not implemented")
@@ -809,6 +833,24 @@ func _Kv_ReleaseHold_Handler(srv interface{}, ctx context.Context, dec func(inte
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Kv_RaiseBarrier_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RaiseBarrierRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(KvServer).RaiseBarrier(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Kv_RaiseBarrier_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(KvServer).RaiseBarrier(ctx, req.(*RaiseBarrierRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Kv_Batch_Handler(srv interface{}, stream grpc.ServerStream) error {
 	return srv.(KvServer).Batch(&grpc.GenericServerStream[BatchRequest, BatchResponse]{ServerStream: stream})
 }
@@ -890,6 +932,10 @@ var Kv_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ReleaseHold",
 			Handler:    _Kv_ReleaseHold_Handler,
+		},
+		{
+			MethodName: "RaiseBarrier",
+			Handler:    _Kv_RaiseBarrier_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

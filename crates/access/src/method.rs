@@ -24,7 +24,7 @@ impl Audience {
                 "kvcluster.v1.Kv",
                 "Get" | "Put" | "ConditionalPut" | "Delete" | "DeleteRange" | "Scan" | "Write"
                 | "OpenSession" | "Settle" | "CloseSession" | "Hold" | "ReleaseHold" | "Begin" | "Claim"
-                | "ReleaseClaims" | "Watch" | "Changes" | "KeepAlive" | "Batch",
+                | "ReleaseClaims" | "Watch" | "Changes" | "KeepAlive" | "RaiseBarrier" | "Batch",
             )
             | ("kvcluster.v1.Cluster", "GetRoutes") => Self::Clients,
             ("kvcluster.v1.Cluster", "GetCluster" | "GetProgress")

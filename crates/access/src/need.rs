@@ -21,6 +21,9 @@ pub enum Need<'a> {
 /// Readers need sessions too, because clients send a write that has only conditions in one.
 const SESSION: Need<'_> = Need::AnyOf(&[Verb::Write, Verb::Read]);
 
+/// The key of the version of SQL's catalog. Whoever may change that may raise the barrier, which stands for it.
+const SQL_VERSION: &[u8] = b"\xffsql/v";
+
 impl Need<'_> {
     /// The right to administer the cluster.
     pub const ADMIN: Self = Self::AnyOf(&[Verb::Admin]);
@@ -62,6 +65,8 @@ pub(crate) fn each<E>(request: &Request, check: impl Fn(Need<'_>) -> Result<(), 
         Request::Write(write) => {
             write.conditions.iter().try_for_each(|tested| match &tested.test {
                 Some(Test::Unchanged(read)) => condition(&tested.key, read.end.as_deref()),
+                // Every read shows the barrier.
+                Some(Test::BarrierAtMost(_)) => Ok(()),
                 _ => condition(&tested.key, None),
             })?;
             write.operations.iter().filter_map(|operation| operation.kind.as_ref()).try_for_each(|kind| {
@@ -81,6 +86,7 @@ pub(crate) fn each<E>(request: &Request, check: impl Fn(Need<'_>) -> Result<(), 
         Request::Begin(_) | Request::OpenSession(_) | Request::Settle(_) | Request::CloseSession(_) => {
             check(SESSION)
         }
+        Request::RaiseBarrier(_) => check(Need::Key(Verb::Write, SQL_VERSION)),
         Request::Hold(_) | Request::ReleaseHold(_) => check(Need::AnyOf(&[Verb::Read])),
     }
 }

@@ -308,6 +308,10 @@ canaries::canaries! {
     CountsFromAnswer,
     /// Bookmarks stay although a member is short of space.
     BookmarksFillDisks,
+    /// The anchor of a write over several ranges does not test the barrier when it decides.
+    DecidesWithoutBarrier,
+    /// The raising of the barrier is answered before its entry is applied.
+    BarrierAnsweredEarly,
 }
 
 canaries::planting!();

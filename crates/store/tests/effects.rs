@@ -176,6 +176,7 @@ fn body() -> impl Strategy<Value = Body> {
         (number(), timestamp(), timestamp(), owner())
             .prop_map(|(id, timestamp, expires, owner)| Body::Hold { owner, id, timestamp, expires }),
         number().prop_map(|id| Body::ReleaseHold { id }),
+        number().prop_map(Body::Barrier),
         any::<u32>().prop_map(|version| Body::SetClusterVersion { version: ClusterVersion(version) }),
     ]
 }

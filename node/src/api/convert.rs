@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use proto::v1;
 use proto::v1::batch_item::Request as ProtoRequest;
 use proto::v1::batch_result::Result as ProtoResult;
@@ -74,6 +75,9 @@ pub(super) fn request(request: ProtoRequest) -> Result<Request, Refused> {
             if let Some(ProtoTest::Unchanged(_)) = asked.test {
                 return Err(invalid("ConditionalPut cannot test unchanged: use Write"));
             }
+            if let Some(ProtoTest::BarrierAtMost(_)) = asked.test {
+                return Err(invalid("ConditionalPut cannot test the barrier: use Write"));
+            }
             let condition = Condition { key: put.key.clone(), test: test(asked.test)? };
             let operation = Operation::Put { key: put.key, value: put.value };
             write(vec![condition], vec![operation], put.attempt)
@@ -98,7 +102,9 @@ pub(super) fn request(request: ProtoRequest) -> Result<Request, Refused> {
             if claims_on_conflict && asked.priority.is_none() {
                 return Err(invalid("claims_on_conflict needs a priority, which identifies the transaction"));
             }
-            Request::Write(Write { conditions, operations, attempt, priority, claims_on_conflict })
+            let mut write = Write { conditions, operations, attempt, priority, claims_on_conflict };
+            anchor_barrier_tests(&mut write)?;
+            Request::Write(write)
         }
         ProtoRequest::Changes(asked) => {
             no_keyspace(&asked.keyspace)?;
@@ -151,6 +157,14 @@ pub(super) fn request(request: ProtoRequest) -> Result<Request, Refused> {
             no_keyspace(&release.keyspace)?;
             Request::ReleaseHold { id: release.hold }
         }
+        ProtoRequest::RaiseBarrier(raise) => {
+            no_keyspace(&raise.keyspace)?;
+            // The barrier never falls, so those who count with it need room above.
+            if raise.barrier > 1 << 62 {
+                return Err(invalid("barrier exceeds 2^62: raise it to the next version of what it guards"));
+            }
+            Request::RaiseBarrier(raise.barrier)
+        }
         ProtoRequest::Settle(settle) => {
             no_keyspace(&settle.keyspace)?;
             let asked = settle
@@ -163,6 +177,24 @@ pub(super) fn request(request: ProtoRequest) -> Result<Request, Refused> {
             Request::CloseSession { session: Timestamp(close.session) }
         }
     })
+}
+
+/// Gives the conditions on the barrier the key that the store expects.
+fn anchor_barrier_tests(write: &mut Write) -> Result<(), Refused> {
+    let is_on_barrier = |condition: &Condition| matches!(condition.test, Test::BarrierAtMost(_));
+    if !write.conditions.iter().any(is_on_barrier) {
+        return Ok(());
+    }
+    if write.operations.is_empty() {
+        return Err(invalid("barrier_at_most needs an operation: to learn the barrier, read a key"));
+    }
+    let anchor = Bytes::copy_from_slice(write.first_key());
+    for condition in write.conditions.iter_mut().filter(|condition| is_on_barrier(condition)) {
+        if !std::mem::replace(&mut condition.key, anchor.clone()).is_empty() {
+            return Err(invalid("a condition with barrier_at_most has a key: leave it empty"));
+        }
+    }
+    Ok(())
 }
 
 pub(super) fn no_keyspace(keyspace: &str) -> Result<(), Refused> {
@@ -219,6 +251,7 @@ fn test(asked: Option<ProtoTest>) -> Result<Test, Refused> {
         Some(ProtoTest::Value(value)) => Test::ValueIs(value),
         Some(ProtoTest::Version(version)) => Test::VersionIs(Timestamp(version)),
         Some(ProtoTest::Unchanged(read)) => Test::Unchanged { since: Timestamp(read.since), end: read.end },
+        Some(ProtoTest::BarrierAtMost(barrier)) => Test::BarrierAtMost(barrier),
         None => return Err(invalid("a condition has no test: set exists, value, version or unchanged")),
     })
 }
@@ -253,6 +286,7 @@ pub(super) fn response(method: Method, reply: Reply, session_expiry: Duration) -
                 value: found.map(versioned),
                 timestamp: timestamp.0,
                 ttl_millis,
+                barrier: 0,
             })
         }
         (Method::Changes, Reply::Changes(page)) => ProtoResult::Changes(v1::ChangesResponse {
@@ -272,6 +306,7 @@ pub(super) fn response(method: Method, reply: Reply, session_expiry: Duration) -
         }),
         (Method::Hold, Reply::Hold { id }) => ProtoResult::Hold(v1::HoldResponse { hold: id }),
         (Method::ReleaseHold, Reply::Done) => ProtoResult::ReleaseHold(v1::ReleaseHoldResponse {}),
+        (Method::RaiseBarrier, Reply::Done) => ProtoResult::RaiseBarrier(v1::RaiseBarrierResponse {}),
         (Method::CloseSession, Reply::Done) => ProtoResult::CloseSession(v1::CloseSessionResponse {}),
         (Method::Settle, Reply::Settled(outcome)) => {
             ProtoResult::Settle(v1::SettleResponse { answer: outcome.map(of_any_write) })
@@ -327,7 +362,8 @@ fn of_write(method: Method, outcome: WriteOutcome) -> Option<ProtoResult> {
         | Method::Claim
         | Method::ReleaseClaims
         | Method::Changes
-        | Method::KeepAlive => return None,
+        | Method::KeepAlive
+        | Method::RaiseBarrier => return None,
     })
 }
 
@@ -356,13 +392,12 @@ fn page_of(timestamp: Timestamp, page: Page) -> v1::ScanResponse {
         ttl_millis: ttl_millis(row.ttl),
     };
     let rows = page.rows.into_iter().map(row).collect();
-    v1::ScanResponse { rows, resume: page.resume, timestamp: timestamp.0 }
+    v1::ScanResponse { rows, resume: page.resume, timestamp: timestamp.0, barrier: 0 }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use bytes::Bytes;
 
     fn refused(asked: ProtoRequest) -> String {
         request(asked).unwrap_err().message
@@ -393,6 +428,7 @@ mod tests {
             ProtoRequest::Begin(v1::BeginRequest { keyspace: keyspace() }),
             ProtoRequest::Changes(v1::ChangesRequest { keyspace: keyspace(), ..Default::default() }),
             ProtoRequest::KeepAlive(v1::KeepAliveRequest { keyspace: keyspace(), ..Default::default() }),
+            ProtoRequest::RaiseBarrier(v1::RaiseBarrierRequest { keyspace: keyspace(), barrier: 1 }),
             ProtoRequest::Claim(v1::ClaimRequest { keyspace: keyspace(), ..Default::default() }),
             ProtoRequest::ReleaseClaims(v1::ReleaseClaimsRequest {
                 keyspace: keyspace(),
@@ -434,6 +470,8 @@ mod tests {
         assert!(operation(v1::Operation { kind }).unwrap_err().message.contains("ttl_millis is 0"));
         let changes = v1::ChangesRequest { wait_millis: 10_001, ..Default::default() };
         assert!(refused(ProtoRequest::Changes(changes)).contains("at most 10000"));
+        let raise = v1::RaiseBarrierRequest { barrier: u64::MAX, ..Default::default() };
+        assert!(refused(ProtoRequest::RaiseBarrier(raise)).contains("exceeds 2^62"));
         assert!(refused(ProtoRequest::Settle(v1::SettleRequest::default())).contains("attempt is missing"));
     }
 

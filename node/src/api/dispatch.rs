@@ -6,7 +6,7 @@ use access::{Caller, Refusal};
 use proto::v1::batch_item::Request as ProtoRequest;
 use proto::v1::batch_result::Result as ProtoResult;
 use proto::v1::error_detail::Kind;
-use proto::v1::{BatchItem, BatchResult, ErrorDetail};
+use proto::v1::{BatchItem, BatchResult, ErrorDetail, GetRequest, GetResponse, ScanRequest, ScanResponse};
 use raft::{NodeId, RangeId};
 use store::command::request::{self, Reply, RequestError, Requester};
 
@@ -14,6 +14,7 @@ use super::convert;
 use super::executor::{Executor, refusal};
 use super::method::Method;
 use super::older_leader::Doubt;
+use super::router::is_linearizable;
 use crate::errors;
 
 /// How often a request is sent on to the leader that a store has named. Nodes may name each other for a moment.
@@ -147,11 +148,18 @@ impl<F: FnOnce(BatchResult) + Send + 'static> Dispatch<F> {
             let bug = "the answer does not fit the request: this is a bug, please report it";
             return self.refuse(errors::invalid(bug));
         };
-        // The store's timestamp is only right for this key. A snapshot at it could miss writes to other ranges.
-        if let (Some(ProtoRequest::Get(get)), ProtoResult::Get(got)) = (request, &mut response)
-            && get.omit_timestamp
-        {
-            got.timestamp = 0;
+        match (request, &mut response) {
+            // The store's timestamp is only right for this key. A snapshot at it could miss writes to other ranges.
+            (Some(ProtoRequest::Get(get)), ProtoResult::Get(got)) if get.omit_timestamp => got.timestamp = 0,
+            (
+                Some(
+                    ProtoRequest::Get(GetRequest { consistency, .. })
+                    | ProtoRequest::Scan(ScanRequest { consistency, .. }),
+                ),
+                ProtoResult::Get(GetResponse { barrier, .. })
+                | ProtoResult::Scan(ScanResponse { barrier, .. }),
+            ) if is_linearizable(consistency) => *barrier = self.executor.barrier(),
+            _ => {}
         }
         // The key of a split is as secret as any other. A claim may always end sooner than was asked.
         if let ProtoResult::Claim(claimed) = &mut response {

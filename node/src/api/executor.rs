@@ -1,6 +1,7 @@
 //! Checks requests, and sends them on their way.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use access::Caller;
@@ -42,6 +43,7 @@ pub struct Executor(pub(super) Arc<Inner>);
 pub(super) struct Inner {
     pub(super) requests: RequestSender,
     summary: watch::Receiver<Summary>,
+    barrier: Arc<AtomicU64>,
     pub(super) book: AddressBook,
     /// `None` if requests arrive here that were already forwarded.
     pub(super) forwarder: Option<Forwarder>,
@@ -66,6 +68,7 @@ impl Executor {
         Self(Arc::new(Inner {
             requests,
             summary: handle.summary(),
+            barrier: Arc::clone(&handle.barrier),
             book,
             forwarder,
             settings,
@@ -164,6 +167,11 @@ impl Executor {
 
     pub(super) fn cluster_version(&self) -> Option<ClusterVersion> {
         self.0.summary.borrow().cluster_version
+    }
+
+    /// Returns a barrier that is new enough for all replies of the store so far.
+    pub(super) fn barrier(&self) -> u64 {
+        self.0.barrier.load(Ordering::SeqCst)
     }
 
     pub(super) fn is_split(&self) -> bool {

@@ -9,9 +9,9 @@ use proto::v1::{
     ClaimResponse, CloseSessionRequest, CloseSessionResponse, ConditionalPutRequest, ConditionalPutResponse,
     DeleteRangeRequest, DeleteRangeResponse, DeleteRequest, DeleteResponse, GetRequest, GetResponse,
     HoldRequest, HoldResponse, KeepAliveRequest, KeepAliveResponse, OpenSessionRequest, OpenSessionResponse,
-    PutRequest, PutResponse, ReleaseClaimsRequest, ReleaseClaimsResponse, ReleaseHoldRequest,
-    ReleaseHoldResponse, ScanRequest, ScanResponse, SettleRequest, SettleResponse, WatchRequest,
-    WriteRequest, WriteResponse,
+    PutRequest, PutResponse, RaiseBarrierRequest, RaiseBarrierResponse, ReleaseClaimsRequest,
+    ReleaseClaimsResponse, ReleaseHoldRequest, ReleaseHoldResponse, ScanRequest, ScanResponse, SettleRequest,
+    SettleResponse, WatchRequest, WriteRequest, WriteResponse,
 };
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout_at};
@@ -137,4 +137,5 @@ serve! {
     release_claims: ReleaseClaimsRequest -> ReleaseClaimsResponse as ReleaseClaims;
     changes: ChangesRequest -> ChangesResponse as Changes;
     keep_alive: KeepAliveRequest -> KeepAliveResponse as KeepAlive;
+    raise_barrier: RaiseBarrierRequest -> RaiseBarrierResponse as RaiseBarrier;
 }

@@ -22,11 +22,12 @@ pub(crate) enum Method {
     ReleaseClaims,
     Changes,
     KeepAlive,
+    RaiseBarrier,
 }
 
 impl Method {
     /// The names of the methods in metrics, in the order of the variants.
-    pub(super) const NAMES: [&str; 17] = [
+    pub(super) const NAMES: [&str; 18] = [
         "get",
         "put",
         "conditional_put",
@@ -44,6 +45,7 @@ impl Method {
         "release_claims",
         "changes",
         "keep_alive",
+        "raise_barrier",
     ];
 
     pub(crate) fn of(request: &Request) -> Self {
@@ -65,6 +67,7 @@ impl Method {
             Request::ReleaseClaims(_) => Method::ReleaseClaims,
             Request::Changes(_) => Method::Changes,
             Request::KeepAlive(_) => Method::KeepAlive,
+            Request::RaiseBarrier(_) => Method::RaiseBarrier,
         }
     }
 

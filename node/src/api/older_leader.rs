@@ -1,4 +1,4 @@
-//! Explains the refusals of a leader that knows no transactions, watches or leases. It finds a condition without a test,
+//! Explains the refusals of a leader that knows no transactions, watches, leases or barrier. It finds a condition without a test,
 //! an operation without a kind or an item without a request, and calls that invalid.
 
 use proto::v1::batch_item::Request;
@@ -20,6 +20,12 @@ pub(super) struct Doubt(Option<(ClusterVersion, ClusterVersion)>);
 /// Returns the cluster version from which on every leader understands a request, if that is not the first.
 fn needed_version(request: &Request) -> Option<ClusterVersion> {
     match request {
+        Request::RaiseBarrier(_) => Some(ClusterVersion::BARRIER),
+        Request::Write(write)
+            if write.conditions.iter().any(|of| matches!(of.test, Some(Test::BarrierAtMost(_)))) =>
+        {
+            Some(ClusterVersion::BARRIER)
+        }
         Request::Write(write)
             if write.operations.iter().any(|of| matches!(of.kind, Some(Operation::PutWithTtl(_)))) =>
         {

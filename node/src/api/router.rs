@@ -53,7 +53,11 @@ fn range_and_leader(request: &Request, summary: &Summary) -> Option<(RangeId, Op
         Request::KeepAlive(lease) => routes.at(&lease.key),
         // Each store asks the timestamp oracle itself, once for all of its requests.
         Request::Begin(_) => None,
-        Request::OpenSession(_) | Request::CloseSession(_) | Request::Hold(_) | Request::ReleaseHold(_) => {
+        Request::OpenSession(_)
+        | Request::CloseSession(_)
+        | Request::Hold(_)
+        | Request::ReleaseHold(_)
+        | Request::RaiseBarrier(_) => {
             return Some((FIRST_RANGE, summary.leader));
         }
     };
@@ -68,5 +72,9 @@ fn needs_leader(request: &Request) -> bool {
         Request::Scan(scan) => &scan.consistency,
         _ => return true,
     };
+    is_linearizable(consistency)
+}
+
+pub(super) fn is_linearizable(consistency: &Option<Consistency>) -> bool {
     matches!(consistency, None | Some(Consistency { level: Some(Level::Linearizable(_)) }))
 }

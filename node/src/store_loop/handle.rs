@@ -1,6 +1,7 @@
 //! The interface of the store loop to the other parts of a node.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -41,6 +42,8 @@ pub struct Handle {
     pub(crate) prefetcher: Arc<Prefetcher>,
     pub(crate) summary: watch::Receiver<Summary>,
     pub(crate) policy: watch::Receiver<Policy>,
+    /// The applied barrier. It is updated before any reply that depends on a later entry.
+    pub(crate) barrier: Arc<AtomicU64>,
     pub(crate) counters: Arc<Counters>,
     pub(crate) background: Arc<Queue<Task>>,
     pub(crate) snapshots: watch::Receiver<SnapshotSummary>,

@@ -1,6 +1,7 @@
 //! The store loop: takes inputs, passes them to the store, and carries out the result.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::SyncSender;
 use std::time::Duration;
 
@@ -58,6 +59,7 @@ pub(super) struct StoreLoop<L, E> {
     pub(super) outbound: Box<dyn Outbound>,
     pub(super) publisher: Publisher,
     pub(super) policy: watch::Sender<Policy>,
+    pub(super) barrier: Arc<AtomicU64>,
     pub(super) waiting: Waiting,
     pub(super) pulse: Arc<Pulse>,
     pub(super) meter: LoadMeter,
@@ -151,6 +153,7 @@ impl<L: LogReader + Sync, E: Engine + Sync> StoreLoop<L, E> {
             {
                 self.policy.send_replace(policy.clone());
             }
+            self.barrier.fetch_max(self.store.barrier(), Ordering::SeqCst);
             let Some(output) = output else { return Ok(false) };
             self.perform(output)?;
         }

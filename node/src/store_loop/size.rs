@@ -36,6 +36,7 @@ pub(super) fn of_request(request: &Request) -> usize {
             | Request::CatchUp
             | Request::OpenSession
             | Request::CloseSession { .. }
+            | Request::RaiseBarrier(_)
             | Request::Hold { .. }
             | Request::ReleaseHold { .. } => 0,
         }
@@ -55,7 +56,7 @@ fn of_write(write: &Write) -> usize {
             + match &condition.test {
                 Test::ValueIs(value) => value.len(),
                 Test::Unchanged { end, .. } => end.as_ref().map_or(0, Bytes::len),
-                Test::Exists | Test::Absent | Test::VersionIs(_) => 0,
+                Test::Exists | Test::Absent | Test::VersionIs(_) | Test::BarrierAtMost(_) => 0,
             }
     });
     let operations = write.operations.iter().map(|operation| {

@@ -124,7 +124,7 @@ async fn a_scan_reads_pages_of_one_snapshot_in_either_direction() {
             };
             loop {
                 let page = kv.scan(request.clone()).await.unwrap().into_inner();
-                let ScanResponse { rows, resume, timestamp } = page;
+                let ScanResponse { rows, resume, timestamp, .. } = page;
                 assert_eq!(*moment.get_or_insert(timestamp), timestamp);
                 pages += 1;
                 for row in rows {

@@ -84,7 +84,7 @@ fn put(bytes: usize) -> Request {
 }
 
 fn got(id: u64, timestamp: u64) -> BatchResult {
-    BatchResult { id, result: Some(Outcome::Get(GetResponse { value: None, timestamp, ttl_millis: 0 })) }
+    BatchResult { id, result: Some(Outcome::Get(GetResponse { timestamp, ..GetResponse::default() })) }
 }
 
 fn done(id: u64, timestamp: u64) -> BatchResult {

@@ -187,6 +187,10 @@ impl Kv for StandIn {
         Err(Status::unimplemented("hold"))
     }
 
+    async fn raise_barrier(&self, _: Request<v1::RaiseBarrierRequest>) -> Answer<v1::RaiseBarrierResponse> {
+        Err(Status::unimplemented("raise_barrier"))
+    }
+
     async fn release_hold(&self, _: Request<v1::ReleaseHoldRequest>) -> Answer<v1::ReleaseHoldResponse> {
         Err(Status::unimplemented("release_hold"))
     }

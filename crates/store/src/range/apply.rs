@@ -227,6 +227,10 @@ impl RangeState {
             }
             Body::ReleaseHold { id } => self.remove_hold(id, batch),
             Body::Bookmark { bookmark, expires } => self.set_bookmark(timestamp.0, *bookmark, expires, batch),
+            Body::Barrier(barrier) => {
+                self.barrier = self.barrier.max(barrier);
+                batch.put(local(self.range, Local::Barrier), codec::encode_barrier(self.barrier));
+            }
             Body::SetClusterVersion { version } => self.raise_cluster_version(version, batch)?,
             Body::SetPolicy { content } => {
                 self.policy = Policy { version: timestamp, content };

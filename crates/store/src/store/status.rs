@@ -122,6 +122,13 @@ impl<L, E: Engine> Store<L, E> {
         self.replicas.first().map(|replica| replica.state().policy())
     }
 
+    /// Returns the barrier that this node has applied. That is new enough for every fresh timestamp in its outputs so
+    /// far, because a node only uses one once its copy of the first range has caught up.
+    #[must_use]
+    pub fn barrier(&self) -> u64 {
+        self.replicas.first().map_or(0, |replica| replica.state().barrier())
+    }
+
     /// Returns the status of one replica.
     #[must_use]
     pub fn replica_status(&self, now: Now, range: RangeId) -> Option<ReplicaStatus> {

@@ -24,6 +24,8 @@ impl ClusterVersion {
     pub const LEASES: ClusterVersion = ClusterVersion(8);
     /// There are bookmarks, and a cluster can have an origin.
     pub const BACKUPS: ClusterVersion = ClusterVersion(9);
+    /// There is a barrier.
+    pub const BARRIER: ClusterVersion = ClusterVersion(10);
     /// The newest version that this program supports.
-    pub const NEWEST: ClusterVersion = Self::BACKUPS;
+    pub const NEWEST: ClusterVersion = Self::BARRIER;
 }

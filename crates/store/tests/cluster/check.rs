@@ -62,7 +62,9 @@ impl Versions {
             Test::Absent => found.is_none(),
             Test::ValueIs(value) => found.is_some_and(|(_, found)| found == value),
             Test::VersionIs(version) => found.map_or(Timestamp::ZERO, |(version, _)| version) == *version,
-            Test::Unchanged { .. } => unreachable!("the simulator covers transactions"),
+            Test::Unchanged { .. } | Test::BarrierAtMost(_) => {
+                unreachable!("the simulator covers transactions")
+            }
         }
     }
 

@@ -62,7 +62,7 @@ fn to_protobuf(request: Request) -> Option<(ProtoRequest, Duration)> {
 fn reply(result: Option<ProtoResult>) -> request::Result<Reply> {
     match result {
         Some(ProtoResult::Begin(begun)) => Ok(Reply::Begun(Timestamp(begun.timestamp))),
-        Some(ProtoResult::Get(v1::GetResponse { value, timestamp, ttl_millis })) => {
+        Some(ProtoResult::Get(v1::GetResponse { value, timestamp, ttl_millis, .. })) => {
             let found = value.map(|of| Versioned {
                 value: of.value,
                 version: Timestamp(of.version),

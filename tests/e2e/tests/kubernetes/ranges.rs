@@ -43,7 +43,7 @@ async fn a_released_cluster_is_upgraded_split_scaled_and_repaired_under_load() {
         Operator::install(&[]).await?;
         cluster.patch(&json!({ "spec": { "image": image("kv-node") } }).to_string()).await?;
         reached("upgraded", 3, 1).await?;
-        cluster.wait("jsonpath={.status.clusterVersion}=9", 60).await?;
+        cluster.wait("jsonpath={.status.clusterVersion}=10", 60).await?;
 
         let own = (1..OWN_RANGES).map(|client| own_prefix("load/", client));
         let shared =

@@ -1,9 +1,11 @@
-//! Watches and leases in a cluster that is upgraded from a release without them.
+//! Watches, leases and the barrier in a cluster that is upgraded from a release without them.
 
 use process_tests::calls::{changes, keep_alive, open_watch, put_with_ttl, wait_for_newest_version, watch};
 use process_tests::{Load, refusal};
 use proto::v1::error_detail::Kind;
-use proto::v1::{BeginRequest, Event, GetRequest, GetResponse, WatchRequest, WatchResponse};
+use proto::v1::{
+    BeginRequest, Event, GetRequest, GetResponse, RaiseBarrierRequest, WatchRequest, WatchResponse,
+};
 use store::types::ClusterVersion;
 use testing::{Cluster, NodeProcess, wait_until};
 use tonic::{Code, Status, Streaming};
@@ -20,6 +22,10 @@ async fn get(node: &NodeProcess, key: &'static str) -> GetResponse {
 async fn present(node: &NodeProcess) -> u64 {
     let begin = async || node.kv().begin(BeginRequest::default()).await.ok();
     wait_until("a timestamp", begin).await.into_inner().timestamp
+}
+
+fn raise(barrier: u64) -> RaiseBarrierRequest {
+    RaiseBarrierRequest { barrier, ..RaiseBarrierRequest::default() }
 }
 
 /// Repeats a call until it is refused for good. It must not succeed.
@@ -40,12 +46,19 @@ pub async fn are_refused(cluster: &Cluster) {
         let read = final_error(async || node.kv().changes(changes(key, after)).await).await;
         let renewed = final_error(async || node.kv().keep_alive(keep_alive(key, after)).await).await;
         let put = final_error(async || node.kv().write(put_with_ttl(key, 60_000)).await).await;
+        let raised = final_error(async || node.kv().raise_barrier(raise(1)).await).await;
         if node.options.program.is_some() {
-            assert_eq!([watched, read, renewed].map(|error| error.code()), [Code::Unimplemented; 3]);
+            assert_eq!([watched, read, renewed, raised].map(|error| error.code()), [Code::Unimplemented; 4]);
             assert!(matches!(refusal(&put), Some(Kind::Invalid(_))), "{put:?}");
         } else {
             let (watches, leases) = (ClusterVersion::WATCH, ClusterVersion::LEASES);
-            for (error, needed) in [(watched, watches), (read, watches), (renewed, leases), (put, leases)] {
+            for (error, needed) in [
+                (watched, watches),
+                (read, watches),
+                (renewed, leases),
+                (put, leases),
+                (raised, ClusterVersion::BARRIER),
+            ] {
                 let is_clear =
                     matches!(refusal(&error), Some(Kind::NeedsUpgrade(of)) if of.needed == needed.0);
                 assert!(is_clear, "{key}: {error:?}");
@@ -58,6 +71,13 @@ pub async fn are_refused(cluster: &Cluster) {
 /// Makes each new call through each node, once all of them are upgraded.
 pub async fn work(cluster: &Cluster, load: &mut Load) {
     wait_for_newest_version(cluster).await;
+    for (node, barrier) in cluster.nodes.iter().zip(1..) {
+        wait_until("the barrier is raised", async || node.kv().raise_barrier(raise(barrier)).await.ok())
+            .await;
+        for (reader, key) in cluster.nodes.iter().flat_map(|node| KEYS.map(|key| (node, key))) {
+            assert_eq!(get(reader, key).await.barrier, barrier, "{key}");
+        }
+    }
     let (key, before) = (KEYS[0], present(cluster.node(1)).await);
     load.lease(cluster, key).await;
     for node in &cluster.nodes {

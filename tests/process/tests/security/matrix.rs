@@ -69,7 +69,7 @@ fn column(path: &str, prefix: &str) -> usize {
             "/kvcluster.v1.Kv",
             "Begin" | "OpenSession" | "Settle" | "CloseSession" | "Hold" | "ReleaseHold",
         ) => 3,
-        ("/kvcluster.v1.Kv", _) if prefix == "app/" => 1,
+        ("/kvcluster.v1.Kv", method) if prefix == "app/" && method != "RaiseBarrier" => 1,
         ("/kvcluster.v1.Kv", _) => 2,
         (_, "NodeStatus") => 4,
         (service, _) if service.contains(".admin.") => 5,

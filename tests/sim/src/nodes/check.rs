@@ -90,7 +90,10 @@ impl Check<'_> {
                 ensure(*at >= before, "real-time order", || format!("{done:?} follows {before:?}"))
             }
             (
-                Request::ReleaseHold { .. } | Request::ReleaseClaims { .. } | Request::CloseSession { .. },
+                Request::ReleaseHold { .. }
+                | Request::ReleaseClaims { .. }
+                | Request::CloseSession { .. }
+                | Request::RaiseBarrier(_),
                 Reply::Done,
             ) => Ok(()),
             _ => Err(Violation::new("an answer fits its request", format!("{done:?}"))),
@@ -244,6 +247,9 @@ impl Check<'_> {
                 ensure(removed == *deleted, "removed keys are counted", || format!("{write:?}: {outcome:?}"))
             }
             WriteOutcome::ConditionFailed { timestamp, index, version, value } => {
+                if self.model.is_barred(write, *index) {
+                    return Ok(());
+                }
                 // The result must hold at the timestamp it names, and also at some moment between the request
                 // and the answer.
                 for at in [*timestamp, before.max(*timestamp)] {
@@ -315,7 +321,7 @@ impl Check<'_> {
                     let found = self.model.first_failed(condition.as_slice(), *timestamp);
                     ensure(found.is_some(), "a conflict is true", || format!("{effects:?} of {done:?}"))?;
                 }
-                Body::ConditionFailed(failed) => {
+                Body::ConditionFailed(failed) if !self.model.is_barred(write, failed.index) => {
                     let found = self.model.first_failed(&write.conditions, *timestamp);
                     ensure(found == Some(failed.index as usize), "a failed condition was false", || {
                         format!("{effects:?} of {done:?}")

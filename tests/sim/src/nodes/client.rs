@@ -151,6 +151,11 @@ impl Client {
         true
     }
 
+    /// Returns the request that it is making.
+    pub fn request(&self) -> Option<&Request> {
+        self.op.as_ref().map(|op| &op.request)
+    }
+
     fn note(&mut self, request: &Request, reply: &Reply) {
         match reply {
             Reply::Session(session) => {
@@ -230,6 +235,7 @@ impl World {
             return Ok(());
         }
         let Some(mut request) = self.choose(client) else { return Ok(()) };
+        self.use_barrier(client, &mut request);
         match request {
             Request::ReleaseHold { id } => self.monitor.rules.release(id),
             Request::CloseSession { session } => self.monitor.rules.close(session),

@@ -28,6 +28,7 @@
 mod ambush;
 mod arranger;
 mod atomicity;
+mod barrier;
 pub mod check;
 mod children;
 mod client;
@@ -108,8 +109,11 @@ impl Simulation for Nodes {
     }
 
     fn is_hunted_in(canary: Canary, seed: u64) -> bool {
-        // The bugs are in this order: those of one range, of several, of transactions, of moves, and of watches and
-        // leases.
+        // The bugs are in this order: those of one range, of several, of transactions, of moves, of watches and
+        // leases, and of the barrier.
+        if canary as usize >= Canary::DecidesWithoutBarrier as usize {
+            return Plan::has_barrier(seed) && Plan::splits(seed);
+        }
         if canary as usize >= Canary::ClosesUnconfirmed as usize {
             return Plan::has_watches(seed)
                 && Plan::splits(seed)

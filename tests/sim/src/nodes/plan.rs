@@ -95,6 +95,8 @@ pub struct Plan {
     pub moves: bool,
     /// Whether a link between two leaders is cut once the cluster has recovered.
     pub cuts_link: bool,
+    /// Whether clients raise and test the barrier.
+    pub has_barrier: bool,
     /// The faults.
     pub faults: Vec<Fault>,
 }
@@ -122,6 +124,12 @@ impl Plan {
     #[must_use]
     pub fn has_watches(seed: u64) -> bool {
         seed % 16 >= 8
+    }
+
+    /// Returns whether the clients of a seed use the barrier.
+    #[must_use]
+    pub fn has_barrier(seed: u64) -> bool {
+        seed % 64 / 8 == 6
     }
 
     /// Draws the plan of `seed`.
@@ -173,6 +181,7 @@ impl Plan {
             plan.admit_all_clients();
         }
         plan.cuts_link = plan.splits && plan.settings.supported >= ClusterVersion::TRANSACTIONS && rng.coin();
+        plan.has_barrier = Plan::has_barrier(seed) && plan.settings.supported >= ClusterVersion::BARRIER;
         if Plan::has_watches(seed)
             && plan.settings.supported >= ClusterVersion::LEASES
             && !plan.is_overloaded()
@@ -331,6 +340,7 @@ impl Plan {
             splits: false,
             moves: false,
             cuts_link: false,
+            has_barrier: false,
             faults,
         }
     }

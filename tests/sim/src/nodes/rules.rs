@@ -269,6 +269,7 @@ impl Rules {
             }
             Body::Tick
             | Body::Bookmark { .. }
+            | Body::Barrier(_)
             | Body::KeepAlive(_)
             | Body::Written(_)
             | Body::ConditionFailed(_)

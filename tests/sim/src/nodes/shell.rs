@@ -96,6 +96,9 @@ impl World {
                 format!("h{host} answers {}: {answer:?}", token.0)
             });
             self.check_answer(host, token.0, &answer)?;
+            if let Ok(reply) = &answer {
+                self.note_barrier(host, token.0, reply);
+            }
             let at = self.now + self.rng.shell.range(100_000, 1_500_000);
             self.queue.push(at, Event::Reply { token: token.0, answer: Box::new(answer) });
         }

@@ -10,6 +10,7 @@ use store::store::AdminRequest;
 use store::types::{FIRST_RANGE, Timestamp};
 
 use super::arranger::Echoes;
+use super::barrier::Barrier;
 use super::check::Check;
 use super::client::Client;
 use super::coverage::{Coverage, Mark};
@@ -69,6 +70,7 @@ pub struct World {
     pub(crate) old_envelopes: Echoes,
     /// Clients start no requests before this time.
     pub(crate) idle_until: u64,
+    pub(crate) barrier: Barrier,
     pub(crate) coverage: Coverage,
     /// The id of the cluster.
     pub cluster: ClusterId,
@@ -117,6 +119,7 @@ impl World {
             echoes: BTreeMap::new(),
             old_envelopes: Echoes::new(),
             idle_until: 0,
+            barrier: Barrier::default(),
             address: BTreeMap::new(),
             waiting: BTreeMap::new(),
             history: Vec::new(),
@@ -217,6 +220,7 @@ impl World {
         self.checked = Check { failures_recorded: true, history: &self.history, model, limits }.run()?;
         self.monitor.check_commits()?;
         self.watchers.check(model)?;
+        self.barrier.check(&self.history)?;
         self.holders.check(&self.monitor)?;
         self.check_gets()
     }

@@ -127,14 +127,19 @@ class Condition(_message.Message):
     VALUE_FIELD_NUMBER: _builtins.int
     VERSION_FIELD_NUMBER: _builtins.int
     UNCHANGED_FIELD_NUMBER: _builtins.int
+    BARRIER_AT_MOST_FIELD_NUMBER: _builtins.int
     key: _builtins.bytes
-    """The key, or the start of the span. A key must not be empty, except in a ConditionalPutRequest, where it must be."""
+    """The key, or the start of the span. A key must not be empty, except in a ConditionalPutRequest and with
+    `barrier_at_most`, where it must be.
+    """
     exists: _builtins.bool
     """True: the key must have a value. False: it must not have one."""
     value: _builtins.bytes
     """The key must have this value."""
     version: _builtins.int
     """The value of the key must have this version. 0: the key must not have a value."""
+    barrier_at_most: _builtins.int
+    """The barrier must not be higher than this: see Kv.RaiseBarrier. Only in a WriteRequest with operations."""
     @_builtins.property
     def unchanged(self) -> Global___Unchanged:
         """The keys must not have changed since they were read. Only in a WriteRequest. Nodes that know no transactions
@@ -149,12 +154,13 @@ class Condition(_message.Message):
         value: _builtins.bytes = ...,
         version: _builtins.int = ...,
         unchanged: Global___Unchanged | None = ...,
+        barrier_at_most: _builtins.int = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["exists", b"exists", "test", b"test", "unchanged", b"unchanged", "value", b"value", "version", b"version"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["barrier_at_most", b"barrier_at_most", "exists", b"exists", "test", b"test", "unchanged", b"unchanged", "value", b"value", "version", b"version"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["exists", b"exists", "key", b"key", "test", b"test", "unchanged", b"unchanged", "value", b"value", "version", b"version"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["barrier_at_most", b"barrier_at_most", "exists", b"exists", "key", b"key", "test", b"test", "unchanged", b"unchanged", "value", b"value", "version", b"version"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-    _WhichOneofReturnType_test: _TypeAlias = _typing.Literal["exists", "value", "version", "unchanged"]  # noqa: Y015
+    _WhichOneofReturnType_test: _TypeAlias = _typing.Literal["exists", "value", "version", "unchanged", "barrier_at_most"]  # noqa: Y015
     _WhichOneofArgType_test: _TypeAlias = _typing.Literal["test", b"test"]  # noqa: Y015
     def WhichOneof(self, oneof_group: _WhichOneofArgType_test) -> _WhichOneofReturnType_test | None: ...
 
@@ -355,10 +361,13 @@ class GetResponse(_message.Message):
     VALUE_FIELD_NUMBER: _builtins.int
     TIMESTAMP_FIELD_NUMBER: _builtins.int
     TTL_MILLIS_FIELD_NUMBER: _builtins.int
+    BARRIER_FIELD_NUMBER: _builtins.int
     timestamp: _builtins.int
     """The timestamp of the state that was read. 0 if the request set `omit_timestamp`, which version 0.1.0 ignores."""
     ttl_millis: _builtins.int
     """The TTL that the value was put with, in milliseconds. 0: it has none. This is not the time that is left."""
+    barrier: _builtins.int
+    """The barrier, if the read is linearizable and has a timestamp. Otherwise 0, as before the first Kv.RaiseBarrier."""
     @_builtins.property
     def value(self) -> Global___VersionedValue:
         """The value of the key. Absent if the key has no value."""
@@ -369,10 +378,11 @@ class GetResponse(_message.Message):
         value: Global___VersionedValue | None = ...,
         timestamp: _builtins.int = ...,
         ttl_millis: _builtins.int = ...,
+        barrier: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["value", b"value"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["timestamp", b"timestamp", "ttl_millis", b"ttl_millis", "value", b"value"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["barrier", b"barrier", "timestamp", b"timestamp", "ttl_millis", b"ttl_millis", "value", b"value"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -721,12 +731,15 @@ class ScanResponse(_message.Message):
     ROWS_FIELD_NUMBER: _builtins.int
     RESUME_FIELD_NUMBER: _builtins.int
     TIMESTAMP_FIELD_NUMBER: _builtins.int
+    BARRIER_FIELD_NUMBER: _builtins.int
     resume: _builtins.bytes
     """Present if there may be more keys. To get the next page, repeat the request with this key as its `start` (or as its
     `end`, if `reverse` is set) and with `timestamp` as the snapshot timestamp. All pages then show the same state.
     """
     timestamp: _builtins.int
     """The timestamp of the state that was read."""
+    barrier: _builtins.int
+    """The barrier, if the read is linearizable. Otherwise 0, as before the first Kv.RaiseBarrier."""
     @_builtins.property
     def rows(self) -> _containers.RepeatedCompositeFieldContainer[Global___Row]:
         """The keys on this page, in the requested order. A page may be empty and still not be the last one: check `resume`."""
@@ -737,10 +750,11 @@ class ScanResponse(_message.Message):
         rows: _abc.Iterable[Global___Row] | None = ...,
         resume: _builtins.bytes | None = ...,
         timestamp: _builtins.int = ...,
+        barrier: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["_resume", b"_resume", "resume", b"resume"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["_resume", b"_resume", "resume", b"resume", "rows", b"rows", "timestamp", b"timestamp"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["_resume", b"_resume", "barrier", b"barrier", "resume", b"resume", "rows", b"rows", "timestamp", b"timestamp"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     _WhichOneofReturnType__resume: _TypeAlias = _typing.Literal["resume"]  # noqa: Y015
     _WhichOneofArgType__resume: _TypeAlias = _typing.Literal["_resume", b"_resume"]  # noqa: Y015
@@ -1669,6 +1683,49 @@ class ReleaseHoldResponse(_message.Message):
 Global___ReleaseHoldResponse: _TypeAlias = ReleaseHoldResponse  # noqa: Y015
 
 @_typing.final
+class RaiseBarrierRequest(_message.Message):
+    """The request of Kv.RaiseBarrier."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    BARRIER_FIELD_NUMBER: _builtins.int
+    KEYSPACE_FIELD_NUMBER: _builtins.int
+    barrier: _builtins.int
+    """The new barrier. It is no error if the barrier is higher already."""
+    keyspace: _builtins.str
+    """Reserved. Must be empty."""
+    def __init__(
+        self,
+        *,
+        barrier: _builtins.int = ...,
+        keyspace: _builtins.str = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["barrier", b"barrier", "keyspace", b"keyspace"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___RaiseBarrierRequest: _TypeAlias = RaiseBarrierRequest  # noqa: Y015
+
+@_typing.final
+class RaiseBarrierResponse(_message.Message):
+    """The response of Kv.RaiseBarrier."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    def __init__(
+        self,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___RaiseBarrierResponse: _TypeAlias = RaiseBarrierResponse  # noqa: Y015
+
+@_typing.final
 class BatchRequest(_message.Message):
     """A group of requests on a Batch stream. It does not matter how requests are grouped."""
 
@@ -1719,6 +1776,7 @@ class BatchItem(_message.Message):
     RELEASE_CLAIMS_FIELD_NUMBER: _builtins.int
     CHANGES_FIELD_NUMBER: _builtins.int
     KEEP_ALIVE_FIELD_NUMBER: _builtins.int
+    RAISE_BARRIER_FIELD_NUMBER: _builtins.int
     id: _builtins.int
     """Chosen by the client to match the result to the request. Must be unique among the unanswered requests of the
     stream.
@@ -1793,6 +1851,10 @@ class BatchItem(_message.Message):
     def keep_alive(self) -> Global___KeepAliveRequest:
         """Calls Kv.KeepAlive."""
 
+    @_builtins.property
+    def raise_barrier(self) -> Global___RaiseBarrierRequest:
+        """Calls Kv.RaiseBarrier."""
+
     def __init__(
         self,
         *,
@@ -1815,12 +1877,13 @@ class BatchItem(_message.Message):
         release_claims: Global___ReleaseClaimsRequest | None = ...,
         changes: Global___ChangesRequest | None = ...,
         keep_alive: Global___KeepAliveRequest | None = ...,
+        raise_barrier: Global___RaiseBarrierRequest | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["begin", b"begin", "changes", b"changes", "claim", b"claim", "close_session", b"close_session", "conditional_put", b"conditional_put", "delete", b"delete", "delete_range", b"delete_range", "get", b"get", "hold", b"hold", "keep_alive", b"keep_alive", "open_session", b"open_session", "put", b"put", "release_claims", b"release_claims", "release_hold", b"release_hold", "request", b"request", "scan", b"scan", "settle", b"settle", "write", b"write"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["begin", b"begin", "changes", b"changes", "claim", b"claim", "close_session", b"close_session", "conditional_put", b"conditional_put", "delete", b"delete", "delete_range", b"delete_range", "get", b"get", "hold", b"hold", "keep_alive", b"keep_alive", "open_session", b"open_session", "put", b"put", "raise_barrier", b"raise_barrier", "release_claims", b"release_claims", "release_hold", b"release_hold", "request", b"request", "scan", b"scan", "settle", b"settle", "write", b"write"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["begin", b"begin", "changes", b"changes", "claim", b"claim", "close_session", b"close_session", "conditional_put", b"conditional_put", "deadline_millis", b"deadline_millis", "delete", b"delete", "delete_range", b"delete_range", "get", b"get", "hold", b"hold", "id", b"id", "keep_alive", b"keep_alive", "open_session", b"open_session", "put", b"put", "release_claims", b"release_claims", "release_hold", b"release_hold", "request", b"request", "scan", b"scan", "settle", b"settle", "write", b"write"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["begin", b"begin", "changes", b"changes", "claim", b"claim", "close_session", b"close_session", "conditional_put", b"conditional_put", "deadline_millis", b"deadline_millis", "delete", b"delete", "delete_range", b"delete_range", "get", b"get", "hold", b"hold", "id", b"id", "keep_alive", b"keep_alive", "open_session", b"open_session", "put", b"put", "raise_barrier", b"raise_barrier", "release_claims", b"release_claims", "release_hold", b"release_hold", "request", b"request", "scan", b"scan", "settle", b"settle", "write", b"write"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-    _WhichOneofReturnType_request: _TypeAlias = _typing.Literal["get", "put", "conditional_put", "delete", "delete_range", "scan", "write", "open_session", "hold", "release_hold", "settle", "close_session", "begin", "claim", "release_claims", "changes", "keep_alive"]  # noqa: Y015
+    _WhichOneofReturnType_request: _TypeAlias = _typing.Literal["get", "put", "conditional_put", "delete", "delete_range", "scan", "write", "open_session", "hold", "release_hold", "settle", "close_session", "begin", "claim", "release_claims", "changes", "keep_alive", "raise_barrier"]  # noqa: Y015
     _WhichOneofArgType_request: _TypeAlias = _typing.Literal["request", b"request"]  # noqa: Y015
     def WhichOneof(self, oneof_group: _WhichOneofArgType_request) -> _WhichOneofReturnType_request | None: ...
 
@@ -1875,6 +1938,7 @@ class BatchResult(_message.Message):
     RELEASE_CLAIMS_FIELD_NUMBER: _builtins.int
     CHANGES_FIELD_NUMBER: _builtins.int
     KEEP_ALIVE_FIELD_NUMBER: _builtins.int
+    RAISE_BARRIER_FIELD_NUMBER: _builtins.int
     id: _builtins.int
     """The id that the client gave the request."""
     @_builtins.property
@@ -1949,6 +2013,10 @@ class BatchResult(_message.Message):
     def keep_alive(self) -> Global___KeepAliveResponse:
         """The response of Kv.KeepAlive."""
 
+    @_builtins.property
+    def raise_barrier(self) -> Global___RaiseBarrierResponse:
+        """The response of Kv.RaiseBarrier."""
+
     def __init__(
         self,
         *,
@@ -1971,12 +2039,13 @@ class BatchResult(_message.Message):
         release_claims: Global___ReleaseClaimsResponse | None = ...,
         changes: Global___ChangesResponse | None = ...,
         keep_alive: Global___KeepAliveResponse | None = ...,
+        raise_barrier: Global___RaiseBarrierResponse | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["begin", b"begin", "changes", b"changes", "claim", b"claim", "close_session", b"close_session", "conditional_put", b"conditional_put", "delete", b"delete", "delete_range", b"delete_range", "error", b"error", "get", b"get", "hold", b"hold", "keep_alive", b"keep_alive", "open_session", b"open_session", "put", b"put", "release_claims", b"release_claims", "release_hold", b"release_hold", "result", b"result", "scan", b"scan", "settle", b"settle", "write", b"write"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["begin", b"begin", "changes", b"changes", "claim", b"claim", "close_session", b"close_session", "conditional_put", b"conditional_put", "delete", b"delete", "delete_range", b"delete_range", "error", b"error", "get", b"get", "hold", b"hold", "keep_alive", b"keep_alive", "open_session", b"open_session", "put", b"put", "raise_barrier", b"raise_barrier", "release_claims", b"release_claims", "release_hold", b"release_hold", "result", b"result", "scan", b"scan", "settle", b"settle", "write", b"write"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["begin", b"begin", "changes", b"changes", "claim", b"claim", "close_session", b"close_session", "conditional_put", b"conditional_put", "delete", b"delete", "delete_range", b"delete_range", "error", b"error", "get", b"get", "hold", b"hold", "id", b"id", "keep_alive", b"keep_alive", "open_session", b"open_session", "put", b"put", "release_claims", b"release_claims", "release_hold", b"release_hold", "result", b"result", "scan", b"scan", "settle", b"settle", "write", b"write"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["begin", b"begin", "changes", b"changes", "claim", b"claim", "close_session", b"close_session", "conditional_put", b"conditional_put", "delete", b"delete", "delete_range", b"delete_range", "error", b"error", "get", b"get", "hold", b"hold", "id", b"id", "keep_alive", b"keep_alive", "open_session", b"open_session", "put", b"put", "raise_barrier", b"raise_barrier", "release_claims", b"release_claims", "release_hold", b"release_hold", "result", b"result", "scan", b"scan", "settle", b"settle", "write", b"write"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-    _WhichOneofReturnType_result: _TypeAlias = _typing.Literal["error", "get", "put", "conditional_put", "delete", "delete_range", "scan", "write", "open_session", "hold", "release_hold", "settle", "close_session", "begin", "claim", "release_claims", "changes", "keep_alive"]  # noqa: Y015
+    _WhichOneofReturnType_result: _TypeAlias = _typing.Literal["error", "get", "put", "conditional_put", "delete", "delete_range", "scan", "write", "open_session", "hold", "release_hold", "settle", "close_session", "begin", "claim", "release_claims", "changes", "keep_alive", "raise_barrier"]  # noqa: Y015
     _WhichOneofArgType_result: _TypeAlias = _typing.Literal["result", b"result"]  # noqa: Y015
     def WhichOneof(self, oneof_group: _WhichOneofArgType_result) -> _WhichOneofReturnType_result | None: ...
 

@@ -145,6 +145,11 @@ class KvStub:
                 request_serializer=kvcluster_dot_v1_dot_kv__pb2.ReleaseHoldRequest.SerializeToString,
                 response_deserializer=kvcluster_dot_v1_dot_kv__pb2.ReleaseHoldResponse.FromString,
                 _registered_method=True)
+        self.RaiseBarrier = channel.unary_unary(
+                '/kvcluster.v1.Kv/RaiseBarrier',
+                request_serializer=kvcluster_dot_v1_dot_kv__pb2.RaiseBarrierRequest.SerializeToString,
+                response_deserializer=kvcluster_dot_v1_dot_kv__pb2.RaiseBarrierResponse.FromString,
+                _registered_method=True)
         self.Batch = channel.stream_stream(
                 '/kvcluster.v1.Kv/Batch',
                 request_serializer=kvcluster_dot_v1_dot_kv__pb2.BatchRequest.SerializeToString,
@@ -313,6 +318,16 @@ class KvServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def RaiseBarrier(self, request, context):
+        """Raises the barrier, a number of the cluster that never falls. It lets clients cache something that every transaction
+        depends on, such as a schema, without reading it each time: whoever still finds the barrier lower has an earlier
+        timestamp than any write that is sent after this call has returned. There is one barrier, and kv-sql uses it. So the
+        call takes the right to write the key "\xffsql/v". Safe to retry.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def Batch(self, request_iterator, context):
         """Carries many requests on one stream. Each gets its own result, in any order. If the metadata of the call has a
         cluster id under "kvcluster-cluster", nodes of any other cluster reject the stream and execute nothing on it.
@@ -413,6 +428,11 @@ def add_KvServicer_to_server(servicer, server):
                     servicer.ReleaseHold,
                     request_deserializer=kvcluster_dot_v1_dot_kv__pb2.ReleaseHoldRequest.FromString,
                     response_serializer=kvcluster_dot_v1_dot_kv__pb2.ReleaseHoldResponse.SerializeToString,
+            ),
+            'RaiseBarrier': grpc.unary_unary_rpc_method_handler(
+                    servicer.RaiseBarrier,
+                    request_deserializer=kvcluster_dot_v1_dot_kv__pb2.RaiseBarrierRequest.FromString,
+                    response_serializer=kvcluster_dot_v1_dot_kv__pb2.RaiseBarrierResponse.SerializeToString,
             ),
             'Batch': grpc.stream_stream_rpc_method_handler(
                     servicer.Batch,
@@ -927,6 +947,33 @@ class Kv:
             '/kvcluster.v1.Kv/ReleaseHold',
             kvcluster_dot_v1_dot_kv__pb2.ReleaseHoldRequest.SerializeToString,
             kvcluster_dot_v1_dot_kv__pb2.ReleaseHoldResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def RaiseBarrier(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/kvcluster.v1.Kv/RaiseBarrier',
+            kvcluster_dot_v1_dot_kv__pb2.RaiseBarrierRequest.SerializeToString,
+            kvcluster_dot_v1_dot_kv__pb2.RaiseBarrierResponse.FromString,
             options,
             channel_credentials,
             insecure,

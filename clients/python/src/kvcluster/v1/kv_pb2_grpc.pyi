@@ -106,6 +106,12 @@ class KvStub:
     """Keeps old versions readable beyond the retention period, for example during a long export."""
     ReleaseHold: _grpc.UnaryUnaryMultiCallable[_kv_pb2.ReleaseHoldRequest, _kv_pb2.ReleaseHoldResponse]
     """Releases a hold. Safe to retry."""
+    RaiseBarrier: _grpc.UnaryUnaryMultiCallable[_kv_pb2.RaiseBarrierRequest, _kv_pb2.RaiseBarrierResponse]
+    """Raises the barrier, a number of the cluster that never falls. It lets clients cache something that every transaction
+    depends on, such as a schema, without reading it each time: whoever still finds the barrier lower has an earlier
+    timestamp than any write that is sent after this call has returned. There is one barrier, and kv-sql uses it. So the
+    call takes the right to write the key "\\xffsql/v". Safe to retry.
+    """
     Batch: _grpc.StreamStreamMultiCallable[_kv_pb2.BatchRequest, _kv_pb2.BatchResponse]
     """Carries many requests on one stream. Each gets its own result, in any order. If the metadata of the call has a
     cluster id under "kvcluster-cluster", nodes of any other cluster reject the stream and execute nothing on it.
@@ -189,6 +195,12 @@ class KvAsyncStub(KvStub):
     """Keeps old versions readable beyond the retention period, for example during a long export."""
     ReleaseHold: _aio.UnaryUnaryMultiCallable[_kv_pb2.ReleaseHoldRequest, _kv_pb2.ReleaseHoldResponse]  # type: ignore[assignment]
     """Releases a hold. Safe to retry."""
+    RaiseBarrier: _aio.UnaryUnaryMultiCallable[_kv_pb2.RaiseBarrierRequest, _kv_pb2.RaiseBarrierResponse]  # type: ignore[assignment]
+    """Raises the barrier, a number of the cluster that never falls. It lets clients cache something that every transaction
+    depends on, such as a schema, without reading it each time: whoever still finds the barrier lower has an earlier
+    timestamp than any write that is sent after this call has returned. There is one barrier, and kv-sql uses it. So the
+    call takes the right to write the key "\\xffsql/v". Safe to retry.
+    """
     Batch: _aio.StreamStreamMultiCallable[_kv_pb2.BatchRequest, _kv_pb2.BatchResponse]  # type: ignore[assignment]
     """Carries many requests on one stream. Each gets its own result, in any order. If the metadata of the call has a
     cluster id under "kvcluster-cluster", nodes of any other cluster reject the stream and execute nothing on it.
@@ -377,6 +389,18 @@ class KvServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_kv_pb2.ReleaseHoldResponse, _abc.Awaitable[_kv_pb2.ReleaseHoldResponse]]:
         """Releases a hold. Safe to retry."""
+
+    @_abc_1.abstractmethod
+    def RaiseBarrier(
+        self,
+        request: _kv_pb2.RaiseBarrierRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_kv_pb2.RaiseBarrierResponse, _abc.Awaitable[_kv_pb2.RaiseBarrierResponse]]:
+        """Raises the barrier, a number of the cluster that never falls. It lets clients cache something that every transaction
+        depends on, such as a schema, without reading it each time: whoever still finds the barrier lower has an earlier
+        timestamp than any write that is sent after this call has returned. There is one barrier, and kv-sql uses it. So the
+        call takes the right to write the key "\\xffsql/v". Safe to retry.
+        """
 
     @_abc_1.abstractmethod
     def Batch(

@@ -93,6 +93,7 @@ pub fn decode(bytes: &Bytes) -> Result<Effects, DecodeError> {
         kind::BOOKMARK => {
             Body::Bookmark { bookmark: Box::new(reader.bookmark()?), expires: reader.timestamp()? }
         }
+        kind::BARRIER => Body::Barrier(reader.number()?),
         kind::SET_POLICY => Body::SetPolicy { content: reader.sized()? },
         kind::EXPIRE_SESSIONS => Body::ExpireSessions { floor: reader.timestamp()? },
         kind::GC_THRESHOLD => Body::GcThreshold { threshold: reader.timestamp()? },

@@ -83,6 +83,7 @@ mod kind {
     pub const PINNED_SPLIT: u8 = 31;
     pub const KEEP_ALIVE: u8 = 32;
     pub const BOOKMARK: u8 = 33;
+    pub const BARRIER: u8 = 34;
     /// Added to a kind if some of its changes have a TTL.
     pub const LEASED: u8 = 0x40;
     /// Added to a kind if an anchor follows the body.

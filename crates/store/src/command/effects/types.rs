@@ -128,6 +128,8 @@ pub enum Body {
         /// As for [`Body::Hold`].
         expires: Timestamp,
     },
+    /// Raises the barrier, unless it is higher already. Only in the first range.
+    Barrier(u64),
 }
 
 /// A key that has changed since it was read.
@@ -299,6 +301,7 @@ impl Effects {
             _ if self.body.has_ttls() => ClusterVersion::LEASES,
             Body::KeepAlive(_) => ClusterVersion::LEASES,
             Body::Bookmark { .. } => ClusterVersion::BACKUPS,
+            Body::Barrier(_) => ClusterVersion::BARRIER,
             Body::Conflict(_)
             | Body::Lock(_)
             | Body::Commit(..)

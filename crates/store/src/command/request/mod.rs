@@ -104,6 +104,9 @@ pub enum Request {
         /// The hold.
         id: u64,
     },
+    /// Raise the barrier to at least this number. Whoever still finds it lower has an earlier timestamp than any write
+    /// that is sent after the reply.
+    RaiseBarrier(u64),
     /// Create or move a bookmark. The reply has the id of its hold, which [`Request::ReleaseHold`] takes.
     SetBookmark {
         /// The id of the bookmark with the same name, if there is one.

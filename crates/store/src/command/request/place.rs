@@ -58,6 +58,7 @@ impl Request {
             | Request::CloseSession { .. }
             | Request::Hold { .. }
             | Request::ReleaseHold { .. }
+            | Request::RaiseBarrier(_)
             | Request::SetBookmark { .. }
             | Request::SetPolicy { .. } => None,
         }

@@ -43,6 +43,9 @@ pub enum Test {
         /// The end of the span (exclusive), which is empty for no upper bound. `None` for a single key.
         end: Option<Bytes>,
     },
+    /// The barrier is no higher than this. The key must be the write's [first key](Write::first_key), so that the test
+    /// is made where the write gets its timestamp.
+    BarrierAtMost(u64),
 }
 
 /// A change of keys.
@@ -98,7 +101,11 @@ impl Write {
     pub(crate) fn size(&self) -> usize {
         let tested = self.conditions.iter().map(|Condition { key, test }| match test {
             Test::ValueIs(bytes) | Test::Unchanged { end: Some(bytes), .. } => key.len() + bytes.len(),
-            Test::Exists | Test::Absent | Test::VersionIs(_) | Test::Unchanged { .. } => key.len(),
+            Test::Exists
+            | Test::Absent
+            | Test::VersionIs(_)
+            | Test::Unchanged { .. }
+            | Test::BarrierAtMost(_) => key.len(),
         });
         let changed = self.operations.iter().map(|operation| match operation {
             Operation::Put { key, value } | Operation::PutWithTtl { key, value, .. } => {

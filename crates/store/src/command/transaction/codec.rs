@@ -37,6 +37,7 @@ const ABSENT: u8 = 2;
 const VALUE_IS: u8 = 3;
 const VERSION_IS: u8 = 4;
 const UNCHANGED: u8 = 5;
+const BARRIER_AT_MOST: u8 = 6;
 
 // Operations.
 const PUT: u8 = 1;
@@ -135,6 +136,10 @@ impl<S: Sink> Writer<'_, S> {
                 self.byte(UNCHANGED);
                 self.timestamp(*since);
                 self.optional(end.as_deref());
+            }
+            Test::BarrierAtMost(barrier) => {
+                self.byte(BARRIER_AT_MOST);
+                self.number(*barrier);
             }
         }
     }
@@ -259,6 +264,7 @@ impl Reader<'_> {
             VALUE_IS => Test::ValueIs(self.sized()?),
             VERSION_IS => Test::VersionIs(self.timestamp()?),
             UNCHANGED => Test::Unchanged { since: self.timestamp()?, end: self.optional()? },
+            BARRIER_AT_MOST => Test::BarrierAtMost(self.number()?),
             found => return Err(Malformed::UnknownFlag { found }),
         };
         Ok(Condition { key, test })

@@ -60,6 +60,7 @@ impl<E: Engine> Evaluator<'_, E> {
             | Request::CatchUp
             | Request::OpenSession
             | Request::Hold { .. }
+            | Request::RaiseBarrier(_)
             | Request::SetBookmark { .. }
             | Request::SetPolicy { .. } => {
                 return Ok(());

@@ -49,6 +49,14 @@ impl<E: Engine> Evaluator<'_, E> {
             if lookup.is_known_to_hold(&condition.key, index) {
                 continue;
             }
+            if let Test::BarrierAtMost(barrier) = condition.test {
+                self.check_version(ClusterVersion::BARRIER)?;
+                // A raise that is still in flight has not been answered, so it need not count.
+                if self.system.unwrap_or(self.state).barrier() > barrier {
+                    return Ok(Some(Failure { index, version: Timestamp::ZERO, found: Found::Value(None) }));
+                }
+                continue;
+            }
             if let Test::Unchanged { since, .. } = condition.test {
                 match self.first_change(index, &condition.keys(), since, lookup)? {
                     Some((key, version)) => {
@@ -113,5 +121,6 @@ pub(super) fn holds(test: &Test, found: Option<&Versioned>) -> bool {
         Test::ValueIs(value) => found.is_some_and(|found| found.value == value),
         Test::VersionIs(version) => found.map_or(Timestamp::ZERO, |found| found.version) == *version,
         Test::Unchanged { since, end } => end.is_none() && found.is_some_and(|found| found.version <= *since),
+        Test::BarrierAtMost(_) => false,
     }
 }

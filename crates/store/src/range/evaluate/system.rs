@@ -1,4 +1,4 @@
-//! Commands of the range itself: sessions, holds, the GC threshold, the cluster version, and ticks.
+//! Commands of the range itself: sessions, holds, the GC threshold, the barrier, the cluster version, and ticks.
 
 use std::time::Duration;
 
@@ -207,6 +207,18 @@ impl<E: Engine> Evaluator<'_, E> {
             return Ok(None);
         }
         self.propose(Body::ReleaseHold { id }, clock).map(Some)
+    }
+
+    /// Raises the barrier. Returns `None` if it is already that high.
+    ///
+    /// # Errors
+    /// Some members know no barrier.
+    pub fn raise_barrier(
+        &self,
+        barrier: u64,
+        clock: &mut impl TimestampSource,
+    ) -> Result<Option<Proposal>, RangeError> {
+        (barrier > self.state.barrier()).then(|| self.propose(Body::Barrier(barrier), clock)).transpose()
     }
 
     /// Raises the cluster version, which all members must support. Returns `None` if it is already that high.

@@ -9,7 +9,7 @@ use super::{Evaluated, Evaluator, Lookup, Prescan, Proposal, RangeError, deletio
 use crate::canary::{Canary, planted};
 use crate::command::effects::{Body, Written};
 use crate::command::request::limited::DELETED;
-use crate::command::request::{Limits, Operation, RequestError, Write};
+use crate::command::request::{Limits, Operation, RequestError, Test, Write};
 use crate::command::transaction::{Commit, Failure, Lock, Message, Part, Priority, Vote, merged};
 use crate::storage::engine::Engine;
 use crate::types::{Bounds, Timestamp, TimestampSource};
@@ -72,6 +72,10 @@ impl<E: Engine> Evaluator<'_, E> {
                 .transpose();
         };
         let failure = failure.filter(|of| !(of.is_conflict() && planted(Canary::AnchorTestedOnce)));
+        let failure = failure.filter(|of| {
+            !(planted(Canary::DecidesWithoutBarrier)
+                && matches!(write.conditions[of.index as usize].test, Test::BarrierAtMost(_)))
+        });
         let elsewhere = match failure.map(Vote::Failed).into_iter().fold(vote, Vote::and) {
             Vote::Ready { deleted } => deleted,
             Vote::Failed(failure) => {

@@ -16,6 +16,7 @@
 //! locked     = lock [ttls]
 //! policy     = version content
 //! term       = number
+//! barrier    = number
 //! ceiling    = timestamp next-range
 //! origin     = parent index term configuration
 //! merging    = LEFT right index | RIGHT left epoch index
@@ -148,6 +149,14 @@ pub(crate) fn encode_term(term: Term) -> Bytes {
 
 pub(crate) fn decode_term(what: Local, value: &Bytes) -> Result<Term, StateError> {
     decoded(what, value, |from| from.number().map(Term))
+}
+
+pub(crate) fn encode_barrier(barrier: u64) -> Bytes {
+    encoded(10, |out| out.number(barrier))
+}
+
+pub(crate) fn decode_barrier(value: &Bytes) -> Result<u64, StateError> {
+    decoded(Local::Barrier, value, |from| from.number())
 }
 
 pub(crate) fn encode_session(session: &Session) -> Bytes {

@@ -53,6 +53,7 @@ impl RangeState {
             Local::GcThreshold => self.gc_threshold = codec::decode_timestamp(what, value)?,
             Local::SessionFloor => self.session_floor = codec::decode_timestamp(what, value)?,
             Local::Policy => self.policy = codec::decode_policy(value)?,
+            Local::Barrier => self.barrier = codec::decode_barrier(value)?,
             Local::Ceiling => self.ceiling = codec::decode_ceiling(value)?,
             Local::SplitOrigin => self.origin = Some(codec::decode_origin(value)?),
             Local::Layout => self.layout = Some(codec::decode_layout(value)?.into()),

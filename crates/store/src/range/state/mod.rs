@@ -189,6 +189,7 @@ pub struct RangeState {
     pub(super) gc_threshold: Timestamp,
     pub(super) session_floor: Timestamp,
     pub(super) policy: Policy,
+    pub(super) barrier: u64,
     pub(super) ceiling: Ceiling,
     pub(super) origin: Option<SplitOrigin>,
     pub(super) is_pinned: bool,
@@ -219,6 +220,7 @@ impl RangeState {
             gc_threshold: Timestamp::ZERO,
             session_floor: Timestamp::ZERO,
             policy: Policy::default(),
+            barrier: 0,
             ceiling: Ceiling { timestamp: Timestamp::ZERO, next_range: RangeId(FIRST_USER_RANGE.0 + 1) },
             origin: None,
             is_pinned: false,
@@ -356,6 +358,12 @@ impl RangeState {
     #[must_use]
     pub fn policy(&self) -> &Policy {
         &self.policy
+    }
+
+    /// Returns the barrier, if this is the first range.
+    #[must_use]
+    pub fn barrier(&self) -> u64 {
+        self.barrier
     }
 
     /// Returns the open sessions, oldest first.

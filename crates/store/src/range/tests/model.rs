@@ -177,7 +177,9 @@ impl Model {
                 Test::Absent => found.is_none(),
                 Test::ValueIs(value) => found.map(|found| &found.value) == Some(value),
                 Test::VersionIs(wanted) => version == *wanted,
-                Test::Unchanged { .. } => unreachable!("the simulator covers transactions"),
+                Test::Unchanged { .. } | Test::BarrierAtMost(_) => {
+                    unreachable!("the simulator covers transactions")
+                }
             };
             let value = found.map(|found| found.value.clone());
             (!holds).then_some(Unmet { index: index as u32, version, value })

@@ -215,6 +215,14 @@ impl Replica {
                     evaluator.set_policy(replaces, content, clock).map(Some)
                 })?
                 .and_then(|proposal| self.propose(context, proposal, Some(Awaits::Done(token)))),
+            Request::RaiseBarrier(barrier) => self
+                .evaluate(context, |evaluator, clock| evaluator.raise_barrier(barrier, clock))?
+                .and_then(|proposal| {
+                    if planted(Canary::BarrierAnsweredEarly) {
+                        return self.propose(context, proposal, None).map(|()| out.reply(token, Reply::Done));
+                    }
+                    self.propose_or_answer(context, token, proposal)
+                }),
             Request::ReleaseHold { id } => {
                 let proposal =
                     self.evaluate(context, |evaluator, clock| evaluator.release_hold(id, clock))?;

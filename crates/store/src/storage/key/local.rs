@@ -21,6 +21,7 @@ const LAYOUT: u8 = 0x0a;
 const PINNED: u8 = 0x0b;
 const MERGING: u8 = 0x0c;
 const CLUSTER_ORIGIN: u8 = 0x0d;
+const BARRIER: u8 = 0x0e;
 const SESSION: u8 = 0x10;
 const SESSION_WRITE: u8 = 0x11;
 const HOLD: u8 = 0x20;
@@ -61,6 +62,8 @@ pub enum Local {
     Merging,
     /// Where the cluster got its first data.
     ClusterOrigin,
+    /// The barrier.
+    Barrier,
     /// A session.
     Session(
         /// Its id: the timestamp at which it was opened.
@@ -128,6 +131,7 @@ impl fmt::Display for Local {
             Local::Pinned => f.write_str("the pin of the range"),
             Local::Merging => f.write_str("the merge in progress"),
             Local::ClusterOrigin => f.write_str("the origin of the cluster"),
+            Local::Barrier => f.write_str("the barrier"),
             Local::Bookmark(id) => write!(f, "bookmark {id}"),
             Local::Leases => f.write_str("the table of leases"),
             Local::Description(range) => write!(f, "the description of range {range}"),
@@ -175,6 +179,7 @@ pub fn local(range: RangeId, what: Local) -> Vec<u8> {
         Local::Pinned => (PINNED, [None; 2]),
         Local::Merging => (MERGING, [None; 2]),
         Local::ClusterOrigin => (CLUSTER_ORIGIN, [None; 2]),
+        Local::Barrier => (BARRIER, [None; 2]),
         Local::Bookmark(id) => (BOOKMARK, [Some(id), None]),
         Local::Leases => (LEASES, [None; 2]),
         Local::Description(of) => (DESCRIPTION, [Some(of.0), None]),
@@ -255,6 +260,7 @@ pub fn decode_local(engine_key: &[u8]) -> Result<(RangeId, Local), DecodeError> 
         PINNED => Local::Pinned,
         MERGING => Local::Merging,
         CLUSTER_ORIGIN => Local::ClusterOrigin,
+        BARRIER => Local::Barrier,
         BOOKMARK => Local::Bookmark(number(&mut rest)?),
         LEASES => Local::Leases,
         DESCRIPTION => Local::Description(RangeId(number(&mut rest)?)),
