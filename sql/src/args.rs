@@ -42,6 +42,12 @@ pub struct Args {
     /// PEM file with the key of that certificate
     #[arg(long, value_name = "FILE", env = "KV_SQL_SERVER_KEY_FILE", requires = "server_cert_file")]
     server_key_file: Option<PathBuf>,
+    /// Create the superuser "admin" with the password in this file, and follow changes of the file
+    #[arg(long, value_name = "FILE", env = "KV_SQL_ADMIN_PASSWORD_FILE", value_hint = ValueHint::FilePath)]
+    pub admin_password_file: Option<PathBuf>,
+    /// Serve /metrics, /livez and /readyz at this address
+    #[arg(long, value_name = "ADDRESS", env = "KV_SQL_HTTP_LISTEN", value_parser = address)]
+    pub http_listen: Option<SocketAddr>,
     /// Addresses of nodes as host:port, separated by commas
     #[arg(short, long, env = "KV_SQL_ENDPOINTS", value_parser = endpoints, default_value = "127.0.0.1:7400")]
     endpoints: Vec<Endpoints>,

@@ -4,9 +4,9 @@ use std::future::poll_fn;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
 use std::task::Poll;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use sql_session::{Gateway, Login, Session, fatal_message};
+use sql_session::{Event, Gateway, Login, Session, fatal_message};
 use sql_txn::Database;
 use sql_types::{Budget, Error, Reservation, Result, SqlState, error};
 use tokio::net::TcpStream;
@@ -16,6 +16,7 @@ use tokio::time::timeout;
 use crate::authentication::authenticate;
 use crate::handshake::{self, Greeting, Startup};
 use crate::link::Link;
+use crate::metrics::Metrics;
 use crate::reader::{Incoming, Reader};
 use crate::registry::{Registry, Seat, Signals, shutdown, terminated};
 use crate::socket::Socket;
@@ -35,6 +36,7 @@ pub struct Shared {
     pub secret: Vec<u8>,
     pub budget: Budget,
     pub registry: Registry,
+    pub metrics: Arc<Metrics>,
     /// The runtime of the sessions.
     pub workers: Handle,
 }
@@ -66,21 +68,26 @@ async fn run_session(mut socket: Socket, startup: Startup, shared: Arc<Shared>) 
     socket.writable().await;
     let (seat, login, _memory) = match admit(&startup, &mut socket, &shared).await {
         Ok(admitted) => admitted,
-        Err(error) => return say_why(&socket, &error),
+        Err(error) => {
+            shared.metrics.note(Event::Error(error.state));
+            return say_why(&socket, &error);
+        }
     };
-    let link = Arc::new(Link::new(socket.clone(), seat.signals.clone()));
+    let link = Arc::new(Link::new(socket.clone(), seat.signals.clone(), shared.metrics.clone()));
     let mut session = match Session::new(shared.gateway.clone(), link, login) {
         Ok(session) => session,
         Err(error) => return say_why(&socket, &error),
     };
     let mut reader = Reader::new(socket.clone(), &shared.budget);
-    if let Err(error) = converse(&mut session, &mut reader, &seat.signals).await
+    shared.metrics.connections.inc();
+    if let Err(error) = converse(&mut session, &mut reader, &seat.signals, &shared.metrics).await
         && !session.is_sending()
     {
         say_why(&socket, &error);
     }
     // A client that connects again at once must find its place free.
     drop((seat, reader));
+    shared.metrics.connections.dec();
     session.close().await;
 }
 
@@ -107,8 +114,14 @@ async fn admit<'a>(
 }
 
 /// Answers requests until the client leaves.
-async fn converse(session: &mut Session, reader: &mut Reader, signals: &Signals) -> Result<()> {
+async fn converse(
+    session: &mut Session,
+    reader: &mut Reader,
+    signals: &Signals,
+    metrics: &Metrics,
+) -> Result<()> {
     session.flush().await?;
+    let mut began = None;
     loop {
         let must_wait = reader.is_empty() && !session.is_receiving();
         let incoming = next(session, reader, signals).await?;
@@ -118,7 +131,14 @@ async fn converse(session: &mut Session, reader: &mut Reader, signals: &Signals)
         }
         match incoming {
             Incoming::Request(request) if request.kind == b'X' => return Ok(()),
-            Incoming::Request(request) => session.handle(request).await?,
+            Incoming::Request(request) => {
+                let (kind, since) = (request.kind, *began.get_or_insert_with(Instant::now));
+                session.handle(request).await?;
+                if matches!(kind, b'Q' | b'S' | b'c' | b'f') && !session.is_receiving() {
+                    metrics.request_seconds.observe(since.elapsed().as_secs_f64());
+                    began = None;
+                }
+            }
             Incoming::Refused(kind, error) => Box::pin(session.refuse(kind, error)).await?,
         }
     }

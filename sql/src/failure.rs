@@ -2,6 +2,7 @@
 
 use std::io;
 use std::net::SocketAddr;
+use std::path::PathBuf;
 
 use sql_types::SqlState;
 use thiserror::Error;
@@ -24,6 +25,8 @@ pub enum Failure {
     Exposed(SocketAddr),
     #[error(transparent)]
     Certificate(#[from] tls::Error),
+    #[error("cannot read the password in {}: {}", .0.display(), .1)]
+    Password(PathBuf, io::Error),
     #[error("cannot listen on {0}: {1}")]
     Listen(SocketAddr, io::Error),
     #[error(

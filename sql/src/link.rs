@@ -7,12 +7,13 @@ use std::task::{Context, Poll, ready};
 use std::time::{Duration, SystemTime};
 
 use futures_util::FutureExt;
-use sql_session::{Client, Pause, Signal};
+use sql_session::{Client, Event, Pause, Signal};
 use sql_types::datetime::Timestamp;
 use sql_types::{Error, Result, error};
 use tokio::time::{Instant, Sleep, sleep};
 
 use crate::lock;
+use crate::metrics::Metrics;
 use crate::registry::{Signals, shutdown, terminated};
 use crate::socket::{Socket, disconnected};
 
@@ -33,18 +34,19 @@ struct Watch {
 pub struct Link {
     socket: Socket,
     signals: Arc<Signals>,
+    metrics: Arc<Metrics>,
     watch: Mutex<Watch>,
 }
 
 impl Link {
-    pub fn new(socket: Socket, signals: Arc<Signals>) -> Self {
+    pub fn new(socket: Socket, signals: Arc<Signals>, metrics: Arc<Metrics>) -> Self {
         let watch = Watch {
             timer: Box::pin(sleep(CHECK_PERIOD)),
             started: Instant::now(),
             deadline: None,
             interruption: None,
         };
-        Self { socket, signals, watch: Mutex::new(watch) }
+        Self { socket, signals, metrics, watch: Mutex::new(watch) }
     }
 
     /// Returns why others want the statement to stop.
@@ -86,6 +88,18 @@ impl Client for Link {
         if let Some(deadline) = watch.deadline.filter(|deadline| *deadline < watch.timer.deadline()) {
             watch.timer.as_mut().reset(deadline);
         }
+    }
+
+    fn lift_timeout(&self) {
+        lock(&self.watch).deadline = None;
+    }
+
+    fn is_stopping(&self) -> bool {
+        self.signals.is_stopping.load(SeqCst)
+    }
+
+    fn note(&self, event: Event) {
+        self.metrics.note(event);
     }
 
     fn poll_interrupt(&self, context: &mut Context<'_>) -> Poll<Error> {

@@ -1,11 +1,13 @@
 //! kv-sql, the gateway that speaks the protocol of PostgreSQL.
 
+mod admin;
 mod args;
 mod authentication;
 mod connection;
 mod failure;
 mod handshake;
 mod link;
+mod metrics;
 mod reader;
 mod registry;
 mod server;

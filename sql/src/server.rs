@@ -15,9 +15,11 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
+use crate::admin::Admin;
 use crate::args::Args;
 use crate::connection::{self, Shared};
 use crate::failure::Failure;
+use crate::metrics::{self, Metrics};
 use crate::registry::{Phase, Registry};
 use crate::store::ClusterStore;
 
@@ -27,7 +29,7 @@ const SPARE_SOCKETS: usize = 256;
 const BACKLOG: u32 = 4096;
 /// How long to wait after `accept` has failed, which it does when there are no file descriptors left.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
-/// How often abandoned temporary schemas are dropped.
+/// How often abandoned temporary schemas are dropped, and the file with the password is read.
 const SWEEP_PERIOD: Duration = Duration::from_secs(10);
 /// How often the version of the catalog is read.
 const WATCH_PERIOD: Duration = Duration::from_millis(500);
@@ -57,21 +59,29 @@ pub async fn run(args: Arc<Args>, workers: &Handle) -> Result<(), Failure> {
     })?;
     // The other half is for the program, the catalog, the plans, answers of the store, and what the allocator holds back.
     let budget = Budget::new(args.memory_bytes / 2);
+    let metrics = Arc::new(Metrics::new(budget.clone(), args.memory_bytes / 2, args.connections as usize));
+    if let Some(address) = args.http_listen {
+        let listener = listen(address).map_err(|error| Failure::Listen(address, error))?;
+        // Standard output may be closed.
+        let _ = writeln!(io::stdout(), "metrics on {}", listener.local_addr()?);
+        tokio::spawn(metrics::serve(listener, metrics.clone()));
+    }
     let mut tasks = JoinSet::new();
     let service = loop {
         let service = tokio::select! {
-            service = workers.spawn(Service::start(args.clone(), certificates.clone(), budget.clone())) => {
+            service = workers.spawn(Service::start(args.clone(), certificates.clone(), budget.clone(), metrics.clone())) => {
                 service.map_err(io::Error::from)??
             }
             () = signals.next() => return Ok(()),
         };
-        // Standard output may be closed.
+        metrics.ready.set(1);
         let _ = writeln!(io::stdout(), "listening on {}", listener.local_addr()?);
         tokio::select! {
             () = accept(&listener, &service.shared, args.connections as usize, &mut tasks) => {}
             () = service.store.witness.wait() => {}
             () = signals.next() => break service,
         }
+        metrics.ready.set(0);
         tracing::warn!(
             "the data of SQL has been deleted or replaced; closing all connections, and starting afresh"
         );
@@ -79,6 +89,7 @@ pub async fn run(args: Arc<Args>, workers: &Handle) -> Result<(), Failure> {
     };
 
     drop(listener);
+    metrics.ready.set(0);
     tracing::info!("stopping as soon as the open transactions have ended");
     service.shared.registry.enter(Phase::Draining);
     tokio::select! {
@@ -105,19 +116,28 @@ impl Service {
         args: Arc<Args>,
         certificates: Option<Arc<tls::Server>>,
         budget: Budget,
+        metrics: Arc<Metrics>,
     ) -> Result<Self, Failure> {
+        let mut admin = args.admin_password_file.as_deref().map(Admin::new).transpose()?;
         let store = Arc::new(ClusterStore::new(args.cluster().connect().await?));
         let database = Database::new(store.clone(), rand::random());
-        database.refresh().await.map_err(Failure::Catalog)?;
+        metrics.saw(Some(&database.refresh().await.map_err(Failure::Catalog)?));
         let connections = args.connections as usize;
         let gateway = Gateway::new(database.clone(), budget.clone(), args.memory_bytes / 32, connections);
         let mut chores = JoinSet::new();
         chores.spawn(sweep(gateway.clone()));
-        chores.spawn(watch(database.clone()));
+        chores.spawn(watch(database.clone(), metrics.clone()));
+        chores.spawn(watch_jobs(gateway.clone()));
         let maintained = database.clone();
         chores.spawn(async move { maintained.maintain().await });
         // After an import, the tables of a large commit can no longer be read as they were before it.
         database.await_large_commit().await.map_err(Failure::Catalog)?;
+        if let Some(admin) = &mut admin {
+            admin.update(&database, &budget).await;
+        }
+        admin
+            .into_iter()
+            .for_each(|admin| drop(chores.spawn(follow(admin, database.clone(), budget.clone()))));
         let (registry, workers) = (Registry::new(connections), Handle::current());
         let shared = Arc::new(Shared {
             gateway,
@@ -126,6 +146,7 @@ impl Service {
             secret: args.secret()?,
             budget,
             registry,
+            metrics,
             workers,
         });
         Ok(Self { store, shared, _chores: chores })
@@ -149,17 +170,35 @@ async fn accept(listener: &TcpListener, shared: &Arc<Shared>, connections: usize
 }
 
 /// Reads the catalog's version even while no client does, so that replaced data is noticed, and logs outages.
-async fn watch(database: Database) {
+async fn watch(database: Database, metrics: Arc<Metrics>) {
     let mut was_readable = true;
     loop {
         sleep(WATCH_PERIOD).await;
         let result = database.refresh().await;
+        metrics.saw(result.as_ref().ok());
         match (&result, was_readable) {
             (Err(error), true) => tracing::warn!("cannot read the catalog: {}", error.message),
             (Ok(_), false) => tracing::info!("the catalog can be read again"),
             _ => {}
         }
         was_readable = result.is_ok();
+    }
+}
+
+async fn watch_jobs(gateway: Arc<Gateway>) {
+    let report = |statement: &str, outcome: sql_types::Result<()>| match outcome {
+        Ok(()) => tracing::info!(?statement, "completed a statement whose gateway has fallen silent"),
+        Err(error) => {
+            tracing::warn!(?statement, %error, "cannot complete a statement whose gateway has fallen silent")
+        }
+    };
+    gateway.watch_jobs(report).await;
+}
+
+async fn follow(mut admin: Admin, database: Database, budget: Budget) {
+    loop {
+        sleep(SWEEP_PERIOD).await;
+        admin.update(&database, &budget).await;
     }
 }
 

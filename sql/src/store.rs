@@ -9,14 +9,21 @@ use client::{Client, Consistency, Scan, Test, WriteResponse};
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, join_all};
 use sql_catalog::keys;
-use sql_txn::{Condition, Limits, Outcome, Page, Priority, Read, Span, Store, Write, conflict, too_large};
+use sql_txn::{
+    Condition, Hold, Limits, Moment, Outcome, Page, Priority, Read, Span, Store, Write, conflict, too_large,
+};
 use sql_types::{Error, Result, error};
 use tokio::runtime::Handle;
+use tokio::task::JoinSet;
 
 use crate::witness::{Version, Witness};
 
 /// By default, claims have expired after this time, so there is no point in releasing them later.
 const RELEASE_DEADLINE: Duration = Duration::from_secs(1);
+/// Most snapshots are done with before they need a hold.
+const HOLD_DELAY: Duration = Duration::from_secs(2);
+/// How long a hold lasts. It is renewed three times as often, and never released.
+const HOLD_TIME: Duration = Duration::from_secs(60);
 /// What a node calls the numbers that `batch_operations` limits.
 const COUNTS: [&str; 2] = ["the number of conditions", "the number of operations"];
 /// A write needs room for the version of the catalog, and for something else.
@@ -59,13 +66,19 @@ impl Store for ClusterStore {
     fn get(&self, key: Bytes, at: Option<u64>) -> BoxFuture<'_, Result<Read>> {
         Box::pin(async move {
             let earlier = (at.is_none() && key == keys::VERSION).then(|| self.witness.latest());
-            let answer = self.reading(at).get(key).await.map_err(sql_error)?;
-            let (value, written) = answer.value.map(|found| (found.value, found.version)).unzip();
+            let is_birth = key == keys::BIRTH;
+            let answer = self.reading(at).get_entry(key).await.map_err(sql_error)?;
+            let (value, written) = answer.entry.map(|found| (found.value, found.version)).unzip();
             if let Some(earlier) = earlier {
                 self.witness.saw(&earlier, Version { value: value.clone(), written });
             }
+            written.filter(|_| is_birth).into_iter().for_each(|written| self.witness.saw_birth(written));
             self.witness.check()?;
-            Ok(Read { value, written, timestamp: answer.timestamp })
+            Ok(Read {
+                value,
+                written,
+                moment: Moment { timestamp: answer.timestamp, barrier: answer.barrier },
+            })
         })
     }
 
@@ -75,29 +88,34 @@ impl Store for ClusterStore {
         reverse: bool,
         limit: usize,
         at: Option<u64>,
-    ) -> BoxFuture<'_, Result<(Page, u64)>> {
+    ) -> BoxFuture<'_, Result<(Page, Moment)>> {
         Box::pin(async move {
             let scan = Scan::range(span.start.clone(), span.end.clone()).limit(limit as u64);
             let scan = if reverse { scan.reverse() } else { scan };
-            let answer = self.reading(at).scan(&scan).await.map_err(sql_error)?;
+            let answer = self.reading(at).scan_entries(&scan).await.map_err(sql_error)?;
             self.witness.check()?;
             let rest = answer.resume.map(|resume| match reverse {
                 true => Span { end: resume, ..span },
                 false => Span { start: resume, ..span },
             });
-            let rows = answer.rows.into_iter().map(|row| (row.key, row.value)).collect();
-            Ok((Page { rows, rest: rest.filter(|rest| rest.start < rest.end) }, answer.timestamp))
+            let rows = answer.entries.into_iter().map(|row| (row.key, row.value)).collect();
+            Ok((
+                Page { rows, rest: rest.filter(|rest| rest.start < rest.end) },
+                Moment { timestamp: answer.timestamp, barrier: answer.barrier },
+            ))
         })
     }
 
     fn write(&self, Write { conditions, changes, priority }: Write) -> BoxFuture<'_, Result<Outcome>> {
         let count = changes.len();
         let version = changes.iter().find(|(key, _)| key == keys::VERSION).map(|(_, value)| value.clone());
+        let is_birth = version.is_some() && changes.iter().any(|(key, _)| key == keys::BIRTH);
         let write = conditions.into_iter().fold(client::Write::new(), |write, condition| match condition {
             Condition::Unchanged(span, since) if span.is_key() => write.when_unchanged(span.start, since),
             Condition::Unchanged(span, since) => write.when_range_unchanged(span.start, span.end, since),
             Condition::Exists(key) => write.when(key, Test::Exists),
             Condition::Is(key, value) => write.when(key, value.map_or(Test::Absent, Test::ValueIs)),
+            Condition::BarrierAtMost(barrier) => write.when_barrier_at_most(barrier),
         });
         let write = changes.into_iter().fold(write, |write, (key, value)| match value {
             Some(value) => write.put(key, value),
@@ -109,6 +127,9 @@ impl Store for ClusterStore {
                 Ok(answer) => {
                     if let (Some(value), None) = (version, &answer.failure) {
                         self.witness.saw(&Version::default(), Version { value, written: None });
+                        if is_birth {
+                            self.witness.saw_birth(answer.timestamp);
+                        }
                     }
                     Ok(outcome(&answer))
                 }
@@ -136,6 +157,21 @@ impl Store for ClusterStore {
                 Err(error) => Err(sql_error(error)),
             }
         })
+    }
+
+    fn raise_barrier(&self, barrier: u64) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move { self.client.raise_barrier(barrier).await.map_err(sql_error) })
+    }
+
+    fn hold(&self, timestamp: u64) -> Hold {
+        let (client, mut task) = (self.client.clone(), JoinSet::new());
+        task.spawn(async move {
+            tokio::time::sleep(HOLD_DELAY).await;
+            while !matches!(client.hold(timestamp, HOLD_TIME).await, Err(client::Error::TooOld { .. })) {
+                tokio::time::sleep(HOLD_TIME / 3).await;
+            }
+        });
+        Box::new(task)
     }
 
     fn claim(

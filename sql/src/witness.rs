@@ -3,7 +3,7 @@
 //! The cached catalog, the plans and the blocks of ids rely on versions that only grow, each written once. With other
 //! data they would give wrong answers and overwrite rows, so the gateway must forget them all.
 
-use std::sync::Mutex;
+use std::sync::{Mutex, OnceLock};
 
 use bytes::Bytes;
 use sql_types::{Error, Result, error};
@@ -23,6 +23,8 @@ pub struct Version {
 #[derive(Default)]
 pub struct Witness {
     latest: Mutex<Version>,
+    /// When the first schema change was committed.
+    birth: OnceLock<u64>,
     replaced: SetOnce<()>,
 }
 
@@ -43,6 +45,13 @@ impl Witness {
         if (&found.value, found.written) > (&latest.value, latest.written) {
             // The value may be a slice of a large answer, which it would keep in memory.
             *latest = Version { value: found.value.as_deref().map(Bytes::copy_from_slice), ..found };
+        }
+    }
+
+    /// Takes note of the timestamp of [`BIRTH`](sql_catalog::keys::BIRTH).
+    pub fn saw_birth(&self, written: u64) {
+        if *self.birth.get_or_init(|| written) != written {
+            let _ = self.replaced.set(());
         }
     }
 

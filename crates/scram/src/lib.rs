@@ -59,6 +59,12 @@ impl Verifier {
         Self { iterations: ITERATIONS, salt, stored_key: Key::default(), server_key: Key::default() }
     }
 
+    /// Returns whether [`Verifier::new`] has made it of this password.
+    #[must_use]
+    pub fn is_of(&self, password: &str) -> bool {
+        self.salt[..].try_into().is_ok_and(|salt| Self::new(password, salt).stored_key == self.stored_key)
+    }
+
     /// Reads the text of a verifier.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {

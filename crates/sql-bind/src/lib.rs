@@ -30,10 +30,12 @@ mod tree;
 mod walk;
 mod write;
 
+use std::sync::Arc;
+
 use pg_query::protobuf::Node;
-use sql_catalog::{Name, Table, ViewColumn, ViewSource};
+use sql_catalog::{Name, Table, View, ViewColumn, ViewSource};
 use sql_functions::Environment;
-use sql_plan::{Expr, Relation, Statement};
+use sql_plan::{Expr, Relation, Statement, ViewRules};
 use sql_types::{Oid, Result, Type};
 
 use crate::binder::Binder;
@@ -79,6 +81,19 @@ pub fn check(node: &Node, table: &Table, environment: &dyn Environment) -> Resul
 /// Binds the `DEFAULT` of a column, or an argument of `EXECUTE`, with an assignment cast to its type.
 pub fn constant(node: &Node, column: &str, ty: Type, environment: &dyn Environment) -> Result<Expr> {
     Binder::new(environment, None).default_expression(node, column, ty)
+}
+
+/// Returns how to maintain a materialized view in some storage, or why that cannot be done.
+pub fn view_rules(view: &Arc<View>, storage: Oid, environment: &dyn Environment) -> Result<ViewRules> {
+    let mut binder = Binder::new(environment, None);
+    let mut query = binder.view_query(view, false)?;
+    binder.split_view(view, &mut query, storage)
+}
+
+/// Returns the rules of all materialized views of a table.
+pub fn views_of(table: &Table, environment: &dyn Environment) -> Result<Vec<ViewRules>> {
+    let catalog = environment.catalog();
+    table.views.iter().map(|it| view_rules(catalog.view(it.view)?, it.storage, environment)).collect()
 }
 
 /// What the query of a view returns and uses.

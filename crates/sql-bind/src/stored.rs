@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::mem;
 
 use pg_query::protobuf::Node;
-use sql_catalog::{Action, Column, ColumnDefault, SUPERUSER, Table};
+use sql_catalog::{Action, Column, ColumnDefault, SUPERUSER, Table, Target};
 use sql_functions::cast::Coercion;
 use sql_plan::{Expr, RowRules, Var};
 use sql_types::{Error, Oid, Result, Type, Value, error};
@@ -146,6 +146,18 @@ impl Binder<'_> {
         let columns = table.columns.iter().filter(|column| reset.contains(&column.id));
         let defaults =
             columns.map(|column| Ok((column.id, self.default_of(column)?))).collect::<Result<_>>()?;
-        Ok(RowRules { table: table.id, row, checks, defaults })
+        let (mut pending_checks, mut views) = (Vec::new(), crate::views_of(table, self.environment)?);
+        // Nothing keeps what a build names from being dropped, and that must not fail a writer.
+        for build in &table.builds {
+            match &build.target {
+                Target::Check(check) => {
+                    let check = self.parse_expression(&check.expression, Self::check);
+                    pending_checks.extend(check.map(|check| (build.id(), check)));
+                }
+                Target::View(view) => views.extend(crate::view_rules(view, build.id(), self.environment)),
+                _ => {}
+            }
+        }
+        Ok(RowRules { table: table.id, row, checks, defaults, pending_checks, views })
     }
 }

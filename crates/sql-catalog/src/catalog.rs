@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use imbl::OrdMap;
+use imbl::{OrdMap, OrdSet};
 use sql_types::{Error, Oid, Result};
 
 use crate::{
-    Access, Enum, Index, IndexKind, Kind, Lock, Name, Object, Privileges, Role, Schema, SearchPath, Sequence,
-    Table, View,
+    Access, Build, Enum, Index, IndexKind, Kind, Lock, Name, Object, Privileges, Role, Schema, SearchPath,
+    Sequence, Table, View,
 };
 
 /// The id of the schema `pg_catalog`.
@@ -30,6 +30,8 @@ pub struct Catalog {
     enums: Members<Oid>,
     /// The table of each index, constraint and column.
     parts: OrdMap<Oid, Oid>,
+    /// The tables that have builds.
+    building: OrdSet<Oid>,
     /// The enums that have been changed since this version, as they are in it.
     committed_enums: OrdMap<Oid, Arc<Enum>>,
     lock: Option<Arc<Lock>>,
@@ -68,7 +70,7 @@ fn relations_of(object: &Object) -> Vec<(Oid, &str, (Kind, Oid))> {
             let indexes = named.map(|index| (table.schema, &*index.name, (Kind::Index, index.id)));
             indexes.chain([(table.schema, &*table.name, (Kind::Table, table.id))]).collect()
         }
-        Object::View(view) => vec![(view.schema, &view.name, (Kind::View, view.id))],
+        Object::View(view) => vec![(view.schema, &view.name, (view.kind(), view.id))],
         Object::Sequence(sequence) => vec![(sequence.schema, &sequence.name, (Kind::Sequence, sequence.id))],
         Object::Schema(_) | Object::Enum(_) | Object::Role(_) => Vec::new(),
     }
@@ -102,6 +104,7 @@ impl Catalog {
             relations: Members(OrdMap::new()),
             enums: Members(OrdMap::new()),
             parts: OrdMap::new(),
+            building: OrdSet::new(),
             committed_enums: OrdMap::new(),
             lock: None,
         };
@@ -153,7 +156,10 @@ impl Catalog {
         }
         match &object {
             Object::Schema(schema) => self.schemas.extend([(schema.name.clone(), schema.id)]),
-            Object::Table(table) => self.parts.extend(parts_of(table).map(|part| (part, table.id))),
+            Object::Table(table) => {
+                self.parts.extend(parts_of(table).map(|part| (part, table.id)));
+                self.building.extend(table.builds.first().map(|_| table.id));
+            }
             Object::Enum(ty) => self.enums.insert(ty.schema, &ty.name, ty.id),
             Object::Role(role) => self.roles.extend([(role.name.clone(), role.id)]),
             Object::View(_) | Object::Sequence(_) => {}
@@ -175,6 +181,7 @@ impl Catalog {
                 for part in parts_of(table) {
                     self.parts.remove(&part);
                 }
+                self.building.remove(&id);
             }
             Object::Enum(ty) => self.enums.remove(ty.schema, &ty.name, id),
             Object::Role(role) if self.roles.get(&role.name) == Some(&id) => {
@@ -184,7 +191,7 @@ impl Catalog {
         }
     }
 
-    /// Returns the number of schema changes that have been committed.
+    /// Returns the version, which grows with each schema change.
     #[must_use]
     pub fn version(&self) -> u64 {
         self.version
@@ -193,6 +200,12 @@ impl Catalog {
     /// Returns all objects, in the order of their ids.
     pub fn objects(&self) -> impl Iterator<Item = &Object> {
         self.objects.values()
+    }
+
+    /// Returns all builds, each with its table.
+    pub fn builds(&self) -> impl Iterator<Item = (&Arc<Table>, &Build)> {
+        let tables = self.building.iter().filter_map(|id| self.table(*id).ok());
+        tables.flat_map(|table| table.builds.iter().map(move |build| (table, build)))
     }
 
     /// Returns the object with this id.

@@ -4,14 +4,18 @@
 //!
 //! | letter | followed by | value |
 //! |---|---|---|
+//! | `b` | | nothing: see [`BIRTH`] |
 //! | `c` | the id of an object (4 bytes) | its descriptor; for the id 0, the [`Lock`](crate::Lock) |
-//! | `g` | the id of a gateway, or the owner of a build (8 bytes) | its sign of life |
+//! | `f` | the id of a table, and the start and the end of some storage ids (4 bytes each) | the sign of life of a load that fills them |
+//! | `g` | the id of a gateway (8 bytes) | its sign of life |
 //! | `i` | | the counter of ids |
 //! | `j` | the prefix of the keys to delete | a job that deletes them |
 //! | `l` | the version of a lock (8 bytes), and more | the progress and the chunks of a large commit |
+//! | `p` | the id of a job that builds (8 bytes) | its [`Progress`](crate::Progress) |
+//! | `q` | the same | its [`JobStatement`](crate::JobStatement) |
 //! | `r` | | the counter of row ids |
 //! | `s` | the storage id of a sequence (4 bytes) | its state |
-//! | `t` | the id of a table and the storage id of an index (4 bytes each), then key columns | see [`entry`] |
+//! | `t` | the id of a table and the storage id of an index or a view (4 bytes each), then key columns | see [`entry`] |
 //! | `v` | | the version of the catalog |
 
 use bytes::Bytes;
@@ -24,6 +28,8 @@ pub const PREFIX: &[u8] = b"\xffsql/";
 
 /// The key of the catalog's version.
 pub const VERSION: &[u8] = b"\xffsql/v";
+/// A key that only the first schema change writes. So its timestamp tells this data from any that replaces it.
+pub const BIRTH: &[u8] = b"\xffsql/b";
 /// The key of the counter of ids.
 pub const IDS: &[u8] = b"\xffsql/i";
 /// The key of the counter of row ids, which all tables without a primary key share.
@@ -38,6 +44,12 @@ pub const LARGE_COMMITS: &[u8] = b"\xffsql/l";
 pub const GATEWAYS: &[u8] = b"\xffsql/g";
 /// What the keys of all jobs that delete begin with. The rest of such a key is the prefix to delete.
 pub const JOBS: &[u8] = b"\xffsql/j";
+/// What the keys of the records of all loads begin with.
+pub const LOADS: &[u8] = b"\xffsql/f";
+/// What the keys of the progress of all jobs that build begin with.
+pub const PROGRESS: &[u8] = b"\xffsql/p";
+/// What the keys of their statements begin with.
+pub const STATEMENTS: &[u8] = b"\xffsql/q";
 const SEQUENCES: &[u8] = b"\xffsql/s";
 const TABLES: &[u8] = b"\xffsql/t";
 
@@ -57,6 +69,18 @@ pub fn gateway(id: u64) -> Bytes {
 #[must_use]
 pub fn job(prefix: &[u8]) -> Bytes {
     [JOBS, prefix].concat().into()
+}
+
+/// Returns the key of the progress of a job that builds.
+#[must_use]
+pub fn progress(job: u64) -> Bytes {
+    [PROGRESS, &job.to_be_bytes()].concat().into()
+}
+
+/// Returns the key of its statement.
+#[must_use]
+pub fn statement(job: u64) -> Bytes {
+    [STATEMENTS, &job.to_be_bytes()].concat().into()
 }
 
 /// Returns the key of a sequence's state, for its [`crate::Sequence::storage`].
@@ -84,15 +108,22 @@ pub fn table_of(key: &[u8]) -> Option<Oid> {
 /// Returns what all keys of an index begin with. Append its columns with `sql_types::key::write`.
 #[must_use]
 pub fn index_prefix(table: &Table, index: &Index) -> Vec<u8> {
-    let mut prefix = table_prefix(table.id);
-    prefix.extend_from_slice(&index.storage.to_be_bytes());
+    storage_prefix(table.id, index.storage)
+}
+
+/// Returns what all keys of an index, a view or a build begin with.
+#[must_use]
+pub fn storage_prefix(table: Oid, storage: Oid) -> Vec<u8> {
+    let mut prefix = table_prefix(table);
+    prefix.extend_from_slice(&storage.to_be_bytes());
     prefix
 }
 
-/// Returns the key that a writer sets if it finds a duplicate in a unique index that is being built. The build then starts over.
+/// Returns the key that a writer sets in place of failing, if its row violates the target of a build. The build then
+/// starts over, which shows whether that row is still there.
 #[must_use]
-pub fn duplicate_mark(table: &Table, index: &Index) -> Bytes {
-    index_prefix(table, index).into()
+pub fn violation(table: Oid, build: Oid) -> Bytes {
+    storage_prefix(table, build).into()
 }
 
 /// Returns the first key after all keys with this prefix, which must have a byte below `0xff`.

@@ -39,6 +39,7 @@ impl Object {
         match self {
             Self::Schema(schema) => ("schema", &schema.name),
             Self::Table(table) => ("table", &table.name),
+            Self::View(view) if view.table.is_some() => ("materialized view", &view.name),
             Self::View(view) => ("view", &view.name),
             Self::Sequence(sequence) => ("sequence", &sequence.name),
             Self::Enum(ty) => ("type", &ty.name),
@@ -78,6 +79,7 @@ impl Object {
 pub enum Kind {
     Table,
     View,
+    MaterializedView,
     Sequence,
     Index,
 }
@@ -121,11 +123,22 @@ pub struct View {
     /// The primary indexes whose keys it groups by, in order to use the other columns of their tables.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub keys: Vec<Oid>,
+    /// Its table, if it is materialized.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub table: Option<Oid>,
     /// The text of `COMMENT ON`.
     pub comment: Option<String>,
     /// Its owner, and the privileges of others.
     #[serde(default, skip_serializing_if = "Access::is_default")]
     pub access: Access,
+}
+
+impl View {
+    /// Returns which kind of view it is.
+    #[must_use]
+    pub fn kind(&self) -> Kind {
+        if self.table.is_some() { Kind::MaterializedView } else { Kind::View }
+    }
 }
 
 /// A column of a view.

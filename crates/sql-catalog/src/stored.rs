@@ -1,4 +1,4 @@
-//! Descriptors as they are stored: the format byte 1, and then an [`Object`] as JSON.
+//! Descriptors as they are stored: a format byte, and then an [`Object`] as JSON. Format 1 has no materialized views.
 //!
 //! Existing databases depend on the names of all fields and variants. A new field needs a default, and a new format byte
 //! if older gateways must not ignore it.
@@ -7,16 +7,46 @@
 
 use bytes::Bytes;
 use serde::Serialize;
+use serde::de::DeserializeOwned;
 use sql_types::{Error, Oid, Result};
 
-use crate::{Catalog, FIRST_USER_OID, Lock, Object, keys};
+use crate::{Catalog, FIRST_USER_OID, JobStatement, Lock, Object, Progress, keys};
 
-const FORMAT: u8 = 1;
+const FORMAT: u8 = 2;
 
 fn encode(descriptor: &impl Serialize) -> Result<Bytes> {
     let mut value = vec![FORMAT];
     serde_json::to_writer(&mut value, descriptor).map_err(Error::internal)?;
     Ok(value.into())
+}
+
+fn decode<T: DeserializeOwned>(value: &[u8]) -> Option<T> {
+    let (1..=FORMAT, json) = value.split_first()? else { return None };
+    serde_json::from_slice(json).ok()
+}
+
+impl JobStatement {
+    /// Returns the value for [`keys::statement`].
+    pub fn encode(&self) -> Result<Bytes> {
+        encode(self)
+    }
+
+    /// Reads that value.
+    pub fn decode(value: &[u8]) -> Result<Self> {
+        decode(value).ok_or_else(|| Error::corrupt("the statement of a build"))
+    }
+}
+
+impl Progress {
+    /// Returns the value for [`keys::progress`].
+    pub fn encode(&self) -> Result<Bytes> {
+        encode(self)
+    }
+
+    /// Reads that value.
+    pub fn decode(value: &[u8]) -> Result<Self> {
+        decode(value).ok_or_else(|| Error::corrupt("the progress of a build"))
+    }
 }
 
 impl Lock {
@@ -43,17 +73,15 @@ impl Catalog {
     /// Applies a key under [`keys::DESCRIPTORS`] and its value. To load a catalog, apply all to [`Catalog::new`].
     pub fn load(&mut self, key: &[u8], value: &[u8]) -> Result<()> {
         if key == keys::LOCK {
-            let lock = value.strip_prefix(&[FORMAT]).and_then(|json| serde_json::from_slice(json).ok());
-            self.set_lock(lock.ok_or_else(|| Error::corrupt("the lock of a large commit"))?);
+            self.set_lock(decode(value).ok_or_else(|| Error::corrupt("the lock of a large commit"))?);
             return Ok(());
         }
         let id =
             key.strip_prefix(keys::DESCRIPTORS).and_then(|id| id.try_into().ok()).map(Oid::from_be_bytes);
         let id = id.ok_or_else(|| Error::corrupt("the key of a descriptor"))?;
-        let object = value.strip_prefix(&[FORMAT]).map(serde_json::from_slice::<Option<Object>>);
-        match object {
-            Some(Ok(Some(object))) if object.id() == id => self.put(object),
-            Some(Ok(None)) => self.remove(id),
+        match decode::<Option<Object>>(value) {
+            Some(Some(object)) if object.id() == id => self.put(object),
+            Some(None) => self.remove(id),
             _ => return Err(Error::corrupt(format!("the descriptor of object {id}"))),
         }
         Ok(())

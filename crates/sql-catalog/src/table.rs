@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use sql_types::key::Direction;
 use sql_types::{Oid, Type};
 
-use crate::Access;
+use crate::{Access, Build};
 
 /// The id of a column in its table, and its `attnum`. Ids begin at 1, and are never reused.
 pub type ColumnId = u16;
@@ -26,7 +26,11 @@ pub struct Table {
     pub primary: Index,
     /// The other indexes.
     pub indexes: Vec<Index>,
-    /// The indexes that are being filled. Writers maintain them, and nothing else sees them.
+    /// The materialized views.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub views: Vec<Materialized>,
+    /// What is being filled or validated. Writers maintain that, and nothing else sees it.
+    #[serde(rename = "pending", default, skip_serializing_if = "Vec::is_empty")]
     pub builds: Vec<Build>,
     /// The `CHECK` constraints, in the order of their names.
     pub checks: Vec<Check>,
@@ -83,6 +87,29 @@ impl Table {
         std::iter::once(&self.primary).chain(&self.indexes)
     }
 
+    /// Returns the storage ids of its indexes and views.
+    pub fn storages(&self) -> impl Iterator<Item = Oid> {
+        self.all_indexes().map(|index| index.storage).chain(self.views.iter().map(|view| view.storage))
+    }
+
+    /// Returns the number of [`Table::storages`].
+    #[must_use]
+    pub fn storage_count(&self) -> u32 {
+        self.storages().fold(0, |count, _| count + 1)
+    }
+
+    /// Returns the same table with consecutive storage ids, from `first` on.
+    #[must_use]
+    pub fn with_storage(&self, first: Oid) -> Self {
+        let mut table = self.clone();
+        let indexes = std::iter::once(&mut table.primary).chain(&mut table.indexes);
+        let storages = indexes
+            .map(|index| &mut index.storage)
+            .chain(table.views.iter_mut().map(|view| &mut view.storage));
+        storages.zip(first..).for_each(|(storage, id)| *storage = id);
+        table
+    }
+
     /// Returns the ids of the values in a whole row: those of the columns, and then the row id if there is one.
     pub fn row_columns(&self) -> impl Iterator<Item = ColumnId> {
         self.columns.iter().map(|column| column.id).chain(self.has_row_id().then_some(Self::ROW_ID))
@@ -122,6 +149,15 @@ pub struct Column {
     pub missing: Option<Vec<u8>>,
     /// The text of `COMMENT ON`.
     pub comment: Option<String>,
+}
+
+impl Column {
+    /// Returns one that may be NULL, and has no default.
+    #[must_use]
+    pub fn new(id: ColumnId, oid: Oid, name: String, ty: Type) -> Self {
+        let (not_null, not_null_name, not_null_comment, default, missing, comment) = Default::default();
+        Self { id, oid, name, ty, not_null, not_null_name, not_null_comment, default, missing, comment }
+    }
 }
 
 /// The default of a column.
@@ -179,13 +215,13 @@ impl Index {
     }
 }
 
-/// An index that is being filled, in many transactions.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
-pub struct Build {
-    /// The index. If it is unique, writers do not enforce that yet: see [`crate::keys::duplicate_mark`].
-    pub index: Index,
-    /// A random number, under which the build keeps a record as a gateway does. If that stops changing, it is dropped.
-    pub owner: u64,
+/// A materialized view of a table. Its keys have the prefix of the table.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Materialized {
+    /// The id of the view.
+    pub view: Oid,
+    /// The id in its keys, as in [`Index::storage`].
+    pub storage: Oid,
 }
 
 /// What an index enforces, and how it was declared.

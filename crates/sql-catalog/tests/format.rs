@@ -1,13 +1,40 @@
 //! What existing databases have stored. A change that fails these tests would make them unreadable.
 
-use sql_catalog::{Catalog, Kind, Object, PUBLIC, Privileges, SearchPath, keys};
+use sql_catalog::{
+    Catalog, JobStatement, Kind, Object, PUBLIC, Privileges, Progress, SearchPath, keys, slots,
+};
 use sql_types::{NoNames, Result, SqlState, Value};
 
 /// One descriptor of each kind.
 const DESCRIPTORS: &str = include_str!("descriptors.jsonl");
 
 fn stored(json: &str) -> Vec<u8> {
-    [&[1], json.as_bytes()].concat()
+    [&[2], json.as_bytes()].concat()
+}
+
+#[test]
+fn descriptors_of_format_1_are_read() {
+    let (mut old, table) = (Catalog::new(), DESCRIPTORS.lines().nth(1).unwrap());
+    let (start, end) = (table.find(r#""views":"#).unwrap(), table.find(r#""checks":"#).unwrap());
+    let json = ["\x01", &table[..start], r#""builds":[],"#, &table[end..]].concat();
+    old.load(&keys::descriptor(16385), json.as_bytes()).unwrap();
+    assert_eq!(old.table(16385).unwrap().indexes, catalog().unwrap().table(16385).unwrap().indexes);
+}
+
+#[test]
+fn jobs_and_slots_keep_their_format() {
+    let running = stored(r#"{"Running":{"rest":{"start":[1],"end":[2]}}}"#);
+    assert_eq!(Progress::decode(&running).unwrap().encode().unwrap(), running);
+    let statement = stored(
+        r#"{"text":"t","role":10,"database":"d","settings":[["a","b"]],"time":1,"is_temporary":false,"birth":2}"#,
+    );
+    assert_eq!(JobStatement::decode(&statement).unwrap().encode().unwrap(), statement);
+    let slot = b"\x01\x01\x02k\x80\x10\x03\x00\x07";
+    assert_eq!(
+        slots::add(Some(slot), slot, false).unwrap().unwrap(),
+        b"\x01\x01\x02k\x80\x10\x03\x00\x0e"[..]
+    );
+    assert_eq!(slots::add(Some(slot), slot, true), Ok(None));
 }
 
 fn catalog() -> Result<Catalog> {
@@ -46,7 +73,7 @@ fn roles_privileges_and_locks_keep_their_format() {
 fn unknown_descriptors_are_refused() {
     let schema = DESCRIPTORS.lines().next().unwrap();
     for (id, value) in
-        [(16384, [&[2], schema.as_bytes()].concat()), (16385, stored(schema)), (16384, stored("{"))]
+        [(16384, [&[3], schema.as_bytes()].concat()), (16385, stored(schema)), (16384, stored("{"))]
     {
         let error = Catalog::new().load(&keys::descriptor(id), &value).unwrap_err();
         assert_eq!(error.state, SqlState::DATA_CORRUPTED);
@@ -56,7 +83,7 @@ fn unknown_descriptors_are_refused() {
 #[test]
 fn public_stays_dropped() {
     let (mut catalog, tombstone) = (Catalog::new(), Object::tombstone(PUBLIC).unwrap());
-    assert_eq!(tombstone, b"\x01null"[..]);
+    assert_eq!(tombstone, b"\x02null"[..]);
     catalog.load(&keys::descriptor(PUBLIC), &tombstone).unwrap();
     assert_eq!(catalog.schema_named("public", &SearchPath::default()), None);
     assert_eq!(Object::tombstone(16384), None);

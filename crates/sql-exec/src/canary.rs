@@ -6,6 +6,10 @@ canaries::canaries! {
     StatementSeesItsOwnWrites,
     /// During the build of a unique index, a delete does not check whose entry it removes.
     DeleteRemovesEntryOfOtherRow,
+    /// A writer does not report a row that violates a check which is being validated.
+    WriterIgnoresPendingCheck,
+    /// Deleting a parent goes unnoticed by a foreign key that is being validated.
+    ParentIgnoresPendingKey,
 }
 
 canaries::planting!();

@@ -12,6 +12,7 @@ mod plan;
 mod planner;
 mod relation;
 mod statement;
+mod view;
 
 pub use eval::{Evaluator, Junction};
 pub use expr::{Application, Comparison, Expr, Subquery, SubqueryId, Var};
@@ -20,3 +21,4 @@ pub use plan::{Plan, Subplan};
 pub use planner::plan;
 pub use relation::{Aggregate, CteId, JoinKind, Ranking, Relation, SetOperator, SortKey};
 pub use statement::{ConflictAction, OnConflict, Output, RowRules, Statement, Write, WriteKind};
+pub use view::ViewRules;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use sql_catalog::{ColumnId, Requirement, Table};
 use sql_types::{Oid, Type};
 
-use crate::{Expr, Relation, Var};
+use crate::{Expr, Relation, Var, ViewRules};
 
 /// A statement whose names and types are resolved.
 #[derive(Clone, Debug)]
@@ -103,4 +103,8 @@ pub struct RowRules {
     pub checks: Vec<Expr>,
     /// The defaults of the columns that a foreign key may set to theirs.
     pub defaults: Vec<(ColumnId, Expr)>,
+    /// The checks that are being validated, by the ids of their builds. Those that no longer bind are missing.
+    pub pending_checks: Vec<(Oid, Expr)>,
+    /// The materialized views, and likewise those that are being built.
+    pub views: Vec<ViewRules>,
 }

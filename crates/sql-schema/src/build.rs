@@ -1,179 +1,128 @@
-//! Fills an index in many small transactions, if its table is too large for one. Writers go on meanwhile.
-//!
-//! 1. A schema change adds a [`Build`] to the table. Every write that commits afterwards maintains its index.
-//! 2. Transactions add the entries of the older rows. One that meets a writer conflicts with it, like any other.
-//! 3. The statement reports a conflict, so its session runs it again. It then finds the filled build, and makes it an index
-//!    within the session's transaction.
-//!
-//! Nothing depends on a build ending: one that stops making progress is dropped as if its gateway had died.
+//! Where a statement meets its [`Job`](crate::Job): it asks for a build, and later takes that in place of doing the work.
 
 use std::collections::BTreeMap;
+use std::mem::replace;
 use std::sync::Arc;
 
-use bytes::Bytes;
-use sql_catalog::{Build, Catalog, Index, Object, Table, keys};
-use sql_functions::Environment;
-use sql_txn::{Database, Mark, Span, Transaction, conflict};
-use sql_types::{Budget, Error, Oid, Result, SqlState};
+use pg_query::NodeEnum as N;
+use pg_query::protobuf::{AlterTableType as T, ObjectType};
+use sql_catalog::{Build, Index, IndexKind, Shadow, Table, Target, keys};
+use sql_txn::{Mark, Span};
+use sql_types::{Error, Oid, Result, Value};
 
-use crate::canary::{Canary, planted};
+use crate::Request;
 use crate::change::Change;
-use crate::draft::Draft;
-use crate::rows::duplicate;
+use crate::column::column;
+use crate::rows::{PAGE, Scan, duplicate};
 
-/// The most rows that one transaction fills in. After a conflict it takes fewer.
-const MAX_STEP: usize = 2000;
-/// The record of a build whose index is complete. Until then, it is the number of steps.
-const FILLED: Bytes = Bytes::new();
+/// Whether a statement may leave its work on the existing rows to a build.
+pub(crate) enum Online {
+    Never,
+    /// If its table is large.
+    IfLarge,
+    /// Its job runs it, and may have filled the build with this id.
+    Always {
+        filled: Option<Oid>,
+    },
+    /// It has stopped, because this table lacks a build.
+    Wanted(Oid, Box<Target>),
+}
+
+impl Request<'_> {
+    /// Returns whether one build can do all the work on rows that the transaction needs.
+    pub(crate) fn may_build(&self) -> bool {
+        !self.in_block
+            && match &self.node.node {
+                Some(N::IndexStmt(_)) => true,
+                Some(N::CreateTableAsStmt(create)) => create.objtype() == ObjectType::ObjectMatview,
+                Some(N::AlterTableStmt(alter)) => match &alter.cmds[..] {
+                    [only] => matches!(&only.node, Some(N::AlterTableCmd(command))
+                        if matches!(command.subtype(), T::AtAddConstraint | T::AtSetNotNull | T::AtValidateConstraint)),
+                    _ => false,
+                },
+                _ => false,
+            }
+    }
+}
 
 impl Change<'_> {
-    /// Fills a new index, in the transaction if it can, and otherwise as a build. Returns it with its storage.
-    pub async fn fill_or_build(&mut self, table: &Arc<Table>, index: Index) -> Result<Index> {
-        // A statement that runs again gets the same random numbers.
-        let owner = self.session.random();
-        let is_same = |other: &Index| other.columns == index.columns && other.kind == index.kind;
-        if let Some(build) = table.builds.iter().find(|build| build.owner == owner && is_same(&build.index)) {
-            let wanted = vec![keys::gateway(owner), keys::duplicate_mark(table, &build.index)];
-            match &self.transaction.get_many(wanted, Mark::LATEST).await?[..] {
-                // Entries may be missing. Whether the duplicate is still there, or was ever committed, a new build shows.
-                [_, Some(_)] => return self.abandon(owner, conflict()).await,
-                [Some(record), None] if *record == FILLED => {
-                    self.draft.edit_table(table.id, |table| table.builds.retain(|other| other != build))?;
-                    return Ok(Index { storage: build.index.storage, ..index });
+    /// Takes the build that has filled or validated a target, and returns its id. With `None`, the caller has to do that
+    /// work. If a build is needed first, this stops the statement.
+    pub async fn take_build(&mut self, table: &Table, target: Target) -> Result<Option<Oid>> {
+        match replace(&mut self.online, Online::Never) {
+            Online::IfLarge if !self.is_small(table).await? => {}
+            Online::Always { filled } => {
+                if table
+                    .builds
+                    .iter()
+                    .any(|build| Some(build.id()) == filled && build.target.is_like(&target))
+                {
+                    self.draft.edit_table(table.id, |table| {
+                        table.builds.retain(|build| Some(build.id()) != filled)
+                    })?;
+                    return Ok(filled);
                 }
-                _ => {}
             }
+            _ => return Ok(None),
         }
-        // A large commit would make writers wait.
-        self.transaction.allow_large_commit(false);
-        match self.fill_index(table, &index).await {
-            Err(error) if is_too_large(&error) => {}
-            // The commit also needs room for the descriptor, and for what it tests.
-            Ok(()) if self.transaction.is_half_full() => {}
-            result => return result.map(|()| index),
-        }
-        self.begin_anew();
-        match self.build(table, Build { index, owner }).await {
-            Err(error) => self.abandon(owner, error).await,
-            Ok(()) => {
-                self.begin_anew();
-                Err(conflict())
+        self.online = Online::Wanted(table.id, Box::new(target));
+        Err(Error::internal("a statement has outrun its build"))
+    }
+
+    /// Returns whether the rows of a table fit well into one commit.
+    async fn is_small(&mut self, table: &Table) -> Result<bool> {
+        let limits = self.transaction.database().limits();
+        let (most, mut rows, mut bytes) = (PAGE.min(limits.operations / 4), 0, 0);
+        let mut rest = Some(Span::prefix(keys::index_prefix(table, &table.primary)));
+        while let Some(span) = rest {
+            let page = self.transaction.peek(span, false, most + 1, None).await?;
+            rows += page.rows.len();
+            bytes += page.rows.iter().map(|(_, row)| row.len()).sum::<usize>();
+            if rows > most || bytes > limits.request_bytes / 4 {
+                return Ok(false);
             }
+            rest = page.rest;
+        }
+        Ok(true)
+    }
+
+    /// Does the work of a build for some rows.
+    pub async fn build_rows(&mut self, table: &Arc<Table>, build: &Build, scan: Scan<'_>) -> Result<()> {
+        match (&build.target, build.shadow(table)) {
+            (Target::Index(index) | Target::PrimaryKey(index), Some(shadow)) => {
+                self.fill_shadow(table, index, &shadow, scan).await
+            }
+            (Target::View(view), _) => {
+                self.fill_view(&sql_bind::view_rules(view, build.id(), &self.scope())?, scan).await
+            }
+            (Target::NotNull(id), _) => self.test_not_null(table, column(table, *id)?, scan).await,
+            (Target::Check(check), _) => self.test_check(table, check, scan).await,
+            (Target::ForeignKey(key, _), _) => self.test_foreign_key(table, key, scan).await,
+            _ => Err(Error::internal("the build of an index has no shadow")),
         }
     }
 
-    /// Replaces the transaction. The statement is its only one, so nothing is lost.
-    fn begin_anew(&mut self) {
-        *self.transaction = self.transaction.database().begin(self.budget);
-    }
-
-    async fn abandon(&mut self, owner: u64, error: Error) -> Result<Index> {
-        self.begin_anew();
-        // If this fails too, the build is dropped once its silence is noticed.
-        let _ = drop_builds(owner, self.transaction.database(), self.budget).await;
-        self.begin_anew();
-        // An unconfirmed transaction could meet a newer catalog, which would run the statement again.
-        while self.transaction.confirm().await.is_err_and(|error| is_conflict(&error)) {
-            self.begin_anew();
-        }
-        Err(error)
-    }
-
-    async fn build(&mut self, table: &Table, mut build: Build) -> Result<()> {
-        // The id of the index is the same when the statement runs again, and an earlier build may have used it.
-        build.index.storage = self.new_ids(1).await?;
-        loop {
-            if self.transaction.catalog().table(table.id).ok().is_none_or(|now| now.columns != table.columns)
-            {
-                return Err(conflict());
-            }
-            match self.start(table.id, &build).await {
-                Err(error) if is_conflict(&error) => self.transaction.start_over().await?,
-                result => break result?,
-            }
-        }
-        let (mut rest, mut rows, mut steps) = (None, MAX_STEP, 0_u64);
-        self.begin_anew();
-        loop {
-            let catalog = self.transaction.catalog();
-            let is_wanted = |table: &Arc<Table>| {
-                table.builds.contains(&build)
-                    && catalog.relation_in(table.schema, &build.index.name).is_none()
-            };
-            let Some(table) = catalog.table(table.id).ok().cloned().filter(is_wanted) else {
-                return Err(conflict());
-            };
-            steps += 1;
-            let result = match rest.clone() {
-                None => self.older_rows(&table).await.map(Some),
-                Some(span) => self.step(&table, &build, span, rows, steps).await,
-            };
-            match result {
-                Ok(None) => return Ok(()),
-                Ok(span) => {
-                    (rest, rows) = (span, (rows * 2).min(MAX_STEP));
-                    self.begin_anew();
-                }
-                Err(error) if is_conflict(&error) => {
-                    rows = rows.div_ceil(4);
-                    self.transaction.start_over().await?;
-                }
-                Err(error) if rows > 1 && is_too_large(&error) => {
-                    rows = rows.div_ceil(4);
-                    self.begin_anew();
-                }
-                Err(error) => return Err(error),
-            }
-        }
-    }
-
-    async fn start(&mut self, table: Oid, build: &Build) -> Result<()> {
-        let mut draft = Draft::new(self.transaction.catalog());
-        draft.cancel_builds(table, |other| other.owner == build.owner)?;
-        draft.edit_table(table, |table| table.builds.push(build.clone()))?;
-        draft.flush(self.transaction)?;
-        self.transaction.put(keys::gateway(build.owner), Bytes::from_static(&[0; 8]))?;
-        self.transaction.commit().await
-    }
-
-    /// Returns the span up to the last row, so that rows that are appended cannot keep a build going for ever.
-    async fn older_rows(&mut self, table: &Table) -> Result<Span> {
-        let mut span = Span::prefix(keys::index_prefix(table, &table.primary));
-        loop {
-            let page = self.transaction.scan(span.clone(), true, 1, Mark::LATEST).await?;
-            match (page.rows.into_iter().next(), page.rest) {
-                (Some((last, _)), _) => return Ok(Span { end: Span::key(last).end, ..span }),
-                (None, Some(rest)) => span = rest,
-                (None, None) => return Ok(span),
-            }
-        }
-    }
-
-    /// Commits the entries for the first `rows` of a span, and returns the rest of it.
-    async fn step(
+    async fn fill_shadow(
         &mut self,
         table: &Table,
-        build: &Build,
-        span: Span,
-        rows: usize,
-        steps: u64,
-    ) -> Result<Option<Span>> {
-        let (index, scope) = (&build.index, self.scope_of(self.transaction.catalog()));
-        let mut other =
-            planted(Canary::BuildDoesNotTestRows).then(|| self.transaction.database().begin(self.budget));
-        let page = other.as_mut().unwrap_or(self.transaction).scan(span, false, rows, Mark::LATEST).await?;
-        let (columns, mut memory) = (Vec::from_iter(table.row_columns()), self.budget.reserve());
-        let mut unique = BTreeMap::new();
-        for (_, stored) in &page.rows {
-            memory.grow(stored.len())?;
-            let mut row = Vec::with_capacity(columns.len());
-            keys::decode_row(table, stored, &columns, scope.context().names, |_, value| row.push(value))?;
-            let (key, value) = keys::entry(table, index, &row);
-            if value.is_empty() {
-                self.transaction.put(key, value)?;
-            } else if let Some((_, row)) = unique.insert(key, (value, row)) {
+        index: &Index,
+        shadow: &Shadow,
+        mut scan: Scan<'_>,
+    ) -> Result<()> {
+        let (scope, mut unique) = (self.scope(), BTreeMap::new());
+        while let Some(row) = scan.next(self.transaction).await? {
+            for part in index.columns.iter().filter(|_| index.kind == IndexKind::PrimaryKey) {
+                if table.position(part.column).and_then(|at| row.get(at)).is_some_and(Value::is_null) {
+                    return Err(self.null_violation(table, column(table, part.column)?)?);
+                }
+            }
+            let mut entries = shadow.entries(&row).into_iter().peekable();
+            if let Some((key, value)) = entries.next_if(|(_, value)| !value.is_empty())
+                && let Some((_, row)) = unique.insert(key, (value, row))
+            {
                 return Err(duplicate(table, index, &row, &scope)?);
             }
+            entries.try_for_each(|(key, value)| self.transaction.put(key, value))?;
         }
         let found = self.transaction.get_many(unique.keys().cloned().collect(), Mark::LATEST).await?;
         for ((key, (value, row)), found) in unique.into_iter().zip(found) {
@@ -182,42 +131,6 @@ impl Change<'_> {
             }
             self.transaction.put(key, value)?;
         }
-        let record = if page.rest.is_some() { Bytes::copy_from_slice(&steps.to_be_bytes()) } else { FILLED };
-        self.transaction.put(keys::gateway(build.owner), record)?;
-        self.transaction.commit().await?;
-        Ok(page.rest)
+        Ok(())
     }
-}
-
-/// Drops the builds of indexes with this [`Build::owner`], in a transaction of its own.
-pub async fn drop_builds(owner: u64, database: &Database, budget: &Budget) -> Result<()> {
-    let mut transaction = database.begin(budget);
-    loop {
-        match try_drop(owner, &mut transaction).await {
-            Err(error) if is_conflict(&error) => transaction.start_over().await?,
-            result => return result,
-        }
-    }
-}
-
-async fn try_drop(owner: u64, transaction: &mut Transaction) -> Result<()> {
-    let mut draft = Draft::new(transaction.catalog());
-    for table in tables_with_builds(transaction.catalog()) {
-        draft.cancel_builds(table, |build| build.owner == owner)?;
-    }
-    draft.flush(transaction)?;
-    transaction.commit().await
-}
-
-fn tables_with_builds(catalog: &Catalog) -> Vec<Oid> {
-    let has_builds = |object: &&Object| matches!(object, Object::Table(table) if !table.builds.is_empty());
-    catalog.objects().filter(has_builds).map(Object::id).collect()
-}
-
-fn is_conflict(error: &Error) -> bool {
-    error.state == SqlState::SERIALIZATION_FAILURE
-}
-
-fn is_too_large(error: &Error) -> bool {
-    matches!(error.state, SqlState::PROGRAM_LIMIT_EXCEEDED | SqlState::OUT_OF_MEMORY)
 }

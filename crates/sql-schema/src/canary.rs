@@ -4,6 +4,12 @@
 canaries::canaries! {
     /// A step of a build does not test that its rows are unchanged, so the entry of a deleted row stays.
     BuildDoesNotTestRows,
+    /// A step of a build does not test its progress, so two gateways count the same rows.
+    BuildIgnoresProgress,
+    /// Groups are built from the present rows, so that an insert counts twice.
+    GroupsAreBuiltFromPresent,
+    /// A build is published although a writer has reported a violation.
+    BuildIgnoresViolation,
 }
 
 canaries::planting!();

@@ -11,6 +11,7 @@ use sql_txn::{Deferred, Transaction};
 use sql_types::{Budget, Error, Notice, Oid, Result, Severity, SqlState, Type, Value, bail};
 
 use crate::Request;
+use crate::build::Online;
 use crate::draft::Draft;
 use crate::scope::Scope;
 
@@ -28,6 +29,7 @@ pub(crate) struct Change<'a> {
     pub new_table: Option<Oid>,
     /// The columns whose types the statement has changed so far.
     pub retyped: Vec<ColumnId>,
+    pub online: Online,
     notices: &'a mut Vec<Notice>,
 }
 
@@ -43,6 +45,7 @@ impl<'a> Change<'a> {
             sequences: runtime.sequences,
             new_table: None,
             retyped: Vec::new(),
+            online: Online::Never,
             notices,
         }
     }
@@ -111,11 +114,17 @@ impl<'a> Change<'a> {
                 "cannot {statement} \"{name}\" because it is being used by active queries in this session"
             );
         }
-        let parent = |check: &Deferred| {
-            let mut keys = self.draft.table(check.table).ok()?.foreign_keys.iter();
-            keys.find(|key| key.id == check.constraint).map(|key| key.parent)
+        // The checks for a build do not count.
+        let changed = |check: &Deferred| {
+            let key = self
+                .draft
+                .table(check.table)
+                .ok()?
+                .foreign_keys
+                .iter()
+                .find(|key| key.id == check.constraint)?;
+            Some(if check.is_removed { key.parent } else { check.table })
         };
-        let changed = |check: &Deferred| if check.is_removed { parent(check) } else { Some(check.table) };
         if self.transaction.deferred().any(|check| changed(check) == Some(table)) {
             let name = &self.draft.table(table)?.name;
             bail!(OBJECT_IN_USE, "cannot {statement} \"{name}\" because it has pending trigger events");

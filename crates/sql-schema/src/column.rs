@@ -163,20 +163,7 @@ impl Change<'_> {
         if id > MAX_COLUMNS {
             bail!(TOO_MANY_COLUMNS, "tables can have at most {MAX_COLUMNS} columns");
         }
-        let (oid, name) = (self.new_ids(1).await?, name.to_owned());
-        let (not_null, not_null_name, not_null_comment, default, missing, comment) = Default::default();
-        let column = Column {
-            id,
-            oid,
-            name,
-            ty,
-            not_null,
-            not_null_name,
-            not_null_comment,
-            default,
-            missing,
-            comment,
-        };
+        let column = Column::new(id, self.new_ids(1).await?, name.to_owned(), ty);
         self.draft.edit_table(table, |table| {
             table.columns.push(column);
             table.next_column += 1;

@@ -30,7 +30,9 @@ impl Change<'_> {
                 let id = self.relation_of(kind, &range_var(&name()?)?)?;
                 match kind {
                     Kind::Table => self.draft.edit_table(id, |table| table.comment = text),
-                    Kind::View => self.draft.edit_view(id, |view| view.comment = text),
+                    Kind::View | Kind::MaterializedView => {
+                        self.draft.edit_view(id, |view| view.comment = text)
+                    }
                     Kind::Sequence => self.draft.edit_sequence(id, |sequence| sequence.comment = text),
                     Kind::Index => self.draft.edit_index(id, |index| index.comment = text),
                 }
@@ -48,7 +50,7 @@ impl Change<'_> {
                 let column = column_of(self.draft.table(id)?, name)?.id;
                 self.draft.edit_column(id, column, |column| column.comment = text)
             }
-            (Kind::View, id) => self.draft.edit_view(id, |view| {
+            (Kind::View | Kind::MaterializedView, id) => self.draft.edit_view(id, |view| {
                 let column = view.columns.iter_mut().find(|column| column.name == *name);
                 column.map(|column| column.comment = text).ok_or_else(|| no_column(&view.name, name))
             })?,

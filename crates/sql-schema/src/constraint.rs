@@ -1,13 +1,13 @@
 //! Adds and validates constraints.
 
 use pg_query::protobuf::{ConstrType as C, Constraint};
-use sql_catalog::{Check, Column, ColumnDefault, ColumnId, Index, IndexKind, KeyColumn, Table};
+use sql_catalog::{Check, Column, ColumnDefault, ColumnId, Index, IndexKind, KeyColumn, Table, Target};
 use sql_types::key::Direction;
 use sql_types::{Error, Oid, Result, Value, bail, error};
 
 use crate::change::Change;
 use crate::column::{column, column_text};
-use crate::expression::{bind_check, used_columns};
+use crate::expression::{bind_check, is_volatile, used_columns};
 use crate::index::{NewIndex, check_no_primary_key};
 use crate::lookup::column_of;
 use crate::naming::{Rule, check_no_rule, rule_name, rule_named};
@@ -123,7 +123,7 @@ impl Change<'_> {
         check_no_primary_key(table)?;
         self.draft.discard(sql_catalog::keys::index_prefix(table, &index));
         self.draft.edit_table(table.id, |table| table.indexes.retain(|other| other.id != index.id))?;
-        self.set_primary(table.id, index).await
+        self.set_primary(table.id, index, None).await
     }
 
     async fn add_check(&mut self, table: &Table, constraint: &Constraint) -> Result<()> {
@@ -151,9 +151,17 @@ impl Change<'_> {
     }
 
     pub async fn validate_check(&mut self, table: &Table, check: &Check) -> Result<()> {
+        // Writers would evaluate it too, and must see no effects of that.
+        let is_volatile = is_volatile(&bind_check(check, table, &self.scope())?);
+        if !is_volatile && self.take_build(table, Target::Check(check.clone())).await?.is_some() {
+            return Ok(());
+        }
+        self.test_check(table, check, Scan::new(self, table)).await
+    }
+
+    pub async fn test_check(&mut self, table: &Table, check: &Check, mut scan: Scan<'_>) -> Result<()> {
         let scope = self.scope();
         let condition = bind_check(check, table, &scope)?;
-        let mut scan = Scan::new(self, table);
         while let Some(row) = scan.next(self.transaction).await? {
             if let Value::Bool(false) = self.evaluate(&condition, &row, &scope).await? {
                 let (check, name) = (&check.name, &table.name);
@@ -208,7 +216,14 @@ impl Change<'_> {
     }
 
     pub async fn validate_not_null(&mut self, table: &Table, column: &Column) -> Result<()> {
-        let mut scan = Scan::of_columns(self, table, vec![column.id]);
+        if self.take_build(table, Target::NotNull(column.id)).await?.is_some() {
+            return Ok(());
+        }
+        self.test_not_null(table, column, Scan::new(self, table)).await
+    }
+
+    pub async fn test_not_null(&mut self, table: &Table, column: &Column, scan: Scan<'_>) -> Result<()> {
+        let mut scan = scan.of_columns(vec![column.id]);
         while let Some(row) = scan.next(self.transaction).await? {
             if row.iter().any(Value::is_null) {
                 return Err(self.null_violation(table, column)?);

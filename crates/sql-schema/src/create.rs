@@ -4,8 +4,7 @@ use std::sync::Arc;
 
 use pg_query::NodeEnum as N;
 use pg_query::protobuf::{
-    CreateStmt, CreateTableAsStmt, IntoClause, Node, ObjectType, OnCommitAction, RangeVar, SelectStmt,
-    TableLikeClause,
+    CreateStmt, CreateTableAsStmt, IntoClause, Node, OnCommitAction, RangeVar, SelectStmt, TableLikeClause,
 };
 use sql_catalog::{Check, Column, ColumnDefault, Kind, Object, OnCommit, Privileges, Table};
 use sql_exec::Execution;
@@ -88,6 +87,7 @@ impl Change<'_> {
             next_column: 1,
             primary: self.row_id_index().await?,
             indexes: Vec::new(),
+            views: Vec::new(),
             builds: Vec::new(),
             checks: Vec::new(),
             foreign_keys: Vec::new(),
@@ -123,7 +123,7 @@ impl Change<'_> {
                 bail!(UNDEFINED_TABLE, "relation \"{}\" does not exist", relation.relname)
             }
             (Kind::Table, id) => self.table(id)?,
-            (Kind::View, id) => {
+            (Kind::View | Kind::MaterializedView, id) => {
                 for column in self.draft.view(id)?.columns.clone() {
                     let id = self.push_column(table, &column.name, column.ty).await?;
                     self.draft.edit_column(table, id, |new| new.comment = comment(&column.comment))?;
@@ -191,10 +191,7 @@ impl Change<'_> {
 
     pub async fn create_table_as(&mut self, statement: &CreateTableAsStmt) -> Result<String> {
         let query = required(&statement.query)?;
-        refuse(&[
-            (statement.objtype() == ObjectType::ObjectMatview, "a materialized view"),
-            (!matches!(query.node, Some(N::SelectStmt(_))), "CREATE TABLE AS EXECUTE"),
-        ])?;
+        refuse(&[(!matches!(query.node, Some(N::SelectStmt(_))), "CREATE TABLE AS EXECUTE")])?;
         let into = required(&statement.into)?;
         self.store_query(query, into, statement.if_not_exists).await
     }
@@ -235,7 +232,7 @@ impl Change<'_> {
         }
         let Some(table) = table.filter(|_| !into.skip_data) else { return Ok("CREATE TABLE AS".to_owned()) };
         self.draft.require_all(self.session.role(), &statement.requirements)?;
-        let mut loader = Loader::new(self, self.table(table)?);
+        let mut loader = Loader::new(self, self.table(table)?)?;
         let (plan, session) = (Arc::new(sql_plan::plan(statement, self.session)?), self.session);
         let parameters = self.request.parameters.to_vec();
         let mut execution = Execution::new(plan, parameters, &mut self.runtime(session));

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use sql_catalog::{Catalog, ColumnDefault, ColumnId, KeyColumn, Object, Table, keys};
+use sql_catalog::{Catalog, ColumnDefault, ColumnId, Object, Table, keys};
 use sql_types::{Oid, Result, Scalar, Type};
 
 use crate::draft::Draft;
@@ -69,6 +69,7 @@ impl Closure {
                 Item::Object(id) => match draft.object(id).cloned() {
                     Some(Object::Table(_)) => draft.discard(keys::table_prefix(id)),
                     Some(Object::Sequence(sequence)) => draft.discard_sequence(sequence.storage),
+                    Some(Object::View(view)) => touched.extend(view.table),
                     _ => {}
                 },
                 Item::Column(table, _) | Item::Default(table, _) => touched.extend([table]),
@@ -85,8 +86,8 @@ impl Closure {
                 let dropped =
                     table.indexes.iter().filter(|index| self.items.contains(&Item::Index(index.id)));
                 dropped.for_each(|index| draft.discard(keys::index_prefix(&table, index)));
-                let is_dropped = |part: &KeyColumn| self.items.contains(&Item::Column(id, part.column));
-                draft.cancel_builds(id, |build| build.index.columns.iter().any(is_dropped))?;
+                let dropped = table.views.iter().filter(|it| self.items.contains(&Item::Object(it.view)));
+                dropped.for_each(|view| draft.discard(keys::storage_prefix(id, view.storage)));
                 draft.edit_table(id, |table| self.remove_parts(table))?;
             }
         }
@@ -115,6 +116,7 @@ impl Closure {
             .filter(|it| !stays(Item::Default(id, it.id)))
             .for_each(|it| it.default = None);
         table.indexes.retain(|index| stays(Item::Index(index.id)));
+        table.views.retain(|stored| stays(Item::Object(stored.view)));
         table.checks.retain(|check| stays(Item::Constraint(check.id)));
         table.foreign_keys.retain(|key| stays(Item::Constraint(key.id)));
     }

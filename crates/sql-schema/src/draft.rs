@@ -7,7 +7,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use sql_catalog::{
-    Access, Build, Catalog, Column, ColumnId, Enum, Index, Object, Role, Schema, Sequence, Table, View, keys,
+    Access, Build, Catalog, Column, ColumnId, Enum, Index, Object, Role, Schema, Sequence, Table, Target,
+    View, keys,
 };
 use sql_txn::Transaction;
 use sql_types::{Error, Oid, Result};
@@ -91,11 +92,17 @@ impl Draft {
             .ok_or_else(|| Error::internal(format!("there is no index {id}")))
     }
 
+    /// Gives a table the storage ids from `first` on, and discards those of its descriptor `old`.
+    pub fn move_storage(&mut self, old: &Table, first: Oid) -> Result<()> {
+        old.storages().for_each(|storage| self.discard(keys::storage_prefix(old.id, storage)));
+        self.edit_table(old.id, |table| *table = table.with_storage(first))
+    }
+
     /// Drops some builds of a table. Their statements then run again.
     pub fn cancel_builds(&mut self, table: Oid, is_cancelled: impl Fn(&Build) -> bool) -> Result<()> {
         let table = self.table(table)?.clone();
         for build in table.builds.iter().filter(|build| is_cancelled(build)) {
-            self.discard(keys::index_prefix(&table, &build.index));
+            build.storages.clone().for_each(|storage| self.discard(keys::storage_prefix(table.id, storage)));
             self.edit_table(table.id, |table| table.builds.retain(|other| other != build))?;
         }
         Ok(())
@@ -106,8 +113,13 @@ impl Draft {
         self.table_of(part).ok_or_else(|| Error::internal(format!("no table has the part {part}")))
     }
 
-    /// Hands the edits to the transaction.
+    /// Hands the edits to the transaction, and drops the builds that they have spoiled.
     pub fn flush(&mut self, transaction: &mut Transaction) -> Result<()> {
+        for (old, build) in transaction.catalog().builds() {
+            if self.table(old.id).is_ok_and(|new| is_spoiled(build, old, new)) {
+                self.cancel_builds(old.id, |other| other.id() == build.id())?;
+            }
+        }
         for id in take(&mut self.changed) {
             match (self.catalog.object(id), transaction.catalog().object(id)) {
                 (new, old) if new == old => {}
@@ -128,7 +140,18 @@ impl Deref for Draft {
     }
 }
 
+/// Returns whether the work of a build no longer fits its table.
+fn is_spoiled(build: &Build, old: &Table, new: &Table) -> bool {
+    let stays = |column: &Column| {
+        new.column(column.id).is_some_and(|it| (&it.name, it.ty) == (&column.name, column.ty))
+    };
+    let is_copy_outdated = || old.columns.len() != new.columns.len() || old.storages().ne(new.storages());
+    old.primary.storage != new.primary.storage
+        || !old.columns.iter().all(stays)
+        || matches!(build.target, Target::PrimaryKey(_)) && is_copy_outdated()
+}
+
 /// Like [`Table::all_indexes`], to change them.
-pub(crate) fn indexes_mut(table: &mut Table) -> impl Iterator<Item = &mut Index> {
+fn indexes_mut(table: &mut Table) -> impl Iterator<Item = &mut Index> {
     std::iter::once(&mut table.primary).chain(&mut table.indexes)
 }

@@ -68,11 +68,6 @@ impl Change<'_> {
                 let (noun, table) = (keyword(object).to_lowercase(), table.join("."));
                 bail!(UNDEFINED_OBJECT, "{noun} \"{name}\" for relation \"{table}\" does not exist")
             }
-            ObjectType::ObjectMatview if if_exists => {
-                let relation = range_var(&dotted(name)?)?;
-                self.relation(&relation)?;
-                bail!(WRONG_OBJECT_TYPE, "\"{}\" is not a materialized view", relation.relname)
-            }
             _ => {
                 let kind =
                     kind_of(object).ok_or_else(|| Error::unsupported(format!("DROP {}", keyword(object))))?;
@@ -155,7 +150,7 @@ impl Change<'_> {
         for table in closure.rekeyed(&self.draft) {
             self.check_settled(table, "ALTER TABLE")?;
             let index = self.row_id_index().await?;
-            self.set_primary(table, index).await?;
+            self.set_primary(table, index, None).await?;
         }
         closure.remove(&mut self.draft)
     }
@@ -171,7 +166,7 @@ impl Change<'_> {
             Item::Object(id) => match self.draft.object(id) {
                 Some(Object::Schema(schema)) => format!("schema {}", quote_identifier(&schema.name)),
                 Some(Object::Enum(_)) => format!("type {}", self.type_text(Type::of(Scalar::Enum(id)))),
-                Some(Object::View(_)) => format!("view {}", relation(id)),
+                Some(view @ Object::View(_)) => format!("{} {}", view.title().0, relation(id)),
                 Some(Object::Sequence(_)) => format!("sequence {}", relation(id)),
                 _ => format!("table {}", relation(id)),
             },

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use pg_query::protobuf::{AlterEnumStmt, CreateEnumStmt};
-use sql_catalog::{Catalog, Enum, Object, View};
+use sql_catalog::{Catalog, Enum, Object, Target, View};
 use sql_types::text::quote_literal;
 use sql_types::{Label, Oid, Result, Scalar, bail, error};
 
@@ -60,6 +60,12 @@ impl Change<'_> {
             let before = Catalog::clone(&self.draft);
             self.draft
                 .edit_enum(id, |ty| ty.labels[at] = Arc::new(Label { name, order: labels[at].order }))?;
+            // Their text may spell the label, and so mean something else from now on.
+            for (table, _) in before.builds() {
+                self.draft.cancel_builds(table.id, |build| {
+                    matches!(build.target, Target::View(_) | Target::Check(_))
+                })?;
+            }
             return self.reprint(&before);
         }
         let mut at = labels.len();

@@ -1,12 +1,13 @@
 //! Adds and validates foreign keys.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use pg_query::protobuf::{AtAlterConstraint, Constraint, Node};
-use sql_catalog::{Action, ColumnId, Deferral, ForeignKey, Index, Privileges, Table, keys};
+use sql_catalog::{Action, ColumnId, Deferral, ForeignKey, Index, Privileges, Table, Target, keys};
 use sql_exec::as_referenced;
 use sql_functions::Environment;
 use sql_functions::cast::{Coercion, coercion};
-use sql_txn::Mark;
 use sql_types::{Error, Result, Scalar, Type, Value, bail, error, key};
 
 use crate::change::Change;
@@ -98,9 +99,20 @@ impl Change<'_> {
     }
 
     pub async fn validate_foreign_key(&mut self, table: &Table, key: &ForeignKey) -> Result<()> {
-        let (parent, scope) = (self.table(key.parent)?, self.scope());
-        let index = parent.all_indexes().find(|index| index.id == key.parent_index);
-        let index = index.ok_or_else(|| Error::internal("a foreign key has lost its index"))?;
+        let storage = self.referenced_index(key)?.1.storage;
+        if self.take_build(table, Target::ForeignKey(key.clone(), storage)).await?.is_some() {
+            return Ok(());
+        }
+        self.test_foreign_key(table, key, Scan::new(self, table)).await
+    }
+
+    fn referenced_index(&self, key: &ForeignKey) -> Result<(Arc<Table>, Index)> {
+        let found = self.draft.index(key.parent_index).map(|(parent, index)| (parent.clone(), index.clone()));
+        found.ok_or_else(|| Error::internal("a foreign key has lost its index"))
+    }
+
+    pub async fn test_foreign_key(&mut self, table: &Table, key: &ForeignKey, scan: Scan<'_>) -> Result<()> {
+        let ((parent, index), scope) = (self.referenced_index(key)?, self.scope());
         let violation = error!(
             FOREIGN_KEY_VIOLATION,
             "insert or update on table \"{}\" violates foreign key constraint \"{}\"", table.name, key.name
@@ -118,9 +130,9 @@ impl Change<'_> {
                 .iter()
                 .zip(&types)
                 .map(|(value, (from, to))| as_referenced(value, *from, *to, scope.context()));
-            Some(parent_key(&parent, index, key, &values.collect::<Option<Vec<_>>>()?))
+            Some(parent_key(&parent, &index, key, &values.collect::<Option<Vec<_>>>()?))
         };
-        let mut scan = Scan::of_columns(self, table, key.columns.clone());
+        let mut scan = scan.of_columns(key.columns.clone());
         loop {
             let (mut batch, mut memory) = (Vec::new(), self.budget.reserve());
             while batch.len() < BATCH
@@ -138,8 +150,8 @@ impl Change<'_> {
                 return Ok(());
             }
             let wanted = batch.iter().map_while(key_of).collect();
-            let found = self.transaction.get_many(wanted, Mark::LATEST).await?;
-            if let Some(row) = batch.get(found.iter().take_while(|found| found.is_some()).count()) {
+            let found = self.transaction.expect_present(wanted).await?;
+            if let Some(row) = batch.get(found.iter().take_while(|found| **found).count()) {
                 // The owner of the parent can get here too, by changing the type of its key.
                 let text = match self.require(table.id, Privileges::SELECT) {
                     Ok(()) => key_text(table, key.columns.iter().copied().zip(row), scope.context())?,

@@ -30,7 +30,7 @@ impl Change<'_> {
     /// Returns the objects that one name in the statement stands for.
     fn granted_objects(&self, statement: &GrantStmt, node: &Node) -> Result<Vec<Oid>> {
         let kinds: &[Kind] = match statement.objtype() {
-            ObjectType::ObjectTable => &[Kind::Table, Kind::View],
+            ObjectType::ObjectTable => &[Kind::Table, Kind::View, Kind::MaterializedView],
             ObjectType::ObjectSequence => &[Kind::Sequence],
             ObjectType::ObjectSchema => {
                 let id = self.schema_named(string(node)?)?;

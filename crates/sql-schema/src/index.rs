@@ -2,10 +2,11 @@
 
 use pg_query::NodeEnum as N;
 use pg_query::protobuf::{IndexStmt, Node, SortByDir, SortByNulls};
-use sql_catalog::{Index, IndexKind, KeyColumn, Kind, OperatorClass, Privileges, Table};
+use sql_catalog::{Index, IndexKind, KeyColumn, Kind, OperatorClass, Privileges, Table, Target};
 use sql_types::key::Direction;
 use sql_types::{Error, Oid, Result, Type, bail, error};
 
+use crate::build::Online;
 use crate::change::Change;
 use crate::column::column;
 use crate::naming::{check_no_rule, choose, has_rule};
@@ -29,7 +30,9 @@ impl Change<'_> {
         if statement.concurrent {
             self.forbid_block("CREATE INDEX CONCURRENTLY")?;
         }
-        let table = self.table(self.relation_of(Kind::Table, required(&statement.relation)?)?)?;
+        let relation = required(&statement.relation)?;
+        refuse(&[(self.relation(relation)?.0 == Kind::MaterializedView, "an index on a materialized view")])?;
+        let table = self.table(self.relation_of(Kind::Table, relation)?)?;
         self.check_settled(table.id, "CREATE INDEX")?;
         refuse(&[
             (statement.where_clause.is_some(), "a partial index"),
@@ -68,27 +71,33 @@ impl Change<'_> {
             check_no_rule(&table, &index.name)?;
         }
         let id = index.id;
-        if index.kind == IndexKind::PrimaryKey {
-            self.set_primary(table.id, index).await?;
-        } else {
-            if matches!(self.request.node.node, Some(N::IndexStmt(_))) && !self.request.in_block {
-                index = self.fill_or_build(&table, index).await?;
-            } else {
-                self.fill_index(&table, &index).await?;
+        if index.kind != IndexKind::PrimaryKey {
+            match self.take_build(&table, Target::Index(index.clone())).await? {
+                Some(storage) => index.storage = storage,
+                None => self.fill_index(&table, &index).await?,
             }
-            self.draft.edit_table(table.id, |table| table.indexes.push(index))?;
+            return self.draft.edit_table(table.id, |table| table.indexes.push(index)).map(|()| id);
         }
-        Ok(id)
+        // A build does not copy views.
+        if !table.views.is_empty() {
+            self.online = Online::Never;
+        }
+        let built = self.take_build(&table, Target::PrimaryKey(index.clone())).await?;
+        self.set_primary(table.id, index, built).await.map(|()| id)
     }
 
-    /// Replaces the primary index, which changes the keys of all rows.
-    pub async fn set_primary(&mut self, table: Oid, index: Index) -> Result<()> {
+    /// Replaces the primary index, which changes the keys of all rows. A build may have `built` these already.
+    pub async fn set_primary(&mut self, table: Oid, index: Index, built: Option<Oid>) -> Result<()> {
+        self.online = Online::Never;
         for part in index.columns.iter().filter(|part| part.column != Table::ROW_ID) {
-            self.set_not_null(table, part.column, "", true).await?;
+            self.set_not_null(table, part.column, "", built.is_none()).await?;
         }
         let old = self.table(table)?;
         self.draft.edit_table(table, |table| table.primary = index)?;
-        self.rewrite(&old, None).await
+        match built {
+            Some(storage) => self.draft.move_storage(&old, storage),
+            None => self.rewrite(&old, None).await,
+        }
     }
 
     /// Returns the primary index for a table without a primary key.

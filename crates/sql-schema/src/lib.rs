@@ -2,12 +2,13 @@
 //!
 //! A statement edits a draft of the catalog, and hands the changed descriptors to the transaction when it ends. Indexes
 //! are filled and constraints validated with the transaction's own reads and writes, so they must fit into its
-//! memory. Only a lone `CREATE INDEX` can go beyond that.
+//! memory. A statement that is alone in its transaction leaves that work to a [`Job`] if its table is large.
 
 mod alter;
 mod build;
 pub mod canary;
 mod change;
+mod check;
 mod column;
 mod comment;
 mod constraint;
@@ -20,7 +21,10 @@ mod expression;
 mod foreign_key;
 mod grant;
 mod index;
+mod job;
+mod load;
 mod lookup;
+mod materialized;
 mod naming;
 mod owner;
 mod print;
@@ -39,8 +43,10 @@ mod view;
 use pg_query::protobuf::Node;
 use sql_types::{Oid, Type, Value};
 
-pub use build::drop_builds;
-pub use statement::{is_schema_change, run};
+pub use check::check_tables;
+pub use job::{Job, drop_builds};
+pub use load::adopt_load;
+pub use statement::{Outcome, is_schema_change, run};
 pub use temporary::{before_commit, drop_temporary_schema, shrink_temporary_schema};
 
 /// A schema change, and where it comes from.
@@ -63,4 +69,14 @@ pub struct Request<'a> {
     /// The name of the session's temporary schema, which no other session has and which begins with `pg_temp_`. The first
     /// temporary object creates the schema.
     pub temporary_schema: &'a str,
+}
+
+impl Default for Request<'_> {
+    /// Returns one without a statement, for work that only needs the rows of tables.
+    fn default() -> Self {
+        let (text, parameter_types, parameters, in_block, open_tables, gateway, temporary_schema) =
+            Default::default();
+        let node = &Node { node: None };
+        Self { node, text, parameter_types, parameters, in_block, open_tables, gateway, temporary_schema }
+    }
 }

@@ -192,7 +192,10 @@ impl Change<'_> {
 
     /// Fails if a schema has a type with this name. Tables and views count, as they are types in PostgreSQL.
     pub fn check_no_type(&self, schema: Oid, name: &str) -> Result<()> {
-        let is_row_type = matches!(self.draft.relation_in(schema, name), Some((Kind::Table | Kind::View, _)));
+        let is_row_type = matches!(
+            self.draft.relation_in(schema, name),
+            Some((Kind::Table | Kind::View | Kind::MaterializedView, _))
+        );
         if is_row_type || self.draft.enum_in(schema, name).is_some() {
             bail!(DUPLICATE_OBJECT, "type \"{name}\" already exists");
         }
@@ -238,6 +241,7 @@ pub(crate) fn kind_of(object: ObjectType) -> Option<Kind> {
     match object {
         ObjectType::ObjectTable => Some(Kind::Table),
         ObjectType::ObjectView => Some(Kind::View),
+        ObjectType::ObjectMatview => Some(Kind::MaterializedView),
         ObjectType::ObjectSequence => Some(Kind::Sequence),
         ObjectType::ObjectIndex => Some(Kind::Index),
         _ => None,
@@ -248,6 +252,7 @@ pub(crate) fn wrong_kind(name: &str, wanted: Kind) -> Error {
     let wanted = match wanted {
         Kind::Table => "a table",
         Kind::View => "a view",
+        Kind::MaterializedView => "a materialized view",
         Kind::Sequence => "a sequence",
         Kind::Index => "an index",
     };

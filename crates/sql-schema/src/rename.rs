@@ -67,7 +67,7 @@ impl Change<'_> {
     fn rename_relation(&mut self, kind: Kind, id: Oid, new: String) -> Result<()> {
         let schema = place(&self.draft, id)?.0;
         self.check_no_relation(schema, &new)?;
-        if matches!(kind, Kind::Table | Kind::View) {
+        if matches!(kind, Kind::Table | Kind::View | Kind::MaterializedView) {
             self.check_no_type(schema, &new)?;
         }
         if let Some((table, _)) = self.draft.index(id).filter(|(_, index)| index.is_constraint()) {
@@ -75,7 +75,7 @@ impl Change<'_> {
         }
         match kind {
             Kind::Table => self.draft.edit_table(id, |table| table.name = new),
-            Kind::View => self.draft.edit_view(id, |view| view.name = new),
+            Kind::View | Kind::MaterializedView => self.draft.edit_view(id, |view| view.name = new),
             Kind::Sequence => self.draft.edit_sequence(id, |sequence| sequence.name = new),
             Kind::Index => self.draft.edit_index(id, |index| index.name = new),
         }
@@ -89,7 +89,7 @@ impl Change<'_> {
                 check_column_name(&table, &new)?;
                 self.draft.edit_column(id, column, |column| column.name = new)
             }
-            Kind::View => self.draft.edit_view(id, |view| {
+            Kind::View | Kind::MaterializedView => self.draft.edit_view(id, |view| {
                 let position = |name: &str| view.columns.iter().position(|column| column.name == name);
                 let at = position(old).ok_or_else(|| no_column(&view.name, old))?;
                 if position(&new).is_some() {
@@ -157,7 +157,9 @@ impl Change<'_> {
         }
         match kind {
             None => self.draft.edit_enum(id, |ty| ty.schema = schema)?,
-            Some(Kind::View) => self.draft.edit_view(id, |view| view.schema = schema)?,
+            Some(Kind::View | Kind::MaterializedView) => {
+                self.draft.edit_view(id, |view| view.schema = schema)?
+            }
             Some(Kind::Sequence) => self.draft.edit_sequence(id, |sequence| sequence.schema = schema)?,
             Some(_) => self.move_table(id, schema)?,
         }

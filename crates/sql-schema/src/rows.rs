@@ -5,16 +5,16 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use sql_catalog::{ColumnId, Index, Table, keys};
+use sql_exec::maintain_view;
 use sql_functions::Environment;
-use sql_plan::Expr;
+use sql_plan::{Expr, ViewRules};
 use sql_system::Namespace;
-use sql_txn::{Mark, Span, Transaction};
+use sql_txn::{Mark, Page, Span, Transaction};
 use sql_types::text::{self, quote_identifier};
 use sql_types::{Context, Error, Reservation, Result, SqlState, Value, error};
 
 use crate::change::Change;
 use crate::column::column;
-use crate::draft::indexes_mut;
 use crate::scope::Scope;
 
 /// How many keys are read at once.
@@ -27,20 +27,41 @@ pub(crate) struct Scan<'t> {
     names: Namespace,
     page: std::vec::IntoIter<(Bytes, Bytes)>,
     rest: Option<Span>,
+    /// Whether the commit tests that the rows are unchanged.
+    is_tested: bool,
     memory: Reservation,
 }
 
 impl<'t> Scan<'t> {
     /// Reads whole rows.
     pub fn new(change: &Change<'_>, table: &'t Table) -> Self {
-        Self::of_columns(change, table, table.row_columns().collect())
-    }
-
-    pub fn of_columns(change: &Change<'_>, table: &'t Table, columns: Vec<ColumnId>) -> Self {
         let has_rows = change.new_table != Some(table.id);
         let rest = has_rows.then(|| Span::prefix(keys::index_prefix(table, &table.primary)));
-        let (names, memory) = (change.scope().names, change.budget.reserve());
-        Self { table, columns, names, page: Vec::new().into_iter(), rest, memory }
+        let (columns, names, memory) =
+            (table.row_columns().collect(), change.scope().names, change.budget.reserve());
+        Self { table, columns, names, page: Vec::new().into_iter(), rest, is_tested: true, memory }
+    }
+
+    /// Reads only some columns.
+    pub fn of_columns(self, columns: Vec<ColumnId>) -> Self {
+        Self { columns, ..self }
+    }
+
+    /// Reads only these stored rows.
+    pub fn of_page(mut self, rows: Vec<(Bytes, Bytes)>) -> Result<Self> {
+        self.set_page(Page { rows, rest: None }).map(|()| self)
+    }
+
+    /// Reads rows that nobody can change.
+    pub fn untested(self) -> Self {
+        Self { is_tested: false, ..self }
+    }
+
+    fn set_page(&mut self, page: Page) -> Result<()> {
+        self.memory.clear();
+        self.memory.grow(page.rows.iter().map(|(key, value)| key.len() + value.len()).sum())?;
+        (self.page, self.rest) = (page.rows.into_iter(), page.rest);
+        Ok(())
     }
 
     pub async fn next(&mut self, transaction: &mut Transaction) -> Result<Option<Vec<Value>>> {
@@ -53,30 +74,35 @@ impl<'t> Scan<'t> {
                 return Ok(Some(row));
             }
             let Some(span) = self.rest.take() else { return Ok(None) };
-            let page = transaction.scan(span, false, PAGE, Mark::LATEST).await.map_err(with_advice)?;
-            self.memory.clear();
-            self.memory.grow(page.rows.iter().map(|(key, value)| key.len() + value.len()).sum())?;
-            (self.page, self.rest) = (page.rows.into_iter(), page.rest);
+            self.set_page(match self.is_tested {
+                true => transaction.scan(span, false, PAGE, Mark::LATEST).await?,
+                false => transaction.peek(span, false, PAGE, None).await?,
+            })?;
         }
     }
 }
 
-/// Writes rows to indexes that were empty, so it finds duplicates without reading.
+/// Writes rows to indexes and views that were empty, so it finds duplicates without reading.
 pub(crate) struct Loader<'a> {
     table: Arc<Table>,
+    views: Vec<ViewRules>,
     scope: Scope<'a>,
     /// The keys in unique indexes so far. They share their bytes with the writes of the transaction, which bounds them.
     unique: BTreeSet<Bytes>,
 }
 
 impl<'a> Loader<'a> {
-    pub fn new(change: &Change<'a>, table: Arc<Table>) -> Self {
-        Self { table, scope: change.scope(), unique: BTreeSet::new() }
+    pub fn new(change: &Change<'a>, table: Arc<Table>) -> Result<Self> {
+        let scope = change.scope();
+        Ok(Self { views: sql_bind::views_of(&table, &scope)?, table, scope, unique: BTreeSet::new() })
     }
 
-    /// Adds a whole row to all indexes.
+    /// Adds a whole row to all indexes and views.
     pub fn add_row(&mut self, transaction: &mut Transaction, row: &[Value]) -> Result<()> {
-        self.table.clone().all_indexes().try_for_each(|index| self.add_entry(transaction, index, row))
+        self.table.clone().all_indexes().try_for_each(|index| self.add_entry(transaction, index, row))?;
+        self.views
+            .iter()
+            .try_for_each(|view| maintain_view(view, [None, Some(row)], transaction, &self.scope))
     }
 
     fn add_entry(&mut self, transaction: &mut Transaction, index: &Index, row: &[Value]) -> Result<()> {
@@ -91,9 +117,17 @@ impl<'a> Loader<'a> {
 
 impl Change<'_> {
     pub async fn fill_index(&mut self, table: &Arc<Table>, index: &Index) -> Result<()> {
-        let (mut scan, mut loader) = (Scan::new(self, table), Loader::new(self, table.clone()));
+        let (mut scan, mut loader) = (Scan::new(self, table), Loader::new(self, table.clone())?);
         while let Some(row) = scan.next(self.transaction).await? {
             loader.add_entry(self.transaction, index, &row)?;
+        }
+        Ok(())
+    }
+
+    pub async fn fill_view(&mut self, view: &ViewRules, mut scan: Scan<'_>) -> Result<()> {
+        let scope = self.scope();
+        while let Some(row) = scan.next(self.transaction).await? {
+            maintain_view(view, [None, Some(&row)], self.transaction, &scope).map_err(with_advice)?;
         }
         Ok(())
     }
@@ -108,7 +142,7 @@ impl Change<'_> {
         // The expression may use a sequence that this statement has created.
         self.draft.flush(self.transaction)?;
         let (new, scope) = (self.table(old.id)?, self.scope());
-        let (mut scan, mut loader) = (Scan::new(self, old), Loader::new(self, new.clone()));
+        let (mut scan, mut loader) = (Scan::new(self, old), Loader::new(self, new.clone())?);
         while let Some(mut row) = scan.next(self.transaction).await? {
             if let Some((id, expr)) = computed {
                 let value = self.evaluate(expr, &row, &scope).await?;
@@ -128,16 +162,12 @@ impl Change<'_> {
         Ok(())
     }
 
-    /// Gives all indexes of a table new, empty storage, and discards that of its descriptor `old`.
+    /// Gives all indexes and views of a table new, empty storage, and discards that of its descriptor `old`.
     pub async fn replace_storage(&mut self, old: &Table) -> Result<()> {
-        old.all_indexes().for_each(|index| self.draft.discard(keys::index_prefix(old, index)));
-        self.draft.cancel_builds(old.id, |_| true)?;
-        let count = self.draft.table(old.id)?.all_indexes().count();
-        let first = self.new_ids(u32::try_from(count).map_err(Error::internal)?).await?;
-        self.draft.edit_table(old.id, |table| {
-            indexes_mut(table).zip(first..).for_each(|(index, storage)| index.storage = storage);
-            table.columns.iter_mut().for_each(|column| column.missing = None);
-        })
+        let first = self.new_ids(self.draft.table(old.id)?.storage_count()).await?;
+        self.draft.move_storage(old, first)?;
+        self.draft
+            .edit_table(old.id, |table| table.columns.iter_mut().for_each(|column| column.missing = None))
     }
 }
 
@@ -175,5 +205,5 @@ fn with_advice(error: Error) -> Error {
     if error.state != SqlState::OUT_OF_MEMORY {
         return error;
     }
-    error.with_hint("Define a large table before loading its rows, or raise --memory-bytes of kv-sql. Only CREATE INDEX outside a transaction block works at any size.")
+    error.with_hint("Add one index, constraint or materialized view at a time, outside a transaction block, or raise --memory-bytes of kv-sql.")
 }

@@ -1,5 +1,6 @@
 //! The session, with the catalog as a statement has changed it.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use sql_catalog::{Catalog, SearchPath};
@@ -12,6 +13,13 @@ use sql_types::{Context, Oid, Reservation, Result, Value};
 pub(crate) struct Scope<'a> {
     pub session: &'a dyn Environment,
     pub names: Namespace,
+}
+
+impl<'a> Scope<'a> {
+    pub fn new(session: &'a dyn Environment, catalog: &Catalog) -> Self {
+        let search_path = Arc::new(session.search_path().clone());
+        Self { session, names: Namespace { catalog: catalog.clone(), search_path } }
+    }
 }
 
 impl Environment for Scope<'_> {

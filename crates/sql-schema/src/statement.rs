@@ -6,6 +6,7 @@ use sql_exec::Runtime;
 use sql_types::{Error, Notice, Result};
 
 use crate::Request;
+use crate::build::Online;
 use crate::change::Change;
 use crate::create::into_clause;
 use crate::syntax::keyword;
@@ -21,6 +22,7 @@ pub fn is_schema_change(node: &Node) -> bool {
             | N::AlterTableStmt(_)
             | N::IndexStmt(_)
             | N::ViewStmt(_)
+            | N::RefreshMatViewStmt(_)
             | N::CreateSeqStmt(_)
             | N::AlterSeqStmt(_)
             | N::CreateEnumStmt(_)
@@ -43,22 +45,50 @@ pub fn is_schema_change(node: &Node) -> bool {
     }
 }
 
-/// Runs a schema change, and returns its command tag.
+/// What has come of a schema change.
+pub enum Outcome {
+    /// It has this command tag.
+    Done(String),
+    /// It has done nothing, and has to run as a [`Job`](crate::Job).
+    NeedsJob {
+        /// Whether its table is temporary.
+        is_temporary: bool,
+    },
+}
+
+/// Runs a schema change.
 pub async fn run(
     request: Request<'_>,
     runtime: &mut Runtime<'_>,
     notices: &mut Vec<Notice>,
-) -> Result<String> {
+) -> Result<Outcome> {
     let mut change = Change::new(request, runtime, notices);
-    let tag = dispatch(&mut change, request.node).await?;
-    change.draft.flush(change.transaction)?;
-    Ok(tag)
+    if request.may_build() {
+        change.online = Online::IfLarge;
+    }
+    let result = execute(&mut change).await;
+    match change.online {
+        Online::Wanted(table, _) => {
+            Ok(Outcome::NeedsJob { is_temporary: change.is_temporary(change.draft.table(table)?.schema) })
+        }
+        _ => result.map(Outcome::Done),
+    }
+}
+
+/// Runs the statement of a change, and returns its command tag.
+pub(crate) async fn execute(change: &mut Change<'_>) -> Result<String> {
+    let tag = dispatch(change, change.request.node).await?;
+    change.draft.flush(change.transaction).map(|()| tag)
 }
 
 async fn dispatch(change: &mut Change<'_>, node: &Node) -> Result<String> {
     let tag = |verb: &str, object| format!("{verb} {}", keyword(object));
     let (done, tag) = match &node.node {
         Some(N::SelectStmt(select)) => return change.select_into(select).await,
+        Some(N::CreateTableAsStmt(it)) if it.objtype() == ObjectType::ObjectMatview => {
+            (change.create_materialized_view(it).await, tag("CREATE", it.objtype()))
+        }
+        Some(N::RefreshMatViewStmt(it)) => (change.refresh(it), tag("REFRESH", ObjectType::ObjectMatview)),
         Some(N::CreateTableAsStmt(it)) => return change.create_table_as(it).await,
         Some(N::CreateStmt(it)) => (change.create_table(it).await, "CREATE TABLE".into()),
         Some(N::AlterTableStmt(it)) => (change.alter_table(it).await, tag("ALTER", it.objtype())),
@@ -132,7 +162,6 @@ fn refused(node: &N) -> Option<&'static str> {
         N::CreateTransformStmt(_) => "CREATE TRANSFORM",
         N::CreateAmStmt(_) => "CREATE ACCESS METHOD",
         N::RuleStmt(_) => "CREATE RULE",
-        N::RefreshMatViewStmt(_) => "a materialized view",
         N::CreateStatsStmt(_) | N::AlterStatsStmt(_) => "a statistics object",
         N::CreatedbStmt(_) => "CREATE DATABASE",
         N::DropdbStmt(_) => "DROP DATABASE",

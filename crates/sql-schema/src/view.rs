@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use pg_query::protobuf::{RangeVar, Token, ViewCheckOption, ViewStmt};
+use pg_query::protobuf::{Node, RangeVar, Token, ViewCheckOption, ViewStmt};
 use sql_catalog::{Kind, Object, Privileges, View, ViewColumn};
 use sql_types::{Error, Result, bail};
 
@@ -21,14 +21,9 @@ impl Change<'_> {
         if relation.relpersistence == "u" {
             bail!(SYNTAX_ERROR, "views cannot be unlogged because they do not have storage");
         }
-        let sql_bind::ViewQuery { mut columns, sources, types, keys, literals } =
-            sql_bind::view(required(&statement.query)?, &self.scope())?;
-        name_columns(&mut columns, &strings(&statement.aliases)?)?;
-        sources
-            .iter()
-            .try_for_each(|source| self.require(place(&self.draft, source.id)?.0, Privileges::USAGE))?;
+        let mut view = self.define_view(required(&statement.query)?, &statement.aliases)?;
         let is_temporary = |id| place(&self.draft, id).is_ok_and(|(schema, _)| self.is_temporary(schema));
-        if relation.relpersistence != "t" && sources.iter().any(|source| is_temporary(source.id)) {
+        if relation.relpersistence != "t" && view.sources.iter().any(|source| is_temporary(source.id)) {
             "t".clone_into(&mut relation.relpersistence);
             self.notice(format!("view \"{}\" will be a temporary view", relation.relname), None);
         }
@@ -38,7 +33,7 @@ impl Change<'_> {
             Some((Kind::View, id)) => {
                 self.require_owner(id)?;
                 let old = self.draft.view(id)?;
-                self.inherit_columns(&old.columns, &mut columns)?;
+                self.inherit_columns(&old.columns, &mut view.columns)?;
                 (id, old.comment.clone(), old.access.clone())
             }
             Some(_) => return Err(wrong_kind(&name, Kind::View)),
@@ -47,21 +42,21 @@ impl Change<'_> {
                 (self.new_ids(1).await?, None, self.new_access())
             }
         };
-        let query = query_text(self.request.text)?.to_owned();
-        self.draft.put(Object::View(Arc::new(View {
-            id,
-            schema,
-            name,
-            columns,
-            query,
-            sources,
-            types,
-            keys,
-            literals,
-            comment,
-            access,
-        })));
+        self.draft.put(Object::View(Arc::new(View { id, schema, name, comment, access, ..view })));
         Ok(())
+    }
+
+    /// Returns the view of the statement, which still lacks its id, its schema and its name.
+    pub fn define_view(&self, query: &Node, aliases: &[Node]) -> Result<View> {
+        let sql_bind::ViewQuery { mut columns, sources, types, keys, literals } =
+            sql_bind::view(query, &self.scope())?;
+        name_columns(&mut columns, &strings(aliases)?)?;
+        sources
+            .iter()
+            .try_for_each(|source| self.require(place(&self.draft, source.id)?.0, Privileges::USAGE))?;
+        let (query, access) = (query_text(self.request.text)?.to_owned(), self.new_access());
+        let (id, schema, name, table, comment) = Default::default();
+        Ok(View { id, schema, name, columns, query, sources, types, literals, keys, table, comment, access })
     }
 
     /// Checks that a view that is replaced keeps its columns, and copies their comments.
@@ -107,10 +102,17 @@ fn name_columns(columns: &mut [ViewColumn], names: &[&str]) -> Result<()> {
     Ok(())
 }
 
-/// Returns the text of the query in `CREATE VIEW`, without comments around it.
+/// Returns the text of the query in `CREATE VIEW`, without comments around it, and without `WITH DATA`.
 fn query_text(statement: &str) -> Result<&str> {
     let mut tokens = sql_bind::tokens(statement).map_err(Error::internal)?;
     tokens.retain(|it| !matches!(it.token(), Token::SqlComment | Token::CComment | Token::Ascii59));
+    let mut backwards = tokens.iter().rev().map(|it| it.token());
+    let clause = match [(); 3].map(|()| backwards.next()) {
+        [Some(Token::DataP), Some(Token::With), _] => 2,
+        [Some(Token::DataP), Some(Token::No), Some(Token::With)] => 3,
+        _ => 0,
+    };
+    tokens.truncate(tokens.len() - clause);
     // After a dot, `as` is the name of the view.
     let first =
         tokens.windows(3).find(|three| three[0].token() != Token::Ascii46 && three[1].token() == Token::As);

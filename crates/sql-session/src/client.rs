@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use sql_functions::{Pause, Signal};
 use sql_types::datetime::Timestamp;
-use sql_types::{Error, Oid, Result};
+use sql_types::{Error, Oid, Result, SqlState};
 
 /// The connection to a client, and the clock.
 pub trait Client: Send + Sync {
@@ -19,6 +19,15 @@ pub trait Client: Send + Sync {
 
     /// Notes that a statement starts, which may take this long.
     fn start_statement(&self, timeout: Option<Duration>);
+
+    /// Lets the running statement take any time.
+    fn lift_timeout(&self);
+
+    /// Returns whether the whole gateway is stopping.
+    fn is_stopping(&self) -> bool;
+
+    /// Notes what has happened in the session.
+    fn note(&self, event: Event);
 
     /// Returns why the statement must stop. `57014` fails the statement and is returned once, and
     /// `08003` and `57P01` end the session.
@@ -38,6 +47,19 @@ pub trait Client: Send + Sync {
 
     /// Runs a long computation in such a way that other sessions go on.
     fn block(&self, work: &mut dyn FnMut());
+}
+
+/// Something that is worth counting.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Event {
+    /// A transaction has committed.
+    Commit,
+    /// One was rolled back.
+    Rollback,
+    /// One runs again.
+    Replay,
+    /// The client is sent an error.
+    Error(SqlState),
 }
 
 /// Who a client says it is, and what sets its session apart from others.

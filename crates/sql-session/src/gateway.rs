@@ -42,8 +42,7 @@ impl Gateway {
         })
     }
 
-    /// Drops the temporary schemas of sessions that could not do so, those of dead gateways, and the builds of indexes
-    /// that have stopped. Call it now and then.
+    /// Drops the temporary schemas of sessions that could not do so, and those of dead gateways. Call it now and then.
     pub async fn sweep(&self) -> Result<()> {
         let (names, dead) = (lock(&self.abandoned).clone(), self.database.dead_gateways());
         if names.is_empty() && dead.is_empty() {
@@ -53,9 +52,6 @@ impl Gateway {
             schema.gateway.is_some_and(|id| dead.contains(&id) || names.contains(&schema.name))
         };
         self.drop_schemas(is_over).await?;
-        for owner in &dead {
-            sql_schema::drop_builds(*owner, &self.database, &self.budget).await?;
-        }
         lock(&self.abandoned).retain(|name| !names.contains(name));
         Ok(())
     }

@@ -51,6 +51,16 @@ impl Inputs {
         is_delivered
     }
 
+    /// Returns the position of the next random number.
+    pub fn position(&self) -> u64 {
+        self.next_random
+    }
+
+    /// Skips the random numbers that something has used which is not repeated.
+    pub fn skip_to(&mut self, position: u64) {
+        self.next_random = self.next_random.max(position);
+    }
+
     /// Lets the rest of this try read the clock anew.
     pub fn discard_readings(&mut self) {
         self.readings.truncate(self.next_reading);

@@ -72,7 +72,9 @@ pub fn find_type(catalog: &Catalog, path: &SearchPath, name: &Name) -> Result<Op
             return Err(Error::unsupported(format!("the domain {}", name.name)));
         } else if let Some(ty) = catalog.enum_in(schema, &name.name) {
             return Ok(Some(Type::of(Scalar::Enum(ty.id))));
-        } else if let Some((Kind::Table | Kind::View, _)) = catalog.relation_in(schema, &name.name) {
+        } else if let Some((Kind::Table | Kind::View | Kind::MaterializedView, _)) =
+            catalog.relation_in(schema, &name.name)
+        {
             return Err(Error::unsupported(format!("the row type of \"{}\"", name.name)));
         } else if let Some(ty) = element.and_then(|element| catalog.enum_in(schema, element)) {
             return Ok(Some(Type::of(Scalar::Enum(ty.id)).array()));

@@ -98,6 +98,7 @@ impl<'a> Relation<'a> {
     /// Returns `relkind`.
     pub(crate) fn kind(self) -> char {
         match self.source {
+            Source::View(view) if view.table.is_some() => 'm',
             Source::View(_) => 'v',
             Source::System(table) if table.is_view() => 'v',
             Source::Table(_) | Source::System(_) => 'r',
@@ -108,7 +109,7 @@ impl<'a> Relation<'a> {
 
     /// Returns whether it is a table or a view.
     pub(crate) fn has_row_type(self) -> bool {
-        matches!(self.kind(), 'r' | 'v')
+        matches!(self.kind(), 'r' | 'v' | 'm')
     }
 
     /// Returns `relpersistence`.

@@ -38,6 +38,16 @@ canaries::canaries! {
     ChunkIsAppliedTwice,
     /// A large commit is decided although it was aborted.
     AbortedCommitIsDecided,
+    /// A commit tests nothing where it should test the barrier.
+    CommitIgnoresBarrier,
+    /// The barrier is raised after the commit of a schema change.
+    BarrierIsRaisedLate,
+    /// The first read does not look at the barrier that comes with it.
+    ReadIgnoresBarrier,
+    /// A slot of a group is written without a condition.
+    SlotIsWrittenBlindly,
+    /// A load replaces a table in which rows have appeared.
+    LoadReplacesRows,
 }
 
 canaries::planting!();

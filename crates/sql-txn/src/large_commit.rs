@@ -24,7 +24,7 @@ use sql_catalog::{Lock, keys};
 use sql_types::{Error, Result};
 
 use crate::canary::{Canary, planted};
-use crate::database::{encode_number, version_is, version_value};
+use crate::database::{encode_number, version_changes, version_is, version_value};
 use crate::{Condition, Limits, Outcome, Priority, Span, Store, Write, too_large};
 
 /// The most changes in a chunk. Larger writes would hold up those of other clients.
@@ -43,7 +43,10 @@ pub(crate) type Change = (Bytes, Option<Bytes>);
 /// The changes of a transaction, divided into writes.
 pub(crate) struct Chunks {
     rows: Vec<Vec<Change>>,
+    /// The size of the last of these.
+    bytes: usize,
     catalog: Vec<Change>,
+    limits: Limits,
 }
 
 fn size((key, value): &Change) -> usize {
@@ -53,29 +56,36 @@ fn size((key, value): &Change) -> usize {
 impl Chunks {
     /// Fails if the changes of the catalog do not fit into one write.
     pub fn new(changes: impl Iterator<Item = Change>, limits: Limits) -> Result<Self> {
-        let (mut rows, mut catalog, mut bytes) = (Vec::<Vec<Change>>::new(), Vec::new(), 0);
-        let most = CHUNK_CHANGES.min(limits.operations - 1);
-        for change in changes {
-            if keys::table_of(&change.0).is_none() {
-                catalog.push(change);
-                continue;
-            }
-            bytes += size(&change);
-            match rows.last_mut().filter(|chunk| chunk.len() < most && bytes <= limits.value_bytes) {
-                Some(chunk) => chunk.push(change),
-                None => {
-                    bytes = size(&change);
-                    rows.push(vec![change]);
-                }
-            }
-        }
+        let mut chunks = Self { rows: Vec::new(), bytes: 0, catalog: Vec::new(), limits };
+        changes.for_each(|change| chunks.add(change));
+        let catalog = &chunks.catalog;
         if catalog.len() + UNLOCK_CHANGES > limits.operations
             || catalog.iter().map(size).sum::<usize>() > limits.value_bytes
         {
             let detail = "Its changes of the schema do not fit into one write of the cluster.";
             return Err(too_large(detail.to_owned()).with_hint("Change fewer objects in each transaction."));
         }
-        Ok(Self { rows, catalog })
+        Ok(chunks)
+    }
+
+    pub fn add(&mut self, change: Change) {
+        if keys::table_of(&change.0).is_none() {
+            return self.catalog.push(change);
+        }
+        self.bytes += size(&change);
+        let most = CHUNK_CHANGES.min(self.limits.operations - 1);
+        match self.rows.last_mut().filter(|chunk| chunk.len() < most && self.bytes <= self.limits.value_bytes)
+        {
+            Some(chunk) => chunk.push(change),
+            None => {
+                self.bytes = size(&change);
+                self.rows.push(vec![change]);
+            }
+        }
+    }
+
+    pub fn rows(&self) -> &[Vec<Change>] {
+        &self.rows
     }
 
     fn all(&self) -> impl Iterator<Item = &Vec<Change>> {
@@ -141,19 +151,12 @@ impl LargeCommit<'_> {
         }
     }
 
-    /// Takes the lock, unless the schema has changed. Returns its timestamp.
-    pub async fn lock(&self, lock: &Lock) -> Result<u64> {
-        let changes = vec![
-            (keys::LOCK.into(), Some(lock.encode()?)),
-            (self.record(), Some(UNDECIDED)),
-            version_value(self.version),
-        ];
+    /// Takes the lock, unless the catalog no longer has the `previous` version. Returns its timestamp.
+    pub async fn lock(&self, lock: &Lock, previous: u64) -> Result<u64> {
+        let mut changes = vec![(keys::LOCK.into(), Some(lock.encode()?)), (self.record(), Some(UNDECIDED))];
+        changes.extend(version_changes(previous, self.version));
         self.store
-            .commit(Write {
-                conditions: vec![version_is(self.version - 1)],
-                changes,
-                priority: self.priority,
-            })
+            .commit(Write { conditions: vec![version_is(previous)], changes, priority: self.priority })
             .await
     }
 
@@ -209,7 +212,7 @@ impl LargeCommit<'_> {
             let read = self.store.get(self.record(), None).await?;
             let write = match read.value {
                 Some(record) if record == UNDECIDED => self.write_at(record, vec![(self.record(), None)]),
-                Some(record) => self.next_step(record, read.timestamp).await?,
+                Some(record) => self.next_step(record, read.moment.timestamp).await?,
                 None if self.store.get(keys::VERSION.into(), None).await?.value
                     != version_value(self.version).1 =>
                 {
@@ -217,6 +220,9 @@ impl LargeCommit<'_> {
                 }
                 None => self.clean_up().await?,
             };
+            if write.changes.iter().any(|(key, _)| key == keys::VERSION) {
+                self.store.raise_barrier(self.version + 1).await?;
+            }
             // Whatever became of the write, the next round sees it.
             if !matches!(self.store.write(write).await?, Outcome::Applied(_)) {
                 self.store.sleep(PAUSE).await;

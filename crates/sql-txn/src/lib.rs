@@ -17,16 +17,24 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use sql_types::{Error, error};
 
-pub use database::Database;
+pub use database::{Database, Records};
 pub use span::Span;
-pub use store::{Condition, Limits, Outcome, Page, Priority, Read, Store, Write};
-pub use transaction::{Deferred, Mark, Transaction};
+pub use store::{Condition, Hold, Limits, Moment, Outcome, Page, Priority, Read, Store, Write};
+pub use transaction::{Deferred, Load, Mark, Transaction};
 
 /// Returns the error `40001`, after which a transaction can start over.
 #[must_use]
 pub fn conflict() -> Error {
     error!(SERIALIZATION_FAILURE, "could not serialize access due to concurrent update")
         .with_hint("The transaction might succeed if retried.")
+}
+
+/// Returns the error `08007`, for a transaction that may have committed.
+#[must_use]
+pub fn unknown() -> Error {
+    error!(TRANSACTION_RESOLUTION_UNKNOWN, "it is unknown whether the transaction has committed")
+        .with_detail("The cluster did not answer in time.")
+        .with_hint("Before you repeat it, check whether its changes are there.")
 }
 
 /// Returns the error `54000` for a transaction that does not fit into a write of the store.

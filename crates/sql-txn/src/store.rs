@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use sql_types::{Error, Result, error};
+use sql_types::Result;
 
 use crate::canary::{Canary, planted};
-use crate::{Span, conflict};
+use crate::{Span, conflict, unknown};
 
 /// An ordered store with snapshots and conditional writes.
 ///
@@ -20,20 +20,26 @@ pub trait Store: Send + Sync {
     /// Reads a key.
     fn get(&self, key: Bytes, at: Option<u64>) -> BoxFuture<'_, Result<Read>>;
 
-    /// Reads at most `limit` keys from the start of a span, or from its end. Returns them with their timestamp.
+    /// Reads at most `limit` keys from the start of a span, or from its end. Returns them with their moment.
     fn scan(
         &self,
         span: Span,
         reverse: bool,
         limit: usize,
         at: Option<u64>,
-    ) -> BoxFuture<'_, Result<(Page, u64)>>;
+    ) -> BoxFuture<'_, Result<(Page, Moment)>>;
 
     /// Applies a write if its conditions hold. After an error, it was not applied and never will be.
     fn write(&self, write: Write) -> BoxFuture<'_, Result<Outcome>>;
 
     /// Asks again about a write whose outcome was unknown. After an error, it is as unknown as before.
     fn settle(&self, write: String) -> BoxFuture<'_, Result<Outcome>>;
+
+    /// Raises the barrier. Whoever still finds it lower has an earlier timestamp than any write that is sent afterwards.
+    fn raise_barrier(&self, barrier: u64) -> BoxFuture<'_, Result<()>>;
+
+    /// Tries to keep a timestamp from getting too old, until the result is dropped.
+    fn hold(&self, timestamp: u64) -> Hold;
 
     /// Waits for a transaction's turn at the start of a span. Returns a fresh timestamp, and what remains to be claimed.
     fn claim(
@@ -49,6 +55,9 @@ pub trait Store: Send + Sync {
     /// Waits. Without a duration, it only lets the other tasks run.
     fn sleep(&self, duration: Duration) -> BoxFuture<'_, ()>;
 }
+
+/// See [`Store::hold`].
+pub type Hold = Box<dyn Send + Sync>;
 
 /// How often a write of unknown outcome is asked about, and the pause between two questions.
 const SETTLE_TRIES: u32 = 3;
@@ -92,12 +101,6 @@ impl dyn Store + '_ {
     }
 }
 
-pub(crate) fn unknown() -> Error {
-    error!(TRANSACTION_RESOLUTION_UNKNOWN, "it is unknown whether the transaction has committed")
-        .with_detail("The cluster did not answer in time.")
-        .with_hint("Before you repeat it, check whether its changes are there.")
-}
-
 /// The limits of one write, and of the patience with other gateways.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
@@ -109,7 +112,7 @@ pub struct Limits {
     pub request_bytes: usize,
     /// The number of changes, and separately that of conditions.
     pub operations: usize,
-    /// How long the owner of a large commit may be silent before others end that.
+    /// How long the owner of a large commit or of a build may be silent before others take over.
     pub silence: Duration,
 }
 
@@ -133,8 +136,17 @@ pub struct Read {
     pub value: Option<Bytes>,
     /// The timestamp of the write that set the value.
     pub written: Option<u64>,
+    /// When it was read.
+    pub moment: Moment,
+}
+
+/// When something was read.
+#[derive(Clone, Copy, Debug)]
+pub struct Moment {
     /// The timestamp of the state that was read.
     pub timestamp: u64,
+    /// The barrier at that time or later. It is 0 if the read was not linearizable, or if the store cannot tell.
+    pub barrier: u64,
 }
 
 /// Some keys of a span, with their values.
@@ -175,6 +187,8 @@ pub enum Condition {
     Exists(Bytes),
     /// The key has this value, or none.
     Is(Bytes, Option<Bytes>),
+    /// The barrier is no higher than this.
+    BarrierAtMost(u64),
 }
 
 /// What became of a write.

@@ -115,4 +115,11 @@ impl SqlState {
     pub const SYSTEM_ERROR: Self = Self("58000");
     pub const INTERNAL_ERROR: Self = Self("XX000");
     pub const DATA_CORRUPTED: Self = Self("XX001");
+    pub const INDEX_CORRUPTED: Self = Self("XX002");
+
+    /// Returns whether it is due to the circumstances, and not to the statement or the data.
+    #[must_use]
+    pub fn is_transient(self) -> bool {
+        ["08", "40", "53", "57", "58"].iter().any(|class| self.0.starts_with(class))
+    }
 }

@@ -16,10 +16,13 @@ fn every_setting_is_documented_with_its_default_and_unit() {
     );
 }
 
-/// Returns the names of the listed metrics, without the operator's.
+/// Returns the names of the listed metrics, without those of the operator and the gateways.
 fn documented() -> BTreeSet<String> {
     let names = METRICS.lines().filter_map(|line| line.strip_prefix("- `")?.split(['`', '{']).next());
-    names.filter(|name| !name.starts_with("kvcluster_operator_")).map(str::to_owned).collect()
+    names
+        .filter(|name| !name.starts_with("kvcluster_operator_") && !name.starts_with("kvcluster_sql_"))
+        .map(str::to_owned)
+        .collect()
 }
 
 #[tokio::test]

@@ -88,6 +88,8 @@ async fn memory_is_the_limit() {
     connection.rows("CREATE TABLE t (s text)").await;
     let endless = "INSERT INTO t SELECT repeat('x', 1000) FROM generate_series(1, 1000000000)";
     assert_eq!(connection.query(endless).await.state(), Some("53200"));
+    // Only an empty table is loaded in pieces.
+    connection.rows("INSERT INTO t VALUES ('')").await;
     assert_eq!(connection.copy("COPY t FROM STDIN", &vec![b'x'; 20 << 20]).await.state(), Some("53200"));
-    assert_eq!(connection.rows("SELECT count(*) FROM t").await, ["0"]);
+    assert_eq!(connection.rows("SELECT count(*) FROM t").await, ["1"]);
 }

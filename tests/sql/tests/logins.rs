@@ -10,7 +10,7 @@ use testing::{Cluster, Signal, wait_until};
 use tokio::process::Command;
 
 struct Site {
-    _cluster: Cluster,
+    cluster: Cluster,
     /// It has no certificate, and so asks for no password.
     local: Gateway,
     secure: Gateway,
@@ -34,7 +34,7 @@ impl Site {
             Gateway::start(&cluster, &["--server-cert-file", &certificate, "--server-key-file", &key]).await;
         let roles = "CREATE USER app PASSWORD 'pässword'; CREATE USER passwordless; CREATE ROLE team PASSWORD 'pässword'";
         local.connect().await.rows(roles).await;
-        Self { _cluster: cluster, local, secure, folder }
+        Self { cluster, local, secure, folder }
     }
 
     /// Later options take precedence.
@@ -99,4 +99,32 @@ async fn large_answers_and_cancel_requests_pass_through_tls() {
     testing::signal(sleeper.id().unwrap(), Signal::INT);
     let printed = String::from_utf8(sleeper.wait_with_output().await.unwrap().stderr).unwrap();
     assert!(printed.contains("canceling statement due to user request"), "{printed}");
+}
+
+#[tokio::test]
+async fn the_first_superuser_follows_its_file() {
+    let site = Site::start().await;
+    let file = site.folder.path().join("password");
+    std::fs::write(&file, "\u{feff}first\r\n").unwrap();
+    let _keeper = Gateway::start(&site.cluster, &["--admin-password-file", file.to_str().unwrap()]).await;
+    let login = async |password| {
+        site.psql(&format!("user=admin dbname=postgres password={password}"), "SHOW is_superuser").await
+    };
+    assert_eq!(login("first").await, "on");
+    std::fs::write(&file, "second").unwrap();
+    wait_until("the password has changed", async || (login("second").await == "on").then_some(())).await;
+    assert!(login("first").await.contains("password authentication failed"));
+}
+
+#[tokio::test]
+async fn an_ordinary_role_does_not_become_the_first_superuser() {
+    let (cluster, gateway) = Gateway::with_node(&[]).await;
+    let (mut connection, file) = (gateway.connect().await, tempfile::NamedTempFile::new().unwrap());
+    connection.rows("CREATE ROLE admin").await;
+    std::fs::write(&file, "secret").unwrap();
+    let _keeper = Gateway::start(&cluster, &["--admin-password-file", file.path().to_str().unwrap()]).await;
+    assert_eq!(
+        connection.rows("SELECT rolsuper, rolcanlogin FROM pg_roles WHERE rolname = 'admin'").await,
+        ["f|f"]
+    );
 }

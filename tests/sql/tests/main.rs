@@ -2,15 +2,16 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test may fail")]
 
+mod builds;
 mod commits;
 mod copy;
 mod dependencies;
 mod explain;
 mod faults;
-mod index_builds;
 mod interruptions;
 mod large_commits;
 mod limits;
+mod loads;
 mod logins;
 mod manual;
 mod operation;

@@ -1,8 +1,10 @@
 //! Starting and stopping, and clusters that are not as the gateway expects.
 
+use std::collections::BTreeSet;
+
 use client::Client;
 use sql_tests::{Connection, Gateway};
-use testing::{Cluster, Options, Signal, wait_until};
+use testing::{Cluster, Options, Signal, free_address, get, wait_until};
 
 use crate::protocol::script::encode;
 
@@ -12,7 +14,7 @@ async fn failure(cluster: &Cluster, flags: &[&str]) -> (i32, String) {
     (output.status.code().unwrap(), String::from_utf8(output.stderr).unwrap())
 }
 
-async fn client(cluster: &Cluster) -> Client {
+pub async fn client(cluster: &Cluster) -> Client {
     Client::connect([cluster.nodes[0].client_address().to_string()]).await.unwrap()
 }
 
@@ -140,4 +142,24 @@ async fn stopping_lets_transactions_finish() {
     gateway.signal(Signal::TERM);
     assert_eq!(slow.exchange(&[]).await.unwrap().state(), Some("57P01"));
     assert!(gateway.wait().await.success());
+}
+
+#[tokio::test]
+async fn the_metrics_are_those_of_the_manual() {
+    let address = free_address();
+    let (_cluster, gateway) = Gateway::with_node(&["--http-listen", &address.to_string()]).await;
+    let mut connection = gateway.connect().await;
+    connection.rows("CREATE TABLE t ()").await;
+    connection.query("SELECT 1 / 0").await;
+    assert_eq!(get(address, "/readyz").unwrap().0, 200);
+    let (_, page) = get(address, "/metrics").unwrap();
+    for line in ["connections 1", "commits_total 1", "errors_total{sqlstate=\"22012\"} 1"] {
+        assert!(page.contains(&format!("\nkvcluster_sql_{line}\n")), "{line}: {page}");
+    }
+    let names = |text: &str, start| {
+        let names = text.lines().filter_map(|line| line.strip_prefix(start)?.split(['`', '{', ' ']).next());
+        BTreeSet::from_iter(names.map(|name| name.trim_end_matches("_total").to_owned()))
+    };
+    let manual = include_str!("../../../docs/reference/metrics.md");
+    assert_eq!(names(&page, "# TYPE kvcluster_sql_"), names(manual, "- `kvcluster_sql_"));
 }

@@ -9,6 +9,7 @@ const SETUP: &str = "CREATE ROLE app LOGIN; CREATE ROLE owner; GRANT USAGE ON SC
     GRANT CREATE ON SCHEMA public TO owner; SET ROLE owner; \
     CREATE TABLE t (id int PRIMARY KEY, n int); CREATE INDEX by_n ON t (n); CREATE VIEW v AS TABLE t; CREATE SEQUENCE s; \
     CREATE TYPE e AS ENUM ('a'); CREATE TABLE counted (id serial, other int GENERATED ALWAYS AS IDENTITY); \
+    CREATE MATERIALIZED VIEW m AS SELECT count(*) FROM counted WITH NO DATA; REFRESH MATERIALIZED VIEW m; \
     INSERT INTO t VALUES (1, 1); RESET ROLE";
 
 const OWNER: &str = "owner";
@@ -19,6 +20,9 @@ const CASES: &[(&str, &[&str])] = &[
     ("SELECT count(*) FROM t", &["SELECT ON t"]),
     ("SELECT (SELECT 1 FROM t) WHERE false", &["SELECT ON t"]),
     ("TABLE v", &["SELECT ON v"]),
+    ("TABLE m", &["SELECT ON m"]),
+    ("REFRESH MATERIALIZED VIEW m", &[OWNER]),
+    ("DROP MATERIALIZED VIEW m", &[OWNER]),
     ("TABLE closed.t", &["USAGE ON SCHEMA closed"]),
     ("DELETE FROM closed.t", &["USAGE ON SCHEMA closed"]),
     ("CREATE TEMP VIEW w AS TABLE closed.t", &["USAGE ON SCHEMA closed"]),
@@ -69,12 +73,19 @@ const CASES: &[(&str, &[&str])] = &[
     ("ALTER TYPE e ADD VALUE 'b'", &[OWNER]),
     ("COMMENT ON COLUMN t.n IS ''", &[OWNER]),
     ("COMMENT ON TYPE e IS ''", &[OWNER]),
-    ("DROP TABLE counted", &[OWNER]),
+    ("DROP TABLE counted CASCADE", &[OWNER]),
     ("DROP INDEX by_n", &[OWNER]),
     ("DROP VIEW v", &[OWNER]),
     ("DROP SEQUENCE s", &[OWNER]),
     ("DROP TYPE e", &[OWNER]),
     ("GRANT SELECT ON t TO app", &[OWNER]),
+];
+
+/// The same for what PostgreSQL lacks, or treats otherwise.
+const OWN_CASES: &[(&str, &[&str])] = &[
+    ("CALL kv_check('t')", &["SELECT ON t"]),
+    ("CALL kv_check('closed.t')", &["USAGE ON SCHEMA closed"]),
+    ("CREATE MATERIALIZED VIEW w AS TABLE t", &[OWNER]),
 ];
 
 /// What only a superuser or the owner of the schema may do.
@@ -115,18 +126,19 @@ async fn attempt(
 
 #[tokio::test]
 async fn each_statement_needs_its_privileges() {
-    let mut attempts = Vec::from_iter(FORBIDDEN.iter().map(|sql| (sql, Vec::new(), Some("42501"))));
-    for (sql, all) in CASES {
-        attempts.push((sql, all.to_vec(), None));
-        attempts.extend((0..all.len()).map(|at| (sql, [&all[..at], &all[at + 1..]].concat(), Some("42501"))));
-    }
     let oracle = Oracle::start().await;
     let (mut pair, mut wrong) = (oracle.fresh().await, Vec::new());
     assert_eq!(pair.compare(SETUP, Protocol::Simple).await.unwrap().failure, None);
-    for (name, admin, address) in [
-        ("PostgreSQL", &mut pair.postgres, oracle.postgres.address),
-        ("kv-sql", &mut pair.gateway, oracle.gateway.address),
+    for (name, admin, address, own) in [
+        ("PostgreSQL", &mut pair.postgres, oracle.postgres.address, &[][..]),
+        ("kv-sql", &mut pair.gateway, oracle.gateway.address, OWN_CASES),
     ] {
+        let mut attempts = Vec::from_iter(FORBIDDEN.iter().map(|sql| (sql, Vec::new(), Some("42501"))));
+        for (sql, all) in CASES.iter().chain(own) {
+            attempts.push((sql, all.to_vec(), None));
+            attempts
+                .extend((0..all.len()).map(|at| (sql, [&all[..at], &all[at + 1..]].concat(), Some("42501"))));
+        }
         let mut user = Connection::open_as("app", address).await.unwrap();
         for (sql, grants, expected) in &attempts {
             let state = attempt(admin, &mut user, sql, grants).await;
@@ -143,7 +155,7 @@ async fn each_statement_needs_its_privileges() {
 fn the_cases_have_every_kind_of_statement() {
     let harmless = "TransactionStmt VariableShowStmt ConstraintsSetStmt ClosePortalStmt DeallocateStmt DiscardStmt \
         VacuumStmt CheckPointStmt UnlistenStmt";
-    let statements = CASES.iter().map(|(sql, _)| *sql).chain(FORBIDDEN.iter().copied());
+    let statements = CASES.iter().chain(OWN_CASES).map(|(sql, _)| *sql).chain(FORBIDDEN.iter().copied());
     let trees = statements
         .flat_map(|sql| sql_bind::parse(sql).unwrap())
         .map(|parsed| format!("{:?}", parsed.node.node));

@@ -4,7 +4,7 @@ use sql_tests::sim::{self, Bug, Tally};
 
 const SEEDS: u64 = 64;
 /// A planted bug has to show within this many seeds.
-const PATIENCE: u64 = 1000;
+const PATIENCE: usize = 1000;
 
 #[test]
 fn gateways_are_strictly_serializable_under_faults() {
@@ -14,7 +14,10 @@ fn gateways_are_strictly_serializable_under_faults() {
     }
     assert!(tally.commits > tally.transactions / 5, "{tally}");
     assert!(tally.conflicts > 0 && tally.unknown > 0 && tally.deaths > 0 && tally.build_steps > 0, "{tally}");
-    assert!(tally.large_commits > 0 && tally.aborted > 0, "{tally}");
+    assert!(
+        tally.large_commits > 0 && tally.aborted > 0 && tally.takeovers > 0 && tally.spills > 0,
+        "{tally}"
+    );
 }
 
 #[test]
@@ -29,8 +32,11 @@ fn seed_decides_everything() {
 #[test]
 fn every_planted_bug_is_caught() {
     for bug in Bug::all() {
-        let seed = (0..PATIENCE).find(|seed| sim::run(*seed, Some(bug), &mut Tally::default()).is_err());
+        let seed = sim::seeds_for(bug)
+            .take(PATIENCE)
+            .find(|seed| sim::run(*seed, Some(bug), &mut Tally::default()).is_err());
         let seed = seed.unwrap_or_else(|| panic!("{bug} is not caught"));
+        println!("{bug} is caught with seed {seed}");
         assert_eq!(sim::run(seed, None, &mut Tally::default()), Ok(()), "seed {seed} fails without {bug}");
     }
 }

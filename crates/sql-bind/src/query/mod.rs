@@ -5,6 +5,7 @@ mod functions;
 mod group;
 mod joins;
 mod locking;
+mod materialized;
 mod order;
 mod records;
 mod recursion;

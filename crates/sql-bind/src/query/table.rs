@@ -8,8 +8,8 @@ use sql_plan::{Expr, Relation, Var};
 use sql_system::{Found, SystemTable};
 use sql_types::{Error, Oid, Result, Type, Value, bail, error};
 
-use super::Usage;
 use super::from::alias_name;
+use super::{Query, Usage};
 use crate::binder::{Binder, Role};
 use crate::names::{dotted, relation_name};
 use crate::parse::parse;
@@ -39,7 +39,12 @@ impl Binder<'_> {
                 let (row, item) = self.table_row(table)?;
                 (scan(table, &row, is_locked), item)
             }
-            Found::User(Kind::View, id) => self.view_item(self.catalog().view(id)?, is_locked)?,
+            Found::User(Kind::MaterializedView, _) if is_locked => {
+                bail!(WRONG_OBJECT_TYPE, "cannot lock rows in materialized view \"{}\"", name.name)
+            }
+            Found::User(Kind::View | Kind::MaterializedView, id) => {
+                self.view_item(self.catalog().view(id)?, is_locked)?
+            }
             Found::User(Kind::Sequence, _) => return Err(Error::unsupported("a sequence in FROM")),
             Found::User(Kind::Index, _) => bail!(WRONG_OBJECT_TYPE, "cannot open relation \"{}\"", name.name),
             Found::System(_) if is_locked => {
@@ -71,7 +76,7 @@ impl Binder<'_> {
             match self.view.as_ref().map(|view| view.sources.iter().find(|source| source.name == *name)) {
                 Some(Some(source)) => match self.catalog().object(source.id) {
                     Some(Object::Table(_)) => Some(Found::User(Kind::Table, source.id)),
-                    Some(Object::View(_)) => Some(Found::User(Kind::View, source.id)),
+                    Some(Object::View(view)) => Some(Found::User(view.kind(), source.id)),
                     _ => None,
                 },
                 // Only system tables are not among the sources.
@@ -129,7 +134,7 @@ impl Binder<'_> {
         Ok((Relation::System { table, columns: vars }, item))
     }
 
-    fn view_item(&mut self, view: &Arc<View>, is_locked: bool) -> Result<(Relation, Item)> {
+    pub(crate) fn view_query(&mut self, view: &Arc<View>, is_locked: bool) -> Result<Query> {
         self.expand(VIEW_COST + view.query.len() / BYTES_PER_NODE)?;
         if self.open_views.contains(&view.id) {
             bail!(
@@ -146,7 +151,17 @@ impl Binder<'_> {
         });
         self.view = around;
         self.open_views.pop();
-        let (relation, mut columns) = self.materialize(query?, self.level_number())?;
+        query
+    }
+
+    fn view_item(&mut self, view: &Arc<View>, is_locked: bool) -> Result<(Relation, Item)> {
+        let mut query = self.view_query(view, is_locked)?;
+        if let Some(table) = view.table {
+            let stored = self.catalog().table(table)?.views.iter().find(|stored| stored.view == view.id);
+            let stored = stored.ok_or_else(|| Error::internal("a table has lost a view"))?;
+            self.split_view(view, &mut query, stored.storage)?;
+        }
+        let (relation, mut columns) = self.materialize(query, self.level_number())?;
         for ((column, declared), id) in columns.iter_mut().zip(&view.columns).zip(1..) {
             column.name = declared.name.as_str().into();
             if let Expr::Var(var, _) = column.value {

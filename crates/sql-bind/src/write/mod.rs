@@ -76,6 +76,9 @@ impl<'a> Binder<'a> {
                 Ok(Destination { table, name })
             }
             Found::User(Kind::View, _) => Err(Error::unsupported("changing the rows of a view").at(location)),
+            Found::User(Kind::MaterializedView, _) => {
+                fail!(-1, WRONG_OBJECT_TYPE, "cannot change materialized view \"{}\"", name.relname)
+            }
             Found::System(_) => Err(Error::unsupported("changing a system table").at(location)),
             Found::User(Kind::Sequence, _) => {
                 fail!(-1, WRONG_OBJECT_TYPE, "cannot change sequence \"{}\"", name.relname)

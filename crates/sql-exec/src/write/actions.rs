@@ -11,7 +11,7 @@ use sql_types::{Error, Reservation, Result, Value};
 
 use super::changer::{Change, Changer, Row};
 use super::checks::{self, grouped};
-use super::references::{Child, Reference};
+use super::references::{Child, Reference, foreign_keys};
 use super::{BATCH_ROWS, cell, project, size_of_row, violation};
 use crate::context::Context;
 
@@ -39,6 +39,9 @@ pub(super) fn note(
     cx: &mut Context<'_>,
 ) -> Result<()> {
     let Change { old, new } = change;
+    if cx.transaction.is_loading() {
+        return Ok(());
+    }
     for reference in references {
         let (Some(old), key) = (old, reference.key()) else { break };
         let values = project(table, &old.values, &key.parent_columns);
@@ -48,17 +51,21 @@ pub(super) fn note(
         if stays || values.iter().any(Value::is_null) {
             continue;
         }
-        let (table, constraint) = (reference.child.id, key.id);
+        let (table, constraint) = (reference.child.id, reference.build().unwrap_or(key.id));
         let check = Deferred { table, constraint, is_removed: true, child: Bytes::new(), values };
+        if reference.build().is_some() {
+            cx.transaction.defer(check)?;
+            continue;
+        }
         let action = if new.is_some() { key.on_update } else { key.on_delete };
         add(Event { check, action, replacement }, cx.transaction.is_deferred(key), cx)?;
     }
     let Some(new) = new else { return Ok(()) };
-    // A check that is waiting for this row would not find it under its new key.
-    let has_moved = |old: &Row, cx: &Context<'_>| {
-        old.key() != new.key() && cx.transaction.written_at(old.key()).is_some()
-    };
-    for key in &table.foreign_keys {
+    for (key, build) in foreign_keys(table) {
+        // A check or a build that is yet to come to this row would not find it under its new key.
+        let has_moved = |old: &Row, cx: &Context<'_>| {
+            old.key() != new.key() && (build.is_some() || cx.transaction.written_at(old.key()).is_some())
+        };
         let values = project(table, &new.values, &key.columns);
         let nulls = values.iter().filter(|value| value.is_null()).count();
         let is_exempt = if key.match_full { nulls == values.len() } else { nulls > 0 };
@@ -68,14 +75,14 @@ pub(super) fn note(
         }
         let check = Deferred {
             table: table.id,
-            constraint: key.id,
+            constraint: build.unwrap_or(key.id),
             is_removed: false,
             child: new.key().clone(),
             values,
         };
         add(
             Event { check, action: Action::NoAction, replacement: None },
-            cx.transaction.is_deferred(key),
+            build.is_some() || cx.transaction.is_deferred(key),
             cx,
         )?;
     }

@@ -4,13 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use sql_catalog::{Index, IndexKind, Table, keys};
+use sql_catalog::{Index, IndexKind, Shadow, Table, keys};
 use sql_txn::Mark;
 use sql_types::{Error, Names, Reservation, Result, Value};
 
 use super::references::Reference;
-use super::{actions, set_all, size_of_row, violation};
-use crate::canary::{Canary, planted};
+use super::{actions, builds, maintain_view, rules_of, set_all, size_of_row, violation};
 use crate::context::Context;
 
 /// A whole row, with its key and value in each of [`Table::all_indexes`].
@@ -77,6 +76,8 @@ pub(super) struct Changer {
     pub table: Arc<Table>,
     /// The foreign keys that refer to it.
     references: Vec<Reference>,
+    /// The indexes of each of its builds.
+    shadows: Vec<Option<Shadow>>,
     /// The values of the keys that were read ahead. They are empty if only their existence was asked for.
     known: BTreeMap<Bytes, Option<Bytes>>,
     memory: Reservation,
@@ -90,7 +91,8 @@ impl Changer {
             return Err(Error::unsupported("changing a table between Bind and Execute of a write to it"));
         }
         let references = Reference::all_to(&table, cx.transaction.catalog())?;
-        Ok(Self { table, references, known: BTreeMap::new(), memory: cx.budget.reserve() })
+        let shadows = table.builds.iter().map(|build| build.shadow(&table)).collect();
+        Ok(Self { table, references, shadows, known: BTreeMap::new(), memory: cx.budget.reserve() })
     }
 
     /// Begins a batch: finds out at once which of the unique keys that its rows gain are taken.
@@ -147,8 +149,7 @@ impl Changer {
         if table.checks.is_empty() {
             return Ok(());
         }
-        let rules = plan.rules.iter().find(|rules| rules.table == table.id);
-        let rules = rules.ok_or_else(|| Error::internal("a plan lacks the checks of a table"))?;
+        let rules = rules_of(table, plan)?;
         set_all(&rules.row, row, cx);
         for (check, condition) in table.checks.iter().zip(&rules.checks) {
             if matches!(cx.eval(condition).await?, Value::Bool(false)) {
@@ -184,27 +185,16 @@ impl Changer {
                 cx.transaction.put(key.clone(), value.clone())?;
             }
         }
-        for build in &self.table.builds {
-            self.maintain(&build.index, [&old, &new], cx).await?;
-        }
-        Ok(new.or(old).map(|row| row.values))
-    }
-
-    /// Replaces the entry of a row in an index that is being built, and so may lack the old one.
-    async fn maintain(&self, index: &Index, rows: [&Option<Row>; 2], cx: &mut Context<'_>) -> Result<()> {
-        let [old, new] = rows.map(|row| row.as_ref().map(|row| keys::entry(&self.table, index, &row.values)));
-        if old == new {
-            return Ok(());
-        }
-        // A unique key may belong to another row, whose entry this change would destroy.
-        let removed = old.iter().filter(|_| !planted(Canary::DeleteRemovesEntryOfOtherRow));
-        for (key, _) in removed.chain(&new).filter(|(_, value)| !value.is_empty()) {
-            let holder = cx.transaction.get(key.clone(), Mark::LATEST).await?;
-            if holder.is_some_and(|holder| old.as_ref().is_none_or(|(_, own)| *own != holder)) {
-                cx.transaction.put(keys::duplicate_mark(&self.table, index), Bytes::new())?;
+        let rows = [&old, &new].map(|row| row.as_ref().map(|row| &row.values[..]));
+        if !self.table.views.is_empty() {
+            // Those that are being built come last.
+            for view in rules_of(&self.table, cx.plan)?.views.iter().take(self.table.views.len()) {
+                maintain_view(view, rows, cx.transaction, cx.environment)?;
             }
         }
-        old.into_iter().try_for_each(|(key, _)| cx.transaction.delete(key))?;
-        new.into_iter().try_for_each(|(key, value)| cx.transaction.put(key, value))
+        for (build, shadow) in self.table.builds.iter().zip(&self.shadows) {
+            Box::pin(builds::maintain(&self.table, build, shadow.as_ref(), rows, cx)).await?;
+        }
+        Ok(new.or(old).map(|row| row.values))
     }
 }

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use sql_catalog::{Catalog, Deferral, Name, Object, Table};
+use sql_catalog::{Catalog, Deferral, Name, Object, Table, keys};
 use sql_functions::Environment;
 use sql_txn::{Deferred, Mark, Transaction};
-use sql_types::{Oid, Result, Value, bail};
+use sql_types::{Error, Oid, Result, Value, bail};
 
 use super::changer::Row;
 use super::references::Reference;
@@ -109,24 +109,37 @@ pub(super) async fn run(
     let Some(reference) = Reference::find(first.table, first.constraint, transaction.catalog()) else {
         return Ok(());
     };
-    let failed = without_parent(&reference, checks, transaction, environment).await?;
-    if first.is_removed {
+    match (find_violation(&reference, checks, transaction, environment).await?, reference.build()) {
+        (None, _) => Ok(()),
+        (Some(error), None) => Err(error),
+        (Some(_), Some(build)) => transaction.put(keys::violation(first.table, build), Default::default()),
+    }
+}
+
+async fn find_violation(
+    reference: &Reference,
+    checks: &[Deferred],
+    transaction: &mut Transaction,
+    environment: &dyn Environment,
+) -> Result<Option<Error>> {
+    let failed = without_parent(reference, checks, transaction, environment).await?;
+    if checks.iter().any(|check| check.is_removed) {
         let keys = Vec::from_iter(failed.iter().map(|check| &check.values[..]));
         let mut memory = transaction.budget().reserve();
-        return match reference.children(&keys, 1, transaction, environment, &mut memory).await?.first() {
-            Some(child) => Err(violation::still_referenced(&reference, &child.key, environment)),
-            None => Ok(()),
-        };
+        let children = reference.children(&keys, 1, transaction, environment, &mut memory).await?;
+        return Ok(children
+            .first()
+            .map(|child| violation::still_referenced(reference, &child.key, environment)));
     }
     for check in failed {
         // The row may have been deleted or changed since.
         let Some(stored) = transaction.get(check.child.clone(), Mark::LATEST).await? else { continue };
         let row = Row::decode(&reference.child, &stored, environment.context().names)?;
         if project(&reference.child, &row, &reference.key().columns) == check.values {
-            return Err(violation::no_parent(&reference, &check.values, environment));
+            return Ok(Some(violation::no_parent(reference, &check.values, environment)));
         }
     }
-    Ok(())
+    Ok(None)
 }
 
 /// Returns the checks whose key the parent does not have.

@@ -4,14 +4,16 @@
 //! keys are checked and acted on at the end of the statement, or at the commit.
 
 mod actions;
+mod builds;
 mod changer;
 mod checks;
 mod references;
 mod upsert;
+mod views;
 mod violation;
 
 use sql_catalog::{ColumnId, Table};
-use sql_plan::{Expr, Operator, Var, Write, WriteKind};
+use sql_plan::{Expr, Operator, Plan, RowRules, Var, Write, WriteKind};
 use sql_types::{Error, Reservation, Result, Value};
 
 use crate::context::Context;
@@ -20,6 +22,7 @@ pub(crate) use actions::{Pending, finish};
 use changer::{Change, Changer, Row};
 pub use checks::{check_deferred, set_constraints};
 pub use references::as_referenced;
+pub use views::maintain_view;
 
 /// The keys of this many rows are read at once, unless the rows take more than `BATCH_BYTES`.
 const BATCH_ROWS: usize = 256;
@@ -141,6 +144,11 @@ async fn assign(
         *cell(table, &mut row, *column)? = cx.eval(value).await?;
     }
     Ok(row)
+}
+
+fn rules_of<'p>(table: &Table, plan: &'p Plan) -> Result<&'p RowRules> {
+    let rules = plan.rules.iter().find(|rules| rules.table == table.id);
+    rules.ok_or_else(|| Error::internal("a plan lacks the rules of a table"))
 }
 
 /// Returns the place of a column in a whole row.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use sql_catalog::{Catalog, ColumnId, ForeignKey, Index, Table, keys};
+use sql_catalog::{Catalog, ColumnId, ForeignKey, Index, Table, Target, keys};
 use sql_functions::Environment;
 use sql_functions::cast::{Coercion, cast, coercion};
 use sql_txn::{Mark, Span, Transaction};
@@ -12,6 +12,7 @@ use sql_types::{Context, Error, Oid, Reservation, Result, Scalar, Type, Value, k
 
 use super::changer::Row;
 use super::{project, size_of_row};
+use crate::canary::{Canary, planted};
 
 /// The number of keys that one call asks for while it looks for children.
 const PAGE_KEYS: usize = 1000;
@@ -20,8 +21,17 @@ const PAGE_KEYS: usize = 1000;
 pub(super) struct Reference {
     pub child: Arc<Table>,
     pub parent: Arc<Table>,
-    /// Its position among the foreign keys of the child.
+    /// Its position in [`foreign_keys`] of the child.
     position: usize,
+}
+
+/// Returns the foreign keys of a table, and then those that are being validated, each with the id of its build.
+pub(super) fn foreign_keys(table: &Table) -> impl Iterator<Item = (&ForeignKey, Option<Oid>)> {
+    let pending = table.builds.iter().filter_map(|build| match &build.target {
+        Target::ForeignKey(key, _) => Some((key, Some(build.id()))),
+        _ => None,
+    });
+    table.foreign_keys.iter().map(|key| (key, None)).chain(pending)
 }
 
 /// A row that refers to a key.
@@ -32,11 +42,13 @@ pub(super) struct Child {
 }
 
 impl Reference {
-    /// Returns a foreign key of a table, unless it has been dropped.
+    /// Returns a foreign key of a table by its id or that of its build, unless it or its index has been dropped.
     pub fn find(table: Oid, constraint: Oid, catalog: &Catalog) -> Option<Self> {
         let child = catalog.table(table).ok()?.clone();
-        let (position, key) = child.foreign_keys.iter().enumerate().find(|(_, key)| key.id == constraint)?;
-        Some(Self { parent: catalog.table(key.parent).ok()?.clone(), child, position })
+        let (position, (key, _)) = foreign_keys(&child)
+            .enumerate()
+            .find(|(_, (key, build))| build.unwrap_or(key.id) == constraint)?;
+        Some(Self { parent: catalog.index(key.parent_index)?.0.clone(), child, position })
     }
 
     /// Returns the foreign keys that refer to a table, oldest first.
@@ -52,11 +64,26 @@ impl Reference {
             }));
         }
         all.sort_by_key(|reference| reference.key().id);
+        for (child, build) in catalog.builds().filter(|_| !planted(Canary::ParentIgnoresPendingKey)) {
+            if matches!(&build.target, Target::ForeignKey(key, _) if key.parent == parent.id) {
+                all.extend(Self::find(child.id, build.id(), catalog));
+            }
+        }
         Ok(all)
     }
 
     pub fn key(&self) -> &ForeignKey {
-        &self.child.foreign_keys[self.position]
+        self.entry().0
+    }
+
+    /// Returns the id of its build, if it is being validated.
+    pub fn build(&self) -> Option<Oid> {
+        self.entry().1
+    }
+
+    #[expect(clippy::expect_used, reason = "the position was found in this descriptor")]
+    fn entry(&self) -> (&ForeignKey, Option<Oid>) {
+        foreign_keys(&self.child).nth(self.position).expect("the child has the key")
     }
 
     /// Returns the types of each referencing column and of the column that it refers to.

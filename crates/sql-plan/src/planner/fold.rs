@@ -238,6 +238,15 @@ fn is_immutable(expr: &Expr) -> bool {
     }
 }
 
+impl Expr {
+    /// Returns whether its value depends on nothing but its variables.
+    #[must_use]
+    pub fn is_immutable(&self) -> bool {
+        matches!(self, Self::Var(..))
+            || is_immutable(self) && self.children().into_iter().all(Self::is_immutable)
+    }
+}
+
 fn depends_only_on(expr: &Expr, var: Var) -> bool {
     matches!(expr, Expr::Var(other, _) if *other == var)
         || is_immutable(expr) && expr.children().into_iter().all(|child| depends_only_on(child, var))

@@ -59,6 +59,7 @@ pub fn plan(mut statement: Statement, environment: &dyn Environment) -> Result<P
     pruner.exprs(planner.cte_columns.iter().flatten());
     for rules in &rules {
         pruner.exprs(rules.checks.iter().chain(rules.defaults.iter().map(|(_, default)| default)));
+        pruner.exprs(rules.pending_checks.iter().map(|(_, check)| check));
     }
     pruner.operator(&mut root)?;
 

@@ -4,10 +4,17 @@ use sql_types::{Error, Result, bail, error};
 
 use super::Format;
 
-#[derive(Default)]
+/// How many bytes decide what the first of them means, at most: `\.` and the end of a line.
+const LOOK_AHEAD: usize = 4;
+
+#[derive(Clone, Default)]
 pub(super) struct Lines {
     /// Where the next one begins.
-    at: usize,
+    pub at: usize,
+    /// Whether more data follows.
+    pub is_partial: bool,
+    /// Whether the marker for the end has been read.
+    has_ended: bool,
     ending: Option<&'static [u8]>,
     /// The number of the last one in the file, from 1. A quoted field may have several.
     pub number: u64,
@@ -16,9 +23,18 @@ pub(super) struct Lines {
 impl Lines {
     /// Returns the next line without its end.
     pub fn next<'a>(&mut self, data: &'a [u8], format: Format) -> Result<Option<&'a [u8]>> {
-        let (rest, mut at, mut is_quoted) = (&data[self.at..], 0, false);
+        if self.has_ended {
+            self.at = data.len();
+            return Ok(None);
+        }
+        let (rest, mut at, mut is_quoted, number) = (&data[self.at..], 0, false, self.number);
         self.number += 1;
-        while let Some(&byte) = rest.get(at) {
+        loop {
+            if self.is_partial && at + LOOK_AHEAD > rest.len() {
+                self.number = number;
+                return Ok(None);
+            }
+            let Some(&byte) = rest.get(at) else { break };
             let next = rest.get(at + 1).copied();
             match format {
                 Format::Csv { quote, escape } if is_quoted && byte == escape && escape != quote => {
@@ -33,7 +49,7 @@ impl Lines {
                         bail!(BAD_COPY_FILE_FORMAT, "end-of-copy marker is not alone on its line");
                     }
                     self.end_of_line(&rest[2..], format)?;
-                    self.at = data.len();
+                    (self.at, self.has_ended) = (data.len(), true);
                     return Ok(None);
                 }
                 Format::Text if byte == b'\\' => at += 1,

@@ -11,7 +11,7 @@ use super::{Column, Format, Header, Layout, SIGNATURE, fields};
 /// How much of a value an error shows, in bytes.
 const SHOWN_BYTES: usize = 100;
 
-/// All that the client has sent.
+/// What the client has sent.
 pub(crate) struct Data {
     bytes: Vec<u8>,
     memory: Reservation,
@@ -20,6 +20,10 @@ pub(crate) struct Data {
 impl Data {
     pub fn new(budget: &Budget) -> Self {
         Self { bytes: Vec::new(), memory: budget.reserve() }
+    }
+
+    pub fn size(&self) -> usize {
+        self.bytes.len()
     }
 
     pub fn append(&mut self, bytes: &[u8]) -> Result<()> {
@@ -34,13 +38,12 @@ impl Data {
     }
 }
 
+#[derive(Clone)]
 pub(crate) struct Reader {
     table: String,
-    layout: Layout,
-    data: Arc<Data>,
+    layout: Arc<Layout>,
+    data: Option<Arc<Data>>,
     lines: Lines,
-    /// How far binary data has been read.
-    at: usize,
 }
 
 impl RowSource for Reader {
@@ -58,14 +61,28 @@ impl RowSource for Reader {
 }
 
 impl Reader {
-    pub fn new(table: String, layout: Layout, data: Arc<Data>) -> Self {
-        Self { table, layout, data, lines: Lines::default(), at: 0 }
+    pub fn new(table: String, layout: Layout) -> Self {
+        Self { table, layout: Arc::new(layout), data: None, lines: Lines::default() }
+    }
+
+    /// Gives it all data at once.
+    pub fn begin(&mut self, data: Arc<Data>) {
+        self.data = Some(data);
+    }
+
+    /// Gives it more data. Unless that `is_last`, it stops before a row that may be incomplete.
+    pub fn extend(&mut self, more: &Data, is_last: bool, budget: &Budget) -> Result<()> {
+        let mut data = Data::new(budget);
+        data.append(&bytes(&self.data)[self.lines.at..])?;
+        data.append(&more.bytes)?;
+        (self.data, self.lines.at, self.lines.is_partial) = (Some(Arc::new(data)), 0, !is_last);
+        Ok(())
     }
 
     /// Returns the fields of the next line, with at most one more than there are columns.
     fn fields(&mut self) -> Result<Option<Vec<Option<String>>>> {
-        let Layout { format, encoding, columns, .. } = &self.layout;
-        let Some(line) = self.lines.next(&self.data.bytes, *format)? else { return Ok(None) };
+        let Layout { format, encoding, columns, .. } = &*self.layout;
+        let Some(line) = self.lines.next(bytes(&self.data), *format)? else { return Ok(None) };
         let most = if columns.is_empty() && line.is_empty() { 0 } else { columns.len() + 1 };
         fields::split(&encoding.decode(bounded(line)?)?, &self.layout, most).map(Some)
     }
@@ -73,14 +90,14 @@ impl Reader {
     fn text_row(&mut self, context: Context<'_>) -> Result<Option<Vec<Value>>> {
         match self.layout.header {
             Header::Present if self.lines.number == 0 => {
-                let line = self.lines.next(&self.data.bytes, self.layout.format)?;
+                let line = self.lines.next(bytes(&self.data), self.layout.format)?;
                 self.layout.encoding.decode(bounded(line.unwrap_or_default())?)?;
             }
             Header::Match if self.lines.number == 0 => self.check_header()?,
             _ => {}
         }
         let Some(fields) = self.fields()? else { return Ok(None) };
-        let (Layout { columns, null, .. }, count) = (&self.layout, fields.len());
+        let (Layout { columns, null, .. }, count) = (&*self.layout, fields.len());
         if count > columns.len() {
             bail!(BAD_COPY_FILE_FORMAT, "extra data after last expected column");
         }
@@ -102,6 +119,10 @@ impl Reader {
 
     fn check_header(&mut self) -> Result<()> {
         let (names, columns) = (self.fields()?.unwrap_or_default(), &self.layout.columns);
+        if self.lines.number == 0 {
+            // The rest of the line is yet to come.
+            return Ok(());
+        }
         if names.len() != columns.len() {
             bail!(BAD_COPY_FILE_FORMAT, "wrong number of fields in header line: expected {}", columns.len());
         }
@@ -119,9 +140,12 @@ impl Reader {
     }
 
     fn binary_row(&mut self, context: Context<'_>) -> Result<Option<Vec<Value>>> {
-        let (mut rest, columns) = (&self.data.bytes[self.at..], &self.layout.columns);
+        let (mut rest, columns) = (&bytes(&self.data)[self.lines.at..], &self.layout.columns);
+        if self.lines.is_partial && lacks_bytes(rest, self.lines.number == 0) {
+            return Ok(None);
+        }
         self.lines.number += 1;
-        if self.at == 0 {
+        if self.lines.number == 1 {
             skip_binary_header(&mut rest)?;
         }
         let count = match rest.split_first_chunk() {
@@ -143,9 +167,32 @@ impl Reader {
                     .map_err(|error| error.in_context(format!(", column {}", column.name)))?,
             });
         }
-        self.at = self.data.bytes.len() - rest.len();
+        self.lines.at = bytes(&self.data).len() - rest.len();
         Ok(Some(row))
     }
+}
+
+fn bytes(data: &Option<Arc<Data>>) -> &[u8] {
+    data.as_ref().map_or(&[], |data| &data.bytes)
+}
+
+/// Returns whether more binary data could change what the next row is.
+fn lacks_bytes(mut rest: &[u8], has_header: bool) -> bool {
+    let mut skip_row = || {
+        if has_header {
+            skip_binary_header(&mut rest)?;
+        }
+        for _ in 0..take(&mut rest, 2)?.try_into().map_or(0, i16::from_be_bytes) {
+            let length = take_number(&mut rest)?;
+            take(&mut rest, length.max(0))?;
+        }
+        take(&mut rest, 1).map(drop)
+    };
+    skip_row() == Err(unexpected_end())
+}
+
+fn unexpected_end() -> Error {
+    error!(BAD_COPY_FILE_FORMAT, "unexpected EOF in COPY data")
 }
 
 /// A line is copied several times before its values count against the memory of the session.
@@ -169,7 +216,7 @@ fn skip_binary_header(rest: &mut &[u8]) -> Result<()> {
 
 fn take<'a>(rest: &mut &'a [u8], length: i32) -> Result<&'a [u8]> {
     let Ok(length) = usize::try_from(length) else { bail!(BAD_COPY_FILE_FORMAT, "invalid field size") };
-    rest.split_off(..length).ok_or_else(|| error!(BAD_COPY_FILE_FORMAT, "unexpected EOF in COPY data"))
+    rest.split_off(..length).ok_or_else(unexpected_end)
 }
 
 fn take_number(rest: &mut &[u8]) -> Result<i32> {

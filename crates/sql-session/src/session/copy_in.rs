@@ -1,24 +1,26 @@
 //! Receives the data of `COPY FROM`.
 //!
-//! All of it is collected first, while the other steps wait. It then becomes one step, which a replay can run again.
-
-use std::sync::Arc;
+//! The other steps wait meanwhile. The data then becomes one step, which a replay can run again. It stays in memory,
+//! unless there is much of it and the table is empty: see [`load`](super::load).
 
 use sql_exec::Execution;
-use sql_types::{Error, Result, error};
+use sql_types::{Error, Oid, Result, Type, error};
 
-use super::step::{Action, Step};
+use super::load::Loading;
+use super::step::{Action, Copied, Step};
 use super::{Block, Ending, Session};
 use crate::Request;
-use crate::copy::{Data, Layout, Reader};
+use crate::copy::{Data, Reader};
 use crate::portal::Tag;
 
 /// A `COPY FROM` that only lacks its data.
 pub(crate) struct CopyIn {
     pub execution: Execution,
-    /// The name of the table, for errors.
-    pub table: String,
-    pub layout: Layout,
+    /// The `INSERT` that it runs as, and the types of its parameters.
+    pub text: String,
+    pub types: Vec<Type>,
+    pub table: Oid,
+    pub reader: Reader,
 }
 
 /// What has sent the statement.
@@ -29,14 +31,17 @@ pub(super) enum Origin {
 }
 
 pub(super) struct Receiving {
-    copy: Box<CopyIn>,
+    pub copy: Box<CopyIn>,
     origin: Origin,
-    data: Data,
+    /// What has not been read yet.
+    pub data: Data,
+    pub loading: Loading,
 }
 
 impl Session {
     pub(super) fn begin_receiving(&mut self, copy: Box<CopyIn>, origin: Origin) {
-        self.receiving = Some(Receiving { copy, origin, data: Data::new(&self.identity.budget) });
+        let data = Data::new(&self.identity.budget);
+        self.receiving = Some(Box::new(Receiving { copy, origin, data, loading: Loading::Undecided }));
     }
 
     /// Returns whether a `COPY` waits for data.
@@ -53,18 +58,18 @@ impl Session {
 
     /// Takes a message while data is expected. Once that has ended, it runs the steps that have waited.
     pub(super) async fn receive(&mut self, message: Result<Request>) -> Result<()> {
-        let Some(Receiving { origin, data, .. }) = &mut self.receiving else { return Ok(()) };
-        let ended = match message {
-            Ok(Request { kind: b'd', body, .. }) => match data.append(&body) {
-                Ok(()) => return Ok(()),
-                Err(error) => Err(too_much(error)),
+        let Some(mut receiving) = self.receiving.take() else { return Ok(()) };
+        let data = match message {
+            Ok(Request { kind: b'd', body, .. }) => match receiving.data.append(&body) {
+                Ok(()) => self.load(&mut receiving, false).await.err().map(Err),
+                Err(error) => Some(Err(error)),
             },
             // Libraries send these after any statement.
-            Ok(Request { kind: b'H' | b'S', .. }) => return Ok(()),
-            Ok(Request { kind: b'c', .. }) => Ok(()),
+            Ok(Request { kind: b'H' | b'S', .. }) => None,
+            Ok(Request { kind: b'c', .. }) => Some(self.end_data(&mut receiving).await),
             Ok(Request { kind: b'f', body, .. }) => {
                 let why = String::from_utf8_lossy(&body);
-                Err(error!(QUERY_CANCELED, "COPY from stdin failed: {}", why.trim_end_matches('\0')))
+                Some(Err(error!(QUERY_CANCELED, "COPY from stdin failed: {}", why.trim_end_matches('\0'))))
             }
             Ok(Request { kind, .. }) => {
                 return Err(error!(
@@ -72,25 +77,37 @@ impl Session {
                     "unexpected message type {kind:#04X} during COPY from stdin"
                 ));
             }
-            Err(error) => Err(error),
+            Err(error) => Some(Err(error)),
         };
-        let data = std::mem::replace(data, Data::new(&self.identity.budget));
-        let action =
-            Action::Copy { data: ended.map(|()| Arc::new(data)), is_simple: *origin != Origin::Execute };
-        self.queue.push_front(Step::new(action, self.statement_time));
+        let is_simple = self.receiving.insert(receiving).origin != Origin::Execute;
+        let Some(data) = data else { return Ok(()) };
+        self.queue.push_front(Step::new(
+            Action::Copy { data: data.map_err(too_much), is_simple },
+            self.statement_time,
+        ));
         self.run_steps().await?;
         self.flush().await
     }
 
     /// Inserts the rows, and ends the statement.
-    pub(super) async fn insert_copied(&mut self, data: Arc<Data>) -> Result<Option<Ending>> {
-        let Receiving { copy, origin, .. } =
-            self.receiving.take().ok_or_else(|| Error::internal("data has no COPY"))?;
-        let (CopyIn { mut execution, table, layout }, scope) = (*copy, self.scope()?);
-        execution.insert_all(Box::new(Reader::new(table, layout, data)));
-        execution.next(&mut self.runtime(&scope)?.0).await.map_err(too_much)?;
-        self.leave(scope);
-        let tag = Tag::Counted("COPY", execution.changed());
+    pub(super) async fn insert_copied(&mut self, copied: Copied) -> Result<Option<Ending>> {
+        self.lift_default_timeout();
+        let Receiving { copy, origin, loading, .. } =
+            *self.receiving.take().ok_or_else(|| Error::internal("data has no COPY"))?;
+        let count = match copied {
+            Copied::InMemory(data) => {
+                let (CopyIn { mut execution, mut reader, .. }, scope) = (*copy, self.scope()?);
+                reader.begin(data);
+                execution.insert_all(Box::new(reader));
+                execution.next(&mut self.runtime(&scope)?.0).await.map_err(too_much)?;
+                self.leave(scope);
+                execution.changed()
+            }
+            // Only a later snapshot has the rows.
+            Copied::InStore(_) if matches!(loading, Loading::Ended) => return Err(sql_txn::conflict()),
+            Copied::InStore(loaded) => self.adopt(copy.table, &loaded).await?,
+        };
+        let tag = Tag::Counted("COPY", count);
         if origin == (Origin::Query { is_last: true }) {
             return self.end_batch(Some(tag)).await;
         }
@@ -106,5 +123,7 @@ fn too_much(error: Error) -> Error {
     if error.state != sql_types::SqlState::OUT_OF_MEMORY {
         return error;
     }
-    error.with_hint("Load the rows in several transactions, or raise --memory-bytes of kv-sql.")
+    error.with_hint(
+        "Load the rows into an empty table or in several transactions, or raise --memory-bytes of kv-sql.",
+    )
 }

@@ -5,6 +5,7 @@
 
 mod copy_in;
 mod extended;
+mod load;
 mod planning;
 mod replay;
 mod run;
@@ -82,7 +83,7 @@ pub struct Session {
     source: Option<(Arc<str>, usize)>,
     queue: VecDeque<Step>,
     /// The `COPY` whose data the steps wait for.
-    receiving: Option<Receiving>,
+    receiving: Option<Box<Receiving>>,
     log: Log,
     fallback: Option<Box<Fallback>>,
 }
@@ -236,6 +237,17 @@ impl Session {
             transaction.allow_large_commit(true);
             transaction
         }))
+    }
+
+    pub(crate) fn discard_transaction(&mut self) {
+        self.transaction = None;
+    }
+
+    /// Lets a statement whose time grows with a table run for long, unless the client has chosen a timeout.
+    pub(crate) fn lift_default_timeout(&self) {
+        if self.state.settings.current.has_default_timeout() {
+            self.identity.client.lift_timeout();
+        }
     }
 
     /// Returns the id of the temporary schema, if it exists.

@@ -9,8 +9,8 @@ use sql_types::{Budget, Error, Reservation, Result};
 
 use super::step::{Action, Step, is_conflict};
 use super::{Portals, Session, State};
-use crate::lock;
 use crate::wire::Replay;
+use crate::{Event, lock};
 
 /// How many steps a log has room for between transactions.
 const SPARE_STEPS: usize = 64;
@@ -45,6 +45,10 @@ impl Log {
     /// Removes the last step, because others take its place.
     pub fn retract(&mut self) {
         self.steps.pop();
+    }
+
+    pub fn is_abandoned(&self) -> bool {
+        self.is_abandoned
     }
 
     pub fn abandon(&mut self) {
@@ -92,6 +96,7 @@ impl Session {
                 result => break result?,
             }
         }
+        self.identity.client.note(Event::Replay);
         self.receiving = None;
         let state = std::mem::replace(&mut self.state, state.clone());
         let portals = std::mem::replace(&mut self.portals, held_cursors(portals));

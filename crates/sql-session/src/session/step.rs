@@ -6,16 +6,24 @@ use std::sync::Arc;
 use sql_types::datetime::Timestamp;
 use sql_types::{Error, Reservation, Result, SqlState, bail};
 
+use super::load::Loaded;
 use super::{Block, Ending, Session};
 use crate::client::interruptible;
 use crate::copy::Data;
 use crate::wire::Replay;
-use crate::{Request, lock};
+use crate::{Event, Request, lock};
 
 /// A simple query with several statements.
 pub(super) struct Script {
     pub text: Arc<str>,
     pub _memory: Reservation,
+}
+
+/// The rows of `COPY FROM`.
+#[derive(Clone)]
+pub(super) enum Copied {
+    InMemory(Arc<Data>),
+    InStore(Arc<Loaded>),
 }
 
 #[derive(Clone)]
@@ -34,7 +42,7 @@ pub(super) enum Action {
     },
     /// The data of `COPY FROM`, or why it has broken off.
     Copy {
-        data: Result<Arc<Data>>,
+        data: Result<Copied>,
         is_simple: bool,
     },
     /// Makes sure that the answers until now may be sent.
@@ -179,6 +187,7 @@ impl Session {
         if is_conflict(&error) && self.output.replay() != Replay::Diverged {
             match interruptible(&*client, self.start_over()).await {
                 Ok(()) => return Ok(()),
+                Err(failure) if is_conflict(&failure) => {}
                 Err(failure) => error = failure,
             }
             self.doom();
@@ -207,6 +216,9 @@ impl Session {
             .zip(self.source.take())
             .and_then(|(position, (text, start))| Some(text.get(..start + position)?.chars().count() + 1));
         self.output.notice(error, position);
+        if !step.is_repeated || self.output.replay() == Replay::Done {
+            self.identity.client.note(Event::Error(error.state));
+        }
         self.receiving = None;
         self.state.skip = match &step.action {
             Action::Request(Request { kind: b'Q' | b'F', .. })

@@ -2,10 +2,12 @@
 
 use std::sync::Arc;
 
+use sql_schema::Job;
 use sql_txn::{Mark, Transaction};
 use sql_types::{Reservation, Result};
 
 use super::Session;
+use crate::Event;
 use crate::portal::{Lifetime, Tag};
 use crate::settings::Saved;
 use crate::wire::Replay;
@@ -38,6 +40,8 @@ pub(crate) struct Ending {
     pub tag: Option<Tag>,
     /// Whether another block with the same modes follows.
     pub chains: bool,
+    /// The job that runs and commits in place of the transaction, and yields the tag.
+    pub job: Option<Box<Job>>,
 }
 
 impl Session {
@@ -77,14 +81,19 @@ impl Session {
                 Box::pin(sql_schema::before_commit(schema, transaction)).await?;
             }
         }
-        Ok(Ending { commits: true, tag, chains })
+        Ok(Ending { commits: true, tag, chains, job: None })
     }
 
-    pub(super) async fn end(&mut self, Ending { commits, tag, chains }: Ending) -> Result<()> {
+    pub(super) async fn end(&mut self, Ending { commits, mut tag, chains, job }: Ending) -> Result<()> {
         if self.output.replay() != Replay::Done {
             // The try that the client knows went on from here.
             self.give_up(&super::replay::replay_failure());
             return Ok(());
+        }
+        if let Some(mut job) = job {
+            let done = Box::pin(self.complete_job(&mut job)).await.inspect_err(|_| self.doom())?;
+            self.identity.client.note(Event::Commit);
+            tag = Some(Tag::Plain(done.into()));
         }
         let modes = chains.then(|| self.state.settings.modes());
         if commits {
@@ -109,6 +118,7 @@ impl Session {
                 self.doom();
             }
             result?;
+            self.identity.client.note(Event::Commit);
         }
         self.state.settings.commit();
         self.portals.retain(|_, portal| portal.lifetime != Lifetime::Transaction);
@@ -118,6 +128,9 @@ impl Session {
     }
 
     pub(super) fn roll_back(&mut self) {
+        if self.transaction.is_some() || self.is_doomed {
+            self.identity.client.note(Event::Rollback);
+        }
         self.state.settings.roll_back();
         self.portals.retain(|_, portal| portal.lifetime == Lifetime::Session);
         self.leave_transaction();

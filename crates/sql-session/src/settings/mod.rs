@@ -97,6 +97,11 @@ impl Values {
         values.filter(move |(name, value)| known.and_then(|known| known.get(name)) != Some(value))
     }
 
+    pub fn has_default_timeout(&self) -> bool {
+        self.get("statement_timeout")
+            == definitions::find("statement_timeout").map(|definition| definition.default)
+    }
+
     /// Returns whether the client wants messages of this kind.
     pub fn shows(&self, severity: Severity) -> bool {
         match self.get("client_min_messages") {

@@ -73,7 +73,7 @@ impl Session {
         if verb == "COMMIT" && self.state.block != Block::Failed {
             return self.prepare_commit(Some(verb.into()), chains).await.map(Outcome::Ends);
         }
-        Ok(Outcome::Ends(Ending { commits: false, tag: Some("ROLLBACK".into()), chains }))
+        Ok(Outcome::Ends(Ending { commits: false, tag: Some("ROLLBACK".into()), chains, job: None }))
     }
 
     fn check_explicit_block(&self, name: &str) -> Result<()> {

@@ -7,12 +7,12 @@ use sql_catalog::Kind;
 use sql_functions::Environment;
 use sql_system::Found;
 use sql_types::text::quote_identifier;
-use sql_types::{Error, Result, Type, bail};
+use sql_types::{Error, Oid, Result, Type, bail};
 
 use super::copy_options::layout;
 use super::{Outcome, child, constant_text};
 use crate::Session;
-use crate::copy::{Format, Writer};
+use crate::copy::{Format, Reader, Writer};
 use crate::portal::Tag;
 use crate::session::CopyIn;
 use crate::statement::{Planned, Tree};
@@ -21,6 +21,7 @@ use crate::statement::{Planned, Tree};
 struct Target {
     /// Its name with that of its schema, as SQL.
     name: String,
+    id: Oid,
     columns: Vec<(String, Type)>,
 }
 
@@ -39,6 +40,7 @@ impl Session {
         if statement.where_clause.is_some() {
             return Err(Error::unsupported("COPY with WHERE"));
         }
+        self.lift_default_timeout();
         let planned = match &statement.relation {
             Some(relation) if statement.is_from => return self.copy_from(statement, relation).await,
             Some(relation) => {
@@ -53,12 +55,21 @@ impl Session {
     fn target(&mut self, statement: &CopyStmt, relation: &RangeVar) -> Result<Target> {
         let scope = self.scope()?;
         let (name, catalog) = (sql_bind::relation_name(relation, &scope)?, scope.catalog());
-        let (schema, all) = match sql_system::find_relation(catalog, scope.search_path(), &name)? {
+        let (schema, id, all) = match sql_system::find_relation(catalog, scope.search_path(), &name)? {
             Some(Found::User(Kind::Table, id)) => {
                 let table = catalog.table(id)?;
-                (table.schema, Vec::from_iter(table.columns.iter().map(|column| (&*column.name, column.ty))))
+                (
+                    table.schema,
+                    id,
+                    Vec::from_iter(table.columns.iter().map(|column| (&*column.name, column.ty))),
+                )
             }
-            Some(Found::System(table)) => (table.schema, table.columns.to_vec()),
+            Some(Found::System(table)) => (table.schema, table.id, table.columns.to_vec()),
+            Some(Found::User(Kind::MaterializedView, _)) if !statement.is_from => {
+                return Err(
+                    Error::unsupported("COPY of a materialized view").with_hint("Use COPY (SELECT ...) TO.")
+                );
+            }
             Some(Found::User(..)) => {
                 bail!(WRONG_OBJECT_TYPE, "cannot copy \"{}\", which is not a table", name.name)
             }
@@ -84,13 +95,14 @@ impl Session {
         }
         let columns = if columns.is_empty() { all } else { columns };
         Ok(Target {
+            id,
             name: [&catalog.schema(schema)?.name, &name.name].map(|part| quote_identifier(part)).join("."),
             columns: columns.into_iter().map(|(name, ty)| (name.to_owned(), ty)).collect(),
         })
     }
 
     /// Plans a statement that the client has not written, so that positions in it would mean nothing.
-    fn plan_text(&mut self, text: &str, parameters: &[Type]) -> Result<Arc<Planned>> {
+    pub(crate) fn plan_text(&mut self, text: &str, parameters: &[Type]) -> Result<Arc<Planned>> {
         let (trees, _memory) = Tree::parse(text, &self.identity.budget)?;
         let tree = trees.first().ok_or_else(|| Error::internal("COPY has no statement"))?;
         self.plan(&tree.node, Some(parameters)).map_err(|error| Error::new(error.state, &error.message))
@@ -103,13 +115,20 @@ impl Session {
             none if none.is_empty() => "DEFAULT VALUES".to_owned(),
             parameters => format!("({}) OVERRIDING SYSTEM VALUE VALUES ({parameters})", target.list()),
         };
-        let planned = self.plan_text(&format!("INSERT INTO {} {values}", target.name), &types)?;
+        let text = format!("INSERT INTO {} {values}", target.name);
+        let planned = self.plan_text(&text, &types)?;
         let scope = self.scope()?;
         let execution = self.new_execution(&planned, Vec::new(), &scope)?;
         let layout = layout(statement, target.columns)?;
         self.confirm().await?;
         self.output.begin_copy_in(layout.format == Format::Binary, layout.columns.len());
-        Ok(Outcome::Receives(Box::new(CopyIn { execution, table: relation.relname.clone(), layout })))
+        Ok(Outcome::Receives(Box::new(CopyIn {
+            execution,
+            text,
+            table: target.id,
+            reader: Reader::new(relation.relname.clone(), layout),
+            types,
+        })))
     }
 
     async fn copy_to(&mut self, statement: &CopyStmt, planned: &Planned) -> Result<Outcome> {

@@ -1,5 +1,6 @@
 //! The statements that have no plan.
 
+mod check;
 mod control;
 mod copy;
 mod copy_options;
@@ -55,9 +56,9 @@ impl Session {
             // All that has been committed is durable, and no session listens.
             NodeEnum::CheckPointStmt(_) => "CHECKPOINT",
             NodeEnum::UnlistenStmt(_) => "UNLISTEN",
+            NodeEnum::CallStmt(call) if check::is_check(call) => return self.check_tables(call).await,
             _ if sql_schema::is_schema_change(&tree.node) => {
-                let tag = self.change_schema(tree, &parameters, types).await?;
-                return Ok(Outcome::Done(Tag::Plain(tag.into())));
+                return self.change_schema(tree, &parameters, types).await;
             }
             _ => return Err(Error::unsupported(command_name(tree.own_text()))),
         };
@@ -91,6 +92,9 @@ impl Session {
             }
             NodeEnum::VariableShowStmt(show) => texts(&[&self.state.settings.get(&show.name)?.0]),
             NodeEnum::ExplainStmt(_) => texts(&["QUERY PLAN"]),
+            NodeEnum::CallStmt(call) if check::is_check(call) => {
+                Some([Column::computed("name", Type::TEXT), Column::computed("rows", Type::INT8)].into())
+            }
             NodeEnum::FetchStmt(fetch) if !fetch.ismove => {
                 self.portals.get(&fetch.portalname).and_then(|cursor| cursor.columns.clone())
             }
@@ -106,7 +110,7 @@ impl Session {
         tree: &Tree,
         parameters: &[Value],
         parameter_types: &[Type],
-    ) -> Result<String> {
+    ) -> Result<Outcome> {
         if self.state.settings.current.is_read_only {
             let name = command_name(tree.own_text());
             bail!(READ_ONLY_SQL_TRANSACTION, "cannot execute {name} in a read-only transaction");
@@ -126,6 +130,14 @@ impl Session {
             temporary_schema: &temporary_schema,
         };
         let result = sql_schema::run(request, &mut self.runtime(&scope)?.0, &mut notices).await;
+        let result = match result {
+            Ok(sql_schema::Outcome::NeedsJob { is_temporary }) => {
+                let job = Some(Box::new(self.new_job(tree.own_text(), is_temporary, &scope)));
+                return Ok(Outcome::Ends(Ending { commits: true, tag: None, chains: false, job }));
+            }
+            Ok(sql_schema::Outcome::Done(tag)) => Ok(Outcome::Done(Tag::Plain(tag.into()))),
+            Err(error) => Err(error),
+        };
         notices.iter().for_each(|notice| self.notify(notice));
         self.leave(scope);
         result

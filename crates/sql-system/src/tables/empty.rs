@@ -38,10 +38,6 @@ pub(super) static TABLES: &[SystemTable] = &[
     table!("pg_largeobject_metadata", 2995, {
         oid: OID, lomowner: OID, lomacl: [TEXT],
     }),
-    table!("pg_matviews", 12038, {
-        schemaname: NAME, matviewname: NAME, matviewowner: NAME, tablespace: NAME, hasindexes: BOOL,
-        ispopulated: BOOL, definition: TEXT,
-    }),
     table!("pg_partitioned_table", 3350, {
         partrelid: OID, partstrat: CHAR, partnatts: INT2, partdefid: OID, partattrs: INT2VECTOR,
         partclass: OIDVECTOR, partcollation: OIDVECTOR, partexprs: TEXT,

@@ -2,9 +2,12 @@
 //!
 //! A transaction picks the cached catalog before it has a snapshot, so that version was committed before the snapshot.
 //! Versions only grow. So the catalog is that of the snapshot if its version is seen again at the same time or later.
+//!
+//! Every schema change first raises the store's barrier to its version. So a barrier that is no higher than the picked
+//! version shows the same, and that comes with each read for free.
 
-use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::{Relaxed, SeqCst};
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -17,7 +20,8 @@ use sql_types::Result;
 
 use super::{decode_number, encode_number};
 use crate::canary::{Canary, planted};
-use crate::{Condition, Span, Store, lock};
+use crate::large_commit::Change;
+use crate::{Condition, Moment, Span, Store, lock};
 
 const VERSION: Bytes = Bytes::from_static(keys::VERSION);
 
@@ -43,6 +47,8 @@ struct Cached {
 pub(crate) struct Catalogs {
     store: Arc<dyn Store>,
     cached: Mutex<Cached>,
+    /// The highest barrier that was seen.
+    barrier: Arc<AtomicU64>,
     probe: Mutex<Option<Probe>>,
     /// Whether the last snapshot was no later than `until`, as happens while nobody writes.
     is_quiet: AtomicBool,
@@ -53,11 +59,42 @@ pub(crate) struct Catalogs {
 impl Catalogs {
     pub fn new(store: Arc<dyn Store>) -> Self {
         let cached = Mutex::new(Cached { catalog: Arc::new(Catalog::new()), until: 0 });
-        Self { store, cached, probe: Mutex::default(), is_quiet: false.into(), loading: AsyncMutex::new(()) }
+        let (barrier, probe, is_quiet, loading) = Default::default();
+        Self { store, cached, barrier, probe, is_quiet, loading }
     }
 
     pub fn cached(&self) -> Arc<Catalog> {
         lock(&self.cached).catalog.clone()
+    }
+
+    pub fn barrier(&self) -> u64 {
+        self.barrier.load(Relaxed)
+    }
+
+    /// Returns whether the barrier is likely to vouch for a version.
+    pub fn is_settled(&self, version: u64) -> bool {
+        vouches(self.barrier(), version)
+    }
+
+    /// Returns the condition that the catalog still has a version. The barrier involves no further range in a commit.
+    pub fn still(&self, version: u64) -> Condition {
+        if self.is_settled(version) { Condition::BarrierAtMost(version) } else { version_is(version) }
+    }
+
+    /// Raises the barrier for a change of a catalog, and returns the version that this may then commit.
+    pub async fn announce(&self, version: u64) -> Result<u64> {
+        // After its data was replaced, the barrier of a cluster may be far ahead.
+        let next = version.max(self.barrier()).saturating_add(1);
+        if !planted(Canary::BarrierIsRaisedLate) {
+            self.raise_barrier(next).await?;
+        }
+        Ok(next)
+    }
+
+    pub async fn raise_barrier(&self, barrier: u64) -> Result<()> {
+        self.store.raise_barrier(barrier).await?;
+        self.barrier.fetch_max(barrier, Relaxed);
+        Ok(())
     }
 
     /// Returns whether a version that was picked before a snapshot is known to be that of the snapshot.
@@ -100,19 +137,40 @@ impl Catalogs {
             return answer.clone();
         }
         let (store, is_sent) = (self.store.clone(), Arc::new(AtomicBool::new(false)));
-        let sending = is_sent.clone();
+        let (sending, barrier) = (is_sent.clone(), self.barrier.clone());
         let answer = async move {
             // The other sessions that are ready to run can join meanwhile.
             store.sleep(Duration::ZERO).await;
             sending.store(true, SeqCst);
-            read_version(&*store, None).await
+            let (version, moment) = read_version(&*store, None).await?;
+            barrier.fetch_max(moment.barrier, Relaxed);
+            Ok(Sighting { version, timestamp: moment.timestamp })
         };
         probe.insert(Probe { answer: answer.boxed().shared(), is_sent }).answer.clone()
     }
 
-    /// Makes the first read of a transaction, whose result has a `timestamp`. Unless that is likely to be needless, a
-    /// probe is sent beside it, which saves [`Catalogs::at`] a round trip.
-    pub async fn beside_probe<T>(
+    /// Makes the first read of a transaction that has picked a `version`. Unless that is likely to be needless, a probe is
+    /// sent beside it, which saves [`Catalogs::at`] a round trip.
+    pub async fn first_read<T>(
+        &self,
+        version: u64,
+        read: impl Future<Output = Result<T>>,
+        moment: impl Fn(&T) -> Moment,
+    ) -> Result<(T, Option<Sighting>)> {
+        let (result, sighting) = if self.is_settled(version) {
+            (read.await?, None)
+        } else {
+            // The box keeps this rare case from making the future of every read larger.
+            Box::pin(self.beside_probe(read, |result| moment(result).timestamp)).await?
+        };
+        let Moment { timestamp, barrier } = moment(&result);
+        if vouches(barrier, version) || planted(Canary::ReadIgnoresBarrier) {
+            self.saw(Sighting { version, timestamp });
+        }
+        Ok((result, sighting))
+    }
+
+    async fn beside_probe<T>(
         &self,
         read: impl Future<Output = Result<T>>,
         timestamp: impl Fn(&T) -> u64,
@@ -137,8 +195,11 @@ impl Catalogs {
         if present.version == version && present.timestamp >= snapshot {
             return Ok(picked.clone());
         }
-        // The box keeps this rare case from making the future of every read larger.
-        Box::pin(async { self.load(read_version(&*self.store, Some(snapshot)).await?).await }).await
+        Box::pin(async {
+            let (version, _) = read_version(&*self.store, Some(snapshot)).await?;
+            self.load(Sighting { version, timestamp: snapshot }).await
+        })
+        .await
     }
 
     /// Returns the catalog at a fresh timestamp.
@@ -156,6 +217,8 @@ impl Catalogs {
         if let Some(catalog) = cached() {
             return Ok(catalog);
         }
+        // This lets the store notice if the new version belongs to other data.
+        self.store.get(keys::BIRTH.into(), Some(timestamp)).await?;
         let mut catalog = Catalog::new();
         catalog.set_version(version);
         self.store
@@ -171,10 +234,19 @@ impl Catalogs {
     }
 }
 
-async fn read_version(store: &dyn Store, at: Option<u64>) -> Result<Sighting> {
+/// Returns whether a barrier shows that nothing has followed a version.
+fn vouches(barrier: u64, version: u64) -> bool {
+    (1..=version).contains(&barrier)
+}
+
+async fn read_version(store: &dyn Store, at: Option<u64>) -> Result<(u64, Moment)> {
     let read = store.get(VERSION, at).await?;
-    let version = read.value.as_deref().map_or(Ok(0), decode_number)?.cast_unsigned();
-    Ok(Sighting { version, timestamp: read.timestamp })
+    Ok((read.value.as_deref().map_or(Ok(0), decode_number)?.cast_unsigned(), read.moment))
+}
+
+/// Returns the changes that lead from one version to the next.
+pub(crate) fn version_changes(old: u64, new: u64) -> impl Iterator<Item = Change> {
+    [version_value(new)].into_iter().chain((old == 0).then(|| (keys::BIRTH.into(), Some(Bytes::new()))))
 }
 
 /// Returns the key and the value that store a version. Version 0 is not stored.

@@ -1,7 +1,7 @@
 //! Finds the gateways that have died and left temporary schemas.
 //!
 //! A gateway that has such schemas keeps changing its record. The others count their own rounds in which it has not, so
-//! clocks need not agree. The build of an index has a record too, and counts as a gateway of its own.
+//! clocks need not agree.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -22,7 +22,7 @@ const PATIENCE: u32 = 6;
 struct Sign {
     /// The value of its record.
     value: Option<Bytes>,
-    /// The id of the first thing that it owns. A gateway may well stay silent while it has only short-lived ones.
+    /// The id of its first temporary schema. A gateway may well stay silent while it has only short-lived ones.
     owned: Option<Oid>,
 }
 
@@ -46,12 +46,12 @@ async fn round(database: &Database, beat: i64, records: &mut Records) -> Result<
     let catalog = database.catalogs().present().await?;
     database.discard_old_blocks();
     let mut owners = BTreeMap::new();
-    for (owner, id) in catalog.objects().flat_map(|object| match object {
-        Object::Schema(schema) => Vec::from_iter(schema.gateway.map(|gateway| (gateway, schema.id))),
-        Object::Table(table) => table.builds.iter().map(|build| (build.owner, build.index.storage)).collect(),
-        _ => Vec::new(),
-    }) {
-        owners.entry(owner).or_insert(id);
+    for object in catalog.objects() {
+        if let Object::Schema(schema) = object
+            && let Some(gateway) = schema.gateway
+        {
+            owners.entry(gateway).or_insert(schema.id);
+        }
     }
     if owners.remove(&database.gateway()).is_some() {
         let changes = vec![(keys::gateway(database.gateway()), Some(encode_number(beat)))];

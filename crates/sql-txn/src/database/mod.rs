@@ -1,28 +1,37 @@
 //! What the sessions of one gateway share.
 
+mod barrier;
 mod catalogs;
 mod counters;
 mod gateways;
+mod groups;
 mod jobs;
+mod loads;
 mod locks;
+mod records;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::future::join3;
+use futures_util::future::{join, join5};
 use futures_util::lock::Mutex as AsyncMutex;
 use sql_catalog::Catalog;
 use sql_types::{Budget, Error, Oid, Result};
 
-use crate::{Limits, Priority, Store, Transaction, lock};
+use crate::{Hold, Limits, Priority, Store, Transaction, lock};
 use catalogs::Catalogs;
-pub(crate) use catalogs::{Sighting, version_is, version_value};
+pub(crate) use catalogs::{Sighting, version_changes, version_is, version_value};
 pub(crate) use counters::Series;
 use counters::{Block, SharedBlock};
+use groups::Group;
+pub(crate) use groups::Slot;
+pub(crate) use loads::LoadRecord;
 pub(crate) use locks::Owner;
+pub use records::Records;
 
 /// The database as one gateway sees it. Clones are cheap.
 #[derive(Clone)]
@@ -43,6 +52,10 @@ struct Shared {
     dead_gateways: Mutex<Vec<u64>>,
     /// The transactions that have the lock of a large commit, or are trying to take it.
     owners: Mutex<BTreeSet<u64>>,
+    /// The groups of materialized views that are in use or have lately been, by their keys.
+    groups: Mutex<BTreeMap<Bytes, Group>>,
+    /// The keys of the records of its loads.
+    loads: Mutex<BTreeSet<Bytes>>,
 }
 
 impl Database {
@@ -59,6 +72,8 @@ impl Database {
             draws: AtomicU64::default(),
             dead_gateways: Mutex::default(),
             owners: Mutex::default(),
+            groups: Mutex::default(),
+            loads: Mutex::default(),
         }))
     }
 
@@ -85,9 +100,32 @@ impl Database {
         Ok(Arc::unwrap_or_clone(self.catalogs().present().await?))
     }
 
-    /// Runs the jobs that delete, and watches the gateways that have temporary schemas or a lock. It never returns.
+    /// Runs the jobs that delete, folds groups, and tidies up after gateways that have died. It never returns.
     pub async fn maintain(&self) {
-        join3(jobs::run(self.store()), gateways::watch(self), locks::watch(self)).await;
+        let watchers = join5(
+            gateways::watch(self),
+            locks::watch(self),
+            barrier::watch(self),
+            groups::watch(self),
+            loads::watch(self),
+        );
+        join(jobs::run(self.store()), watchers).await;
+    }
+
+    /// Returns the timestamp of the write that has set a key, if that has a value now.
+    pub async fn written(&self, key: Bytes) -> Result<Option<u64>> {
+        Ok(self.store().get(key, None).await?.written)
+    }
+
+    /// See [`Store::hold`].
+    #[must_use]
+    pub fn hold(&self, timestamp: u64) -> Hold {
+        self.store().hold(timestamp)
+    }
+
+    /// See [`Store::sleep`].
+    pub async fn sleep(&self, duration: Duration) {
+        self.store().sleep(duration).await;
     }
 
     /// Returns the gateways that have temporary schemas, and have been silent for a minute.

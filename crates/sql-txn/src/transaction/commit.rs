@@ -8,8 +8,11 @@ use sql_types::{Result, SqlState};
 use super::claims::MAX_CLAIMS;
 use super::{Mark, Transaction, Try};
 use crate::canary::{Canary, planted};
-use crate::database::{Sighting, version_is, version_value};
-use crate::{Condition, Span, Write, conflict};
+use crate::database::{Sighting, version_changes, version_is};
+use crate::{Condition, Priority, Span, Write, conflict, too_large};
+
+/// How often a commit takes other slots before the transaction starts over.
+const SLOT_TRIES: u32 = 8;
 
 impl Transaction {
     /// Commits, or only confirms if there is nothing to write. Do not drop the future. To roll back, drop `self`.
@@ -40,50 +43,83 @@ impl Transaction {
     }
 
     async fn commit_at_once(&mut self) -> Result<()> {
-        let version = self.this.base.version();
-        let next = self.changes_schema().then(|| version_value(version + 1));
-        self.this.writes.check_fit(next.iter().len())?;
-        let write = Write {
-            conditions: self.conditions(),
-            changes: self
-                .this
-                .writes
-                .latest()
-                .map(|(key, change)| (key.clone(), change.clone()))
-                .chain(next)
-                .collect(),
-            priority: self.this.snapshot.map(|snapshot| self.priority_from(snapshot)),
+        let (database, version) = (self.database.clone(), self.this.base.version());
+        self.this.writes.check_fit(if self.changes_schema() {
+            version_changes(version, 0).count()
+        } else {
+            0
+        })?;
+        let (next, guard) = match self.changes_schema() {
+            true => (Some(database.catalogs().announce(version).await?), version_is(version)),
+            false => (None, database.catalogs().still(version)),
         };
-        let timestamp = self.database.store().commit(write).await?;
-        match self.this.catalogs.pop() {
-            Some((_, mut catalog)) => {
-                catalog.set_version(version + 1);
-                self.database.catalogs().install(Arc::new(catalog), timestamp);
+        let tests_version = matches!(guard, Condition::Is(..));
+        let timestamp = self.send(guard, next).await?;
+        match self.this.catalogs.pop().zip(next) {
+            Some(((_, mut catalog), next)) => {
+                if planted(Canary::BarrierIsRaisedLate) {
+                    let _ = database.catalogs().raise_barrier(next).await;
+                }
+                catalog.set_version(next);
+                database.catalogs().install(Arc::new(catalog), timestamp);
             }
-            None => self.database.catalogs().saw(Sighting { version, timestamp }),
+            None => database.catalogs().saw(Sighting { version, timestamp }),
         }
         // The write has ended the claims in its ranges.
         let Try { reads, writes, .. } = &self.this;
         self.claims.retain(|key, _| {
-            key != keys::VERSION && !reads.contains(key) && writes.get(key, Mark::LATEST).is_none()
+            !(tests_version && key == keys::VERSION
+                || reads.contains(key)
+                || writes.get(key, Mark::LATEST).is_some())
         });
         self.release_claims();
         Ok(())
     }
 
-    /// Returns the conditions under which the results of this try hold at its commit.
-    fn conditions(&mut self) -> Vec<Condition> {
-        let limits = self.database.limits();
-        let Try { snapshot, base, reads, writes, expected, .. } = &mut self.this;
-        let mut conditions = Vec::new();
-        if !planted(Canary::CommitIgnoresVersion) {
-            conditions.push(version_is(base.version()));
+    /// Sends the write, with a `guard` against other schemas, and the `next` version if it changes the schema.
+    async fn send(&mut self, guard: Condition, next: Option<u64>) -> Result<u64> {
+        let is_ignored = match guard {
+            Condition::BarrierAtMost(_) => planted(Canary::CommitIgnoresBarrier),
+            _ => planted(Canary::CommitIgnoresVersion),
+        };
+        let mut tries = 0;
+        loop {
+            let additions = self.additions(tries > 0).await?;
+            let mut conditions = Vec::from_iter((!is_ignored).then(|| guard.clone()));
+            conditions.extend(additions.iter().filter_map(|addition| addition.condition()));
+            let changes = (self.changes().chain(additions.iter().map(|addition| addition.change.clone())))
+                .chain(next.into_iter().flat_map(|next| version_changes(self.this.base.version(), next)))
+                .collect();
+            let write =
+                Write { conditions: self.conditions(conditions)?, changes, priority: self.commit_priority() };
+            tries += 1;
+            match self.database.store().commit(write).await {
+                Err(error)
+                    if error.state == SqlState::SERIALIZATION_FAILURE
+                        && tries < SLOT_TRIES
+                        && self.has_lost_slot(&additions).await? => {}
+                result => return result,
+            }
         }
+    }
+
+    /// Returns the priority of its writes. One that has read nothing needs none.
+    pub(super) fn commit_priority(&mut self) -> Option<Priority> {
+        self.this.snapshot.map(|snapshot| self.priority_from(snapshot))
+    }
+
+    /// Adds the conditions under which the results of this try hold at its commit.
+    fn conditions(&mut self, mut conditions: Vec<Condition>) -> Result<Vec<Condition>> {
+        let limits = self.database.limits();
+        let Try { snapshot, reads, writes, expected, differences, .. } = &mut self.this;
         conditions.extend(expected.iter().filter_map(|(key, exists)| match exists {
             true => (!planted(Canary::ParentIsNotTested)).then(|| Condition::Exists(key.clone())),
             false => (!planted(Canary::AssumptionIsNotTested)).then(|| Condition::Is(key.clone(), None)),
         }));
-        let Some(snapshot) = *snapshot else { return conditions };
+        if !differences.is_empty() && conditions.len() >= limits.operations {
+            return Err(too_large("It changes too many groups of materialized views.".to_owned()));
+        }
+        let Some(snapshot) = *snapshot else { return Ok(conditions) };
 
         let spare_bytes = writes.spare_bytes().saturating_sub(expected.keys().map(|key| key.len()).sum());
         let bytes = |span: Span| span.start.len() + if span.is_key() { 0 } else { span.end.len() };
@@ -93,7 +129,7 @@ impl Transaction {
             reads.coarsen(count / 2);
         }
         conditions.extend(reads.spans().map(|span| Condition::Unchanged(span, snapshot)));
-        conditions
+        Ok(conditions)
     }
 
     /// Begins the next try after a conflict: with the same age, under claims, and with the catalog of a new snapshot.
@@ -109,7 +145,7 @@ impl Transaction {
             self.priority_from(snapshot);
             self.want_what_was_used();
         }
-        let picked = self.database.catalogs().cached();
+        let (version, picked) = (self.this.base.version(), self.database.catalogs().cached());
         self.this = Try::new(&self.database, &self.budget, picked.clone(), None);
         self.drawn.rewind();
 
@@ -132,17 +168,20 @@ impl Transaction {
         if planted(Canary::OldSnapshotUsesNewestCatalog) {
             base = catalogs.present().await?;
         }
+        self.has_met_schema_change |= base.version() != version;
         (self.this.snapshot, self.this.base) = (Some(snapshot), base);
         Ok(())
     }
 
     fn want_what_was_used(&mut self) {
-        let version = (Span::key(keys::VERSION.into()), !self.changes_schema());
+        // Most conflicts have nothing to do with the schema, and the version lies in a range of its own.
+        let version = (self.changes_schema() || self.has_met_schema_change)
+            .then(|| (Span::key(keys::VERSION.into()), !self.changes_schema()));
         let written =
-            self.this.writes.latest().take(MAX_CLAIMS / 2).map(|(key, _)| (Span::key(key.clone()), false));
+            Vec::from_iter(self.changes().take(MAX_CLAIMS / 2).map(|(key, _)| (Span::key(key), false)));
         self.this.reads.coarsen(MAX_CLAIMS / 2 - 1);
         let read = self.this.reads.spans().map(|span| (span, true));
-        for (span, shared) in Vec::from_iter([version].into_iter().chain(written).chain(read)) {
+        for (span, shared) in Vec::from_iter(version.into_iter().chain(written).chain(read)) {
             self.want(span, shared);
         }
     }

@@ -12,8 +12,7 @@ use super::{Mark, Transaction, Try};
 use crate::canary::{Canary, planted};
 use crate::database::Owner;
 use crate::large_commit::{Chunks, LargeCommit};
-use crate::store::unknown;
-use crate::{Span, Store, conflict};
+use crate::{Span, Store, conflict, unknown};
 
 /// How many spans or keys are validated at once.
 const AT_ONCE: usize = 16;
@@ -57,6 +56,9 @@ impl Transaction {
 
     /// Returns the timestamp at which to read a key, unless the read is to choose the snapshot.
     pub(super) fn timestamp_for(&mut self, key: &[u8]) -> Option<u64> {
+        if self.this.loading.is_some() {
+            return self.this.loading;
+        }
         // Under its own lock, no chunk has been applied, and the snapshot lasts longer.
         let Some(lock) = self.this.base.lock().filter(|lock| lock.covers(key) && !self.has_lock()) else {
             return self.this.snapshot;
@@ -68,9 +70,8 @@ impl Transaction {
     /// After a conflict, it keeps the lock if it has got that. So the next try cannot meet another writer.
     pub(super) async fn commit_large(&mut self) -> Result<()> {
         let database = self.database.clone();
-        let changes = self.this.writes.latest().map(|(key, change)| (key.clone(), change.clone()));
-        let (chunks, tables) = (Chunks::new(changes, database.limits())?, self.tables_used());
-        let priority = self.this.snapshot.map(|snapshot| self.priority_from(snapshot));
+        let (mut chunks, tables) = (Chunks::new(self.changes(), database.limits())?, self.tables_used());
+        let priority = self.commit_priority();
         let mut commit = LargeCommit { store: database.store(), version: self.this.base.version(), priority };
         if let Some(lock) = self.this.base.lock() {
             if !self.has_lock() || tables.iter().any(|table| lock.tables.binary_search(table).is_err()) {
@@ -78,16 +79,21 @@ impl Transaction {
                 return Err(conflict());
             }
         } else {
-            commit.version += 1;
+            let previous = commit.version;
+            commit.version = database.catalogs().announce(previous).await?;
             let owner = self.owner.insert(Owner::new(&database)).id;
             let lock = Lock { tables, gateway: database.gateway(), owner, timestamp: 0 };
-            let locked_at = commit.lock(&lock).await.map_err(before_decision)?;
+            let locked_at = commit.lock(&lock, previous).await.map_err(before_decision)?;
             self.release_claims();
             // The gateway only gives signs of life for a lock that it knows of.
             database.catalogs().present().await?;
             self.validate(locked_at).await?;
         }
         let _owner = self.owner.take();
+        // The lock keeps other writers out of the slots.
+        for addition in self.additions(false).await? {
+            chunks.add(addition.change);
+        }
         commit.stage(&chunks).await.map_err(before_decision)?;
         commit.decide(&chunks).await?;
         for _ in 0..TRIES {

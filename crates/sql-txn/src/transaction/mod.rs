@@ -3,14 +3,16 @@
 mod claims;
 mod commit;
 mod deferred;
+mod groups;
 mod large;
+mod load;
 mod reading;
 mod reads;
 mod schema;
 mod sequences;
 mod writes;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -23,6 +25,7 @@ use crate::{Database, Priority};
 use claims::Claims;
 use deferred::Deferrals;
 pub use deferred::Deferred;
+pub use load::Load;
 use reads::Reads;
 use sequences::Drawn;
 use writes::Writes;
@@ -47,10 +50,15 @@ pub struct Transaction {
     claims: Claims,
     drawn: Drawn,
     may_be_large: bool,
+    /// Whether a schema change has come between two of its tries.
+    has_met_schema_change: bool,
     /// It is there from when a try asks for the lock of a large commit.
     owner: Option<Owner>,
     this: Try,
 }
+
+/// The last values of the sequences that a try has created or restarted, by their id and storage.
+type NewSequences = BTreeMap<(Oid, Oid), i64>;
 
 /// What is discarded when a transaction starts over.
 struct Try {
@@ -70,8 +78,13 @@ struct Try {
     may_assume: bool,
     /// Whether some of `expected` were not read.
     has_assumed: bool,
-    /// The last values of the sequences that this try has created or restarted, by their id and storage.
-    new_sequences: BTreeMap<(Oid, Oid), i64>,
+    new_sequences: NewSequences,
+    /// The keys among `writes` that hold its differences to groups.
+    differences: BTreeSet<Bytes>,
+    /// While it fills the storage of a load, the timestamp at which it reads that.
+    loading: Option<u64>,
+    /// The loads that it has adopted, which live as long as it does.
+    loads: Vec<Arc<Load>>,
     deferrals: Deferrals,
     /// Whether it has read a locked table, or wants the lock itself.
     needs_unlock: bool,
@@ -92,6 +105,9 @@ impl Try {
             may_assume: false,
             has_assumed: false,
             new_sequences: BTreeMap::new(),
+            differences: BTreeSet::new(),
+            loading: None,
+            loads: Vec::new(),
             deferrals: Deferrals::new(budget.reserve()),
             needs_unlock: false,
         }
@@ -109,6 +125,7 @@ impl Transaction {
             claims: Claims::new(),
             drawn,
             may_be_large: false,
+            has_met_schema_change: false,
             owner: None,
             this,
         }
@@ -126,6 +143,8 @@ impl Transaction {
         self.this.writes.roll_back_to(mark);
         while self.this.catalogs.pop_if(|(made, _)| *made > mark).is_some() {}
         self.this.deferrals.roll_back_to(mark);
+        self.this.differences.retain(|key| self.this.writes.changed_at(key).is_some());
+        self.this.loading = None;
         if planted(Canary::RollbackForgetsReads) {
             self.this.reads.clear();
         }
@@ -150,12 +169,6 @@ impl Transaction {
     #[must_use]
     pub fn written_at(&self, key: &[u8]) -> Option<Mark> {
         self.this.writes.changed_at(key)
-    }
-
-    /// Returns whether its writes take more than half of what a commit may have.
-    #[must_use]
-    pub fn is_half_full(&self) -> bool {
-        self.this.writes.is_half_full()
     }
 
     /// Returns its database.

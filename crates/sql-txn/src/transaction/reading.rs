@@ -9,10 +9,10 @@ use sql_types::Result;
 use super::{Mark, Transaction};
 use crate::canary::{Canary, planted};
 use crate::span::after;
-use crate::{Page, Span, conflict};
+use crate::{Hold, Page, Span, conflict};
 
 /// The most gets of one transaction that are under way at once.
-const AT_ONCE: usize = 256;
+pub(super) const AT_ONCE: usize = 256;
 /// How many of its own changes a scan looks through for deletions, which hide keys of the page.
 const LOOK_AHEAD: usize = 1000;
 /// The memory that an expected key takes beyond its bytes.
@@ -138,6 +138,23 @@ impl Transaction {
         Ok(Page { rows, rest })
     }
 
+    /// Like [`Transaction::scan`], but it does not see the transaction's writes, and the commit does not test what it
+    /// has read. It reads `at` another timestamp than the snapshot if one is given.
+    pub async fn peek(&mut self, span: Span, reverse: bool, limit: usize, at: Option<u64>) -> Result<Page> {
+        let span = span.fit(self.database.limits().key_bytes);
+        match at {
+            _ if span.start >= span.end => Ok(Page { rows: Vec::new(), rest: None }),
+            Some(_) => Ok(self.database.store().scan(span, reverse, limit, at).await?.0),
+            None => self.scan_stored(span, reverse, limit).await,
+        }
+    }
+
+    /// Keeps the snapshot from getting too old until the result is dropped.
+    pub async fn hold(&mut self) -> Result<Hold> {
+        let snapshot = self.snapshot().await?;
+        Ok(self.database.hold(snapshot))
+    }
+
     /// Fails with a conflict unless the results so far, including errors, may be sent to the client. It costs nothing
     /// once the transaction has read something. Otherwise it checks that the catalog is the present one.
     pub async fn confirm(&mut self) -> Result<()> {
@@ -191,13 +208,14 @@ impl Transaction {
         if at.is_some() {
             return Ok(read.await?.value);
         }
-        let (read, sighting) = self.database.catalogs().beside_probe(read, |read| read.timestamp).await?;
+        let (read, sighting) =
+            self.database.catalogs().first_read(self.this.base.version(), read, |read| read.moment).await?;
         // The probe may have overtaken the read. Its timestamp is as fresh, and will do if the value was there by then.
         let was_there = |timestamp: &u64| {
             read.written.is_some_and(|written| written <= *timestamp) || planted(Canary::SnapshotPrecedesRead)
         };
         let earlier = sighting.map(|sighting| sighting.timestamp).filter(was_there);
-        self.adopt(earlier.map_or(read.timestamp, |earlier| earlier.min(read.timestamp))).await?;
+        self.adopt(earlier.into_iter().fold(read.moment.timestamp, u64::min)).await?;
         Ok(read.value)
     }
 
@@ -226,9 +244,12 @@ impl Transaction {
         if at.is_some() {
             return Ok(scan.await?.0);
         }
-        let ((page, timestamp), _) =
-            self.database.catalogs().beside_probe(scan, |(_, timestamp)| *timestamp).await?;
-        self.adopt(timestamp).await?;
+        let ((page, moment), _) = self
+            .database
+            .catalogs()
+            .first_read(self.this.base.version(), scan, |(_, moment)| *moment)
+            .await?;
+        self.adopt(moment.timestamp).await?;
         Ok(page)
     }
 }

@@ -1,4 +1,4 @@
-//! Schema changes. They are writes like any others, and their commit increments the version of the catalog.
+//! Schema changes. They are writes like any others, and their commit raises the version of the catalog.
 
 use bytes::Bytes;
 use sql_catalog::{Catalog, Object, keys};

@@ -82,6 +82,14 @@ impl Transaction {
             self.this.new_sequences.insert(key, next);
             return Ok(next);
         }
+        // A load is never repeated, and may have any number of rows.
+        if self.is_loading() {
+            return self
+                .database
+                .next_value(&sequence, self.this.base.version())
+                .await?
+                .ok_or_else(|| ended(&sequence));
+        }
         if let Some(again) = self.drawn.values.get_mut(&sequence.storage).and_then(Tape::replay) {
             return Ok(again);
         }

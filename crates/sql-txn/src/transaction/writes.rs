@@ -44,10 +44,6 @@ impl Writes {
         self.changes.is_empty()
     }
 
-    pub fn is_half_full(&self) -> bool {
-        self.changes.len() > self.limits.operations / 2 || self.bytes > self.limits.request_bytes / 2
-    }
-
     /// Returns the bytes that a commit has left for the conditions of the transaction.
     pub fn spare_bytes(&self) -> usize {
         self.limits.request_bytes.saturating_sub(self.bytes + VERSION_BYTES)
@@ -71,6 +67,12 @@ impl Writes {
     /// Returns each key with its latest change.
     pub fn latest(&self) -> impl Iterator<Item = (&Bytes, &Change)> {
         self.changes.iter().filter_map(|(key, changes)| Some((key, &changes.last()?.1)))
+    }
+
+    /// Returns the keys whose changes a mark does not see, each with its latest change.
+    pub fn since(&self, mark: Mark) -> BTreeMap<Bytes, Change> {
+        let keys = self.log.iter().rev().take_while(|(made, _)| *made > mark);
+        keys.filter_map(|(_, key)| Some((key.clone(), self.get(key, Mark::LATEST)?.clone()))).collect()
     }
 
     /// Fails unless one write can have all changes, and so many `more`.

@@ -10,7 +10,7 @@ use std::time::Duration;
 use bytes::BytesMut;
 use postgres_protocol::message::backend::Message;
 use rand::Rng;
-use sql_session::{Gateway, Login, Pause, Request, Session, Signal};
+use sql_session::{Event, Gateway, Login, Pause, Request, Session, Signal};
 use sql_txn::Database;
 use sql_types::datetime::Timestamp;
 use sql_types::{Budget, Error, Result, error};
@@ -90,8 +90,17 @@ impl Client {
         *self.socket.next_cancel.lock().unwrap() = Some(duration);
     }
 
-    /// Runs a statement. A commit that it makes counts as that of `transaction`.
+    /// Runs a statement. A commit that it makes counts as that of `transaction`. The lines after `COPY` are its data.
     pub async fn run(&mut self, sql: &str, transaction: Option<usize>) -> Answer {
+        if let Some((copy, data)) = sql.split_once('\n').filter(|_| sql.starts_with("COPY")) {
+            // Spaces make it large enough for a load, and its pieces end within lines.
+            let data = data.replace('\n', &format!("{:300}\n", ""));
+            let pieces =
+                data.as_bytes().chunks(400).map(|piece| request(b'd', String::from_utf8_lossy(piece).into()));
+            let requests =
+                [Request::query(copy)].into_iter().chain(pieces).chain([request(b'c', String::new())]);
+            return self.send(requests.collect(), transaction).await;
+        }
         // The columns of a prepared statement must not change, and it cannot be a script.
         let Some(prepared) = self.prepared.as_ref().filter(|_| !sql.contains(" *") && !sql.contains(';'))
         else {
@@ -193,6 +202,14 @@ impl sql_session::Client for Socket {
         let after = self.next_cancel.lock().unwrap().take().or_else(at_random);
         *self.cancel.lock().unwrap() = after.map(|after| self.cluster.clock.now() + after);
     }
+
+    fn lift_timeout(&self) {}
+
+    fn is_stopping(&self) -> bool {
+        false
+    }
+
+    fn note(&self, _: Event) {}
 
     fn poll_interrupt(&self, context: &mut Context<'_>) -> Poll<Error> {
         let mut cancel = self.cancel.lock().unwrap();

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use sql_txn::{Condition, Outcome, Read, Span, Write, conflict};
+use sql_txn::{Condition, Moment, Outcome, Read, Span, Write, conflict};
 use sql_types::Result;
 
 #[derive(Default)]
@@ -14,6 +14,7 @@ pub struct Data {
     pub latest: u64,
     /// Timestamps before this are too old.
     pub oldest: u64,
+    pub barrier: u64,
 }
 
 impl Data {
@@ -26,7 +27,7 @@ impl Data {
         let version =
             self.versions.get(key).into_iter().flatten().rfind(|(written, _)| *written <= timestamp);
         let (written, value) = version.and_then(|(written, value)| Some((*written, value.clone()?))).unzip();
-        Read { value, written, timestamp }
+        Read { value, written, moment: Moment { timestamp, barrier: 0 } }
     }
 
     /// Returns the keys of a span that have ever had a value, each with the one that it has at a timestamp.
@@ -45,7 +46,7 @@ impl Data {
     pub fn keys_tested(&self, write: &Write) -> usize {
         let spans = write.conditions.iter().filter_map(|condition| match condition {
             Condition::Unchanged(span, _) => Some(span),
-            Condition::Exists(_) | Condition::Is(..) => None,
+            Condition::Exists(_) | Condition::Is(..) | Condition::BarrierAtMost(_) => None,
         });
         spans.flat_map(|span| self.scan(span, self.latest)).filter(|(_, value)| value.is_some()).count()
     }
@@ -71,6 +72,7 @@ impl Data {
         match condition {
             Condition::Exists(key) => self.get(key, self.latest).value.is_some(),
             Condition::Is(key, value) => self.get(key, self.latest).value == *value,
+            Condition::BarrierAtMost(barrier) => self.barrier <= *barrier,
             Condition::Unchanged(span, since) => {
                 let versions = self.versions.range::<Bytes, _>(&span.start..&span.end);
                 *since >= self.oldest

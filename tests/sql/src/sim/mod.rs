@@ -2,7 +2,7 @@
 //!
 //! Gateways pause and die between any two calls, statements are cancelled, writes have unknown outcomes, snapshots get
 //! too old, and the schema changes meanwhile. What the clients saw must match a serial execution that respects real
-//! time, and the indexes their tables.
+//! time, and the indexes and views their tables.
 
 mod bug;
 mod client;
@@ -20,9 +20,10 @@ use std::cell::{Cell, RefCell};
 use std::fmt::{self, Display, Formatter};
 use std::panic::catch_unwind;
 use std::pin::pin;
+use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::{join, select};
+use futures_util::future::{join, join3, select};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use rand::Rng;
 use sql_session::Gateway;
@@ -33,6 +34,7 @@ use client::{Answer, Client, start_gateway};
 pub use reads::keys_read;
 use serial::Observed;
 use store::Cluster;
+pub use workload::seeds_for;
 
 const GATEWAYS: usize = 3;
 /// The number of transactions in a run.
@@ -51,8 +53,12 @@ pub struct Tally {
     pub transactions: usize,
     /// Those that have committed a write.
     pub commits: usize,
-    /// The writes with which indexes were built in the background.
+    /// The writes of jobs that build.
     pub build_steps: usize,
+    /// The jobs that another gateway has completed.
+    pub takeovers: usize,
+    /// The writes of loads.
+    pub spills: usize,
     /// The large commits that were completed.
     pub large_commits: usize,
     /// Those that were aborted.
@@ -67,11 +73,25 @@ pub struct Tally {
 
 impl Display for Tally {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        let Self { transactions, commits, build_steps, large_commits, aborted, conflicts, unknown, deaths } =
-            self;
+        let Self {
+            transactions,
+            commits,
+            build_steps,
+            takeovers,
+            spills,
+            large_commits,
+            aborted,
+            conflicts,
+            unknown,
+            deaths,
+        } = self;
         write!(f, "{transactions} transactions, {commits} commits, {conflicts} serialization failures, ")?;
         write!(f, "{large_commits} large commits, {aborted} aborted ones, ")?;
-        write!(f, "{unknown} unknown outcomes, {build_steps} steps of builds, {deaths} dead gateways")
+        write!(
+            f,
+            "{build_steps} steps of builds, {takeovers} builds taken over, {spills} writes of loads, "
+        )?;
+        write!(f, "{unknown} unknown outcomes, {deaths} dead gateways")
     }
 }
 
@@ -108,10 +128,11 @@ pub fn run(seed: u64, bug: Option<Bug>, tally: &mut Tally) -> Result<(), String>
     tally.large_commits += state.large_commits[0];
     tally.aborted += state.large_commits[1];
 
-    let mut commits = state.commits.clone();
-    commits.retain(|&(position, at)| !history[position].may_build() || stored::adds_index(&state.data, at));
+    tally.build_steps += state.builds[0];
+    tally.takeovers += state.builds[1];
+    tally.spills += state.spills;
+    let commits = state.commits.clone();
     tally.commits += commits.len();
-    tally.build_steps += state.commits.len() - commits.len();
 
     stored::check_indexes(&state.data, commits.iter().map(|(_, timestamp)| *timestamp))?;
     stored::check_tidy(&state.data)?;
@@ -130,6 +151,7 @@ impl Run {
             state.limits.operations = state.random.random_range(6..12);
             state.limits.silence = SILENCE;
             (state.has_faults, state.is_split) = (true, state.random.random());
+            state.abandons_changes = workload::abandons_changes(self.seed);
         }
         // Unlike `join_all`, this polls only the tasks that were woken.
         FuturesUnordered::from_iter([(); GATEWAYS].map(|()| self.gateways_in_turn())).count().await;
@@ -148,7 +170,7 @@ impl Run {
         }
     }
 
-    fn start_gateway(&self) -> (Database, std::sync::Arc<Gateway>) {
+    fn start_gateway(&self) -> (Database, Arc<Gateway>) {
         self.started.set(self.started.get() + 1);
         start_gateway(&self.cluster, self.started.get())
     }
@@ -200,7 +222,7 @@ impl Run {
 }
 
 /// Does the background work of a gateway, for ever.
-async fn maintain(cluster: &Cluster, database: &Database, gateway: &Gateway) {
+async fn maintain(cluster: &Cluster, database: &Database, gateway: &Arc<Gateway>) {
     let sweep = async {
         loop {
             cluster.clock.sleep(Duration::from_secs(5)).await;
@@ -208,5 +230,11 @@ async fn maintain(cluster: &Cluster, database: &Database, gateway: &Gateway) {
             let _ = gateway.sweep().await;
         }
     };
-    join(database.maintain(), sweep).await;
+    let report = |sql: &str, outcome: sql_types::Result<()>| {
+        assert!(
+            outcome.as_ref().err().is_none_or(|error| !error.state.0.starts_with("XX")),
+            "{sql}: {outcome:?}"
+        );
+    };
+    join3(database.maintain(), sweep, gateway.watch_jobs(report)).await;
 }

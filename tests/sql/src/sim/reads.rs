@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use sql_session::Gateway;
-use sql_txn::{Database, Limits, Outcome, Page, Priority, Read, Span, Store, Write};
+use sql_txn::{Database, Hold, Limits, Moment, Outcome, Page, Priority, Read, Span, Store, Write};
 use sql_types::{Budget, Result};
 
 use super::client::{Answer, Client};
@@ -57,11 +57,11 @@ impl Store for Counting {
         reverse: bool,
         limit: usize,
         at: Option<u64>,
-    ) -> BoxFuture<'_, Result<(Page, u64)>> {
+    ) -> BoxFuture<'_, Result<(Page, Moment)>> {
         Box::pin(async move {
-            let (page, timestamp) = self.link.scan(span, reverse, limit, at).await?;
+            let (page, moment) = self.link.scan(span, reverse, limit, at).await?;
             page.rows.iter().for_each(|(key, _)| self.count(key));
-            Ok((page, timestamp))
+            Ok((page, moment))
         })
     }
 
@@ -71,6 +71,14 @@ impl Store for Counting {
 
     fn settle(&self, write: String) -> BoxFuture<'_, Result<Outcome>> {
         self.link.settle(write)
+    }
+
+    fn raise_barrier(&self, barrier: u64) -> BoxFuture<'_, Result<()>> {
+        self.link.raise_barrier(barrier)
+    }
+
+    fn hold(&self, timestamp: u64) -> Hold {
+        self.link.hold(timestamp)
     }
 
     fn claim(

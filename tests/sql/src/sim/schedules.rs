@@ -3,10 +3,11 @@
 use std::pin::pin;
 use std::time::Duration;
 
-use futures_util::future::select;
+use futures_util::future::{join, select};
+use sql_catalog::keys;
 
 use super::client::{Answer, Client, bind, execute, parse, start_gateway, sync};
-use super::store::Cluster;
+use super::store::{Cluster, data_prefix};
 use super::{maintain, stored};
 
 /// Runs statements that must succeed, and returns the rows of the last.
@@ -76,6 +77,37 @@ fn cancelled_build_is_dropped() {
         assert!(stored::check_tidy(&cluster.state().data).is_err(), "the build has not begun");
         cluster.clock.sleep(super::TIDY_AFTER).await;
         assert_eq!(stored::check_tidy(&cluster.state().data), Ok(()));
+    });
+}
+
+#[test]
+fn hot_group_spreads_and_is_folded() {
+    with_two_gateways(async |cluster, mut a, mut b| {
+        rows(&mut a, "CREATE TABLE t (n int); CREATE MATERIALIZED VIEW v AS SELECT sum(n) FROM t").await;
+        let add = async |client: &mut Client| {
+            for _ in 0..20 {
+                rows(client, "INSERT INTO t VALUES (1)").await;
+            }
+        };
+        join(add(&mut a), add(&mut b)).await;
+        let slots = || {
+            let data = &cluster.state().data;
+            data.with_prefix(&data_prefix(), data.latest).len() - 40
+        };
+        assert!(slots() > 1);
+        cluster.clock.sleep(Duration::from_secs(30)).await;
+        assert_eq!((slots(), rows(&mut a, "TABLE v").await), (1, vec!["40".to_owned()]));
+    });
+}
+
+#[test]
+fn barrier_and_version_meet_again() {
+    with_two_gateways(async |cluster, mut a, _| {
+        rows(&mut a, "CREATE TABLE t ()").await;
+        cluster.state().data.barrier = 90;
+        cluster.clock.sleep(Duration::from_secs(30)).await;
+        let data = &cluster.state().data;
+        assert_eq!(data.get(keys::VERSION, data.latest).value.unwrap(), 90_u64.to_be_bytes()[..]);
     });
 }
 

@@ -39,11 +39,6 @@ impl Observed {
         }
     }
 
-    /// Returns whether it may fill an index with several writes, of which only the last is its commit.
-    pub fn may_build(&self) -> bool {
-        self.statements[0].starts_with("CREATE") && self.statements[0].contains("INDEX")
-    }
-
     fn is_serial(&self) -> bool {
         ![TICKET, TEMPORARY].contains(&&*self.statements[0])
     }

@@ -8,8 +8,10 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
-use sql_catalog::keys;
-use sql_txn::{Condition, Limits, Outcome, Page, Priority, Read, Span, Store, Write, too_large};
+use sql_catalog::{Progress, keys};
+use sql_txn::{
+    Condition, Hold, Limits, Moment, Outcome, Page, Priority, Read, Span, Store, Write, too_large,
+};
 use sql_types::{Result, error};
 
 use super::clock::Clock;
@@ -30,6 +32,8 @@ pub struct State {
     pub has_faults: bool,
     /// Whether each read gets a timestamp of its own, as on a cluster with several ranges.
     pub is_split: bool,
+    /// Whether schema changes keep being abandoned, which leaves the barrier ahead of the version.
+    pub abandons_changes: bool,
     /// Whether the writes of `running` fail instead of being applied.
     pub refuses_commits: bool,
     /// The transaction whose session is being polled.
@@ -40,6 +44,12 @@ pub struct State {
     locker: Option<usize>,
     /// How many of these were completed, and how many aborted.
     pub large_commits: [usize; 2],
+    /// The transaction of each job that builds, by the key of its progress.
+    jobs: BTreeMap<Bytes, Option<usize>>,
+    /// How many steps builds have made, and how many were completed by another gateway.
+    pub builds: [usize; 2],
+    /// How many writes loads have made.
+    pub spills: usize,
     /// The writes on their way, by their arrival and their number, each with the transaction that it commits.
     in_flight: BTreeMap<(Duration, usize), (Write, Option<usize>)>,
     /// The outcome of each write by its number, once it has one.
@@ -47,8 +57,30 @@ pub struct State {
 }
 
 impl State {
+    fn moment(&self, timestamp: u64, asked: Option<u64>) -> Moment {
+        Moment { timestamp, barrier: if asked.is_none() { self.data.barrier } else { 0 } }
+    }
+
     /// Returns the transaction that takes effect with a write, which the session of `sender` has sent.
     fn committed_by(&mut self, write: &Write, sender: Option<usize>) -> Option<usize> {
+        if let Some((key, Some(progress))) =
+            write.changes.iter().find(|(key, _)| key.starts_with(keys::PROGRESS))
+        {
+            let first = *self.jobs.entry(key.clone()).or_insert(sender);
+            let is_done = matches!(Progress::decode(progress), Ok(Progress::Done(_)));
+            self.builds[0] += 1;
+            self.builds[1] += usize::from(is_done && sender.is_none());
+            return first.filter(|_| is_done);
+        }
+        if matches!(&write.conditions[..], [Condition::Exists(key)] if key.starts_with(keys::LOADS)) {
+            self.spills += usize::from(sender.is_some());
+            return None;
+        }
+        let reads_progress = |condition: &Condition| matches!(condition, Condition::Unchanged(span, _) if span.is_key() && span.start.starts_with(keys::PROGRESS));
+        // It drops the build of a job that has failed.
+        if write.conditions.iter().any(reads_progress) {
+            return None;
+        }
         match (write.changes.iter().find(|(key, _)| key == keys::LOCK), &write.conditions[..]) {
             (Some((_, Some(_))), _) => self.locker = sender,
             (Some(_), [Condition::Is(key, _)]) if key == keys::VERSION => self.large_commits[1] += 1,
@@ -71,11 +103,15 @@ impl Cluster {
             limits: Limits::default(),
             has_faults: false,
             is_split: false,
+            abandons_changes: false,
             refuses_commits: false,
             running: None,
             commits: Vec::new(),
             locker: None,
             large_commits: [0; 2],
+            jobs: BTreeMap::new(),
+            builds: [0; 2],
+            spills: 0,
             in_flight: BTreeMap::new(),
             outcomes: Vec::new(),
         };
@@ -128,13 +164,17 @@ impl Link {
         Self { cluster: cluster.clone(), paused_until: Mutex::default() }
     }
 
+    fn pause(&self, probability: f64) {
+        if self.cluster.fault(probability) {
+            *self.paused_until.lock().unwrap() = self.cluster.clock.now() + self.cluster.up_to(200);
+        }
+    }
+
     /// Carries a request or an answer.
     async fn travel(&self) {
         let clock = &self.cluster.clock;
         clock.sleep(self.cluster.delay()).await;
-        if self.cluster.fault(0.002) {
-            *self.paused_until.lock().unwrap() = clock.now() + self.cluster.up_to(200);
-        }
+        self.pause(0.002);
         let paused_until = *self.paused_until.lock().unwrap();
         clock.until(paused_until).await;
     }
@@ -151,10 +191,11 @@ impl Link {
     /// Makes a call that reads at a timestamp, or at a fresh one.
     async fn read<T>(&self, at: Option<u64>, read: impl FnOnce(&mut State, u64) -> T) -> Result<T> {
         self.send().await?;
-        let compacts = self.cluster.fault(0.004);
+        let (compacts, raises) = (self.cluster.fault(0.004), self.cluster.fault(0.02));
         let result = {
             let state = &mut *self.cluster.state();
             state.data.latest += u64::from(state.is_split && at.is_none());
+            state.data.barrier += u64::from(raises && state.abandons_changes);
             if compacts {
                 state.data.oldest = state.data.latest;
             }
@@ -171,7 +212,10 @@ impl Store for Link {
     }
 
     fn get(&self, key: Bytes, at: Option<u64>) -> BoxFuture<'_, Result<Read>> {
-        Box::pin(self.read(at, move |state, timestamp| state.data.get(&key, timestamp)))
+        Box::pin(self.read(at, move |state, timestamp| Read {
+            moment: state.moment(timestamp, at),
+            ..state.data.get(&key, timestamp)
+        }))
     }
 
     fn scan(
@@ -180,7 +224,7 @@ impl Store for Link {
         reverse: bool,
         limit: usize,
         at: Option<u64>,
-    ) -> BoxFuture<'_, Result<(Page, u64)>> {
+    ) -> BoxFuture<'_, Result<(Page, Moment)>> {
         Box::pin(self.read(at, move |state, timestamp| {
             let mut keys = state.data.scan(&span, timestamp);
             if reverse {
@@ -194,15 +238,20 @@ impl Store for Link {
             });
             let rows =
                 keys.into_iter().take(examined).filter_map(|(key, value)| Some((key, value?))).collect();
-            (Page { rows, rest }, timestamp)
+            (Page { rows, rest }, state.moment(timestamp, at))
         }))
     }
 
     fn write(&self, write: Write) -> BoxFuture<'_, Result<Outcome>> {
         check_form(&write, self.limits());
-        let is_commit =
-            write.changes.iter().any(|(key, _)| key == keys::VERSION || key.starts_with(&data_prefix()));
+        let is_commit = write.changes.iter().any(|(key, _)| {
+            key == keys::VERSION || key.starts_with(&data_prefix()) || key.starts_with(keys::PROGRESS)
+        });
         let transaction = self.cluster.state().running.filter(|_| is_commit);
+        // Another gateway then takes over, at the worst moment.
+        if write.changes.iter().any(|(key, _)| key.starts_with(keys::LARGE_COMMITS)) {
+            self.pause(0.05);
+        }
         Box::pin(async move {
             self.send().await?;
             {
@@ -250,6 +299,18 @@ impl Store for Link {
                 Ok(outcome)
             }
         })
+    }
+
+    fn raise_barrier(&self, barrier: u64) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            self.read(None, |state, _| state.data.barrier = state.data.barrier.max(barrier)).await?;
+            if self.cluster.fault(0.01) { Err(error!(SYSTEM_ERROR, "the answer was lost")) } else { Ok(()) }
+        })
+    }
+
+    /// Holds nothing: a hold may be lost, so nothing may rely on it.
+    fn hold(&self, _: u64) -> Hold {
+        Box::new(())
     }
 
     /// Makes nobody wait: a claim may end at any time, so nothing may rely on it. Any key may begin a range.

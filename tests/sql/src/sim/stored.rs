@@ -42,23 +42,28 @@ pub fn check_tidy(data: &Data) -> Result<(), String> {
     if catalog.objects().any(|object| matches!(object, Object::Schema(schema) if schema.gateway.is_some())) {
         return Err("a temporary schema is left".into());
     }
-    let prefixes =
-        tables(&catalog).flat_map(|table| table.all_indexes().map(|index| keys::index_prefix(table, index)));
+    if catalog.builds().next().is_some() {
+        return Err("a build is left".into());
+    }
+    let prefixes = tables(&catalog)
+        .flat_map(|table| table.storages().map(|storage| keys::storage_prefix(table.id, storage)));
     let prefixes = Vec::from_iter(prefixes);
-    let keys = [&data_prefix(), keys::JOBS, keys::GATEWAYS, keys::LOCK, keys::LARGE_COMMITS]
-        .map(|prefix| data.with_prefix(prefix, data.latest));
+    let keys = [
+        &data_prefix(),
+        keys::JOBS,
+        keys::GATEWAYS,
+        keys::LOCK,
+        keys::LARGE_COMMITS,
+        keys::LOADS,
+        keys::PROGRESS,
+        keys::STATEMENTS,
+    ]
+    .map(|prefix| data.with_prefix(prefix, data.latest));
     let is_used = |key: &Bytes| prefixes.iter().any(|prefix| key.starts_with(prefix));
     match keys.iter().flat_map(BTreeMap::keys).find(|key| !is_used(key)) {
         Some(key) => Err(format!("the key {key:?} is left")),
         None => Ok(()),
     }
-}
-
-/// Returns whether the write with this timestamp has given readers a new index.
-pub fn adds_index(data: &Data, timestamp: u64) -> bool {
-    let count =
-        |timestamp| tables(&catalog_at(data, timestamp)).map(|table| table.indexes.len()).sum::<usize>();
-    count(timestamp) > count(timestamp - 1)
 }
 
 fn catalog_at(data: &Data, timestamp: u64) -> Catalog {

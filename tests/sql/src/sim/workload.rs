@@ -3,6 +3,11 @@
 use rand::Rng;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
+use sql_exec::canary::Canary as Exec;
+use sql_schema::canary::Canary as Schema;
+use sql_txn::canary::Canary as Txn;
+
+use super::Bug;
 
 /// The statements that come before all others.
 pub const SETUP: &[&str] = &[
@@ -16,6 +21,8 @@ pub const SETUP: &[&str] = &[
     // An index on this table does not fit into one write. It has a pair of duplicates, as far apart as can be.
     "CREATE TABLE items (id int PRIMARY KEY, code int)",
     "INSERT INTO items SELECT n, n % 11 FROM generate_series(0, 11) n",
+    "CREATE TABLE heap AS SELECT generate_series(0, 7) AS id, 0 AS item",
+    "CREATE MATERIALIZED VIEW by_sign AS SELECT id < 0 AS is_low, count(*), sum(balance) FROM accounts GROUP BY 1",
 ];
 
 /// The queries that come after all others.
@@ -25,6 +32,9 @@ pub const CONTENTS: &[&str] = &[
     "SELECT * FROM loans ORDER BY account",
     "SELECT * FROM extra ORDER BY id",
     "SELECT * FROM items ORDER BY id",
+    "SELECT * FROM heap ORDER BY id, item",
+    "SELECT conname FROM pg_constraint ORDER BY 1",
+    "CALL kv_check()",
 ];
 
 /// Its values must all differ. They depend on the gateway, so the serial execution leaves it out.
@@ -166,6 +176,54 @@ const BYSTANDERS: &[&str] = &[
     "BEGIN; SELECT code FROM items WHERE id = $a FOR UPDATE; INSERT INTO cards VALUES ($a + 10, 0); COMMIT",
 ];
 
+/// Constraints that come and go.
+const VALIDATIONS: &[&str] = &[
+    "ALTER TABLE heap ADD CONSTRAINT rule CHECK (item < 50)",
+    "ALTER TABLE heap ADD CONSTRAINT rule FOREIGN KEY (item) REFERENCES items",
+    "ALTER TABLE heap ADD CONSTRAINT rule PRIMARY KEY (id)",
+    "ALTER TABLE heap ADD CONSTRAINT rule NOT NULL item",
+    "ALTER TABLE heap DROP CONSTRAINT IF EXISTS rule",
+];
+
+/// Rows that violate them for a while, early in the table.
+const VIOLATIONS: &[&str] = &[
+    "UPDATE heap SET item = 99 WHERE id = 0",
+    "UPDATE heap SET item = NULL WHERE id = 0",
+    "UPDATE heap SET id = 0 WHERE id = 7",
+    "DELETE FROM items WHERE id = 0",
+    "SELECT * FROM heap ORDER BY id, item",
+    "UPDATE heap SET item = 0 WHERE id = 0",
+    "UPDATE heap SET item = 0 WHERE id = 0;INSERT INTO items VALUES (0, 0) ON CONFLICT DO NOTHING",
+    "DELETE FROM heap WHERE id IN (0, 7);INSERT INTO heap VALUES (0, 0), (7, 0)",
+];
+
+const VIEWS: &[&str] = &[
+    "CREATE MATERIALIZED VIEW shown AS SELECT id % 2 AS id, sum(code) AS code FROM items GROUP BY 1",
+    "CREATE MATERIALIZED VIEW shown AS SELECT id % 2 AS id, sum(code) AS code FROM items GROUP BY 1",
+    "CREATE MATERIALIZED VIEW shown AS SELECT id, code FROM items WHERE code > 2",
+    "DROP MATERIALIZED VIEW shown",
+    "SELECT * FROM shown ORDER BY id",
+    "BEGIN; DELETE FROM items WHERE id = $a; SELECT * FROM shown ORDER BY id; ROLLBACK",
+    "CALL kv_check('items')",
+];
+
+/// Writers of one group, and its readers.
+const GROUPS: &[&str] = &[
+    "UPDATE accounts SET balance = balance + 1 WHERE id = $a - 4",
+    "UPDATE accounts SET balance = balance - $b WHERE id = $a - 4",
+    "SELECT * FROM by_sign ORDER BY 1",
+];
+
+/// Loads of an empty table, and what meets them.
+const LOADS: &[&str] = &[
+    "COPY cards FROM STDIN\n10\t0\n11\t1\n12\t$a\n13\t0\n14\t0\n15\t1\n",
+    "BEGIN; TRUNCATE cards; COPY cards FROM STDIN\n1\t0\n2\t0\n3\t0\n4\t0\n5\t0\n$a\t0\n; SELECT count(*) FROM cards; COMMIT",
+    "TRUNCATE cards",
+    "TRUNCATE cards",
+    "INSERT INTO cards VALUES ($a, 0)",
+    "SELECT * FROM cards ORDER BY id",
+];
+
 /// The kinds of transactions of each run, in turn. A narrow mix meets its own rare cases sooner.
 const MIXES: &[&[&[&str]]] = &[
     &[TRANSFERS],
@@ -176,12 +234,46 @@ const MIXES: &[&[&[&str]]] = &[
     &[SWAPS],
     &[DUPLICATES],
     &[LARGE, BYSTANDERS, BYSTANDERS],
-    &[TRANSFERS, INSERTS, SCHEMA, USES, BUILDS, ITEMS, LARGE],
+    &[VALIDATIONS, VIOLATIONS, VIOLATIONS],
+    &[VIEWS, ITEMS],
+    &[GROUPS],
+    &[LOADS],
+    &[TRANSFERS, INSERTS, SCHEMA, USES, BUILDS, ITEMS, LARGE, VIEWS, LOADS],
 ];
+
+/// Returns the seeds with which to look for a bug. For a rare one, these are only those whose mix can show it.
+pub fn seeds_for(bug: Bug) -> impl Iterator<Item = u64> {
+    let needs_probes = matches!(bug, Bug::Txn(Txn::SharesEarlierProbe | Txn::SnapshotPrecedesRead));
+    let kind = match bug {
+        _ if needs_probes => Some(AUDITS),
+        Bug::Txn(Txn::ChunkIsAppliedTwice | Txn::AbortedCommitIsDecided) => Some(LARGE),
+        Bug::Exec(Exec::DeleteRemovesEntryOfOtherRow) => Some(DUPLICATES),
+        Bug::Exec(Exec::WriterIgnoresPendingCheck) => Some(VALIDATIONS),
+        Bug::Exec(Exec::ParentIgnoresPendingKey) => Some(VALIDATIONS),
+        Bug::Exec(Exec::StatementSeesItsOwnWrites) => Some(TRANSFERS),
+        Bug::Txn(Txn::SlotIsWrittenBlindly) => Some(GROUPS),
+        Bug::Txn(Txn::LoadReplacesRows) => Some(LOADS),
+        Bug::Txn(Txn::ParentIsNotTested) => Some(INSERTS),
+        Bug::Schema(Schema::BuildIgnoresProgress | Schema::GroupsAreBuiltFromPresent) => Some(VIEWS),
+        Bug::Schema(Schema::BuildIgnoresViolation) => Some(VALIDATIONS),
+        _ => None,
+    };
+    let seeds = (0..u64::MAX).filter(move |seed| kind.is_none_or(|kind| mix(*seed)[0] == kind));
+    seeds.filter(move |seed| !needs_probes || abandons_changes(*seed))
+}
+
+/// Returns whether the barrier of a run is mostly ahead, so that transactions depend on the version key.
+pub fn abandons_changes(seed: u64) -> bool {
+    seed.is_multiple_of(3)
+}
+
+fn mix(seed: u64) -> &'static [&'static [&'static str]] {
+    MIXES[(seed % MIXES.len() as u64) as usize]
+}
 
 /// Returns the statements of a transaction for the run with this seed.
 pub fn transaction(seed: u64, random: &mut StdRng) -> Vec<String> {
-    let kind = MIXES[(seed % MIXES.len() as u64) as usize].choose(random).unwrap();
+    let kind = mix(seed).choose(random).unwrap();
     let mut text = (*kind.choose(random).unwrap()).to_owned();
     for name in ["$a", "$b", "$c"] {
         text = text.replace(name, &random.random_range(0..4).to_string());

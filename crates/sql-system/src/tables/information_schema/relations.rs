@@ -117,7 +117,8 @@ pub(in crate::tables) static TABLES: &[SystemTable] = &[
 
 /// Returns the tables and views.
 fn tables(scope: Scope<'_>) -> impl Iterator<Item = Relation<'_>> {
-    Relation::all(scope).filter(move |relation| relation.has_row_type() && is_listed(scope, relation.schema))
+    Relation::all(scope)
+        .filter(move |relation| matches!(relation.kind(), 'r' | 'v') && is_listed(scope, relation.schema))
 }
 
 /// Returns their columns, with the sequences of identity columns.

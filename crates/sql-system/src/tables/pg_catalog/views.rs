@@ -21,6 +21,15 @@ pub(in crate::tables) static TABLES: &[SystemTable] = &[
         viewowner: NAME = role::owner_name(scope.environment, view.id),
         definition: TEXT = match view.source { Source::View(view) => Some(view_definition(view)), _ => None },
     }),
+    table!("pg_matviews", 12038, |scope| for view in objects!(scope, View).filter(|it| it.table.is_some()) => {
+        schemaname: NAME = scope.schema_name(view.schema)?,
+        matviewname: NAME = &view.name,
+        matviewowner: NAME = role::owner_name(scope.environment, view.id),
+        tablespace: NAME = NULL,
+        hasindexes: BOOL = false,
+        ispopulated: BOOL = true,
+        definition: TEXT = view_definition(view),
+    }),
     table!("pg_indexes", 12043, |scope| for (table, index) in scope.tables().flat_map(indexes) => {
         schemaname: NAME = scope.schema_name(table.schema)?,
         tablename: NAME = &table.name,

@@ -1,0 +1,121 @@
+//! `kv_check`, which compares indexes and materialized views with their tables.
+//!
+//! It adds up a hash of what each row should have stored, and subtracts one of what is there. So it reads every key once,
+//! and needs no memory.
+
+use std::hash::{DefaultHasher, Hash, Hasher};
+
+use sql_catalog::{Object, Privileges, Table, keys, slots};
+use sql_exec::Runtime;
+use sql_txn::{Mark, Span};
+use sql_types::{Numeric, Oid, Result, Value, error};
+
+use crate::Request;
+use crate::change::Change;
+use crate::rows::{PAGE, Scan};
+
+/// Checks some tables, or all that the role may read. Returns the name of each index and view, and the number of rows that
+/// it covers.
+pub async fn check_tables(mut tables: Vec<Oid>, runtime: &mut Runtime<'_>) -> Result<Vec<(String, i64)>> {
+    let mut notices = Vec::new();
+    let mut change = Change::new(Request::default(), runtime, &mut notices);
+    let _hold = change.transaction.hold().await?;
+    if tables.is_empty() {
+        let is_readable = |id: &Oid| change.readable(*id).is_ok();
+        tables = change.draft.objects().map(Object::id).filter(is_readable).collect();
+    }
+    let mut tallies = Vec::new();
+    for id in tables {
+        change.readable(id)?;
+        tallies.extend(change.check_table(&*change.table(id)?).await?);
+    }
+    let wrong = Vec::from_iter(
+        tallies.iter().filter(|it| !it.balance.is_zero()).map(|it| format!("\"{}\"", it.name)),
+    );
+    if !wrong.is_empty() {
+        return Err(error!(INDEX_CORRUPTED, "these differ from their tables: {}", wrong.join(", "))
+            .with_hint(
+                "Drop them, and create them again. Find out who else has written the keys of kv-sql.",
+            ));
+    }
+    Ok(tallies.into_iter().map(|tally| (tally.name, tally.rows)).collect())
+}
+
+/// The comparison of one index or view.
+struct Tally {
+    name: String,
+    is_grouped: bool,
+    rows: i64,
+    balance: Numeric,
+}
+
+impl Tally {
+    fn new(name: &str, is_grouped: bool) -> Self {
+        Self { name: name.to_owned(), is_grouped, rows: 0, balance: 0.into() }
+    }
+
+    fn add(&mut self, key: &[u8], value: &[u8]) -> Result<()> {
+        self.rows += 1;
+        self.balance = self.balance.add(&self.weight(key, value)?)?;
+        Ok(())
+    }
+
+    fn subtract(&mut self, key: &[u8], value: &[u8]) -> Result<()> {
+        let key = key.split_last().filter(|_| self.is_grouped).map_or(key, |(_, group)| group);
+        self.balance = self.balance.sub(&self.weight(key, value)?)?;
+        Ok(())
+    }
+
+    /// The weight of a group is linear in its counters, so it does not matter how they are divided.
+    fn weight(&self, key: &[u8], value: &[u8]) -> Result<Numeric> {
+        if !self.is_grouped {
+            return Ok(hash((key, value)));
+        }
+        slots::decode(value)?.into_iter().try_fold(Numeric::from(0), |sum, (id, value)| match value {
+            Value::Numeric(counter) => sum.add(&counter.mul(&hash((key, id)))?),
+            _ => Ok(sum),
+        })
+    }
+}
+
+fn hash(value: impl Hash) -> Numeric {
+    let mut hasher = DefaultHasher::new();
+    value.hash(&mut hasher);
+    hasher.finish().cast_signed().into()
+}
+
+impl Change<'_> {
+    fn readable(&self, id: Oid) -> Result<()> {
+        let table =
+            self.draft.table(id).map_err(|_| error!(WRONG_OBJECT_TYPE, "kv_check takes only tables"))?;
+        self.check_own(table.schema)?;
+        self.require(table.schema, Privileges::USAGE)?;
+        self.require(id, Privileges::SELECT)
+    }
+
+    async fn check_table(&mut self, table: &Table) -> Result<Vec<Tally>> {
+        let (scope, mut scan) = (self.scope(), Scan::new(self, table));
+        let views = sql_bind::views_of(table, &scope)?;
+        let mut tallies = Vec::from_iter(table.indexes.iter().map(|index| Tally::new(&index.name, false)));
+        for (stored, rules) in table.views.iter().zip(&views) {
+            tallies.push(Tally::new(&self.draft.view(stored.view)?.name, rules.is_grouped));
+        }
+        while let Some(row) = scan.next(self.transaction).await?.filter(|_| !tallies.is_empty()) {
+            let entries = table.indexes.iter().map(|index| Ok(Some(keys::entry(table, index, &row))));
+            for (entry, tally) in
+                entries.chain(views.iter().map(|view| view.entry(&row, &scope))).zip(&mut tallies)
+            {
+                entry?.iter().try_for_each(|(key, value)| tally.add(key, value))?;
+            }
+        }
+        for (storage, tally) in table.storages().skip(1).zip(&mut tallies) {
+            let mut rest = Some(Span::prefix(keys::storage_prefix(table.id, storage)));
+            while let Some(span) = rest {
+                let page = self.transaction.scan(span, false, PAGE, Mark::LATEST).await?;
+                page.rows.iter().try_for_each(|(key, value)| tally.subtract(key, value))?;
+                rest = page.rest;
+            }
+        }
+        Ok(tallies)
+    }
+}

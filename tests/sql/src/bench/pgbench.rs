@@ -1,0 +1,92 @@
+//! The loads on the tables of pgbench. Each runs on one server.
+
+use std::net::SocketAddr;
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+use tempfile::NamedTempFile;
+
+use super::{number_after, output};
+use crate::Connection;
+use crate::postgres::program;
+
+/// A million accounts.
+const SCALE: &str = "10";
+
+/// pgbench on a server.
+#[derive(Clone, Copy)]
+pub struct Pgbench {
+    pub server: SocketAddr,
+    /// The length of a run.
+    pub seconds: u32,
+}
+
+impl Pgbench {
+    fn command(self, flags: &str) -> Command {
+        let mut command = Command::new(program("pgbench"));
+        command.arg(format!("postgres://postgres@{}/postgres", self.server)).args(flags.split(' '));
+        command
+    }
+
+    fn run(self, flags: &str) -> Command {
+        self.command(&format!("{flags} -n -T {}", self.seconds))
+    }
+
+    /// Returns the transactions per second.
+    pub fn rate(self, flags: &str) -> f64 {
+        number_after("tps = ", &output(&mut self.run(flags)))
+    }
+
+    /// Returns the transactions per second of a script.
+    pub fn script_rate(self, flags: &str, text: &str) -> f64 {
+        let script = NamedTempFile::new().unwrap();
+        std::fs::write(&script, text).unwrap();
+        number_after("tps = ", &output(self.run(flags).arg("-f").arg(script.path())))
+    }
+
+    /// Returns the transactions per second in serializable mode, and the percentage that fails.
+    pub fn serializable(self, flags: &str) -> [f64; 2] {
+        let text = output(self.run(flags).env("PGOPTIONS", "-c default_transaction_isolation=serializable"));
+        let [done, failed] =
+            ["actually processed:", "failed transactions:"].map(|label| number_after(label, &text));
+        [number_after("tps = ", &text), 100.0 * failed / (done + failed)]
+    }
+
+    /// Fills the tables, and returns the seconds.
+    pub fn initialize(self) -> f64 {
+        let start = Instant::now();
+        output(self.command("-i -q -s").arg(SCALE));
+        start.elapsed().as_secs_f64()
+    }
+
+    /// Runs statements, and returns the seconds.
+    pub async fn time(self, sql: &str) -> f64 {
+        let mut connection = Connection::open(self.server).await.unwrap();
+        let start = Instant::now();
+        connection.rows(sql).await;
+        start.elapsed().as_secs_f64()
+    }
+
+    /// Runs a statement beside writers, none of which may fail. Returns its seconds and their transactions per second.
+    pub async fn time_beside(self, flags: &str, sql: &str) -> [f64; 2] {
+        let mut connection = Connection::open(self.server).await.unwrap();
+        let mut count = async || -> f64 {
+            let sql = "SELECT count(*) FROM pgbench_history";
+            connection.rows(sql).await[0].parse().unwrap()
+        };
+        let errors = NamedTempFile::new().unwrap();
+        let mut command = Self { seconds: 3600, ..self }.run(&format!("{flags} --verbose-errors"));
+        let mut writers =
+            command.stdout(std::process::Stdio::null()).stderr(errors.reopen().unwrap()).spawn().unwrap();
+        let idle = count().await;
+        while count().await <= idle {
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+        let (start, before) = (Instant::now(), count().await);
+        let seconds = self.time(sql).await;
+        let elapsed = start.elapsed().as_secs_f64();
+        writers.kill().and_then(|()| writers.wait()).unwrap();
+        assert_eq!(std::fs::read_to_string(errors).unwrap(), "");
+        [seconds, (count().await - before) / elapsed]
+    }
+}
