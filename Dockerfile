@@ -1,4 +1,4 @@
-# Builds two images: kv-node (with kvctl) and kv-operator.
+# Builds two images: kv-node (with kvctl and kv-sql) and kv-operator.
 #   docker build --target kv-node --tag kv-node:0.2.0 .
 #   docker build --target kv-operator --tag kv-operator:0.2.0 .
 # The programs write only to /data, so the root file system can be read-only.
@@ -11,9 +11,9 @@ WORKDIR /src
 COPY . .
 RUN --mount=type=cache,target=/usr/local/cargo/registry \
     --mount=type=cache,target=/src/target \
-    cargo build --locked --release --package node --package kvctl --package operator \
+    cargo build --locked --release --package node --package kvctl --package sql --package operator \
     && mkdir /programs \
-    && for program in kv-node kvctl kv-operator; do \
+    && for program in kv-node kvctl kv-sql kv-operator; do \
          strip --strip-debug -o "/programs/$program" "target/release/$program"; \
        done
 
@@ -24,7 +24,7 @@ EXPOSE 8080
 ENTRYPOINT ["/usr/local/bin/kv-operator"]
 
 FROM gcr.io/distroless/cc-debian12:nonroot AS kv-node
-COPY --from=build /programs/kv-node /programs/kvctl /usr/local/bin/
+COPY --from=build /programs/kv-node /programs/kvctl /programs/kv-sql /usr/local/bin/
 USER 65532:65532
 EXPOSE 7400 7401 7402
 ENTRYPOINT ["/usr/local/bin/kv-node"]

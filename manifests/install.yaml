@@ -1619,6 +1619,60 @@ spec:
                 format: int64
                 minimum: 0.0
                 type: integer
+              sql:
+                description: |-
+                  Runs SQL gateways behind the Service `NAME-sql`. The Secret of that name has the URI of a superuser. Removing this
+                  keeps the tables.
+                properties:
+                  replicas:
+                    default: 2
+                    description: Number of gateways, from 0 to 100.
+                    format: int64
+                    minimum: 0.0
+                    type: integer
+                    x-kubernetes-validations:
+                    - message: sql.replicas must be from 0 to 100
+                      rule: self >= 0 && self <= 100
+                  resources:
+                    description: CPU and memory of each gateway. Defaults are as for members.
+                    properties:
+                      claims:
+                        description: |-
+                          Claims lists the names of resources, defined in spec.resourceClaims, that are used by this container.
+
+                          This field depends on the DynamicResourceAllocation feature gate.
+
+                          This field is immutable. It can only be set for containers.
+                        items:
+                          description: ResourceClaim references one entry in PodSpec.ResourceClaims.
+                          properties:
+                            name:
+                              description: Name must match the name of one entry in pod.spec.resourceClaims of the Pod where this field is used. It makes that resource available inside a container.
+                              type: string
+                            request:
+                              description: Request is the name chosen for a request in the referenced claim. If empty, everything from the claim is made available, otherwise only the result of this request.
+                              type: string
+                          required:
+                          - name
+                          type: object
+                        type: array
+                      limits:
+                        additionalProperties:
+                          description: A number with a unit, as in 512Mi, 2Gi, 1.5 or 500m.
+                          x-kubernetes-int-or-string: true
+                        description: 'Limits describes the maximum amount of compute resources allowed. More info: https://kubernetes.io/docs/concepts/configuration/manage-resources-containers/'
+                        type: object
+                      requests:
+                        additionalProperties:
+                          description: A number with a unit, as in 512Mi, 2Gi, 1.5 or 500m.
+                          x-kubernetes-int-or-string: true
+                        description: 'Requests describes the minimum amount of compute resources required. If Requests is omitted for a container, it defaults to Limits if that is explicitly specified, otherwise to an implementation-defined value. Requests cannot exceed Limits. More info: https://kubernetes.io/docs/concepts/configuration/manage-resources-containers/'
+                        type: object
+                    type: object
+                    x-kubernetes-validations:
+                    - message: the memory limit of a gateway must be at least 192Mi
+                      rule: '!has(self.limits) || !(''memory'' in self.limits) || quantity(string(self.limits[''memory''])).compareTo(quantity(''192Mi'')) >= 0'
+                type: object
               storage:
                 description: The volume of each member.
                 properties:
@@ -1845,6 +1899,8 @@ spec:
             x-kubernetes-validations:
             - message: access cannot be Enforced while tls.mode is Off, because anybody could pose as a member
               rule: '!(has(self.access) && self.access == ''Enforced'' && has(self.tls) && has(self.tls.mode) && self.tls.mode == ''Off'')'
+            - message: 'sql needs access to be set: unless that is Enforced, whoever reaches the members can bypass the passwords of SQL'
+              rule: '!has(self.sql) || has(self.access)'
           status:
             description: The observed state of the cluster.
             properties:
@@ -2329,7 +2385,6 @@ rules:
   - apiGroups: [apps]
     resources: [deployments]
     verbs: [get, create, patch, delete]
-  # The operator never deletes Services, but on OpenShift it needs this permission to change their owner.
   - apiGroups: [""]
     resources: [services]
     verbs: [get, list, watch, create, patch, delete]
@@ -2343,7 +2398,7 @@ rules:
   - apiGroups: [""]
     resources: [secrets]
     verbs: [get, create, update, delete]
-  # The public certificate of each cluster's authority. As for Services, "delete" is needed to change the owner.
+  # The public certificate of each cluster's authority. On OpenShift, "delete" is needed to change the owner.
   - apiGroups: [""]
     resources: [configmaps]
     verbs: [get, create, patch, delete]

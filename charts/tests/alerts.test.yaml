@@ -232,3 +232,23 @@ tests:
         exp_samples:
           - { labels: '{alertname="KvClusterBackupGap", kvcluster="new"}', value: 1 }
           - { labels: '{alertname="KvClusterBackupForked", kvcluster="cloned"}', value: 1 }
+
+  - name: gateways that are cut off, run out of memory or stay locked, but not the mistakes of clients
+    interval: 1m
+    input_series:
+      - { series: 'kvcluster_sql_cluster_up{namespace="data",kvcluster="cut",pod="a"}', values: 0x20 }
+      - { series: 'kvcluster_sql_cluster_up{namespace="data",kvcluster="kv",pod="a"}', values: 1x5 0 1x13 }
+      - { series: 'kvcluster_sql_errors_total{namespace="data",kvcluster="full",sqlstate="53200"}', values: 0+5x20 }
+      - { series: 'kvcluster_sql_errors_total{namespace="data",kvcluster="kv",sqlstate="23505"}', values: 0+50x20 }
+      - { series: 'kvcluster_sql_request_seconds_count{namespace="data",kvcluster="full"}', values: 0+100x20 }
+      - { series: 'kvcluster_sql_request_seconds_count{namespace="data",kvcluster="kv"}', values: 0+100x20 }
+      - { series: 'kvcluster_sql_large_commit{namespace="data",kvcluster="locked",pod="a"}', values: 1x20 }
+      - { series: 'kvcluster_sql_large_commit{namespace="data",kvcluster="kv",pod="a"}', values: 1x5 0x14 }
+      - { series: 'kvcluster_operator_lease_held{pod="operator-a"}', values: 1x20 }
+    promql_expr_test:
+      - expr: count by (alertname, kvcluster) (max_over_time(ALERTS{alertstate="firing"}[20m]))
+        eval_time: 20m
+        exp_samples:
+          - { labels: '{alertname="KvClusterSqlCutOff", kvcluster="cut"}', value: 1 }
+          - { labels: '{alertname="KvClusterSqlErrors", kvcluster="full"}', value: 1 }
+          - { labels: '{alertname="KvClusterSqlLocked", kvcluster="locked"}', value: 1 }

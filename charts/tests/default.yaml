@@ -50,7 +50,6 @@ rules:
   - apiGroups: [apps]
     resources: [deployments]
     verbs: [get, create, patch, delete]
-  # The operator never deletes Services, but on OpenShift it needs this permission to change their owner.
   - apiGroups: [""]
     resources: [services]
     verbs: [get, list, watch, create, patch, delete]
@@ -64,7 +63,7 @@ rules:
   - apiGroups: [""]
     resources: [secrets]
     verbs: [get, create, update, delete]
-  # The public certificate of each cluster's authority. As for Services, "delete" is needed to change the owner.
+  # The public certificate of each cluster's authority. On OpenShift, "delete" is needed to change the owner.
   - apiGroups: [""]
     resources: [configmaps]
     verbs: [get, create, patch, delete]

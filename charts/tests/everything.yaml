@@ -76,6 +76,9 @@ spec:
         - podSelector:
             matchLabels:
               app.kubernetes.io/name: kvcluster-worker
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: kvcluster-sql
         - namespaceSelector:
             matchLabels:
               team: applications
@@ -151,6 +154,9 @@ spec:
         - podSelector:
             matchLabels:
               app.kubernetes.io/name: kvcluster-worker
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: kvcluster-sql
         - namespaceSelector:
             matchLabels:
               team: applications
@@ -1534,6 +1540,142 @@ data:
             }
           ],
           "description": "After an overflow, a watch reads its events again and loses none."
+        },
+        {
+          "id": 41,
+          "type": "timeseries",
+          "title": "SQL transactions",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "gridPos": {
+            "x": 0,
+            "y": 81,
+            "w": 6,
+            "h": 7
+          },
+          "fieldConfig": {
+            "defaults": {
+              "unit": "ops",
+              "min": 0
+            },
+            "overrides": []
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "sum(rate(kvcluster_sql_commits_total{namespace=\"$namespace\", kvcluster=\"$cluster\"}[$__rate_interval]))",
+              "legendFormat": "commits"
+            },
+            {
+              "refId": "B",
+              "expr": "sum(rate(kvcluster_sql_rollbacks_total{namespace=\"$namespace\", kvcluster=\"$cluster\"}[$__rate_interval]))",
+              "legendFormat": "rollbacks"
+            },
+            {
+              "refId": "C",
+              "expr": "sum(rate(kvcluster_sql_replays_total{namespace=\"$namespace\", kvcluster=\"$cluster\"}[$__rate_interval]))",
+              "legendFormat": "replays"
+            }
+          ]
+        },
+        {
+          "id": 42,
+          "type": "timeseries",
+          "title": "SQL latency",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "gridPos": {
+            "x": 6,
+            "y": 81,
+            "w": 6,
+            "h": 7
+          },
+          "fieldConfig": {
+            "defaults": {
+              "unit": "s",
+              "min": 0
+            },
+            "overrides": []
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "histogram_quantile(0.5, sum by (le) (rate(kvcluster_sql_request_seconds_bucket{namespace=\"$namespace\", kvcluster=\"$cluster\"}[$__rate_interval])))",
+              "legendFormat": "median"
+            },
+            {
+              "refId": "B",
+              "expr": "histogram_quantile(0.99, sum by (le) (rate(kvcluster_sql_request_seconds_bucket{namespace=\"$namespace\", kvcluster=\"$cluster\"}[$__rate_interval])))",
+              "legendFormat": "p99"
+            }
+          ]
+        },
+        {
+          "id": 43,
+          "type": "timeseries",
+          "title": "SQL errors",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "gridPos": {
+            "x": 12,
+            "y": 81,
+            "w": 6,
+            "h": 7
+          },
+          "fieldConfig": {
+            "defaults": {
+              "unit": "ops",
+              "min": 0
+            },
+            "overrides": []
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "sum by (sqlstate) (rate(kvcluster_sql_errors_total{namespace=\"$namespace\", kvcluster=\"$cluster\"}[$__rate_interval]))",
+              "legendFormat": "{{sqlstate}}"
+            }
+          ]
+        },
+        {
+          "id": 44,
+          "type": "timeseries",
+          "title": "SQL connections and memory in use",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "gridPos": {
+            "x": 18,
+            "y": 81,
+            "w": 6,
+            "h": 7
+          },
+          "fieldConfig": {
+            "defaults": {
+              "unit": "percentunit",
+              "min": 0
+            },
+            "overrides": []
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "kvcluster_sql_connections{namespace=\"$namespace\", kvcluster=\"$cluster\"} / kvcluster_sql_connections_limit{namespace=\"$namespace\", kvcluster=\"$cluster\"}",
+              "legendFormat": "connections {{pod}}"
+            },
+            {
+              "refId": "B",
+              "expr": "kvcluster_sql_memory_bytes{namespace=\"$namespace\", kvcluster=\"$cluster\"} / kvcluster_sql_memory_limit_bytes{namespace=\"$namespace\", kvcluster=\"$cluster\"}",
+              "legendFormat": "memory {{pod}}"
+            }
+          ]
         }
       ]
     }
@@ -1576,7 +1718,6 @@ rules:
   - apiGroups: [apps]
     resources: [deployments]
     verbs: [get, create, patch, delete]
-  # The operator never deletes Services, but on OpenShift it needs this permission to change their owner.
   - apiGroups: [""]
     resources: [services]
     verbs: [get, list, watch, create, patch, delete]
@@ -1590,7 +1731,7 @@ rules:
   - apiGroups: [""]
     resources: [secrets]
     verbs: [get, create, update, delete]
-  # The public certificate of each cluster's authority. As for Services, "delete" is needed to change the owner.
+  # The public certificate of each cluster's authority. On OpenShift, "delete" is needed to change the owner.
   - apiGroups: [""]
     resources: [configmaps]
     verbs: [get, create, patch, delete]
@@ -1877,6 +2018,32 @@ spec:
 ---
 # Source: kvcluster/templates/monitoring.yaml
 apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
+  name: kvcluster-gateways
+  namespace: kvcluster-system
+  labels:
+    app.kubernetes.io/name: kvcluster-operator
+    app.kubernetes.io/instance: kvcluster
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/managed-by: Helm
+    release: prometheus
+spec:
+  namespaceSelector:
+    any: true
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: kvcluster-sql
+  podMetricsEndpoints:
+    - port: http
+      interval: 30s
+      relabelings:
+        # Alerts and the dashboard identify KvClusters by this label.
+        - sourceLabels: [__meta_kubernetes_pod_label_kvcluster_dev_gateway_of]
+          targetLabel: kvcluster
+---
+# Source: kvcluster/templates/monitoring.yaml
+apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   name: kvcluster
@@ -2117,6 +2284,38 @@ spec:
               KvCluster {{ $labels.namespace }}/{{ $labels.kvcluster }} keeps the versions of
               {{ $value | humanizeDuration }} for a backup
             runbook_url: https://example.org/runbooks#kvclusterbookmarkold
+        - alert: KvClusterSqlCutOff
+          expr: |
+            min by (namespace, kvcluster) (kvcluster_sql_cluster_up) == 0
+          for: 2m
+          labels:
+            severity: critical
+          annotations:
+            summary: >-
+              An SQL gateway of KvCluster {{ $labels.namespace }}/{{ $labels.kvcluster }} cannot read its catalog
+            runbook_url: https://example.org/runbooks#kvclustersqlcutoff
+        - alert: KvClusterSqlErrors
+          expr: |
+            sum by (namespace, kvcluster) (rate(kvcluster_sql_errors_total{sqlstate=~"08007|5[38]...|XX..."}[5m]))
+              > 0.01 * sum by (namespace, kvcluster) (rate(kvcluster_sql_request_seconds_count[5m]))
+          for: 5m
+          labels:
+            severity: warning
+          annotations:
+            summary: >-
+              More than 1 % of the SQL requests to KvCluster {{ $labels.namespace }}/{{ $labels.kvcluster }} fail
+              for lack of resources or of the cluster
+            runbook_url: https://example.org/runbooks#kvclustersqlerrors
+        - alert: KvClusterSqlLocked
+          expr: |
+            max by (namespace, kvcluster) (kvcluster_sql_large_commit) == 1
+          for: 10m
+          labels:
+            severity: warning
+          annotations:
+            summary: >-
+              Large commits keep tables of KvCluster {{ $labels.namespace }}/{{ $labels.kvcluster }} locked
+            runbook_url: https://example.org/runbooks#kvclustersqllocked
         - alert: KvClusterNeedsAttention
           expr: |
             max by (namespace, kvcluster, condition) (kvcluster_operator_cluster_condition{

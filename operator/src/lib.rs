@@ -12,6 +12,7 @@ pub mod crash;
 pub mod crd;
 pub mod error;
 pub mod events;
+pub mod gateways;
 pub mod helm_test;
 pub mod http;
 pub mod kubernetes;

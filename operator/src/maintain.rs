@@ -77,7 +77,7 @@ impl Maintainer<'_> {
         }
     }
 
-    fn cached<K: Object + 'static>(self, store: &Store<K>, name: &str) -> Option<Arc<K>> {
+    pub(crate) fn cached<K: Object + 'static>(self, store: &Store<K>, name: &str) -> Option<Arc<K>> {
         store.get(&ObjectRef::new(name).within(&self.live.cluster.namespace().unwrap_or_default()))
     }
 
@@ -85,7 +85,7 @@ impl Maintainer<'_> {
         self.keep("apply Service", &self.caches.services, &wanted, contests).await
     }
 
-    async fn keep<K: Object + 'static>(
+    pub(crate) async fn keep<K: Object + 'static>(
         self,
         call: &'static str,
         store: &Store<K>,

@@ -16,6 +16,7 @@ use crate::caches::Written;
 use crate::clock;
 use crate::controller::Context;
 use crate::error::Error;
+use crate::gateways::Waiting;
 use crate::live::{Live, described};
 use crate::maintain::Maintainer;
 use crate::memory::Memory;
@@ -136,7 +137,8 @@ impl Pass<'_> {
         Some(error)
     }
 
-    /// Maintains certificates and the policy. Returns their status, if it is known.
+    /// Maintains certificates and the policy, and the gateways, which need both. Returns the status of the first two, if
+    /// it is known.
     async fn secure(
         self,
         cluster: &KvCluster,
@@ -144,8 +146,17 @@ impl Pass<'_> {
         pass: &mut planner::Pass,
         memory: &mut Memory,
     ) -> Option<SecurityStatus> {
-        let Context { kube, events, .. } = self.context;
-        let outcome = Security { live: Live { kube, cluster }, seen, events }.run(&mut memory.issuer).await;
+        let Context { kube, caches, events, .. } = self.context;
+        let live = Live { kube, cluster };
+        let mut outcome = Security { live, seen, events }.run(&mut memory.issuer).await;
+        if pass.may_change_objects() {
+            let kept = Maintainer { live, caches }.gateways(&mut memory.passes.contests).await;
+            let failed = |error: Error| Some(Waiting { why: error.to_string(), is_moving: error.is_race() });
+            if let Some(Waiting { why, is_moving }) = kept.unwrap_or_else(failed) {
+                outcome.findings.waiting.push(why);
+                outcome.is_moving |= is_moving;
+            }
+        }
         if outcome.is_moving {
             memory.attentive_until = clock::now() + ATTENTIVE_FOR;
         }

@@ -227,6 +227,38 @@ groups:
             KvCluster {{ $labels.namespace }}/{{ $labels.kvcluster }} keeps the versions of
             {{ $value | humanizeDuration }} for a backup
           runbook_url: RUNBOOK_URL#kvclusterbookmarkold
+      - alert: KvClusterSqlCutOff
+        expr: |
+          min by (namespace, kvcluster) (kvcluster_sql_cluster_up) == 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            An SQL gateway of KvCluster {{ $labels.namespace }}/{{ $labels.kvcluster }} cannot read its catalog
+          runbook_url: RUNBOOK_URL#kvclustersqlcutoff
+      - alert: KvClusterSqlErrors
+        expr: |
+          sum by (namespace, kvcluster) (rate(kvcluster_sql_errors_total{sqlstate=~"08007|5[38]...|XX..."}[5m]))
+            > 0.01 * sum by (namespace, kvcluster) (rate(kvcluster_sql_request_seconds_count[5m]))
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            More than 1 % of the SQL requests to KvCluster {{ $labels.namespace }}/{{ $labels.kvcluster }} fail
+            for lack of resources or of the cluster
+          runbook_url: RUNBOOK_URL#kvclustersqlerrors
+      - alert: KvClusterSqlLocked
+        expr: |
+          max by (namespace, kvcluster) (kvcluster_sql_large_commit) == 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            Large commits keep tables of KvCluster {{ $labels.namespace }}/{{ $labels.kvcluster }} locked
+          runbook_url: RUNBOOK_URL#kvclustersqllocked
       - alert: KvClusterNeedsAttention
         expr: |
           max by (namespace, kvcluster, condition) (kvcluster_operator_cluster_condition{

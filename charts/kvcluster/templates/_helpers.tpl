@@ -93,7 +93,6 @@ those of Services. */}}
 - apiGroups: [apps]
   resources: [deployments]
   verbs: [get, create, patch, delete]
-# The operator never deletes Services, but on OpenShift it needs this permission to change their owner.
 - apiGroups: [""]
   resources: [services]
   verbs: [get, list, watch, create, patch, delete]
@@ -107,7 +106,7 @@ those of Services. */}}
 - apiGroups: [""]
   resources: [secrets]
   verbs: [get, create, update, delete]
-# The public certificate of each cluster's authority. As for Services, "delete" is needed to change the owner.
+# The public certificate of each cluster's authority. On OpenShift, "delete" is needed to change the owner.
 - apiGroups: [""]
   resources: [configmaps]
   verbs: [get, create, patch, delete]

@@ -27,15 +27,18 @@ spec:
           targetLabel: kvcluster
         - action: labeldrop
           regex: cluster
+{{- $interval := .interval }}
+{{- $labels := .labels }}
+{{- range list (list "members" "kvcluster" "cluster") (list "gateways" "kvcluster-sql" "gateway_of") }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
-  name: {{ $name }}-members
+  name: {{ $name }}-{{ index . 0 }}
   namespace: {{ $.Release.Namespace }}
   labels:
     {{- include "kvcluster.labels" $ | nindent 4 }}
-    {{- with .labels }}
+    {{- with $labels }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
 spec:
@@ -47,14 +50,15 @@ spec:
     {{- end }}
   selector:
     matchLabels:
-      app.kubernetes.io/name: kvcluster
+      app.kubernetes.io/name: {{ index . 1 }}
   podMetricsEndpoints:
     - port: http
-      interval: {{ .interval }}
+      interval: {{ $interval }}
       relabelings:
         # Alerts and the dashboard identify KvClusters by this label.
-        - sourceLabels: [__meta_kubernetes_pod_label_kvcluster_dev_cluster]
+        - sourceLabels: [__meta_kubernetes_pod_label_kvcluster_dev_{{ index . 2 }}]
           targetLabel: kvcluster
+{{- end }}
 {{- end }}
 {{- end }}
 {{- with .Values.monitoring.prometheusRule }}

@@ -65,6 +65,9 @@ spec:
         - podSelector:
             matchLabels:
               app.kubernetes.io/name: kvcluster-worker
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: kvcluster-sql
         {{- toYaml . | nindent 8 }}
       {{- end }}
     # Only peers, the operator and its pods for backups and recoveries may reach the administration port.

@@ -10,6 +10,7 @@ mod ranges;
 mod schedule;
 mod security;
 mod spec;
+mod sql;
 mod status;
 mod storage;
 
@@ -23,6 +24,7 @@ pub use ranges::RangesStatus;
 pub use schedule::{KvBackupSchedule, KvBackupScheduleStatus};
 pub use security::{AUTHORITY_HOURS, Access, CERTIFICATE_HOURS, FormerAuthority, SecurityStatus, TlsMode};
 pub use spec::{KvCluster, KvClusterSpec};
+pub use sql::Sql;
 pub use status::{
     Configuration, FaultTolerance, FirstMember, KvClusterStatus, MemberRole, MemberStatus, Phase,
 };

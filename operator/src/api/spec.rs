@@ -15,6 +15,7 @@ use super::pods::{self, PullPolicy};
 use super::raft::{self, RaftTimings, ReadMode};
 use super::ranges::RangesSpec;
 use super::security::{Access, Tls, TlsMode};
+use super::sql::Sql;
 use super::status::KvClusterStatus;
 use super::storage::{RetainedVolumes, Storage};
 
@@ -146,7 +147,10 @@ use super::storage::{RetainedVolumes, Storage};
 )]
 #[x_kube(
     validation = Rule::new("!(has(self.access) && self.access == 'Enforced' && has(self.tls) && has(self.tls.mode) && self.tls.mode == 'Off')")
-        .message("access cannot be Enforced while tls.mode is Off, because anybody could pose as a member")
+        .message("access cannot be Enforced while tls.mode is Off, because anybody could pose as a member"),
+    validation = Rule::new("!has(self.sql) || has(self.access)").message(
+        "sql needs access to be set: unless that is Enforced, whoever reaches the members can bypass the passwords of SQL"
+    )
 )]
 #[serde(rename_all = "camelCase")]
 pub struct KvClusterSpec {
@@ -327,6 +331,11 @@ pub struct KvClusterSpec {
         )
     )]
     pub max_token_lifetime: Option<Duration>,
+
+    /// Runs SQL gateways behind the Service `NAME-sql`. The Secret of that name has the URI of a superuser. Removing this
+    /// keeps the tables.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sql: Option<Sql>,
 }
 
 impl KvCluster {

@@ -8,8 +8,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelectorRequirement;
 use super::labels;
 use crate::api::KvCluster;
 
-const MACHINE: &str = "kubernetes.io/hostname";
-const ZONE: &str = "topology.kubernetes.io/zone";
+pub(super) const MACHINE: &str = "kubernetes.io/hostname";
+pub(super) const ZONE: &str = "topology.kubernetes.io/zone";
 
 /// Returns the affinity from the spec. Terms of podAntiAffinity without a selector match the pods of this cluster. By
 /// default, members prefer different machines. A spread constraint cannot express that where nodes have no zone,

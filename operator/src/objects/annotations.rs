@@ -25,7 +25,7 @@ pub const REPLACE_AUTHORITY: &str = "kvcluster.dev/replace-authority";
 pub const RETIRE_AUTHORITY: &str = "kvcluster.dev/retire-authority";
 /// On a KvCluster, set by a user: the name of an administrator who needs a certificate.
 pub const ADMINISTRATOR: &str = "kvcluster.dev/administrator";
-/// On the objects that run kvctl: the hash of what they were made from.
+/// On the objects that run kvctl or kv-sql: the hash of what they were made from.
 pub const INPUTS: &str = "kvcluster.dev/inputs";
 /// On a Job of a KvCluster: what it does.
 pub const TASK: &str = "kvcluster.dev/task";

@@ -29,7 +29,7 @@ pub(super) fn container(cluster: &KvCluster, node: u64, platform: Platform) -> C
         args: Some(vec!["run".into()]),
         env: Some(environment(cluster, node, platform)),
         ports: Some(vec![port("client", CLIENT_PORT), port("peer", PEER_PORT), port("http", HTTP_PORT)]),
-        resources: Some(resources::resources(spec)),
+        resources: Some(resources::resources(spec.resources.as_ref())),
         volume_mounts: Some(vec![
             VolumeMount { name: VOLUME.into(), mount_path: MOUNT.into(), ..VolumeMount::default() },
             // The node looks there by itself. Version 0.1.0 would refuse a setting for it.
@@ -62,8 +62,7 @@ pub(crate) fn security() -> SecurityContext {
 
 fn environment(cluster: &KvCluster, node: u64, platform: Platform) -> Vec<EnvVar> {
     let spec = &cluster.spec;
-    // `[::]` also accepts IPv4, but does not exist on machines without IPv6.
-    let any = if platform.ipv6_first { "[::]" } else { "0.0.0.0" };
+    let any = platform.any_address();
     let anywhere = |port: u16| Some(format!("{any}:{port}"));
     let raft = spec.raft.clone().unwrap_or_default();
     let time = |time: Option<kube::core::Duration>| time.map(|time| format!("{}ms", millis(time)));
@@ -76,7 +75,7 @@ fn environment(cluster: &KvCluster, node: u64, platform: Platform) -> Vec<EnvVar
         ("PEER_ADVERTISE", Some(names::peer_address(cluster, node))),
         ("PEER_ADDRESS_TEMPLATE", Some(names::peer_address_template(cluster))),
         ("LOG_FORMAT", Some("json".into())),
-        ("MEMORY_BYTES", resources::budget(spec).map(|bytes| bytes.to_string())),
+        ("MEMORY_BYTES", resources::budget(spec.resources.as_ref()).map(|bytes| bytes.to_string())),
         ("HEARTBEAT", time(raft.heartbeat)),
         ("ELECTION_TIMEOUT", time(raft.election_timeout)),
         // A promise must not exceed the election timeout. The longer it is, the fewer rounds a lease needs.
@@ -94,7 +93,7 @@ fn environment(cluster: &KvCluster, node: u64, platform: Platform) -> Vec<EnvVar
     settings.into_iter().filter(|(_, value)| value.is_some()).map(variable).collect()
 }
 
-fn port(name: &str, number: u16) -> ContainerPort {
+pub(super) fn port(name: &str, number: u16) -> ContainerPort {
     ContainerPort {
         name: Some(name.into()),
         container_port: number.into(),
@@ -103,7 +102,7 @@ fn port(name: &str, number: u16) -> ContainerPort {
     }
 }
 
-fn probe(path: &str, period_seconds: i32, timeout_seconds: i32) -> Probe {
+pub(super) fn probe(path: &str, period_seconds: i32, timeout_seconds: i32) -> Probe {
     Probe {
         http_get: Some(HTTPGetAction {
             path: Some(path.into()),

@@ -35,6 +35,10 @@ pub const REMOVED: &str = "kvcluster.dev/removed";
 pub const WORKER: &str = "kvcluster-worker";
 /// On those pods and the objects of backups: the name of the KvCluster.
 pub const WORKER_OF: &str = "kvcluster.dev/worker-of";
+/// The value of [`NAME`] for the pods of SQL gateways.
+pub const GATEWAY: &str = "kvcluster-sql";
+/// On those pods: the name of the KvCluster.
+pub const GATEWAY_OF: &str = "kvcluster.dev/gateway-of";
 /// On the pods of a KvBackupSchedule: its uid.
 pub const SCHEDULE: &str = "kvcluster.dev/schedule-uid";
 /// On those pods: the kind of their run.

@@ -7,6 +7,7 @@ pub mod claim;
 pub mod compare;
 pub mod container;
 pub mod edits;
+pub mod gateways;
 pub mod labels;
 pub mod metadata;
 pub mod names;

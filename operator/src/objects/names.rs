@@ -11,6 +11,9 @@ pub const PEER_PORT: u16 = 7401;
 /// The port for health checks and metrics.
 pub const HTTP_PORT: u16 = 7402;
 
+/// The port of SQL gateways.
+pub const SQL_PORT: u16 = 5432;
+
 /// The DNS domain of most Kubernetes clusters.
 pub const CLUSTER_DOMAIN: &str = "cluster.local";
 
@@ -75,6 +78,18 @@ pub fn member_secret(cluster: &KvCluster, node: u64) -> String {
     format!("{}-tls", member(cluster, node))
 }
 
+/// Returns the name of the objects of the SQL gateways.
+#[must_use]
+pub fn gateways(cluster: &KvCluster) -> String {
+    format!("{}-sql", cluster.name_any())
+}
+
+/// Returns the name of the Secret with their certificates.
+#[must_use]
+pub fn gateway_secret(cluster: &KvCluster) -> String {
+    format!("{}-tls", gateways(cluster))
+}
+
 /// Returns the name of the ConfigMap with the certificates of the authorities.
 #[must_use]
 pub fn authority(cluster: &KvCluster) -> String {
@@ -115,13 +130,18 @@ pub fn dialled_hosts(cluster: &KvCluster) -> [String; 2] {
 /// Returns the names in the certificate of a member: its own and those of both Services, in all forms.
 #[must_use]
 pub fn certified_hosts(cluster: &KvCluster, node: u64, cluster_domain: &str) -> Vec<String> {
-    let namespace = cluster.namespace().unwrap_or_default();
-    let forms = |host: String| {
-        ["", ".svc", &format!(".svc.{cluster_domain}")]
-            .map(|domain| format!("{host}.{namespace}{domain}"))
-            .into_iter()
-            .chain([host])
-    };
     let own = format!("{}.{}", pod(cluster, node), peers(cluster));
-    [own, cluster.name_any(), peers(cluster)].into_iter().flat_map(forms).collect()
+    [own, cluster.name_any(), peers(cluster)]
+        .into_iter()
+        .flat_map(|host| forms(cluster, host, cluster_domain))
+        .collect()
+}
+
+/// Returns all names of a host in the namespace of the cluster.
+#[must_use]
+pub fn forms(cluster: &KvCluster, host: String, cluster_domain: &str) -> Vec<String> {
+    let namespace = cluster.namespace().unwrap_or_default();
+    let qualified =
+        ["", ".svc", &format!(".svc.{cluster_domain}")].map(|domain| format!("{host}.{namespace}{domain}"));
+    qualified.into_iter().chain([host]).collect()
 }

@@ -15,6 +15,11 @@ pub struct Platform {
 }
 
 impl Platform {
+    /// Returns the address at which a pod listens. `[::]` also accepts IPv4, but does not exist on machines without IPv6.
+    pub(super) fn any_address(self) -> &'static str {
+        if self.ipv6_first { "[::]" } else { "0.0.0.0" }
+    }
+
     /// Determines the platform from its API groups and from the address of a pod.
     #[must_use]
     pub fn of<'a>(mut api_groups: impl Iterator<Item = &'a str>, pod_ip: Option<IpAddr>) -> Self {

@@ -1,8 +1,8 @@
 //! The pod of a member, except for its container.
 
 use k8s_openapi::api::core::v1::{
-    LocalObjectReference, PersistentVolumeClaimVolumeSource, PodSecurityContext, PodSpec, PodTemplateSpec,
-    SeccompProfile, SecretVolumeSource, Volume,
+    Affinity, KeyToPath, LocalObjectReference, PersistentVolumeClaimVolumeSource, PodSecurityContext,
+    PodSpec, PodTemplateSpec, SeccompProfile, SecretVolumeSource, Volume,
 };
 use kube::api::ObjectMeta;
 
@@ -51,6 +51,28 @@ pub(super) fn template(cluster: &KvCluster, node: u64, hash: String, platform: P
     }
 }
 
+/// Returns what other pods take over from the members: their machines, their images' secrets and their restrictions.
+pub(crate) fn beside_members(cluster: &KvCluster, platform: Platform) -> PodSpec {
+    let spec = &cluster.spec;
+    let machines = spec.affinity.as_ref().and_then(|affinity| affinity.node_affinity.clone());
+    PodSpec {
+        affinity: machines.map(|some| Affinity { node_affinity: Some(some), ..Affinity::default() }),
+        tolerations: some(&spec.tolerations),
+        image_pull_secrets: some(&spec.image_pull_secrets),
+        security_context: Some(security(cluster, platform)),
+        automount_service_account_token: Some(false),
+        enable_service_links: Some(false),
+        ..PodSpec::default()
+    }
+}
+
+/// Returns a volume with a Secret, or with some of its entries. It lacks a name.
+pub(crate) fn secret(name: &str, items: Option<Vec<KeyToPath>>) -> Volume {
+    let source =
+        SecretVolumeSource { secret_name: Some(name.into()), items, ..SecretVolumeSource::default() };
+    Volume { secret: Some(source), ..Volume::default() }
+}
+
 /// Returns a list, unless it is empty.
 pub(crate) fn some<T: Clone>(list: &[T]) -> Option<Vec<T>> {
     Some(list.to_vec()).filter(|list| !list.is_empty())
@@ -69,12 +91,7 @@ fn volume(cluster: &KvCluster, node: u64) -> Volume {
 
 /// The Secret is not optional: without it, the pod waits instead of starting without TLS.
 fn tls_volume(cluster: &KvCluster, node: u64) -> Volume {
-    let secret_name = Some(names::member_secret(cluster, node));
-    Volume {
-        name: TLS_VOLUME.into(),
-        secret: Some(SecretVolumeSource { secret_name, ..SecretVolumeSource::default() }),
-        ..Volume::default()
-    }
+    Volume { name: TLS_VOLUME.into(), ..secret(&names::member_secret(cluster, node), None) }
 }
 
 /// Returns the security context from the spec, completed to meet the pod security standard "restricted". By default, it

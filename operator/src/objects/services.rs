@@ -40,7 +40,7 @@ pub fn client_service(cluster: &KvCluster) -> Service {
     }
 }
 
-fn port(name: &str, number: u16) -> ServicePort {
+pub(super) fn port(name: &str, number: u16) -> ServicePort {
     ServicePort {
         name: Some(name.into()),
         port: number.into(),

@@ -8,6 +8,7 @@
 //!   rotation       replaces authorities, and publishes them for clients
 //!   files          the Secrets of members; custom adds the user's certificates, and client_authorities their overlap
 //!   administrator  an administrator's certificate on request; worker has those of the pods that run kvctl
+//!   gateways       the Secrets and the grant of the SQL gateways
 //!   policy         the policy of the cluster, with grants and the token issuer
 //!   report         the status
 //! ```
@@ -18,6 +19,7 @@ mod client_authorities;
 mod custom;
 mod dial;
 mod files;
+mod gateways;
 mod grants;
 mod input;
 mod issuer;
@@ -118,6 +120,7 @@ impl Security<'_> {
         let custom = self.custom(stored, &trust, outcome).await;
         let is_kept = self.keep_files(stored, &keyring, &trust, &custom, outcome).await;
         outcome.note(self.keep_administrator(&keyring, &trust).await);
+        outcome.note(self.keep_gateways(&keyring, &trust).await);
         report::add(self.seen, &keyring, &trust, &custom, outcome);
         is_kept
     }

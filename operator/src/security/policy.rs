@@ -8,7 +8,7 @@ use planner::security::{Access, Modes, Situation, Tls, Trouble};
 use proto::admin::v1 as pb;
 
 use super::grants::Grants;
-use super::{Issuer, Outcome, Security, input};
+use super::{Issuer, Outcome, Security, gateways, input};
 use crate::admin::Node;
 use crate::api::KvCluster;
 use crate::error::Error;
@@ -47,6 +47,8 @@ impl Security<'_> {
         if !spec.paused {
             wanted.audit = spec.audit;
             wanted.grants = grants.as_ref().map_or(wanted.grants, Grants::valid);
+            wanted.grants.retain(|grant| *grant != gateways::grant());
+            wanted.grants.extend(spec.sql.as_ref().map(|_| gateways::grant()));
             let limit = spec.max_token_lifetime.map(|time| Duration::from(time).as_secs());
             let limit = limit.map_or(0, |seconds| u32::try_from(seconds).unwrap_or(u32::MAX));
             if limit > 0 && !found.limits_tokens {

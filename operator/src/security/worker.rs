@@ -3,9 +3,10 @@
 use certificates::{Purpose, files};
 use k8s_openapi::api::core::v1::Secret;
 use kube::{Resource, ResourceExt};
+use planner::security::Trust;
 
 use super::keyring::{self, Keyring};
-use super::secret::{self, PAIR};
+use super::secret::{self, Entries, PAIR};
 use super::{input, stored};
 use crate::error::Error;
 use crate::live::Live;
@@ -34,26 +35,40 @@ pub async fn certify<K: Resource<DynamicType = ()>>(
     let keyring = authority.filter(|found| stored::belongs(found, cluster)).as_ref().map(Keyring::read);
     let keyring = keyring.unwrap_or_default();
     let trust = input::authorities(cluster, &keyring);
-    let issuer = trust.signer().map(|signer| signer.id.0.clone()).unwrap_or_default();
     let found = live.read::<Secret>(name).await?;
-    let signed = found.as_ref().filter(|found| secret::text(found, ISSUER) == Some(&issuer));
-    let fresh = signed.and_then(|found| secret::pair(found, PAIR)).filter(|pair| {
-        keyring::about(&pair.certificate)
-            .is_some_and(|(_, life)| trust.now < life.issued.midpoint(life.expires))
-    });
-    let pair = match fresh {
-        Some(pair) => pair,
-        None => keyring.sign(&trust, NAME, &Purpose::Administrator, trust.lifetimes.certificate)?,
-    };
-    let mut entries = secret::entries(PAIR, &pair);
-    entries.extend([(files::AUTHORITIES, keyring.bundle() + &of_server(live).await?), (ISSUER, issuer)]);
+    let signer = Signer { keyring: &keyring, trust: &trust, found: found.as_ref() };
+    let mut entries = signer.entries(PAIR, NAME, &Purpose::Administrator)?;
+    entries.insert(files::AUTHORITIES, keyring.bundle() + &of_server(live).await?);
     let mut metadata = metadata::free(cluster, name.to_owned(), labels::of_cluster(cluster));
     metadata.owner_references = owner.owner_ref(&()).map(|owner| vec![owner]);
     secret::write(live, found.as_ref(), metadata, entries).await.map(drop)
 }
 
+/// Renews the certificates in a Secret of pods that are no members.
+pub(super) struct Signer<'a> {
+    pub keyring: &'a Keyring,
+    pub trust: &'a Trust,
+    pub found: Option<&'a Secret>,
+}
+
+impl Signer<'_> {
+    /// Returns the entries for a certificate. It stays until half of its life is over, or another authority signs.
+    pub fn entries(&self, pair: [&'static str; 2], name: &str, purpose: &Purpose) -> Result<Entries, Error> {
+        let Self { keyring, trust, found } = self;
+        let issuer = trust.signer().map(|signer| signer.id.0.clone()).unwrap_or_default();
+        let signed = found.filter(|found| secret::text(found, ISSUER) == Some(&issuer));
+        let fresh = signed.and_then(|found| secret::pair(found, pair)).filter(|pair| {
+            keyring::about(&pair.certificate)
+                .is_some_and(|(_, life)| trust.now < life.issued.midpoint(life.expires))
+        });
+        let renewed =
+            fresh.map_or_else(|| keyring.sign(trust, name, purpose, trust.lifetimes.certificate), Ok)?;
+        Ok(secret::entries(pair, &renewed).into_iter().chain([(ISSUER, issuer)]).collect())
+    }
+}
+
 /// Returns the authorities of the user's certificate for the client port, or else its chain.
-async fn of_server(live: Live<'_>) -> Result<String, Error> {
+pub(super) async fn of_server(live: Live<'_>) -> Result<String, Error> {
     let named = live.cluster.spec.tls.as_ref().and_then(|tls| tls.secrets.as_ref()?.server.as_ref());
     let Some(name) = named else { return Ok(String::new()) };
     let Some(server) = live.read::<Secret>(name).await? else { return Ok(String::new()) };

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use certificates::files;
 use k8s_openapi::api::batch::v1::JobSpec;
 use k8s_openapi::api::core::v1::{
-    Affinity, Container, EmptyDirVolumeSource, EnvFromSource, KeyToPath, PodSpec, PodTemplateSpec,
-    ResourceRequirements, SecretEnvSource, SecretVolumeSource, Volume, VolumeMount,
+    Container, EmptyDirVolumeSource, EnvFromSource, KeyToPath, PodSpec, PodTemplateSpec,
+    ResourceRequirements, SecretEnvSource, Volume, VolumeMount,
 };
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use kube::ResourceExt;
@@ -51,12 +51,6 @@ pub fn job_spec(template: PodTemplateSpec) -> JobSpec {
     JobSpec { template, backoff_limit: Some(3), ..JobSpec::default() }
 }
 
-fn secret(name: &str, items: Option<Vec<KeyToPath>>) -> Volume {
-    let source =
-        SecretVolumeSource { secret_name: Some(name.into()), items, ..SecretVolumeSource::default() };
-    Volume { secret: Some(source), ..Volume::default() }
-}
-
 impl Worker<'_> {
     /// Returns the template of the pod, with this restart policy and these additional labels.
     #[must_use]
@@ -66,14 +60,14 @@ impl Worker<'_> {
         let mut volumes = vec![("scratch", SCRATCH, scratch)];
         arguments.push("--summary-file=/dev/termination-log".to_owned());
         if self.cluster.uses_tls() {
-            volumes.push(("tls", TLS_FOLDER, secret(&self.certificate, None)));
+            volumes.push(("tls", TLS_FOLDER, pod::secret(&self.certificate, None)));
             let flags = [("ca", files::AUTHORITIES), ("cert", files::CERTIFICATE), ("key", files::KEY)];
             arguments.extend(flags.map(|(flag, file)| format!("--tls-{flag}-file={TLS_FOLDER}/{file}")));
         }
         let place = self.place.cloned().unwrap_or_default();
         if let Some(name) = &place.key_secret {
             let keys = KeyToPath { key: KEYS.into(), path: KEYS.into(), mode: None };
-            volumes.push(("keys", KEY_FOLDER, secret(name, Some(vec![keys]))));
+            volumes.push(("keys", KEY_FOLDER, pod::secret(name, Some(vec![keys]))));
             arguments.push(format!("--key-file={KEY_FOLDER}/{KEYS}"));
         }
         arguments.extend(place.machine_credentials.then(|| "--machine-credentials".to_owned()));
@@ -104,7 +98,6 @@ impl Worker<'_> {
         // Without the label of the cluster, which would make it count as a member for Services and spread constraints.
         let own = [(labels::NAME, labels::WORKER), (labels::WORKER_OF, name.as_str())];
         let labels = own.iter().chain(more).map(|(key, value)| ((*key).into(), (*value).into())).collect();
-        let machines = spec.affinity.as_ref().and_then(|affinity| affinity.node_affinity.clone());
         let volumes = volumes.into_iter().map(|(name, _, volume)| Volume { name: name.into(), ..volume });
         PodTemplateSpec {
             metadata: Some(ObjectMeta { labels: Some(labels), ..ObjectMeta::default() }),
@@ -112,14 +105,8 @@ impl Worker<'_> {
                 containers: vec![container],
                 volumes: Some(volumes.collect()),
                 restart_policy: Some(restart.into()),
-                affinity: machines.map(|some| Affinity { node_affinity: Some(some), ..Affinity::default() }),
-                tolerations: pod::some(&spec.tolerations),
-                image_pull_secrets: pod::some(&spec.image_pull_secrets),
-                security_context: Some(pod::security(self.cluster, self.platform)),
                 service_account_name: place.service_account_name,
-                automount_service_account_token: Some(false),
-                enable_service_links: Some(false),
-                ..PodSpec::default()
+                ..pod::beside_members(self.cluster, self.platform)
             }),
         }
     }

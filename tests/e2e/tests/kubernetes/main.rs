@@ -17,6 +17,7 @@ mod placement;
 mod ranges;
 mod security;
 mod short;
+mod sql;
 
 use e2e::kube::Ended;
 use e2e::load::Report;

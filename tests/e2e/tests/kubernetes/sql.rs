@@ -1,0 +1,127 @@
+//! `spec.sql`, with the programs of PostgreSQL on this machine.
+
+use std::path::Path;
+use std::process::{Output, Stdio};
+
+use e2e::kube::{KvCluster, LocalKube, Namespace, scene};
+use tokio::process::{Child, Command};
+
+use crate::Ended;
+
+const BALANCES: &str = "SELECT count(DISTINCT total), min(total) IS NOT NULL FROM (
+    SELECT sum(abalance) FROM pgbench_accounts UNION ALL SELECT sum(tbalance) FROM pgbench_tellers UNION ALL
+    SELECT sum(bbalance) FROM pgbench_branches UNION ALL SELECT sum(delta) FROM pgbench_history UNION ALL
+    SELECT sum(total) FROM totals) sums (total)";
+
+/// How to reach the gateways.
+struct Sql {
+    uri: String,
+    /// The address of the Service, whose name this machine cannot resolve.
+    address: String,
+}
+
+impl Sql {
+    fn start(&self, program: &str, arguments: &[&str]) -> Child {
+        let mut command = Command::new(Path::new(&std::env::var("POSTGRES_BIN").unwrap()).join(program));
+        command.args(arguments).arg(&self.uri).env("PGHOSTADDR", &self.address).kill_on_drop(true);
+        command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
+    }
+
+    async fn try_query(&self, sql: &str) -> Output {
+        self.start("psql", &["-XAt", "-c", sql]).wait_with_output().await.unwrap()
+    }
+
+    async fn query(&self, sql: &str) -> String {
+        succeeded(self.try_query(sql).await)
+    }
+
+    /// Runs pgbench until it is killed. Like a pool, it connects anew, so it ends only if a transaction fails.
+    fn pgbench(&self) -> Child {
+        self.start("pgbench", &["--no-vacuum", "--connect", "--client=4", "--time=3600"])
+    }
+
+    /// Waits until pgbench has committed some more transactions.
+    async fn progress(&self, pgbench: &mut Child) {
+        let count = async || self.query("SELECT count(*) FROM pgbench_history").await.parse::<u64>().unwrap();
+        let wanted = count().await + 50;
+        while count().await < wanted {
+            assert_running(pgbench);
+        }
+        assert_running(pgbench);
+    }
+}
+
+fn succeeded(output: Output) -> String {
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8(output.stdout).unwrap().trim().to_owned()
+}
+
+fn assert_running(pgbench: &mut Child) {
+    assert_eq!(pgbench.try_wait().unwrap(), None, "pgbench has ended");
+}
+
+/// Kills pgbench, which must not have lost a client.
+async fn assert_undisturbed(mut pgbench: Child) {
+    pgbench.start_kill().unwrap();
+    assert_eq!(String::from_utf8_lossy(&pgbench.wait_with_output().await.unwrap().stderr), "");
+}
+
+async fn gateways(namespace: &Namespace) -> Vec<String> {
+    let get =
+        ["get", "pods", "-l", "kvcluster.dev/gateway-of=kv", "-o", "jsonpath={.items[*].metadata.name}"];
+    namespace.kubectl(&get).await.unwrap().split_whitespace().map(str::to_owned).collect()
+}
+
+#[tokio::test]
+async fn pgbench_keeps_its_balances_through_builds_scaling_and_kills() {
+    scene("sql", async |namespace| -> Ended {
+        let refusal = KvCluster::apply(namespace, "kv", 3, "sql: {}").await.err().unwrap();
+        assert!(refusal.to_string().contains("sql needs access to be set"), "{refusal}");
+        let cluster = KvCluster::apply(namespace, "kv", 3, "sql: {}\naccess: Enforced\ntls: {mode: Required}").await?;
+        cluster.wait("condition=Ready", 240).await?;
+        let sql = Sql {
+            uri: namespace.kubectl(&["get", "secret/kv-sql", "-o", "go-template={{.data.uri | base64decode}}"]).await?,
+            address: namespace.kubectl(&["get", "service/kv-sql", "-o", "jsonpath={.spec.clusterIP}"]).await?,
+        };
+        succeeded(sql.start("pgbench", &["--initialize"]).wait_with_output().await?);
+
+        let mut pgbench = sql.pgbench();
+        sql.progress(&mut pgbench).await;
+        let old = gateways(namespace).await;
+        cluster.patch(r#"{"spec": {"replicas": 4, "sql": {"resources": {"limits": {"memory": "600Mi"}}}}}"#).await?;
+        cluster.wait("condition=Ready", 300).await?;
+        for pod in old {
+            namespace.wait(&format!("pod/{pod}"), "delete", 120).await?;
+        }
+        sql.query("CREATE MATERIALIZED VIEW totals AS SELECT bid, sum(abalance) AS total FROM pgbench_accounts GROUP BY bid").await;
+        sql.progress(&mut pgbench).await;
+        assert_undisturbed(pgbench).await;
+
+        // The Service keeps this machine with one gateway, so the build dies with the clients.
+        let (mut pgbench, pods) = (sql.pgbench(), gateways(namespace).await);
+        sql.progress(&mut pgbench).await;
+        let build = sql.start("psql", &["-c", "CREATE INDEX by_balance ON pgbench_accounts (abalance)"]);
+        let has_begun = "SELECT count(*) FROM pg_stat_activity WHERE query LIKE 'CREATE%' AND query_start < now() - interval '0.5 s'";
+        while sql.query(has_begun).await == "0" {}
+        LocalKube::find()?.kill(&pods, "kv-sql")?;
+        assert!(!build.wait_with_output().await?.status.success(), "the build was too quick");
+        cluster.kill(&[cluster.leader().await?]).await?;
+        while !sql.try_query("SELECT").await.status.success() {}
+        let mut pgbench = sql.pgbench();
+        while sql.try_query("SELECT 'by_balance'::regclass").await.stdout.is_empty() {
+            assert_running(&mut pgbench);
+        }
+        cluster.wait("condition=Ready", 300).await?;
+        sql.progress(&mut pgbench).await;
+        pgbench.kill().await?;
+
+        assert_eq!(sql.query(BALANCES).await, "1|t");
+        assert_eq!(sql.query("CALL kv_check()").await, "by_balance|100000\ntotals|100000");
+        cluster.patch(r#"{"spec": {"sql": null}}"#).await?;
+        for object in ["deployment", "pdb", "secret", "service"] {
+            namespace.wait(&format!("{object}/kv-sql"), "delete", 60).await?;
+        }
+        Ok(())
+    })
+    .await;
+}
