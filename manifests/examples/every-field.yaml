@@ -119,3 +119,10 @@ spec:
 
   # Refuses tokens that were issued for longer. A token cannot be revoked.
   maxTokenLifetime: 2h
+
+  # Gateways that speak PostgreSQL's protocol. They need access to be set.
+  sql:
+    replicas: 2
+    resources:
+      limits:
+        memory: 1Gi

@@ -162,6 +162,7 @@ fn one_example_shows_every_field_of_the_spec() {
         ("spec.raft", "/properties/raft"),
         ("spec.ranges", "/properties/ranges"),
         ("spec.restoreFrom", "/properties/restoreFrom"),
+        ("spec.sql", "/properties/sql"),
         ("spec.tls", "/properties/tls"),
     ] {
         let fields = schema()["properties"]["spec"].pointer(&format!("{path}/properties")).cloned().unwrap();
