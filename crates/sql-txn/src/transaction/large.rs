@@ -64,7 +64,12 @@ impl Transaction {
             return self.this.snapshot;
         };
         self.this.needs_unlock = true;
-        if planted(Canary::LockedTableIsReadInPresent) { self.this.snapshot } else { Some(lock.timestamp) }
+        // The rows of its own load may be newer than the lock, and the large commit knows nothing of them.
+        if self.this.loads.iter().any(|load| load.covers(key)) || planted(Canary::LockedTableIsReadInPresent)
+        {
+            return self.this.snapshot;
+        }
+        Some(lock.timestamp)
     }
 
     /// After a conflict, it keeps the lock if it has got that. So the next try cannot meet another writer.

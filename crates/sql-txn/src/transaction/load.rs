@@ -35,6 +35,10 @@ impl Load {
     pub fn table(&self) -> &Arc<Table> {
         &self.table
     }
+
+    pub(super) fn covers(&self, key: &[u8]) -> bool {
+        self.table.storages().any(|storage| key.starts_with(&keys::storage_prefix(self.table.id, storage)))
+    }
 }
 
 impl Transaction {
