@@ -39,9 +39,7 @@ impl Admin {
             read(&self.file).map_err(|error| Error::new(SqlState::SYSTEM_ERROR, error.to_string()))?;
         for _ in (0..TRIES).take_while(|_| self.applied.as_ref() != Some(&password)) {
             match set_password(&password, &mut database.begin(budget)).await {
-                Err(error) if error.state == SqlState::SERIALIZATION_FAILURE => {
-                    database.refresh().await.map(drop)?
-                }
+                Err(error) if error.state.is_conflict() => database.refresh().await.map(drop)?,
                 result => return result.map(|()| self.applied = Some(password)),
             }
         }

@@ -91,11 +91,11 @@ impl Job {
                 Ok(Round::Yielded) => return Ok(None),
                 Ok(Round::Failed(error)) => return Err(error),
                 Ok(Round::Again) => self.rows = (self.rows * 2).min(MAX_ROWS),
-                Err(error) if is_conflict(&error) => {
+                Err(error) if error.state.is_conflict() => {
                     self.rows = self.rows.div_ceil(4);
                     match runtime.transaction.start_over().await {
                         Ok(()) => continue,
-                        Err(error) if is_conflict(&error) => {}
+                        Err(error) if error.state.is_conflict() => {}
                         Err(error) => return Err(error),
                     }
                 }
@@ -124,7 +124,8 @@ impl Job {
                     return Err(error);
                 }
                 Err(error)
-                    if is_conflict(&error) || error.state == SqlState::TRANSACTION_RESOLUTION_UNKNOWN => {}
+                    if error.state.is_conflict()
+                        || error.state == SqlState::TRANSACTION_RESOLUTION_UNKNOWN => {}
                 Ok(None) | Err(_) => break,
             }
         }
@@ -311,7 +312,7 @@ impl Job {
         };
         let at = (!planted(Canary::GroupsAreBuiltFromPresent)).then_some(timestamp);
         match transaction.peek(span, false, self.rows, at).await {
-            Err(error) if is_conflict(&error) => Ok(None),
+            Err(error) if error.state.is_conflict() => Ok(None),
             page => page.map(Some),
         }
     }
@@ -346,7 +347,7 @@ fn without_builds(job: u64, transaction: &Transaction) -> Result<Draft> {
 pub async fn drop_builds(job: u64, database: &Database, budget: &Budget) -> Result<()> {
     for _ in 0..TRIES {
         match try_drop(job, &mut database.begin(budget)).await {
-            Err(error) if is_conflict(&error) => {}
+            Err(error) if error.state.is_conflict() => {}
             result => return result,
         }
     }
@@ -358,10 +359,6 @@ async fn try_drop(job: u64, transaction: &mut Transaction) -> Result<()> {
         without_builds(job, transaction)?.flush(transaction)?;
     }
     transaction.commit().await
-}
-
-fn is_conflict(error: &Error) -> bool {
-    error.state == SqlState::SERIALIZATION_FAILURE
 }
 
 fn is_too_large(error: &Error) -> bool {

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 
 use sql_catalog::{Object, Schema};
 use sql_txn::Database;
-use sql_types::{Budget, Result, SqlState};
+use sql_types::{Budget, Result};
 
 use crate::cache::Cache;
 use crate::lock;
@@ -89,9 +89,7 @@ impl Gateway {
                 sql_schema::shrink_temporary_schema(schema, &mut transaction)?;
             }
             match transaction.commit().await {
-                Err(error) if error.state == SqlState::SERIALIZATION_FAILURE => {
-                    transaction.start_over().await?
-                }
+                Err(error) if error.state.is_conflict() => transaction.start_over().await?,
                 Ok(()) if found.is_some() => transaction = self.database.begin(&self.budget),
                 result => return result,
             }

@@ -117,6 +117,12 @@ impl SqlState {
     pub const DATA_CORRUPTED: Self = Self("XX001");
     pub const INDEX_CORRUPTED: Self = Self("XX002");
 
+    /// Returns whether the transaction has met another one, and can start over.
+    #[must_use]
+    pub fn is_conflict(self) -> bool {
+        self == Self::SERIALIZATION_FAILURE
+    }
+
     /// Returns whether it is due to the circumstances, and not to the statement or the data.
     #[must_use]
     pub fn is_transient(self) -> bool {

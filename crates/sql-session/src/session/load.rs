@@ -10,7 +10,7 @@ use sql_types::{Context, Oid, Result, Value};
 
 use super::Session;
 use super::copy_in::Receiving;
-use super::step::{Copied, is_conflict, is_interrupt};
+use super::step::{Copied, is_interrupt};
 use crate::client::interruptible;
 use crate::copy::{Data, Reader};
 use crate::lock;
@@ -75,7 +75,7 @@ impl Session {
         lock(&running.reader).extend(&data, is_last, &self.identity.budget)?;
         // A replay would only meet the same conflict again.
         interruptible(&*client, self.load_rows(running)).await.inspect_err(|error| {
-            if is_conflict(error) {
+            if error.state.is_conflict() {
                 self.log.abandon();
             }
         })

@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 
 use sql_types::{Budget, Error, Reservation, Result};
 
-use super::step::{Action, Step, is_conflict};
+use super::step::{Action, Step};
 use super::{Portals, Session, State};
 use crate::wire::Replay;
 use crate::{Event, lock};
@@ -92,7 +92,7 @@ impl Session {
         loop {
             self.identity.client.yield_now().await;
             match transaction.start_over().await {
-                Err(error) if is_conflict(&error) => {}
+                Err(error) if error.state.is_conflict() => {}
                 result => break result?,
             }
         }

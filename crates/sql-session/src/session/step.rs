@@ -181,13 +181,13 @@ impl Session {
         let client = self.identity.client.clone();
         // The error may be due to a catalog that is out of date, or to an assumption. A cancellation never is, and a
         // replay would run without it.
-        if !is_conflict(&error) && !is_interrupt(&error) {
+        if !error.state.is_conflict() && !is_interrupt(&error) {
             error = interruptible(&*client, self.confirm()).await.err().unwrap_or(error);
         }
-        if is_conflict(&error) && self.output.replay() != Replay::Diverged {
+        if error.state.is_conflict() && self.output.replay() != Replay::Diverged {
             match interruptible(&*client, self.start_over()).await {
                 Ok(()) => return Ok(()),
-                Err(failure) if is_conflict(&failure) => {}
+                Err(failure) if failure.state.is_conflict() => {}
                 Err(failure) => error = failure,
             }
             self.doom();
@@ -229,10 +229,6 @@ impl Session {
         };
         self.abort();
     }
-}
-
-pub(super) fn is_conflict(error: &Error) -> bool {
-    error.state == SqlState::SERIALIZATION_FAILURE
 }
 
 pub(super) fn is_interrupt(error: &Error) -> bool {

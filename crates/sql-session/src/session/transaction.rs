@@ -113,7 +113,7 @@ impl Session {
     async fn commit(&mut self) -> Result<()> {
         if let Some(transaction) = &mut self.transaction {
             let result = transaction.commit().await;
-            if result.as_ref().is_err_and(|error| !super::step::is_conflict(error)) {
+            if result.as_ref().is_err_and(|error| !error.state.is_conflict()) {
                 // The write may have been applied, so nothing must lead to a replay.
                 self.doom();
             }

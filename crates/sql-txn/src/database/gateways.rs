@@ -10,8 +10,9 @@ use bytes::Bytes;
 use sql_catalog::{Object, keys};
 use sql_types::{Oid, Result};
 
+use super::records::{Records, scan};
 use super::{Database, encode_number};
-use crate::{Condition, Span, Write, lock};
+use crate::{Condition, Write, lock};
 
 const ROUND: Duration = Duration::from_secs(10);
 /// A gateway counts as dead after this many rounds of silence.
@@ -26,22 +27,19 @@ struct Sign {
     owned: Option<Oid>,
 }
 
-/// The sign of each gateway by the key of its record, and the number of rounds for which it has stayed the same.
-type Records = BTreeMap<Bytes, (Sign, u32)>;
-
 pub(super) async fn watch(database: &Database) {
-    let mut records = Records::new();
+    let mut records = Records::default();
     for beat in 0.. {
         database.store().sleep(ROUND).await;
         if round(database, beat, &mut records).await.is_err() {
             // While the store fails, the others cannot change their records either.
-            records.clear();
+            records = Records::default();
             lock(&database.0.dead_gateways).clear();
         }
     }
 }
 
-async fn round(database: &Database, beat: i64, records: &mut Records) -> Result<()> {
+async fn round(database: &Database, beat: i64, records: &mut Records<Sign>) -> Result<()> {
     let store = database.store();
     let catalog = database.catalogs().present().await?;
     database.discard_old_blocks();
@@ -61,19 +59,10 @@ async fn round(database: &Database, beat: i64, records: &mut Records) -> Result<
     let signs =
         owners.iter().map(|(owner, id)| (keys::gateway(*owner), Sign { value: None, owned: Some(*id) }));
     let mut present = BTreeMap::from_iter(signs);
-    let mut rest = Some(Span::prefix(keys::GATEWAYS));
-    while let Some(span) = rest {
-        let (page, _) = store.scan(span, false, usize::MAX, None).await?;
-        page.rows.into_iter().for_each(|(key, value)| present.entry(key).or_default().value = Some(value));
-        rest = page.rest;
-    }
-    *records = Records::from_iter(present.into_iter().map(|(key, sign)| {
-        let before = records.get(&key).filter(|(before, _)| *before == sign);
-        let rounds = before.map_or(0, |(_, rounds)| rounds.saturating_add(1));
-        (key, (sign, rounds))
-    }));
+    scan(database, keys::GATEWAYS, |key, value| present.entry(key).or_default().value = Some(value)).await?;
+    records.count(present);
 
-    let mut silent = records.clone();
+    let mut silent = records.all().clone();
     silent.retain(|_, (_, rounds)| *rounds >= PATIENCE);
     owners.retain(|id, _| silent.remove(&keys::gateway(*id)).is_some());
     *lock(&database.0.dead_gateways) = Vec::from_iter(owners.into_keys());

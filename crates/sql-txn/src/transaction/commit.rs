@@ -95,7 +95,7 @@ impl Transaction {
             tries += 1;
             match self.database.store().commit(write).await {
                 Err(error)
-                    if error.state == SqlState::SERIALIZATION_FAILURE
+                    if error.state.is_conflict()
                         && tries < SLOT_TRIES
                         && self.has_lost_slot(&additions).await? => {}
                 result => return result,
