@@ -106,7 +106,7 @@ impl Store for ClusterStore {
         })
     }
 
-    fn write(&self, Write { conditions, changes, priority }: Write) -> BoxFuture<'_, Result<Outcome>> {
+    fn send(&self, Write { conditions, changes, priority }: Write) -> BoxFuture<'_, Result<Outcome>> {
         let count = changes.len();
         let version = changes.iter().find(|(key, _)| key == keys::VERSION).map(|(_, value)| value.clone());
         let is_birth = version.is_some() && changes.iter().any(|(key, _)| key == keys::BIRTH);

@@ -48,6 +48,8 @@ canaries::canaries! {
     SlotIsWrittenBlindly,
     /// A load replaces a table in which rows have appeared.
     LoadReplacesRows,
+    /// A write is sent without a condition that asks the clock.
+    WriteSkipsClock,
 }
 
 canaries::planting!();

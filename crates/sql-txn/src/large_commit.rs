@@ -197,8 +197,9 @@ impl LargeCommit<'_> {
             .iter()
             .map(|chunk| chunk.len() + 1)
             .fold(chunks.catalog.len() + UNLOCK_CHANGES, usize::max);
+        // Two conditions are there anyway: that on the record, and the one that asks the clock.
         let mut unused =
-            Vec::from_iter((1..most as u32).map(|number| self.key(&[b"u", &number.to_be_bytes()]).to_vec()));
+            Vec::from_iter((2..most as u32).map(|number| self.key(&[b"u", &number.to_be_bytes()]).to_vec()));
         if let Some(key) = unused.first_mut() {
             key.resize(chunks.all().flatten().map(|(key, _)| key.len()).fold(key.len(), usize::max), 0);
         }

@@ -30,7 +30,9 @@ pub trait Store: Send + Sync {
     ) -> BoxFuture<'_, Result<(Page, Moment)>>;
 
     /// Applies a write if its conditions hold. After an error, it was not applied and never will be.
-    fn write(&self, write: Write) -> BoxFuture<'_, Result<Outcome>>;
+    ///
+    /// The write must have a condition that asks the clock, so call this only through `write`.
+    fn send(&self, write: Write) -> BoxFuture<'_, Result<Outcome>>;
 
     /// Asks again about a write whose outcome was unknown. After an error, it is as unknown as before.
     fn settle(&self, write: String) -> BoxFuture<'_, Result<Outcome>>;
@@ -64,6 +66,16 @@ const SETTLE_TRIES: u32 = 3;
 const SETTLE_PAUSE: Duration = Duration::from_millis(200);
 
 impl dyn Store + '_ {
+    /// Like [`Store::send`], for any write that has room for one more condition. Its timestamp is later than all that
+    /// were seen before it was sent, also under a local rule.
+    pub(crate) fn write(&self, mut write: Write) -> BoxFuture<'_, Result<Outcome>> {
+        if !write.conditions.iter().any(Condition::asks_clock) && !planted(Canary::WriteSkipsClock) {
+            // This always holds, and involves no further range.
+            write.conditions.push(Condition::BarrierAtMost(u64::MAX));
+        }
+        self.send(write)
+    }
+
     /// Applies a write, and returns its timestamp. Fails with a conflict if it was rejected, and with `08007` if nobody
     /// can tell.
     pub(crate) async fn commit(&self, write: Write) -> Result<u64> {
@@ -189,6 +201,13 @@ pub enum Condition {
     Is(Bytes, Option<Bytes>),
     /// The barrier is no higher than this.
     BarrierAtMost(u64),
+}
+
+impl Condition {
+    /// Returns whether it gives its write a fresh timestamp. Under a local rule, other writes may be dated early.
+    fn asks_clock(&self) -> bool {
+        matches!(self, Self::Unchanged(..) | Self::BarrierAtMost(_))
+    }
 }
 
 /// What became of a write.

@@ -65,8 +65,8 @@ impl Store for Counting {
         })
     }
 
-    fn write(&self, write: Write) -> BoxFuture<'_, Result<Outcome>> {
-        self.link.write(write)
+    fn send(&self, write: Write) -> BoxFuture<'_, Result<Outcome>> {
+        self.link.send(write)
     }
 
     fn settle(&self, write: String) -> BoxFuture<'_, Result<Outcome>> {

@@ -179,7 +179,7 @@ impl Link {
         clock.until(paused_until).await;
     }
 
-    async fn send(&self) -> Result<()> {
+    async fn request(&self) -> Result<()> {
         self.travel().await;
         if self.cluster.fault(0.002) {
             Err(error!(SYSTEM_ERROR, "the cluster is unavailable"))
@@ -190,7 +190,7 @@ impl Link {
 
     /// Makes a call that reads at a timestamp, or at a fresh one.
     async fn read<T>(&self, at: Option<u64>, read: impl FnOnce(&mut State, u64) -> T) -> Result<T> {
-        self.send().await?;
+        self.request().await?;
         let (compacts, raises) = (self.cluster.fault(0.004), self.cluster.fault(0.02));
         let result = {
             let state = &mut *self.cluster.state();
@@ -242,8 +242,10 @@ impl Store for Link {
         }))
     }
 
-    fn write(&self, write: Write) -> BoxFuture<'_, Result<Outcome>> {
+    fn send(&self, mut write: Write) -> BoxFuture<'_, Result<Outcome>> {
         check_form(&write, self.limits());
+        // The kind of a write is told from the conditions that can fail.
+        write.conditions.retain(|condition| !matches!(condition, Condition::BarrierAtMost(u64::MAX)));
         let is_commit = write.changes.iter().any(|(key, _)| {
             key == keys::VERSION || key.starts_with(&data_prefix()) || key.starts_with(keys::PROGRESS)
         });
@@ -253,7 +255,7 @@ impl Store for Link {
             self.pause(0.05);
         }
         Box::pin(async move {
-            self.send().await?;
+            self.request().await?;
             {
                 let state = self.cluster.state();
                 // A blind insert has to learn that its conditions fail.
@@ -328,13 +330,16 @@ impl Store for Link {
     }
 }
 
-/// Panics if the cluster would refuse a write that the gateway could have known to be wrong.
+/// Panics if the cluster would refuse a write that the gateway could have known to be wrong, or might date it early.
 fn check_form(Write { conditions, changes, .. }: &Write, limits: Limits) {
     assert!(changes.len().max(conditions.len()) <= limits.operations, "a write is too large");
     assert_eq!(BTreeMap::from_iter(changes.iter().cloned()).len(), changes.len(), "a key is written twice");
     let is_empty =
         |condition: &Condition| matches!(condition, Condition::Unchanged(span, _) if span.start >= span.end);
     assert!(!changes.is_empty() && !conditions.iter().any(is_empty), "a write or a span is empty");
+    let is_fresh =
+        |condition: &Condition| matches!(condition, Condition::Unchanged(..) | Condition::BarrierAtMost(_));
+    assert!(conditions.iter().any(is_fresh), "under a local rule, a write would not ask the clock");
 }
 
 /// Returns what the keys of all rows and index entries begin with.
