@@ -22,10 +22,8 @@ use crate::query::ReadFrom;
 use crate::router::Router;
 use crate::session::{Full, Sessions, Ticket};
 use crate::settle::in_form_of;
+use crate::timeout::Timeout;
 use crate::verdict::{End, Kind, Step, Trial};
-
-/// The longest deadline. Adding an unlimited duration to the current time would overflow.
-pub(crate) const LONGEST: Duration = Duration::from_secs(365 * 24 * 3_600);
 
 /// The state that all clones of a client share.
 #[derive(Debug)]
@@ -37,7 +35,7 @@ pub(crate) struct Core {
     pub budgets: Lanes<Budget>,
     /// Limits the attempts for keys without a leader. They take long, and would otherwise fill the links.
     pub leaderless: Semaphore,
-    pub attempt_timeout: Duration,
+    pub attempt_timeout: Timeout,
     pub backoff: Backoff,
     /// The shorter pauses while there is no leader, which a new one usually ends within a moment.
     pub election_backoff: Option<Backoff>,
@@ -55,7 +53,7 @@ impl Drop for Core {
         if let Ok(runtime) = Handle::try_current()
             && !sessions.is_empty()
         {
-            runtime.spawn(close(self.router.clone(), sessions, self.attempt_timeout));
+            runtime.spawn(close(self.router.clone(), sessions, self.attempt_timeout()));
         }
     }
 }
@@ -72,6 +70,11 @@ async fn close(router: Arc<Router>, sessions: Vec<u64>, timeout: Duration) {
 }
 
 impl Core {
+    /// Returns the timeout of an attempt at the current distances.
+    pub(crate) fn attempt_timeout(&self) -> Duration {
+        self.router.length(self.attempt_timeout)
+    }
+
     /// Makes a call that may be executed any number of times.
     pub(crate) async fn repeatable(
         &self,
@@ -152,7 +155,7 @@ impl Core {
 
     /// Closes all sessions without a write in progress.
     pub(crate) async fn close_sessions(&self) {
-        close(self.router.clone(), self.sessions.take_idle(), self.attempt_timeout).await;
+        close(self.router.clone(), self.sessions.take_idle(), self.attempt_timeout()).await;
     }
 
     /// Returns a number for a write, from a session with room. Opens a session if there is none.
@@ -237,7 +240,7 @@ enum Next {
 
 impl Attempts {
     fn new(core: &Core, request: &Request, kind: Kind, to: ReadFrom, deadline: Instant) -> Self {
-        let timeout = core.attempt_timeout;
+        let timeout = core.attempt_timeout();
         let now = Instant::now();
         let left = deadline.saturating_duration_since(now);
         let settling = match kind {
@@ -291,12 +294,18 @@ impl Attempts {
             self.lane = core.router.lane(Place::of(&request), now);
         }
         let link = core.router.route_in(self.lane, self.to, self.avoid.as_ref(), now);
-        let until = now + self.timeout.min(self.time_for_attempt(now));
+        let queued = match core.attempt_timeout {
+            Timeout::Growing(_) => link.queue(&request),
+            Timeout::Set(_) => None,
+        };
+        let sending = queued.as_ref().map_or(Duration::ZERO, |queued| queued.time);
+        let until = now + self.timeout.saturating_add(sending).min(self.time_for_attempt(now));
         let end = match self.lane {
             // The box keeps this rare case from making the future of every call larger.
             Lane::Leaderless => Box::pin(core.attempt_leaderless(&link, request, until)).await,
             Lane::Cluster | Lane::Member(_) => link.attempt(request, now, until).await,
         };
+        drop(queued);
         let overloaded = matches!(end, End::Refused(Error::Busy { .. }));
         let is_leaderless = end.is_leaderless();
         if matches!(end, End::TimedOut | End::Refused(Error::DeadlineExceeded)) {
@@ -323,7 +332,7 @@ impl Attempts {
         let now = Instant::now();
         let left = self.end().saturating_duration_since(now);
         let is_electing =
-            is_leaderless && now < *self.leaderless_since.get_or_insert(now) + core.attempt_timeout;
+            is_leaderless && now < *self.leaderless_since.get_or_insert(now) + core.attempt_timeout();
         // An election takes many quick attempts. They must not lengthen the first pause of a busy new leader.
         let (backoff, failures) = match core.election_backoff.filter(|_| is_electing) {
             Some(backoff) => {

@@ -14,7 +14,7 @@ use proto::v1::{
 };
 
 use crate::builder::Builder;
-use crate::call::{Core, LONGEST, mismatch};
+use crate::call::{Core, mismatch};
 use crate::discover::members;
 use crate::entry::{EntryPage, EntryResponse};
 use crate::error::{Error, status_message};
@@ -22,6 +22,7 @@ use crate::outcome::{ConditionalPutResponse, GetResponse, ScanResponse, WriteRes
 use crate::query::{Consistency, ReadFrom, Scan, Test, Write};
 use crate::scan::Pages;
 use crate::settle::Unsettled;
+use crate::timeout::Timeout;
 
 /// The pause between calls that the cluster version does not allow yet.
 const UPGRADE_PAUSE: Duration = Duration::from_millis(100);
@@ -33,7 +34,7 @@ const UPGRADE_PAUSE: Duration = Duration::from_millis(100);
 #[derive(Clone, Debug)]
 pub struct Client {
     pub(crate) core: Arc<Core>,
-    deadline: Duration,
+    deadline: Timeout,
     consistency: Consistency,
     pub(crate) read_from: ReadFrom,
 }
@@ -65,14 +66,18 @@ impl Client {
         Builder::new(endpoints.into_iter().map(Into::into).collect())
     }
 
-    pub(crate) fn new(core: Arc<Core>, deadline: Duration) -> Self {
+    pub(crate) fn new(core: Arc<Core>, deadline: Timeout) -> Self {
         Self { core, deadline, consistency: Consistency::default(), read_from: ReadFrom::default() }
     }
 
-    /// Returns a client whose calls have this deadline, which covers all attempts.
+    /// Returns a client whose calls have this deadline, which covers all attempts. It does not grow with distance.
     #[must_use]
     pub fn with_deadline(&self, deadline: Duration) -> Self {
-        Self { deadline: deadline.min(LONGEST), ..self.clone() }
+        self.within(Timeout::Set(deadline))
+    }
+
+    pub(crate) fn within(&self, deadline: Timeout) -> Self {
+        Self { deadline, ..self.clone() }
     }
 
     /// Returns a client whose reads have this consistency.
@@ -369,7 +374,7 @@ impl Client {
         loop {
             let now = Instant::now();
             let link = self.core.router.route(self.read_from, avoid.as_ref(), now);
-            let timeout = self.core.attempt_timeout.min(deadline.saturating_duration_since(now));
+            let timeout = self.core.attempt_timeout().min(deadline.saturating_duration_since(now));
             let message = match members(&link, timeout).await {
                 Ok(answer) if self.core.router.learn(&answer) => return Ok(answer),
                 Ok(answer) => format!("it belongs to another cluster, {}", answer.cluster_id),
@@ -388,7 +393,7 @@ impl Client {
     pub(crate) async fn unreachable(&self) -> Error {
         let links = self.core.router.links();
         let Some(link) = links.first() else { return Error::DeadlineExceeded };
-        match members(link, self.core.attempt_timeout).await {
+        match members(link, self.core.attempt_timeout()).await {
             Ok(_) => Error::DeadlineExceeded,
             Err(status) => {
                 let (address, message) = (link.address().to_owned(), status_message(&status));
@@ -399,7 +404,7 @@ impl Client {
 
     /// Returns the deadline of a call that begins now.
     pub(crate) fn deadline(&self) -> Instant {
-        Instant::now() + self.deadline
+        Instant::now() + self.core.router.length(self.deadline)
     }
 
     pub(crate) async fn claim_until(

@@ -7,6 +7,8 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use proto::v1::cluster_client::ClusterClient;
 use proto::v1::{GetClusterRequest, GetClusterResponse, GetProgressRequest};
+use tokio::sync::Notify;
+use tokio::task::JoinSet;
 use tonic::Code;
 
 use crate::error::status_message;
@@ -17,53 +19,85 @@ use crate::router::Router;
 const INTERVAL: Duration = Duration::from_secs(5);
 /// The shortest interval between two rounds.
 const MIN_INTERVAL: Duration = Duration::from_millis(50);
-/// How long to wait for a node's answer.
+/// How long to wait for the answer of a node that is near.
 const TIMEOUT: Duration = Duration::from_millis(500);
+/// A far node gets this many round trips more, which is enough to connect again.
+const ROUND_TRIPS: u32 = 4;
+/// How long a node may take to answer for the first time. No round waits for that.
+const FIRST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Asks all nodes again and again, until the task is aborted.
 pub(crate) async fn run(router: Arc<Router>) {
+    let mut probes = JoinSet::new();
     loop {
-        let is_split = router.with_routes(|_| ()).is_some();
-        let mut asked: FuturesUnordered<_> =
-            router.links().into_iter().map(|link| ask(link, is_split)).collect();
-        // Whether an endpoint still belongs to the known cluster, and an answer of an endpoint that does not.
-        let (mut confirmed, mut other) = (false, None);
-        while let Some(answer) = asked.next().await {
-            let Some((link, answer, is_split)) = answer else { continue };
-            let learned = router.learn(&answer);
-            if learned && is_split {
-                router.split();
-            }
-            if router.is_endpoint(&link) {
-                confirmed |= learned && !answer.cluster_id.is_empty();
-                other = (!learned).then_some(answer).or(other);
+        round(&router).await;
+        while probes.try_join_next().is_some() {}
+        let links = router.links();
+        if probes.is_empty() {
+            let unmeasured =
+                links.iter().filter(|link| link.is_silent() && link.distance().at_most().is_none());
+            for link in unmeasured {
+                probes.spawn(probe(link.clone(), router.doubt.clone()));
             }
         }
-        if let Some(answer) = other.filter(|_| !confirmed) {
-            tracing::warn!(cluster = answer.cluster_id, "the endpoints now lead to another cluster");
-            router.replaced(&answer);
-        }
+        let is_vague = links.into_iter().any(|link| link.latency().is_some() && link.distance().is_vague());
         tokio::time::sleep(MIN_INTERVAL).await;
-        tokio::time::timeout(INTERVAL, router.doubt.notified()).await.ok();
+        if !is_vague {
+            tokio::time::timeout(INTERVAL, router.doubt.notified()).await.ok();
+        }
+    }
+}
+
+/// Asks all nodes once.
+async fn round(router: &Router) {
+    let is_split = router.with_routes(|_| ()).is_some();
+    let mut asked: FuturesUnordered<_> = router.links().into_iter().map(|link| ask(link, is_split)).collect();
+    // Whether an endpoint still belongs to the known cluster, and an answer of an endpoint that does not.
+    let (mut confirmed, mut other) = (false, None);
+    while let Some(answer) = asked.next().await {
+        router.update_farthest();
+        let Some((link, answer, is_split)) = answer else { continue };
+        let learned = router.learn(&answer);
+        link.set_knows_leader(learned && answer.leader != 0);
+        if learned && is_split {
+            router.split();
+        }
+        if router.is_endpoint(&link) {
+            confirmed |= learned && !answer.cluster_id.is_empty();
+            other = (!learned).then_some(answer).or(other);
+        }
+    }
+    if let Some(answer) = other.filter(|_| !confirmed) {
+        tracing::warn!(cluster = answer.cluster_id, "the endpoints now lead to another cluster");
+        router.replaced(&answer);
+    }
+}
+
+/// Finds out whether a node that has never answered in time is just far away. If so, the next round waits longer for it.
+async fn probe(link: Arc<Link>, doubt: Arc<Notify>) {
+    let began = Instant::now();
+    if let Ok(answer) = members(&link, FIRST_TIMEOUT).await {
+        link.answered(answer.node, began.elapsed());
+        doubt.notify_one();
     }
 }
 
 /// Returns the answer of a node, and whether it knows of a split. It is not asked for a split that `is_known`.
 async fn ask(link: Arc<Link>, is_known: bool) -> Option<(Arc<Link>, GetClusterResponse, bool)> {
     let began = Instant::now();
-    let answer = members(&link, TIMEOUT).await;
-    link.measured(match &answer {
-        Ok(_) => Reach::Answers(began.elapsed()),
-        // After a while the connection itself fails. A node that was silent before still counts as silent then.
-        Err(status) if status.code() == Code::DeadlineExceeded || link.is_silent() => Reach::Silent,
-        Err(_) => Reach::Unknown,
-    });
-    match answer {
+    match members(&link, timeout_for(&link)).await {
         Ok(answer) => {
+            link.answered(answer.node, began.elapsed());
             let is_split = !is_known && is_split(&link).await;
             Some((link, answer, is_split))
         }
         Err(status) => {
+            let is_late = status.code() == Code::DeadlineExceeded;
+            // After a while the connection itself fails. A node that was silent before still counts as silent then.
+            link.measured(if is_late || link.is_silent() { Reach::Silent } else { Reach::Unknown });
+            if !is_late {
+                link.disconnected();
+            }
             tracing::debug!(
                 address = link.address(),
                 message = status_message(&status),
@@ -74,9 +108,13 @@ async fn ask(link: Arc<Link>, is_known: bool) -> Option<(Arc<Link>, GetClusterRe
     }
 }
 
+fn timeout_for(link: &Link) -> Duration {
+    TIMEOUT + ROUND_TRIPS * link.distance().likely().unwrap_or_default()
+}
+
 async fn is_split(link: &Link) -> bool {
     let mut cluster = ClusterClient::new(link.channel());
-    let answer = tokio::time::timeout(TIMEOUT, cluster.get_progress(GetProgressRequest {})).await;
+    let answer = tokio::time::timeout(timeout_for(link), cluster.get_progress(GetProgressRequest {})).await;
     matches!(answer, Ok(Ok(progress)) if progress.get_ref().split)
 }
 

@@ -2,7 +2,7 @@
 //! different cluster, depending on which node answers first.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 
@@ -11,13 +11,17 @@ use crate::error::Error;
 use crate::link::Link;
 use crate::router::Router;
 
-/// How long to wait for an answer. It is short because one node has already answered.
-const TIMEOUT: Duration = Duration::from_millis(200);
+/// How long to wait for an answer. An endpoint may be much farther away than the one that has answered, and its first
+/// answer takes three round trips with TLS.
+const TIMEOUT: Duration = Duration::from_secs(1);
+/// How long to wait even if the deadline is closer.
+const LEAST: Duration = Duration::from_millis(200);
 
 /// Asks all endpoints. Those that do not answer are ignored.
-pub(crate) async fn check(router: &Router) -> Result<(), Error> {
+pub(crate) async fn check(router: &Router, deadline: Instant) -> Result<(), Error> {
+    let timeout = deadline.saturating_duration_since(Instant::now()).clamp(LEAST, TIMEOUT);
     let links = router.links().into_iter().filter(|link| router.is_endpoint(link));
-    let asked = links.map(cluster_at);
+    let asked = links.map(|link| cluster_at(link, timeout));
     let found: Vec<_> = join_all(asked).await.into_iter().flatten().collect();
     let Some((first, id)) = found.first() else { return Ok(()) };
     match found.iter().find(|(_, other)| other != id) {
@@ -32,7 +36,7 @@ pub(crate) async fn check(router: &Router) -> Result<(), Error> {
 }
 
 /// Returns the address of a node and the id of its cluster, if the node answers and belongs to one.
-async fn cluster_at(link: Arc<Link>) -> Option<(String, String)> {
-    let id = members(&link, TIMEOUT).await.ok()?.cluster_id;
+async fn cluster_at(link: Arc<Link>, timeout: Duration) -> Option<(String, String)> {
+    let id = members(&link, timeout).await.ok()?.cluster_id;
     (!id.is_empty()).then(|| (link.address().to_owned(), id))
 }

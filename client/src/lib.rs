@@ -27,6 +27,7 @@
 //! `session` numbers the writes, `settle` identifies writes with an unknown outcome, `link` is the connection to a
 //! node, `router` chooses a node, and `discover` finds the nodes. On a cluster that has been split into ranges, `place`
 //! says where a request is served, `routes` who leads there, and `lane` keeps the calls for different leaders apart.
+//! `distance` estimates how far away a node is, and `timeout` lets the default timeouts grow with that.
 
 mod backoff;
 mod budget;
@@ -34,6 +35,7 @@ mod builder;
 mod call;
 mod client;
 mod discover;
+mod distance;
 mod endpoints;
 mod entry;
 mod error;
@@ -48,6 +50,7 @@ mod routes;
 mod scan;
 mod session;
 mod settle;
+mod timeout;
 mod token;
 mod transaction;
 mod verdict;

@@ -35,7 +35,8 @@ impl Consistency {
 /// The node that serves reads.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum ReadFrom {
-    /// The leader of the key, which answers linearizable reads without asking other nodes.
+    /// The leader of the key, which answers linearizable reads without asking other nodes. If it is over 5 ms farther
+    /// away than the nearest node, that one forwards the read.
     #[default]
     Leader,
     /// The node that responds fastest. This takes load off the leader and shortens the distance. On a cluster

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use proto::LINKED_MEMBERS;
 use proto::v1::GetClusterResponse;
@@ -16,6 +16,7 @@ use crate::link::{Cluster, Link, Settings};
 use crate::place::Place;
 use crate::query::ReadFrom;
 use crate::routes::Routes;
+use crate::timeout::Timeout;
 
 #[derive(Debug)]
 pub(crate) struct Router {
@@ -71,6 +72,17 @@ impl Router {
         self.settings.route.token_file()
     }
 
+    /// Returns the length of a timeout at the current distances.
+    pub(crate) fn length(&self, timeout: Timeout) -> Duration {
+        timeout.at(self.settings.farthest.get())
+    }
+
+    /// Adjusts the timeouts after a distance has changed.
+    pub(crate) fn update_farthest(&self) {
+        let farthest = self.read().links.iter().map(|link| link.distance().at_least()).max();
+        self.settings.farthest.set(farthest.unwrap_or_default());
+    }
+
     /// Calls `change` with the routes, if the cluster has been split.
     pub(crate) fn with_routes<T>(&self, change: impl FnOnce(&mut Routes) -> T) -> Option<T> {
         self.write().routes.as_mut().map(change)
@@ -116,12 +128,10 @@ impl Router {
             Lane::Member(position) => view.members.get(position).and_then(|(_, link)| link.as_ref()),
         };
         let preferred = match to {
-            ReadFrom::Leader => leader.filter(|leader| good(leader)),
-            ReadFrom::Nearest => view
-                .links
-                .iter()
-                .filter(|link| link.distance().is_some() && good(link))
-                .min_by_key(|link| link.distance()),
+            // A retry takes no shortcut, because the near nodes may be cut off from the others.
+            ReadFrom::Leader if avoid.is_some() => leader.filter(|leader| good(leader)),
+            ReadFrom::Leader => self.shortcut(&view.links, leader.filter(|leader| good(leader)), good),
+            ReadFrom::Nearest => nearest(view.links.iter().filter(|link| good(link))).map(|(link, _)| link),
         };
         if let Some(link) = preferred {
             return link.clone();
@@ -133,6 +143,26 @@ impl Router {
         let found = found.or_else(|| links.clone().find(|link| answers(link)));
         let found = found.or_else(|| links.clone().find(|link| other(link) && link.usable(now)));
         found.unwrap_or(&view.links[turn % view.links.len()]).clone()
+    }
+
+    /// Returns the nearest node if the leader is farther away or unknown, and otherwise the leader. A client's stream
+    /// carries 64 KiB in a round trip, and one between nodes 16 MiB.
+    fn shortcut<'a>(
+        &self,
+        links: &'a [Arc<Link>],
+        leader: Option<&'a Arc<Link>>,
+        good: impl Fn(&Arc<Link>) -> bool,
+    ) -> Option<&'a Arc<Link>> {
+        if self.settings.farthest.get().is_zero() {
+            return leader;
+        }
+        let distance = leader.map(|leader| leader.distance());
+        if distance.is_some_and(|distance| distance.at_least().is_zero()) {
+            return leader;
+        }
+        let near = nearest(links.iter().filter(|link| link.knows_leader() && good(link)));
+        let near = near.filter(|(_, least)| distance.is_none_or(|distance| distance.exceeds(*least)));
+        near.map(|(link, _)| link).or(leader)
     }
 
     /// Returns true if the address of this node is one that the caller gave.
@@ -153,7 +183,7 @@ impl Router {
         }
         // A node that is cut off may know of no leader although its term has one.
         let knows_less = answer.term == view.term && answer.leader == 0;
-        let leader = view.leader.take().filter(|leader| knows_less && leader.distance().is_some());
+        let leader = view.leader.take().filter(|leader| knows_less && leader.latency().is_some());
         view.term = answer.term;
         let known = answer.members.iter().filter(|member| !member.client_address.is_empty());
         let mut wanted: HashSet<&str> = self.endpoints.iter().map(String::as_str).collect();
@@ -229,25 +259,56 @@ impl Router {
     }
 }
 
+/// Among the nodes at about the shortest distance, returns the one that last answered fastest, and that distance.
+fn nearest<'a>(links: impl Iterator<Item = &'a Arc<Link>> + Clone) -> Option<(&'a Arc<Link>, Duration)> {
+    let links = links.filter(|link| link.latency().is_some());
+    let least = links.clone().filter_map(|link| link.distance().at_most()).min()?;
+    let near = links.filter(|link| !link.distance().exceeds(least));
+    near.min_by_key(|link| link.latency()).map(|link| (link, least))
+}
+
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use proto::v1::ClusterMember;
 
     use super::*;
     use crate::backoff::Backoff;
     use crate::link::Reach;
 
-    fn router(endpoints: &[&str]) -> Router {
-        let backoff = Backoff { first: Duration::from_millis(10), max: Duration::from_secs(1) };
-        let settings = Settings {
+    const SECOND: Duration = Duration::from_secs(1);
+
+    fn settings() -> Settings {
+        Settings {
             under_way: 8,
-            attempt_timeout: Duration::from_secs(1),
-            backoff,
+            attempt_timeout: Timeout::Growing(SECOND),
+            farthest: Default::default(),
+            backoff: Backoff { first: Duration::from_millis(10), max: SECOND },
             route: Default::default(),
-        };
-        Router::new(endpoints.iter().map(ToString::to_string).collect(), settings).unwrap()
+        }
+    }
+
+    fn router(endpoints: &[&str]) -> Router {
+        Router::new(endpoints.iter().map(ToString::to_string).collect(), settings()).unwrap()
+    }
+
+    /// Returns a router whose nodes a, b and c have answered after these times, again and again. The leader is a.
+    fn at_distances(millis: [u64; 3]) -> Router {
+        let router = router(&["a:1", "b:1", "c:1"]);
+        router.learn(&answer(1, 1, &[(1, "a:1"), (2, "b:1"), (3, "c:1")]));
+        sample(&router, millis);
+        router
+    }
+
+    fn sample(router: &Router, millis: [u64; 3]) {
+        for (link, millis) in router.links().iter().zip(millis) {
+            (0..100).for_each(|_| link.answered(1, Duration::from_millis(millis)));
+            link.set_knows_leader(true);
+        }
+        router.update_farthest();
+    }
+
+    fn first_choice(router: &Router) -> String {
+        router.route(ReadFrom::Leader, None, Instant::now()).address().to_owned()
     }
 
     fn answer(term: u64, leader: u64, members: &[(u64, &str)]) -> GetClusterResponse {
@@ -357,22 +418,61 @@ mod tests {
     async fn nearest_node_is_the_one_that_answered_fastest() {
         let (router, now) = (router(&["a:1", "b:1", "c:1"]), Instant::now());
         let links = router.links();
-        links[0].measured(Reach::Answers(Duration::from_millis(3)));
-        links[1].measured(Reach::Answers(Duration::from_millis(1)));
+        links[0].answered(1, Duration::from_millis(3));
+        links[1].answered(2, Duration::from_millis(1));
         let nearest = router.route(ReadFrom::Nearest, None, now);
         assert_eq!(nearest.address(), "b:1");
         assert_eq!(router.route(ReadFrom::Nearest, Some(&nearest), now).address(), "a:1");
     }
 
     #[tokio::test]
+    async fn the_nearest_node_is_asked_if_the_leader_is_over_five_milliseconds_farther() {
+        for (millis, asked) in
+            [([6, 1, 70], "a:1"), ([7, 1, 70], "b:1"), ([75, 100, 70], "a:1"), ([76, 100, 70], "c:1")]
+        {
+            assert_eq!(first_choice(&at_distances(millis)), asked, "{millis:?}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_near_node_that_is_cut_off_does_not_hide_the_leader() {
+        let router = at_distances([70, 1, 2]);
+        let links = router.links();
+        assert_eq!(router.route(ReadFrom::Leader, Some(&links[1]), Instant::now()).address(), "a:1");
+        links[1].set_knows_leader(false);
+        assert_eq!(first_choice(&router), "c:1");
+        links[2].measured(Reach::Silent);
+        assert_eq!(first_choice(&router), "a:1");
+    }
+
+    #[tokio::test]
+    async fn load_changes_neither_the_node_nor_the_timeouts() {
+        let router = at_distances([1, 1, 1]);
+        sample(&router, [300, 1, 40]);
+        assert_eq!(first_choice(&router), "a:1");
+        assert_eq!(router.length(Timeout::Growing(SECOND)), SECOND);
+    }
+
+    #[tokio::test]
+    async fn a_busy_node_nearby_is_nearer_than_an_idle_one_far_away() {
+        let router = at_distances([30, 1, 70]);
+        sample(&router, [30, 50, 70]);
+        assert_eq!(router.route(ReadFrom::Nearest, None, Instant::now()).address(), "b:1");
+    }
+
+    #[tokio::test]
+    async fn only_default_timeouts_grow_by_eight_times_the_longest_distance() {
+        let router = at_distances([30, 1, 150]);
+        assert_eq!(router.length(Timeout::Growing(SECOND)), Duration::from_millis(2_200));
+        assert_eq!(router.length(Timeout::Set(SECOND)), SECOND);
+    }
+
+    #[tokio::test]
     async fn invalid_addresses_are_refused() {
-        let backoff = Backoff { first: Duration::ZERO, max: Duration::ZERO };
-        let settings =
-            Settings { under_way: 1, attempt_timeout: Duration::ZERO, backoff, route: Default::default() };
         for endpoint in ["", "host", "http://host:1", "host:port", ":1"] {
-            let refused = Router::new(vec![endpoint.to_owned()], settings.clone()).unwrap_err();
+            let refused = Router::new(vec![endpoint.to_owned()], settings()).unwrap_err();
             assert!(matches!(refused, Error::Invalid { .. }), "{endpoint}");
         }
-        assert!(Router::new(Vec::new(), settings).is_err());
+        assert!(Router::new(Vec::new(), settings()).is_err());
     }
 }

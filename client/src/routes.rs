@@ -12,6 +12,7 @@ use crate::link::Link;
 use crate::place::Place;
 use crate::query::ReadFrom;
 use crate::router::Router;
+use crate::timeout::Timeout;
 use crate::token::authorization;
 
 /// A call that finds the routes older than this has them refreshed. It does not wait for that.
@@ -19,7 +20,7 @@ const MAX_AGE: Duration = Duration::from_secs(1);
 /// The shortest interval between two refreshes, which applies while calls fail.
 const MIN_INTERVAL: Duration = Duration::from_millis(200);
 /// How long to wait for a node's answer.
-const TIMEOUT: Duration = Duration::from_secs(1);
+const TIMEOUT: Timeout = Timeout::Growing(Duration::from_secs(1));
 
 /// The routes of a cluster that has been split.
 #[derive(Debug, Default)]
@@ -81,7 +82,7 @@ async fn ask(router: &Router, link: &Link, question: GetRoutesRequest) -> Result
         request.metadata_mut().insert("authorization", token);
     }
     let mut cluster = ClusterClient::new(link.channel());
-    let answer = tokio::time::timeout(TIMEOUT, cluster.get_routes(request)).await;
+    let answer = tokio::time::timeout(router.length(TIMEOUT), cluster.get_routes(request)).await;
     Ok(answer.map_err(|_| Status::deadline_exceeded("no answer in time"))??.into_inner())
 }
 

@@ -10,13 +10,14 @@ use tokio::sync::Semaphore;
 
 use crate::backoff::Backoff;
 use crate::budget::Budget;
-use crate::call::{Core, LONGEST};
+use crate::call::Core;
 use crate::client::Client;
 use crate::error::Error;
 use crate::lane::Lanes;
 use crate::link::Settings;
 use crate::router::Router;
 use crate::session::Sessions;
+use crate::timeout::{Farthest, Timeout};
 
 /// Attempts for keys without a leader get one part in this many of the room on a link.
 const LEADERLESS_PART: usize = 4;
@@ -38,8 +39,8 @@ const LEADERLESS_PART: usize = 4;
 #[derive(Clone, Debug)]
 pub struct Builder {
     endpoints: Vec<String>,
-    deadline: Duration,
-    attempt_timeout: Duration,
+    deadline: Timeout,
+    attempt_timeout: Timeout,
     backoff: Backoff,
     election_backoff: Option<Backoff>,
     retry_share: f64,
@@ -52,8 +53,8 @@ impl Builder {
     pub(crate) fn new(endpoints: Vec<String>) -> Self {
         Self {
             endpoints,
-            deadline: Duration::from_secs(5),
-            attempt_timeout: Duration::from_secs(1),
+            deadline: Timeout::Growing(Duration::from_secs(5)),
+            attempt_timeout: Timeout::Growing(Duration::from_secs(1)),
             backoff: Backoff { first: Duration::from_millis(10), max: Duration::from_secs(1) },
             election_backoff: Some(Backoff {
                 first: Duration::from_millis(10),
@@ -66,18 +67,19 @@ impl Builder {
         }
     }
 
-    /// Sets the deadline of calls, which covers all attempts. The default is 5 s. See also [`Client::with_deadline`].
+    /// Sets the deadline of calls, which covers all attempts. The default is 5 s, plus eight round trips to the
+    /// farthest node if that is over 5 ms away. See also [`Client::with_deadline`].
     #[must_use]
     pub fn deadline(mut self, deadline: Duration) -> Self {
-        self.deadline = deadline;
+        self.deadline = Timeout::Set(deadline);
         self
     }
 
-    /// Sets the timeout of a single attempt, which is accurate to 20 ms. The default is 1 s. Use a longer one if the
-    /// cluster spans continents.
+    /// Sets the timeout of a single attempt, which is accurate to 20 ms. The default is 1 s. It grows like that of
+    /// [`Builder::deadline`], and by the time that large requests need to get to a far node.
     #[must_use]
     pub fn attempt_timeout(mut self, timeout: Duration) -> Self {
-        self.attempt_timeout = timeout;
+        self.attempt_timeout = Timeout::Set(timeout);
         self
     }
 
@@ -118,8 +120,8 @@ impl Builder {
         #[cfg(not(feature = "tls"))]
         let route = crate::link::Route::Plain;
         let Self { endpoints, deadline, attempt_timeout, backoff, retry_share, under_way, .. } = self;
-        let (deadline, attempt_timeout) = (deadline.min(LONGEST), attempt_timeout.min(LONGEST));
-        let settings = Settings { under_way: under_way.max(1), attempt_timeout, backoff, route };
+        let farthest = Farthest::default();
+        let settings = Settings { under_way: under_way.max(1), attempt_timeout, farthest, backoff, route };
         let router = Arc::new(Router::new(endpoints, settings)?);
         let learned = router.learned.notified();
         tokio::pin!(learned);
@@ -137,7 +139,7 @@ impl Builder {
             election_backoff: self.election_backoff,
         };
         let client = Client::new(Arc::new(core), deadline);
-        let until = Instant::now() + deadline;
+        let until = client.deadline();
         loop {
             let timeout = backoff.max.min(until.saturating_duration_since(Instant::now()));
             if timeout.is_zero() {
@@ -145,7 +147,7 @@ impl Builder {
             }
             router.doubt.notify_one();
             if tokio::time::timeout(timeout, learned.as_mut()).await.is_ok() {
-                crate::endpoints::check(&router).await?;
+                crate::endpoints::check(&router, until).await?;
                 return Ok(client);
             }
         }

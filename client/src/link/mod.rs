@@ -1,5 +1,6 @@
 //! The connection to a node. A single `Batch` stream carries all calls, except for watches.
 
+mod backlog;
 mod route;
 mod shared;
 mod slab;
@@ -10,7 +11,8 @@ mod tests;
 mod watches;
 
 use std::path::Path;
-use std::sync::{Arc, OnceLock};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
 use proto::MEANT_CLUSTER;
@@ -21,9 +23,12 @@ use tonic::metadata::AsciiMetadataValue;
 use tonic::transport::{Channel, Endpoint};
 
 use crate::backoff::Backoff;
+use crate::distance::Distance;
 use crate::error::Error;
 use crate::lock;
+use crate::timeout::{Farthest, Timeout};
 use crate::verdict::End;
+use backlog::{Backlog, Queued};
 pub(crate) use route::Route;
 use shared::Shared;
 use stall::Stall;
@@ -37,7 +42,8 @@ pub(crate) struct Settings {
     /// The maximum number of unanswered requests on a stream.
     pub under_way: usize,
     /// The timeout of an attempt, and for connecting.
-    pub attempt_timeout: Duration,
+    pub attempt_timeout: Timeout,
+    pub farthest: Farthest,
     /// The pause between attempts to connect.
     pub backoff: Backoff,
     pub route: Route,
@@ -53,6 +59,8 @@ const KEEP_ALIVE: (Duration, Duration) = (Duration::from_secs(2), Duration::from
 /// The largest message that is accepted from a node. Nodes send far smaller ones, unless their settings allow larger
 /// pages.
 const MESSAGE_BYTES: usize = u32::MAX as usize;
+/// The distance that large requests allow for until the node has first answered.
+const UNMEASURED: Duration = Duration::from_millis(150);
 
 /// How a node responded when it was last asked for the members.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -71,6 +79,9 @@ pub(crate) enum Reach {
 pub(crate) struct Link {
     shared: Arc<Shared>,
     channel: Channel,
+    distance: Mutex<Distance>,
+    knows_leader: AtomicBool,
+    backlog: Backlog,
     pub watches: Watches,
     task: JoinHandle<()>,
 }
@@ -94,7 +105,7 @@ impl Link {
         }
         let endpoint = Endpoint::from_shared(format!("http://{address}"))
             .map_err(|error| invalid(format!("{address:?} is not an address: {error}")))?
-            .connect_timeout(settings.attempt_timeout)
+            .connect_timeout(settings.attempt_timeout.at(settings.farthest.get()))
             .tcp_nodelay(true)
             .initial_stream_window_size(WINDOWS.0)
             .initial_connection_window_size(WINDOWS.1)
@@ -102,7 +113,7 @@ impl Link {
             .keep_alive_timeout(KEEP_ALIVE.1);
         let watches = Watches::new(address, endpoint.clone(), settings.route.clone(), cluster.clone());
         let (channel, token_file) = (settings.route.channel(endpoint), settings.route.token_file());
-        let stall = Stall::new(settings.attempt_timeout, doubt.clone());
+        let stall = Stall::new(settings.attempt_timeout, settings.farthest.clone(), doubt.clone());
         let shared = Arc::new(Shared::new(address.to_owned(), settings.under_way, stall));
         let closing = Closing(shared.clone());
         let task = tokio::spawn(task::run(
@@ -112,7 +123,8 @@ impl Link {
             token_file.map(Path::to_owned),
             settings.backoff,
         ));
-        Ok(Self { shared, channel, watches, task })
+        let (distance, (knows_leader, backlog)) = (Mutex::new(Distance::UNKNOWN), Default::default());
+        Ok(Self { shared, channel, distance, knows_leader, backlog, watches, task })
     }
 
     /// Returns the address of the node as `host:port`.
@@ -130,10 +142,10 @@ impl Link {
         self.shared.usable(now)
     }
 
-    /// Returns how long the node takes to answer, or `None` if that is not known or it did not answer.
-    pub(crate) fn distance(&self) -> Option<Duration> {
+    /// Returns how long the node last took to answer, or `None` if that is not known or it did not answer.
+    pub(crate) fn latency(&self) -> Option<Duration> {
         match *lock(&self.shared.reach) {
-            Reach::Answers(distance) => Some(distance),
+            Reach::Answers(latency) => Some(latency),
             Reach::Unknown | Reach::Silent => None,
         }
     }
@@ -146,6 +158,37 @@ impl Link {
     /// Records how the node responded.
     pub(crate) fn measured(&self, reach: Reach) {
         *lock(&self.shared.reach) = reach;
+    }
+
+    /// Returns how far away the node is.
+    pub(crate) fn distance(&self) -> Distance {
+        *lock(&self.distance)
+    }
+
+    /// Records that the node with this id has answered after this time.
+    pub(crate) fn answered(&self, node: u64, latency: Duration) {
+        self.measured(Reach::Answers(latency));
+        lock(&self.distance).add(node, latency);
+    }
+
+    /// Forgets the distance after the connection has failed. The next one may lead elsewhere.
+    pub(crate) fn disconnected(&self) {
+        *lock(&self.distance) = Distance::UNKNOWN;
+    }
+
+    /// Returns true if the node last named a leader of the client's cluster, and so can forward requests.
+    pub(crate) fn knows_leader(&self) -> bool {
+        self.knows_leader.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_knows_leader(&self, knows: bool) {
+        self.knows_leader.store(knows, Ordering::Relaxed);
+    }
+
+    /// Counts a request that is about to be sent, unless the node is near.
+    pub(crate) fn queue(&self, request: &Request) -> Option<Queued<'_>> {
+        let round_trip = self.distance().likely().unwrap_or(UNMEASURED);
+        (!round_trip.is_zero()).then(|| self.backlog.add(request.encoded_len(), round_trip))
     }
 
     /// Makes one attempt. It ends at `until`, rounded up to the next tick of the clock that all attempts share.

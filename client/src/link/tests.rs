@@ -15,12 +15,14 @@ use super::shared::{Outbound, Over, Shared};
 use super::stall::Stall;
 use crate::backoff::Backoff;
 use crate::error::Error;
+use crate::timeout::{Farthest, Timeout};
 use crate::verdict::End;
 
 const BACKOFF: Backoff = Backoff { first: Duration::from_secs(1), max: Duration::from_secs(1) };
 
 fn shared() -> Arc<Shared> {
-    let shared = Arc::new(Shared::new("a:1".into(), 8, Stall::new(Duration::from_secs(1), Arc::default())));
+    let stall = Stall::new(Timeout::Set(Duration::from_secs(1)), Farthest::default(), Arc::default());
+    let shared = Arc::new(Shared::new("a:1".into(), 8, stall));
     // Takes all permits, as if calls held them.
     shared.room.try_acquire_many(8).unwrap().forget();
     shared

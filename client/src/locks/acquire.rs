@@ -7,12 +7,12 @@ use tokio::time::{sleep, timeout_at};
 
 use super::Lock;
 use super::lease::Lease;
-use crate::call::LONGEST;
 use crate::client::Client;
 use crate::error::Error;
 use crate::outcome::WriteResponse;
 use crate::query::{Test, Write};
 use crate::settle::Unsettled;
+use crate::timeout::LONGEST;
 use crate::watch::Watch;
 
 impl Client {

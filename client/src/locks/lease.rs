@@ -12,12 +12,13 @@ use crate::client::Client;
 use crate::error::Error;
 use crate::outcome::WriteResponse;
 use crate::query::{Test, Write};
+use crate::timeout::Timeout;
 
 /// The share of the TTL for which a lease is relied on. A tenth is left for clocks that run at different speeds, and a
 /// little more for timers that fire late.
 const TRUSTED: f64 = 0.88;
 /// The deadline of each keep-alive.
-const DEADLINE: Duration = Duration::from_secs(5);
+const DEADLINE: Timeout = Timeout::Growing(Duration::from_secs(5));
 /// The bounds of the interval between keep-alives while none succeeds.
 const RETRY: (Duration, Duration) = (Duration::from_millis(10), Duration::from_secs(1));
 
@@ -55,7 +56,7 @@ impl Lease {
 
     /// Sends keep-alives until one is answered. Returns when that one was sent, or `None` if the lease has ended.
     pub(super) async fn renew(&self) -> Option<Instant> {
-        let client = &self.client.with_deadline(DEADLINE);
+        let client = &self.client.within(DEADLINE);
         let mut turn = interval((self.ttl / 10).clamp(RETRY.0, RETRY.1));
         turn.set_missed_tick_behavior(MissedTickBehavior::Delay);
         // They overlap, because there is no time to wait for one that is stuck, and a slow one may still succeed.

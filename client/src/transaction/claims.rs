@@ -13,9 +13,10 @@ use super::spans::Spans;
 use crate::client::Client;
 use crate::error::Error;
 use crate::lock;
+use crate::timeout::Timeout;
 
 /// By default, claims have expired after this time, so there is no point in trying for longer.
-const RELEASE_DEADLINE: Duration = Duration::from_secs(1);
+const RELEASE_DEADLINE: Timeout = Timeout::Growing(Duration::from_secs(1));
 
 /// The priority and the claims of a transaction, over all its tries. Dropping it releases the claims.
 #[derive(Debug)]
@@ -102,6 +103,6 @@ impl Drop for Claims {
 /// Releases claims. Those for which that fails expire.
 async fn release(client: Client, priority: Option<Priority>, keys: BTreeSet<Bytes>) {
     let Some(priority) = priority else { return };
-    let client = client.with_deadline(RELEASE_DEADLINE);
+    let client = client.within(RELEASE_DEADLINE);
     join_all(keys.into_iter().map(|key| client.release_claims(priority, key))).await;
 }

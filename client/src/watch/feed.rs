@@ -93,7 +93,7 @@ impl Opener {
     /// Tries one node after another until one sends a first response, or until the deadline if there is one.
     async fn open(&mut self, deadline: Option<Instant>) -> Result<(Responses, WatchResponse), Error> {
         let left = || deadline.map_or(Duration::MAX, |end| end.saturating_duration_since(Instant::now()));
-        let mut patience = self.client.core.attempt_timeout;
+        let mut patience = self.client.core.attempt_timeout();
         let (mut reason, mut upgrade_deadline) = (Error::DeadlineExceeded, None);
         loop {
             match timeout(patience.min(left()), self.attempt()).await {

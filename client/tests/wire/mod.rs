@@ -2,6 +2,7 @@
 //! answers are scripted by the test. The tests in `tests/cluster` use real nodes.
 
 mod attempts;
+mod distance;
 mod locks;
 mod multiplexing;
 mod node;

@@ -15,7 +15,8 @@ use proto::v1::cluster_server::{Cluster, ClusterServer};
 use proto::v1::kv_server::{Kv, KvServer};
 use proto::v1::*;
 use tokio::sync::mpsc;
-use tokio_stream::wrappers::{TcpListenerStream, UnboundedReceiverStream};
+use tokio_stream::wrappers::UnboundedReceiverStream;
+use tonic::transport::server::TcpIncoming;
 use tonic::{Code, Request, Response, Status, Streaming};
 
 /// How the node reacts to a request.
@@ -32,6 +33,9 @@ pub enum Act {
 
 /// The largest message that is accepted: the default of real nodes.
 const MESSAGE_BYTES: usize = 16 << 20;
+
+/// What a stream carries in a round trip, as on real nodes.
+const WINDOW: u32 = 64 << 10;
 
 type Script = dyn Fn(usize, &Item) -> Act + Send + Sync;
 
@@ -78,9 +82,10 @@ impl Node {
         let (routes, watches) = Default::default();
         let node = Self { address, seen, script: Arc::new(script), cluster, routes, watches };
         let server = tonic::transport::Server::builder()
+            .initial_stream_window_size(WINDOW)
             .add_service(KvServer::new(node.clone()).max_decoding_message_size(MESSAGE_BYTES))
             .add_service(ClusterServer::new(node.clone()));
-        tokio::spawn(server.serve_with_incoming(TcpListenerStream::new(listener)));
+        tokio::spawn(server.serve_with_incoming(TcpIncoming::from(listener).with_nodelay(Some(true))));
         node
     }
 

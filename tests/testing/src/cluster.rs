@@ -18,22 +18,27 @@ pub struct Cluster {
 impl Cluster {
     /// Starts this many nodes, and forms a cluster in which all of them are voters.
     pub async fn start(voters: usize, options: Options) -> Self {
-        let mut cluster = Self::empty(0, options).await;
+        let mut cluster = Self::empty(voters, options).await;
+        cluster.bootstrap(voters).await;
+        cluster
+    }
+
+    /// Forms a cluster of this many of the first nodes.
+    pub(crate) async fn bootstrap(&mut self, voters: usize) {
         let mut first = Vec::new();
-        for node in 1..=voters as u64 {
-            let status = cluster.add_process().await;
+        for (node, process) in (1..).zip(&mut self.nodes[..voters]) {
+            let status = process.wait_live().await;
             let peer_address = status.peer_address;
             first.push(FirstVoter { node, disk_id: status.disk_id, peer_address });
         }
         let cluster_id = format!("{:032x}", rand::random::<u128>());
         let request = BootstrapRequest { cluster_id, voters: first };
-        for node in &cluster.nodes {
+        for node in &self.nodes[..voters] {
             // A node that the leader has reached first is unavailable until it has learnt the first voters.
             let bootstrap = async || node.admin().bootstrap(request.clone()).await.ok();
             wait_until("the node is bootstrapped", bootstrap).await;
         }
-        cluster.leader().await;
-        cluster
+        self.leader().await;
     }
 
     /// Starts this many nodes with empty disks, which are no cluster yet.
@@ -47,12 +52,18 @@ impl Cluster {
 
     /// Starts another node with an empty disk. It is not a member yet.
     pub async fn add_process(&mut self) -> NodeStatusResponse {
+        self.prepare_process();
+        let node = self.nodes.last_mut().unwrap();
+        node.start();
+        node.wait_live().await
+    }
+
+    /// Adds another node without starting it.
+    pub(crate) fn prepare_process(&mut self) {
         let folder = self.folder.path().join(format!("node-{}", self.nodes.len() + 1));
         let mut node = NodeProcess::new(&folder, self.options.clone());
         node.certify(self.nodes.len() as u64 + 1);
-        node.start();
         self.nodes.push(node);
-        self.nodes.last_mut().unwrap().wait_live().await
     }
 
     /// Waits until all running nodes agree on a leader, and returns its status.
