@@ -39,7 +39,8 @@ impl Audience {
             )
             | (
                 "kvcluster.admin.v1.Ranges",
-                "ListRanges" | "SplitRange" | "UnpinRange" | "TransferRange" | "SetLayout" | "DrainNode",
+                "ListRanges" | "SplitRange" | "UnpinRange" | "TransferRange" | "SetLayout" | "SetRegions"
+                | "DrainNode",
             )
             | ("kvcluster.admin.v1.Bookmarks", "SetBookmark" | "RemoveBookmark")
             | (

@@ -2,7 +2,7 @@
 
 use proto::admin::v1 as pb;
 use raft::NodeId;
-use store::command::layout::{Drain, Layout, Site};
+use store::command::layout::{Drain, Layout, Places, Regions, Rule, Site};
 
 /// Returns the protobuf form of a layout.
 #[must_use]
@@ -15,6 +15,14 @@ pub fn describe(layout: &Layout) -> pb::Layout {
     let marked = |mark: Drain| {
         layout.drains.iter().filter(|(_, drain)| **drain == mark).map(|(node, _)| node.0).collect()
     };
+    let region =
+        |(node, region): (&NodeId, &String)| pb::MemberRegion { node: node.0, region: region.clone() };
+    let rules = layout.regions.rules().iter().map(|(prefix, rule)| pb::Rule {
+        prefix: prefix.clone(),
+        regions: rule.places.regions.clone(),
+        readers: rule.places.readers.clone(),
+        local: rule.is_local,
+    });
     pb::Layout {
         replication: layout.replication.unwrap_or(0),
         merges: layout.merges,
@@ -22,6 +30,17 @@ pub fn describe(layout: &Layout) -> pb::Layout {
         sites: sites.collect(),
         draining: marked(Drain::Draining),
         leaving: marked(Drain::Leaving),
+        regions: layout.regions.members().iter().map(region).collect(),
+        rules: rules.collect(),
+    }
+}
+
+/// Returns a rule without its prefix.
+#[must_use]
+pub fn read_rule(rule: &pb::Rule) -> Rule {
+    Rule {
+        places: Places { regions: rule.regions.clone(), readers: rule.readers.clone() },
+        is_local: rule.local,
     }
 }
 
@@ -36,6 +55,10 @@ pub(crate) fn read(layout: &pb::Layout) -> Layout {
         merges: layout.merges,
         split_keys,
         sites: layout.sites.iter().map(site).collect(),
+        regions: Regions::new(
+            layout.regions.iter().map(|of| (NodeId(of.node), of.region.clone())).collect(),
+            layout.rules.iter().map(|rule| (rule.prefix.clone(), read_rule(rule))).collect(),
+        ),
         ..Layout::default()
     }
 }

@@ -2,6 +2,8 @@
 
 use raft::{NodeId, RangeId};
 
+use crate::Rule;
+
 /// Everything that a plan depends on.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Cluster {
@@ -9,6 +11,8 @@ pub struct Cluster {
     pub nodes: Vec<Node>,
     /// The ranges, in the order of their keys.
     pub ranges: Vec<Range>,
+    /// The rules that ranges refer to.
+    pub rules: Vec<Rule>,
     /// How many voters each range should have. Odd.
     pub replication: usize,
     /// How many replicas a node may receive at the same time.
@@ -24,7 +28,9 @@ pub struct Cluster {
 pub struct Node {
     /// Its id.
     pub id: NodeId,
-    /// Its zone. Empty if unknown.
+    /// Its region. Empty if unknown.
+    pub region: String,
+    /// Its zone within that region. Empty if unknown.
     pub zone: String,
     /// Its machine. Empty if unknown, which counts as a machine of its own.
     pub host: String,
@@ -67,8 +73,12 @@ pub struct Range {
     pub id: RangeId,
     /// Its voters. Those that are not among the nodes are gone for good.
     pub voters: Vec<NodeId>,
-    /// The replicas that are being copied.
+    /// The replicas that are being copied, and the readers.
     pub learners: Vec<NodeId>,
+    /// Whether all of them are known to have their copy.
+    pub are_learners_fed: bool,
+    /// The index of its rule, if it has one.
+    pub rule: Option<usize>,
     /// Its last known leader, which sends the copies.
     pub leader: NodeId,
     /// Its size before compression, by which space is balanced.

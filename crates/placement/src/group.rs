@@ -5,6 +5,7 @@ use raft::NodeId;
 use crate::gauge::Measure;
 use crate::goal::Goal;
 use crate::sites::{SLOTS_PER_TRANSFER, Sites, Standing};
+use crate::spread::Crowding;
 use crate::{Duty, Range};
 
 /// A range.
@@ -19,6 +20,10 @@ pub(crate) struct Group<'a> {
     pub live_voters: usize,
     /// Where it has voters once its moves have ended.
     pub homes: Vec<usize>,
+    /// Its learners that stay learners.
+    pub readers: Vec<usize>,
+    /// Its other learners.
+    pub learners: Vec<NodeId>,
     /// The members on fit nodes that are beyond its goal, the worst first.
     pub leavers: Vec<usize>,
     /// The voters on nodes that are not fit, the worst first.
@@ -42,6 +47,8 @@ impl<'a> Group<'a> {
             voters: 0,
             live_voters: 0,
             homes: Vec::with_capacity(range.voters.len() + 1),
+            readers: Vec::new(),
+            learners: Vec::new(),
             leavers: Vec::new(),
             unfit: Vec::new(),
             follows: false,
@@ -68,18 +75,46 @@ impl<'a> Group<'a> {
         }
         group.goal = goal.voters(remaining, leaving);
         group.unfit.sort_by_key(|&(standing, id)| (std::cmp::Reverse(standing), id == range.leader));
-        if group.is_available() {
-            let learners = group.learners().filter_map(|learner| sites.find(learner));
-            let usable =
-                |&index: &usize| sites[index].standing == Standing::Sound && sites[index].spare_bytes > 0;
-            group.homes.extend(learners.filter(usable));
-        }
+        group.sort_learners(sites);
         group
     }
 
-    pub fn learners(&self) -> impl Iterator<Item = NodeId> + use<'a> {
+    /// The first learner in a region that needs a reader is that reader. The others are on their way to a vote, or out.
+    fn sort_learners(&mut self, sites: &Sites) {
         let range = self.range;
-        distinct(&range.learners).filter(|learner| !range.voters.contains(learner))
+        let mut usable = Vec::new();
+        for id in distinct(&range.learners).filter(|id| !range.voters.contains(id)) {
+            let found = sites.find(id).filter(|&at| sites[at].standing.is_fit() && sites[at].spare_bytes > 0);
+            let lacks_reader = |region| {
+                sites.regions.readers(range.rule).contains(&region) && !self.has_copy_in(region, sites)
+            };
+            match found {
+                Some(index) if lacks_reader(sites[index].region) => self.readers.push(index),
+                _ => {
+                    self.learners.push(id);
+                    usable.extend(found.filter(|&index| sites[index].standing == Standing::Sound));
+                }
+            }
+        }
+        if self.is_available() {
+            self.homes.extend(usable);
+        }
+    }
+
+    pub fn has_copy_in(&self, region: usize, sites: &Sites) -> bool {
+        self.homes.iter().chain(&self.readers).any(|&index| sites[index].region == region)
+    }
+
+    /// Returns whether a reader may still be getting its copy. One that is silent gets nothing.
+    pub fn feeds_readers(&self, sites: &Sites) -> bool {
+        !self.range.are_learners_fed
+            && !self.readers.is_empty()
+            && self.readers.iter().all(|&reader| sites[reader].is_live)
+    }
+
+    /// Returns how crowded a voter on a node is among the other homes.
+    pub fn crowding(&self, index: usize, sites: &Sites) -> Crowding {
+        Crowding::at(index, self.homes.iter().copied(), self.range.rule, sites)
     }
 
     pub fn is_voter(&self, id: NodeId) -> bool {

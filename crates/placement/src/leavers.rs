@@ -4,7 +4,6 @@ use crate::goal::Goal;
 use crate::group::Group;
 use crate::merge;
 use crate::sites::Sites;
-use crate::spread::Crowding;
 
 /// The first pass takes a node for fuller than it will be if later ranges leave it. The others correct that.
 const PASSES: usize = 3;
@@ -48,7 +47,7 @@ fn trim(group: &mut Group, wanted: &[usize], sites: &mut Sites, goal: Goal) {
 pub(crate) fn badness(group: &Group, home: usize, sites: &Sites) -> impl Ord + use<> {
     let site = &sites[home];
     (
-        Crowding::at(home, group.homes.iter().copied(), sites),
+        group.crowding(home, sites),
         // It may have been full when the move began.
         site.is_tight(),
         site.space.relief(group.weight),

@@ -5,7 +5,7 @@
 //! in flight will end, then plays through all that is left to do, and hands out the part that can begin now.
 //!
 //! It comes to rest because one order decides both which moves begin and which voter leaves: health and duty,
-//! then spread, then space outside its band, then load outside its band. Every move improves one of them and
+//! then rules and spread, then space outside its band, then load outside its band. Every move improves one of them and
 //! worsens none that comes earlier. Only a merge goes against that order, and it ends with a range less.
 
 mod balance;
@@ -17,15 +17,20 @@ mod leavers;
 mod merge;
 mod plan;
 mod planner;
+mod readers;
+mod regions;
 mod repair;
+mod rule;
 mod sites;
 mod spread;
 mod steps;
 mod targets;
 mod tolerance;
+mod verdicts;
 
 pub use cluster::{Cluster, Duty, Health, Node, Range};
 pub use plan::{Move, MoveStep, Plan, Reason};
+pub use rule::{Obstacle, Rule, RuleState, RuleStatus, needed_regions};
 pub use tolerance::{Limit, Member, Quorums, RangeSample, Tolerance, Weakest};
 
 use gauge::Measure;
@@ -43,6 +48,7 @@ pub fn plan(cluster: &Cluster) -> Plan {
     planner.merge();
     if planner.may_balance() {
         planner.spread();
+        planner.place_readers();
         planner.balance(Measure::Space);
         planner.balance(Measure::Load);
         planner.align_neighbours();

@@ -4,7 +4,6 @@ use crate::group::Group;
 use crate::leavers::badness;
 use crate::planner::Planner;
 use crate::sites::Sites;
-use crate::spread::Crowding;
 use crate::{MoveStep, Reason};
 
 /// The most merges at a time. Each one has its nodes flush, while its right half serves nothing.
@@ -19,6 +18,15 @@ pub(crate) fn can_follow(left: &Group, right: &Group, sites: &Sites) -> bool {
     is_pair(left, right)
         && left.homes.len() == right.goal
         && left.homes.iter().all(|home| right.homes.contains(home) || sites[*home].can_take(right))
+        && left.homes.iter().all(|home| !right.readers.contains(home))
+}
+
+/// Returns whether two ranges have the same readers, which could all take part in a merge.
+fn share_readers(left: &Group, right: &Group, sites: &Sites) -> bool {
+    left.readers.len() == right.readers.len()
+        && left.readers.iter().all(|reader| right.readers.contains(reader) && sites[*reader].is_live)
+        && !left.feeds_readers(sites)
+        && !right.feeds_readers(sites)
 }
 
 impl Planner<'_> {
@@ -30,6 +38,7 @@ impl Planner<'_> {
             let is_ready = is_pair(left, right)
                 && left.is_idle()
                 && right.is_idle()
+                && share_readers(left, right, &self.sites)
                 && left.homes.len() == right.homes.len()
                 && left.homes.iter().all(|home| right.homes.contains(home) && self.sites[*home].is_live);
             if is_ready && room > 0 {
@@ -53,7 +62,7 @@ impl Planner<'_> {
                 continue;
             }
             let missing = || left.homes.iter().copied().filter(|home| !right.homes.contains(home));
-            let crowding = |&index: &usize| Crowding::at(index, right.homes.iter().copied(), sites);
+            let crowding = |&index: &usize| right.crowding(index, sites);
             let Some(target) = missing().min_by_key(crowding) else { continue };
             let mut later = missing().count();
             if left.is_idle() && right.is_idle() && sites[target].can_take(right) {

@@ -2,6 +2,8 @@
 
 use raft::{NodeId, RangeId};
 
+use crate::RuleStatus;
+
 /// What to do next, and what is left after that.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Plan {
@@ -17,6 +19,8 @@ pub struct Plan {
     pub blocked: usize,
     /// About how many bytes have to be copied until the cluster is at rest.
     pub bytes_to_copy: u64,
+    /// How far each rule is followed, in the order of the input.
+    pub rules: Vec<RuleStatus>,
 }
 
 /// The next step of one range.
@@ -52,6 +56,8 @@ pub enum Reason {
     Drain,
     /// It has more copies than it should.
     Surplus,
+    /// Its copies are not in the regions of its rule.
+    Rule,
     /// Too many of its copies share a zone or a host.
     Spread,
     /// Some disks are much fuller than others.

@@ -5,11 +5,12 @@ use crate::goal::Goal;
 use crate::group::Group;
 use crate::sites::{Sites, Standing};
 use crate::targets::Targets;
-use crate::{Cluster, Move, MoveStep, Plan, Reason, leavers};
+use crate::{Cluster, Move, MoveStep, Plan, Reason, Rule, leavers};
 
 /// The cluster as it will be once all moves that have been decided so far have ended.
 pub(crate) struct Planner<'a> {
     pub goal: Goal,
+    pub rules: &'a [Rule],
     pub sites: Sites,
     pub groups: Vec<Group<'a>>,
     pub targets: Targets,
@@ -30,7 +31,16 @@ impl<'a> Planner<'a> {
         groups.iter().filter(|group| group.is_available()).for_each(|group| sites.book_learners(group));
         leavers::choose(&mut groups, &mut sites, goal);
         let targets = Targets::new(&sites, Measure::Space);
-        Self { goal, sites, groups, targets, waiting: None, moves: Vec::new(), bytes_to_copy: 0 }
+        Self {
+            goal,
+            rules: &cluster.rules,
+            sites,
+            groups,
+            targets,
+            waiting: None,
+            moves: Vec::new(),
+            bytes_to_copy: 0,
+        }
     }
 
     /// A silent node is most likely restarting, and that must move nothing.
@@ -81,8 +91,9 @@ impl<'a> Planner<'a> {
 
     pub fn finish(mut self) -> Plan {
         self.moves.sort_by_key(|&(next, live_voters)| (next.reason, live_voters));
+        let rules = self.judge_rules();
         let moves = self.moves.into_iter().map(|(next, _)| next).collect();
-        let mut plan = Plan { moves, bytes_to_copy: self.bytes_to_copy, ..Plan::default() };
+        let mut plan = Plan { moves, rules, bytes_to_copy: self.bytes_to_copy, ..Plan::default() };
         for group in &self.groups {
             plan.short_of_copies += usize::from(group.live_voters < self.goal.replication);
             plan.unavailable += usize::from(!group.is_available());

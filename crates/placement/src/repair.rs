@@ -4,6 +4,7 @@ use crate::Reason;
 use crate::group::Group;
 use crate::planner::Planner;
 use crate::sites::Site;
+use crate::spread::Crowding;
 use crate::steps::reason_to_copy;
 
 impl Planner<'_> {
@@ -26,7 +27,13 @@ impl Planner<'_> {
 
     fn fill_up(&mut self, at: usize, reason: Reason) {
         while self.groups[at].homes.len() < self.groups[at].goal {
-            let Some(target) = self.target_of_copy(&self.groups[at], reason) else {
+            let target = self.target_of_copy(&self.groups[at], reason);
+            let crowding =
+                target.map_or(Crowding::WORST, |target| self.groups[at].crowding(target, &self.sites));
+            if self.promote_reader(at, crowding, reason) {
+                continue;
+            }
+            let Some(target) = target else {
                 self.groups[at].is_blocked = true;
                 return;
             };

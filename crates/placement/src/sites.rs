@@ -7,6 +7,7 @@ use raft::NodeId;
 
 use crate::gauge::{Gauge, Measure};
 use crate::group::Group;
+use crate::regions::Regions;
 use crate::{Cluster, Duty, Health, Node, Reason};
 
 /// The slots that one transfer takes. That of a small range takes one.
@@ -58,6 +59,7 @@ impl Standing {
 /// A node.
 pub(crate) struct Site {
     pub id: NodeId,
+    pub region: usize,
     pub zone: usize,
     pub host: usize,
     pub duty: Duty,
@@ -116,6 +118,7 @@ impl Site {
 /// All nodes, in the order of their ids. The rest of the crate names a node by its index here.
 pub(crate) struct Sites {
     sites: Vec<Site>,
+    pub regions: Regions,
     /// How many slots a node has for sending, and for receiving.
     slots: usize,
 }
@@ -127,13 +130,15 @@ impl Sites {
         nodes.dedup_by_key(|node| node.id);
         let slots = cluster.transfers.saturating_mul(SLOTS_PER_TRANSFER);
         let (mut zones, mut hosts) = (BTreeMap::new(), BTreeMap::new());
+        let regions = Regions::new(cluster);
         let sites = nodes.into_iter().enumerate().map(|(index, node)| {
-            let next_zone = zones.len();
-            let zone = *zones.entry(&node.zone).or_insert(next_zone);
+            let (region, next_zone) = (regions.find(&node.region).unwrap_or(0), zones.len());
+            let zone = *zones.entry((region, &node.zone)).or_insert(next_zone);
             let host =
                 if node.host.is_empty() { index } else { *hosts.entry((zone, &node.host)).or_insert(index) };
             Site {
                 id: node.id,
+                region,
                 zone,
                 host,
                 duty: node.duty,
@@ -148,7 +153,7 @@ impl Sites {
                 load: Gauge::default(),
             }
         });
-        Self { sites: sites.collect(), slots }
+        Self { sites: sites.collect(), regions, slots }
     }
 
     pub fn find(&self, id: NodeId) -> Option<usize> {
@@ -160,8 +165,9 @@ impl Sites {
         // The totals are those at rest, so that the shares do not change as replicas move.
         let (mut weight, mut load) = (0_u64, 0_u64);
         for group in groups {
-            weight = weight.saturating_add(group.weight.saturating_mul(group.goal as u64));
-            load = load.saturating_add(group.range.load.saturating_mul(group.goal as u64));
+            let copies = group.goal.saturating_add(self.regions.readers(group.range.rule).len()) as u64;
+            weight = weight.saturating_add(group.weight.saturating_mul(copies));
+            load = load.saturating_add(group.range.load.saturating_mul(copies));
         }
         let fit = || self.iter().filter(|site| site.standing.is_fit());
         let all_worth = fit().map(|site| u128::from(site.worth())).sum();
@@ -171,14 +177,15 @@ impl Sites {
             site.load = load;
         }
         for group in groups {
-            group.homes.iter().for_each(|&home| self[home].charge(group));
+            group.homes.iter().chain(&group.readers).for_each(|&home| self[home].charge(group));
         }
     }
 
     /// Takes the room and the slots that the learners of a range need.
     pub fn book_learners(&mut self, group: &Group) {
-        for learner in group.learners() {
-            let Some(index) = self.find(learner) else { continue };
+        let readers = group.readers.iter().copied().filter(|_| group.feeds_readers(self));
+        let copying: Vec<_> = group.learners.iter().filter_map(|id| self.find(*id)).chain(readers).collect();
+        for index in copying {
             self[index].room = self[index].room.saturating_sub(group.range.stored_bytes);
             self.book_transfer(group, index);
         }

@@ -38,7 +38,8 @@ fn remove_lost(group: &Group) -> Option<(MoveStep, Reason)> {
 }
 
 fn remove_learner(group: &Group, sites: &Sites) -> Option<(MoveStep, Reason)> {
-    let id = group.learners().find(|&id| group.homes.iter().all(|&home| sites[home].id != id))?;
+    let id =
+        group.learners.iter().copied().find(|&id| group.homes.iter().all(|&home| sites[home].id != id))?;
     let standing = sites.find(id).map_or(Standing::Gone, |index| sites[index].standing);
     Some((MoveStep::Remove(id), reason_to_leave(standing)))
 }
@@ -60,7 +61,7 @@ fn remove_surplus(group: &Group, sites: &Sites, goal: Goal) -> Option<(MoveStep,
 }
 
 fn promote(group: &Group, sites: &Sites) -> Option<(MoveStep, Reason)> {
-    let id = group.learners().next()?;
+    let id = *group.learners.first()?;
     let reason = match group.leavers.first() {
         Some(&leaver) if group.unfit.is_empty() && group.voters >= group.goal => {
             explain(group, leaver, sites.find(id), sites)
@@ -89,7 +90,8 @@ fn reason_to_leave(standing: Standing) -> Reason {
 /// Guesses why a replica leaves a fit node. Once the learner votes, nothing shows which member is the new
 /// one.
 fn explain(group: &Group, leaver: usize, learner: Option<usize>, sites: &Sites) -> Reason {
-    let crowding = |index| Crowding::at(index, group.homes.iter().copied().chain([leaver]), sites);
+    let crowding =
+        |index| Crowding::at(index, group.homes.iter().copied().chain([leaver]), group.range.rule, sites);
     let spreads = |home| crowding(home) < crowding(leaver);
     let evens = |measure: Measure| {
         let gauge = |index: usize| sites[index].gauge(measure);
@@ -100,6 +102,8 @@ fn explain(group: &Group, leaver: usize, learner: Option<usize>, sites: &Sites) 
         Reason::Surplus
     } else if group.follows {
         Reason::Merge
+    } else if group.homes.iter().any(|&home| crowding(home).is_nearer_to_rule(crowding(leaver))) {
+        Reason::Rule
     } else if learner.is_some_and(spreads) {
         Reason::Spread
     } else if evens(Measure::Space) {

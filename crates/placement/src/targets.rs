@@ -50,10 +50,12 @@ impl Targets {
         suitable: impl Fn(&Site) -> bool,
     ) -> Option<(Crowding, usize)> {
         let others = || group.homes.iter().copied().filter(|&home| Some(home) != source);
-        let limit = source.map_or(Crowding::WORST, |source| Crowding::at(source, others(), sites));
+        let rule = group.range.rule;
+        let limit = source.map_or(Crowding::WORST, |source| group.crowding(source, sites));
         let mut best = (limit, u64::MAX, usize::MAX);
-        for (zone, nodes) in self.zones.iter().enumerate() {
-            let at_least = Crowding::in_zone(zone, others(), sites);
+        for nodes in &self.zones {
+            let Some(&(_, first)) = nodes.first() else { continue };
+            let at_least = Crowding::in_zone_of(&sites[first], others(), rule, sites);
             if at_least > best.0 {
                 continue;
             }
@@ -62,10 +64,10 @@ impl Targets {
                 if (at_least, fill, index) > best || !empty_enough(site) {
                     break;
                 }
-                if !site.can_take(group) || group.homes.contains(&index) {
+                if !site.can_take(group) || group.homes.contains(&index) || group.readers.contains(&index) {
                     continue;
                 }
-                let candidate = (Crowding::at(index, others(), sites), fill, index);
+                let candidate = (Crowding::at(index, others(), rule, sites), fill, index);
                 if candidate < best && suitable(site) {
                     best = candidate;
                 }

@@ -81,6 +81,29 @@ pub(crate) struct SnapshotSending {
     pub(crate) log_bytes: usize,
 }
 
+/// Measures how many entries the leader appends during one round trip to a follower. A follower lacks that many however
+/// fast it is, so they do not count as lag.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Transit {
+    /// The heartbeat that is being timed: its round, when it left, and where the log ended then.
+    timed: Option<(Round, Time, LogIndex)>,
+    pub(crate) entries: u64,
+}
+
+impl Transit {
+    pub(crate) fn sent(&mut self, round: Round, now: Time, last: LogIndex) {
+        self.timed.get_or_insert((round, now, last));
+    }
+
+    /// Notes the ack of a heartbeat. One that took longer than `longest` shows a stall, not a distance.
+    pub(crate) fn acked(&mut self, round: Round, now: Time, last: LogIndex, longest: Duration) {
+        if let Some((timed, sent, then)) = self.timed.take_if(|(timed, ..)| *timed <= round) {
+            let is_distance = timed == round && now.since(sent) <= longest;
+            self.entries = if is_distance { last.0.saturating_sub(then.0) } else { 0 };
+        }
+    }
+}
+
 /// The progress of one follower.
 #[derive(Clone, Debug)]
 #[repr(C)]
@@ -115,6 +138,9 @@ pub(crate) struct Progress {
     pub(crate) sending: Sending,
     /// Whether everything that it knows to be committed is known to be committed here, too.
     pub(crate) agrees: bool,
+    pub(crate) transit: Transit,
+    /// The highest commit index that it was sent ahead of its acks.
+    pub(crate) announced: LogIndex,
 }
 
 /// The boots of a follower, and what they have acknowledged to this leader in this term.
@@ -189,6 +215,8 @@ impl Progress {
             promised_until: Time::ZERO,
             caught_up_since: None,
             boots: Boots::default(),
+            transit: Transit::default(),
+            announced: LogIndex::ZERO,
         }
     }
 
@@ -245,10 +273,11 @@ impl Progress {
         self.sending = Sending::Replicate(Window::default());
     }
 
-    /// Returns whether the follower lacks at most `caught_up_entries` up to `end`, and the log still has all of them.
-    /// If the log lacks some of them, the follower needs a snapshot, which can take hours even if the log is short.
+    /// Returns whether the follower lacks at most `caught_up_entries` up to `end`, apart from those in transit, and the
+    /// log still has all of them. Otherwise it needs a snapshot, which can take hours even if the log is short.
     pub(crate) fn is_near(&self, end: LogIndex, log: &Log, caught_up_entries: u64) -> bool {
-        self.matched >= log.base().index && end.0.saturating_sub(self.matched.0) <= caught_up_entries
+        let lag = end.0.saturating_sub(self.matched.0).saturating_sub(self.transit.entries);
+        self.matched >= log.base().index && lag <= caught_up_entries
     }
 
     /// Updates the time since which the follower has been caught up.
@@ -324,6 +353,22 @@ mod tests {
         boots.acked(at(9, 0));
         boots.heard(Boot { counter: 2, nonce: 2 });
         assert!(boots.judge(Term(3), start(3, at(8, 3))));
+    }
+
+    #[test]
+    fn only_a_timely_ack_of_the_timed_heartbeat_shows_entries_in_transit() {
+        let millis = |millis| Time::ZERO + Duration::from_millis(millis);
+        let measured = |round, at| {
+            let mut transit = Transit::default();
+            transit.sent(Round(4), millis(0), LogIndex(100));
+            transit.sent(Round(5), millis(100), LogIndex(800));
+            transit.acked(Round(round), millis(at), LogIndex(1_150), Duration::from_millis(500));
+            transit.entries
+        };
+        assert_eq!(
+            [measured(4, 150), measured(3, 150), measured(5, 250), measured(4, 900)],
+            [1_050, 0, 0, 0]
+        );
     }
 
     #[test]

@@ -186,6 +186,20 @@ impl Raft {
         leader.replicate_due = true;
     }
 
+    /// Tells a follower the commit index now, instead of after its ack. That saves a far one up to a round trip. It is
+    /// safe because a follower only commits what it knows to match the log of this leader.
+    pub fn announce_commit(&mut self, node: NodeId) {
+        let Role::Leader(leader) = &mut self.role else { return };
+        let Some(progress) = leader.progress_of(node) else { return };
+        let commit = self.commit.min(progress.next.prev());
+        let is_news = progress.commit_sent.max(progress.announced) < commit;
+        if is_news && matches!(progress.sending, Sending::Replicate(_)) {
+            progress.announced = commit;
+            let (target, replica) = (progress.target, progress.replica);
+            self.send(target, replica, self.term(), Body::Commit(Commit { commit }));
+        }
+    }
+
     /// Sends each follower what it can take.
     pub(crate) fn replicate(&mut self) {
         let Role::Leader(leader) = &mut self.role else { return };
@@ -502,6 +516,7 @@ impl Raft {
         let Some(progress) = leader.progress.iter_mut().find(|p| p.node == from.target.node) else { return };
         progress.heard_at = Some(now);
         progress.round = progress.round.max(ack.round);
+        progress.transit.acked(ack.round, now, last, self.settings.election_timeout / 2);
         progress.boots.acked(LogPosition::default());
         progress.measure(now, &self.log, self.settings.caught_up_entries);
         let stuck = progress.matched == progress.matched_at_heartbeat;
@@ -583,6 +598,7 @@ impl Raft {
         let round = leader.rounds.begin(now);
         let promise = self.settings.asked_promise();
         for progress in &mut leader.progress {
+            progress.transit.sent(round, now, self.log.last().index);
             let commit = self.commit.min(progress.matched);
             progress.commit_sent = progress.commit_sent.max(commit);
             let commit = if beyond_match { self.commit } else { commit };

@@ -82,6 +82,8 @@ pub struct FollowerStatus {
     pub matched: LogIndex,
     /// The next entry to send.
     pub next: LogIndex,
+    /// How many entries the leader has lately appended during one round trip to it. They do not count as lag.
+    pub in_transit: u64,
     /// How entries are sent to it.
     pub state: FollowerState,
     /// The time since its last message, or since the leader was elected if it has sent none in this term.
@@ -221,6 +223,7 @@ impl Raft {
             node: progress.node,
             matched: progress.matched,
             next: progress.next,
+            in_transit: progress.transit.entries,
             state: progress.state(),
             silent_for: now.since(progress.heard_at.unwrap_or(elected_at)),
             answers,

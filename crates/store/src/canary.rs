@@ -312,6 +312,32 @@ canaries::canaries! {
     DecidesWithoutBarrier,
     /// The raising of the barrier is answered before its entry is applied.
     BarrierAnsweredEarly,
+    /// A block of timestamps also serves the jobs of later requests.
+    GrantServesLater,
+    /// A block is used although the node has used a higher timestamp.
+    OldGrantUsed,
+    /// A plain get only waits for the writes of the oldest request for timestamps.
+    GetWaitsForOldest,
+    /// Ranges get fewer copies if the regions of a rule lack nodes.
+    RuleLowersCopies,
+    /// Leaders are balanced over all regions, whatever their rule.
+    SpreadIgnoresRule,
+    /// A leadership returns to its region as soon as a node there is fit.
+    ReturnsAtOnce,
+    /// Spare timestamps stay after a later block was used.
+    SpareBelowRead,
+    /// A leader takes spare timestamps that were asked for before its leadership.
+    SpareBeforeOffice,
+    /// The steps of transactions take spare timestamps.
+    StepTakesSpare,
+    /// Spare timestamps never expire.
+    SpareStays,
+    /// A range has local writes although some of its keys lie under another rule.
+    LocalBeyondRule,
+    /// A write takes a spare timestamp although this node does not know its session yet.
+    SpareMissesSession,
+    /// A watch responds while local writes can still get a timestamp before its start.
+    WatchStartsOpen,
 }
 
 canaries::planting!();

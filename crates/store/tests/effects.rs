@@ -82,6 +82,7 @@ fn split(key: Bytes, child: u64) -> Body {
 
 fn described(start: Bytes, number: u64, stored_bytes: u64) -> Body {
     Body::Described(vec![Description {
+        are_learners_fed: false,
         range: RangeId(number),
         epoch: 2,
         bounds: Bounds { start, end: Bytes::new() },
@@ -102,7 +103,15 @@ fn layout(key: Bytes, node: u64) -> Body {
     let sites = [(NodeId(node), Site { zone: "z".into(), host: "h".into() })].into();
     let drains = [(NodeId(node), Drain::Leaving)].into();
     Body::SetLayout(
-        Layout { replication: Some(3), merges: true, split_keys: vec![key], sites, drains }.into(),
+        Layout {
+            replication: Some(3),
+            merges: true,
+            split_keys: vec![key],
+            sites,
+            drains,
+            ..Layout::default()
+        }
+        .into(),
     )
 }
 

@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use founding_disk::layout::read_rule;
 use proto::admin::v1 as pb;
 use raft::NodeId;
-use store::command::layout::{LayoutChange, Site};
+use store::command::layout::{LayoutChange, RegionsChange, Site};
 use tonic::Status;
 
 use super::{errors, member};
@@ -38,4 +39,22 @@ fn sites(listed: Vec<pb::Site>) -> Result<BTreeMap<NodeId, Site>, Status> {
         }
     }
     Ok(sites)
+}
+
+/// Parses a change of the regions. The store checks each value.
+pub(super) fn regions(request: pb::SetRegionsRequest) -> Result<LayoutChange, Status> {
+    let pb::SetRegionsRequest { members, rules, removed_rules } = request;
+    let mut change = RegionsChange::default();
+    for pb::MemberRegion { node, region } in members {
+        if change.members.insert(member(node)?, region).is_some() {
+            return Err(errors::invalid(format!("node {node} has several regions: list it once")));
+        }
+    }
+    change.rules.extend(removed_rules.into_iter().map(|prefix| (prefix, None)));
+    for rule in rules {
+        if change.rules.insert(rule.prefix.clone(), Some(read_rule(&rule))).is_some() {
+            return Err(errors::invalid("a prefix has several rules, or is also removed: list it once"));
+        }
+    }
+    Ok(LayoutChange::Regions(change))
 }

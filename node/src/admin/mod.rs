@@ -162,9 +162,11 @@ impl Admin for AdminService {
         let snapshots = snapshots.borrow();
         let mut response = status::response(&status, &readiness, &self.addresses, begins, &snapshots);
         response.keeps_former_state = self.files.keeps_former_state();
-        // A member may still ask after its removal, and split keys are as secret as any other key.
+        // A member may still ask after its removal, and split keys and prefixes are as secret as any other key.
         if let Some(layout) = response.layout.as_mut().filter(|_| call.is_by_member()) {
             layout.split_keys.clear();
+            layout.rules.clear();
+            response.rules.clear();
         }
         Ok(Response::new(response))
     }

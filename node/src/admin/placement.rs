@@ -1,8 +1,9 @@
 //! Converts the counts of ranges and the plan for their places to their protobuf types.
 
+use bytes::Bytes;
 use proto::admin::v1 as pb;
-use proto::admin::v1::range_move;
-use store::store::{Move, MoveStep, PlacementStatus, RangeCounts, Reason};
+use proto::admin::v1::{range_move, rule_status};
+use store::store::{Move, MoveStep, PlacementStatus, RangeCounts, Reason, RuleState, RuleStatus};
 
 /// The maximum number of moves in a status.
 const MAX_MOVES: usize = 256;
@@ -44,6 +45,22 @@ pub(super) fn describe(placement: &PlacementStatus) -> pb::Placement {
     }
 }
 
+pub(super) fn rule((prefix, status): (&Bytes, &RuleStatus)) -> pb::RuleStatus {
+    let state = match status.state {
+        RuleState::Met => rule_status::State::Met,
+        RuleState::MovingLeaders | RuleState::MovingCopies | RuleState::Splitting => {
+            rule_status::State::Moving
+        }
+        RuleState::Unmet(_) => rule_status::State::Unmet,
+    };
+    pb::RuleStatus {
+        prefix: prefix.clone(),
+        state: state.into(),
+        reason: status.state.to_string(),
+        needed_regions: status.needed_regions.iter().cloned().collect(),
+    }
+}
+
 fn range_move(next: &Move) -> pb::RangeMove {
     let (step, node) = match next.step {
         MoveStep::Add(node) => (range_move::Step::Add, node.0),
@@ -55,6 +72,7 @@ fn range_move(next: &Move) -> pb::RangeMove {
         Reason::Repair => range_move::Reason::Repair,
         Reason::Drain => range_move::Reason::Drain,
         Reason::Surplus => range_move::Reason::Surplus,
+        Reason::Rule => range_move::Reason::Rule,
         Reason::Spread => range_move::Reason::Spread,
         Reason::Space => range_move::Reason::Space,
         Reason::Load => range_move::Reason::Load,

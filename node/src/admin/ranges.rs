@@ -114,6 +114,23 @@ impl Ranges for RangesService {
         Ok(Response::new(pb::SetLayoutResponse {}))
     }
 
+    async fn set_regions(
+        &self,
+        mut request: Request<pb::SetRegionsRequest>,
+    ) -> Result<Response<pb::SetRegionsResponse>, Status> {
+        let (call, request) = (Call::of(request.extensions_mut())?, request.into_inner());
+        let (members, rules) = (request.members.len(), request.rules.len() + request.removed_rules.len());
+        // A member is not shown the rules, and a local one would weaken what clients rely on.
+        if call.is_by_member() && rules > 0 {
+            return Err(Status::permission_denied(
+                "the certificate of a member cannot change rules: use that of an administrator",
+            ));
+        }
+        self.call(request::Request::ChangeLayout(layout::regions(request)?)).await?;
+        tracing::info!(members, rules, "regions were set");
+        Ok(Response::new(pb::SetRegionsResponse {}))
+    }
+
     async fn drain_node(
         &self,
         request: Request<pb::DrainNodeRequest>,

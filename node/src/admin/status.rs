@@ -49,6 +49,7 @@ pub fn response(
         layout: status.shown_layout().as_ref().map(layout::describe),
         placement: status.placement.as_deref().map(placement::describe),
         tolerance: status.tolerance.as_deref().map(tolerance::describe),
+        rules: status.rules.iter().map(placement::rule).collect(),
         bookmarks: status.bookmarks.iter().map(bookmarks::describe).collect(),
         origin: founding_disk::origin(&status.origin),
         security: Some(addresses.guard().status(&addresses.guard().gate())),
@@ -93,6 +94,7 @@ pub fn halted(status: &NodeStatus, readiness: &Readiness, addresses: &AddressBoo
     response.set_state(NodeState::Halted);
     // It has the split keys, which members may not see.
     response.layout = None;
+    response.rules.clear();
     response
 }
 

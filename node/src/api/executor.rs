@@ -1,7 +1,6 @@
 //! Checks requests, and sends them on their way.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use access::Caller;
@@ -22,7 +21,7 @@ use super::times::RequestTimes;
 use crate::errors;
 use crate::guard::Call;
 use crate::net::{Answers, Remote, ResponseMemory};
-use crate::store_loop::{Handle, RequestSender, Summary};
+use crate::store_loop::{Applied, Handle, RequestSender, Summary};
 use crate::transport::{AddressBook, Forwarder};
 
 /// The settings that apply to requests.
@@ -43,7 +42,7 @@ pub struct Executor(pub(super) Arc<Inner>);
 pub(super) struct Inner {
     pub(super) requests: RequestSender,
     summary: watch::Receiver<Summary>,
-    barrier: Arc<AtomicU64>,
+    pub(super) applied: Arc<Applied>,
     pub(super) book: AddressBook,
     /// `None` if requests arrive here that were already forwarded.
     pub(super) forwarder: Option<Forwarder>,
@@ -68,7 +67,7 @@ impl Executor {
         Self(Arc::new(Inner {
             requests,
             summary: handle.summary(),
-            barrier: Arc::clone(&handle.barrier),
+            applied: Arc::clone(&handle.applied),
             book,
             forwarder,
             settings,
@@ -171,7 +170,7 @@ impl Executor {
 
     /// Returns a barrier that is new enough for all replies of the store so far.
     pub(super) fn barrier(&self) -> u64 {
-        self.0.barrier.load(Ordering::SeqCst)
+        self.0.applied.barrier()
     }
 
     pub(super) fn is_split(&self) -> bool {

@@ -24,6 +24,14 @@ const MIN_RETENTION: Duration = Duration::from_secs(60);
 const MIN_WRITE_WAIT: Duration = Duration::from_millis(10);
 /// A forgotten unit would otherwise cause thousands of splits.
 const MIN_SPLIT_BYTES: usize = 1 << 20;
+/// Beyond this, a connection could not be made within its timeout. No two places on earth are that far apart.
+const MAX_ROUND_TRIP: Duration = Duration::from_millis(400);
+/// The default election timeout and promise at a distance, in round trips.
+pub(super) const ELECTION_TRIPS: u32 = 10;
+/// The same for `write_wait`. A commit over several ranges takes five.
+const WRITE_WAIT_TRIPS: u32 = 12;
+/// What is added to the default deadline, as clients add it to theirs.
+const DEADLINE_TRIPS: u32 = 8;
 
 impl Effective {
     /// Brings the settings that are text into the form that the rest of the node expects.
@@ -47,6 +55,20 @@ impl Effective {
         }
     }
 
+    /// Raises the timeouts that are not set to what the distance between the members needs.
+    pub(super) fn fit_to_round_trip(&mut self) {
+        let trip = self.config.round_trip.unwrap_or_default().min(MAX_ROUND_TRIP);
+        let fit = |name, value: Duration, least: Duration| {
+            if self.origin(name) == Origin::Default { value.max(least) } else { value }
+        };
+        let Config { heartbeat, election_timeout, write_wait, deadline, .. } = self.config;
+        let heartbeat = fit("heartbeat", heartbeat, trip);
+        let election_timeout = fit("election_timeout", election_timeout, ELECTION_TRIPS * trip);
+        let write_wait = fit("write_wait", write_wait, WRITE_WAIT_TRIPS * trip);
+        let deadline = fit("deadline", deadline, deadline.saturating_add(DEADLINE_TRIPS * trip));
+        self.config = Config { heartbeat, election_timeout, write_wait, deadline, ..self.config.clone() };
+    }
+
     /// Checks all settings.
     pub(super) fn check(&self) -> Result<(), ConfigError> {
         self.check_addresses()?;
@@ -56,6 +78,10 @@ impl Effective {
         let Config { memory_bytes, store_threads, log_level, .. } = &self.config;
         if memory_bytes.is_some_and(|memory| memory < MIN_MEMORY) {
             return self.wrong("memory_bytes", format!("it must be at least {}MiB", MIN_MEMORY.0 >> 20));
+        }
+        if self.config.round_trip.is_some_and(|trip| trip > MAX_ROUND_TRIP) {
+            return self
+                .wrong("round_trip", format!("it must be at most {MAX_ROUND_TRIP:?}; use what ping shows"));
         }
         if store_threads.is_some_and(|threads| !(1..=MAX_THREADS).contains(&threads)) {
             return self.wrong("store_threads", format!("it must be from 1 to {MAX_THREADS}"));

@@ -8,6 +8,7 @@ use store::replica::{Compaction, Settings};
 use store::types::ClusterVersion;
 use store::{snapshot, snapshot_worker};
 
+use super::check::ELECTION_TRIPS;
 use super::settings::Config;
 use super::{Budget, cpu_limit};
 
@@ -52,7 +53,8 @@ impl Config {
     fn promise(&self) -> Duration {
         let usable_percent = 100_u32.saturating_sub(self.drift_margin_percent).max(1);
         let usual = self.heartbeat.saturating_mul(LEASE_PERCENT) / usable_percent;
-        self.promise.unwrap_or(usual.min(self.election_timeout))
+        let far = self.round_trip.unwrap_or_default().saturating_mul(ELECTION_TRIPS);
+        self.promise.unwrap_or(usual.max(far).min(self.election_timeout))
     }
 
     /// Returns the limits on requests.
@@ -86,6 +88,7 @@ impl Config {
         let defaults = Settings::default();
         Settings {
             raft: Arc::new(self.core(budget)),
+            round_trip: self.round_trip.unwrap_or_default(),
             limits: Limits { lease_bytes: budget.leases, ..self.limits() },
             recent_bytes: budget.recent_changes,
             supported: ClusterVersion::NEWEST,

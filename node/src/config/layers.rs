@@ -73,6 +73,7 @@ impl Effective {
         }
         effective.tidy();
         effective.fit_batch_operations();
+        effective.fit_to_round_trip();
         effective.check()?;
         Ok(effective)
     }
@@ -195,7 +196,7 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::config::Size;
+    use crate::config::{Budget, MIN_MEMORY, Size};
 
     fn pairs(pairs: &[(&str, &str)]) -> Vec<(String, String)> {
         pairs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect()
@@ -346,5 +347,22 @@ mod tests {
         let again = load(effective.to_string(), &[], &[]).unwrap();
         assert_eq!(again.config, effective.config);
         assert_eq!(again.config.log_bytes, Size(48 << 20));
+    }
+
+    #[test]
+    fn the_round_trip_raises_only_the_timeouts_that_are_not_set() {
+        let millis = |flags: &[(&str, &str)]| {
+            let config = Effective::load(None, Vec::new(), pairs(flags)).unwrap().config;
+            let core = config.core(&Budget::of(&config, MIN_MEMORY, 0));
+            [core.heartbeat, core.election_timeout, core.promise, config.write_wait].map(|of| of.as_millis())
+        };
+        assert_eq!(millis(&[("round_trip", "150ms")]), [150, 1_500, 1_500, 1_800]);
+        assert_eq!(millis(&[("round_trip", "2ms")]), millis(&[]));
+        assert_eq!(
+            millis(&[("round_trip", "150ms"), ("election_timeout", "1s")]),
+            [150, 1_000, 1_000, 1_800]
+        );
+        let refused = Effective::load(None, Vec::new(), pairs(&[("round_trip", "150s")])).unwrap_err();
+        assert!(refused.to_string().contains("at most 400ms"), "{refused}");
     }
 }

@@ -116,6 +116,9 @@ settings! {
     /// How linearizable reads are confirmed: by leases, which rely on monotonic clocks within the drift margin, or by
     /// a round of heartbeats.
     read_mode: ReadMode = ReadMode::Lease;
+    /// The longest round trip between two members, up to 400ms. Raises the defaults of `heartbeat` to one of them, of
+    /// `election_timeout` and `promise` to ten, and of `write_wait` to twelve, and that of `deadline` by eight.
+    round_trip: Option<Duration> = None;
     /// Interval between heartbeats of the leader.
     heartbeat: Duration = Duration::from_millis(100);
     /// Time without a leader after which a node starts an election, chosen at random up to twice as long. A leader

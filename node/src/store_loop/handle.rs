@@ -1,7 +1,6 @@
 //! The interface of the store loop to the other parts of a node.
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -13,6 +12,7 @@ use store::store::{AdminError, AdminReply, AdminRequest, Listed, NodeEnvelope, N
 use thiserror::Error;
 use tokio::sync::{oneshot, watch};
 
+use super::applied::Applied;
 use super::prefetch::Prefetcher;
 use super::surveyor::Surveyor;
 use super::{
@@ -42,8 +42,7 @@ pub struct Handle {
     pub(crate) prefetcher: Arc<Prefetcher>,
     pub(crate) summary: watch::Receiver<Summary>,
     pub(crate) policy: watch::Receiver<Policy>,
-    /// The applied barrier. It is updated before any reply that depends on a later entry.
-    pub(crate) barrier: Arc<AtomicU64>,
+    pub(crate) applied: Arc<Applied>,
     pub(crate) counters: Arc<Counters>,
     pub(crate) background: Arc<Queue<Task>>,
     pub(crate) snapshots: watch::Receiver<SnapshotSummary>,

@@ -432,7 +432,7 @@ mod tests {
         let identity = DiskIdentity { disk: DiskId(1), member: None };
         let summary = Summary::without_replica(identity, Boot::default());
         Handle {
-            barrier: Arc::default(),
+            applied: Arc::default(),
             surveyor: Default::default(),
             policy: watch::channel(Default::default()).1,
             inbox: Arc::clone(inbox),

@@ -19,6 +19,7 @@
 //! Further "store" threads share the steps in which several ranges have work, and "prefetch" threads wait for the disk
 //! on behalf of gets.
 
+mod applied;
 mod background;
 mod ballast;
 mod capacity;
@@ -54,6 +55,7 @@ mod watchdog;
 mod workers;
 mod write_limit;
 
+pub(crate) use applied::Applied;
 pub use background::SnapshotSummary;
 pub(crate) use background::Task;
 pub use clock::now;

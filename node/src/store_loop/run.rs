@@ -1,7 +1,6 @@
 //! The store loop: takes inputs, passes them to the store, and carries out the result.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::SyncSender;
 use std::time::Duration;
 
@@ -14,6 +13,7 @@ use store::storage::log_store::{LogBatch, LogReader};
 use store::store::{BatchSeq, NodeEnvelope, Output, PlanJob, Store};
 use tokio::sync::watch;
 
+use super::applied::Applied;
 use super::background::Task;
 use super::clock;
 use super::congestion_meter::CongestionMeter;
@@ -59,7 +59,7 @@ pub(super) struct StoreLoop<L, E> {
     pub(super) outbound: Box<dyn Outbound>,
     pub(super) publisher: Publisher,
     pub(super) policy: watch::Sender<Policy>,
-    pub(super) barrier: Arc<AtomicU64>,
+    pub(super) applied: Arc<Applied>,
     pub(super) waiting: Waiting,
     pub(super) pulse: Arc<Pulse>,
     pub(super) meter: LoadMeter,
@@ -153,7 +153,7 @@ impl<L: LogReader + Sync, E: Engine + Sync> StoreLoop<L, E> {
             {
                 self.policy.send_replace(policy.clone());
             }
-            self.barrier.fetch_max(self.store.barrier(), Ordering::SeqCst);
+            self.applied.update(&self.store);
             let Some(output) = output else { return Ok(false) };
             self.perform(output)?;
         }

@@ -43,10 +43,20 @@ pub(super) fn of_request(request: &Request) -> usize {
 }
 
 fn of_layout(change: &LayoutChange) -> usize {
-    let LayoutChange::Set { split_keys, sites, .. } = change else { return 0 };
-    let keys = split_keys.iter().flatten().map(Bytes::len);
-    let sites = sites.iter().flatten().map(|(_, site)| site.zone.len() + site.host.len());
-    keys.chain(sites).map(|bytes| OVERHEAD + bytes).sum()
+    match change {
+        LayoutChange::Set { split_keys, sites, .. } => {
+            let keys = split_keys.iter().flatten().map(Bytes::len);
+            let sites = sites.iter().flatten().map(|(_, site)| site.zone.len() + site.host.len());
+            keys.chain(sites).map(|bytes| OVERHEAD + bytes).sum()
+        }
+        LayoutChange::Regions(change) => {
+            let rules = change.rules.values().flatten();
+            let names = rules.flat_map(|rule| rule.places.regions.iter().chain(&rule.places.readers));
+            let names = names.chain(change.members.values()).map(String::len);
+            change.rules.keys().map(Bytes::len).chain(names).map(|bytes| OVERHEAD + bytes).sum()
+        }
+        LayoutChange::Drain(..) => 0,
+    }
 }
 
 fn of_write(write: &Write) -> usize {

@@ -119,12 +119,12 @@ where
     let publisher = Publisher::new(store.status(clock::now()), caught_up_entries);
     let snapshots = watch::Sender::new(SnapshotSummary::default());
     let policy = watch::Sender::new(store.policy().cloned().unwrap_or_default());
-    let barrier = Arc::default();
+    let applied = Arc::default();
     let prefetcher = Arc::new(Prefetcher::new(Arc::clone(&shared.inbox)));
     let handle = Handle {
         prefetcher: Arc::clone(&prefetcher),
         policy: policy.subscribe(),
-        barrier: Arc::clone(&barrier),
+        applied: Arc::clone(&applied),
         inbox: Arc::clone(&shared.inbox),
         summary: publisher.subscribe(),
         counters: Arc::clone(&shared.counters),
@@ -145,7 +145,7 @@ where
         outbound,
         publisher,
         policy,
-        barrier,
+        applied,
         waiting: Waiting::new(),
         pulse: Arc::clone(&turns),
         meter: LoadMeter::new(&shared.counters),

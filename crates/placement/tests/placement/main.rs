@@ -5,6 +5,7 @@ mod merge;
 mod model;
 mod random;
 mod repair;
+mod rules;
 mod scale;
 mod spread;
 mod tolerance;

@@ -2,7 +2,7 @@
 
 #![expect(clippy::expect_used, reason = "clippy regards only the test functions themselves as tests")]
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use placement::{Cluster, Duty, Health, Move, MoveStep, Node, Plan, Range, Reason, plan};
 use raft::{NodeId, RangeId};
@@ -27,6 +27,7 @@ impl Model {
         let cluster = Cluster {
             nodes: vec![],
             ranges: vec![],
+            rules: vec![],
             replication: 3,
             transfers: 2,
             least_bytes: MIB,
@@ -47,6 +48,7 @@ impl Model {
     pub fn add_node(&mut self, id: u64, zone: &str) {
         self.cluster.nodes.push(Node {
             id: NodeId(id),
+            region: String::new(),
             zone: zone.to_owned(),
             host: String::new(),
             health: Health::Live,
@@ -64,6 +66,8 @@ impl Model {
                 id: RangeId(at as u64 + 1),
                 voters: voters.iter().copied().map(NodeId).collect(),
                 learners: vec![],
+                are_learners_fed: true,
+                rule: None,
                 leader: NodeId(voters[at % voters.len()]),
                 bytes: SIZE,
                 stored_bytes: SIZE,
@@ -161,6 +165,8 @@ impl Model {
                 assert_eq!(self.voters(at), self.voters(at + 1));
                 let right = self.cluster.ranges.remove(at + 1);
                 assert_eq!(right.id, id);
+                let sorted = |range: &Range| BTreeSet::from_iter(range.learners.clone());
+                assert_eq!(sorted(&right), sorted(self.range(at)));
                 self.range(at).bytes += right.bytes;
                 self.range(at).load += right.load;
             }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use placement::{Cluster, Duty, Health, Move, MoveStep, Node, Plan, Range, plan};
+use placement::{Cluster, Duty, Health, Move, MoveStep, Node, Obstacle, Plan, Range, Rule, RuleState, plan};
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::{select, subsequence};
@@ -11,12 +11,24 @@ use raft::{NodeId, RangeId};
 
 use crate::model::{MIB, Model, SIZE};
 
+/// No node is in the last one, and no rule names the first.
+const REGIONS: &[&str] = &["", "eu", "us", "ap", "nowhere"];
+
+fn rule() -> impl Strategy<Value = Rule> {
+    let names = subsequence(REGIONS[1..].iter().map(ToString::to_string).collect::<Vec<_>>(), 1..=4);
+    (names.prop_shuffle(), 1..4_usize).prop_map(|(mut regions, voting)| {
+        let readers = regions.split_off(voting.min(regions.len()));
+        Rule { regions, readers }
+    })
+}
+
 fn node() -> impl Strategy<Value = Node> {
     let health = prop_oneof![12 => Just(Health::Live), 1 => Just(Health::Silent), 1 => Just(Health::Dead)];
     let duty = prop_oneof![8 => Just(Duty::Serves), 1 => Just(Duty::Drains), 1 => Just(Duty::Leaves)];
-    (select(&["", "a", "b", "c"]), select(&["", "", "x", "y"]), health, duty).prop_map(
-        |(zone, host, health, duty)| Node {
+    (select(&REGIONS[..4]), select(&["", "a", "b", "c"]), select(&["", "", "x", "y"]), health, duty).prop_map(
+        |(region, zone, host, health, duty)| Node {
             id: NodeId(0),
+            region: region.into(),
             zone: zone.into(),
             host: host.into(),
             health,
@@ -41,6 +53,8 @@ fn range(nodes: usize) -> impl Strategy<Value = Range> {
             id: RangeId(0),
             voters,
             learners,
+            are_learners_fed: true,
+            rule: None,
             leader,
             bytes,
             stored_bytes: bytes,
@@ -52,17 +66,28 @@ fn range(nodes: usize) -> impl Strategy<Value = Range> {
 }
 
 fn cluster() -> impl Strategy<Value = Cluster> {
-    let parts = |nodes| (vec(node(), nodes), vec(range(nodes), 1..60), select(&[1, 3, 3, 5]), 1..4_usize);
-    (1..10_usize).prop_flat_map(parts).prop_map(|(mut nodes, mut ranges, replication, transfers)| {
+    let rules = || prop_oneof![Just(Vec::new()), vec(rule(), 1..3)];
+    let parts = move |nodes| {
+        (vec(node(), nodes), vec(range(nodes), 1..60), rules(), select(&[1, 3, 3, 5]), 1..4_usize)
+    };
+    (1..10_usize).prop_flat_map(parts).prop_map(|(mut nodes, mut ranges, rules, replication, transfers)| {
         (0..).zip(&mut nodes).for_each(|(id, node)| node.id = NodeId(id));
-        let mut may_join = false;
+        let (mut may_join, mut rule) = (false, 0);
         for (id, range) in (0..).zip(&mut ranges) {
             range.id = RangeId(id);
             range.joins_previous &= may_join;
             may_join = !range.joins_previous;
+            rule += usize::from(may_join);
+            range.rule = Some(rule % 3).filter(|rule| *rule < rules.len());
         }
-        Cluster { nodes, ranges, replication, transfers, least_bytes: MIB, least_load: 100 }
+        Cluster { nodes, ranges, rules, replication, transfers, least_bytes: MIB, least_load: 100 }
     })
+}
+
+/// Returns whether a node is in a region where the rule of a range wants a reader.
+fn may_read(cluster: &Cluster, range: &Range, id: NodeId) -> bool {
+    let rule = range.rule.map(|rule| &cluster.rules[rule]);
+    rule.zip(find(cluster, id)).is_some_and(|(rule, node)| rule.readers.contains(&node.region))
 }
 
 fn find(cluster: &Cluster, id: NodeId) -> Option<&Node> {
@@ -87,7 +112,9 @@ fn check_steps(model: &Model, plan: &Plan) {
     let slots = |range: &Range| if range.bytes <= cluster.least_bytes { 1 } else { 4 };
     let (mut received, mut sent) = (BTreeMap::<_, usize>::new(), BTreeMap::<_, usize>::new());
     for range in cluster.ranges.iter().filter(|range| has_majority(cluster, &range.voters)) {
-        for &learner in range.learners.iter().filter(|&&id| find(cluster, id).is_some()) {
+        for &learner in
+            range.learners.iter().filter(|&&id| find(cluster, id).is_some() && !may_read(cluster, range, id))
+        {
             *received.entry(learner).or_default() += slots(range);
             *sent.entry(range.leader).or_default() += slots(range);
         }
@@ -132,13 +159,13 @@ fn check_steps(model: &Model, plan: &Plan) {
 }
 
 /// With enough sound nodes and endless disks, nothing may be left undone.
-fn check_rest(cluster: &Cluster, has_room: bool) {
+fn check_rest(cluster: &Cluster, plan: &Plan, has_room: bool) {
     let sound = cluster.nodes.iter().filter(|node| is_sound(node));
     let is_calm = cluster.nodes.iter().all(|node| node.health != Health::Silent);
     let zones = sound.clone().map(|node| &node.zone).collect::<BTreeSet<_>>().len();
     let is_easy = has_room && is_calm && sound.count() >= cluster.replication;
     for range in cluster.ranges.iter().filter(|range| has_majority(cluster, &range.voters)) {
-        assert_eq!(range.learners, []);
+        assert!(range.learners.iter().all(|&id| may_read(cluster, range, id)), "{range:?}");
         let nodes: Vec<_> = range.voters.iter().filter_map(|&id| find(cluster, id)).collect();
         assert_eq!(nodes.len(), range.voters.len());
         if is_easy {
@@ -147,8 +174,12 @@ fn check_rest(cluster: &Cluster, has_room: bool) {
                 "{range:?}"
             );
             let used = nodes.iter().map(|node| &node.zone).collect::<BTreeSet<_>>().len();
-            assert_eq!(used, zones.min(cluster.replication), "{range:?}");
+            assert!(!cluster.rules.is_empty() || used == zones.min(cluster.replication), "{range:?}");
         }
+    }
+    for status in &plan.rules {
+        assert_ne!(status.state, RuleState::MovingCopies);
+        assert!(!is_easy || status.state != RuleState::Unmet(Obstacle::NoRoom), "{plan:?}");
     }
 }
 
@@ -174,7 +205,7 @@ fn run(mut model: Model, mut rng: TestRng) {
         check_steps(&model, &plan);
         if !is_stormy && plan.moves.is_empty() {
             assert_eq!((plan.moving, plan.bytes_to_copy), (0, 0));
-            return check_rest(&model.cluster, model.disks.is_empty());
+            return check_rest(&model.cluster, &plan, model.disks.is_empty());
         }
         pending.extend(plan.moves.iter().filter(|_| !chance(4)).map(|&next| (next, fence(&model, next))));
         for (next, planned_on) in std::mem::take(&mut pending) {
@@ -203,6 +234,8 @@ fn nonsense() -> impl Strategy<Value = Cluster> {
                 id: RangeId(id),
                 voters,
                 learners,
+                are_learners_fed: is_held,
+                rule: Some(id as usize % 4),
                 leader,
                 bytes,
                 stored_bytes: bytes,
@@ -210,16 +243,16 @@ fn nonsense() -> impl Strategy<Value = Cluster> {
                 is_held,
                 joins_previous,
             });
-    (vec(node, 0..12), vec(range, 0..12), [extreme(), extreme(), extreme(), extreme()]).prop_map(
-        |(nodes, ranges, [replication, transfers, least_bytes, least_load])| Cluster {
+    (vec(node, 0..12), vec(range, 0..12), vec(rule(), 0..3), [extreme(), extreme(), extreme(), extreme()])
+        .prop_map(|(nodes, ranges, rules, [replication, transfers, least_bytes, least_load])| Cluster {
             nodes,
             ranges,
+            rules,
             replication: replication as usize,
             transfers: transfers as usize,
             least_bytes,
             least_load,
-        },
-    )
+        })
 }
 
 proptest! {

@@ -64,7 +64,11 @@ impl NewCluster {
         RangeState {
             applied: Applied { position: BASE, timestamp: self.opening, last_write: self.opening },
             descriptor: Descriptor { kind, epoch: EPOCH, start, end },
-            cluster_version: ClusterVersion::BACKUPS,
+            cluster_version: if self.layout.regions.is_empty() {
+                ClusterVersion::BACKUPS
+            } else {
+                ClusterVersion::REGIONS
+            },
             gc_threshold: self.opening,
             ..RangeState::empty(range, ClusterVersion::NEWEST)
         }
@@ -103,6 +107,7 @@ impl NewRange {
     fn description(&self, range: RangeId) -> Description {
         let seats = self.members.members.iter();
         Description {
+            are_learners_fed: false,
             range,
             epoch: EPOCH,
             bounds: self.bounds.clone(),

@@ -1,5 +1,7 @@
 //! State that a replica has only while it leads.
 
+use std::collections::BTreeMap;
+
 use raft::{Configuration, FollowerState, LogIndex, NodeId, Status, Target, Term, Time};
 
 use super::Replica;
@@ -27,6 +29,8 @@ pub(super) struct Leadership {
     pub(super) is_beginning: bool,
     /// The earliest time of the next attempt to hand over the leadership because of low disk space.
     pub(super) hand_over_due: Time,
+    /// In the first range: since when each voter in a better region has been fit to take over.
+    pub(super) fit_since: BTreeMap<NodeId, Time>,
     /// When the leadership began.
     since: Time,
     /// When this leader last asked how far others have applied, or else when it began.
@@ -77,6 +81,7 @@ impl Replica {
             },
             is_beginning: self.is_new(context),
             hand_over_due: Time::default(),
+            fit_since: BTreeMap::new(),
             since: context.now.time,
             asked_at: context.now.time,
             timestamps: Timestamps::new(&self.state),
@@ -179,5 +184,7 @@ impl Replica {
 pub(super) fn is_near(leader: &Status, node: NodeId, settings: &Settings) -> bool {
     let least = leader.commit.0.saturating_sub(settings.raft.caught_up_entries);
     let follower = leader.followers.iter().find(|of| of.node == node);
-    follower.is_some_and(|of| of.state == FollowerState::Replicate && of.matched.0 >= least && !of.held_back)
+    follower.is_some_and(|of| {
+        of.state == FollowerState::Replicate && of.matched.0 + of.in_transit >= least && !of.held_back
+    })
 }

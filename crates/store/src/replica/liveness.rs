@@ -22,6 +22,8 @@ struct LiveNode {
     /// How long this node has listened in vain since. Time during which it did not run does not count.
     silence: Duration,
     alive: Alive,
+    /// Since when this boot has said without a break that it may lead.
+    fit_since: Option<Time>,
 }
 
 impl Liveness {
@@ -31,7 +33,10 @@ impl Liveness {
         if known.map_or(self.live.len() >= 2 * MAX_MEMBERS, |known| known.counter > from.boot.counter) {
             return false;
         }
-        self.live.insert(from.node, LiveNode { boot: from.boot, at, silence: Duration::ZERO, alive });
+        let earlier = self.fit_since(from.node).filter(|_| known == Some(from.boot));
+        let fit_since = alive.may_lead.then_some(earlier.unwrap_or(at));
+        self.live
+            .insert(from.node, LiveNode { boot: from.boot, at, silence: Duration::ZERO, alive, fit_since });
         self.suspected.remove(&from.node);
         known != Some(from.boot)
     }
@@ -73,6 +78,10 @@ impl Liveness {
 
     pub(crate) fn is_caught_up(&self, node: NodeId) -> bool {
         self.get(node).is_some_and(|alive| alive.is_caught_up)
+    }
+
+    pub(crate) fn fit_since(&self, node: NodeId) -> Option<Time> {
+        self.live.get(&node)?.fit_since
     }
 
     pub(crate) fn heard_at(&self, node: NodeId) -> Option<Time> {

@@ -15,6 +15,7 @@
 //!   group       RaftGroup: the Raft core and its members; Quiescence; the size of the log
 //!   requests    Pending: the reads and writes of clients, and all that they wait for
 //!   leadership  Leadership: what a replica has only while it leads
+//!   home        the region in which the system rule wants the leader
 //!   oracle      Timestamps: the timestamp oracle, and the work that waits for it
 //!   txn         Transactions: two-phase commit and wound-wait
 //!   leases      the timers of leases, their keep-alives and their expiry
@@ -29,6 +30,7 @@ mod context;
 mod error;
 mod gc;
 mod group;
+mod home;
 mod key_owners;
 mod leadership;
 mod leases;
@@ -48,7 +50,9 @@ mod version;
 pub use context::{Context, Outbox, SnapshotEvent};
 pub(crate) use error::SHORT_MILLIS;
 pub use error::{ExitCode, StoreFault};
+pub(crate) use home::has_proved_fit;
 pub(crate) use key_owners::KeyOwners;
+pub(crate) use oracle::Spares;
 pub(crate) use peers::Report;
 pub use peers::{MAX_SKEW, Now, Peers};
 pub(crate) use reshape::SplitChild;

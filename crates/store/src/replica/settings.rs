@@ -11,6 +11,8 @@ use crate::types::ClusterVersion;
 pub struct Settings {
     /// The settings of the Raft core, for every range.
     pub raft: Arc<raft::Settings>,
+    /// The longest round trip between two members. Zero if they are all near.
+    pub round_trip: Duration,
     /// The limits of requests.
     pub limits: Limits,
     /// The newest cluster version that this program supports.
@@ -86,6 +88,7 @@ impl Default for Settings {
         raft.entry_bytes = limits.entry_bytes + raft::ENTRY_OVERHEAD;
         Self {
             raft: Arc::new(raft),
+            round_trip: Duration::ZERO,
             limits,
             supported: ClusterVersion::NEWEST,
             compaction: Compaction::default(),

@@ -120,6 +120,7 @@ impl Replica {
     /// Does the periodic work of the first range's leader.
     fn maintain_cluster<L, E: Engine>(&mut self, context: &Context<'_, L, E>) -> Result<(), StoreFault> {
         self.hand_over_if_short(context);
+        self.follow_system_rule(context);
         self.end_sessions(context)?;
         let mut ended = self.gc.expired_holds(context.now.time, self.state.holds());
         ended.extend(self.bookmarks_without_space(context));

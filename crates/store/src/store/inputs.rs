@@ -207,7 +207,9 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     #[must_use]
     pub fn next_deadline(&self) -> Option<Time> {
         let scheduled = self.scheduler.next_deadline(self.replicas.is_split());
-        scheduled.into_iter().chain(self.catch_up.due()).chain(self.throttle.due()).min()
+        // A request that was due at once would look like a stall.
+        let request = self.oracle.request_due().map(|due| due.max(self.last.time));
+        [scheduled, self.catch_up.due(), self.throttle.due(), request].into_iter().flatten().min()
     }
 
     /// Reports that the log batches up to `seq` are durable.

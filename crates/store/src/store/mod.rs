@@ -57,7 +57,7 @@ pub use listing::Listed;
 pub use membership::{Roster, SetBack};
 pub use network::NodeEnvelope;
 pub use output::Output;
-pub use placement::{Move, MoveStep, Plan, RangeSample, Reason, Tolerance};
+pub use placement::{Move, MoveStep, Plan, RangeSample, Reason, RuleState, RuleStatus, Tolerance};
 pub use replicas::{RangeCounts, StoreCall};
 pub use routes::{Route, Routes};
 pub use scheduler::{Alone, SLOT, Work, Workers};

@@ -63,7 +63,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             let fault = (!std::mem::replace(&mut self.fault_reported, true)).then(|| fault.clone());
             return fault.map(|fault| Output { fault: Some(fault), ..Output::default() });
         }
-        let has_more = self.is_oracle_due() || self.scheduler.has_work() || self.is_review_due();
+        let has_more = self.is_oracle_due(now) || self.scheduler.has_work() || self.is_review_due();
         let output = self.take(now);
         (has_more || output != Output::default()).then_some(output)
     }

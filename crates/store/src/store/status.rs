@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use raft::{Boot, RangeId};
 
-use super::{PlacementStatus, RangeCounts, SetBack, Store, Tolerance};
+use super::{PlacementStatus, RangeCounts, RuleStatus, SetBack, Store, Tolerance};
 use crate::command::bookmark::Bookmark;
 use crate::command::layout::Layout;
 use crate::command::transaction::TransactionCounters;
@@ -45,6 +45,8 @@ pub struct NodeStatus {
     pub placement: Option<Arc<PlacementStatus>>,
     /// The failures that the cluster survives, if this node leads it and has judged its current members and layout.
     pub tolerance: Option<Arc<Tolerance>>,
+    /// How far each rule is followed, by prefix. Empty where `tolerance` is absent.
+    pub rules: BTreeMap<Bytes, RuleStatus>,
     /// The bookmarks that this node has applied, by their id.
     pub bookmarks: BTreeMap<u64, Bookmark>,
     /// Where the cluster got its first data. Empty if it began without any.
@@ -69,6 +71,8 @@ pub struct NodeCounters {
     pub damaged_messages: u64,
     /// How often the wall clock was found to have been set.
     pub clock_jumps: u64,
+    /// Writes that took a spare timestamp.
+    pub local_writes: u64,
     /// Replicas that were created by a split.
     pub splits: u64,
     /// Merges that were applied.
@@ -101,6 +105,7 @@ impl<L, E: Engine> Store<L, E> {
             reserve_bytes: self.settings.reserve_bytes,
             counters: NodeCounters { transactions: self.outbox.transactions, ..self.counters },
             tolerance: first_status.as_ref().and_then(|status| self.tolerance(status)),
+            rules: first_status.as_ref().and_then(|status| self.rules(status)).unwrap_or_default(),
             bookmarks: first.map(|of| of.state().bookmarks().clone()).unwrap_or_default(),
             origin: first.map(|of| of.state().cluster_origin().clone()).unwrap_or_default(),
             first: first_status,
@@ -127,6 +132,12 @@ impl<L, E: Engine> Store<L, E> {
     #[must_use]
     pub fn barrier(&self) -> u64 {
         self.replicas.first().map_or(0, |replica| replica.state().barrier())
+    }
+
+    /// Returns whether the layout that this node has applied has local rules. That is new enough like the barrier.
+    #[must_use]
+    pub fn has_local_rules(&self) -> bool {
+        self.replicas.first().is_some_and(|replica| replica.state().layout().regions.has_local())
     }
 
     /// Returns the status of one replica.

@@ -26,6 +26,8 @@ impl ClusterVersion {
     pub const BACKUPS: ClusterVersion = ClusterVersion(9);
     /// There is a barrier.
     pub const BARRIER: ClusterVersion = ClusterVersion(10);
+    /// Members have regions, and rules place ranges in them.
+    pub const REGIONS: ClusterVersion = ClusterVersion(11);
     /// The newest version that this program supports.
-    pub const NEWEST: ClusterVersion = Self::BARRIER;
+    pub const NEWEST: ClusterVersion = Self::REGIONS;
 }

@@ -48,6 +48,8 @@ pub(super) struct Stream {
     checkpoint: Timestamp,
     frontier: Timestamp,
     buffer: Buffer,
+    /// The pass that has to come before all else, if there are local writes.
+    closing: Option<Pass>,
     follows: bool,
     pass: Option<Pass>,
     /// Whether that pass has run out of room for values.
@@ -68,6 +70,7 @@ impl Stream {
             checkpoint: after,
             frontier: after,
             buffer: Buffer::new(memory),
+            closing: None,
             follows: false,
             pass: None,
             keys_only: false,
@@ -76,6 +79,12 @@ impl Stream {
             responded_at: None,
             is_heartbeat_due: false,
         }
+    }
+
+    /// Closes the `present` in all of its ranges before it responds. Otherwise a local write that is sent after the
+    /// first response could get a timestamp before the start of the watch.
+    pub(super) fn close_first(&mut self, present: Timestamp) {
+        self.closing = Some(Pass::new(self.keys.clone(), present.previous(), present));
     }
 
     pub(super) fn checkpoint(&self) -> Timestamp {
@@ -108,6 +117,7 @@ impl Stream {
 
     pub(super) fn need(&self) -> Need {
         match self.next_event() {
+            _ if self.closing.is_some() => Need::Turn,
             Some(Event { content: Content::Omitted { .. }, .. }) => Need::Turn,
             Some(_) => Need::Reader,
             None if self.is_heartbeat_due || self.owed.is_some_and(|(owed, _)| owed <= self.frontier) => {
@@ -167,7 +177,8 @@ impl Stream {
         let mut next = self.buffer.next_page(self.frontier, &settings.limits).peekable();
         if next.peek().is_none() {
             // It does not wait for locks, because that would hold up the turns of others.
-            let page = self.pass.as_ref().and_then(|pass| pass.request(self.keys_only, Duration::ZERO));
+            let pass = self.closing.as_ref().or(self.pass.as_ref());
+            let page = pass.and_then(|pass| pass.request(self.keys_only, Duration::ZERO));
             page.map(|page| requests.send(Purpose::Pass(id), page));
         }
         for shared in next.filter(|shared| matches!(shared.event.content, Content::Omitted { .. })) {
@@ -186,6 +197,11 @@ impl Stream {
         now: Time,
         settings: &Settings,
     ) -> bool {
+        if let Some(closing) = &mut self.closing {
+            let has_advanced = closing.advance(page);
+            self.closing.take_if(|closing| closing.is_complete());
+            return has_advanced;
+        }
         let Some(pass) = &mut self.pass else { return false };
         let (has_advanced, until) = (pass.advance(page), pass.until());
         let events = page.events.iter().filter(|event| event.version <= until);

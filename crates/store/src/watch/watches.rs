@@ -12,6 +12,7 @@ use super::requests::{Asker, Purpose, Requests};
 use super::spans::Spans;
 use super::stream::{Need, Stage, Stream};
 use super::{Response, Settings, Status, WatchError, WatchId};
+use crate::canary::{Canary, planted};
 use crate::command::request::{
     self, ChangesPage, Content, Event, Reply, Request, RequestError, Token, check_span,
 };
@@ -60,6 +61,7 @@ pub struct Watches {
     /// The watches that wait for the next `Begin`.
     opening: Vec<WatchId>,
     is_beginning: bool,
+    has_local_writes: bool,
     checkpoints_due: Time,
     sweep_due: Time,
     /// The watches that may be able to get on.
@@ -95,6 +97,12 @@ impl Watches {
         self.by_id.insert(id, Watch { stage, waits_since: None, is_queued: false, paused_until: Time::ZERO });
         self.opening.push(id);
         Ok(id)
+    }
+
+    /// Notes that the cluster has a local rule. The caller must say so before it reports a later reply to `Begin`. This
+    /// is not undone, because spare timestamps outlast their rule.
+    pub fn expect_local_writes(&mut self) {
+        self.has_local_writes = !planted(Canary::WatchStartsOpen);
     }
 
     /// Closes a watch, also one that has ended.
@@ -288,7 +296,13 @@ impl Watches {
                 timestamp if timestamp > present => {
                     Stage::Ended(RequestError::InTheFuture { timestamp, latest: present }.into())
                 }
-                after => Stage::Streaming(Box::new(Stream::new(keys.clone(), after, self.memory.clone()))),
+                after => {
+                    let mut stream = Stream::new(keys.clone(), after, self.memory.clone());
+                    if self.has_local_writes {
+                        stream.close_first(present);
+                    }
+                    Stage::Streaming(Box::new(stream))
+                }
             };
             self.due.insert(id);
         }

@@ -19,6 +19,7 @@ mod node;
 mod placement;
 mod random;
 mod ranges;
+mod regions;
 mod requests;
 mod restores;
 mod scale;

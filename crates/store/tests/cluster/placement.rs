@@ -20,7 +20,7 @@ use crate::cluster::{get, put, value};
 const KEYS: [&str; 12] = ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j", "k", "l"];
 
 /// Returns three voters and some learners, with one of the keys in each range.
-fn cluster(nodes: usize, change: impl Fn(&mut Settings)) -> World {
+pub fn cluster(nodes: usize, change: impl Fn(&mut Settings)) -> World {
     cluster_of(7, nodes, change)
 }
 
@@ -58,7 +58,7 @@ impl World {
         Ok(())
     }
 
-    fn lay_out(&mut self, change: LayoutChange) {
+    pub fn lay_out(&mut self, change: LayoutChange) {
         assert_eq!(self.routed(Request::ChangeLayout(change)), Ok(Reply::Done));
     }
 
@@ -86,7 +86,7 @@ impl World {
         self.nodes[leader].store.as_ref()?.status(self.now(leader)).tolerance.as_deref().cloned()
     }
 
-    fn set_replication(&mut self, copies: u32) {
+    pub fn set_replication(&mut self, copies: u32) {
         let replication = Some(Some(copies));
         self.lay_out(LayoutChange::Set { replication, merges: None, split_keys: None, sites: None });
     }
@@ -98,7 +98,7 @@ impl World {
         });
     }
 
-    fn listed(&self) -> Vec<Listed> {
+    pub fn listed(&self) -> Vec<Listed> {
         let leader = self.leader().unwrap();
         self.nodes[leader].store.as_ref().unwrap().ranges(self.now(leader), b"", usize::MAX)
     }

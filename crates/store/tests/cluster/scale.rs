@@ -63,6 +63,7 @@ fn distant_range(at: usize) -> Description {
         is_voter: true,
     };
     Description {
+        are_learners_fed: false,
         range: RangeId((1 << 30) + at as u64),
         // Otherwise the last simulated range would seem to have absorbed it.
         epoch: 1 << 30,

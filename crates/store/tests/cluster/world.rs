@@ -42,6 +42,8 @@ pub struct World {
     pub nodes: Vec<Node>,
     pub faults: Faults,
     pub cut: BTreeSet<(usize, usize)>,
+    /// The delay that some links add, in microseconds. Their messages stay in order.
+    pub distances: BTreeMap<(usize, usize), u64>,
     /// Flips a bit of every command in transit.
     pub damage: bool,
     /// Drops all chunks of snapshots.
@@ -87,6 +89,7 @@ impl World {
             nodes: Vec::new(),
             faults: Faults { delay: 1, ..Faults::default() },
             cut: BTreeSet::new(),
+            distances: BTreeMap::new(),
             damage: false,
             no_chunks: false,
             muted: BTreeSet::new(),
@@ -334,6 +337,7 @@ impl World {
         let copies = if twice > 0 && self.random.one_in(twice) { 2 } else { 1 };
         for packet in std::iter::repeat_n(packet, copies) {
             let micros = 100 + self.random.below((1_000 * delay).max(1)) as u64;
+            let micros = self.distances.get(&(from, to)).copied().unwrap_or(micros);
             self.sent += 1;
             let at = self.time + Duration::from_micros(micros);
             self.network.insert((at, self.sent), (to, packet));

@@ -9,6 +9,8 @@ pub const LANES: usize = 2;
 /// The link from one host to another.
 #[derive(Clone, Debug, Default)]
 struct Link {
+    /// The delay that its length adds to that of the weather.
+    distance: u64,
     /// The number of partitions that currently cut this link.
     cuts: u32,
     /// Nothing arrives on a stream before this time.
@@ -64,6 +66,15 @@ impl Network {
         Self { hosts, links: vec![Link::default(); hosts * hosts], weather }
     }
 
+    /// Adds a delay to each link, by the hosts at its ends.
+    #[must_use]
+    pub fn with_distances(mut self, distance: impl Fn(usize, usize) -> u64) -> Self {
+        for (at, link) in self.links.iter_mut().enumerate() {
+            link.distance = distance(at / self.hosts, at % self.hosts);
+        }
+        self
+    }
+
     /// Sends a packet at time `now`. Very long delays scale with `election`.
     pub fn send(
         &mut self,
@@ -88,7 +99,7 @@ impl Network {
             fate.lost = true;
             return fate;
         }
-        let mut at = now + weather.delay + rng.below(weather.jitter + 1);
+        let mut at = now + link.distance + weather.delay + rng.below(weather.jitter + 1);
         at = at.max(link.stalled_until[lane]);
         if rng.per_mille(weather.straggle) {
             at += rng.range(election / 8, election * 3);

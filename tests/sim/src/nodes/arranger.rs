@@ -43,7 +43,13 @@ impl World {
             return self.call_off_drains();
         }
         // Nobody would shrink a range while one of its members is about to fail.
-        if !self.plan.moves || self.watch.is_some() || self.hosts.iter().any(|host| host.damaged.is_some()) {
+        if self.watch.is_some() || self.hosts.iter().any(|host| host.damaged.is_some()) {
+            return Ok(());
+        }
+        if self.plan.has_regions {
+            self.arrange_regions()?;
+        }
+        if !self.plan.moves {
             return Ok(());
         }
         let (first, rng) = (self.monitor.first(), &mut self.rng.operator);
@@ -108,7 +114,7 @@ impl World {
     }
 
     /// Sends a request to the leader of a range, once.
-    fn administer(&mut self, range: RangeId, request: Request) -> Result<(), Violation> {
+    pub(super) fn administer(&mut self, range: RangeId, request: Request) -> Result<(), Violation> {
         let Some((host, _)) = self.leader_of(range) else { return Ok(()) };
         let token = self.token();
         self.dispatch(Event::Request { host, token, request: Box::new(request) })

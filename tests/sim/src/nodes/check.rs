@@ -76,6 +76,17 @@ impl Check<'_> {
     ) -> Result<(), Violation> {
         let before = seen.before(done.invoked);
         match (&done.request, reply) {
+            (Request::Write(write), Reply::Write(outcome))
+                if self.model.local.allow(write, done.invoked_at) =>
+            {
+                // It follows all that its own keys have shown, and everything else after a while.
+                let at = timestamp(reply).unwrap_or_default();
+                let mut tested =
+                    write.conditions.iter().map(|condition| Query::Get { key: condition.key.clone() });
+                let is_in_order = tested.all(|key| self.misses_nothing_shown(done, &key, at, seen));
+                ensure(is_in_order, "a local key is linearizable", || format!("{done:?}"))?;
+                self.outcome(write, outcome, seen.until(done.invoked_at, self.model.local.lifetime), written)
+            }
             (Request::Write(write), Reply::Write(outcome)) => self.outcome(write, outcome, before, written),
             (Request::Read(read), reply) => self.read(done, read, reply, before, seen),
             (Request::OpenSession | Request::Hold { .. }, Reply::Session(_) | Reply::Hold { .. }) => {
@@ -112,6 +123,9 @@ impl Check<'_> {
         let in_time = match read.consistency {
             Consistency::Linearizable => at >= before,
             Consistency::Snapshot(wanted) => at == wanted,
+            Consistency::Latest if matches!(&read.query, Query::Get { key } if self.model.local.have_covered(key)) => {
+                at >= self.in_every_range(before) && self.misses_nothing_shown(done, &read.query, at, seen)
+            }
             Consistency::Latest => {
                 at >= self.in_every_range(before) && self.missed(&read.query, at).all(|write| write > before)
             }
@@ -152,6 +166,11 @@ impl Check<'_> {
             Query::Changes(changes) => (changes.keys.start.clone(), changes.keys.end.clone()),
         };
         self.model.next_versions(start, end, at)
+    }
+
+    /// Returns whether the state at `at` has all versions of some keys that clients had seen before a request.
+    fn misses_nothing_shown(&self, done: &Done, query: &Query, at: Timestamp, seen: &Seen) -> bool {
+        !self.missed(query, at).any(|write| seen.was_shown(write, done.invoked_at.saturating_sub(1)))
     }
 
     /// Returns whether a page ends where a range does, within the scan and exactly between its rows and the `rest`.

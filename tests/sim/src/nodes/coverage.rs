@@ -175,6 +175,8 @@ marks! {
     StepLate => "transactions: control message late",
     StepTwice => "transactions: control message duplicated",
     LeaderStruck => "transactions: leader crashed or cut off during a commit",
+    RegionLost => "regions: a region was cut off or crashed",
+    LocalWrite => "regions: a write took a spare timestamp",
 }
 
 /// Counts of every mark.
@@ -186,6 +188,7 @@ impl Coverage {
         self.add(Mark::DamagedMessage, status.counters.damaged_messages);
         self.add(Mark::ClockJump, status.counters.clock_jumps);
         self.add(Mark::OracleTimeout, status.counters.timestamp_timeouts);
+        self.add(Mark::LocalWrite, status.counters.local_writes);
         let transactions = &status.counters.transactions;
         self.add(Mark::CommittedInOne, transactions.commits_in_one_range);
         self.add(Mark::StartedOver, transactions.restarts);

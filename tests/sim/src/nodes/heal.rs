@@ -1,6 +1,7 @@
 //! The end of a run: all faults end, and the nodes must recover on their own.
 
-use raft::{RangeId, Status};
+use raft::{NodeId, RangeId, Status};
+use store::store::RuleState;
 use store::types::FIRST_RANGE;
 
 use super::client::Client;
@@ -210,8 +211,9 @@ impl World {
         let serving = self.serving_nodes(&first.configuration);
         let most = system.layout().replication_with(&first.configuration);
         let least = most.min(serving.len().saturating_sub(1) | 1);
-        if !(least..=most).contains(&members.len())
-            || !members.keys().all(|node| serving.contains(node) && leader.configuration.is_voter(*node))
+        let has_part = |node: NodeId| leader.configuration.is_voter(node) || self.may_be_reader(range, node);
+        if !(least..=most).contains(&leader.configuration.voters().count())
+            || !members.keys().all(|node| serving.contains(node) && has_part(*node))
         {
             return Some(format!(
                 "range {range} has the members {members:?}, not {most} voters among {serving:?}"
@@ -242,12 +244,16 @@ impl World {
                 && plan.is_none_or(|plan| {
                     plan.moves.is_empty() && plan.moving + plan.blocked + plan.unavailable == 0
                 })
+                && status
+                    .rules
+                    .values()
+                    .all(|rule| matches!(rule.state, RuleState::Met | RuleState::Unmet(_)))
                 && routes.len() == total
                 && routes
                     .iter()
                     .all(|route| route.leader == self.leader_of(route.range).map(|(_, leader)| leader.node));
             (!is_right)
-                .then(|| format!("h{host} reports {counts:?}, {plan:?} and {routes:?}"))
+                .then(|| format!("h{host} reports {counts:?}, {plan:?}, {:?} and {routes:?}", status.rules))
                 .or_else(|| self.left_over(host))
         })
     }

@@ -15,6 +15,7 @@
 //!   splits     splits, and faults right around them; filters: faults in the traffic of one range
 //!   arranger   drains, layouts and merges, and faults right around them; moves: their rules;
 //!              removals: rules for the coming and going of replicas
+//!   regions    distances, rules and the loss of regions; local: which writes may be dated early
 //!   observe    checks the replicas of a host after each of its steps; children: rules that protect them in a split
 //!   control    checks the control messages between nodes; probes: requests at the worst moments
 //!   monitor    compares every replica with a reference state machine that no fault affects
@@ -44,6 +45,7 @@ pub mod history;
 mod holders;
 pub mod host;
 mod inject;
+pub mod local;
 pub mod model;
 pub mod monitor;
 mod moves;
@@ -53,6 +55,7 @@ pub(crate) mod outside;
 pub mod plan;
 mod probes;
 mod process;
+mod regions;
 mod removals;
 pub mod rules;
 mod shell;
@@ -87,6 +90,8 @@ const IN_SCENARIOS: &[Canary] = &[
     Canary::ElectionRenews,
     Canary::ExpiryIgnoresLocks,
     Canary::BookmarksFillDisks,
+    Canary::SpreadIgnoresRule,
+    Canary::ReturnsAtOnce,
 ];
 
 /// Whole nodes on simulated hosts.
@@ -110,7 +115,12 @@ impl Simulation for Nodes {
 
     fn is_hunted_in(canary: Canary, seed: u64) -> bool {
         // The bugs are in this order: those of one range, of several, of transactions, of moves, of watches and
-        // leases, and of the barrier.
+        // leases, of the barrier, and of regions.
+        if canary as usize >= Canary::GrantServesLater as usize {
+            return Plan::has_regions(seed)
+                && (canary != Canary::WatchStartsOpen || Plan::has_watches(seed))
+                && (canary != Canary::StepTakesSpare || Plan::has_transactions(seed));
+        }
         if canary as usize >= Canary::DecidesWithoutBarrier as usize {
             return Plan::has_barrier(seed) && Plan::splits(seed);
         }

@@ -9,6 +9,8 @@ use store::command::request::{Condition, Content, Event, Operation, Test, Write}
 use store::command::transaction::{Commit, Lock};
 use store::types::{Bounds, Timestamp, Ttl};
 
+use super::local::LocalRules;
+
 /// New values by key; `None` for a removed key.
 pub type Changes = BTreeMap<Bytes, Option<Bytes>>;
 
@@ -28,6 +30,8 @@ pub struct Model {
     pub split_at: Option<Timestamp>,
     /// The keys of all later splits.
     pub boundaries: BTreeSet<Bytes>,
+    /// The rules under which writes may be dated early.
+    pub local: LocalRules,
 }
 
 /// Returns whether a key is in a span. An empty `end` is no bound.

@@ -97,6 +97,8 @@ pub struct Plan {
     pub cuts_link: bool,
     /// Whether clients raise and test the barrier.
     pub has_barrier: bool,
+    /// Whether the hosts are in regions that are far apart, and an administrator changes the rules.
+    pub has_regions: bool,
     /// The faults.
     pub faults: Vec<Fault>,
 }
@@ -130,6 +132,12 @@ impl Plan {
     #[must_use]
     pub fn has_barrier(seed: u64) -> bool {
         seed % 64 / 8 == 6
+    }
+
+    /// Returns whether the hosts of a seed are in regions, if its cluster version allows them.
+    #[must_use]
+    pub fn has_regions(seed: u64) -> bool {
+        Plan::splits(seed) && matches!(seed % 64 / 8, 4 | 7)
     }
 
     /// Draws the plan of `seed`.
@@ -188,6 +196,9 @@ impl Plan {
         {
             plan.add_watches(&mut Rng::new(seed, 18));
         }
+        if Plan::has_regions(seed) && plan.settings.supported >= ClusterVersion::REGIONS {
+            plan.add_regions(&mut Rng::new(seed, 19));
+        }
         plan
     }
 
@@ -213,6 +224,16 @@ impl Plan {
         let more = 4 * (self.watchers + self.holders);
         Arc::make_mut(&mut self.settings.raft).pending_reads += more;
         self.settings.waiting += more;
+    }
+
+    fn add_regions(&mut self, rng: &mut Rng) {
+        self.has_regions = true;
+        self.settings.round_trip = Duration::from_nanos(self.election / rng.pick(&[10, 10, 20, 50]));
+        // Rules take a while to have an effect, and a commit takes five round trips.
+        let start = self.election * 2;
+        self.faults.iter_mut().for_each(|fault| fault.at += fault.at.saturating_sub(start) / 2);
+        self.end += self.end / 2;
+        self.patience = self.patience.max(self.election);
     }
 
     fn add_moves(&mut self, rng: &mut Rng) {
@@ -341,6 +362,7 @@ impl Plan {
             moves: false,
             cuts_link: false,
             has_barrier: false,
+            has_regions: false,
             faults,
         }
     }

@@ -160,6 +160,7 @@ impl World {
                     Expected::Unwritten
                 }
                 None if !self.monitor.is_split() => Expected::StillLeads(self.monitor.first().term()),
+                None if self.monitor.model.local.allow(write, self.now) => return,
                 None => Expected::Fresh(self.issued()),
             },
             Request::Read(Read { consistency: Consistency::Linearizable, .. })
@@ -248,6 +249,7 @@ impl World {
             .probes
             .gets
             .iter()
+            .filter(|(key, ..)| !model.local.have_covered(key))
             .find(|(key, at, issued)| at < issued && model.get(key, *at) != model.get(key, *issued))
         {
             Some((key, at, issued)) => {

@@ -12,6 +12,7 @@ use store::watch::{Response, Settings, WatchError, WatchId, Watches};
 use super::check::ensure;
 use super::coverage::Mark;
 use super::event::Event;
+use super::history::Done;
 use super::model::Model;
 use super::plan::Plan;
 use super::workload::{KEYS, key, range};
@@ -57,6 +58,7 @@ struct Released {
     after: Timestamp,
     checkpoint: Timestamp,
     events: Vec<Change>,
+    at: u64,
 }
 
 impl Watchers {
@@ -79,9 +81,18 @@ impl Watchers {
         self.all.iter().position(|watcher| !watcher.is_done)
     }
 
-    /// Checks that the events up to each checkpoint are the committed history of their span.
-    pub fn check(&self, model: &Model) -> Result<(), Violation> {
+    /// Checks that the events up to each checkpoint are the committed history of their span, and that a write which is
+    /// sent after a checkpoint lies above it.
+    pub fn check(&self, model: &Model, history: &[Done]) -> Result<(), Violation> {
+        let sent = history.iter().filter(|done| matches!(done.request, Request::Write(_)));
+        let sent: BTreeMap<_, _> =
+            sent.filter_map(|done| Some((done.shows_present()?, done.invoked_at))).collect();
         self.released.iter().try_for_each(|released| {
+            let mut late = sent.range(..=released.checkpoint).filter(|(_, sent)| **sent > released.at);
+            let missed = late.find(|(at, _)| !model.events(&released.keys, at.previous(), **at).is_empty());
+            ensure(missed.is_none(), "a watch gets what is sent after its response", || {
+                format!("{released:?} misses {missed:?}")
+            })?;
             let expected = model.events(&released.keys, released.after, released.checkpoint);
             ensure(released.events == expected, "a watch delivers the history of its span", || {
                 format!("{released:?}, expected {expected:?}")
@@ -156,7 +167,7 @@ impl World {
         let ranges = events.iter().map(|event| (event.version, self.monitor.range_of(&event.key)));
         let across = |pair: &[(Timestamp, _)]| pair[0].0 == pair[1].0 && pair[0].1 != pair[1].1;
         self.coverage.hit_if(ranges.collect::<Vec<_>>().windows(2).any(across), Mark::WatchedAcrossRanges);
-        self.watchers.released.push(Released { keys: keys.clone(), after, checkpoint, events });
+        self.watchers.released.push(Released { keys: keys.clone(), after, checkpoint, events, at: self.now });
 
         let has_seen_all = self.monitor.model.events(keys, checkpoint, Timestamp::MAX).is_empty();
         watcher.is_done = self.watchers.are_stopping && has_seen_all;
@@ -240,6 +251,9 @@ impl World {
         let answer = answer
             .clone()
             .map_err(|error| if error == RequestError::Removed { RequestError::NoLeader } else { error });
+        if self.monitor.model.local.are_used() {
+            watches.expect_local_writes();
+        }
         let overflows = watches.status(now).overflows;
         watches.answered(now, own, answer);
         self.coverage.hit_if(watches.status(now).overflows > overflows, Mark::WatchOverflowed);

@@ -1,6 +1,7 @@
 //! The simulated world of whole nodes: hosts, network, clients and an operator around one event queue.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use raft::{Change, ClusterId, LogIndex, NodeId, RangeId, RoleKind, Status, Term};
@@ -26,6 +27,7 @@ use super::operator::Operator;
 use super::outside::Outside;
 use super::plan::Plan;
 use super::probes::Probes;
+use super::regions::distance;
 use super::splits::Splits;
 use super::tails::Tails;
 use super::watchers::Watchers;
@@ -101,16 +103,19 @@ impl World {
             let wall = WALL + skew - local / 1_000_000;
             Host::new(Disk::empty(random_disk(&mut rng.identity)), clock, wall, plan.hosts)
         });
-        let hosts = hosts.collect();
+        let (hosts, round_trip) = (hosts.collect(), plan.settings.round_trip.as_nanos() as u64);
+        let mut monitor = Monitor::new(&plan.settings)?;
+        monitor.model.local.lifetime = plan.settings.raft.election_timeout;
         Ok(World {
-            net: Network::new(plan.hosts, plan.weather),
+            net: Network::new(plan.hosts, plan.weather)
+                .with_distances(|from, to| distance(from, to, round_trip)),
             clients: Client::all(&plan, &mut rng.client),
             watchers: Watchers::new(&plan),
             holders: Holders::new(&plan),
             operator: Operator::new(plan.voters, plan.learners),
             outside: None,
             cluster: ClusterId(u128::from(rng.identity.next())),
-            monitor: Monitor::new(&plan.settings)?,
+            monitor,
             tails: Tails::default(),
             splits: Splits::default(),
             probes: Probes::default(),
@@ -202,6 +207,10 @@ impl World {
         };
         assert!(at >= self.now, "time never goes backwards");
         self.now = at;
+        if self.plan.has_regions {
+            let layout = Arc::clone(self.monitor.first().state.layout());
+            self.monitor.model.local.observe(&layout, at);
+        }
         self.dispatch(event)?;
         self.check_watch()
     }
@@ -219,7 +228,7 @@ impl World {
         let (model, limits) = (&self.monitor.model, &self.plan.settings.limits);
         self.checked = Check { failures_recorded: true, history: &self.history, model, limits }.run()?;
         self.monitor.check_commits()?;
-        self.watchers.check(model)?;
+        self.watchers.check(model, &self.history)?;
         self.barrier.check(&self.history)?;
         self.holders.check(&self.monitor)?;
         self.check_gets()

@@ -175,17 +175,6 @@ pub struct TimestampBlock {
     pub applied: LogIndex,
 }
 
-impl TimestampBlock {
-    /// Returns what is left when `used` has had its timestamps and ids.
-    pub(crate) fn after(self, used: &TimestampRequest) -> Self {
-        Self {
-            timestamp: Timestamp(self.timestamp.0.saturating_add(used.timestamps.into())),
-            range: RangeId(self.range.0.saturating_add(used.ranges.into())),
-            ..self
-        }
-    }
-}
-
 impl ControlMessage {
     /// Returns whether the control message never takes a detour.
     pub(crate) fn is_direct(&self) -> bool {

@@ -10,6 +10,7 @@ use crate::types::codec::{Malformed, Reader, Sink, Writer};
 /// The bits of the byte before the size. The stored size only follows that if it differs.
 const MAY_MERGE: u8 = 1;
 const COMPRESSED: u8 = 2;
+const LEARNERS_FED: u8 = 4;
 
 impl<S: Sink> Writer<'_, S> {
     pub(crate) fn description(&mut self, of: &Description) {
@@ -28,7 +29,12 @@ impl<S: Sink> Writer<'_, S> {
         self.number(of.next_replica.0);
         self.flag(of.is_pinned);
         let is_compressed = of.stored_bytes != of.bytes;
-        self.byte(if of.may_merge { MAY_MERGE } else { 0 } | if is_compressed { COMPRESSED } else { 0 });
+        let bit = |is_set, bit| if is_set { bit } else { 0 };
+        self.byte(
+            bit(of.may_merge, MAY_MERGE)
+                | bit(is_compressed, COMPRESSED)
+                | bit(of.are_learners_fed, LEARNERS_FED),
+        );
         self.number(of.bytes);
         if is_compressed {
             self.number(of.stored_bytes);
@@ -45,7 +51,7 @@ impl Reader<'_> {
             (Term(self.number()?), NodeId(self.number()?), LogIndex(self.number()?));
         let (seats, next_replica) = (self.list(Self::seat)?, ReplicaId(self.number()?));
         let (is_pinned, flags) = (self.flag()?, self.byte()?);
-        if flags & !(MAY_MERGE | COMPRESSED) != 0 {
+        if flags & !(MAY_MERGE | COMPRESSED | LEARNERS_FED) != 0 {
             return Err(Malformed::UnknownFlag { found: flags });
         }
         let bytes = self.number()?;
@@ -61,6 +67,7 @@ impl Reader<'_> {
             leader,
             members_at,
             seats,
+            are_learners_fed: flags & LEARNERS_FED != 0,
             next_replica,
             is_pinned,
             may_merge: flags & MAY_MERGE != 0,

@@ -21,6 +21,8 @@ pub struct Description {
     pub members_at: LogIndex,
     /// The members of that configuration.
     pub seats: Vec<Seat>,
+    /// Whether its learners have their copies. Only a range whose rule has readers says so.
+    pub are_learners_fed: bool,
     /// The id that its next replica gets.
     pub next_replica: ReplicaId,
     /// Whether a command has cut it at its start.
@@ -81,6 +83,7 @@ impl Description {
             leader: NodeId(1),
             members_at: LogIndex(1),
             seats: vec![Seat { node: NodeId(1), replica: ReplicaId(4), is_voter: true }],
+            are_learners_fed: false,
             next_replica: ReplicaId(5),
             is_pinned: false,
             may_merge: false,

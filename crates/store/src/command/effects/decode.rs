@@ -121,6 +121,10 @@ pub fn decode(bytes: &Bytes) -> Result<Effects, DecodeError> {
         kind::FOLLOWED => Body::Followed { index: LogIndex(reader.number()?) },
         kind::DESCRIBED => Body::Described(reader.list(Reader::description)?),
         kind::SET_LAYOUT => Body::SetLayout(Arc::new(reader.layout()?)),
+        kind::SET_LAYOUT_WITH_REGIONS => {
+            let layout = reader.layout()?;
+            Body::SetLayout(Arc::new(reader.with_regions(layout)?))
+        }
         kind::PIN => Body::Pin(reader.flag()?),
         kind::MERGE => Body::Merge(reader.merge_step()?),
         kind::CONFLICT => Body::Conflict(Conflict {

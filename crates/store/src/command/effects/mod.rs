@@ -84,6 +84,8 @@ mod kind {
     pub const KEEP_ALIVE: u8 = 32;
     pub const BOOKMARK: u8 = 33;
     pub const BARRIER: u8 = 34;
+    /// [`SET_LAYOUT`], followed by regions.
+    pub const SET_LAYOUT_WITH_REGIONS: u8 = 35;
     /// Added to a kind if some of its changes have a TTL.
     pub const LEASED: u8 = 0x40;
     /// Added to a kind if an anchor follows the body.

@@ -302,6 +302,7 @@ impl Effects {
             Body::KeepAlive(_) => ClusterVersion::LEASES,
             Body::Bookmark { .. } => ClusterVersion::BACKUPS,
             Body::Barrier(_) => ClusterVersion::BARRIER,
+            Body::SetLayout(ref layout) if !layout.regions.is_empty() => ClusterVersion::REGIONS,
             Body::Conflict(_)
             | Body::Lock(_)
             | Body::Commit(..)

@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 
 use raft::NodeId;
 
-use super::{Drain, Layout, Site};
+use super::{Drain, Layout, Places, Regions, Rule, Site};
 use crate::types::codec::{Malformed, Reader, Sink, Writer};
 
 impl<S: Sink> Writer<'_, S> {
+    /// The regions come last, and only if there are any.
     pub(crate) fn layout(&mut self, layout: &Layout) {
         self.number(layout.replication.unwrap_or(0).into());
         self.flag(layout.merges);
@@ -23,10 +24,29 @@ impl<S: Sink> Writer<'_, S> {
             self.number(node.0);
             self.flag(*drain == Drain::Leaving);
         }
+        if !layout.regions.is_empty() {
+            self.regions(&layout.regions);
+        }
+    }
+
+    fn regions(&mut self, regions: &Regions) {
+        self.count(regions.members().len());
+        for (node, region) in regions.members() {
+            self.number(node.0);
+            self.sized(region.as_bytes());
+        }
+        self.count(regions.rules().len());
+        for (prefix, rule) in regions.rules() {
+            self.sized(prefix);
+            self.list(&rule.places.regions, |out, name| out.sized(name.as_bytes()));
+            self.list(&rule.places.readers, |out, name| out.sized(name.as_bytes()));
+            self.flag(rule.is_local);
+        }
     }
 }
 
 impl Reader<'_> {
+    /// Reads a layout up to its regions.
     pub(crate) fn layout(&mut self) -> Result<Layout, Malformed> {
         Ok(Layout {
             replication: Some(self.small_number()?).filter(|copies| *copies > 0),
@@ -34,7 +54,24 @@ impl Reader<'_> {
             split_keys: self.list(Self::copied)?,
             sites: self.by_node(|from| Ok(Site { zone: from.name()?, host: from.name()? }))?,
             drains: self.by_node(|from| Ok(if from.flag()? { Drain::Leaving } else { Drain::Draining }))?,
+            regions: Regions::default(),
         })
+    }
+
+    /// Reads the regions that follow a layout.
+    pub(crate) fn with_regions(&mut self, layout: Layout) -> Result<Layout, Malformed> {
+        let members = self.by_node(Self::name)?;
+        let rules = self.list(|from| {
+            let prefix = from.copied()?;
+            let places = Places { regions: from.list(Self::name)?, readers: from.list(Self::name)? };
+            Ok((prefix, Rule { places, is_local: from.flag()? }))
+        })?;
+        if !rules.is_sorted_by(|one, next| one.0 < next.0) || rules.is_empty() && members.is_empty() {
+            return Err(Malformed::NotCanonical {
+                what: "the regions are empty, or their rules do not rise",
+            });
+        }
+        Ok(Layout { regions: Regions::new(members, rules.into_iter().collect()), ..layout })
     }
 
     fn by_node<T>(

@@ -1,6 +1,11 @@
 //! The layout: what administrators have said about the places of ranges. It is part of the first range.
 
 mod codec;
+mod regions;
+
+pub use placement::Rule as Places;
+pub(crate) use regions::bounds_of;
+pub use regions::{Regions, RegionsChange, Rule};
 
 use std::collections::BTreeMap;
 
@@ -27,6 +32,8 @@ pub struct Layout {
     pub sites: BTreeMap<NodeId, Site>,
     /// The members that are being emptied.
     pub drains: BTreeMap<NodeId, Drain>,
+    /// The regions of the members, and the rules. They are apart from the sites, which older programs replace as a whole.
+    pub regions: Regions,
 }
 
 /// Where a node runs. Unknown names are empty.
@@ -63,6 +70,8 @@ pub enum LayoutChange {
     },
     /// Starts to empty a member, or calls that off.
     Drain(NodeId, Option<Drain>),
+    /// Changes regions and rules. Nodes that are no members are dropped.
+    Regions(RegionsChange),
 }
 
 impl Default for Layout {
@@ -73,6 +82,7 @@ impl Default for Layout {
             split_keys: Vec::new(),
             sites: BTreeMap::new(),
             drains: BTreeMap::new(),
+            regions: Regions::default(),
         }
     }
 }
@@ -84,14 +94,15 @@ impl Layout {
         self.replication.map_or_else(|| members.voters().count() | 1, |copies| copies as usize)
     }
 
-    /// Returns the split keys at which a range with these bounds has yet to be split.
-    pub(crate) fn split_keys_within(&self, bounds: &Bounds) -> &[Bytes] {
-        let above = &self.split_keys[self.split_keys.partition_point(|key| *key <= bounds.start)..];
-        &above[..above.partition_point(|key| bounds.contains(key))]
+    /// Returns a key at which a range with these bounds has yet to be split. The bounds of rules come first. Halving
+    /// each list keeps the chains of parents short.
+    pub(crate) fn next_split(&self, bounds: &Bounds) -> Option<&Bytes> {
+        let lists = [self.regions.bounds_within(bounds), keys_within(&self.split_keys, bounds)];
+        lists.into_iter().find_map(|keys| keys.get(keys.len() / 2))
     }
 
     pub(crate) fn splits_at(&self, key: &Bytes) -> bool {
-        self.split_keys.binary_search(key).is_ok()
+        self.split_keys.binary_search(key).is_ok() || self.regions.has_bound(key)
     }
 
     /// Returns the layout after a change.
@@ -118,6 +129,7 @@ impl Layout {
             LayoutChange::Drain(node, None) => {
                 next.drains.remove(&node);
             }
+            LayoutChange::Regions(change) => next.regions = self.regions.after(change, limits)?,
         }
         next.split_keys.retain(|key| key != LOWEST_KEY);
         next.split_keys.sort_unstable();
@@ -130,6 +142,7 @@ impl Layout {
     pub(crate) fn only_of(mut self, members: &Configuration) -> Self {
         self.sites.retain(|node, _| members.members.contains_key(node));
         self.drains.retain(|node, _| members.members.contains_key(node));
+        self.regions.members.retain(|node, _| members.members.contains_key(node));
         self
     }
 
@@ -141,15 +154,25 @@ impl Layout {
             return Err(invalid("a split key is empty: keys have at least one byte".to_owned()));
         }
         let names = self.sites.values().flat_map(|site| [&site.zone, &site.host]);
-        let sizes = [
+        check_sizes([
             ("the number of split keys", self.split_keys.len(), MAX_SPLIT_KEYS),
             ("a split key", self.split_keys.iter().map(Bytes::len).max().unwrap_or(0), limits.key_bytes),
             ("the name of a zone or a host", names.map(String::len).max().unwrap_or(0), MAX_NAME),
-        ];
-        match sizes.into_iter().find(|(_, size, limit)| size > limit) {
-            Some((what, size, limit)) => Err(RequestError::TooLarge { what, size, limit }),
-            None => Ok(()),
-        }
+        ])
+    }
+}
+
+/// Returns those of the ascending keys that lie within the bounds, and are not their start.
+fn keys_within<'a>(keys: &'a [Bytes], bounds: &Bounds) -> &'a [Bytes] {
+    let above = &keys[keys.partition_point(|key| *key <= bounds.start)..];
+    &above[..above.partition_point(|key| bounds.contains(key))]
+}
+
+/// Refuses the first size that exceeds its limit.
+fn check_sizes<const N: usize>(sizes: [(&'static str, usize, usize); N]) -> Result<(), RequestError> {
+    match sizes.into_iter().find(|(_, size, limit)| size > limit) {
+        Some((what, size, limit)) => Err(RequestError::TooLarge { what, size, limit }),
+        None => Ok(()),
     }
 }
 
@@ -178,7 +201,7 @@ mod tests {
     fn split_keys_are_sorted_and_checked() {
         let layout = set(3, &["m", "c", "\0", "m", "x"]).unwrap();
         assert_eq!(layout.split_keys, ["c", "m", "x"]);
-        assert_eq!(layout.split_keys_within(&Bounds { start: "c".into(), end: "x".into() }), ["m"]);
+        assert_eq!(layout.next_split(&Bounds { start: "c".into(), end: "x".into() }).unwrap(), "m");
         assert!(matches!(set(3, &["a", ""]), Err(RequestError::Invalid { .. })));
         assert!(matches!(set(4, &[]), Err(RequestError::Invalid { .. })));
     }

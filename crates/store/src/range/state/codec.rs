@@ -356,7 +356,10 @@ pub(crate) fn encode_layout(layout: &Layout) -> Bytes {
 }
 
 pub(crate) fn decode_layout(value: &Bytes) -> Result<Layout, StateError> {
-    decoded(Local::Layout, value, |from| from.layout())
+    decoded(Local::Layout, value, |from| {
+        let layout = from.layout()?;
+        if from.remaining() == 0 { Ok(layout) } else { from.with_regions(layout) }
+    })
 }
 
 pub(crate) fn encode_description(description: &Description) -> Bytes {

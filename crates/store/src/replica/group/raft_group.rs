@@ -293,6 +293,10 @@ impl RaftGroup {
         self.raft.hold_back(nodes);
     }
 
+    pub(in crate::replica) fn announce_commit(&mut self, node: NodeId) {
+        self.raft.announce_commit(node);
+    }
+
     pub(super) fn limit_cache(&mut self, bytes: usize) {
         self.raft.limit_cache(bytes);
     }

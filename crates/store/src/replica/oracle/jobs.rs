@@ -1,8 +1,8 @@
 //! The work of a user range's leader that needs a timestamp from the oracle. Each job gets one that was asked for after
 //! the leadership began and after the job arrived. Jobs are done in the order of their timestamps, each at once: one
-//! that has to wait for something else starts over.
+//! that has to wait for something else starts over. The exception are [local writes](super::spares).
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 
 use bytes::Bytes;
 use raft::RangeId;
@@ -42,15 +42,33 @@ impl Job {
 #[derive(Debug, Default)]
 pub(in crate::replica) struct Jobs {
     /// Waiting for the next timestamp request.
-    queued: Vec<Job>,
-    /// Waiting for the block of timestamps.
-    asked: Vec<Job>,
-    /// The keys that these write. Collected when the first get needs them.
+    pub(super) queued: Vec<Job>,
+    /// Waiting for a block of timestamps, the oldest request first.
+    asked: VecDeque<Asked>,
+    /// The number of the first request of this leadership.
+    pub(super) first_request: Option<u64>,
+    has_split: bool,
+    granted: Option<Timestamp>,
+}
+
+/// The jobs that were new in one timestamp request. The block of a later request serves them, too.
+#[derive(Debug)]
+struct Asked {
+    request: u64,
+    jobs: Vec<Job>,
+    /// The keys that they write. Collected when the first get needs them.
     written: Option<Written>,
     /// Gets of such keys.
     gets: Vec<(Token, Query)>,
-    has_split: bool,
-    granted: Option<Timestamp>,
+}
+
+impl Asked {
+    fn writes(&mut self, key: &Bytes, state: &RangeState) -> bool {
+        let Written { keys, spans, expires } = self.written.get_or_insert_with(|| Written::by(&self.jobs));
+        keys.contains(key)
+            || spans.iter().any(|(start, end)| Place::At(key).is_within(start, end))
+            || *expires && state.leases().contains_key(key)
+    }
 }
 
 #[derive(Debug, Default)]
@@ -94,17 +112,17 @@ impl Jobs {
     /// Lets a get wait if a write to its key has asked for a timestamp. That timestamp may be below one that the client
     /// has already seen in another range. Returns whether the get waits.
     pub(super) fn hold_get(&mut self, token: Token, key: &Bytes, state: &RangeState) -> bool {
-        if self.asked.is_empty() || planted(Canary::GetMissesAsked) {
+        if planted(Canary::GetMissesAsked) {
             return false;
         }
-        let Written { keys, spans, expires } = self.written.get_or_insert_with(|| Written::by(&self.asked));
-        let waits = keys.contains(key)
-            || spans.iter().any(|(start, end)| Place::At(key).is_within(start, end))
-            || *expires && state.leases().contains_key(key);
-        if waits {
-            self.gets.push((token, Query::Get { key: key.clone() }));
+        let requests = if planted(Canary::GetWaitsForOldest) { 1 } else { usize::MAX };
+        for asked in self.asked.iter_mut().take(requests).rev() {
+            if asked.writes(key, state) {
+                asked.gets.push((token, Query::Get { key: key.clone() }));
+                return true;
+            }
         }
-        waits
+        false
     }
 
     /// Returns the timestamp of the job that is being done.
@@ -120,33 +138,46 @@ impl Jobs {
     }
 
     fn ask(&mut self, request: &mut TimestampRequest) {
-        self.asked = std::mem::take(&mut self.queued);
-        for job in &self.asked {
+        let jobs = std::mem::take(&mut self.queued);
+        if jobs.is_empty() {
+            return;
+        }
+        for job in &jobs {
             request.timestamps += 1;
             request.ranges += u32::from(job.is_split());
         }
+        self.first_request.get_or_insert(request.id.number);
+        self.asked.push_back(Asked { request: request.id.number, jobs, written: None, gets: Vec::new() });
     }
 
-    /// Removes the jobs of the last timestamp request, in the order in which to do them, and the gets that waited for
-    /// them.
-    fn take_asked(&mut self) -> (Vec<Job>, Vec<(Token, Query)>) {
-        let (mut asked, gets) = (std::mem::take(&mut self.asked), std::mem::take(&mut self.gets));
+    /// Removes the jobs of the timestamp requests up to `last`, in the order in which to do them, and the gets that
+    /// waited for them.
+    fn take_asked(&mut self, last: u64) -> (Vec<Job>, Vec<(Token, Query)>) {
+        let (mut jobs, mut gets) = (Vec::new(), Vec::new());
+        while let Some(mut asked) = self.asked.pop_front_if(|asked| asked.request <= last) {
+            if jobs.is_empty() {
+                jobs = asked.jobs;
+            } else {
+                jobs.append(&mut asked.jobs);
+            }
+            gets.append(&mut asked.gets);
+        }
         if planted(Canary::AskedBeforeArrival) && !self.has_split {
-            asked.iter_mut().zip(&mut self.queued).for_each(|(early, late)| std::mem::swap(early, late));
+            jobs.iter_mut().zip(&mut self.queued).for_each(|(early, late)| std::mem::swap(early, late));
         }
         if self.has_split {
             // Whatever came after a split would have to wait for it.
-            asked.sort_by_key(Job::is_split);
+            jobs.sort_by_key(Job::is_split);
+            self.has_split =
+                self.asked.iter().flat_map(|asked| &asked.jobs).chain(&self.queued).any(Job::is_split);
         }
-        self.written = None;
-        self.has_split = self.has_split && self.queued.iter().any(Job::is_split);
-        (asked, gets)
+        (jobs, gets)
     }
 
     /// Returns all requests to the router at the end of the leadership.
-    pub(super) fn step_down(self, out: &mut Outbox) {
-        let Self { queued, asked, gets, .. } = self;
-        for job in asked.into_iter().chain(queued) {
+    pub(super) fn step_down(mut self, out: &mut Outbox) {
+        let (asked, gets) = self.take_asked(u64::MAX);
+        for job in asked.into_iter().chain(self.queued) {
             if let Job::Call(call) = job {
                 out.returned.push(call);
             }
@@ -157,7 +188,7 @@ impl Jobs {
 }
 
 impl Replica {
-    fn jobs(&mut self) -> Option<&mut Jobs> {
+    pub(super) fn jobs(&mut self) -> Option<&mut Jobs> {
         self.leadership.as_mut()?.timestamps.jobs_mut()
     }
 
@@ -188,16 +219,18 @@ impl Replica {
         }
     }
 
-    /// Does the jobs of the last timestamp request with this range's part of the block. Refuses them if there is none.
+    /// Does the jobs of the timestamp requests up to `last` with this range's part of the block. Refuses them if there
+    /// is none.
     pub(crate) fn answered<L, E: Engine>(
         &mut self,
         context: &Context<'_, L, E>,
+        last: u64,
         mut block: Option<TimestampBlock>,
         out: &mut Outbox,
     ) -> Result<(), StoreFault> {
         self.follow_role(context, out);
         let Some(jobs) = self.jobs() else { return Ok(()) };
-        let (asked, gets) = jobs.take_asked();
+        let (asked, gets) = jobs.take_asked(last);
         for job in asked {
             let Some(block) = &mut block else {
                 self.refuse_job(job, RequestError::NoLeader, out);
@@ -213,7 +246,7 @@ impl Replica {
         })
     }
 
-    fn do_job<L, E: Engine>(
+    pub(super) fn do_job<L, E: Engine>(
         &mut self,
         context: &Context<'_, L, E>,
         job: Job,
@@ -221,8 +254,9 @@ impl Replica {
         out: &mut Outbox,
     ) -> Result<(), StoreFault> {
         // A second guard, in case the oracle is broken: nothing is proposed below an earlier entry or read.
-        let is_fresh =
-            self.overlay().is_some_and(|overlay| block.timestamp > overlay.timestamp().max(context.issued));
+        let is_unguarded = planted(Canary::OldGrantUsed) || planted(Canary::SpareBelowRead);
+        let is_fresh = self.overlay().is_some_and(|overlay| block.timestamp > overlay.timestamp())
+            && (block.timestamp > context.issued || is_unguarded);
         let Some(jobs) = self.jobs().filter(|_| is_fresh) else {
             let what = "the clock of the cluster is behind this range";
             self.refuse_job(job, RequestError::Busy { what, delay_millis: SHORT_MILLIS }, out);

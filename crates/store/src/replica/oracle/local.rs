@@ -146,7 +146,11 @@ impl Replica {
         request: TimestampRequest,
     ) {
         if let Some(oracle) = self.leadership.as_mut().and_then(|of| of.timestamps.oracle_mut()) {
-            oracle.confirmed.insert(from, request);
+            // The later request covers all jobs of the earlier one.
+            let waiting = oracle.confirmed.entry(from).or_insert(request);
+            if waiting.id.boot != request.id.boot || waiting.id.number < request.id.number {
+                *waiting = request;
+            }
         }
     }
 
@@ -163,6 +167,8 @@ impl Replica {
             return Ok(());
         };
         let earliest = oracle.earliest(context, self.group.configuration()).next(overlay.timestamp());
+        // A node uses its block only once it has applied what is committed here.
+        oracle.confirmed.keys().for_each(|to| self.group.announce_commit(to.node));
         let needed = oracle.issue(earliest, &self.state, out);
         let Some(raised) =
             oracle.raised(overlay.ceiling(&self.state), needed, context.settings.raft.election_timeout)

@@ -3,10 +3,12 @@
 //! ```text
 //!   local   from the clocks of the voters; in the system range, this is the timestamp oracle of the cluster
 //!   jobs    from that oracle: the work of a user range that waits for a timestamp
+//!   spares  from that oracle, but ahead of time: for local writes
 //! ```
 
 mod jobs;
 mod local;
+mod spares;
 
 use bytes::Bytes;
 use raft::Configuration;
@@ -14,6 +16,7 @@ use raft::Configuration;
 pub(super) use self::jobs::Job;
 use self::jobs::Jobs;
 use self::local::Oracle;
+pub(crate) use self::spares::Spares;
 use super::{Context, Outbox};
 use crate::command::effects::Ceiling;
 use crate::command::request::Token;

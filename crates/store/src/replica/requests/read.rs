@@ -57,6 +57,13 @@ impl Replica {
             }
         };
         if at_once {
+            if let Consistency::Stale(bound) = consistency
+                && !self.leads()
+                && self.pending.reads.begin_renewal(context.now.time, bound)
+            {
+                // If this fails, a later read asks for itself.
+                let _ = self.confirm(context, Waiting::Renewal);
+            }
             return self.serve_read(context, token, query, consistency, out);
         }
         if let Err(error) = self.confirm(context, Waiting::Read { token, query, consistency }) {
@@ -173,6 +180,7 @@ impl Replica {
                 self.timestamp_request_confirmed(from, request);
                 return Ok(());
             }
+            Waiting::Renewal => return Ok(()),
             Waiting::Read { token, query, consistency } => (token, query, consistency),
         };
         let refused = match consistency {
@@ -209,7 +217,7 @@ impl Replica {
             | Waiting::LeaderRead { token, .. }
             | Waiting::CatchUp(token)
             | Waiting::Begin(token) => out.refuse(token, not_read(error, self.group.leader())),
-            Waiting::TimestampRequest(..) => {}
+            Waiting::TimestampRequest(..) | Waiting::Renewal => {}
         }
     }
 

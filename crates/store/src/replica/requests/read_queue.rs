@@ -49,6 +49,8 @@ pub(in crate::replica) enum Waiting {
     CatchUp(Token),
     Begin(Token),
     TimestampRequest(Target, TimestampRequest),
+    /// Only makes the replica fresher, ahead of the stale reads that would have to wait for that.
+    Renewal,
 }
 
 impl Waiting {
@@ -76,6 +78,8 @@ pub(super) struct ReadQueue {
     late: VecDeque<(Token, Query, Consistency)>,
     /// Everything that was committed on any node at this time is applied here.
     fresh: Option<Time>,
+    /// When the last [`Waiting::Renewal`] began.
+    renewed: Option<Time>,
 }
 
 impl ReadQueue {
@@ -91,6 +95,15 @@ impl ReadQueue {
     /// Returns an upper bound for the staleness of reads on this replica.
     pub(super) fn staleness(&self, now: Time) -> Option<Duration> {
         self.fresh.map(|fresh| now.since(fresh))
+    }
+
+    /// Returns whether to renew the freshness now, for reads with this bound.
+    pub(super) fn begin_renewal(&mut self, now: Time, bound: Duration) -> bool {
+        let is_due = self.fresh.max(self.renewed).is_some_and(|last| now.since(last) > bound / 2);
+        if is_due {
+            self.renewed = Some(now);
+        }
+        is_due
     }
 
     fn next(&mut self) -> u64 {
@@ -202,7 +215,7 @@ impl ReadQueue {
             match waiting {
                 Waiting::Reply(reply) => asked.push(reply.token),
                 Waiting::LeaderRead { token, read, .. } => leader_reads.push((token, read)),
-                Waiting::TimestampRequest(..) => {}
+                Waiting::TimestampRequest(..) | Waiting::Renewal => {}
                 Waiting::Read { .. } | Waiting::CatchUp(_) | Waiting::Begin(_) => {
                     self.asked.insert(id, (since, waiting));
                 }

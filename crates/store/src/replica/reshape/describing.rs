@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use raft::{RangeId, Time};
+use raft::{FollowerState, RangeId, Time};
 
 use crate::command::control::Fence;
 use crate::command::directory::{Description, Seat};
@@ -115,6 +115,7 @@ impl Replica {
                 leader: context.peers.me().node,
                 members_at: now.0.members_at,
                 seats: members.members.iter().map(seat).collect(),
+                are_learners_fed: self.are_learners_fed(context),
                 next_replica: members.next_replica,
                 is_pinned: now.1,
                 may_merge,
@@ -124,6 +125,16 @@ impl Replica {
             });
         }
         Ok(())
+    }
+
+    /// Returns whether the range has readers by its rule, and all of its learners follow the log.
+    fn are_learners_fed<L, E>(&self, context: &Context<'_, L, E>) -> bool {
+        let rule =
+            context.system.and_then(|of| of.state().layout().regions.rule_at(&self.state.descriptor().start));
+        rule.is_some_and(|(_, rule)| !rule.places.readers.is_empty())
+            && self.group.raft().status(context.now.time).followers.iter().all(|of| {
+                self.group.configuration().is_voter(of.node) || of.state == FollowerState::Replicate
+            })
     }
 
     /// Takes reports, if this replica leads the system range.
@@ -184,6 +195,7 @@ impl Replica {
         }
         let is_known = self.described(context).is_some_and(|of| {
             of.may_merge == next.may_merge
+                && of.are_learners_fed == self.are_learners_fed(context)
                 && !has_drifted(of.bytes, bytes, BYTES_DRIFT)
                 && !has_drifted(of.load, load, LOAD_DRIFT)
         });

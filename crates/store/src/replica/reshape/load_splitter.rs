@@ -81,9 +81,7 @@ impl Replica {
         // ever.
         let spares_copy = self.is_sending_snapshot() && !self.is_far_too_large(context);
         let Some(leadership) = self.leadership.as_mut().filter(|_| may_split) else { return Ok(()) };
-        let wanted = layout.split_keys_within(&self.state.descriptor().bounds());
-        // Halving the list keeps the chains of parents short.
-        out.splits.extend(wanted.get(wanted.len() / 2).cloned());
+        out.splits.extend(layout.next_split(&self.state.descriptor().bounds()).cloned());
         if spares_copy {
             return Ok(());
         }

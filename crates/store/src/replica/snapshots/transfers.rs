@@ -199,6 +199,7 @@ mod tests {
             node: NODE,
             matched: LogIndex(matched),
             next: LogIndex(matched + 1),
+            in_transit: 0,
             state,
             silent_for: Duration::ZERO,
             answers: true,

@@ -14,6 +14,8 @@ use crate::types::Place;
 
 /// The limit for the claims of a range, in bytes.
 const MAX_BYTES: usize = 8 << 20;
+/// The round trips from a conflict until the next try of its transaction arrives.
+const NEXT_TRY_TRIPS: u32 = 4;
 
 /// The claims for the next try of a transaction.
 #[derive(Debug)]
@@ -166,7 +168,8 @@ impl Replica {
         if let Some((own, NextTry(priority, accesses))) = self.transactions().zip(next_try) {
             own.claims.add(context, priority, &accesses);
             if let Some(owned) = own.claims.by_owner.get_mut(&priority) {
-                (owned.expires, owned.are_brief) = (context.now.time + context.settings.raft.heartbeat, true);
+                let lifetime = context.settings.raft.heartbeat + NEXT_TRY_TRIPS * context.settings.round_trip;
+                (owned.expires, owned.are_brief) = (context.now.time + lifetime, true);
             }
         }
     }

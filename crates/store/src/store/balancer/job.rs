@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use placement::{Cluster, Node, Plan, Quorums, Range, Tolerance};
+use placement::{Cluster, Node, Plan, Quorums, Range, RuleState, Tolerance};
 use raft::{LogPosition, NodeId, Time};
 
 use super::tolerance::voters;
 use crate::canary::{Canary, planted};
 use crate::command::directory::{Description, Directory};
-use crate::command::layout::Layout;
+use crate::command::layout::{Layout, bounds_of};
 
 /// The most moves in a plan. The store goes through all of them, and the less urgent ones can wait for a later plan.
 const MAX_MOVES: usize = 16_384;
@@ -74,12 +74,19 @@ impl PlanJob {
         let cluster = Cluster { ranges, ..cluster };
         let (mut plan, shares) = (placement::plan(&cluster), shares(&cluster));
         plan.moves.truncate(MAX_MOVES);
+        for (prefix, status) in basis.layout.regions.rules().keys().zip(&mut plan.rules) {
+            if directory.len() == 0 || bounds_of(prefix).any(|key| directory.starting_at(&key).is_none()) {
+                status.state = status.state.clone().max(RuleState::Splitting);
+            }
+        }
         let Cluster { nodes, replication, .. } = cluster;
         Planned { begun, basis, directory, nodes, replication, plan, tolerance, shares }
     }
 
     fn ranges(&self) -> Vec<Range> {
         let (directory, layout) = (&self.directory, &self.basis.layout);
+        let prefixes: Vec<_> = layout.regions.rules().keys().collect();
+        let rule = |key| prefixes.binary_search(&layout.regions.rule_at(key)?.0).ok();
         // The range that the next one could be merged into.
         let mut left: Option<&Description> = None;
         let range = |of| {
@@ -94,6 +101,8 @@ impl PlanJob {
                 id: of.range,
                 voters: of.nodes(true).collect(),
                 learners: of.nodes(false).collect(),
+                are_learners_fed: of.are_learners_fed,
+                rule: rule(&of.bounds.start),
                 leader: of.leader,
                 bytes: of.bytes,
                 stored_bytes: of.stored_bytes,

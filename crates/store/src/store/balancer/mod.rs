@@ -2,6 +2,7 @@
 
 mod job;
 mod leaders;
+mod rules;
 mod state;
 mod tolerance;
 mod view;
@@ -14,16 +15,19 @@ pub(super) use tolerance::check_dispensable;
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use placement::Tolerance;
-use raft::RangeId;
+use raft::{NodeId, RangeId};
 
 use self::leaders::{Transfers, takers};
 use self::tolerance::quorums;
 use self::view::ClusterView;
 use super::Store;
+use crate::canary::{Canary, planted};
 use crate::command::control::ControlMessage;
+use crate::command::layout::Layout;
 use crate::range::RangeKind;
-use crate::replica::{Now, Replica, ReplicaStatus};
+use crate::replica::{Now, Replica, ReplicaStatus, has_proved_fit};
 use crate::storage::engine::Engine;
 use crate::storage::log_store::LogReader;
 use crate::types::FIRST_RANGE;
@@ -108,7 +112,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         let is_cut_off_for_long = self.leaders.note_cut_off(is_cut_off, &self.settings);
         if is_cut_off_for_long || self.leaders.is_unfit(self.replicas.system(), &self.peers) {
             let transfers = Transfers { count: self.replicas.counts().led, takers, limit: usize::MAX };
-            self.give_away(now, transfers, |_| true);
+            self.give_away(now, transfers, |_| true, |_, _| true);
         }
     }
 
@@ -124,29 +128,71 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         }
     }
 
-    /// Gives away what this node leads beyond its share.
+    /// Gives away what a rule wants led elsewhere, and what this node leads beyond its share. Ranges with a rule are only
+    /// balanced within the region, or they would be passed back and forth.
     pub(super) fn balance_leaders(&mut self, now: Now) {
-        let takers = takers(self.replicas.system(), &self.peers, |alive| alive.is_caught_up);
+        let Some(layout) = self.layout() else { return };
+        let (regions, me) = (&layout.regions, self.membership.node());
+        let mut takers = takers(self.replicas.system(), &self.peers, |alive| alive.is_caught_up);
+        let has_rule = |replica: &Replica| regions.rule_at(start(replica)).is_some();
+        self.give_away_surplus(now, takers.clone(), |replica| !has_rule(replica));
+        if !regions.rules().is_empty() {
+            self.follow_rules(now, &layout, takers.clone());
+            takers.retain(|(_, node)| {
+                regions.of(*node) == regions.of(me) || planted(Canary::SpreadIgnoresRule)
+            });
+            self.give_away_surplus(now, takers, has_rule);
+        }
+    }
+
+    fn layout(&self) -> Option<Arc<Layout>> {
+        self.replicas.system().map(|system| Arc::clone(system.state().layout()))
+    }
+
+    fn give_away_surplus(
+        &mut self,
+        now: Now,
+        takers: Vec<(usize, NodeId)>,
+        is_meant: impl Fn(&Replica) -> bool,
+    ) {
         let oracle = self.replicas.system_leader().map(|leader| leader.node);
         let transfers = self.leaders.surplus(self.replicas.counts(), takers, oracle, &self.settings);
         let settling = SETTLING * self.settings.raft.election_timeout;
-        self.give_away(now, transfers, |replica| {
+        let may_go = |replica: &Replica| {
             replica.leads_since().is_some_and(|since| now.time.since(since) >= settling)
                 && !replica.is_sending_snapshot()
-        });
+                && is_meant(replica)
+        };
+        self.give_away(now, transfers, may_go, |_, _| true);
     }
 
-    /// Transfers leaderships, each to the taker that leads fewest.
+    /// Hands ranges to voters in regions that their rule prefers.
+    fn follow_rules(&mut self, now: Now, layout: &Layout, mut takers: Vec<(usize, NodeId)>) {
+        let fit_since = |node| self.peers.liveness.fit_since(node);
+        takers.retain(|(_, node)| {
+            fit_since(*node).is_some_and(|since| has_proved_fit(since, now, &self.settings))
+        });
+        let (steady, me): (Vec<_>, _) =
+            (takers.iter().map(|(_, node)| *node).collect(), self.membership.node());
+        let is_better = |key: &[u8], node| layout.regions.rank(key, node) < layout.regions.rank(key, me);
+        let may_go = |replica: &Replica| {
+            let mut voters = replica.configuration().voters();
+            voters.any(|voter| steady.contains(&voter) && is_better(start(replica), voter))
+        };
+        self.give_away(now, Transfers { count: usize::MAX, takers, limit: usize::MAX }, may_go, is_better);
+    }
+
+    /// Transfers the leaderships that `may_go`. Of the takers that `may_take` a range with some start key, the one gets
+    /// it that its rule prefers, or else that leads fewest.
     fn give_away(
         &mut self,
         now: Now,
         Transfers { count, mut takers, limit }: Transfers,
         may_go: impl Fn(&Replica) -> bool,
+        may_take: impl Fn(&[u8], NodeId) -> bool,
     ) {
         let mut left = count.min(AT_ONCE);
-        if left == 0 || takers.is_empty() {
-            return;
-        }
+        let Some(layout) = self.layout().filter(|_| left > 0 && !takers.is_empty()) else { return };
         // A node that stops may not have the time for all of them.
         let is_hurried = self.leaders.is_stopping();
         let led =
@@ -157,8 +203,14 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         ranges
             .sort_unstable_by_key(|(is_last, range)| (*is_last, range.0.wrapping_mul(0x9e37_79b9_7f4a_7c15)));
         for (_, range) in ranges {
-            takers.sort_unstable();
-            for (leads, node) in takers.iter_mut().filter(|(leads, _)| *leads < limit) {
+            let Some(key) = self.replicas.get(range).map(start).cloned() else { continue };
+            let rule = layout.regions.rule_at(&key).map(|(_, rule)| &rule.places);
+            takers.sort_by_cached_key(|&(leads, node)| {
+                (rule.map(|of| of.rank(layout.regions.of(node))), leads, node)
+            });
+            for (leads, node) in
+                takers.iter_mut().filter(|(leads, node)| *leads < limit && may_take(&key, *node))
+            {
                 if self.with(now, range, |replica, context, _| replica.hand_over(context, *node))
                     == Some(true)
                 {
@@ -172,4 +224,8 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             }
         }
     }
+}
+
+fn start(replica: &Replica) -> &Bytes {
+    &replica.state().descriptor().start
 }

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use placement::{Health, Move, MoveStep, Node, Plan, Reason, Tolerance};
+use placement::{Health, Move, MoveStep, Node, Plan, Reason, RuleStatus, Tolerance};
 use raft::{NodeId, RangeId, Time};
 
 use super::job::{Basis, NodeShare, PlanJob, Planned};
@@ -68,6 +68,11 @@ impl Balancer {
     /// Returns the failures that the cluster survives, unless its members or its layout have changed since the last plan.
     pub(super) fn tolerance(&self, system: &Replica) -> Option<Arc<Tolerance>> {
         self.tolerance.clone().filter(|_| is_current(&self.planned.1, system))
+    }
+
+    /// Returns the status of each rule, on the same terms.
+    pub(super) fn rules(&self, system: &Replica) -> Option<Vec<RuleStatus>> {
+        Some(self.status.as_ref().filter(|_| is_current(&self.planned.1, system))?.plan.rules.clone())
     }
 
     /// Forgets everything, because this node does not lead the system range. A job that has begun still has to end.

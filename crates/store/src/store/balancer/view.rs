@@ -77,12 +77,18 @@ impl ClusterView<'_> {
             };
             let spare_bytes = self.peers.last_spare_bytes(now, members, id);
             let capacity_bytes = self.peers.capacity_bytes(id);
-            Node { id, zone: site.zone, host: site.host, health, duty, spare_bytes, capacity_bytes }
+            let region = layout.regions.of(id).to_owned();
+            Node { id, region, zone: site.zone, host: site.host, health, duty, spare_bytes, capacity_bytes }
         };
+        let rules: Vec<_> = layout.regions.rules().values().map(|rule| rule.places.clone()).collect();
+        let is_empty = |region: &String| !layout.regions.members().values().any(|known| known == region);
+        let lowers =
+            planted(Canary::RuleLowersCopies) && rules.iter().flat_map(|of| &of.regions).any(is_empty);
         Cluster {
             nodes: members.members.keys().map(node).collect(),
             ranges: Vec::new(),
-            replication,
+            rules,
+            replication: if lowers { 1 } else { replication },
             transfers: self.settings.transfers,
             least_bytes: LEAST_BYTES,
             least_load: LEAST_LOAD,

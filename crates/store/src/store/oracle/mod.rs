@@ -1,13 +1,20 @@
 //! Gets timestamps from the timestamp oracle, which is the leader of the system range.
 
 mod client;
+mod stock;
 
 pub(super) use client::OracleClient;
 
+use std::sync::Arc;
+
+use raft::RangeId;
+
 use super::Store;
+use super::replicas::Replicas;
 use super::scheduler::{Alone, Duty, Workers};
 use crate::canary::{Canary, planted};
 use crate::command::control::{ControlMessage, TimestampBlock};
+use crate::command::layout::Layout;
 use crate::command::request::{Reply, RequestError, Token};
 use crate::replica::{Now, SHORT_MILLIS};
 use crate::storage::engine::Engine;
@@ -29,8 +36,13 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     pub(super) fn poll_oracle(&mut self, now: Now, workers: &mut dyn Workers<L, E>) {
         self.use_block(now, workers);
         self.oracle.add_ranges(self.outbox.asking.drain(..));
-        if self.oracle.is_request_due() {
-            let is_open = self.oracle.open(now.time, self.membership.boot(), |range, request| {
+        let layout = self.layout_for_spares();
+        if let Some(layout) = &layout {
+            self.use_spares(now, layout);
+        }
+        if self.is_request_due(now) {
+            let spares_for = layout.filter(|_| self.oracle.stock.has_ranges());
+            let is_open = self.oracle.open(now.time, self.membership.boot(), spares_for, |range, request| {
                 if let Some((replica, ..)) = self.replicas.enter(range) {
                     replica.ask(request);
                 }
@@ -45,39 +57,87 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     }
 
     /// Returns whether [`Store::poll_oracle`] has more to do.
-    pub(super) fn is_oracle_due(&mut self) -> bool {
+    pub(super) fn is_oracle_due(&mut self, now: Now) -> bool {
+        // Jobs that have just been queued may find spares.
+        let may_find_spares = !self.outbox.asking.is_empty() && self.oracle.stock.has_ranges();
         self.oracle.add_ranges(self.outbox.asking.drain(..));
-        self.oracle.is_request_due() || self.usable_block().is_some()
+        may_find_spares || self.is_request_due(now) || self.usable_block().is_some()
     }
 
-    /// Has a request repeated that may have been lost, or gives it up.
-    pub(super) fn check_timestamp_request(&mut self, now: Now) {
-        if self.oracle.check_timeout(now.time, &self.settings) {
+    fn is_request_due(&self, now: Now) -> bool {
+        self.oracle.request_due().is_some_and(|due| due <= now.time)
+    }
+
+    /// Has a request repeated that may have been lost, or gives it up. Also keeps the spares fresh.
+    pub(super) fn tend_oracle_client(&mut self, now: Now) {
+        if let Some(number) = self.oracle.check_timeout(now.time, &self.settings) {
             self.counters.timestamp_timeouts += 1;
-            self.close_request(now, None, &mut Alone);
+            self.close_requests(now, number, None, &mut Alone);
+        }
+        let layout = self.layout_for_spares();
+        let needs = |range| layout.as_ref().is_some_and(|layout| leads_local(&self.replicas, range, layout));
+        self.oracle.stock.renew(needs);
+    }
+
+    /// Returns the layout if it has local rules, and the oracle is not in the region of this node.
+    fn layout_for_spares(&self) -> Option<Arc<Layout>> {
+        let system = self.replicas.system()?;
+        let layout = Some(system.state().layout()).filter(|layout| layout.regions.has_local())?;
+        let region = layout.regions.of(self.membership.node());
+        system.leader().is_none_or(|oracle| layout.regions.of(oracle) != region).then(|| Arc::clone(layout))
+    }
+
+    /// Does the local writes that wait for the next request.
+    fn use_spares(&mut self, now: Now, layout: &Arc<Layout>) {
+        let waiting = self.oracle.waiting().iter().copied();
+        for range in waiting.filter(|range| leads_local(&self.replicas, *range, layout)).collect::<Vec<_>>() {
+            self.oracle.stock.add_range(range);
+            let lifetime = self.settings.raft.election_timeout;
+            let Some(before) = self.oracle.stock.get(now.time, layout, lifetime) else { continue };
+            let mut rest = before;
+            let used =
+                self.with(now, range, |replica, context, out| replica.use_spares(context, &mut rest, out));
+            self.fail(used.unwrap_or(Ok(())));
+            if rest.left < before.left {
+                self.counters.local_writes += u64::from(before.left - rest.left);
+                self.oracle.spares_used(rest);
+            }
         }
     }
 
-    /// Returns the block once the copy of the system range is as new. Jobs read sessions and members from it.
-    fn usable_block(&self) -> Option<TimestampBlock> {
-        let block = self.oracle.block()?;
+    /// Returns a block once the copy of the system range is as new. Jobs read sessions and members from it.
+    fn usable_block(&mut self) -> Option<(u64, TimestampBlock)> {
         let applied = self.replicas.first()?.state().applied().position.index;
-        (applied >= block.applied || planted(Canary::BlockBeforeSystemCopy)).then_some(block)
+        self.oracle.block(|block| applied >= block.applied || planted(Canary::BlockBeforeSystemCopy))
     }
 
     fn use_block(&mut self, now: Now, workers: &mut dyn Workers<L, E>) {
-        if let Some(block) = self.usable_block() {
-            self.close_request(now, Some(block), workers);
+        if let Some((number, block)) = self.usable_block() {
+            self.close_requests(now, number, Some(block), workers);
         }
     }
 
     /// Gives each range its own part of the block, or tells it that there is none.
-    fn close_request(&mut self, now: Now, block: Option<TimestampBlock>, workers: &mut dyn Workers<L, E>) {
-        let Some(request) = self.oracle.close() else { return };
-        let duties = request.shares(block).map(|(range, share)| (range, Duty::UseBlock(share)));
+    fn close_requests(
+        &mut self,
+        now: Now,
+        number: u64,
+        block: Option<TimestampBlock>,
+        workers: &mut dyn Workers<L, E>,
+    ) {
+        let closed = self.oracle.close(number, block);
+        let duties =
+            closed.shares.iter().map(|&(range, share)| (range, Duty::UseBlock(closed.number, share)));
         for done in self.work(now, duties, workers) {
             self.note_result(&done);
         }
-        self.outbox.replies.extend(self.oracle.finish(request, block));
+        self.outbox.replies.extend(self.oracle.finish(closed));
     }
+}
+
+/// Returns whether this node leads a range that lies under a local rule.
+fn leads_local(replicas: &Replicas, range: RangeId, layout: &Layout) -> bool {
+    replicas
+        .get(range)
+        .is_some_and(|of| of.leads() && layout.regions.is_local(&of.state().descriptor().bounds()))
 }

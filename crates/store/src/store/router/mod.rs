@@ -72,7 +72,9 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         let place = self.replicas.system().and_then(|_| call.request.place());
         let Some(range) = place.map_or(Some(FIRST_RANGE), |place| self.replicas.key_owners().find(place))
         else {
-            let error = self.not_here(place);
+            let near =
+                self.copy_in_region(&call.request).map(|node| RequestError::NotLeader { leader: Some(node) });
+            let error = near.unwrap_or_else(|| self.not_here(place));
             return self.outbox.refuse(token, error);
         };
         if self.settles_in_wrong_range(&call, range) {
@@ -141,6 +143,19 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         let anchors: Vec<_> = self.replicas.user_ranges().filter_map(anchor_in).collect();
         let is_asked = |anchor: &Bytes| asked.state().descriptor().contains(Place::at(anchor));
         !anchors.is_empty() && !anchors.iter().any(is_asked)
+    }
+
+    /// Returns another node in the region of this one that can serve a stale read.
+    fn copy_in_region(&self, request: &Request) -> Option<NodeId> {
+        let Request::Read(Read { query, consistency: Consistency::Stale(_) }) = request else { return None };
+        let (regions, me) = (&self.replicas.system()?.state().layout().regions, self.membership.node());
+        // Two members that both wait for their copy must not name each other.
+        let of = self.replicas.directory().nearest(query.place()).filter(|of| of.seat(me).is_none())?;
+        let own = regions.members().get(&me)?;
+        let copies = of.seats.iter().filter(|seat| seat.is_voter || of.are_learners_fed);
+        copies
+            .map(|seat| seat.node)
+            .find(|node| regions.of(*node) == own && self.peers.liveness.is_alive(*node))
     }
 
     /// Returns the error for keys that have no replica here. It names a node that knows more.

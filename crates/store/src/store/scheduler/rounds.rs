@@ -22,7 +22,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             self.unquiesce_ranges(now, None);
         }
         self.unquiesce_some(now);
-        self.check_timestamp_request(now);
+        self.tend_oracle_client(now);
         self.advance_decommission(now);
         self.compare_disks(now);
         if self.membership.has_lost_disk() || self.membership.is_removed() {

@@ -38,8 +38,8 @@ impl<L, E> Workers<L, E> for Alone {
 /// What a user range does in a step.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Duty {
-    /// Does the jobs that wait for timestamps, or refuses them if there is no block.
-    UseBlock(Option<TimestampBlock>),
+    /// Does the jobs of the timestamp requests up to this number, or refuses them if there is no block.
+    UseBlock(u64, Option<TimestampBlock>),
     /// Carries out what its core requests.
     Serve,
 }
@@ -122,7 +122,7 @@ impl Duty {
         let (range, epoch) = (replica.state().range(), replica.state().descriptor().epoch);
         let had_room = out.reply_bytes.has_room(context.settings);
         let is_idle = match self {
-            Duty::UseBlock(block) => replica.answered(context, block, out).map(|()| false),
+            Duty::UseBlock(last, block) => replica.answered(context, last, block, out).map(|()| false),
             Duty::Serve => replica.serve(context, out),
         };
         Done { range, is_idle, had_room, was_reshaped: replica.state().descriptor().epoch != epoch }
