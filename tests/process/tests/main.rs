@@ -5,5 +5,7 @@
 mod elle;
 mod faults;
 mod manual;
+mod regions;
+mod relay;
 mod security;
 mod tutorial;

@@ -13,6 +13,7 @@ mod partition;
 mod pause;
 mod placement;
 mod ranges;
+mod regions;
 mod snapshot;
 mod sync;
 mod upgrade;

@@ -190,7 +190,13 @@ async fn each_caller_gets_only_what_it_may_and_no_secret_is_repeated() {
         said.lines().any(|line| line.contains(" audit") && words.iter().all(|word| line.contains(word)))
     };
     assert!(is_audited(["administrator:CN=ann", "Admin/Remove", "127.0.0.1"]));
-    for method in ["Ranges/SplitRange", "Ranges/UnpinRange", "Ranges/SetLayout", "Ranges/DrainNode"] {
+    for method in [
+        "Ranges/SplitRange",
+        "Ranges/UnpinRange",
+        "Ranges/SetLayout",
+        "Ranges/SetRegions",
+        "Ranges/DrainNode",
+    ] {
         assert!(is_audited(["administrator:CN=ann", method, "127.0.0.1"]), "{method}");
     }
     assert!(is_audited(["serviceaccount:data/app", "Security/SetPolicy", "not_granted"]));

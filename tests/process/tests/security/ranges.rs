@@ -4,13 +4,14 @@ use certificates::Purpose;
 use proto::admin::v1::admin_client::AdminClient;
 use proto::admin::v1::ranges_client::RangesClient;
 use proto::admin::v1::set_layout_request::Keys;
-use proto::admin::v1::{AccessMode, NodeStatusRequest, SetLayoutRequest, TlsMode, Verb};
+use proto::admin::v1::{AccessMode, NodeStatusRequest, SetLayoutRequest, SetRegionsRequest, TlsMode, Verb};
 use proto::v1::cluster_client::ClusterClient;
 use proto::v1::condition::Test;
 use proto::v1::{
     ClaimRequest, Condition, DeleteRangeRequest, GetRoutesRequest, Operation, Priority, PutOperation, Route,
     Unchanged, WriteRequest, operation,
 };
+use testing::network::{Region, layout, rule};
 use testing::{Signal, wait_until};
 use tonic::Code;
 
@@ -90,6 +91,37 @@ async fn a_member_cannot_replace_the_split_keys_that_it_does_not_see() {
     let mut ranges = RangesClient::new(channel(site.cluster.node(1).peer_address(), Some(&tls)));
     let request = SetLayoutRequest { split_keys: Some(Keys::default()), ..SetLayoutRequest::default() };
     assert_eq!(ranges.set_layout(request).await.unwrap_err().code(), Code::PermissionDenied);
+}
+
+#[tokio::test]
+async fn a_member_sets_the_regions_of_members_but_neither_changes_nor_sees_rules() {
+    let site = Site::start(1, &[]).await;
+    let node = site.cluster.node(1);
+    let request = layout(1, &[rule("bank/secret", &[Region::A])]);
+    wait_until("the rules are set", async || node.ranges().set_regions(request.clone()).await.ok()).await;
+
+    let as_member = channel(node.peer_address(), Some(&site.certify("own", "", &member(1), HOUR)));
+    let mut ranges = RangesClient::new(as_member.clone());
+    let mut members = request.members;
+    members[0].region = Region::B.name();
+    let moved = SetRegionsRequest { members: members.clone(), ..SetRegionsRequest::default() };
+    for refused in [
+        SetRegionsRequest { rules: vec![rule("app/", &[Region::A])], ..moved.clone() },
+        SetRegionsRequest { removed_rules: vec!["bank/secret".into()], ..moved.clone() },
+    ] {
+        assert_eq!(ranges.set_regions(refused).await.unwrap_err().code(), Code::PermissionDenied);
+    }
+    ranges.set_regions(moved).await.unwrap();
+
+    wait_until("an administrator sees the new region, and both rules", async || {
+        let status = node.status().await?;
+        let layout = status.layout?;
+        (layout.regions == members && layout.rules.len() == 2 && status.rules.len() == 2).then_some(())
+    })
+    .await;
+    let status = AdminClient::new(as_member).node_status(NodeStatusRequest {}).await.unwrap().into_inner();
+    let layout = status.layout.unwrap();
+    assert_eq!((layout.regions, layout.rules, status.rules), (members, vec![], vec![]));
 }
 
 #[tokio::test]
