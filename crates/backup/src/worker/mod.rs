@@ -217,7 +217,7 @@ impl<'a, C: Cluster> Worker<'a, C> {
 
     /// Returns the manifest of a layer, without its spans.
     fn manifest(&self, about: &About, parent: &str, after: Option<u64>, next: &Part) -> Manifest {
-        let Layout { replication, merges, split_keys, .. } = about.layout.clone();
+        let Layout { replication, merges, split_keys, rules, .. } = about.layout.clone();
         Manifest {
             cluster_id: about.cluster_id.clone(),
             cluster_name: self.options.cluster_name.clone(),
@@ -227,7 +227,7 @@ impl<'a, C: Cluster> Worker<'a, C> {
             after,
             timestamp: next.timestamp,
             wall_millis: next.wall_millis,
-            layout: Some(Layout { replication, merges, split_keys, ..Layout::default() }),
+            layout: Some(Layout { replication, merges, split_keys, rules, ..Layout::default() }),
             policy: about.policy.clone(),
             ..Manifest::default()
         }

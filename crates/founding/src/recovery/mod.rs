@@ -156,7 +156,9 @@ impl Assessment {
     pub fn plan(&self, beginning: &Beginning, accepted: &str) -> Result<FoundingPlan, InvalidPlan> {
         let founders = self.voting_founders();
         let mut layout = self.cluster.layout.clone().unwrap_or_default();
-        layout.sites.retain(|site| founders.iter().any(|founder| founder.node == site.node));
+        let survives = |node| founders.iter().any(|founder| founder.node == node);
+        layout.sites.retain(|site| survives(site.node));
+        layout.regions.retain(|member| survives(member.node));
         let voters: Vec<_> = founders.iter().filter(|of| of.voter).map(|of| of.node).collect();
         let range = |span: &Span| PlannedRange {
             start: span.keys.start.clone(),
@@ -201,13 +203,22 @@ impl Assessment {
     }
 
     /// Returns the survivors, with as many voters as before if there are enough. By default, ranges have as many
-    /// copies, so fewer voters would make the cluster drop some.
+    /// copies, so fewer voters would make the cluster drop some. New voters are spread over the regions.
     fn voting_founders(&self) -> Vec<Founder> {
         let role = |node| self.cluster.members.iter().find(|of| of.node == node).map(|of| of.role());
         let voters = self.cluster.members.iter().filter(|of| of.role() == MemberRole::Voter).count();
-        let mut founders = self.founders.clone();
-        founders.sort_by_key(|of| (role(of.node) != Some(MemberRole::Voter), role(of.node).is_none()));
-        founders.iter_mut().take(voters.max(1)).for_each(|founder| founder.voter = true);
+        let regions = self.cluster.layout.as_ref().map_or(&[][..], |layout| &layout.regions);
+        let region = |node| regions.iter().find(|of| of.node == node).map(|of| &of.region);
+        let (mut founders, mut chosen) = (self.founders.clone(), Vec::new());
+        for _ in 0..voters.max(1) {
+            let next = founders.iter_mut().filter(|of| !of.voter).min_by_key(|of| {
+                let neighbours = chosen.iter().filter(|other| **other == region(of.node)).count();
+                (role(of.node) != Some(MemberRole::Voter), role(of.node).is_none(), neighbours)
+            });
+            let Some(next) = next else { break };
+            next.voter = true;
+            chosen.push(region(next.node));
+        }
         founders.sort_by_key(|founder| founder.node);
         founders
     }
@@ -218,5 +229,43 @@ impl Assessment {
         spans::at(&self.spans, key)
             .filter(|span| span.keys.contains(key))
             .map_or(Condition::Lost, |of| of.condition)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proto::admin::v1::{Member, MemberRegion};
+
+    use super::*;
+
+    #[test]
+    fn lost_voters_are_replaced_from_other_regions() {
+        let voters = |regions: &[&str]| {
+            let member = |node| {
+                let role = if node <= 3 { MemberRole::Voter } else { MemberRole::Learner };
+                Member { node, role: role.into(), ..Member::default() }
+            };
+            let regions =
+                (1..).zip(regions).map(|(node, region)| MemberRegion { node, region: (*region).into() });
+            let assessment = Assessment {
+                cluster: ClusterState {
+                    members: (1..=7).map(member).collect(),
+                    layout: Some(Layout { regions: regions.collect(), ..Layout::default() }),
+                    ..ClusterState::default()
+                },
+                founders: [1, 4, 5, 6, 7].map(|node| Founder { node, ..Founder::default() }).into(),
+                cluster_id: String::new(),
+                lost: [2, 3].into(),
+                is_cluster_intact: false,
+                highest_timestamp: 0,
+                doubtful: BTreeMap::new(),
+                torn: Vec::new(),
+                committed: BTreeMap::new(),
+                spans: Vec::new(),
+            };
+            Vec::from_iter(assessment.voting_founders().into_iter().filter(|of| of.voter).map(|of| of.node))
+        };
+        assert_eq!(voters(&[]), [1, 4, 5]);
+        assert_eq!(voters(&["eu", "us", "ap", "eu", "us", "us", "ap"]), [1, 5, 7]);
     }
 }
