@@ -8,7 +8,7 @@ use clap::{ArgGroup, Args as ClapArgs, Parser, Subcommand, ValueEnum, ValueHint}
 use proto::{LOCAL_ADDRESS, LOCAL_SOCKET};
 
 use crate::access::AccessArgs;
-use crate::admin::AdminArgs;
+use crate::admin::{AdminArgs, Endpoints};
 use crate::backup::BackupArgs;
 use crate::certs::Certs;
 use crate::failure::{EXIT_CODES, Failure};
@@ -81,8 +81,14 @@ pub struct Connection {
 impl Args {
     /// Splits and checks the list of addresses that the command uses.
     pub fn read_endpoints(&mut self) -> Result<(), Failure> {
-        let (uses_clients, admin) = match &self.command {
+        let (uses_clients, admin) = match &mut self.command {
             Command::Certs(_) | Command::Completions { .. } => return Ok(()),
+            // It can do without the port for administration, whose default only goes with that of the client port.
+            Command::Status(Endpoints { list }) => {
+                let is_unset = *list == [ADMIN_ENDPOINT] && self.connection.endpoints != [ENDPOINT];
+                *list = values::addresses(list).ok().filter(|_| !is_unset).unwrap_or_default();
+                (true, None)
+            }
             Command::Backup(_) | Command::Restore(_) => (true, self.command.admin_endpoints()),
             _ => (self.command.admin_endpoints().is_none(), self.command.admin_endpoints()),
         };
@@ -251,7 +257,8 @@ pub enum Command {
     /// Wait for a lock, and run a command while holding it
     Lock(Lock),
     /// Show the state of each member
-    Status,
+    #[command(after_help = "Regions and rules are shown if --admin-endpoint answers, and you may use it.")]
+    Status(Endpoints),
     /// List the members and the leader
     Members,
     /// Administer the members, through port 7401 of a node
@@ -303,7 +310,8 @@ impl Command {
     /// Returns the addresses for administration, if the command uses any.
     fn admin_endpoints(&mut self) -> Option<&mut Vec<String>> {
         match self {
-            Command::Admin(AdminArgs { endpoints, .. })
+            Command::Status(endpoints)
+            | Command::Admin(AdminArgs { endpoints, .. })
             | Command::Access(AccessArgs { endpoints, .. })
             | Command::Ranges(RangesArgs { endpoints, .. })
             | Command::Backup(BackupArgs { endpoints, .. })

@@ -1,21 +1,24 @@
-//! Shows the members and their state, as far as the client port reveals it.
+//! Shows the members and their state. Only regions and rules need more than the client port.
 
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use client::{ClusterMember, GetClusterResponse, status_message};
+use futures_util::future::{join, join_all};
+use proto::admin::v1::NodeStatusResponse;
 use proto::v1::cluster_client::ClusterClient;
 use proto::v1::{GetClusterRequest, GetProgressRequest, GetProgressResponse, ToleranceSummary};
 use tokio::time::sleep;
 use tonic::Code;
 
-use crate::admin::call::PAUSE;
+use crate::admin::call::{PAUSE, glance_at_leader};
 use crate::args::Connection;
 use crate::channel::Dialer;
 use crate::data::connect;
 use crate::failure::Failure;
 use crate::output::{Format, Object, copied, print, table, tell};
 use crate::tolerance::{self, JUDGING, counted};
+use crate::{regions, rules};
 
 /// How long to wait for the answer of a member.
 const TIMEOUT: Duration = Duration::from_secs(1);
@@ -52,14 +55,15 @@ pub async fn members(connection: &Connection, format: Format) -> Result<ExitCode
     Ok(ExitCode::SUCCESS)
 }
 
-pub async fn status(connection: &Connection, format: Format) -> Result<ExitCode, Failure> {
+pub async fn status(connection: &Connection, admin: &[String], format: Format) -> Result<ExitCode, Failure> {
     let cluster = connect(connection).await?.cluster().await?;
     let mut rows = vec![["NODE", "ROLE", "STATE", "TERM", "BEHIND", "ADDRESS"].map(str::to_owned).to_vec()];
-    let mut answers = Vec::new();
     let dialer = Dialer::for_clients(connection, TIMEOUT)?;
-    for member in &cluster.members {
-        answers.push((member, ask(&cluster, member, &dialer).await));
-    }
+    // Members in other regions take several round trips each.
+    let answers = join_all(cluster.members.iter().map(|member| ask(&cluster, member, &dialer)));
+    let (answers, details) = join(answers, details(connection, admin, &cluster.cluster_id)).await;
+    let (mut answers, details) =
+        (Vec::from_iter(cluster.members.iter().zip(answers)), details.unwrap_or_default());
     let begun = Instant::now();
     for (member, answer) in &mut answers {
         while answer.as_ref().is_ok_and(|(_, of)| of.tolerance_pending) && begun.elapsed() < JUDGING {
@@ -78,9 +82,8 @@ pub async fn status(connection: &Connection, format: Format) -> Result<ExitCode,
     };
     if answers.iter().any(|(_, answer)| is_behind(answer)) {
         sleep(REPLICATION_DELAY).await;
-        for (member, answer) in answers.iter_mut().filter(|(_, answer)| is_behind(answer)) {
-            *answer = ask(&cluster, member, &dialer).await;
-        }
+        let behind = answers.iter_mut().filter(|(_, answer)| is_behind(answer));
+        join_all(behind.map(async |(member, answer)| *answer = ask(&cluster, member, &dialer).await)).await;
     }
     let leader =
         answers.iter().any(|(member, answer)| answer.as_ref().is_ok_and(|(of, _)| of.leader == member.node));
@@ -96,7 +99,8 @@ pub async fn status(connection: &Connection, format: Format) -> Result<ExitCode,
         } else {
             &cluster.cluster_id
         };
-        let head = head(id, ranges, leaderless, leading);
+        let mut head = head(id, ranges, leaderless, leading);
+        head.extend(rules::summary(&details, format.hex).map(|rules| format!("rules    {rules}")));
         print(format, Object::default(), || head.join("\n"))?;
     }
     for (member, answer) in &answers {
@@ -115,7 +119,10 @@ pub async fn status(connection: &Connection, format: Format) -> Result<ExitCode,
         };
         healthy &= answer.as_ref().is_ok_and(|(answer, _)| answer.leader != 0);
         if format.json {
-            let object = object(member).with("answers", answer.is_ok());
+            let object = object(member)
+                .with("answers", answer.is_ok())
+                .with("region", regions::of(&details, member.node))
+                .with("rules", (member.node == details.node).then(|| rules::objects(&details, format)));
             let object = match answer {
                 Ok((answer, progress)) => object
                     .with("leader", answer.leader)
@@ -143,6 +150,7 @@ pub async fn status(connection: &Connection, format: Format) -> Result<ExitCode,
         ]);
     }
     if !format.json {
+        regions::add_column(&mut rows, &details, cluster.members.iter().map(|member| member.node));
         print(format, Object::default(), || table(&rows))?;
         for (answer, progress) in &answered {
             for warning in &progress.certificate_warnings {
@@ -160,6 +168,12 @@ pub async fn status(connection: &Connection, format: Format) -> Result<ExitCode,
     leading
         .and_then(|leader| weakness(leader, voters))
         .map_or(Ok(ExitCode::SUCCESS), |why| Err(Failure::Unhealthy(why)))
+}
+
+/// Returns what the leader of a cluster tells administrators, if the caller is one and can reach it.
+async fn details(connection: &Connection, admin: &[String], cluster_id: &str) -> Option<NodeStatusResponse> {
+    let leader = glance_at_leader(admin, &Dialer::for_administration(connection).ok()?).await;
+    leader.filter(|leader| leader.cluster_id == cluster_id)
 }
 
 /// Returns the lines about the cluster as a whole.

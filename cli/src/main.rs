@@ -18,7 +18,9 @@ mod output;
 mod placement;
 mod ranges;
 mod recover;
+mod regions;
 mod restore;
+mod rules;
 mod script;
 mod settings;
 mod signals;
@@ -93,7 +95,7 @@ async fn run(mut args: Args) -> Result<ExitCode, Failure> {
         Command::Watch(watch) => watch::run(&connection, format, watch).await,
         Command::KeepAlive(lease) => keep_alive::run(&connection, format, lease).await,
         Command::Lock(lock) => lock::run(&connection, format, lock).await,
-        Command::Status => cluster::status(&connection, format).await,
+        Command::Status(admin) => cluster::status(&connection, &admin.list, format).await,
         Command::Members => cluster::members(&connection, format).await,
         Command::Export { folder } => transfer::export(&connection, format, &folder).await,
         Command::Import { folder } => transfer::import(&connection, format, &folder).await,

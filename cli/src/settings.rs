@@ -76,7 +76,7 @@ fn with_defaults(command: Command, path: &Path, content: &[u8]) -> Result<Comman
         return Err(wrong(format!("there is no setting {unknown:?}; there are {}", known.join(", "))));
     }
     let within = |subcommand: Command| subcommand.mut_args(take);
-    let administering = ["admin", "access", "ranges", "backup", "restore", "recover"].into_iter();
+    let administering = ["admin", "access", "ranges", "backup", "restore", "recover", "status"].into_iter();
     Ok(administering.fold(command.mut_args(take), |command, name| command.mut_subcommand(name, within)))
 }
 

@@ -21,9 +21,10 @@ use proto::admin::v1::{
 
 use crate::channel::Dialer;
 use crate::failure::Failure;
-use crate::output::{Format, Object, print};
+use crate::output::{Format, Object, print, tell};
 use crate::placement::{is_leaving, is_split, warn_of_fewer_copies};
 use crate::tolerance::warn_of_risks;
+use crate::{regions, rules};
 use call::{Node, change_failure, glance_at_leader, leader, reach};
 
 const EXAMPLES: &str = "\
@@ -143,20 +144,24 @@ pub async fn run(args: AdminArgs, dialer: &Dialer, format: Format) -> Result<Exi
         AdminCommand::Drain(drain) => drain.run(&endpoints, dialer, format).await?,
         AdminCommand::Remove(remove) => remove.run(&endpoints, dialer, format).await?,
         AdminCommand::Transfer { node } => {
-            let (mut leader, _) = leader(&endpoints, dialer).await?;
+            let (mut leader, status) = leader(&endpoints, dialer).await?;
             let request = TransferLeadershipRequest { to: node.unwrap_or(0) };
             let to =
                 leader.client.transfer_leadership(request).await.map_err(change_failure)?.into_inner().to;
             print(format, Object::default().with("to", to), || format!("leadership goes to node {to}"))?;
+            if let Some(objection) = regions::objection(&status, None, to) {
+                tell(objection);
+            }
         }
         AdminCommand::Status => {
             for endpoint in &endpoints {
                 let (_, mut status) = reach(endpoint, dialer).await?;
-                if is_split(&status)
+                if (is_split(&status) || !rules::of(&status).is_empty())
                     && status.leader != status.node
                     && let Some(leader) = glance_at_leader(std::slice::from_ref(endpoint), dialer).await
                 {
                     (status.placement, status.tolerance) = (leader.placement, leader.tolerance);
+                    status.rules = leader.rules;
                 }
                 status::show(format, endpoint, &status)?;
             }

@@ -7,10 +7,10 @@ use time::OffsetDateTime;
 
 use crate::failure::Failure;
 use crate::output::{Format, Object, copied, print, table};
-use crate::{placement, tolerance};
+use crate::{placement, regions, rules, tolerance};
 
 pub fn show(format: Format, endpoint: &str, status: &NodeStatusResponse) -> Result<(), Failure> {
-    print(format, object(endpoint, status), || text(endpoint, status))?;
+    print(format, object(endpoint, status, format), || text(endpoint, status, format))?;
     Ok(())
 }
 
@@ -37,8 +37,8 @@ fn role(member: &Member) -> &'static str {
     }
 }
 
-fn object(endpoint: &str, status: &NodeStatusResponse) -> Object {
-    let members: Vec<Value> = status.members.iter().map(|member| self::member(member).into()).collect();
+fn object(endpoint: &str, status: &NodeStatusResponse, format: Format) -> Object {
+    let members = status.members.iter().map(|of| member(of).with("region", regions::of(status, of.node)));
     let at = status.configuration_at.unwrap_or_default();
     let at: Value = Object::default().with("index", at.index).with("term", at.term).into();
     Object::default()
@@ -76,10 +76,11 @@ fn object(endpoint: &str, status: &NodeStatusResponse) -> Object {
         )
         .with("superseded_by", status.superseded_by.as_str())
         .with("keeps_former_state", status.keeps_former_state)
-        .with("members", members)
+        .with("members", Value::from_iter(members))
         .with("ranges", status.ranges.map(ranges))
         .with("placement", status.placement.as_ref().map(placement::object))
         .with("tolerance", status.tolerance.as_ref().map(tolerance::object))
+        .with("rules", rules::objects(status, format))
         .with("draining", status.layout.as_ref().map_or_else(Vec::new, |layout| layout.draining.clone()))
         .with("leaving", status.layout.as_ref().map_or_else(Vec::new, |layout| layout.leaving.clone()))
         .with(
@@ -134,7 +135,7 @@ fn member(member: &Member) -> Object {
     }
 }
 
-fn text(endpoint: &str, status: &NodeStatusResponse) -> String {
+fn text(endpoint: &str, status: &NodeStatusResponse, format: Format) -> String {
     let none = |id: u64| if id == 0 { "none".to_owned() } else { id.to_string() };
     let ready = if status.ready { "yes".to_owned() } else { format!("no: {}", status.not_ready_reason) };
     let mut lines = vec![
@@ -183,6 +184,9 @@ fn text(endpoint: &str, status: &NodeStatusResponse) -> String {
     {
         note(&name, text);
     }
+    if let Some(rules) = rules::summary(status, format.hex) {
+        note("rules", rules);
+    }
     for bookmark in &status.bookmarks {
         note(
             "bookmark",
@@ -229,6 +233,7 @@ fn text(endpoint: &str, status: &NodeStatusResponse) -> String {
             .to_vec(),
     ];
     rows.extend(status.members.iter().map(member_row));
+    regions::add_column(&mut rows, status, status.members.iter().map(|member| member.node));
     if status.members.is_empty() { head } else { format!("{head}\n\n{}", table(&rows)) }
 }
 

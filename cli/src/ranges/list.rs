@@ -12,8 +12,8 @@ use crate::failure::Failure;
 use crate::output::{Format, Object, ids, print, table, tell};
 use crate::placement::is_live;
 
-/// The id of the only range of a cluster that has not been split.
-const UNSPLIT: u64 = 1;
+/// The id of the only range of a cluster that has not been split, and afterwards that of the system range.
+pub const UNSPLIT: u64 = 1;
 
 /// Returns all ranges that a node knows, in the order of their keys.
 pub async fn fetch(nodes: &Nodes<'_>) -> Result<Vec<Range>, Failure> {
@@ -155,6 +155,7 @@ fn reason(next: &RangeMove) -> &'static str {
         Reason::Space => "space",
         Reason::Load => "load",
         Reason::Merge => "merge",
+        Reason::Rule => "rule",
     }
 }
 

@@ -1,21 +1,22 @@
-//! Commands that list and split ranges, move their leaders, and set their layout.
+//! Commands that list and split ranges, move their leaders, and set their layout and rules.
 
 pub mod call;
 mod layout;
 pub mod list;
+mod rule;
 mod split;
 mod summary;
+mod transfer;
 mod unpin;
 
 use std::process::ExitCode;
 
 use clap::{Args as ClapArgs, Subcommand};
-use proto::admin::v1::{ListRangesRequest, TransferRangeRequest};
 
 use crate::admin::Endpoints;
 use crate::channel::Dialer;
 use crate::failure::Failure;
-use crate::output::{Format, Object, print};
+use crate::output::Format;
 use call::Nodes;
 
 const EXAMPLES: &str = "\
@@ -25,6 +26,7 @@ A cluster begins with one range, which has all keys. Each range has a leader of 
   kvctl ranges split order/ user/       start a new range at each of these keys, and pin it there
   kvctl ranges unpin user/              allow that range to be merged into the one before it
   kvctl ranges layout --replication 5   keep five copies of each range
+  kvctl ranges rule set a --regions us  keep the keys that begin with `a` in that region
   kvctl ranges transfer 3 2             make node 2 the leader of range 3";
 
 #[derive(ClapArgs, Debug)]
@@ -44,15 +46,12 @@ enum RangesCommand {
     Split(split::Split),
     /// Allow the ranges that start at these keys to be merged into those before them, once they are small and quiet
     Unpin(unpin::Unpin),
-    /// Show or change the number of copies, merges, split keys, and the zones and hosts of the members
+    /// Show or change the number of copies, merges, split keys, the system rule, and where the members run
     Layout(layout::Layout),
+    /// List, set or remove the rules that place keys in regions
+    Rule(rule::Rules),
     /// Hand leadership of one range to another voter; the cluster may move it again to keep its balance
-    Transfer {
-        /// The id of the range
-        range: u64,
-        /// The node id of the voter; if omitted, the one that has caught up the furthest
-        node: Option<u64>,
-    },
+    Transfer(transfer::Transfer),
 }
 
 pub async fn run(args: RangesArgs, dialer: &Dialer, format: Format) -> Result<ExitCode, Failure> {
@@ -62,16 +61,8 @@ pub async fn run(args: RangesArgs, dialer: &Dialer, format: Format) -> Result<Ex
         RangesCommand::Split(split) => split.run(&nodes, format).await?,
         RangesCommand::Unpin(unpin) => unpin.run(&nodes, format).await?,
         RangesCommand::Layout(layout) => layout.run(&nodes, format).await?,
-        RangesCommand::Transfer { range, node } => {
-            // If no node can be reached, this fails with the certainty that nothing was changed.
-            let probe = ListRangesRequest { limit: 1, ..ListRangesRequest::default() };
-            nodes.read(async |mut node| node.list_ranges(probe.clone()).await).await?;
-            let request = TransferRangeRequest { range, to: node.unwrap_or(0) };
-            let to = nodes.change(&mut None, async |mut node| node.transfer_range(request).await).await?.to;
-            print(format, Object::default().with("range", range).with("to", to), || {
-                format!("leadership of range {range} goes to node {to}")
-            })?;
-        }
+        RangesCommand::Rule(rules) => rules.run(&nodes, format).await?,
+        RangesCommand::Transfer(transfer) => transfer.run(&nodes, format).await?,
     }
     Ok(ExitCode::SUCCESS)
 }

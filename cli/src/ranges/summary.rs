@@ -7,13 +7,14 @@ use serde_json::Value;
 use crate::failure::Failure;
 use crate::output::{Format, Object, print, table};
 use crate::placement::{self, drain_of, is_live};
-use crate::tolerance;
+use crate::{regions, rules, tolerance};
 
 pub fn show(leader: &NodeStatusResponse, placement: &Placement, format: Format) -> Result<(), Failure> {
     let total = leader.ranges.map_or(0, |ranges| ranges.total);
     let nodes = placement.nodes.iter().map(|share| {
         Object::default()
             .with("node", share.node)
+            .with("region", regions::of(leader, share.node))
             .with("state", state(leader, share.node))
             .with("replicas", share.replicas)
             .with("led", share.led)
@@ -27,8 +28,10 @@ pub fn show(leader: &NodeStatusResponse, placement: &Placement, format: Format) 
         let mut counts = vec![vec!["ranges".to_owned(), total.to_string()]];
         counts.extend(placement::rows(placement).map(Vec::from));
         counts.extend(leader.tolerance.iter().flat_map(tolerance::rows).map(Vec::from));
+        counts.extend(rules::summary(leader, format.hex).map(|rules| vec!["rules".to_owned(), rules]));
         let mut shares = vec![["NODE", "STATE", "REPLICAS", "LED", "SIZE"].map(str::to_owned).to_vec()];
         shares.extend(placement.nodes.iter().map(|share| row(leader, share)));
+        regions::add_column(&mut shares, leader, placement.nodes.iter().map(|share| share.node));
         format!("\n{}\n\n{}", table(&counts), table(&shares))
     })?;
     Ok(())

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use clap::Args as ClapArgs;
+use client::Scan;
 use proto::admin::v1::UnpinRangeRequest;
 
 use super::call::Nodes;
@@ -11,6 +12,7 @@ use super::split::split_key;
 use crate::bytes::quoted;
 use crate::failure::Failure;
 use crate::output::{Format, Object, print, tell};
+use crate::rules;
 
 #[derive(ClapArgs, Debug)]
 pub struct Unpin {
@@ -49,6 +51,12 @@ impl Unpin {
                 tell(format!(
                     "{shown} is a split key of the layout, so it stays: see `kvctl ranges layout --help`"
                 ));
+            }
+            let mut prefixes = layout.iter().flat_map(|layout| &layout.rules).map(|rule| &rule.prefix);
+            if let Some(prefix) =
+                prefixes.find(|of| *of == key || Scan::prefix((*of).clone()).bounds().1 == key)
+            {
+                tell(format!("{shown} is a bound of {}, so it stays", rules::name(prefix, format.hex)));
             }
         }
         if layout.is_some_and(|layout| !layout.merges) {

@@ -94,6 +94,11 @@ pub(super) async fn restore(
     if founders.plan.policy.is_empty() && chain.last().policy.is_some() {
         tell("the policy of the backup was not restored: set one with `kvctl access`");
     }
+    if founders.plan.layout.as_ref().is_some_and(|layout| !layout.rules.is_empty()) {
+        tell(
+            "the rules were restored, but the new members have no regions: set them with `kvctl ranges layout --region`",
+        );
+    }
     Ok(result(&founders.plan.cluster_id, &chain, "was restored from"))
 }
 

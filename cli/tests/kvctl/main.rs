@@ -11,6 +11,7 @@ mod locks;
 mod placement;
 mod ranges;
 mod recover;
+mod regions;
 mod restore;
 mod tls;
 mod transfer;

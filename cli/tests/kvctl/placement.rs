@@ -6,11 +6,11 @@ use testing::{Cluster, NodeProcess, Options, wait_until};
 use crate::ranges::{listed, ranges};
 use crate::{Printed, begin, end, kvctl, kvctl_with};
 
-fn run(nodes: &[NodeProcess], line: &str) -> Printed {
+pub fn run(nodes: &[NodeProcess], line: &str) -> Printed {
     kvctl(nodes, &line.split(' ').collect::<Vec<_>>())
 }
 
-fn fails(nodes: &[NodeProcess], line: &str, code: i32, why: &str) {
+pub fn fails(nodes: &[NodeProcess], line: &str, code: i32, why: &str) {
     let failed = run(nodes, line);
     assert!(failed.code == code && failed.errors.contains(why), "{line}: {failed:?}");
 }

@@ -17,7 +17,7 @@ fn plan(nodes: &[NodeProcess], lost: &str) -> (Value, String) {
 }
 
 /// Waits until the first node has all writes. A recovery would otherwise rightly lose some.
-async fn settled(cluster: &Cluster) -> Vec<Value> {
+pub async fn settled(cluster: &Cluster) -> Vec<Value> {
     let has_all = async || {
         let scanned = kvctl(&cluster.nodes[..1], &["scan", "--all", "--stale", "5m"]);
         (scanned.out == kvctl(&cluster.nodes, &["scan", "--all"]).out).then_some(())
