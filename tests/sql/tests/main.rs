@@ -19,4 +19,5 @@ mod oracle;
 mod privileges;
 mod protocol;
 mod reads;
+mod rules;
 mod simulation;

@@ -18,6 +18,15 @@ pub async fn client(cluster: &Cluster) -> Client {
     Client::connect([cluster.nodes[0].client_address().to_string()]).await.unwrap()
 }
 
+/// Runs a command of `kvctl` that takes `--admin-endpoint`, and must succeed.
+pub async fn kvctl(cluster: &Cluster, arguments: &[&str]) {
+    let mut command = tokio::process::Command::new(testing::kv_node().with_file_name("kvctl"));
+    command.args(arguments).arg(format!("--endpoints={}", cluster.nodes[0].client_address()));
+    command.arg(format!("--admin-endpoint={}", cluster.nodes[0].peer_address()));
+    let output = command.output().await.unwrap();
+    assert!(output.status.success(), "{output:?}");
+}
+
 #[tokio::test]
 async fn mistakes_are_explained() {
     let (mut cluster, gateway) = Gateway::with_node(&[]).await;
@@ -81,13 +90,7 @@ async fn replaced_data_is_noticed_although_it_has_the_same_version() {
 #[tokio::test]
 async fn tables_come_back_whole_from_a_backup() {
     let ((cluster, gateway), place) = (Gateway::with_node(&[]).await, tempfile::tempdir().unwrap());
-    let kvctl = async |verb: &str, of: &Cluster| {
-        let mut command = tokio::process::Command::new(testing::kv_node().with_file_name("kvctl"));
-        command.arg(verb).arg(place.path()).arg(format!("--endpoints={}", of.nodes[0].client_address()));
-        let output =
-            command.arg(format!("--admin-endpoint={}", of.nodes[0].peer_address())).output().await.unwrap();
-        assert!(output.status.success(), "{output:?}");
-    };
+    let kvctl = async |verb: &str, of: &Cluster| kvctl(of, &[verb, place.path().to_str().unwrap()]).await;
     let mut old = gateway.connect().await;
     old.rows(
         "CREATE TABLE t (id serial PRIMARY KEY, name text UNIQUE); INSERT INTO t (name) VALUES ('a'), ('b')",

@@ -1,10 +1,12 @@
-//! The functions about sizes. The gateway does not know how large anything is, and says so with NULL, since listings
-//! such as psql's `\d+` ask for sizes among other things.
+//! The functions about where things are stored, and about sizes. The gateway does not know how large anything is, and
+//! says so with NULL, since listings such as psql's `\d+` ask for sizes among other things.
 
+use sql_catalog::keys;
 use sql_functions::{Call, Function, Slot};
-use sql_types::{Error, Result, Type, Value};
+use sql_types::{Error, Result, Type, Value, error};
 
-use super::{INT8, NAME, OID, REGCLASS, TEXT, null, stable};
+use super::{INT8, NAME, OID, REGCLASS, TEXT, null, oid, stable};
+use crate::relation::Relation;
 
 pub(super) static FUNCTIONS: &[Function] = &[
     stable("pg_relation_size", &[REGCLASS], INT8, null),
@@ -18,7 +20,22 @@ pub(super) static FUNCTIONS: &[Function] = &[
     stable("pg_tablespace_location", &[OID], TEXT, |_, _| Ok(Value::text(""))),
     Function::scalar("pg_size_pretty", &[INT8], TEXT, size_pretty),
     Function::scalar("pg_size_pretty", &[Slot::Is(Type::NUMERIC)], TEXT, size_pretty),
+    stable("kv_prefix", &[REGCLASS], TEXT, prefix),
 ];
+
+/// Returns what the keys of a table, its indexes and its materialized views begin with, in hexadecimal digits. That
+/// follows from its id, which anybody may see and which lasts as long as the table. Longer prefixes do not last.
+fn prefix(call: Call<'_>, arguments: &[Value]) -> Result<Value> {
+    let Some(relation) = Relation::with_id(call.environment.catalog(), oid(&arguments[0])?) else {
+        return Ok(Value::Null);
+    };
+    let table = relation.table().ok_or_else(|| {
+        error!(WRONG_OBJECT_TYPE, "\"{}\" has no prefix of its own", relation.name)
+            .with_hint("Name a table. Its prefix also covers its indexes and materialized views.")
+    })?;
+    let digits = keys::table_prefix(table.id).into_iter().map(|byte| format!("{byte:02x}"));
+    Ok(Value::text(digits.collect::<Vec<_>>().concat()))
+}
 
 /// Returns a size in the smallest unit in which it is below 10,240.
 fn size_pretty(call: Call<'_>, arguments: &[Value]) -> Result<Value> {
