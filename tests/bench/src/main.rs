@@ -18,14 +18,18 @@ mod link;
 mod load;
 mod measure;
 mod memory;
+#[path = "../../testing/src/network/mod.rs"]
+mod network;
 mod options;
 mod overload;
 mod placement;
 mod process;
 mod ranges;
 mod recorder;
+mod regions;
 #[cfg(test)]
 mod stand_in;
+mod targets;
 mod watch;
 mod workload;
 

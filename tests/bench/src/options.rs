@@ -24,6 +24,7 @@ use crate::memory::Memory;
 use crate::overload::Overload;
 use crate::placement::PlacementOptions;
 use crate::ranges::RangesOptions;
+use crate::regions::RegionsOptions;
 use crate::watch::WatchOptions;
 use crate::workload::{Keys, Workload};
 
@@ -61,6 +62,8 @@ enum Command {
     Watch(WatchOptions),
     /// Measure a base, a restore, what backups cost clients, and a forced recovery.
     Backup(BackupOptions),
+    /// Measure nine nodes in three regions against their targets, beside etcd at the same distances.
+    Regions(RegionsOptions),
 }
 
 #[derive(Debug, Args)]
@@ -211,6 +214,7 @@ impl Options {
             Command::Bank(options) => &options.servers,
             Command::Watch(options) => &options.servers,
             Command::Backup(options) => &options.servers,
+            Command::Regions(options) => &options.servers,
             Command::Memory(options) => &options.servers,
         };
         let (setup, seed, json) = (servers.setup()?, servers.common.seed(), servers.common.json.clone());
@@ -231,6 +235,7 @@ impl Options {
             Command::Bank(options) => options.run(&setup, seed).await,
             Command::Watch(options) => options.run(&setup, seed).await,
             Command::Backup(options) => options.run(&setup, seed).await,
+            Command::Regions(options) => options.run(&setup).await,
             Command::CatchUp(_) if setup.ranges > 1 => {
                 Err(BenchError::Unable("catch-up measures a single range: leave out --ranges".to_owned()))
             }

@@ -40,11 +40,12 @@ impl Regions {
             endpoints.push(endpoint);
         }
         cluster.bootstrap(Region::ALL.len()).await;
+        // This comes first, because a leader adds no learner before it has committed an entry.
+        cluster.set_replication(replication).await;
         for index in Region::ALL.len()..nodes {
             let new = cluster.nodes[index].wait_live().await;
             cluster.add_learner(new).await.unwrap();
         }
-        cluster.set_replication(replication).await;
         let request = layout(nodes, rules);
         cluster.ask_all("the rules are set", async |mut node| node.set_regions(request.clone()).await).await;
         let begun = Instant::now();

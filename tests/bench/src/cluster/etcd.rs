@@ -9,7 +9,7 @@ use crate::error::BenchError;
 use crate::link::channel;
 use crate::link::etcd_api::cluster_client::ClusterClient;
 use crate::link::etcd_api::maintenance_client::MaintenanceClient;
-use crate::link::etcd_api::{MemberAddRequest, StatusRequest};
+use crate::link::etcd_api::{MemberAddRequest, MoveLeaderRequest, StatusRequest};
 
 /// The name and the addresses of a member.
 struct Member {
@@ -111,6 +111,15 @@ pub(super) async fn status(address: &str, tls: Option<&Arc<tls::Client>>) -> Opt
     let reply = client.status(StatusRequest {}).await.ok()?.into_inner();
     let node = reply.header?.member_id;
     Some(Status { node, leader: reply.leader, term: reply.raft_term, ready: reply.leader != 0 })
+}
+
+/// Makes the leader at `address` hand over to the member with the id `target`.
+pub(super) async fn move_leader(address: &str, target: u64) -> Result<(), BenchError> {
+    let moved =
+        MaintenanceClient::new(channel(address, None)?).move_leader(MoveLeaderRequest { target }).await;
+    moved
+        .map(drop)
+        .map_err(|status| BenchError::Call { what: "MoveLeader".to_owned(), reason: status.to_string() })
 }
 
 /// Adds a learner with the peer address `peer` to the cluster of the member at `address`. The learner must not run yet.

@@ -5,6 +5,7 @@ mod etcd;
 mod ours;
 mod placement;
 mod ranges;
+mod regions;
 pub mod server;
 
 use std::net::TcpListener;
@@ -16,6 +17,7 @@ use clap::ValueEnum;
 use serde::Serialize;
 
 pub use ranges::Ranges;
+use server::Plan;
 pub use server::{POLL, Server};
 
 use crate::certificates::Certificates;
@@ -113,6 +115,20 @@ impl Cluster {
     /// # Errors
     /// Fails if a program is missing, does not start, or is not ready in time.
     pub async fn start(system: System, setup: &Setup) -> Result<Self, BenchError> {
+        let mut cluster = Self::launch(system, setup, |_| Ok(())).await?;
+        if system == System::Ours {
+            ours::bootstrap(&cluster.peers()).await?;
+        }
+        cluster.settled().await?;
+        Ok(cluster)
+    }
+
+    /// Starts the servers, after `adjust` has changed their plans. Nodes of KvCluster are no cluster yet.
+    async fn launch(
+        system: System,
+        setup: &Setup,
+        adjust: impl FnOnce(&mut [Plan]) -> Result<(), BenchError>,
+    ) -> Result<Self, BenchError> {
         let (program, hint) = match system {
             System::Etcd => {
                 (&setup.etcd, "build it with dev/etcd and pass the path that it prints as --etcd")
@@ -133,10 +149,14 @@ impl Cluster {
         // An interrupted run may have left data behind.
         let _ = std::fs::remove_dir_all(&folder);
         std::fs::create_dir_all(&folder).map_err(BenchError::file(&folder))?;
-        let plans = match system {
-            System::Etcd => etcd::plans(setup, &folder, &free_ports(3 * setup.servers)?),
-            System::Ours => ours::plans(setup, &folder, &free_ports(3 * setup.servers)?, 0),
+        // `adjust` may open ports of its own, which must not be among these.
+        let (ports, held) = held_ports(3 * setup.servers)?;
+        let mut plans = match system {
+            System::Etcd => etcd::plans(setup, &folder, &ports),
+            System::Ours => ours::plans(setup, &folder, &ports, 0),
         };
+        adjust(&mut plans)?;
+        drop(held);
         let mut cluster = Cluster { system, servers: Vec::new(), folder, setup: setup.clone() };
         for plan in plans {
             cluster.servers.push(Server::start(plan)?);
@@ -145,11 +165,12 @@ impl Cluster {
             cluster
                 .until("some nodes did not start", START, |known| known.iter().all(Option::is_some))
                 .await?;
-            let peers: Vec<_> = cluster.servers.iter().map(|server| server.plan.peer.clone()).collect();
-            ours::bootstrap(&peers).await?;
         }
-        cluster.settled().await?;
         Ok(cluster)
+    }
+
+    fn peers(&self) -> Vec<String> {
+        self.servers.iter().map(|server| server.plan.peer.clone()).collect()
     }
 
     /// Returns the client address (host:port) of every server.
@@ -347,8 +368,17 @@ pub fn on_disk(folder: &Path) -> Result<(), BenchError> {
 
 /// Returns unused loopback ports.
 fn free_ports(count: usize) -> Result<Vec<u16>, BenchError> {
-    // Keeps every port bound until all are chosen, so that they differ.
+    held_ports(count).map(|(ports, _)| ports)
+}
+
+/// Returns unused loopback ports, and the sockets that keep others from getting them.
+fn held_ports(count: usize) -> Result<(Vec<u16>, Vec<TcpListener>), BenchError> {
     let held: Result<Vec<_>, _> = (0..count).map(|_| TcpListener::bind("127.0.0.1:0")).collect();
-    let ports = held.and_then(|held| held.iter().map(|socket| Ok(socket.local_addr()?.port())).collect());
-    ports.map_err(|error| BenchError::Unable(format!("no free port on 127.0.0.1: {error}")))
+    let held = held.map_err(no_port)?;
+    let ports: Result<_, _> = held.iter().map(|socket| socket.local_addr().map(|at| at.port())).collect();
+    Ok((ports.map_err(no_port)?, held))
+}
+
+fn no_port(error: std::io::Error) -> BenchError {
+    BenchError::Unable(format!("no free port on 127.0.0.1: {error}"))
 }

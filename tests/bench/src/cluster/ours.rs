@@ -1,6 +1,7 @@
 //! A cluster of KvCluster nodes.
 
 use std::path::Path;
+use std::time::Instant;
 
 use proto::admin::v1::admin_client::AdminClient;
 use proto::admin::v1::change::Kind;
@@ -9,10 +10,11 @@ use proto::admin::v1::{
     MemberTls, NodeState, NodeStatusRequest, NodeStatusResponse, ReserveMemberRequest,
 };
 use tokio::process::Command;
+use tonic::Code;
 use tonic::transport::Channel;
 
 use super::server::Plan;
-use super::{Setup, Status};
+use super::{POLL, START, Setup, Status};
 use crate::error::BenchError;
 use crate::link::channel;
 
@@ -117,11 +119,15 @@ pub(super) async fn add_learner(leader: &str, peer: &str) -> Result<u64, BenchEr
         .map_err(failed("NodeStatus"))?
         .into_inner()
         .configuration_at;
-    let reserved = leader
-        .reserve_member(ReserveMemberRequest { planned_on, abandon: 0 })
-        .await
-        .map_err(failed("ReserveMember"))?
-        .into_inner();
+    let start = Instant::now();
+    let reserved = loop {
+        match leader.reserve_member(ReserveMemberRequest { planned_on, abandon: 0 }).await {
+            // A new leader refuses until it has committed an entry, which takes a while at a distance.
+            Err(status) if status.code() == Code::Unavailable && start.elapsed() < START => {}
+            answer => break answer.map_err(failed("ReserveMember"))?.into_inner(),
+        }
+        tokio::time::sleep(POLL).await;
+    };
     let request = AddLearnerRequest {
         planned_on: Some(reserved.configuration_at.unwrap_or(LogPosition::default())),
         node: reserved.node,

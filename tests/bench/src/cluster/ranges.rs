@@ -5,7 +5,9 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use futures_util::{TryStreamExt, stream};
 use proto::admin::v1::ranges_client::RangesClient;
-use proto::admin::v1::{ListRangesRequest, Range, SetLayoutRequest, SplitRangeRequest, TransferRangeRequest};
+use proto::admin::v1::{
+    ListRangesRequest, Range, SetLayoutRequest, SetRegionsRequest, SplitRangeRequest, TransferRangeRequest,
+};
 use tonic::transport::Channel;
 use tonic::{Response, Status};
 
@@ -62,6 +64,14 @@ impl Ranges {
     pub async fn set_replication(&self, copies: u32) -> Result<(), BenchError> {
         let request = SetLayoutRequest { replication: Some(copies), ..SetLayoutRequest::default() };
         self.any("SetLayout", async |mut server| server.set_layout(request.clone()).await).await.map(drop)
+    }
+
+    /// Sets the regions of members, and rules.
+    ///
+    /// # Errors
+    /// Fails if no server accepts that in time.
+    pub async fn set_regions(&self, request: SetRegionsRequest) -> Result<(), BenchError> {
+        self.any("SetRegions", async |mut server| server.set_regions(request.clone()).await).await.map(drop)
     }
 
     /// Starts handing leadership of a range to another server.

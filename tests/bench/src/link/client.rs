@@ -36,7 +36,8 @@ impl ClientLink {
     }
 }
 
-fn kind(error: Error) -> Failure {
+/// Returns the kind of failure for an error of the client.
+pub fn kind(error: Error) -> Failure {
     match error {
         Error::Busy { .. } => BUSY,
         error if error.outcome_unknown() => "outcome unknown",

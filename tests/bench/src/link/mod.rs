@@ -14,7 +14,7 @@ use clap::ValueEnum;
 use serde::Serialize;
 use tonic::transport::{Channel, Endpoint};
 
-pub use self::client::ClientLink;
+pub use self::client::{ClientLink, kind};
 pub use batch::BatchLink;
 pub use etcd::{EtcdLink, api as etcd_api};
 pub use unary::UnaryLink;

@@ -6,13 +6,13 @@ use bytes::Bytes;
 
 use super::readers::Readers;
 use super::streams::Opening;
-use super::table::{Line, Target};
 use super::{VALUE, write};
 use crate::bed::Bed;
 use crate::cluster::{Setup, System};
 use crate::error::BenchError;
 use crate::journal::{Write, newest};
 use crate::process::until_calm;
+use crate::targets::{Line, Target};
 
 /// If few keys have changed, it is one in this many.
 const FEW: usize = 1_000;

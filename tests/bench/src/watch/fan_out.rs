@@ -5,7 +5,6 @@ use std::time::{Duration, Instant};
 
 use super::readers::Readers;
 use super::streams::Opening;
-use super::table::{Line, Target};
 use super::{CONNECTIONS, KEYS, in_time};
 use crate::bed::{Bed, Placement, SETTLE, unary};
 use crate::cluster::{POLL, Setup, System};
@@ -13,6 +12,7 @@ use crate::error::BenchError;
 use crate::load::{Load, run_during};
 use crate::measure::{Spread, list_failures};
 use crate::process::Usage;
+use crate::targets::{Line, Target};
 
 const WATCHES: usize = 1_000;
 /// The puts of a run, for each of its nominal seconds. Their number is fixed, because in a fixed time the system with

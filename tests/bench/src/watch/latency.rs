@@ -6,7 +6,6 @@ use hdrhistogram::Histogram;
 
 use super::readers::Readers;
 use super::streams::Opening;
-use super::table::{Line, Target};
 use super::{KEYS, put};
 use crate::bed::Bed;
 use crate::cluster::{Setup, System};
@@ -14,6 +13,7 @@ use crate::error::BenchError;
 use crate::load::Load;
 use crate::measure::{Spread, as_millis};
 use crate::recorder::latencies;
+use crate::targets::{Line, Target};
 
 /// Maximum number of concurrent puts at half of the peak.
 const PACED_CLIENTS: usize = 512;

@@ -11,13 +11,13 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tonic::transport::Channel;
 
 use super::streams::{Event, Opening, first_events, only};
-use super::table::{Line, Target};
 use super::{failed, in_time};
 use crate::bed::{Bed, SETTLE};
 use crate::cluster::{POLL, Ranges, Setup, System};
 use crate::error::BenchError;
 use crate::link::{Link, Protocol, channel, connect};
 use crate::measure::millis;
+use crate::targets::{Line, Target};
 use crate::workload::{Answer, Operation, key};
 
 const LEASES: usize = 30_000;

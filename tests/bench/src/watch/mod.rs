@@ -8,7 +8,6 @@ mod leases;
 mod puts;
 mod readers;
 mod streams;
-mod table;
 
 use std::time::Duration;
 
@@ -25,6 +24,7 @@ use crate::json::save;
 use crate::link::{Protocol, connect};
 use crate::load::Load;
 use crate::measure::Measured;
+use crate::targets;
 use crate::workload::{Answer, Operation, Workload};
 
 const KEYS: usize = 100_000;
@@ -109,7 +109,7 @@ impl WatchOptions {
             });
             save(self.servers.common.json.as_deref(), &json!({ "seed": seed, "lines": lines }))?;
         }
-        table::print(&lines);
+        targets::print(&lines);
         Ok(())
     }
 }

@@ -5,13 +5,13 @@ use tokio::task::JoinSet;
 
 use super::readers::Readers;
 use super::streams::{Event, Opening, all_keys, first_events, only};
-use super::table::{Line, Target};
 use super::{KEYS, failed, in_time, put, write};
 use crate::bed::Bed;
 use crate::cluster::{Setup, System};
 use crate::error::BenchError;
 use crate::load::Load;
 use crate::measure::{Measured, Spread};
+use crate::targets::{Line, Target};
 use crate::workload::key;
 
 const QUIET: usize = 10_000;
