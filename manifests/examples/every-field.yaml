@@ -11,9 +11,20 @@ spec:
   # Copies of each range. Five survive the loss of two members, and three the loss of one.
   replication: 5
 
+  # New members are shared among these values of the label topology.kubernetes.io/region. The first region leads.
+  regions: [eu-west-1, us-east-1, us-west-2]
+
   ranges:
     splitAt: [customers/, orders/] # a range starts at each of these keys
     merges: true # small, quiet neighbours are merged, but not across those keys
+    rules:
+      - prefix: carts/us/
+        regions: [us-east-1]
+        readers: [eu-west-1] # gets a copy for stale reads
+        local: true # writes skip the trip to the first region, and lose real-time order between keys
+      - prefix: ff73716c2f # all data of SQL
+        hex: true
+        regions: [us-east-1, us-west-2, eu-west-1]
 
   # A new image is rolled out one member at a time, and to the leader last. Use a fixed version, not "latest".
   image: registry.example/kv-node:0.2.0
@@ -67,8 +78,10 @@ spec:
   podLabels:
     example.com/cost-centre: "4711"
 
-  # For zones up to 20 ms apart. Longer timeouts cause fewer unnecessary elections, but make failover slower.
+  # roundTrip alone is enough for members that are far apart: it raises the defaults of the other two.
+  # Longer timeouts cause fewer unnecessary elections, but make failover slower.
   raft:
+    roundTrip: 140ms
     heartbeat: 150ms
     electionTimeout: 1500ms
 

@@ -39,7 +39,7 @@ pub struct Caches {
     pub claims: Store<PersistentVolumeClaim>,
     /// The pods of the StatefulSets.
     pub pods: Store<Pod>,
-    /// The Services, two for each cluster.
+    /// The Services.
     pub services: Store<Service>,
     /// The disruption budgets, one for each cluster with several voters.
     pub budgets: Store<PodDisruptionBudget>,

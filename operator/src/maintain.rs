@@ -16,7 +16,7 @@ use crate::caches::Caches;
 use crate::clock;
 use crate::error::Error;
 use crate::live::{Live, MANAGER, Object, described};
-use crate::objects::{self, annotations, labels, repair};
+use crate::objects::{self, annotations, labels, names, repair};
 use crate::observe::{Seen, Sight};
 
 /// The field manager for the labels of pods and of their templates.
@@ -39,6 +39,7 @@ impl Maintainer<'_> {
     pub async fn run(self, seen: &Seen, plan: &Plan, contests: &mut Contests) -> Result<(), Error> {
         let mut kept = self.service(objects::peer_service(self.live.cluster), contests).await;
         kept = kept.and(self.service(objects::client_service(self.live.cluster), contests).await);
+        kept = kept.and(self.region_services(contests).await);
         for job in seen.jobs.iter().flatten() {
             kept = kept.and(unless_race(job.certify(self.live).await));
         }
@@ -83,6 +84,27 @@ impl Maintainer<'_> {
 
     async fn service(self, wanted: Service, contests: &mut Contests) -> Result<(), Error> {
         self.keep("apply Service", &self.caches.services, &wanted, contests).await
+    }
+
+    /// Gives each region of the spec a Service, and deletes those of other regions.
+    async fn region_services(self, contests: &mut Contests) -> Result<(), Error> {
+        let (cluster, mut kept) = (self.live.cluster, Ok(()));
+        for region in &cluster.spec.regions {
+            kept = kept.and(self.service(objects::region::service(cluster, region), contests).await);
+        }
+        let named = |region: &String| names::in_region(cluster, region);
+        let wanted: Vec<String> = cluster.spec.regions.iter().map(named).collect();
+        let left = self.caches.services.state_filter(|service| {
+            let name = service.name_any();
+            service.labels().get(labels::REGION).is_some_and(|region| named(region) == name)
+                && !wanted.contains(&name)
+                && service.namespace() == cluster.namespace()
+                && self.live.owns(service)
+        });
+        for service in left {
+            kept = kept.and(unless_race(self.live.delete(&*service).await));
+        }
+        kept
     }
 
     pub(crate) async fn keep<K: Object + 'static>(
@@ -177,6 +199,7 @@ impl Maintainer<'_> {
         let wanted = BTreeMap::from([
             (labels::ROLE, plan.roles.get(&node).copied().map(label)),
             (labels::SERVING, plan.admits_clients_to(node).then_some(labels::TRUE)),
+            (labels::REGION, plan.regions.get(&node).map(String::as_str)),
             (labels::OUTGOING, plan.outgoing.contains(&node).then_some(labels::TRUE)),
         ]);
         let is_right = wanted.iter().all(|(key, value)| pod.labels().get(*key).map(String::as_str) == *value);

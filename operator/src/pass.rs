@@ -273,6 +273,10 @@ fn told(condition: &str, was: &str, is: &str) -> Option<(String, bool)> {
         ("Available", _, "True") if was != "True" => Some((condition.to_owned(), true)),
         ("Available", "True" | "Unknown", "False") => Some(("Unavailable".to_owned(), false)),
         ("Available", ..) => None,
+        // Unlike the remaining conditions, this one is good if it holds. Every election makes it unknown for a moment.
+        ("Placed", "False", "True") => Some((condition.to_owned(), true)),
+        ("Placed", "True" | "Unknown", "False") => Some(("NotPlaced".to_owned(), false)),
+        ("Placed", ..) => None,
         (_, "False" | "Unknown", "True") => Some((condition.to_owned(), false)),
         (_, "True", "False") => Some((format!("{condition}Ended"), true)),
         _ => None,
@@ -314,6 +318,9 @@ mod tests {
         assert_eq!(reason("Available", "True", "False").as_deref(), Some("Unavailable"));
         assert_eq!(reason("Degraded", "False", "True").as_deref(), Some("Degraded"));
         assert_eq!(reason("Degraded", "True", "False").as_deref(), Some("DegradedEnded"));
+        assert_eq!(told("Placed", "False", "True"), Some(("Placed".to_owned(), true)));
+        assert_eq!(told("Placed", "True", "False"), Some(("NotPlaced".to_owned(), false)));
+        assert_eq!(reason("Placed", "Unknown", "True"), None);
         assert_eq!(reason("ClockSkew", "Unknown", "False"), None);
         assert_eq!(reason("Progressing", "False", "True"), None);
         assert_eq!(reason("Ready", "False", "True"), None);

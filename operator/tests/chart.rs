@@ -301,6 +301,8 @@ fn every_condition_has_a_runbook() {
         replication: None,
         merges: true,
         split_keys: Vec::new(),
+        regions: vec!["eu".to_owned()],
+        rules: Vec::new(),
         paused: false,
         deleting: false,
         volume_size: 0,

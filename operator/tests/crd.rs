@@ -142,6 +142,7 @@ fn walk_both(path: &str, written: &Value, back: &Value) {
         plain
             if path.ends_with(".electionTimeout")
                 || path.ends_with(".heartbeat")
+                || path.ends_with(".roundTrip")
                 || path.ends_with("Lifetime")
                 || path.ends_with("After") =>
         {
@@ -171,4 +172,10 @@ fn one_example_shows_every_field_of_the_spec() {
             assert!(shown.get(name).is_some(), "{section}.{name} is not shown");
         }
     }
+}
+
+#[test]
+fn no_two_rules_have_the_same_prefix() {
+    let rules = &schema()["properties"]["spec"]["properties"]["ranges"]["properties"]["rules"];
+    assert_eq!(rules["x-kubernetes-list-map-keys"], serde_json::json!(["prefix"]));
 }

@@ -77,6 +77,45 @@ fn the_template_hash_stays_as_it_was() {
 }
 
 #[test]
+fn regions_restart_no_member_but_a_round_trip_does() {
+    let set = |spec| objects::set(&cluster(spec), 1, 1, Platform::default());
+    let rules = json!([{ "prefix": "us/", "regions": ["us"] }]);
+    assert_eq!(set(json!({ "regions": ["eu", "us"], "ranges": { "rules": rules } })), set(json!({})));
+    let far = set(json!({ "raft": { "roundTrip": "150ms" } }));
+    assert_ne!(far.annotations(), set(json!({})).annotations());
+    let settings = ["ROUND_TRIP", "HEARTBEAT", "ELECTION_TIMEOUT", "PROMISE"];
+    let passed = settings.map(|name| env(&far, &format!("KV_NODE_{name}")));
+    assert_eq!(passed, [Some("150ms"), None, None, None], "the node derives the others");
+}
+
+#[test]
+fn a_region_narrows_every_choice_of_machines() {
+    let terms = |spec| {
+        let mut set = objects::set(&cluster(spec), 1, 1, Platform::default());
+        objects::region::confine(&mut set, "eu");
+        let machines = pod(&set).affinity.clone().unwrap().node_affinity.unwrap();
+        json!(machines.required_during_scheduling_ignored_during_execution.unwrap().node_selector_terms)
+    };
+    let region = json!({ "key": "topology.kubernetes.io/region", "operator": "In", "values": ["eu"] });
+    assert_eq!(terms(json!({})), json!([{ "matchExpressions": [region] }]));
+    let [ssd, nvme] = ["ssd", "nvme"].map(|key| json!({ "key": key, "operator": "Exists" }));
+    let own = json!({ "nodeSelectorTerms": [{ "matchExpressions": [ssd] }, { "matchExpressions": [nvme] }] });
+    let affinity = json!({ "nodeAffinity": { "requiredDuringSchedulingIgnoredDuringExecution": own } });
+    assert_eq!(
+        terms(json!({ "affinity": affinity })),
+        json!([{ "matchExpressions": [ssd, region] }, { "matchExpressions": [nvme, region] }])
+    );
+}
+
+#[test]
+fn the_service_of_a_region_has_a_valid_name_and_the_exact_label() {
+    let service = objects::region::service(&cluster(json!({})), "Region_1.a");
+    assert_eq!(service.name_any(), "kv-in-region-1-a");
+    let selector = json!({ labels::CLUSTER: "kv", labels::SERVING: "true", labels::REGION: "Region_1.a" });
+    assert_eq!(json!(service.spec.unwrap().selector), selector);
+}
+
+#[test]
 fn splits_can_be_turned_off() {
     let plain = objects::template_hash(&cluster(json!({})).spec);
     for (field, name) in [

@@ -820,10 +820,19 @@ spec:
                     x-kubernetes-validations:
                     - message: 'raft.heartbeat must be from 10ms to 10s: a whole number followed by ms, s, m or h, as in 100ms'
                       rule: self.matches('^[1-9][0-9]{0,5}(ms|s|m|h)$') && duration(self) >= duration('10ms') && duration(self) <= duration('10s')
+                  roundTrip:
+                    description: |-
+                      Longest round trip between members. Raises the default heartbeat to this, and the election timeout to ten times
+                      this. Older images do not start if this is set.
+                    maxLength: 32
+                    type: string
+                    x-kubernetes-validations:
+                    - message: raft.roundTrip must be from 1ms to 500ms, as in 150ms
+                      rule: self.matches('^[1-9][0-9]{0,5}(ms|s|m|h)$') && duration(self) <= duration('500ms')
                 type: object
                 x-kubernetes-validations:
                 - message: 'raft.electionTimeout must be at least five times raft.heartbeat, or a single lost heartbeat could cause an election (defaults: 1s and 100ms)'
-                  rule: 'has(self.heartbeat) && !self.heartbeat.matches(''^[1-9][0-9]{0,5}(ms|s|m|h)$'') || has(self.electionTimeout) && !self.electionTimeout.matches(''^[1-9][0-9]{0,5}(ms|s|m|h)$'') || [has(self.heartbeat) ? duration(self.heartbeat) : duration(''100ms'')].all(beat, beat + beat + beat + beat + beat <= (has(self.electionTimeout) ? duration(self.electionTimeout) : duration(''1s'')))'
+                  rule: 'has(self.heartbeat) && !self.heartbeat.matches(''^[1-9][0-9]{0,5}(ms|s|m|h)$'') || has(self.electionTimeout) && !self.electionTimeout.matches(''^[1-9][0-9]{0,5}(ms|s|m|h)$'') || has(self.roundTrip) && !self.roundTrip.matches(''^[1-9][0-9]{0,5}(ms|s|m|h)$'') || [has(self.roundTrip) ? duration(self.roundTrip) : duration(''0s'')].all(trip, [has(self.heartbeat) ? duration(self.heartbeat) : (trip > duration(''100ms'') ? trip : duration(''100ms''))].all(beat, beat + beat + beat + beat + beat <= (has(self.electionTimeout) ? duration(self.electionTimeout) : duration(''1s'')) || !has(self.electionTimeout) && beat <= trip + trip))'
               ranges:
                 description: |-
                   Where the keys are split into ranges. Changing this restarts no member. It has no effect until all members are
@@ -832,6 +841,51 @@ spec:
                   merges:
                     description: 'Whether small, quiet neighbours are merged. Default: true.'
                     type: boolean
+                  rules:
+                    description: Places keys in regions. The longest prefix wins. Rules set with kvctl are removed.
+                    items:
+                      description: Places the keys with a prefix in regions.
+                      properties:
+                        hex:
+                          description: The prefix is in hexadecimal digits.
+                          type: boolean
+                        local:
+                          description: Writes within one range skip the clock, and lose real-time order between keys.
+                          type: boolean
+                        prefix:
+                          description: The prefix, in UTF-8.
+                          maxLength: 256
+                          minLength: 1
+                          type: string
+                        readers:
+                          description: Regions that get a copy for stale reads.
+                          items:
+                            maxLength: 63
+                            type: string
+                          maxItems: 7
+                          type: array
+                        regions:
+                          description: They share the voters of each range. The first leads.
+                          items:
+                            maxLength: 63
+                            type: string
+                          maxItems: 7
+                          minItems: 1
+                          type: array
+                      required:
+                      - prefix
+                      - regions
+                      type: object
+                      x-kubernetes-validations:
+                      - message: with hex, a prefix must be an even number of hexadecimal digits
+                        rule: '!has(self.hex) || !self.hex || self.prefix.matches(''^([0-9a-fA-F]{2})+$'')'
+                      - message: a rule can name each region only once
+                        rule: self.regions.all(a, self.regions.exists_one(b, a == b)) && (!has(self.readers) || self.readers.all(a, self.readers.exists_one(b, a == b) && !(a in self.regions)))
+                    maxItems: 255
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - prefix
+                    x-kubernetes-list-type: map
                   splitAt:
                     description: |-
                       Keys or prefixes, in UTF-8, at each of which a range starts. Ranges are not merged across them while they are
@@ -852,6 +906,20 @@ spec:
                 - Lease
                 - ReadIndex
                 type: string
+              regions:
+                description: |-
+                  Regions that share new members, the voters of the system range, and keys without a rule. The first leads. Each
+                  gets the Service `NAME-in-REGION`.
+                items:
+                  maxLength: 63
+                  type: string
+                maxItems: 7
+                type: array
+                x-kubernetes-validations:
+                - message: regions must be values of the label topology.kubernetes.io/region
+                  rule: self.all(name, name.matches('^[a-zA-Z0-9]([-_.a-zA-Z0-9]*[a-zA-Z0-9])?$'))
+                - message: regions must differ in more than case and punctuation
+                  rule: self.all(a, self.exists_one(b, a.lowerAscii().replace('_', '-').replace('.', '-') == b.lowerAscii().replace('_', '-').replace('.', '-')))
               replaceAfter:
                 description: |-
                   Time after which a member that does not answer the leader is replaced, as in `30m`. The replacement gets a new
@@ -1322,6 +1390,8 @@ spec:
               rule: '!(has(self.access) && self.access == ''Enforced'' && has(self.tls) && has(self.tls.mode) && self.tls.mode == ''Off'')'
             - message: 'sql needs access to be set: unless that is Enforced, whoever reaches the members can bypass the passwords of SQL'
               rule: '!has(self.sql) || has(self.access)'
+            - message: ranges.rules can only name regions that are in spec.regions
+              rule: '!has(self.ranges) || !has(self.ranges.rules) || self.ranges.rules.all(rule, has(self.regions) && rule.regions.all(name, name in self.regions) && (!has(rule.readers) || rule.readers.all(name, name in self.regions)))'
           status:
             description: The observed state of the cluster.
             properties:
@@ -1493,6 +1563,9 @@ spec:
                       default: false
                       description: 'Whether the member should receive requests: it is a voter, or a learner that has caught up.'
                       type: boolean
+                    region:
+                      description: Its region, if the spec has any.
+                      type: string
                     replicas:
                       description: Number of ranges of which the member has a copy, once the cluster has been split.
                       format: int64
@@ -1564,7 +1637,7 @@ spec:
                     minimum: 0.0
                     type: integer
                   movingFor:
-                    description: 'Why ranges are moving now, the most urgent reason first: repair, drain, surplus, spread, space, load or merge.'
+                    description: 'Why ranges are moving now, the most urgent reason first: repair, drain, surplus, rule, spread, space, load or merge.'
                     items:
                       type: string
                     type: array
@@ -1761,6 +1834,8 @@ spec:
           rule: size(self.metadata.name) <= 40
         - message: 'the name of a KvCluster must begin with a lower-case letter, contain only lower-case letters, digits and ''-'', and not end in ''-peers'': the names of its Services are derived from it'
           rule: self.metadata.name.matches('^[a-z][-a-z0-9]*$') && !self.metadata.name.endsWith('-peers')
+        - message: the names of a KvCluster and of a region can have at most 59 characters together
+          rule: '!has(self.spec.regions) || self.spec.regions.all(name, size(self.metadata.name) + size(name) <= 59)'
     served: true
     storage: true
     subresources:

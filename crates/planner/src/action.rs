@@ -5,6 +5,7 @@ use crate::ids::{ClusterId, DiskId, NodeId, Position, Uid};
 use crate::jobs::Task;
 use crate::layout::LayoutChange;
 use crate::recover::Accepted;
+use crate::regions::RegionsChange;
 
 /// One action of the operator. Repeating an action is harmless, or is refused because something else has changed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,6 +21,8 @@ pub enum Action {
     CreateClaim {
         /// The member.
         node: NodeId,
+        /// The region that it is assigned to. `None` if the spec has no regions.
+        region: Option<String>,
     },
     /// Removes the mark of an unused volume, before a node is told to use it.
     MarkUsed {
@@ -107,6 +110,8 @@ pub enum Action {
     },
     /// Changes the layout.
     SetLayout(LayoutChange),
+    /// Changes the regions of members, and the rules.
+    SetRegions(RegionsChange),
     /// Calls off a removal that is still moving ranges off its member.
     CancelRemoval {
         /// The member.
@@ -203,7 +208,7 @@ impl Action {
 
     /// Whether the action changes the layout.
     pub(crate) fn is_about_layout(&self) -> bool {
-        matches!(self, Self::SetLayout(_) | Self::CancelRemoval { .. })
+        matches!(self, Self::SetLayout(_) | Self::SetRegions(_) | Self::CancelRemoval { .. })
     }
 
     /// Returns the kebab-case name for metrics, events and the test switch, unique to each kind of action.
@@ -228,6 +233,7 @@ impl Action {
             Self::AddLearner { .. } => "add-learner",
             Self::ChangeMembers { .. } => "change-members",
             Self::SetLayout(_) => "set-layout",
+            Self::SetRegions(_) => "set-regions",
             Self::CancelRemoval { .. } => "cancel-removal",
             Self::Transfer { .. } => "transfer",
             Self::MarkRemoved { .. } => "mark-removed",

@@ -235,6 +235,24 @@ canaries::canaries! {
     OutgoingPodsCount,
     /// A zone that holds a majority is not reported.
     ZoneUnreported,
+    /// Every new member is assigned to the first region.
+    AssignedAnywhere,
+    /// A member that is being replaced keeps its successor out of its region.
+    LeavingMemberFillsRegion,
+    /// A new member waits for a machine in a region that the spec no longer has.
+    StrandedMemberAwaited,
+    /// A member is taken out of its region while its machine is not known.
+    RegionForgotten,
+    /// Voters are chosen whatever their regions.
+    VotersIgnoreRegions,
+    /// A rule stays although the spec does not have it.
+    ForeignRuleStays,
+    /// Leadership is transferred to a voter in any region.
+    SuccessorAnywhere,
+    /// Leadership is transferred although the cluster gives it back.
+    LeaderReturnFought,
+    /// A rule that is not met is not reported.
+    UnmetRuleUnreported,
 }
 
 canaries::planting!();

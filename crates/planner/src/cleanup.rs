@@ -69,7 +69,7 @@ fn take_down(observed: &Observed, node: NodeId, objects: &MemberObjects) -> Step
 
 /// Marks the claim instead if the operator lacks the permission to delete it, so that a person can delete it and
 /// nothing else is held up.
-fn delete_or_mark(observed: &Observed, node: NodeId, claim: &Claim) -> Action {
+pub(crate) fn delete_or_mark(observed: &Observed, node: NodeId, claim: &Claim) -> Action {
     let uid = claim.uid.clone();
     match observed.remembered.undeletable.contains(&uid) {
         true => Action::MarkRemoved { node, uid },

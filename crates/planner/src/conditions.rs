@@ -5,7 +5,7 @@ use crate::ids::NodeId;
 use crate::members::{Members, voters_of};
 use crate::observed::{MemberView, Observed, Report, ReportedState, Role, VolumeSize};
 use crate::security::{self, HANDSHAKE_REFUSED};
-use crate::{complete, ranges, recover, restore, retained, tolerance, zones};
+use crate::{complete, ranges, recover, regions, restore, retained, tolerance, zones};
 
 /// Time without a leader after which it no longer counts as an election, in milliseconds.
 pub(crate) const LEADERLESS_MILLIS: u64 = 30_000;
@@ -56,6 +56,8 @@ pub enum Kind {
     NotHighlyAvailable,
     /// The loss of one zone would leave a range without a majority.
     ZoneHoldsMajority,
+    /// Members and ranges are in the regions that the spec asks for. Absent unless it has any.
+    Placed,
     /// A disk lost data or is damaged, and its member is being replaced.
     LostDisk,
     /// The disks of a majority of some range are gone. The operator does not start over by itself.
@@ -96,6 +98,7 @@ impl Kind {
             Self::Degraded => "Degraded",
             Self::NotHighlyAvailable => "NotHighlyAvailable",
             Self::ZoneHoldsMajority => "ZoneHoldsMajority",
+            Self::Placed => "Placed",
             Self::LostDisk => "LostDisk",
             Self::DataLost => "DataLost",
             Self::RestoreFailed => "RestoreFailed",
@@ -150,6 +153,7 @@ pub(crate) fn all(
             "spec.paused is set: the operator makes no changes".to_owned()
         }),
     ];
+    conditions.extend(regions::placed::condition(observed, members));
     let stalled = complete::stalled(&conditions);
     conditions.extend([complete::reconciling(doing, &stalled), stalled]);
     conditions

@@ -6,6 +6,7 @@ use crate::ids::NodeId;
 use crate::members::{Members, voters_of};
 use crate::observed::{LeaderView, MemberView, Observed, ReportedState, Role};
 use crate::plan::Step;
+use crate::regions::assign;
 use crate::{pods, repair};
 
 /// Maximum number of members that catch up at the same time.
@@ -111,12 +112,16 @@ fn add(observed: &Observed, members: &Members<'_>, view: &LeaderView) -> Step {
             return other_id("its volume is gone");
         }
         None => {
-            return Step::Act(Action::CreateClaim { node }, format!("new member {node} needs a volume"));
+            let action = assign::create_claim(observed, node, members.staying().map(|member| member.node));
+            return Step::Act(action, format!("new member {node} needs a volume"));
         }
         Some(claim) if claim.deleting => return other_id("its volume is being deleted"),
         Some(claim) if claim.lost => return other_id("its volume or the machine with its volume is gone"),
         Some(claim) if claim.removed || !observed.owns(claim) => {
             return other_id("a volume of that name has been used before");
+        }
+        Some(claim) if !claim.unused && assign::is_given_up(observed, &objects) => {
+            return other_id("spec.regions no longer has its region");
         }
         Some(_) => {}
     }

@@ -7,11 +7,12 @@
 //! itself.
 //!
 //! ```text
-//!   plan        the next action, by rules in order of priority: start, recover, admit, layout, repair, cleanup,
-//!               grow, zones, shrink, roll, decommission
+//!   plan        the next action, by rules in order of priority: start, recover, admit, layout, regions, repair,
+//!               cleanup, grow, zones, shrink, roll, decommission
 //!   founding    the new cluster id after a restore or a recovery; jobs: the Jobs that carry these out
 //!   conditions  the conditions of the status
 //!   ranges      what waits for the ranges of a cluster that has been split
+//!   regions     the region of each member, and the rules that place ranges in regions
 //!   tolerance   whether a member may go now; budget: how many a drain may evict
 //!   pass        one pass, step by step
 //!   look        the leader and the input of a plan, whose types are in observed
@@ -51,6 +52,7 @@ mod pods;
 mod ranges;
 mod record;
 mod recover;
+mod regions;
 mod repair;
 mod restore;
 mod retained;
@@ -85,5 +87,6 @@ pub use pass::{Contested, Pass, Step, Version};
 pub use plan::{Plan, plan};
 pub use ranges::{Placement, RangeSummary, Ranges};
 pub use recover::{Accepted, Offer, RECOVER, Request};
+pub use regions::{Regions, RegionsChange, Rule, RuleReport, RuleState};
 pub use tolerance::Tolerance;
 pub use volumes::{Owners, Resize, Volume, Volumes};

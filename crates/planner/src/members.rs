@@ -155,7 +155,10 @@ impl<'a> Members<'a> {
                 member.role == Role::Voter && member.caught_up && member.answers && stays(member.node)
             })
             .filter(|member| !self.observed.is_leaving(member.node) || planted(Canary::TransferToLeaving))
-            .max_by_key(|member| (member.matched, std::cmp::Reverse(member.node)))
+            .min_by_key(|member| {
+                let rank = self.rank(member.node).filter(|_| !planted(Canary::SuccessorAnywhere));
+                (rank, std::cmp::Reverse(member.matched), member.node)
+            })
             .map(|member| member.node)
     }
 }

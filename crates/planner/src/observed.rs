@@ -8,6 +8,7 @@ use crate::ids::{ClusterId, DiskId, NodeId, Position, Template, Uid};
 use crate::jobs::Job;
 use crate::layout::{Layout, Site};
 use crate::ranges::{Placement, Ranges};
+use crate::regions::{Regions, Rule};
 use crate::security::Findings;
 use crate::tolerance::Tolerance;
 use crate::volumes::{Resize, Volume};
@@ -50,6 +51,10 @@ pub struct Spec {
     pub merges: bool,
     /// The keys at which ranges should start, in any order.
     pub split_keys: Vec<Vec<u8>>,
+    /// The regions of the members and of the system rule, earlier ones first. Empty: regions play no part.
+    pub regions: Vec<String>,
+    /// The other rules.
+    pub rules: Vec<Rule>,
     /// Whether the operator only observes.
     pub paused: bool,
     /// Whether the KvCluster is being deleted.
@@ -176,6 +181,8 @@ pub struct LeaderView {
     pub ranges: Option<Ranges>,
     /// The layout. `None` until all members run a version that knows ranges.
     pub layout: Option<Layout>,
+    /// The regions and rules. `None` until all members run a version that knows regions.
+    pub regions: Option<Regions>,
     /// The places of the ranges. `None` if the cluster has not been split, or if the leader has made no plan yet.
     pub placement: Option<Placement>,
     /// The failures that the cluster survives. `None` before version 0.2.0, and if the leader has made no plan yet.
@@ -227,6 +234,8 @@ pub struct MemberObjects {
     pub pod: Option<Pod>,
     /// Where its pod runs. `None` if that is not known at the moment.
     pub site: Option<Site>,
+    /// The region of that machine. Empty if its label is missing or cannot be read.
+    pub machine_region: Option<String>,
     /// The report of the node in the pod.
     pub report: Option<Report>,
     /// The share of the data that the node has copied, in per cent. `None` if it is not copying any, or if their size
@@ -249,6 +258,8 @@ pub struct Claim {
     pub uid: Uid,
     /// The cluster id in its label. `None` if no operator created the claim.
     pub cluster_id: Option<ClusterId>,
+    /// The region that its member was assigned to, if any.
+    pub region: Option<String>,
     /// Whether it is marked as the volume of a removed member.
     pub removed: bool,
     /// Whether it is being deleted.

@@ -12,7 +12,8 @@ use crate::observed::{Observed, Role, VolumeSize};
 use crate::ranges::{self, RangeSummary};
 use crate::recover::Offer;
 use crate::{
-    admit, cleanup, decommission, founding, grow, layout, recover, repair, roll, shrink, start, zones,
+    admit, cleanup, decommission, founding, grow, layout, recover, regions, repair, roll, shrink, start,
+    zones,
 };
 
 /// What to do next, and what to report.
@@ -32,6 +33,8 @@ pub struct Plan {
     pub serving: bool,
     /// The role of each member, for labels.
     pub roles: BTreeMap<NodeId, Role>,
+    /// The region of each node, for labels. Empty unless the spec has regions.
+    pub regions: BTreeMap<NodeId, String>,
     /// The nodes that are being replaced or removed. New pods are spread as if theirs were gone.
     pub outgoing: BTreeSet<NodeId>,
     /// The disruption budget, if there is to be one.
@@ -88,12 +91,13 @@ impl Step {
 type Rule = fn(&Observed, &Members<'_>) -> Step;
 
 /// In order of priority. If a rule only waits, the next ones still apply.
-const RULES: [Rule; 14] = [
+const RULES: [Rule; 15] = [
     founding::follow,
     start::restore,
     recover::step,
     admit::step,
     layout::step,
+    regions::tell::step,
     decommission::cancel,
     repair::step,
     cleanup::step,
@@ -121,6 +125,11 @@ pub fn plan(observed: &Observed) -> Plan {
         // Clients are admitted before the status reports it.
         serving: observed.recorded.became_available || action == Some(Action::RecordAvailable),
         roles: members.iter().map(|member| (member.node, member.role)).collect(),
+        regions: observed
+            .objects
+            .keys()
+            .filter_map(|node| Some((*node, observed.region(*node)?.clone())))
+            .collect(),
         outgoing: outgoing(observed, &members),
         budget: budget::of(observed, &members),
         ranges: ranges::summary(observed, &members),

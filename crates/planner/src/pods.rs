@@ -5,6 +5,7 @@ use crate::canary::{Canary, planted};
 use crate::ids::NodeId;
 use crate::observed::{MemberObjects, Observed};
 use crate::plan::Step;
+use crate::regions::assign;
 
 /// Runs a pod with the current template. Only for nodes that a restart cannot harm yet.
 pub(crate) fn run(observed: &Observed, node: NodeId, objects: &MemberObjects) -> Step {
@@ -18,7 +19,7 @@ pub(crate) fn run(observed: &Observed, node: NodeId, objects: &MemberObjects) ->
         let action = Action::ScaleSet { node, uid: set.uid.clone(), replicas: 1 };
         return Step::Act(action, format!("member {node} needs exactly one pod"));
     }
-    renew(observed, node, objects)
+    assign::take_back(observed, node, objects).unwrap_or_else(|| renew(observed, node, objects))
 }
 
 /// Updates the template for the next pod, then deletes a pod with an outdated template so that the StatefulSet
@@ -62,6 +63,14 @@ pub(crate) fn use_volume(node: NodeId, objects: &MemberObjects, then: Step) -> S
         }
         None => then,
     }
+}
+
+/// Deletes the pod that keeps an unused claim from being deleted. It may have found a machine at the last moment.
+pub(crate) fn release(observed: &Observed, node: NodeId, objects: &MemberObjects) -> Option<Step> {
+    objects.claim.as_ref().filter(|claim| claim.deleting && claim.unused && observed.owns(claim))?;
+    let pod = objects.pod.as_ref().filter(|pod| !pod.deleting && !pod.unschedulable)?;
+    let action = Action::DeletePod { node, uid: pod.uid.clone() };
+    Some(Step::Act(action, format!("the pod of member {node} holds an empty volume that is being deleted")))
 }
 
 /// Whether it should have a pod, and that pod would find its volume again.

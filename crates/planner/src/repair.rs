@@ -122,13 +122,16 @@ fn replace(observed: &Observed, members: &Members<'_>, view: &LeaderView) -> Ste
     };
     let has_extra = members.staying().count() > observed.spec.replicas as usize;
     let new = heir(observed, members, old, has_extra);
+    let (leads, successor) = (old.node == view.leader, members.successor(stays));
     // Its ranges stay until the member that takes them has joined.
-    let remove = match has_extra || !observed.is_split() || planted(Canary::DrainedBeforeReplaced) {
+    let may_go = has_extra || !observed.is_split() || planted(Canary::DrainedBeforeReplaced);
+    let remove = match may_go && !leads {
         true => Change::Remove(old.node),
         false => Change::Demote(old.node),
     };
-    if old.node == view.leader {
-        return match (members.successor(stays), new) {
+    // A leader that would get leadership back is demoted instead, and then hands over by itself.
+    if leads && !successor.is_some_and(|to| members.would_return_from(to)) {
+        return match (successor, new) {
             (Some(to), _) => {
                 Step::Act(Action::Transfer { to }, format!("the leader, {}, is to be replaced", old.node))
             }

@@ -8,6 +8,7 @@ use crate::observed::{Observed, ReportedState};
 use crate::plan::Step;
 use crate::pods;
 use crate::recover::Request;
+use crate::regions::assign;
 
 const WITHDRAWN: &str = "spec.restoreFrom was removed before the restore was complete: set it again. For an empty \
                          cluster, delete the KvCluster and its volume claims, and apply it again";
@@ -77,7 +78,14 @@ fn only_lost_are_unopened(observed: &Observed) -> bool {
 fn prepare(observed: &Observed, node: NodeId) -> Step {
     let objects = observed.objects.get(&node).cloned().unwrap_or_default();
     if objects.claim.is_none() {
-        return Step::Act(Action::CreateClaim { node }, format!("member {node} needs a volume"));
+        let others = observed.recorded.founding.restores_into.iter().copied();
+        return Step::Act(
+            assign::create_claim(observed, node, others),
+            format!("member {node} needs a volume"),
+        );
+    }
+    if let Some(step) = pods::release(observed, node, &objects) {
+        return step;
     }
     if observed.usable_claim(&objects).is_none() {
         return Step::Stop(format!(

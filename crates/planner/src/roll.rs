@@ -145,6 +145,8 @@ fn voters(observed: &Observed, members: &Members<'_>) -> Step {
     }
     if node == view.leader && voters > 1 && !planted(Canary::LeaderRestarted) {
         return match members.successor(|other| other != node) {
+            // A node that is stopped hands over by itself, and then nothing brings leadership back.
+            Some(to) if members.would_return_from(to) => pods::renew(observed, node, objects),
             Some(to) => Step::Act(
                 Action::Transfer { to },
                 format!("transferring leadership before restarting the leader, {node}"),

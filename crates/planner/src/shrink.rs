@@ -10,7 +10,7 @@ use crate::plan::Step;
 use crate::{layout, repair};
 
 /// Removes dead members first, then those being replaced, then those that an administrator drains, then learners, then
-/// those in the most crowded zone, then voters that lack ranges, then the highest ids. The leader would come last, so it
+/// those in the most crowded region or zone, then voters that lack ranges, then the highest ids. The leader would come last, so it
 /// stays: there is always at least one member and one voter.
 pub(crate) fn step<'a>(observed: &Observed, members: &Members<'a>) -> Step {
     let Some(view) = members.changeable() else { return Step::Done };

@@ -6,6 +6,7 @@ use crate::ids::{ClusterId, DiskId, NodeId};
 use crate::members::Members;
 use crate::observed::{MemberObjects, Observed, Report, ReportedState, RetainedVolumes};
 use crate::plan::Step;
+use crate::regions::assign;
 use crate::{pods, restore, retained};
 
 /// How long the recorded voters get to elect a leader before all other nodes are run, too.
@@ -28,12 +29,13 @@ pub(crate) fn step(observed: &Observed) -> Step {
         }
         None => {
             return Step::Act(
-                Action::CreateClaim { node },
+                assign::create_claim(observed, node, []),
                 format!("the first member, {node}, needs a volume"),
             );
         }
         Some(claim) if claim.deleting => {
-            return Step::Wait(format!("the volume claim of member {node} is being deleted"));
+            let waits = || Step::Wait(format!("the volume claim of member {node} is being deleted"));
+            return pods::release(observed, node, &objects).unwrap_or_else(waits);
         }
         Some(claim) if !observed.owns(claim) => {
             return Step::Stop(format!("the volume claim of member {node} does not belong to this cluster"));
@@ -119,7 +121,7 @@ fn first_node(observed: &Observed) -> NodeId {
     }
     let claims =
         || observed.objects.iter().filter_map(|(node, objects)| Some((node, objects.claim.as_ref()?)));
-    let own = claims().find(|(_, claim)| observed.owns(claim)).map(|(node, _)| *node);
+    let own = claims().find(|(_, claim)| observed.owns(claim) && !claim.removed).map(|(node, _)| *node);
     own.unwrap_or_else(|| NodeId(claims().map(|(node, _)| node.0).max().unwrap_or(0) + 1))
 }
 

@@ -1,5 +1,6 @@
-//! Keeps the voters of the system range apart: in different zones, then on different machines. Kubernetes decides where
-//! members run, the operator which of them vote, and the leader where the other ranges are.
+//! Keeps the voters of the system range apart: evenly over the regions of the spec, then in different zones, then on
+//! different machines. Kubernetes decides on which machines members run, the operator which of them vote, and the leader
+//! where the other ranges are.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -13,9 +14,11 @@ use crate::members::{Members, voters_of};
 use crate::observed::{MemberView, Observed, Role};
 use crate::plan::Step;
 
-/// How many of some other members share the zone of a member, and how many its machine.
+/// How many of some other members share the region of a member, its zone and its machine.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Crowding {
+    /// That number, and then the place of the region in the spec. A region that is not in the spec is the worst.
+    region: (usize, usize),
     zone: usize,
     host: usize,
 }
@@ -29,18 +32,24 @@ impl Observed {
 
     /// Returns how close a member is to the others `among` these. Those that are being replaced do not count.
     pub(crate) fn crowding(&self, node: NodeId, among: &[&MemberView]) -> Crowding {
-        let Some(own) = self.site(node) else { return Crowding::default() };
+        let region_of = |node| self.region(node).filter(|_| !planted(Canary::VotersIgnoreRegions));
         let others = among.iter().filter(|other| other.node != node && !self.is_leaving(other.node));
+        // Zones of different regions may have the same name.
+        let others = others.filter(|other| region_of(other.node) == region_of(node));
+        let place = self.spec.regions.iter().position(|region| Some(region) == region_of(node));
+        let region = place.map_or((usize::MAX, 0), |place| (others.clone().count(), place));
+        let Some(own) = self.site(node) else { return Crowding { region, ..Crowding::default() } };
         let sites = others.filter_map(|other| self.site(other.node));
         Crowding {
+            region,
             zone: sites.clone().filter(|site| site.zone == own.zone).count(),
             host: sites.filter(|site| site.host == own.host).count(),
         }
     }
 }
 
-/// Gives the vote of a member to a learner that is further from the other voters. The leader keeps its vote: another
-/// voter shares its zone or its machine if it is crowded.
+/// Gives the vote of a member to a learner that is further from the other voters. The leader only gives up its vote
+/// for a better region, and last: another voter shares its zone or its machine if it is crowded.
 pub(crate) fn step(observed: &Observed, members: &Members<'_>) -> Step {
     let Some(view) = members.changeable().filter(|_| !planted(Canary::VotersStayCrowded)) else {
         return Step::Done;
@@ -55,13 +64,15 @@ pub(crate) fn step(observed: &Observed, members: &Members<'_>) -> Step {
         let staying = members.staying().filter(|member| !members.is_draining(member.node));
         staying.filter(|member| member.role == Role::Learner && observed.site(member.node).is_some())
     };
-    let swaps = voters.iter().filter(|old| old.node != view.leader).flat_map(|old| {
+    let swaps = voters.iter().flat_map(|old| {
         let others: Vec<&MemberView> =
             voters.iter().copied().filter(|other| other.node != old.node).collect();
         let before = observed.crowding(old.node, &others);
         learners().filter_map(move |new| {
             let after = observed.crowding(new.node, &others);
-            (after < before).then_some(((!members.is_well(new), Reverse(before), after), old.node, new))
+            let leads = old.node == view.leader;
+            let is_better = if leads { after.region < before.region } else { after < before };
+            is_better.then_some(((!members.is_well(new), leads, Reverse(before), after), old.node, new))
         })
     });
     let Some((_, old, new)) = swaps.min_by_key(|(rank, old, _)| (*rank, Reverse(*old))) else {

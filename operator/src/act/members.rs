@@ -1,6 +1,6 @@
 //! Changes of the members and of the layout, which the leader carries out.
 
-use planner::{Change, ClusterId, DiskId, LayoutChange, NodeId, Position, Site};
+use planner::{Change, ClusterId, DiskId, LayoutChange, NodeId, Position, RegionsChange, Rule, Site};
 use proto::admin::v1 as pb;
 use proto::admin::v1::set_layout_request::{Keys, Sites};
 
@@ -101,6 +101,22 @@ impl Act<'_> {
             sites: sites.map(|sites| Sites { sites: sites.into_iter().map(site).collect() }),
         };
         self.under_claim(self.leader()?.set_layout(request)).await
+    }
+
+    pub(super) async fn set_regions(self, change: RegionsChange) -> Result<(), Error> {
+        let member = |(node, region): (NodeId, String)| pb::MemberRegion { node: node.0, region };
+        let rule = |Rule { prefix, regions, readers, local }| pb::Rule {
+            prefix: prefix.into(),
+            regions,
+            readers,
+            local,
+        };
+        let request = pb::SetRegionsRequest {
+            members: change.members.into_iter().map(member).collect(),
+            rules: change.rules.into_iter().map(rule).collect(),
+            removed_rules: change.removed_rules.into_iter().map(Into::into).collect(),
+        };
+        self.under_claim(self.leader()?.set_regions(request)).await
     }
 
     pub(super) async fn cancel_removal(self, node: NodeId) -> Result<(), Error> {

@@ -47,9 +47,10 @@ impl Act<'_> {
                 self.change_members(*planned_on, changes, *gone).await
             }
             Action::SetLayout(change) => self.set_layout(change.clone()).await,
+            Action::SetRegions(change) => self.set_regions(change.clone()).await,
             Action::CancelRemoval { node } => self.cancel_removal(*node).await,
             Action::Transfer { to } => self.transfer(*to).await,
-            Action::CreateClaim { node } => self.create_claim(*node).await,
+            Action::CreateClaim { node, region } => self.create_claim(*node, region.as_deref()).await,
             Action::MarkUsed { node, uid } => self.mark_used(*node, uid).await,
             Action::CreateSet { node } => self.create_set(*node).await,
             Action::MarkRemoved { node, uid } => self.mark_removed(*node, uid).await,

@@ -22,14 +22,25 @@ const ACCEPTING_MANAGER: &str = "kvcluster-operator-acceptance";
 const SCALING_MANAGER: &str = "kvcluster-operator-scale";
 
 impl Act<'_> {
-    pub(super) async fn create_claim(self, node: NodeId) -> Result<(), Error> {
+    pub(super) async fn create_claim(self, node: NodeId, region: Option<&str>) -> Result<(), Error> {
         let mut wanted = objects::claim(self.live.cluster, node.0);
         wanted.annotations_mut().insert(annotations::UNUSED.into(), labels::TRUE.into());
+        wanted.labels_mut().extend(region.map(|region| (labels::REGION.to_owned(), region.to_owned())));
         self.create(wanted).await.map(drop)
     }
 
+    /// Returns the StatefulSet of a member, in the region that its claim records.
+    async fn wanted_set(self, node: NodeId, replicas: u32) -> Result<StatefulSet, Error> {
+        let mut wanted = objects::set(self.live.cluster, node.0, replicas, self.live.kube.platform());
+        let claim = self.live.read::<PersistentVolumeClaim>(&wanted.name_any()).await?;
+        if let Some(region) = claim.as_ref().and_then(objects::region::of_claim) {
+            objects::region::confine(&mut wanted, region);
+        }
+        Ok(wanted)
+    }
+
     pub(super) async fn create_set(self, node: NodeId) -> Result<(), Error> {
-        let mut wanted = objects::set(self.live.cluster, node.0, 1, self.live.kube.platform());
+        let mut wanted = self.wanted_set(node, 1).await?;
         edits::note(&mut wanted, None, Timestamp::now());
         match self.create(wanted).await? {
             Some(stored) => self.accept(&stored).await,
@@ -68,10 +79,13 @@ impl Act<'_> {
         if has(labels::CLUSTER) {
             return Err(Error::Outdated { what });
         }
+        // Its volume is where it is, whatever region a new member would get.
+        let mut lost = wanted.labels().clone();
+        lost.remove(labels::REGION);
         let patch = json!({ "metadata": {
             "uid": existing.uid(),
             "resourceVersion": existing.resource_version(),
-            "labels": wanted.labels(),
+            "labels": lost,
         }});
         self.live.merge::<K>("label again", MANAGER, &name, patch).await.map(|()| None)
     }
@@ -87,7 +101,7 @@ impl Act<'_> {
         let live: StatefulSet = self.live.same(&names::member(self.live.cluster, node.0), uid).await?;
         let replicas = live.spec.as_ref().and_then(|spec| spec.replicas).unwrap_or_default();
         let replicas = u32::try_from(replicas).unwrap_or_default();
-        let mut wanted = objects::set(self.live.cluster, node.0, replicas, self.live.kube.platform());
+        let mut wanted = self.wanted_set(node, replicas).await?;
         wanted.metadata.resource_version = live.resource_version();
         edits::note(&mut wanted, Some(&live), Timestamp::now());
         let stored = self.live.apply("apply StatefulSet", &wanted).await?;

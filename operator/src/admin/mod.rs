@@ -145,6 +145,15 @@ impl Node {
         within("SetLayout", self.address, LAYOUT_PATIENCE, answer).await.map(drop)
     }
 
+    /// Changes the regions of members, and the rules.
+    ///
+    /// # Errors
+    /// Fails if the node refuses or cannot be reached.
+    pub async fn set_regions(mut self, request: pb::SetRegionsRequest) -> Result<(), AdminError> {
+        let answer = self.ranges.set_regions(request);
+        within("SetRegions", self.address, LAYOUT_PATIENCE, answer).await.map(drop)
+    }
+
     /// Lets a member take ranges again.
     ///
     /// # Errors

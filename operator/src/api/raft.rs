@@ -13,13 +13,17 @@ pub(super) const IS_TIME: &str = "matches('^[1-9][0-9]{0,5}(ms|s|m|h)$')";
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 #[x_kube(
-    // A malformed duration is reported by the rule of its own field.
+    // A malformed duration is reported by the rule of its own field. The last line allows for the default of ten round
+    // trips, because durations cannot be multiplied.
     validation = Rule::new(format!(
         "has(self.heartbeat) && !self.heartbeat.{IS_TIME} || \
          has(self.electionTimeout) && !self.electionTimeout.{IS_TIME} || \
-         [has(self.heartbeat) ? duration(self.heartbeat) : duration('100ms')].all(beat, \
+         has(self.roundTrip) && !self.roundTrip.{IS_TIME} || \
+         [has(self.roundTrip) ? duration(self.roundTrip) : duration('0s')].all(trip, \
+         [has(self.heartbeat) ? duration(self.heartbeat) : (trip > duration('100ms') ? trip : duration('100ms'))].all(beat, \
          beat + beat + beat + beat + beat <= \
-         (has(self.electionTimeout) ? duration(self.electionTimeout) : duration('1s')))"
+         (has(self.electionTimeout) ? duration(self.electionTimeout) : duration('1s')) || \
+         !has(self.electionTimeout) && beat <= trip + trip))"
     ))
     .message(
         "raft.electionTimeout must be at least five times raft.heartbeat, or a single lost heartbeat could cause an election \
@@ -51,6 +55,19 @@ pub struct RaftTimings {
         )
     )]
     pub election_timeout: Option<Duration>,
+
+    /// Longest round trip between members. Raises the default heartbeat to this, and the election timeout to ten times
+    /// this. Older images do not start if this is set.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "time")]
+    #[x_kube(
+        // A new connection takes three round trips, and the operator waits two seconds for the status of a node.
+        validation = time_rule(
+            "duration(self) <= duration('500ms')",
+            "raft.roundTrip must be from 1ms to 500ms, as in 150ms"
+        )
+    )]
+    pub round_trip: Option<Duration>,
 }
 
 /// How linearizable reads are confirmed. Default: Lease.

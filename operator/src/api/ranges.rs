@@ -1,10 +1,13 @@
 //! The ranges in the spec and in the status.
 
+use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::regions::RegionRule;
+
 /// Where the keys are split into ranges.
-#[derive(Serialize, Deserialize, JsonSchema, Clone, Debug, Default, PartialEq, Eq)]
+#[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct RangesSpec {
     /// Keys or prefixes, in UTF-8, at each of which a range starts. Ranges are not merged across them while they are
@@ -16,6 +19,12 @@ pub struct RangesSpec {
     /// Whether small, quiet neighbours are merged. Default: true.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub merges: Option<bool>,
+
+    /// Places keys in regions. The longest prefix wins. Rules set with kvctl are removed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 255))]
+    #[x_kube(merge_strategy = ListMerge::Map(vec!["prefix".into()]))]
+    pub rules: Vec<RegionRule>,
 }
 
 /// Numbers of ranges.
@@ -39,7 +48,7 @@ pub struct RangesStatus {
     /// Ranges that have to move, now or later.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub moving: Option<u64>,
-    /// Why ranges are moving now, the most urgent reason first: repair, drain, surplus, spread, space, load or merge.
+    /// Why ranges are moving now, the most urgent reason first: repair, drain, surplus, rule, spread, space, load or merge.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub moving_for: Vec<String>,
     /// Ranges that have to move for a repair or a drain, but that no member can take.

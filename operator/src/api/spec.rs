@@ -14,6 +14,7 @@ use super::founding::RestoreFrom;
 use super::pods::{self, PullPolicy};
 use super::raft::{self, RaftTimings, ReadMode};
 use super::ranges::RangesSpec;
+use super::regions;
 use super::security::{Access, Tls, TlsMode};
 use super::sql::Sql;
 use super::status::KvClusterStatus;
@@ -143,14 +144,24 @@ use super::storage::{RetainedVolumes, Storage};
     .message(
         "the name of a KvCluster must begin with a lower-case letter, contain only lower-case letters, digits and '-', \
          and not end in '-peers': the names of its Services are derived from it"
+    ),
+    validation = Rule::new(
+        "!has(self.spec.regions) || self.spec.regions.all(name, size(self.metadata.name) + size(name) <= 59)"
     )
+    .message("the names of a KvCluster and of a region can have at most 59 characters together")
 )]
 #[x_kube(
     validation = Rule::new("!(has(self.access) && self.access == 'Enforced' && has(self.tls) && has(self.tls.mode) && self.tls.mode == 'Off')")
         .message("access cannot be Enforced while tls.mode is Off, because anybody could pose as a member"),
     validation = Rule::new("!has(self.sql) || has(self.access)").message(
         "sql needs access to be set: unless that is Enforced, whoever reaches the members can bypass the passwords of SQL"
+    ),
+    validation = Rule::new(
+        "!has(self.ranges) || !has(self.ranges.rules) || self.ranges.rules.all(rule, has(self.regions) && \
+         rule.regions.all(name, name in self.regions) && \
+         (!has(rule.readers) || rule.readers.all(name, name in self.regions)))"
     )
+    .message("ranges.rules can only name regions that are in spec.regions")
 )]
 #[serde(rename_all = "camelCase")]
 pub struct KvClusterSpec {
@@ -173,6 +184,13 @@ pub struct KvClusterSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(validation = Rule::new("self in [1, 3, 5, 7]").message("replication must be 1, 3, 5 or 7"))]
     pub replication: Option<u32>,
+
+    /// Regions that share new members, the voters of the system range, and keys without a rule. The first leads. Each
+    /// gets the Service `NAME-in-REGION`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 7), inner(length(max = 63)))]
+    #[x_kube(validation = regions::are_labels(), validation = regions::are_distinct())]
+    pub regions: Vec<String>,
 
     /// Where the keys are split into ranges. Changing this restarts no member. It has no effect until all members are
     /// newer than version 0.1.0.

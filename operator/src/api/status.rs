@@ -210,6 +210,9 @@ pub struct MemberStatus {
     /// Zone of the machine on which the member runs, if that is known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub zone: Option<String>,
+    /// Its region, if the spec has any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub region: Option<String>,
     /// Version of kv-node that the member runs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,

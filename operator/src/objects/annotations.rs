@@ -16,6 +16,8 @@ pub const UNUSED: &str = "kvcluster.dev/unused";
 pub const REPLACE: &str = "kvcluster.dev/replace";
 /// On a pod and its template, with the value "true": the pod mounts the Secret with its certificates.
 pub const TLS_FOLDER: &str = "kvcluster.dev/tls-folder";
+/// On a pod and its template: the region in which the pod has to run.
+pub const ASSIGNED_REGION: &str = "kvcluster.dev/assigned-region";
 /// On a pod: the version of that Secret that the kubelet was last prompted to mount.
 pub const TLS_VERSION: &str = "kvcluster.dev/tls-version";
 /// On a KvCluster, set by a user: the fingerprint of an authority to replace.

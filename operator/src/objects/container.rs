@@ -76,6 +76,7 @@ fn environment(cluster: &KvCluster, node: u64, platform: Platform) -> Vec<EnvVar
         ("PEER_ADDRESS_TEMPLATE", Some(names::peer_address_template(cluster))),
         ("LOG_FORMAT", Some("json".into())),
         ("MEMORY_BYTES", resources::budget(spec.resources.as_ref()).map(|bytes| bytes.to_string())),
+        ("ROUND_TRIP", time(raft.round_trip)),
         ("HEARTBEAT", time(raft.heartbeat)),
         ("ELECTION_TIMEOUT", time(raft.election_timeout)),
         // A promise must not exceed the election timeout. The longer it is, the fewer rounds a lease needs.

@@ -29,6 +29,10 @@ pub const LEARNER: &str = "learner";
 pub const SERVING: &str = "kvcluster.dev/serving";
 /// On pods, with the value "true": the member is being replaced or removed, so spread constraints do not count it.
 pub const OUTGOING: &str = "kvcluster.dev/outgoing";
+/// On a claim: the region that its member was assigned to. On pods and Services: their region.
+pub const REGION: &str = "kvcluster.dev/region";
+/// On machines: their region.
+pub const MACHINE_REGION: &str = "topology.kubernetes.io/region";
 /// On a claim, with the value "true": it belonged to a removed member, and no other member uses it.
 pub const REMOVED: &str = "kvcluster.dev/removed";
 /// The value of [`NAME`] for the pods that run kvctl.

@@ -14,6 +14,7 @@ pub mod names;
 pub mod platform;
 pub mod pod;
 pub mod quantity;
+pub mod region;
 mod resources;
 pub mod services;
 pub mod set;

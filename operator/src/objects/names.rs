@@ -35,6 +35,12 @@ pub fn peers(cluster: &KvCluster) -> String {
     format!("{}-peers", cluster.name_any())
 }
 
+/// Returns the name of the Service of a region. The names of Services allow less than the values of labels.
+#[must_use]
+pub fn in_region(cluster: &KvCluster, region: &str) -> String {
+    format!("{}-in-{}", cluster.name_any(), region.to_ascii_lowercase().replace(['_', '.'], "-"))
+}
+
 /// Returns the node id in the name of a member's object. `None` if the object does not belong to this cluster.
 #[must_use]
 pub fn node_of(cluster: &KvCluster, member: &str) -> Option<u64> {
@@ -120,6 +126,18 @@ pub fn peers_host(cluster: &KvCluster) -> String {
     format!("{}.{}.svc", peers(cluster), cluster.namespace().unwrap_or_default())
 }
 
+/// Returns the host names of the Services of the regions.
+#[must_use]
+pub fn region_hosts(cluster: &KvCluster) -> Vec<String> {
+    let namespace = cluster.namespace().unwrap_or_default();
+    cluster
+        .spec
+        .regions
+        .iter()
+        .map(|region| format!("{}.{namespace}.svc", in_region(cluster, region)))
+        .collect()
+}
+
 /// Returns the names for which the user's server certificate has to be valid. No member has the second one, so it takes
 /// the wildcard that future members need.
 #[must_use]
@@ -127,12 +145,13 @@ pub fn dialled_hosts(cluster: &KvCluster) -> [String; 2] {
     [service_host(cluster), format!("any-member.{}", peers_host(cluster))]
 }
 
-/// Returns the names in the certificate of a member: its own and those of both Services, in all forms.
+/// Returns the names in the certificate of a member: its own and those of all Services, in all forms.
 #[must_use]
 pub fn certified_hosts(cluster: &KvCluster, node: u64, cluster_domain: &str) -> Vec<String> {
     let own = format!("{}.{}", pod(cluster, node), peers(cluster));
     [own, cluster.name_any(), peers(cluster)]
         .into_iter()
+        .chain(cluster.spec.regions.iter().map(|region| in_region(cluster, region)))
         .flat_map(|host| forms(cluster, host, cluster_domain))
         .collect()
 }

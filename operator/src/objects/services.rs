@@ -1,4 +1,4 @@
-//! The two Services of a cluster.
+//! The two Services that every cluster has.
 
 use k8s_openapi::api::core::v1::{Service, ServicePort, ServiceSpec};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;

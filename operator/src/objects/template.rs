@@ -59,7 +59,7 @@ pub(super) fn millis(time: kube::core::Duration) -> u64 {
 }
 
 fn inputs(spec: &KvClusterSpec) -> Value {
-    let RaftTimings { heartbeat, election_timeout } = spec.raft.clone().unwrap_or_default();
+    let RaftTimings { heartbeat, election_timeout, round_trip } = spec.raft.clone().unwrap_or_default();
     let fields = [
         ("affinity", value(&spec.affinity)),
         ("electionTimeoutMillis", value(&election_timeout.map(millis))),
@@ -72,6 +72,7 @@ fn inputs(spec: &KvClusterSpec) -> Value {
         ("priorityClassName", value(&spec.priority_class_name)),
         ("readMode", value(&spec.read_mode)),
         ("resources", value(&spec.resources)),
+        ("roundTripMillis", value(&round_trip.map(millis))),
         ("snapshotBytesPerSecond", value(&spec.snapshot_bytes_per_second)),
         ("splitBytes", value(&spec.split_bytes)),
         ("splitRequestsPerSecond", value(&spec.split_requests_per_second)),

@@ -4,6 +4,7 @@ mod creation;
 mod cut_off;
 mod machines;
 mod objects;
+mod regions;
 mod reports;
 mod sites;
 
@@ -28,7 +29,7 @@ use crate::clock;
 use crate::kubernetes::Kube;
 use crate::live::Live;
 use crate::memory::Memory;
-use crate::objects::{is_current, labels, quantity, template_hash};
+use crate::objects::{is_current, labels, quantity, region, template_hash};
 use crate::security::Stored;
 use crate::status;
 use crate::workers::tasks::{self, SeenJob};
@@ -44,6 +45,8 @@ pub struct Sight {
     pub pod: Option<Arc<Pod>>,
     /// Where its pod runs, if that is known.
     pub site: Option<Site>,
+    /// The region of that machine. Empty if its label is missing or cannot be read.
+    pub machine_region: Option<String>,
     /// The client for the node in its pod.
     pub node: Option<Node>,
     /// The report of its node.
@@ -121,7 +124,7 @@ impl Seen {
         }
         cut_off::note(&members, stored.as_ref().ok(), memory);
         machines::check(kube, &mut members, &mut memory.passes).await;
-        memory.zones.locate(kube, &mut members).await;
+        memory.zones.locate(kube, &mut members, !cluster.spec.regions.is_empty()).await;
         let namespace = cluster.metadata.namespace.as_deref().unwrap_or_default();
         creation::check(kube, namespace, &mut members, &mut memory.passes).await;
         let answers = members.iter().map(|(node, sight)| (*node, sight.status.as_ref().map(answer)));
@@ -167,12 +170,23 @@ impl Seen {
             let in_pod = sight.pod.as_deref().is_some_and(objects::pod_has_tls_folder);
             set.iter_mut().for_each(|set| by_meaning(&mut set.template, in_set));
             pod.iter_mut().for_each(|pod| by_meaning(&mut pod.template, in_pod));
+            // A claim can be replaced by one in another region, and a person can label that of an existing member.
+            if let Some(assigned) = sight.claim.as_deref().and_then(region::of_claim) {
+                let elsewhere = || planner::Template("for another region".to_owned());
+                if sight.set.as_deref().and_then(region::of_set) != Some(assigned) {
+                    set.iter_mut().for_each(|set| set.template = elsewhere());
+                }
+                if sight.pod.as_deref().and_then(|pod| region::of_pod(&pod.metadata)) != Some(assigned) {
+                    pod.iter_mut().for_each(|pod| pod.template = elsewhere());
+                }
+            }
             let has_started = sight.pod.as_deref().is_some_and(objects::has_started);
             let objects = MemberObjects {
                 claim: objects::claim(sight, cluster),
                 set,
                 pod,
                 site: sight.site.clone(),
+                machine_region: sight.machine_region.clone(),
                 report: None,
                 copied_percent: sight.status.as_ref().and_then(reports::copied_percent),
                 silence: sight.silence.clone().filter(|_| has_started),
@@ -206,6 +220,8 @@ pub fn spec(cluster: &KvCluster) -> planner::Spec {
         replication: spec.replication,
         merges: ranges.merges.unwrap_or(true),
         split_keys: ranges.split_at.into_iter().map(String::into_bytes).collect(),
+        regions: spec.regions.clone(),
+        rules: ranges.rules.into_iter().filter_map(api::RegionRule::planned).collect(),
         paused: spec.paused,
         deleting: cluster.metadata.deletion_timestamp.is_some(),
         volume_size: quantity::bytes(&spec.storage.size).unwrap_or_default(),

@@ -84,6 +84,7 @@ pub fn claim(sight: &Sight, cluster: &KvCluster) -> Option<planner::Claim> {
     Some(planner::Claim {
         uid: uid(claim),
         cluster_id: claim.labels().get(labels::CLUSTER_ID).cloned().map(ClusterId),
+        region: objects::region::of_claim(claim).cloned(),
         removed: objects::claim::is_removed(claim),
         deleting: is_deleting(claim) || goes_with_another(claim, cluster),
         lost: sight.has_lost_volume,

@@ -10,8 +10,8 @@ use planner::{
 };
 use proto::admin::v1::{self as pb, MemberRole, NodeState, NodeStatusResponse, RangeCounts};
 
-use super::Sight;
 use super::objects::pod_ip;
+use super::{Sight, regions};
 use crate::admin::{AdminError, STATUS_PATIENCE};
 use crate::api::KvCluster;
 use crate::objects::names;
@@ -182,6 +182,7 @@ fn view(status: &NodeStatusResponse) -> LeaderView {
         skewed_clocks: ids(&status.skewed_clocks),
         ranges: ranges(status),
         layout: status.layout.as_ref().map(layout),
+        regions: regions::of(status),
         placement: status.placement.as_ref().map(placement),
         tolerance: status.tolerance.as_ref().map(tolerance),
     }

@@ -68,13 +68,19 @@ impl Security<'_> {
         custom
     }
 
-    /// Only some clients dial the headless Service, so a certificate without its name is used nevertheless.
+    /// Only some clients dial the headless Service or that of a region, so a certificate without their names is used
+    /// nevertheless.
     async fn warn_of_missing_name(self, name: &str, pair: &Pair) {
-        let (cluster, hosts) = (self.live.cluster, [names::peers_host(self.live.cluster)]);
-        if let Err(why @ tls::Unfit::Name(_)) = secret::identity(pair).check_server(None, &hosts) {
-            let note =
-                format!("Secret {name}: {why}, which clients dial to balance their load: add that name");
-            self.events.warning(&cluster.object_ref(&()), "MissingName", &note).await;
+        let cluster = self.live.cluster;
+        let purposes = [
+            (vec![names::peers_host(cluster)], "balance their load"),
+            (names::region_hosts(cluster), "stay in their region"),
+        ];
+        for (hosts, purpose) in purposes {
+            if let Err(why @ tls::Unfit::Name(_)) = secret::identity(pair).check_server(None, &hosts) {
+                let note = format!("Secret {name}: {why}, which clients dial to {purpose}: add that name");
+                self.events.warning(&cluster.object_ref(&()), "MissingName", &note).await;
+            }
         }
     }
 

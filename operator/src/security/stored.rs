@@ -74,8 +74,9 @@ impl Stored {
         };
         let found = stored.authority.as_ref().filter(|secret| belongs(secret, cluster)).map(Keyring::read);
         stored.keyring = found.filter(is_in_use).unwrap_or(recovered);
-        let full_name = [format!("{}.{}", names::service_host(cluster), kube.cluster_domain())];
-        let valid = |node: &NodeId| Some((*node, stored.certificate(*node, &full_name)?));
+        let mut hosts = names::region_hosts(cluster);
+        hosts.push(format!("{}.{}", names::service_host(cluster), kube.cluster_domain()));
+        let valid = |node: &NodeId| Some((*node, stored.certificate(*node, &hosts)?));
         stored.certificates = stored.members.keys().filter_map(valid).collect();
         Ok(stored)
     }

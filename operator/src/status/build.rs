@@ -47,7 +47,7 @@ pub fn build(source: Source<'_>, now: Timestamp) -> KvClusterStatus {
     status.ranges = ranges::figures(plan.ranges, placement, status.ranges.as_ref());
     status.fault_tolerance =
         seen.leader_status().and_then(|leader| leader.tolerance.as_ref()).map(Into::into);
-    status.members = members::table(cluster, seen, &status.members);
+    status.members = members::table(cluster, seen, plan, &status.members);
     status.security = security.cloned().or(status.security);
     record(&mut status, recorded);
     founding::record(&mut status, &recorded.founding, plan.offer.as_ref());

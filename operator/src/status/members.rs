@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use planner::NodeId;
+use planner::{NodeId, Plan};
 use proto::admin::v1::{Member, MemberRole, NodeStatusResponse};
 
 use crate::api::{self, KvCluster, MemberStatus};
@@ -15,7 +15,12 @@ pub(super) fn voters(leader: &NodeStatusResponse) -> usize {
 }
 
 /// Returns the status of all members, including nodes with a StatefulSet that are being added or removed.
-pub(super) fn table(cluster: &KvCluster, seen: &Seen, before: &[MemberStatus]) -> Vec<MemberStatus> {
+pub(super) fn table(
+    cluster: &KvCluster,
+    seen: &Seen,
+    plan: &Plan,
+    before: &[MemberStatus],
+) -> Vec<MemberStatus> {
     let leader = seen.leader_status();
     let listed = leader.map(|leader| leader.members.as_slice()).unwrap_or_default();
     let present = seen.members.iter().filter(|(_, sight)| sight.set.is_some()).map(|(node, _)| node.0);
@@ -27,7 +32,7 @@ pub(super) fn table(cluster: &KvCluster, seen: &Seen, before: &[MemberStatus]) -
         let old = before.iter().find(|old| old.node == node);
         let row =
             row(cluster, node, member, sight, old, (leader.is_some(), seen.leader() == Some(NodeId(node))));
-        with_share(row, leader)
+        MemberStatus { region: plan.regions.get(&NodeId(node)).cloned(), ..with_share(row, leader) }
     };
     nodes.into_iter().map(row).collect()
 }
@@ -63,6 +68,7 @@ fn row(
         bytes: old.and_then(|old| old.bytes),
         draining: old.is_some_and(|old| old.draining),
         needed: false,
+        region: None,
         zone: match &sight.site {
             Some(site) => Some(site.zone.clone()).filter(|zone| !zone.is_empty()),
             None => old.and_then(|old| old.zone.clone()),

@@ -4,6 +4,7 @@ mod api;
 mod backups;
 mod node;
 mod ranges;
+mod regions;
 mod security;
 mod world;
 

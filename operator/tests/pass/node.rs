@@ -23,6 +23,8 @@ pub struct FakeNode {
     pub policy: Arc<Mutex<pb::Policy>>,
     /// The last request to change the layout.
     pub layout: Arc<Mutex<Option<pb::SetLayoutRequest>>>,
+    /// The last request to change regions and rules.
+    pub regions: Arc<Mutex<Option<pb::SetRegionsRequest>>>,
     /// The last request to drain a member.
     pub drain: Arc<Mutex<Option<pb::DrainNodeRequest>>>,
     /// The last request to change members, which was refused.
@@ -41,6 +43,7 @@ impl FakeNode {
             status: Arc::new(Mutex::new(status)),
             policy: Arc::default(),
             layout: Arc::default(),
+            regions: Arc::default(),
             drain: Arc::default(),
             changes: Arc::default(),
         };
@@ -187,6 +190,14 @@ impl Ranges for FakeNode {
     ) -> Result<Response<pb::SetLayoutResponse>, Status> {
         *self.layout.lock().unwrap() = Some(request.into_inner());
         Ok(Response::new(pb::SetLayoutResponse {}))
+    }
+
+    async fn set_regions(
+        &self,
+        request: Request<pb::SetRegionsRequest>,
+    ) -> Result<Response<pb::SetRegionsResponse>, Status> {
+        *self.regions.lock().unwrap() = Some(request.into_inner());
+        Ok(Response::new(pb::SetRegionsResponse {}))
     }
 
     async fn drain_node(

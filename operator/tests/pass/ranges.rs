@@ -14,7 +14,7 @@ use crate::pass::node::{FakeNode, follower, leader};
 use crate::pass::world::{BUDGETS, CLUSTER, PODS, SETS, World, cluster, member};
 
 /// Returns three released members, of which the first leads.
-async fn running(spec: Value) -> (World, [FakeNode; 3]) {
+pub async fn running(spec: Value) -> (World, [FakeNode; 3]) {
     let (world, kv) = (World::new().await, cluster(spec));
     world.api.put(CLUSTER, &kv);
     let nodes = [leader(&[1, 2, 3]).await, follower(2).await, follower(3).await];
@@ -23,7 +23,7 @@ async fn running(spec: Value) -> (World, [FakeNode; 3]) {
 }
 
 /// Returns the layout that the default spec asks for.
-fn layout() -> Layout {
+pub fn layout() -> Layout {
     Layout { replication: 3, merges: true, ..Layout::default() }
 }
 
@@ -49,7 +49,7 @@ async fn the_status_says_where_ranges_are_and_why_they_move() {
         moving: 9,
         blocked: 2,
         seconds_left: Some(40),
-        moves: [Reason::Drain, Reason::Repair, Reason::Drain].map(step).into(),
+        moves: [Reason::Drain, Reason::Repair, Reason::Drain, Reason::Load, Reason::Rule].map(step).into(),
         nodes: vec![NodeShare { node: 2, replicas: 48, led: 0, bytes: (5 << 20) + 1 }],
         ..Placement::default()
     };
@@ -59,7 +59,7 @@ async fn the_status_says_where_ranges_are_and_why_they_move() {
     let split = status().await;
     let expected = json!({
         "total": 50, "replication": 3, "leaderless": 1, "shortOfCopies": 7, "unavailable": 0,
-        "moving": 9, "movingFor": ["repair", "drain"], "blocked": 2, "secondsLeft": 40
+        "moving": 9, "movingFor": ["repair", "drain", "rule", "load"], "blocked": 2, "secondsLeft": 40
     });
     assert_eq!(split["ranges"], expected);
     assert_eq!(split["members"][2]["ready"], false);

@@ -38,7 +38,7 @@ async fn pass(world: &World) {
     world.pass(&mut Memory::default()).await.unwrap();
 }
 
-fn edit(world: &World, path: &str, change: impl FnOnce(&mut Value)) {
+pub fn edit(world: &World, path: &str, change: impl FnOnce(&mut Value)) {
     let mut object = world.api.get(path).unwrap();
     change(&mut object);
     world.api.put(path, &object);
@@ -93,6 +93,25 @@ async fn an_unreadable_authority_stays_and_a_lost_one_is_replaced_with_an_overla
     let trusted = file(&world, "ca.crt");
     assert!(trusted.contains(&old) && About::of_pem(&trusted).len() == 2);
     assert_eq!(file(&world, "tls.crt"), own);
+}
+
+#[tokio::test]
+async fn a_new_region_gets_into_the_certificates() {
+    let (world, _node) = one_member(json!({})).await;
+    let is_named = || {
+        let (certificate, key) = (file(&world, "tls.crt"), file(&world, "tls.key"));
+        let hosts = ["kv-in-eu", "kv-in-eu.shop.svc.cluster.local"].map(str::to_owned);
+        let identity = tls::PemIdentity { certificate: &certificate, key: &key };
+        identity.check_server(Some(&file(&world, "ca.crt")), &hosts).is_ok()
+    };
+    pass(&world).await;
+    assert!(!is_named());
+    edit(&world, CLUSTER, |cluster| cluster["spec"]["regions"] = json!(["EU"]));
+    pass(&world).await;
+    assert!(is_named());
+    let renewed = file(&world, "tls.crt");
+    pass(&world).await;
+    assert_eq!(file(&world, "tls.crt"), renewed);
 }
 
 #[tokio::test]

@@ -15,6 +15,7 @@ mod passes;
 mod planted;
 mod random;
 mod ranges;
+mod regions;
 mod replace;
 mod roll;
 mod size;

@@ -7,14 +7,15 @@ use proptest::strategy::{Strategy, ValueTree};
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 
 use crate::{
-    chance, decommissions, layout, modes, objects, passes, ranges, replace, tolerance, trust, volumes, zones,
+    chance, decommissions, layout, modes, objects, passes, ranges, regions, replace, tolerance, trust,
+    volumes, zones,
 };
 
 /// Maximum number of random cases to find a planted bug.
 const CASES: usize = 20_000;
 
 /// Bugs in the code around a plan, each with the rule that finds it.
-const BY_RULES: [(Canary, fn()); 77] = [
+const BY_RULES: [(Canary, fn()); 86] = [
     (Canary::AnyAnswerCounts, passes::an_answer_counts_for_the_member_that_gave_it),
     (Canary::MisaddressedLeaderIgnored, passes::a_leader_is_believed_at_whatever_address_it_answers),
     (Canary::DeposedLeaderBelieved, passes::the_leader_of_the_latest_term_of_this_cluster_is_believed),
@@ -92,6 +93,18 @@ const BY_RULES: [(Canary, fn()); 77] = [
     (Canary::ReplacedAnywhere, zones::a_vote_stays_in_its_zone_while_its_member_is_replaced),
     (Canary::OutgoingPodsCount, zones::pods_that_are_about_to_go_do_not_count_when_new_ones_are_spread),
     (Canary::ZoneUnreported, zones::a_zone_that_holds_a_majority_is_reported),
+    (Canary::AssignedAnywhere, regions::members_and_voters_are_spread_evenly_with_earlier_regions_first),
+    (Canary::LeavingMemberFillsRegion, regions::a_successor_joins_the_region_of_the_member_that_it_replaces),
+    (Canary::StrandedMemberAwaited, regions::a_misspelt_region_is_reported_and_can_be_corrected),
+    (Canary::RegionForgotten, regions::a_member_keeps_its_region_while_its_machine_is_unknown),
+    (Canary::VotersIgnoreRegions, regions::existing_members_stay_and_new_ones_take_their_share_of_the_votes),
+    (Canary::ForeignRuleStays, regions::rules_follow_the_spec),
+    (Canary::SuccessorAnywhere, regions::leadership_is_transferred_within_the_first_region),
+    (
+        Canary::LeaderReturnFought,
+        regions::a_leader_that_would_return_is_restarted_and_replaced_without_a_transfer,
+    ),
+    (Canary::UnmetRuleUnreported, regions::the_condition_says_how_far_the_rules_are_met),
 ];
 
 /// Bugs that only show up in a whole cluster. The simulator finds them (`sim plan canaries`).

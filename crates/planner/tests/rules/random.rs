@@ -25,4 +25,9 @@ proptest! {
     fn the_same_holds_in_several_zones(case in chance::zoned_case()) {
         chance::run(&case).map_err(TestCaseError::fail)?;
     }
+
+    #[test]
+    fn the_same_holds_while_regions_change_and_fail(case in chance::regional_case()) {
+        chance::run(&case).map_err(TestCaseError::fail)?;
+    }
 }

@@ -15,6 +15,7 @@ mod operator;
 mod outages;
 mod placement;
 mod ranges;
+mod regions;
 mod security;
 mod short;
 mod sql;

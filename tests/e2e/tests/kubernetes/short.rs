@@ -82,8 +82,24 @@ async fn invalid_specs_are_rejected() {
         rejected("kv", 3, "tls: {authorityLifetime: 2160h}", "four times").await;
         rejected("kv", 3, "readMode: Sometimes", "spec.readMode").await;
         rejected("kv", 3, "raft: {heartbeat: often}", "spec.raft.heartbeat").await;
+        rejected("kv", 3, "raft: {roundTrip: 300ms, electionTimeout: 1s}", "five times").await;
+        rejected("kv", 3, "raft: {roundTrip: 150ms, heartbeat: 301ms}", "five times").await;
+        rejected("kv", 3, "raft: {roundTrip: 1s}", "spec.raft.roundTrip").await;
+        rejected("kv", 3, "regions: [eu west]", "values of the label").await;
+        rejected("kv", 3, "regions: [eu-1, EU_1]", "must differ").await;
+        rejected("kv", 3, &format!("regions: [{}]", "e".repeat(58)), "59 characters").await;
+        for (rules, why) in [
+            ("{prefix: a, regions: [ap]}", "in spec.regions"),
+            ("{prefix: a, regions: [eu], readers: [ap]}", "in spec.regions"),
+            ("{prefix: a, regions: [eu], readers: [eu]}", "only once"),
+            ("{prefix: a, hex: true, regions: [eu]}", "hexadecimal"),
+            ("{prefix: a, regions: [eu]}, {prefix: a, regions: [us]}", "uplicate"),
+        ] {
+            rejected("kv", 3, &format!("regions: [eu, us]\nranges: {{rules: [{rules}]}}"), why).await;
+        }
         rejected(&"k".repeat(41), 3, "", "40").await;
-        let cluster = KvCluster::apply(namespace, "kv", 1, "").await?;
+        let cluster =
+            KvCluster::apply(namespace, "kv", 1, "raft: {roundTrip: 150ms, heartbeat: 300ms}").await?;
         // A smaller size is allowed, to correct a mistake; only new members get it.
         cluster.patch(r#"{"spec": {"storage": {"size": "600Mi"}}}"#).await?;
         let tiny = cluster.patch(r#"{"spec": {"storage": {"size": "128Mi"}}}"#).await;

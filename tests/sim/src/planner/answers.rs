@@ -94,6 +94,7 @@ impl World {
             skewed_clocks: ids(&replica.skewed),
             ranges: ranges(status),
             layout: status.shown_layout().as_ref().map(layout),
+            regions: super::regions::regions(status),
             placement: status.placement.as_deref().map(placement),
             tolerance: status.tolerance.as_deref().map(tolerance),
         }
@@ -111,6 +112,7 @@ impl World {
             objects.entry(*node).or_default().claim = Some(planner::Claim {
                 uid: uid(claim.uid),
                 cluster_id: claim.object.cluster_id.clone(),
+                region: claim.object.region.clone(),
                 removed: claim.object.removed,
                 deleting: false,
                 lost: run.lost.contains(node),
@@ -135,6 +137,7 @@ impl World {
         for (node, pod) in run.pods.iter() {
             let stuck = pod.object.stuck(run.claims.get(node).map(|claim| &claim.object));
             objects.entry(*node).or_default().site = pod.object.started.then(|| self.site(*node));
+            objects.entry(*node).or_default().machine_region.clone_from(&pod.object.region);
             objects.entry(*node).or_default().pod = Some(planner::Pod {
                 uid: uid(pod.uid),
                 ready: pod.object.ready,

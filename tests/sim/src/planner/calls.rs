@@ -73,10 +73,11 @@ impl World {
         let cluster = &self.operators[at].run()?.cluster.object;
         let template = cluster.spec.template.clone();
         Some(match action {
-            Action::CreateClaim { node } => {
+            Action::CreateClaim { node, region } => {
                 let size = Some(cluster.spec.volume_size);
                 let claim = Claim {
                     cluster_id: cluster.status.recorded.cluster_id.clone(),
+                    region: region.clone(),
                     removed: false,
                     is_on_lost_machine: false,
                     unused: true,
@@ -415,6 +416,7 @@ fn layout_change_of(action: &Action) -> Option<LayoutChange> {
             split_keys: change.split_keys.map(|keys| keys.into_iter().map(Into::into).collect()),
             sites: change.sites.map(|sites| sites.into_iter().map(site).collect()),
         }),
+        Action::SetRegions(change) => Some(LayoutChange::Regions(super::regions::change(change))),
         Action::CancelRemoval { node } => Some(LayoutChange::Drain(id(node), None)),
         _ => None,
     }
@@ -444,6 +446,7 @@ fn mark(action: &Action) -> Option<Mark> {
         Action::ChangeMembers { gone: false, .. } => Mark::ChangeMembers,
         Action::ChangeMembers { gone: true, .. } => Mark::Gone,
         Action::SetLayout(_) | Action::CancelRemoval { .. } => Mark::SetLayout,
+        Action::SetRegions(_) => Mark::SetRegions,
         Action::Transfer { .. } => Mark::Transfer,
         Action::MarkRemoved { .. } => Mark::ClaimRemoved,
         Action::ScaleSet { .. } => Mark::ScaleSet,

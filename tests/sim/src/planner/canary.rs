@@ -4,7 +4,7 @@ use planner::canary::Canary;
 
 /// Bugs that only show up in a whole cluster, and a selection of the others. The tests of the crate `planner` find
 /// every bug that breaks a plan or a single rule.
-pub const ALL: [Canary; 21] = [
+pub const ALL: [Canary; 24] = [
     Canary::OldMemberList,
     Canary::StopsBeforeRemoval,
     Canary::ForgetsRemoved,
@@ -26,4 +26,7 @@ pub const ALL: [Canary; 21] = [
     Canary::RefusedSizeDropped,
     Canary::VotersStayCrowded,
     Canary::ZoneUnreported,
+    Canary::VotersIgnoreRegions,
+    Canary::StrandedMemberAwaited,
+    Canary::UnmetRuleUnreported,
 ];

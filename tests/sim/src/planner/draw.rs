@@ -3,6 +3,7 @@
 use planner::{Retention, Spec};
 
 use super::objects::template;
+use super::regions::{self, RegionEvent};
 use crate::kit::Rng;
 use crate::kit::fault::{self, Fault, RangeFault};
 use crate::nodes::plan::Plan;
@@ -22,6 +23,8 @@ pub struct Draw {
     pub spec: Spec,
     /// Number of zones that the machines are in.
     pub zones: u64,
+    /// What happens to the regions, and when.
+    pub regions: Vec<(u64, RegionEvent)>,
     /// Maximum number of changes by which a list lags behind.
     pub lag: u64,
     /// Maximum delay of a request or an answer, in nanoseconds.
@@ -70,6 +73,8 @@ impl Draw {
                 replication: of_layout.pick(&[None, Some(3)]),
                 merges: of_layout.coin(),
                 split_keys: Vec::new(),
+                regions: Vec::new(),
+                rules: Vec::new(),
                 paused: false,
                 deleting: false,
                 volume_size: 2 << 30,
@@ -80,6 +85,7 @@ impl Draw {
                 founding: planner::FoundingSpec::default(),
             },
             zones: of_layout.range(1, 3),
+            regions: regions::draw(seed, &plan),
             lag: rng.pick(&[0, 1, 3, 8]),
             delay: rng.pick(&[MILLI, election / 20, election / 8]),
             refused: rng.pick(&[0, 20, 100]),

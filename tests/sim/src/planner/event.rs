@@ -5,6 +5,7 @@ use store::command::layout::LayoutChange;
 use store::store::AdminRequest;
 
 use super::objects::{Claim, Status};
+use super::regions::RegionEvent;
 
 /// A scheduled event outside the nodes.
 #[derive(Clone, Debug)]
@@ -27,6 +28,8 @@ pub enum Event {
     Correct,
     /// Somebody edits the StatefulSet of a member, and will repeat that this many times.
     Edit(NodeId, u32),
+    /// Something happens to the regions.
+    Regions(RegionEvent),
 }
 
 /// One run of an operator's process.

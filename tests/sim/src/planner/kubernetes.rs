@@ -29,7 +29,14 @@ impl World {
             (None, Some(set)) => {
                 self.pods.create(
                     node,
-                    Pod { template: set.template, ready: false, deleting: false, started: false },
+                    Pod {
+                        template: set.template,
+                        ready: false,
+                        deleting: false,
+                        started: false,
+                        region: None,
+                        lacks_machine: false,
+                    },
                 );
             }
             (Some(pod), _) if pod.deleting => {
@@ -38,6 +45,12 @@ impl World {
             }
             (Some(_), None) => {
                 self.pods.edit(node, |pod| pod.deleting = true);
+            }
+            (Some(pod), Some(_)) if !pod.started && !self.has_machine(node) => {
+                if !pod.lacks_machine {
+                    self.pods.edit(node, |pod| pod.lacks_machine = true);
+                }
+                return Ok(());
             }
             (Some(pod), Some(_)) => match claim {
                 Some(claim) if !pod.started && !is_bad(&pod.template) && !claim.is_on_lost_machine => {
@@ -75,7 +88,8 @@ impl World {
         self.volumes.insert(node, host);
         self.nodes.address.insert(raft::NodeId(node.0), host);
         self.note([2, node.0, host as u64], || format!("the pod of member {node} starts on h{host}"));
-        self.pods.edit(node, |pod| pod.started = true);
+        let region = Some(self.region(node));
+        self.pods.edit(node, |pod| (pod.started, pod.region) = (true, region));
         self.nodes.hosts[host].held = false;
         self.nodes.boot(host)
     }

@@ -8,6 +8,7 @@
 //!   objects     the objects on the API server, with their earlier versions
 //!   kubernetes  the StatefulSet controller, the kubelets and the volumes
 //!   user        faults: changes by the user, and damage to objects, volumes and operators
+//!   regions     regions in the spec, their loss, and the rules for them
 //!   operator    processes that hold a lease, run the passes of the planner, and crash
 //!   answers     what operators observe; calls: their requests to the API server and to nodes
 //!   rules       invariants, and the state that every cluster has to reach at the end
@@ -23,6 +24,7 @@ mod event;
 mod kubernetes;
 mod objects;
 mod operator;
+mod regions;
 mod rules;
 mod user;
 mod world;

@@ -115,6 +115,8 @@ impl<T: Clone> Kind<T> {
 pub struct Claim {
     /// The cluster for which it was created.
     pub cluster_id: Option<ClusterId>,
+    /// The region that its member was assigned to.
+    pub region: Option<String>,
     /// Whether it is marked as the volume of a removed member.
     pub removed: bool,
     /// Whether the machine with its volume is lost for good.
@@ -151,6 +153,10 @@ pub struct Pod {
     pub deleting: bool,
     /// Whether its process was started. The process may have crashed since.
     pub started: bool,
+    /// The region of its machine, once it was started.
+    pub region: Option<String>,
+    /// Whether no machine in its region takes it.
+    pub lacks_machine: bool,
 }
 
 impl Pod {
@@ -159,7 +165,8 @@ impl Pod {
         if is_bad(&self.template) {
             return Some("ImagePullBackOff".to_owned());
         }
-        let unschedulable = !self.started && claim.is_none_or(|claim| claim.is_on_lost_machine);
+        let unschedulable =
+            !self.started && (self.lacks_machine || claim.is_none_or(|claim| claim.is_on_lost_machine));
         unschedulable.then(|| "Unschedulable".to_owned())
     }
 }

@@ -64,7 +64,7 @@ fn broken(rule: &str, detail: String) -> Result<(), Violation> {
     Err(Violation::new(rule, detail))
 }
 
-fn holds(status: &Status, kind: Kind) -> bool {
+pub(super) fn holds(status: &Status, kind: Kind) -> bool {
     status.conditions.iter().any(|one| one.kind == kind && one.status == Truth::True)
 }
 
@@ -117,7 +117,7 @@ impl World {
         }
     }
 
-    fn leader_status(&self) -> Option<NodeStatus> {
+    pub(super) fn leader_status(&self) -> Option<NodeStatus> {
         let host = &self.nodes.hosts[self.nodes.leader()?.0];
         Some(host.store.as_ref()?.status(host.now(self.now())))
     }
@@ -431,6 +431,9 @@ impl World {
         if !is_complete || !holds(status, Kind::Available) {
             return Some(format!("generation {} is not complete in the status: {status:?}", spec.generation));
         }
-        self.wrong_layout(spec).or_else(|| self.wrong_zones(configuration, status))
+        self.wrong_layout(spec).or_else(|| match spec.regions.is_empty() {
+            true => self.wrong_zones(configuration, status),
+            false => self.wrong_regions(spec, configuration, status),
+        })
     }
 }

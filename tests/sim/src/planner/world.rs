@@ -9,6 +9,7 @@ use super::draw::Draw;
 use super::event::{Event, Process, Step};
 use super::objects::{Claim, Cluster, Kind, Pod, Set, Status, is_bad, template};
 use super::operator::Operator;
+use super::regions::Outages;
 use super::rules::Rules;
 use crate::kit::coverage::Table;
 use crate::kit::run::Report;
@@ -54,6 +55,7 @@ pub struct World {
     /// Time until which peers may not have noticed the loss of a disk.
     pub(super) in_doubt_until: u64,
     pub(super) templates: u64,
+    pub(super) outages: Outages,
     pub(super) rules: Rules,
     pub(super) coverage: Coverage,
     /// Whether the faults outside the nodes have been ended.
@@ -88,6 +90,7 @@ impl World {
             calls_in_flight: 0,
             in_doubt_until: 0,
             templates: 0,
+            outages: Outages::default(),
             rules: Rules::default(),
             coverage: Coverage::default(),
             has_healed: false,
@@ -95,6 +98,9 @@ impl World {
         };
         for event in [Event::Start(0), Event::Start(1), Event::Elect, Event::Probe] {
             world.queue.push(0, event);
+        }
+        for (at, event) in world.draw.regions.clone() {
+            world.queue.push(at, Event::Regions(event));
         }
         Ok(world)
     }
@@ -177,6 +183,7 @@ impl World {
             }
             Event::Write(process, number, write) => self.write(process, number, write),
             Event::Call(process, number, call) => self.call(process, number, call),
+            Event::Regions(event) => self.change_regions(event),
             Event::Correct => {
                 self.correct_template();
                 Ok(())

@@ -1,7 +1,8 @@
 //! The random events.
 
-use planner::{NodeId, Retention, Template};
+use planner::{NodeId, Retention, Rule, Template};
 use proptest::prelude::*;
+use proptest::sample::select;
 
 use crate::world::{BAD, CRASHING, World};
 
@@ -56,6 +57,15 @@ pub enum Event {
     Depose,
     CommitsSlowly(bool),
     NextLeaderLacksIt(bool),
+    /// Sets the regions of the spec, one letter each.
+    Regions(&'static str),
+    /// Sets the only rule of the spec, or of the cluster as an administrator would.
+    Rule {
+        prefix: u8,
+        by_hand: bool,
+    },
+    /// Takes a region down, and brings all others back.
+    LoseRegion(Option<&'static str>),
 }
 
 pub fn event() -> impl Strategy<Value = Event> {
@@ -90,6 +100,15 @@ pub fn event() -> impl Strategy<Value = Event> {
         1 => Just(Event::Depose),
         1 => any::<bool>().prop_map(Event::CommitsSlowly),
         1 => any::<bool>().prop_map(Event::NextLeaderLacksIt),
+    ]
+}
+
+pub fn regional_event() -> impl Strategy<Value = Event> {
+    prop_oneof![
+        30 => event(),
+        1 => select(&["", "a", "ba", "abc", "cab", "axb", "xa", "abcd"][..]).prop_map(Event::Regions),
+        1 => (0..3_u8, any::<bool>()).prop_map(|(prefix, by_hand)| Event::Rule { prefix, by_hand }),
+        1 => select(&[None, None, Some("a"), Some("b")][..]).prop_map(Event::LoseRegion),
     ]
 }
 
@@ -139,5 +158,14 @@ pub fn happen(world: &mut World, event: Event) {
         Event::Depose => world.depose(),
         Event::CommitsSlowly(slow) => world.group.is_slow = slow,
         Event::NextLeaderLacksIt(lacks) => world.group.next_leader_lacks_it = lacks,
+        Event::Regions(regions) => world.ask_for_regions(regions),
+        Event::Rule { prefix, by_hand } => {
+            let rule = Rule { prefix: vec![prefix], regions: vec!["a".to_owned()], ..Rule::default() };
+            match world.told.as_mut().filter(|_| by_hand) {
+                Some(told) => told.rules = vec![rule],
+                None => world.spec.rules = vec![rule],
+            }
+        }
+        Event::LoseRegion(region) => world.lose_region(region),
     }
 }

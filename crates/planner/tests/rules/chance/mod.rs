@@ -2,6 +2,7 @@
 //! the lists of objects differ in age, and calls are repeated.
 
 mod event;
+mod regions;
 mod rules;
 
 use std::collections::VecDeque;
@@ -11,8 +12,8 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::select;
 
-use crate::world::{BAD, CRASHING, Caches, Held, World, hold};
-use event::{Event, Leader, event};
+use crate::world::{BAD, CRASHING, Caches, Held, MISSPELT, World, hold};
+use event::{Event, Leader, event, regional_event};
 
 /// Number of plans in the report of a failure.
 const HISTORY: usize = 8;
@@ -22,12 +23,14 @@ const STEPS: usize = 1_000;
 const STEPS_OF_A_ROLL: usize = 200;
 
 /// An initial cluster and a sequence of events.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Case {
     replicas: u32,
     begun: bool,
     is_split: bool,
     zones: &'static str,
+    homes: &'static str,
+    regions: &'static str,
     events: Vec<Event>,
 }
 
@@ -37,9 +40,8 @@ pub fn case() -> impl Strategy<Value = Case> {
     (replicas, any::<bool>(), vec(event(), 0..120)).prop_map(|(replicas, begun, events)| Case {
         replicas,
         begun,
-        is_split: false,
-        zones: "",
         events,
+        ..Case::default()
     })
 }
 
@@ -50,6 +52,12 @@ pub fn split_case() -> impl Strategy<Value = Case> {
 pub fn zoned_case() -> impl Strategy<Value = Case> {
     let zones = select(&["ab", "abc", "aacb", "aaabbc", "abacad"][..]);
     (case(), any::<bool>(), zones).prop_map(|(case, is_split, zones)| Case { is_split, zones, ..case })
+}
+
+pub fn regional_case() -> impl Strategy<Value = Case> {
+    let (homes, regions) = (select(&["", "a", "ab", "cbd"][..]), select(&["", "ab", "abc", "abc"][..]));
+    (zoned_case(), homes, regions, vec(regional_event(), 0..120))
+        .prop_map(|(case, homes, regions, events)| Case { homes, regions, events, ..case })
 }
 
 /// Whether an action removes something. Such an action is only carried out after a late look if the current state leads
@@ -165,6 +173,8 @@ impl Run {
         }
         world.spec.paused = false;
         world.group.is_slow = false;
+        world.spec.regions.retain(|region| region != MISSPELT);
+        world.lose_region(None);
     }
 
     /// Checks that a refused action does not block others: all existing members get the current template.
@@ -222,12 +232,14 @@ pub fn fulfilled(world: &World) -> Held {
     hold(is_right || !world.is_split, || format!("{copies} copies on {replicas} members"))?;
     hold(world.members().len() == replicas as usize, || "wrong number of members".to_owned())?;
     hold(world.voters().len() == voters_of(replicas), || "wrong number of voters".to_owned())?;
+    regions::fulfilled(world)?;
     let zones = world.zones_of_voters();
     let voters_in = |zone| zones.matches(zone).count();
     let most = zones.chars().map(voters_in).max().unwrap_or_default();
     for (node, role) in world.members() {
-        let is_better =
-            role == Role::Learner && world.zone(node).is_some_and(|zone| voters_in(zone) + 1 < most);
+        let is_better = role == Role::Learner
+            && world.spec.regions.is_empty()
+            && world.zone(node).is_some_and(|zone| voters_in(zone) + 1 < most);
         hold(!is_better, || format!("the voters are in the zones {zones}, but member {node} is a learner"))?;
         hold(world.lives(node), || format!("member {node} is not running"))?;
         let template = world.template_of(node);
@@ -249,7 +261,8 @@ pub fn fulfilled(world: &World) -> Held {
 /// Checks that no event puts anything at risk, and that the cluster comes to rest once the events stop.
 pub fn run(case: &Case) -> Held {
     let mut run = Run::new(case.replicas);
-    run.world.zones = case.zones;
+    (run.world.zones, run.world.homes) = (case.zones, case.homes);
+    run.world.ask_for_regions(case.regions);
     if case.begun {
         run.come_to_rest()?;
     }
@@ -272,7 +285,8 @@ pub fn run(case: &Case) -> Held {
 fn surplus_learners_wait_for_a_voter_that_is_being_replaced() {
     let events =
         [Event::Replace(18), Event::Scale(7), Event::Wipe(2), Event::Plan { performed_twice: false }];
-    run(&Case { replicas: 20, begun: true, is_split: true, zones: "", events: events.into() }).unwrap();
+    run(&Case { replicas: 20, begun: true, is_split: true, events: events.into(), ..Case::default() })
+        .unwrap();
 }
 
 #[test]
@@ -287,7 +301,15 @@ fn a_voter_whose_removal_has_begun_keeps_its_vote_if_the_cluster_has_been_scaled
         // The removal of member 5 has been recorded, but its demotion is lost with the leader.
         &[Event::Scale(5), Event::Depose],
     ];
-    run(&Case { replicas: 20, begun: true, is_split: true, zones: "ab", events: events.concat() }).unwrap();
+    run(&Case {
+        replicas: 20,
+        begun: true,
+        is_split: true,
+        zones: "ab",
+        events: events.concat(),
+        ..Case::default()
+    })
+    .unwrap();
 }
 
 #[test]
@@ -299,5 +321,6 @@ fn a_voter_that_was_promoted_before_an_adoption_gets_its_statefulset_back() {
         &[Event::PlanThroughCaches { fresh: [false; 3], leader: Leader::Deposed, performed_twice: false }],
         &[Event::KillPod(0), Event::DeleteSet(1)],
     ];
-    run(&Case { replicas: 4, begun: true, is_split: false, zones: "aacb", events: events.concat() }).unwrap();
+    run(&Case { replicas: 4, begun: true, zones: "aacb", events: events.concat(), ..Case::default() })
+        .unwrap();
 }

@@ -140,8 +140,17 @@ fn restart(world: &World, looked_at: &Observed, node: NodeId) -> Held {
         return Ok(());
     }
     hold(looked_at.leader.is_some(), || "a voter is restarted without a known leader".to_owned())?;
-    hold(Some(node) != world.group.leader, || "the leader is restarted without a transfer".to_owned())?;
     let others = || voters.iter().copied().filter(|other| *other != node);
+    let would_not_stay = |other: NodeId| {
+        world.rank(other) > world.rank(node)
+            || is_leaving(looked_at, other)
+            || is_decommissioning(looked_at, other)
+    };
+    let would_return =
+        world.rank(node).is_some() && others().filter(|other| world.is_caught_up(*other)).all(would_not_stay);
+    hold(Some(node) != world.group.leader || would_return, || {
+        "the leader is restarted without a transfer".to_owned()
+    })?;
     hold(others().all(|other| world.lives(other)), || {
         format!("voter {node} is restarted while another is down")
     })?;

@@ -137,7 +137,10 @@ impl World {
                     member.1 = Role::Voter;
                 }
                 Change::Demote(node) => {
-                    hold(leader != Some(*node), || "the leader is demoted without a transfer".to_owned())?;
+                    let has_regions = !self.spec.regions.is_empty() || self.rank(*node).is_some();
+                    hold(leader != Some(*node) || has_regions, || {
+                        "the leader is demoted without a transfer".to_owned()
+                    })?;
                     let Some(member) = next.get_mut(node) else { return Ok(()) };
                     member.1 = Role::Learner;
                 }

@@ -64,6 +64,7 @@ impl World {
             member.pod = Some(pod.clone());
             member.site =
                 self.zone(*node).map(|zone| Site { zone: zone.into(), host: format!("machine-{node}") });
+            member.machine_region = self.has_machines(*node).then(|| self.region(*node).unwrap_or_default());
         }
         Observed {
             spec: self.spec.clone(),
@@ -146,6 +147,7 @@ impl World {
             skewed_clocks: Vec::new(),
             ranges: self.ranges(leader),
             layout: self.is_split.then(|| self.reported_layout()),
+            regions: self.reported_regions(),
             placement: self.is_split.then(|| self.placement()),
             tolerance: None,
         })

@@ -6,16 +6,18 @@ mod look;
 mod objects;
 mod outside;
 mod ranges;
+mod regions;
 
 use std::collections::BTreeMap;
 
 use planner::{
-    Action, ClusterId, DiskId, Layout, MemberObjects, NodeId, Observed, Ranges, Recorded, Remembered,
-    Retention, Role, Spec, Template, Uid,
+    Action, ClusterId, DiskId, Layout, MemberObjects, NodeId, Observed, Ranges, Recorded, Regions,
+    Remembered, Retention, Role, Spec, Template, Uid,
 };
 
 pub use group::Group;
 pub use look::Caches;
+pub use regions::MISSPELT;
 
 /// A template whose pods never run.
 pub const BAD: &str = "bad";
@@ -61,6 +63,12 @@ pub struct World {
     pub is_split: bool,
     /// The zones that members get in turn, by node id, one letter each. Empty: nobody knows where members run.
     pub zones: &'static str,
+    /// The same for the regions of members that were not assigned to one. Empty: their machines have no label.
+    pub homes: &'static str,
+    /// The region whose machines are down.
+    lost_region: Option<String>,
+    /// What the cluster has been told about regions. `None`: its version has none.
+    pub told: Option<Regions>,
     /// The layout, without the members that depart.
     pub layout: Layout,
     /// The members whose removal has begun, with the remaining number of steps until they are empty.
@@ -94,6 +102,8 @@ impl World {
                 replication: None,
                 merges: true,
                 split_keys: Vec::new(),
+                regions: Vec::new(),
+                rules: Vec::new(),
                 paused: false,
                 deleting: false,
                 volume_size: 1 << 30,
@@ -108,6 +118,9 @@ impl World {
             group: Group::default(),
             is_split: false,
             zones: "",
+            homes: "",
+            lost_region: None,
+            told: Some(Regions::default()),
             layout: Layout::default(),
             decommissioning: BTreeMap::new(),
             repairing: 0,
@@ -169,7 +182,7 @@ impl World {
     fn runs(&self, node: NodeId) -> bool {
         let Some(objects) = self.object(node) else { return false };
         let is_pinned = objects.claim.as_ref().is_none_or(|claim| claim.lost);
-        objects.pod.as_ref().is_some_and(|pod| pod.template.0 != BAD) && !is_pinned
+        objects.pod.as_ref().is_some_and(|pod| pod.template.0 != BAD) && !is_pinned && self.has_machines(node)
     }
 
     /// Whether its pod is running on the disk that it joined with.
@@ -206,6 +219,7 @@ impl World {
         self.now += STEP_MILLIS;
         self.elect();
         self.commit();
+        self.leader_returns();
     }
 
     /// Lets the operator remember for how many steps it has been waiting for a leader.
@@ -247,6 +261,7 @@ impl World {
                 self.change(*planned_on, changes, *gone)?
             }
             Action::SetLayout(change) => self.set_layout(change.clone()),
+            Action::SetRegions(change) => self.set_regions(change.clone()),
             Action::CancelRemoval { node } => _ = self.decommissioning.remove(node),
             Action::Transfer { to } => self.transfer(*to),
             object => self.perform_on_objects(object)?,

@@ -10,7 +10,12 @@ impl World {
         for node in nodes {
             let uid = Uid(self.serial());
             let disk = DiskId(format!("disk-{}", self.serial()));
+            let has_machines = self.has_machines(node);
             let Some(objects) = self.objects.get_mut(&node) else { continue };
+            // A pod that has never had a machine does not hold on to its claim.
+            if !has_machines && objects.claim.as_ref().is_some_and(|claim| claim.deleting && claim.unused) {
+                objects.pod = None;
+            }
             let wanted = objects.set.as_ref().filter(|set| set.replicas > 0).map(|set| set.template.clone());
             let claim_is_kept = objects.claim.as_ref().map(|claim| !claim.deleting);
             match (wanted, claim_is_kept, &objects.pod) {
@@ -46,10 +51,11 @@ impl World {
                 let refusal = Refusal { action: action.clone(), why: "exceeded quota".to_owned() };
                 self.remembered.refused.push(refusal);
             }
-            Action::CreateClaim { node } => {
+            Action::CreateClaim { node, region } => {
                 let claim = Claim {
                     uid: Uid(serial),
                     cluster_id,
+                    region: region.clone(),
                     removed: false,
                     deleting: false,
                     lost: false,

@@ -159,6 +159,7 @@ impl World {
 
     pub(super) fn forget_group(&mut self) {
         self.group = Group::default();
+        self.told = self.told.take().map(|_| planner::Regions::default());
         self.behind.clear();
         self.decommissioning.clear();
         self.silent_since.clear();
