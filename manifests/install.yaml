@@ -1406,8 +1406,8 @@ spec:
                     maxLength: 32
                     type: string
                     x-kubernetes-validations:
-                    - message: raft.roundTrip must be from 1ms to 500ms, as in 150ms
-                      rule: self.matches('^[1-9][0-9]{0,5}(ms|s|m|h)$') && duration(self) <= duration('500ms')
+                    - message: raft.roundTrip must be from 1ms to 400ms, as in 150ms
+                      rule: self.matches('^[1-9][0-9]{0,5}(ms|s|m|h)$') && duration(self) <= duration('400ms')
                 type: object
                 x-kubernetes-validations:
                 - message: 'raft.electionTimeout must be at least five times raft.heartbeat, or a single lost heartbeat could cause an election (defaults: 1s and 100ms)'

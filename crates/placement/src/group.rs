@@ -105,6 +105,13 @@ impl<'a> Group<'a> {
         self.homes.iter().chain(&self.readers).any(|&index| sites[index].region == region)
     }
 
+    /// Returns whether a region is left to a reader. Only a repair puts a voter there: during any other move, the reader
+    /// would look like one more candidate for a vote, and the move might be undone.
+    pub fn leaves_to_reader(&self, region: usize, sites: &Sites) -> bool {
+        sites.regions.readers(self.range.rule).contains(&region)
+            && self.homes.iter().all(|&home| sites[home].region != region)
+    }
+
     /// Returns whether a reader may still be getting its copy. One that is silent gets nothing.
     pub fn feeds_readers(&self, sites: &Sites) -> bool {
         !self.range.are_learners_fed

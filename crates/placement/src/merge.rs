@@ -18,7 +18,7 @@ pub(crate) fn can_follow(left: &Group, right: &Group, sites: &Sites) -> bool {
     is_pair(left, right)
         && left.homes.len() == right.goal
         && left.homes.iter().all(|home| right.homes.contains(home) || sites[*home].can_take(right))
-        && left.homes.iter().all(|home| !right.readers.contains(home))
+        && left.homes.iter().all(|home| !right.leaves_to_reader(sites[*home].region, sites))
 }
 
 /// Returns whether two ranges have the same readers, which could all take part in a merge.

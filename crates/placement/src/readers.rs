@@ -1,5 +1,7 @@
 //! Readers: learners that stay, so that a region without a voter has a copy to read from.
 
+use std::collections::BTreeSet;
+
 use crate::group::Group;
 use crate::planner::Planner;
 use crate::sites::{Site, Standing};
@@ -7,8 +9,10 @@ use crate::spread::Crowding;
 use crate::{MoveStep, Reason};
 
 impl Planner<'_> {
-    /// Takes one step for each range that lacks a reader, or has one that keeps it from a merge.
+    /// Takes one step for each range that lacks a reader, or has one that is short of space or keeps it from a merge.
     pub fn place_readers(&mut self) {
+        // A node gives up one reader at a time, because that may be enough.
+        let mut relieved = BTreeSet::new();
         for at in 0..self.groups.len() {
             let (group, sites) = (&self.groups[at], &self.sites);
             let regions = sites.regions.readers(group.range.rule);
@@ -23,6 +27,11 @@ impl Planner<'_> {
             };
             if let Some(target) = target {
                 self.copy(at, None, target, Reason::Rule);
+            } else if let Some(&cramped) =
+                group.readers.iter().find(|&&reader| self.is_cramped(group, reader))
+                && relieved.insert(cramped)
+            {
+                self.take_step(at, MoveStep::Remove(sites[cramped].id), Reason::Space);
             } else if let Some(&stray) = group.readers.iter().find(is_stray) {
                 self.take_step(at, MoveStep::Remove(sites[stray].id), Reason::Merge);
             }
@@ -34,6 +43,13 @@ impl Planner<'_> {
         let (group, left) = (&self.groups[at], self.groups.get(at.checked_sub(1)?)?);
         let fits = |site: &Site| site.region == region && site.can_take(group) && site.can_easily_take(group);
         left.readers.iter().copied().find(|&reader| group.follows && fits(&self.sites[reader]))
+    }
+
+    /// Returns whether a reader is short of space, while another node in its region is not.
+    fn is_cramped(&self, group: &Group, reader: usize) -> bool {
+        let site = &self.sites[reader];
+        (site.is_tight() || !group.range.are_learners_fed && site.spare_bytes < group.range.stored_bytes)
+            && self.emptiest_in(group, site.region).is_some()
     }
 
     fn emptiest_in(&self, group: &Group, region: usize) -> Option<usize> {

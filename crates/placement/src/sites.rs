@@ -72,6 +72,9 @@ pub(crate) struct Site {
     pub receive_slots: usize,
     /// The slots that its copies to other nodes take.
     sending: usize,
+    /// The slots that copies for readers take, from it and to it. They can be many and slow, so repairs ignore them.
+    to_readers: usize,
+    as_reader: usize,
     pub space: Gauge,
     pub load: Gauge,
 }
@@ -149,6 +152,8 @@ impl Sites {
                 room: node.spare_bytes,
                 receive_slots: slots,
                 sending: 0,
+                to_readers: 0,
+                as_reader: 0,
                 space: Gauge::default(),
                 load: Gauge::default(),
             }
@@ -183,25 +188,35 @@ impl Sites {
 
     /// Takes the room and the slots that the learners of a range need.
     pub fn book_learners(&mut self, group: &Group) {
-        let readers = group.readers.iter().copied().filter(|_| group.feeds_readers(self));
-        let copying: Vec<_> = group.learners.iter().filter_map(|id| self.find(*id)).chain(readers).collect();
-        for index in copying {
+        for learner in &group.learners {
+            let Some(index) = self.find(*learner) else { continue };
             self[index].room = self[index].room.saturating_sub(group.range.stored_bytes);
             self.book_transfer(group, index);
+        }
+        for &reader in if group.feeds_readers(self) { &group.readers[..] } else { &[] } {
+            self[reader].room = self[reader].room.saturating_sub(group.range.stored_bytes);
+            self[reader].as_reader += group.slots;
+            if let Some(sender) = self.sender(group) {
+                self[sender].to_readers += group.slots;
+            }
         }
     }
 
     /// Returns whether the leader of a range can send another copy.
     pub fn can_send(&self, group: &Group, reason: Reason) -> bool {
         let gentle = (self.slots / GENTLE_PART).max(SLOTS_PER_TRANSFER).min(self.slots);
-        let slots = if reason.is_urgent() { self.slots } else { gentle };
-        self.sender(group).is_none_or(|sender| self[sender].sending + group.slots <= slots)
+        let slots = |site: &Site| {
+            if reason.is_urgent() { self.slots } else { gentle.saturating_sub(site.to_readers) }
+        };
+        self.sender(group).is_none_or(|sender| self[sender].sending + group.slots <= slots(&self[sender]))
     }
 
     /// Returns whether a node can receive another copy. Those that can wait are slow, so they leave room for one that cannot.
     pub fn can_receive(&self, target: usize, group: &Group, reason: Reason) -> bool {
         let is_spared = !reason.is_urgent() && self.slots > SLOTS_PER_TRANSFER;
-        self[target].receive_slots >= group.slots + if is_spared { SLOTS_PER_TRANSFER } else { 0 }
+        let for_readers = if reason.is_urgent() { 0 } else { self[target].as_reader };
+        self[target].receive_slots
+            >= group.slots + for_readers + if is_spared { SLOTS_PER_TRANSFER } else { 0 }
     }
 
     pub fn book_transfer(&mut self, group: &Group, target: usize) {

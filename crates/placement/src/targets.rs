@@ -56,7 +56,7 @@ impl Targets {
         for nodes in &self.zones {
             let Some(&(_, first)) = nodes.first() else { continue };
             let at_least = Crowding::in_zone_of(&sites[first], others(), rule, sites);
-            if at_least > best.0 {
+            if at_least > best.0 || source.is_some() && group.leaves_to_reader(sites[first].region, sites) {
                 continue;
             }
             for &(fill, index) in nodes {

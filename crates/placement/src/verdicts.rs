@@ -49,6 +49,7 @@ impl Planner<'_> {
         let is_placed = rule
             .quotas(self.goal.replication)
             .all(|(region, quota)| self.fit_in(region, self.voters(group)) >= quota)
+            && self.voters(group).all(|site| rule.regions.iter().any(|region| region == self.region(site)))
             && rule.readers.iter().all(|region| self.fit_in(region, copies()) > 0);
         let rank = |site: &Site| rule.rank(self.region(site));
         let best = self.voters(group).filter(|site| site.standing == Standing::Sound).map(rank).min();

@@ -9,14 +9,14 @@ use crate::types::{LogPosition, NodeId, Time};
 
 impl Raft {
     /// Returns whether this replica leads, and every follower on a live node has the whole log, was told that it is
-    /// committed, and has acked the latest heartbeat.
+    /// committed, and has acked the heartbeats. The latest may still be on its way to a far follower.
     pub fn may_quiesce(&self, is_alive: impl Fn(NodeId) -> bool) -> bool {
         let Role::Leader(leader) = &self.role else { return false };
         let last = self.log.last().index;
         let is_level = |p: &Progress| {
             p.matched == last
                 && p.commit_sent == last
-                && p.round == leader.rounds.latest()
+                && p.round.0 + 1 >= leader.rounds.latest().0
                 && matches!(p.sending, Sending::Replicate(_))
         };
         self.applied == last

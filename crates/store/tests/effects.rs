@@ -11,7 +11,7 @@ use store::command::effects::{
     Body, Ceiling, Change, ConditionFailed, Conflict, Damaged, DecodeError, Effects, FORMAT, Fingerprint,
     MergeStep, Record, SessionUse, Split, Written, decode, encode, verify,
 };
-use store::command::layout::{Drain, Layout, Site};
+use store::command::layout::{Drain, Layout, Places, Regions, Rule, Site};
 use store::command::request::WriteOutcome;
 use store::command::transaction::{Access, Commit, Keys, Lock, Priority};
 use store::types::codec::Malformed;
@@ -82,7 +82,7 @@ fn split(key: Bytes, child: u64) -> Body {
 
 fn described(start: Bytes, number: u64, stored_bytes: u64) -> Body {
     Body::Described(vec![Description {
-        are_learners_fed: false,
+        are_learners_fed: number % 2 == 1,
         range: RangeId(number),
         epoch: 2,
         bounds: Bounds { start, end: Bytes::new() },
@@ -113,6 +113,13 @@ fn layout(key: Bytes, node: u64) -> Body {
         }
         .into(),
     )
+}
+
+fn layout_with_regions(prefix: Bytes, node: u64) -> Body {
+    let places = Places { regions: vec!["eu".into()], readers: vec!["us".into()] };
+    let rules = [(prefix, Rule { places, is_local: true })].into();
+    let regions = Regions::new([(NodeId(node), "eu".into())].into(), rules);
+    Body::SetLayout(Layout { regions, ..Layout::default() }.into())
 }
 
 fn merge_steps(range: u64) -> [MergeStep; 5] {
@@ -186,6 +193,7 @@ fn body() -> impl Strategy<Value = Body> {
             .prop_map(|(id, timestamp, expires, owner)| Body::Hold { owner, id, timestamp, expires }),
         number().prop_map(|id| Body::ReleaseHold { id }),
         number().prop_map(Body::Barrier),
+        number().prop_map(|number| layout_with_regions("m".into(), number)),
         any::<u32>().prop_map(|version| Body::SetClusterVersion { version: ClusterVersion(version) }),
     ]
 }
@@ -408,6 +416,7 @@ fn effects_unknown_to_the_first_release_need_a_newer_cluster_version() {
             ..=9 => ClusterVersion::FIRST,
             10..=13 => ClusterVersion::SETTLES,
             14..=16 => ClusterVersion::ACCESS,
+            35 => ClusterVersion::REGIONS,
             17..=21 | 27.. => ClusterVersion::RANGES,
             22..=26 => ClusterVersion::TRANSACTIONS,
         };
@@ -494,6 +503,7 @@ fn samples() -> Vec<(&'static str, Effects)> {
         .chain(placed)
         .chain(steps)
         .chain([("pinned-split", split("m".into(), 4))])
+        .chain([("set-layout-with-regions", layout_with_regions("m".into(), 2))])
         .map(|(name, body)| (name, effects_of(body)))
         .collect()
 }
@@ -559,5 +569,5 @@ fn the_samples_cover_every_kind() {
         assert_eq!(decoded(&bytes), Ok(effects), "{name}");
     }
     kinds.dedup();
-    assert_eq!(kinds, Vec::from_iter(1..=31));
+    assert_eq!(kinds, Vec::from_iter((1..=31).chain([35])));
 }

@@ -61,10 +61,10 @@ pub struct RaftTimings {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "time")]
     #[x_kube(
-        // A new connection takes three round trips, and the operator waits two seconds for the status of a node.
+        // The limit of the nodes.
         validation = time_rule(
-            "duration(self) <= duration('500ms')",
-            "raft.roundTrip must be from 1ms to 500ms, as in 150ms"
+            "duration(self) <= duration('400ms')",
+            "raft.roundTrip must be from 1ms to 400ms, as in 150ms"
         )
     )]
     pub round_trip: Option<Duration>,

@@ -18,8 +18,6 @@ mod link;
 mod load;
 mod measure;
 mod memory;
-#[path = "../../testing/src/network/mod.rs"]
-mod network;
 mod options;
 mod overload;
 mod placement;

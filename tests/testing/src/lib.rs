@@ -6,7 +6,6 @@
 mod cluster;
 mod http;
 mod members;
-pub mod network;
 mod placement;
 mod ports;
 mod process;
@@ -19,6 +18,7 @@ mod tool;
 
 pub use cluster::Cluster;
 pub use http::get;
+pub use network;
 pub use placement::Shares;
 pub use ports::free_address;
 pub use process::{NodeProcess, Options, kv_node, wait_until, wait_within};

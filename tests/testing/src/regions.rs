@@ -5,9 +5,9 @@ use std::time::Instant;
 
 use proto::admin::v1::Rule;
 
-use crate::network::{Distances, Network, Region, layout, meets_rules};
 use crate::placement::{MOVES, POLL};
 use crate::{Cluster, NodeProcess, Options};
+use network::{Distances, Network, Region, layout, meets_rules};
 
 /// Real nodes behind proxies that delay. Only the calls that a test makes through `cluster` are not delayed.
 #[derive(Debug)]

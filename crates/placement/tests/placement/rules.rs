@@ -3,7 +3,7 @@
 use placement::{Duty, Health, Obstacle, Reason, Rule, RuleState};
 use raft::NodeId;
 
-use crate::model::{Model, add, promote, remove, replace};
+use crate::model::{Model, SIZE, add, promote, remove, replace};
 
 /// Returns a node for each letter, in the region of that name, and ranges under one rule.
 fn ruled(nodes: &str, ranges: usize, voters: &[u64], (regions, readers): (&str, &str)) -> Model {
@@ -132,4 +132,36 @@ fn neighbours_get_the_same_reader_before_they_merge() {
     model.range(1).joins_previous = true;
     model.settle();
     assert_eq!(model.cluster.ranges.len(), 1);
+}
+
+#[test]
+fn readers_that_catch_up_do_not_delay_a_repair() {
+    let mut model = ruled("aaaab", 20, &[1, 2, 3], ("a", "b"));
+    for range in &mut model.cluster.ranges {
+        (range.leader, range.learners, range.are_learners_fed) = (NodeId(1), vec![NodeId(5)], false);
+    }
+    model.node(3).health = Health::Dead;
+    assert_eq!(model.steps()[0], (add(4), Reason::Repair));
+}
+
+#[test]
+fn a_nearly_full_node_gives_readers_to_another_in_its_region() {
+    let mut model = ruled("aaabb", 20, &[1, 2, 3], ("a", "b"));
+    model.cluster.ranges.iter_mut().for_each(|range| range.learners = vec![NodeId(4)]);
+    (model.node(4).spare_bytes, model.node(4).capacity_bytes) = (SIZE, 21 * SIZE);
+    let moves = model.plan().moves;
+    assert_eq!(
+        Vec::from_iter(moves.iter().map(|next| (next.step, next.reason))),
+        [(remove(4), Reason::Space)]
+    );
+    model.apply(moves[0]);
+    model.node(4).spare_bytes += SIZE;
+    assert_eq!(model.settle_steps(), [(add(5), Reason::Rule)]);
+}
+
+#[test]
+fn balancing_puts_no_voter_beside_a_reader() {
+    let mut model = ruled("aacbb", 20, &[1, 2, 3], ("a", "b"));
+    model.cluster.ranges.iter_mut().for_each(|range| range.learners = vec![NodeId(4)]);
+    assert_eq!(model.steps(), []);
 }

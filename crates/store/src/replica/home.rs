@@ -43,7 +43,8 @@ impl Replica {
         let proved = fit.iter().filter(|(_, since)| has_proved_fit(**since, now, context.settings));
         let best = proved.map(|(node, _)| *node).min_by_key(|node| rank(*node));
         // Writes wait during an attempt, so a failed one begins a new probation.
-        if let Some(best) = best.filter(|best| self.hand_over(context, *best)) {
+        if let Some(best) = best.filter(|best| !self.is_sending_snapshot() && self.hand_over(context, *best))
+        {
             fit.remove(&best);
         }
         if let Some(leadership) = &mut self.leadership {

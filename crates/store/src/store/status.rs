@@ -134,10 +134,10 @@ impl<L, E: Engine> Store<L, E> {
         self.replicas.first().map_or(0, |replica| replica.state().barrier())
     }
 
-    /// Returns whether the layout that this node has applied has local rules. That is new enough like the barrier.
+    /// Returns the layout that this node has applied, which is new enough like the barrier.
     #[must_use]
-    pub fn has_local_rules(&self) -> bool {
-        self.replicas.first().is_some_and(|replica| replica.state().layout().regions.has_local())
+    pub fn layout(&self) -> Option<&Arc<Layout>> {
+        self.replicas.first().map(|replica| replica.state().layout())
     }
 
     /// Returns the status of one replica.

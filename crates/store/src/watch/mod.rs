@@ -15,18 +15,21 @@
 //!   buffer    the events that a watch has yet to send
 //!   feeds     the long polls that watches share, one for each range
 //!   pass      reads all changes between two timestamps, page by page
+//!   local     the keys that may have local writes
 //!   spans     finds the watches of a key
 //!   requests  the requests in progress, and those that wait for their turn
 //! ```
 
 mod buffer;
 mod feeds;
+mod local;
 mod pass;
 mod requests;
 mod spans;
 mod stream;
 mod watches;
 
+pub use local::LocalKeys;
 pub use watches::Watches;
 
 use std::time::Duration;

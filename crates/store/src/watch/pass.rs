@@ -19,6 +19,12 @@ impl Pass {
         Self { until, open: vec![(keys, after)] }
     }
 
+    /// Begins a pass that only closes a timestamp in some spans, if there are any.
+    pub(super) fn closing(spans: Vec<Bounds>, until: Timestamp) -> Option<Self> {
+        let open: Vec<_> = spans.into_iter().map(|keys| (keys, until.previous())).collect();
+        (!open.is_empty()).then_some(Self { until, open })
+    }
+
     pub(super) fn until(&self) -> Timestamp {
         self.until
     }

@@ -13,7 +13,7 @@ use super::buffer::{Buffer, Memory, Shared};
 use super::feeds::Feeds;
 use super::pass::Pass;
 use super::requests::{Purpose, Requests};
-use super::{Response, Settings, WatchError, WatchId};
+use super::{LocalKeys, Response, Settings, WatchError, WatchId};
 use crate::canary::{Canary, planted};
 use crate::command::request::{ChangesPage, Consistency, Content, Event, Limits, Query, Read, Request};
 use crate::types::{Bounds, Timestamp};
@@ -81,10 +81,11 @@ impl Stream {
         }
     }
 
-    /// Closes the `present` in all of its ranges before it responds. Otherwise a local write that is sent after the
-    /// first response could get a timestamp before the start of the watch.
-    pub(super) fn close_first(&mut self, present: Timestamp) {
-        self.closing = Some(Pass::new(self.keys.clone(), present.previous(), present));
+    /// Closes the `present` in its local keys before it responds. Otherwise a local write that is sent after the first
+    /// response could get a timestamp before the start of the watch.
+    pub(super) fn close_first(&mut self, local: &LocalKeys, present: Timestamp) {
+        self.closing =
+            Pass::closing(local.within(&self.keys), present).filter(|_| !planted(Canary::WatchStartsOpen));
     }
 
     pub(super) fn checkpoint(&self) -> Timestamp {

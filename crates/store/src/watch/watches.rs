@@ -11,8 +11,7 @@ use super::feeds::Feeds;
 use super::requests::{Asker, Purpose, Requests};
 use super::spans::Spans;
 use super::stream::{Need, Stage, Stream};
-use super::{Response, Settings, Status, WatchError, WatchId};
-use crate::canary::{Canary, planted};
+use super::{LocalKeys, Response, Settings, Status, WatchError, WatchId};
 use crate::command::request::{
     self, ChangesPage, Content, Event, Reply, Request, RequestError, Token, check_span,
 };
@@ -61,7 +60,7 @@ pub struct Watches {
     /// The watches that wait for the next `Begin`.
     opening: Vec<WatchId>,
     is_beginning: bool,
-    has_local_writes: bool,
+    local: LocalKeys,
     checkpoints_due: Time,
     sweep_due: Time,
     /// The watches that may be able to get on.
@@ -99,10 +98,9 @@ impl Watches {
         Ok(id)
     }
 
-    /// Notes that the cluster has a local rule. The caller must say so before it reports a later reply to `Begin`. This
-    /// is not undone, because spare timestamps outlast their rule.
-    pub fn expect_local_writes(&mut self) {
-        self.has_local_writes = !planted(Canary::WatchStartsOpen);
+    /// Notes which keys may have local writes. They must be up to date when a reply to `Begin` is reported.
+    pub fn set_local_keys(&mut self, local: LocalKeys) {
+        self.local = local;
     }
 
     /// Closes a watch, also one that has ended.
@@ -298,9 +296,7 @@ impl Watches {
                 }
                 after => {
                     let mut stream = Stream::new(keys.clone(), after, self.memory.clone());
-                    if self.has_local_writes {
-                        stream.close_first(present);
-                    }
+                    stream.close_first(&self.local, present);
                     Stage::Streaming(Box::new(stream))
                 }
             };

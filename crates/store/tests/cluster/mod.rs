@@ -26,6 +26,7 @@ mod scale;
 mod snapshots;
 mod space;
 mod suspicion;
+mod timestamps;
 mod transactions;
 mod watches;
 mod workers;

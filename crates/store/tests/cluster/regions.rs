@@ -17,7 +17,7 @@ use crate::cluster::world::World;
 use crate::cluster::{catches, get, put, value};
 
 /// The round trip between any two regions, in milliseconds. The election timeout is ten of them.
-const TRIP: usize = 20;
+pub const TRIP: usize = 20;
 
 /// Nodes are in the regions x, y and z in turn, so each has one voter of the system range.
 fn region(at: usize) -> &'static str {
@@ -25,12 +25,12 @@ fn region(at: usize) -> &'static str {
 }
 
 /// Returns a rule whose regions are named by one letter each.
-fn rule(regions: &str, readers: &str, is_local: bool) -> Option<Rule> {
+pub fn rule(regions: &str, readers: &str, is_local: bool) -> Option<Rule> {
     let names = |letters: &str| letters.chars().map(String::from).collect();
     Some(Rule { places: Places { regions: names(regions), readers: names(readers) }, is_local })
 }
 
-fn change(nodes: usize, rules: Vec<(&str, Option<Rule>)>) -> LayoutChange {
+pub fn change(nodes: usize, rules: Vec<(&str, Option<Rule>)>) -> LayoutChange {
     LayoutChange::Regions(RegionsChange {
         members: (0..nodes).map(|at| (id(at), region(at).to_owned())).collect(),
         rules: rules.into_iter().map(|(prefix, rule)| (bytes(prefix), rule)).collect(),
@@ -39,7 +39,7 @@ fn change(nodes: usize, rules: Vec<(&str, Option<Rule>)>) -> LayoutChange {
 
 impl World {
     /// Sets the regions and some rules, and waits until nothing moves.
-    fn follow(&mut self, rules: Vec<(&str, Option<Rule>)>) {
+    pub fn follow(&mut self, rules: Vec<(&str, Option<Rule>)>) {
         let nodes = self.nodes.len();
         for (from, to) in (0..nodes).flat_map(|from| (0..nodes).map(move |to| (from, to))) {
             self.distances
@@ -51,7 +51,11 @@ impl World {
 
     fn until_rules_rest(&mut self) {
         let rests = |rule: &RuleStatus| matches!(rule.state, RuleState::Met | RuleState::Unmet(_));
-        self.until("the rules", |world| !world.rules().is_empty() && world.rules().values().all(rests));
+        self.until("the rules", |world| {
+            world.placement().is_none_or(|of| of.plan.moving == 0)
+                && !world.rules().is_empty()
+                && world.rules().values().all(rests)
+        });
     }
 
     fn rules(&self) -> BTreeMap<bytes::Bytes, RuleStatus> {
@@ -59,11 +63,11 @@ impl World {
         status.map(|status| status.rules).unwrap_or_default()
     }
 
-    fn range_with(&self, key: &str) -> Listed {
+    pub fn range_with(&self, key: &str) -> Listed {
         self.listed().into_iter().rfind(|range| range.start <= key).unwrap()
     }
 
-    fn leader_with(&self, key: &str) -> usize {
+    pub fn leader_with(&self, key: &str) -> usize {
         self.range_with(key).leader.unwrap().0 as usize - 1
     }
 
@@ -97,6 +101,15 @@ fn a_rule_splits_at_its_prefix_and_moves_copies_and_leaders() {
 }
 
 #[test]
+fn ranges_quiesce_although_a_heartbeat_takes_as_long_as_its_interval() {
+    let mut world = cluster(3, |_| {});
+    world.follow(vec![("", rule("xyz", "", false))]);
+    world.distances.values_mut().for_each(|micros| *micros += 1_000);
+    world.routed(put("c", "v")).unwrap();
+    world.until("quiescence", World::is_quiescent);
+}
+
+#[test]
 fn the_leader_of_a_single_range_follows_the_system_rule() {
     let mut world = World::split_at([""; 0]);
     let other = (world.leader().unwrap() + 1) % 3;
@@ -118,6 +131,7 @@ fn a_timestamp_costs_one_trip_however_busy_the_node_is_and_a_local_write_none() 
     let mut world = cluster(9, |_| {});
     world.follow(vec![("", rule("xyz", "", false)), ("c", rule("z", "", false)), ("d", rule("z", "", true))]);
     let far = world.leader_with("c");
+    assert_eq!(world.put_trips("c"), 2, "an idle oracle has to raise its ceiling first");
     for pause in 1..TRIP {
         world.request(far, put("c1", "v"));
         world.pass_millis(pause);

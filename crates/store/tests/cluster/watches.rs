@@ -1,14 +1,16 @@
-//! The memory of watches whose readers are stuck.
+//! The memory of watches whose readers are stuck, and their start under a local rule.
 
 use std::collections::BTreeMap;
 
+use store::canary::Canary;
 use store::command::request::{Content, RequestError, Token};
-use store::types::Bounds;
-use store::watch::{Response, Settings, WatchError, WatchId, Watches};
+use store::types::{Bounds, Place};
+use store::watch::{LocalKeys, Response, Settings, WatchError, WatchId, Watches};
 
-use crate::cluster::put;
 use crate::cluster::ranges::bytes;
+use crate::cluster::timestamps::{FAR, with_local_rule};
 use crate::cluster::world::World;
+use crate::cluster::{catches, put, written};
 
 const TOTAL_BYTES: usize = 2_000;
 
@@ -28,7 +30,11 @@ impl Watching {
     fn step(&mut self) {
         let Self { world, watches, sent } = self;
         for (token, request) in watches.poll_requests(world.time) {
-            sent.insert(world.submit(request), token);
+            let at = match request.place() {
+                Some(Place::At(key)) => world.leader_with(&String::from_utf8_lossy(key)),
+                _ => world.leader().unwrap(),
+            };
+            sent.insert(world.request(at, request), token);
         }
         world.pass_millis(1);
         sent.retain(|sent, token| {
@@ -79,4 +85,19 @@ fn stuck_watches_end_if_not_even_their_keys_fit() {
     let is_ended =
         |id: &WatchId| matches!(watching.read(*id), Err(WatchError::Refused(RequestError::Busy { .. })));
     assert!((1..30).contains(&ids.iter().copied().filter(is_ended).count()));
+}
+
+#[test]
+fn a_watch_gets_the_local_write_after_its_first_response() {
+    catches(Canary::WatchStartsOpen, || {
+        let mut watching = Watching { world: with_local_rule(), ..Watching::new() };
+        let mut local = LocalKeys::default();
+        local.add(watching.world.nodes[0].store.as_ref().unwrap().layout().unwrap());
+        watching.watches.set_local_keys(local);
+        // The first page comes from the range before the local one. New spares are slow to arrive.
+        watching.world.distances.insert((0, FAR), 60_000);
+        let id = watching.watches.open(&Bounds { start: bytes("b"), end: bytes("d") }, None).unwrap();
+        let start = watching.read(id).unwrap().checkpoint;
+        assert!(written(watching.world.answer(FAR, put("c", "v")).unwrap()) > start);
+    });
 }

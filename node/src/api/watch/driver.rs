@@ -99,9 +99,8 @@ impl Watching {
         let (replied, mut replies) = mpsc::unbounded_channel();
         let mut arrived = Vec::new();
         loop {
-            if executor.0.applied.has_had_local_rules() {
-                self.state().watches.expect_local_writes();
-            }
+            let local = executor.0.applied.local_keys().clone();
+            self.state().watches.set_local_keys(local);
             let (requests, deadline) = self.turn(&mut arrived);
             for (token, request) in requests {
                 let replied = replied.clone();

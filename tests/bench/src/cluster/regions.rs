@@ -9,7 +9,7 @@ use futures_util::future::join_all;
 use super::server::Plan;
 use super::{Cluster, START, Setup, System, etcd, no_port, ours, too_slow};
 use crate::error::BenchError;
-use crate::network::{Network, Region, meets_rules};
+use network::{Network, Region, meets_rules};
 
 /// Time limit for the moves that rules cause.
 const MOVES: Duration = Duration::from_secs(180);

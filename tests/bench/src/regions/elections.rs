@@ -7,9 +7,9 @@ use futures_util::future::join_all;
 use super::world::{VALUE, World};
 use crate::cluster::{Ranges, Setup};
 use crate::error::BenchError;
-use crate::network::Region::{A, B, C};
-use crate::network::{Distances, rule};
 use crate::targets::{Line, Target};
+use network::Region::{A, B, C};
+use network::{Distances, rule};
 
 const ROUND_TRIP: Duration = Duration::from_millis(150);
 const PREFIXES: [&str; 3] = ["a/", "b/", "c/"];

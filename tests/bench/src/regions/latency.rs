@@ -15,11 +15,11 @@ use crate::cluster::Setup;
 use crate::error::BenchError;
 use crate::link::{Failure, Protocol, connect, kind};
 use crate::measure::list_failures;
-use crate::network::Region::{self, A, B, C};
-use crate::network::rule;
 use crate::recorder::latencies;
 use crate::targets::{Line, Target};
 use crate::workload::Operation;
+use network::Region::{self, A, B, C};
+use network::rule;
 
 /// What a median may take beyond its round trips.
 const ALLOWANCE_MILLIS: u32 = 20;

@@ -9,8 +9,8 @@ use super::DISTANCES;
 use super::world::{VALUE, World, failed};
 use crate::cluster::Setup;
 use crate::error::BenchError;
-use crate::network::{Region, rule};
 use crate::targets::{Line, Target};
+use network::{Region, rule};
 
 const WRITERS: usize = 8;
 /// How long they write before the loss. By then the client knows its distances.

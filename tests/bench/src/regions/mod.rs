@@ -14,8 +14,8 @@ use crate::arguments::{Servers, above_zero, listed, positive};
 use crate::cluster::Setup;
 use crate::error::BenchError;
 use crate::json::save;
-use crate::network::Distances;
 use crate::targets;
+use network::Distances;
 
 const DISTANCES: Distances =
     Distances([Duration::from_millis(30), Duration::from_millis(70), Duration::from_millis(100)]);

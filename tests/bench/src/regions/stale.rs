@@ -11,9 +11,9 @@ use super::DISTANCES;
 use super::world::{VALUE, World, failed};
 use crate::cluster::Setup;
 use crate::error::BenchError;
-use crate::network::Region::{A, C};
-use crate::network::rule;
 use crate::targets::{Line, Target};
+use network::Region::{A, C};
+use network::rule;
 
 const KEY: &str = "read/key";
 /// How old a read may be.

@@ -8,7 +8,7 @@ use proto::admin::v1::Rule;
 
 use crate::cluster::{Cluster, Ranges, Setup, System};
 use crate::error::BenchError;
-use crate::network::{Distances, Network, Region, layout};
+use network::{Distances, Network, Region, layout};
 
 const NODES: usize = 9;
 const COPIES: u32 = 3;

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use store::command::layout::Layout;
 use store::command::request::{Operation, Test, Write};
+use store::watch::LocalKeys;
 
 use super::history::earlier;
 
@@ -15,6 +16,8 @@ pub struct LocalRules {
     layouts: Vec<(Arc<Layout>, u64)>,
     /// By how much a local write may be early, and outlast its rule.
     pub lifetime: Duration,
+    /// What the watches are told.
+    pub keys: LocalKeys,
 }
 
 fn is_local(layout: &Layout, key: &[u8]) -> bool {
@@ -24,16 +27,12 @@ fn is_local(layout: &Layout, key: &[u8]) -> bool {
 impl LocalRules {
     /// Notes the layout that is in force now.
     pub fn observe(&mut self, layout: &Arc<Layout>, now: u64) {
+        self.keys.add(layout);
         match self.layouts.last_mut() {
             Some((last, until)) if Arc::ptr_eq(last, layout) => *until = now,
             _ if layout.regions.has_local() => self.layouts.push((Arc::clone(layout), now)),
             _ => {}
         }
-    }
-
-    /// Returns whether there has been any local rule.
-    pub fn are_used(&self) -> bool {
-        !self.layouts.is_empty()
     }
 
     /// Returns whether a key has ever been under a local rule.

@@ -92,6 +92,13 @@ const IN_SCENARIOS: &[Canary] = &[
     Canary::BookmarksFillDisks,
     Canary::SpreadIgnoresRule,
     Canary::ReturnsAtOnce,
+    Canary::OldGrantUsed,
+    Canary::GetWaitsForOldest,
+    Canary::SpareBeforeOffice,
+    Canary::SpareStays,
+    Canary::LocalBeyondRule,
+    Canary::SpareMissesSession,
+    Canary::WatchStartsOpen,
 ];
 
 /// Whole nodes on simulated hosts.
@@ -118,7 +125,6 @@ impl Simulation for Nodes {
         // leases, of the barrier, and of regions.
         if canary as usize >= Canary::GrantServesLater as usize {
             return Plan::has_regions(seed)
-                && (canary != Canary::WatchStartsOpen || Plan::has_watches(seed))
                 && (canary != Canary::StepTakesSpare || Plan::has_transactions(seed));
         }
         if canary as usize >= Canary::DecidesWithoutBarrier as usize {

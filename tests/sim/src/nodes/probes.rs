@@ -15,7 +15,7 @@ use store::types::{FIRST_RANGE, Place, Timestamp};
 use super::check::ensure;
 use super::coverage::Mark;
 use super::event::{Content, Event};
-use super::history::{Done, Outcome, timestamp};
+use super::history::{Done, Outcome, earlier, timestamp};
 use super::model::crosses;
 use super::workload::KEYS;
 use super::world::World;
@@ -155,7 +155,13 @@ impl World {
         let expected = match request {
             Request::Settle { attempt, .. } => return self.monitor.rules.arrived(attempt),
             Request::Write(write) => match &write.attempt {
-                Some(attempt) => return self.monitor.rules.arrived(attempt),
+                Some(attempt) => {
+                    let local = &self.monitor.model.local;
+                    if local.allow(write, self.now) {
+                        self.monitor.rules.arrived_early(attempt, earlier(self.now, local.lifetime));
+                    }
+                    return self.monitor.rules.arrived(attempt);
+                }
                 None if write.conditions.iter().any(|condition| self.is_too_old(condition)) => {
                     Expected::Unwritten
                 }

@@ -53,6 +53,8 @@ pub struct Rules {
     ceiling: Timestamp,
     /// The writes that reached a node before the first range knew of their session's end or their acknowledgement.
     timely: BTreeSet<(Timestamp, u64)>,
+    /// When the first range last learned of either, by session.
+    narrowed_at: BTreeMap<Timestamp, u64>,
 }
 
 /// Returns the time that has certainly elapsed on every clock when one of them has measured `time`.
@@ -81,6 +83,7 @@ impl Rules {
             user_ranges: BTreeMap::new(),
             ceiling: Timestamp::ZERO,
             timely: BTreeSet::new(),
+            narrowed_at: BTreeMap::new(),
         }
     }
 
@@ -106,6 +109,24 @@ impl Rules {
         }
     }
 
+    /// An attempt of a local write reaches a node. It may be dated back to `earliest`, and so before either.
+    pub fn arrived_early(&mut self, attempt: &Attempt, earliest: u64) {
+        if self.narrowed_at.get(&attempt.session).is_some_and(|at| *at >= earliest) {
+            self.timely.insert((attempt.session, attempt.number));
+        }
+    }
+
+    fn command_of_first(&mut self, now: u64, effects: &Effects) -> Result<(), Violation> {
+        let before: Vec<_> =
+            self.sessions.iter().map(|(id, session)| (*id, session.acknowledged_below)).collect();
+        self.command(now, effects)?;
+        let is_narrowed = |(id, below): &(Timestamp, u64)| {
+            self.sessions.get(id).is_none_or(|of| of.acknowledged_below > *below)
+        };
+        self.narrowed_at.extend(before.into_iter().filter(is_narrowed).map(|(id, _)| (id, now)));
+        Ok(())
+    }
+
     /// A client asks to release a hold.
     pub fn release(&mut self, id: u64) {
         self.released.insert(id);
@@ -127,7 +148,9 @@ impl Rules {
     /// # Errors
     /// The invariant that the command violates.
     pub fn command_of(&mut self, range: RangeId, now: u64, effects: &Effects) -> Result<(), Violation> {
-        let Some(state) = self.user_ranges.get_mut(&range) else { return self.command(now, effects) };
+        let Some(state) = self.user_ranges.get_mut(&range) else {
+            return self.command_of_first(now, effects);
+        };
         let broken = |rule| Err(Violation::new(rule, format!("{effects:?} in range {range}")));
         if effects.timestamp <= state.last {
             return broken("timestamps rise along the log");

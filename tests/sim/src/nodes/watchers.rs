@@ -5,14 +5,16 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use raft::Time;
-use store::command::request::{Content, Event as Change, Query, Read, Reply, Request, RequestError, Token};
+use store::command::request::{
+    Content, Event as Change, Query, Read, Reply, Request, RequestError, Token, WriteOutcome,
+};
 use store::types::{Bounds, Timestamp};
 use store::watch::{Response, Settings, WatchError, WatchId, Watches};
 
 use super::check::ensure;
 use super::coverage::Mark;
 use super::event::Event;
-use super::history::Done;
+use super::history::{Done, Outcome};
 use super::model::Model;
 use super::plan::Plan;
 use super::workload::{KEYS, key, range};
@@ -84,9 +86,13 @@ impl Watchers {
     /// Checks that the events up to each checkpoint are the committed history of their span, and that a write which is
     /// sent after a checkpoint lies above it.
     pub fn check(&self, model: &Model, history: &[Done]) -> Result<(), Violation> {
-        let sent = history.iter().filter(|done| matches!(done.request, Request::Write(_)));
-        let sent: BTreeMap<_, _> =
-            sent.filter_map(|done| Some((done.shows_present()?, done.invoked_at))).collect();
+        let written = |done: &Done| match done.outcome {
+            Outcome::Answered(Reply::Write(WriteOutcome::Written { timestamp, .. })) => {
+                Some((timestamp, done.invoked_at))
+            }
+            _ => None,
+        };
+        let sent: BTreeMap<_, _> = history.iter().filter_map(written).collect();
         self.released.iter().try_for_each(|released| {
             let mut late = sent.range(..=released.checkpoint).filter(|(_, sent)| **sent > released.at);
             let missed = late.find(|(at, _)| !model.events(&released.keys, at.previous(), **at).is_empty());
@@ -251,9 +257,7 @@ impl World {
         let answer = answer
             .clone()
             .map_err(|error| if error == RequestError::Removed { RequestError::NoLeader } else { error });
-        if self.monitor.model.local.are_used() {
-            watches.expect_local_writes();
-        }
+        watches.set_local_keys(self.monitor.model.local.keys.clone());
         let overflows = watches.status(now).overflows;
         watches.answered(now, own, answer);
         self.coverage.hit_if(watches.status(now).overflows > overflows, Mark::WatchOverflowed);

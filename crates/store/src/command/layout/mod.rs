@@ -4,8 +4,8 @@ mod codec;
 mod regions;
 
 pub use placement::Rule as Places;
-pub(crate) use regions::bounds_of;
 pub use regions::{Regions, RegionsChange, Rule};
+pub(crate) use regions::{bounds_of, span_of};
 
 use std::collections::BTreeMap;
 

@@ -175,14 +175,18 @@ fn check_name(name: &str) -> Result<(), RequestError> {
     Ok(())
 }
 
+/// Returns the keys with a prefix.
+pub(crate) fn span_of(prefix: &Bytes) -> Bounds {
+    let length = prefix.iter().rposition(|byte| *byte < u8::MAX).map_or(0, |at| at + 1);
+    let mut end = prefix[..length].to_vec();
+    end.last_mut().into_iter().for_each(|last| *last += 1);
+    Bounds { start: prefix.clone(), end: end.into() }
+}
+
 /// Returns the keys at which those with a prefix start and end, unless that is where all keys do.
 pub(crate) fn bounds_of(prefix: &Bytes) -> impl Iterator<Item = Bytes> + use<> {
-    let end = prefix.iter().rposition(|byte| *byte < u8::MAX).map(|at| {
-        let mut end = prefix[..=at].to_vec();
-        end[at] += 1;
-        Bytes::from(end)
-    });
-    (&prefix[..] > LOWEST_KEY).then(|| prefix.clone()).into_iter().chain(end)
+    let Bounds { start, end } = span_of(prefix);
+    [start, end].into_iter().filter(|key| &key[..] > LOWEST_KEY)
 }
 
 #[cfg(test)]

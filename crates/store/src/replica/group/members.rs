@@ -59,7 +59,9 @@ impl Replica {
             MoveStep::Remove(node) if !self.can_do_without(context, node) => return,
             MoveStep::Remove(node) if node == context.peers.me().node => {
                 // The successor gets the order again.
-                let voters: Vec<_> = self.group.configuration().voters().collect();
+                let mut voters: Vec<_> = self.group.configuration().voters().collect();
+                let regions = &system.state().layout().regions;
+                voters.sort_by_key(|voter| regions.rank(&self.state.descriptor().start, *voter));
                 voters
                     .into_iter()
                     .find(|voter| context.peers.liveness.is_alive(*voter) && self.hand_over(context, *voter));

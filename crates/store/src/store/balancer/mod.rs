@@ -27,7 +27,7 @@ use crate::canary::{Canary, planted};
 use crate::command::control::ControlMessage;
 use crate::command::layout::Layout;
 use crate::range::RangeKind;
-use crate::replica::{Now, Replica, ReplicaStatus, has_proved_fit};
+use crate::replica::{Now, Replica, ReplicaStatus, Settings, has_proved_fit};
 use crate::storage::engine::Engine;
 use crate::storage::log_store::LogReader;
 use crate::types::FIRST_RANGE;
@@ -131,22 +131,22 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     /// Gives away what a rule wants led elsewhere, and what this node leads beyond its share. Ranges with a rule are only
     /// balanced within the region, or they would be passed back and forth.
     pub(super) fn balance_leaders(&mut self, now: Now) {
-        let Some(layout) = self.layout() else { return };
+        let Some(layout) = self.layout().cloned() else { return };
         let (regions, me) = (&layout.regions, self.membership.node());
         let mut takers = takers(self.replicas.system(), &self.peers, |alive| alive.is_caught_up);
         let has_rule = |replica: &Replica| regions.rule_at(start(replica)).is_some();
-        self.give_away_surplus(now, takers.clone(), |replica| !has_rule(replica));
-        if !regions.rules().is_empty() {
-            self.follow_rules(now, &layout, takers.clone());
-            takers.retain(|(_, node)| {
-                regions.of(*node) == regions.of(me) || planted(Canary::SpreadIgnoresRule)
-            });
-            self.give_away_surplus(now, takers, has_rule);
+        if regions.rules().is_empty() {
+            self.give_away_surplus(now, takers, |_| true);
+            return;
         }
-    }
-
-    fn layout(&self) -> Option<Arc<Layout>> {
-        self.replicas.system().map(|system| Arc::clone(system.state().layout()))
+        // Each step goes by counts that the one before would change.
+        if self.follow_rules(now, &layout, takers.clone())
+            || self.give_away_surplus(now, takers.clone(), |replica| !has_rule(replica))
+        {
+            return;
+        }
+        takers.retain(|(_, node)| regions.of(*node) == regions.of(me) || planted(Canary::SpreadIgnoresRule));
+        self.give_away_surplus(now, takers, has_rule);
     }
 
     fn give_away_surplus(
@@ -154,20 +154,15 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         now: Now,
         takers: Vec<(usize, NodeId)>,
         is_meant: impl Fn(&Replica) -> bool,
-    ) {
+    ) -> bool {
         let oracle = self.replicas.system_leader().map(|leader| leader.node);
         let transfers = self.leaders.surplus(self.replicas.counts(), takers, oracle, &self.settings);
-        let settling = SETTLING * self.settings.raft.election_timeout;
-        let may_go = |replica: &Replica| {
-            replica.leads_since().is_some_and(|since| now.time.since(since) >= settling)
-                && !replica.is_sending_snapshot()
-                && is_meant(replica)
-        };
-        self.give_away(now, transfers, may_go, |_, _| true);
+        let is_settled = settled(now, &self.settings);
+        self.give_away(now, transfers, |replica| is_settled(replica) && is_meant(replica), |_, _| true)
     }
 
     /// Hands ranges to voters in regions that their rule prefers.
-    fn follow_rules(&mut self, now: Now, layout: &Layout, mut takers: Vec<(usize, NodeId)>) {
+    fn follow_rules(&mut self, now: Now, layout: &Layout, mut takers: Vec<(usize, NodeId)>) -> bool {
         let fit_since = |node| self.peers.liveness.fit_since(node);
         takers.retain(|(_, node)| {
             fit_since(*node).is_some_and(|since| has_proved_fit(since, now, &self.settings))
@@ -175,24 +170,28 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         let (steady, me): (Vec<_>, _) =
             (takers.iter().map(|(_, node)| *node).collect(), self.membership.node());
         let is_better = |key: &[u8], node| layout.regions.rank(key, node) < layout.regions.rank(key, me);
+        let is_settled = settled(now, &self.settings);
         let may_go = |replica: &Replica| {
             let mut voters = replica.configuration().voters();
-            voters.any(|voter| steady.contains(&voter) && is_better(start(replica), voter))
+            is_settled(replica)
+                && voters.any(|voter| steady.contains(&voter) && is_better(start(replica), voter))
         };
-        self.give_away(now, Transfers { count: usize::MAX, takers, limit: usize::MAX }, may_go, is_better);
+        self.give_away(now, Transfers { count: usize::MAX, takers, limit: usize::MAX }, may_go, is_better)
     }
 
     /// Transfers the leaderships that `may_go`. Of the takers that `may_take` a range with some start key, the one gets
-    /// it that its rule prefers, or else that leads fewest.
+    /// it that its rule prefers, or else that leads fewest. Returns whether any transfer has begun.
     fn give_away(
         &mut self,
         now: Now,
         Transfers { count, mut takers, limit }: Transfers,
         may_go: impl Fn(&Replica) -> bool,
         may_take: impl Fn(&[u8], NodeId) -> bool,
-    ) {
+    ) -> bool {
         let mut left = count.min(AT_ONCE);
-        let Some(layout) = self.layout().filter(|_| left > 0 && !takers.is_empty()) else { return };
+        let Some(layout) = self.layout().filter(|_| left > 0 && !takers.is_empty()).cloned() else {
+            return false;
+        };
         // A node that stops may not have the time for all of them.
         let is_hurried = self.leaders.is_stopping();
         let led =
@@ -223,6 +222,17 @@ impl<L: LogReader, E: Engine> Store<L, E> {
                 break;
             }
         }
+        left < count.min(AT_ONCE)
+    }
+}
+
+/// Returns the test of whether a leadership may move although its node is fit. One that is new or sends a snapshot may
+/// have been handed here for a reason.
+fn settled(now: Now, settings: &Settings) -> impl Fn(&Replica) -> bool + use<> {
+    let settling = SETTLING * settings.raft.election_timeout;
+    move |replica| {
+        replica.leads_since().is_some_and(|since| now.time.since(since) >= settling)
+            && !replica.is_sending_snapshot()
     }
 }
 

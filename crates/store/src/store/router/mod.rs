@@ -155,7 +155,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         let copies = of.seats.iter().filter(|seat| seat.is_voter || of.are_learners_fed);
         copies
             .map(|seat| seat.node)
-            .find(|node| regions.of(*node) == own && self.peers.liveness.is_alive(*node))
+            .find(|node| regions.of(*node) == own && self.peers.liveness.is_caught_up(*node))
     }
 
     /// Returns the error for keys that have no replica here. It names a node that knows more.

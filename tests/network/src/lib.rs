@@ -1,5 +1,4 @@
-//! Three regions on one machine: proxies delay what passes between them. `kvbench` compiles this module, too, so it does
-//! not panic, and uses nothing else of this crate.
+//! Three regions on one machine: proxies delay what passes between them.
 
 pub mod relay;
 
