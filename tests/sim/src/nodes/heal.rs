@@ -157,10 +157,11 @@ impl World {
         }
         let starves =
             |client: &Client| client.transaction.as_ref().is_some_and(|of| of.began <= healing.since);
-        // Under overload, a try may keep outlasting its claims. The overload ends halfway, when the clients stop. The
-        // transaction then still has to get through.
-        let ends_overload = self.plan.is_overloaded() && self.now > healing.since.midpoint(healing.deadline);
-        if let Some(client) = self.clients.iter().position(starves).filter(|_| !ends_overload) {
+        // Under overload, or over many far ranges, a try may keep outlasting its claims. The contention ends halfway, when
+        // the clients stop. The transaction then still has to get through.
+        let is_slow = self.plan.is_overloaded() || self.plan.has_regions;
+        let ends_contention = is_slow && self.now > healing.since.midpoint(healing.deadline);
+        if let Some(client) = self.clients.iter().position(starves).filter(|_| !ends_contention) {
             return Some(format!("the transaction of client {client} has not got through"));
         }
         let stuck = self.clients.iter().zip(&healing.done_before);

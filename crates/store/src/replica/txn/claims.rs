@@ -14,6 +14,8 @@ use crate::types::Place;
 
 /// The limit for the claims of a range, in bytes.
 const MAX_BYTES: usize = 8 << 20;
+/// The round trips by which a claim lasts longer at a distance: a few more claims, some reads, and the commit.
+const CLAIM_TRIPS: u32 = 10;
 /// The round trips from a conflict until the next try of its transaction arrives.
 const NEXT_TRY_TRIPS: u32 = 4;
 
@@ -70,7 +72,9 @@ impl Claims {
             }
         }
         if renews {
-            own.expires = context.now.time + context.settings.raft.election_timeout;
+            own.expires = context.now.time
+                + context.settings.raft.election_timeout
+                + CLAIM_TRIPS * context.settings.round_trip;
         }
         true
     }
