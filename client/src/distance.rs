@@ -30,7 +30,8 @@ impl Distance {
     /// Adds a sample. Starts over if the address now leads to another node, as that of a load balancer may.
     pub(crate) fn add(&mut self, node: u64, sample: Duration) {
         if node != self.node {
-            *self = Self { node, ..Self::UNKNOWN };
+            // The count stays, or a proxy that picks a node for each call would keep samples urgent for ever.
+            *self = Self { node, samples: self.samples, ..Self::UNKNOWN };
         }
         self.samples = self.samples.saturating_add(1);
         let sample = sample.min(FARTHEST);
@@ -106,6 +107,13 @@ mod tests {
             assert_eq!(after(samples[..count].iter().copied()).at_least(), Duration::ZERO, "{count}");
         }
         assert!(!after(samples).is_vague(), "the client stops asking");
+    }
+
+    #[test]
+    fn the_client_stops_asking_an_address_whose_node_keeps_changing() {
+        let mut distance = Distance::UNKNOWN;
+        (0..URGENT).for_each(|node| distance.add(node.into(), Duration::from_millis(70)));
+        assert!(!distance.is_vague());
     }
 
     #[test]

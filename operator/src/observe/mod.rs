@@ -170,13 +170,13 @@ impl Seen {
             let in_pod = sight.pod.as_deref().is_some_and(objects::pod_has_tls_folder);
             set.iter_mut().for_each(|set| by_meaning(&mut set.template, in_set));
             pod.iter_mut().for_each(|pod| by_meaning(&mut pod.template, in_pod));
-            // A claim can be replaced by one in another region, and a person can label that of an existing member.
-            if let Some(assigned) = sight.claim.as_deref().and_then(region::of_claim) {
+            // A claim can be replaced by one in another region, and a person can add or remove the label.
+            if let Some(assigned) = sight.claim.as_deref().map(region::of_claim) {
                 let elsewhere = || planner::Template("for another region".to_owned());
-                if sight.set.as_deref().and_then(region::of_set) != Some(assigned) {
+                if sight.set.as_deref().and_then(region::of_set) != assigned {
                     set.iter_mut().for_each(|set| set.template = elsewhere());
                 }
-                if sight.pod.as_deref().and_then(|pod| region::of_pod(&pod.metadata)) != Some(assigned) {
+                if sight.pod.as_deref().and_then(|pod| region::of_pod(&pod.metadata)) != assigned {
                     pod.iter_mut().for_each(|pod| pod.template = elsewhere());
                 }
             }

@@ -118,4 +118,7 @@ async fn a_new_member_is_confined_to_the_region_of_its_claim() {
     edit(&world, &claim, |claim| claim["metadata"]["labels"][labels::REGION] = json!("eu"));
     pass(&world).await;
     assert_eq!(allowed(), json!(["eu"]));
+    edit(&world, &claim, |claim| claim["metadata"]["labels"][labels::REGION] = json!(""));
+    pass(&world).await;
+    assert_eq!(allowed(), Value::Null);
 }
