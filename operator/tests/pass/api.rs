@@ -125,6 +125,12 @@ impl Held {
         if patch["status"]["phase"].is_string() {
             object["status"] = Value::Null;
         }
+        // So does applying a StatefulSet, for the affinity, which only the operator sets.
+        if let Some(affinity) =
+            object.pointer_mut("/spec/template/spec/affinity").filter(|_| patch["kind"] == "StatefulSet")
+        {
+            *affinity = Value::Null;
+        }
         merge(&mut object, patch);
         accepted(&self.put(path, object))
     }

@@ -151,8 +151,8 @@ fn sealed(mut content: Vec<u8>) -> Payload {
 fn an_entry_from_a_newer_version_stops_the_replica() {
     let newer_format = fault(entry(2, sealed(vec![2, 1, 1])));
     assert!(matches!(newer_format, ApplyFault::Undecodable(DecodeError::NewerFormat { found: 2 })));
-    let newer_kind = fault(entry(2, sealed([&[1, 99, 1][..], &[0; 8]].concat())));
-    assert!(matches!(newer_kind, ApplyFault::Undecodable(DecodeError::NewerKind { found: 99 })));
+    let newer_kind = fault(entry(2, sealed([&[1, 63, 1][..], &[0; 8]].concat())));
+    assert!(matches!(newer_kind, ApplyFault::Undecodable(DecodeError::NewerKind { found: 63 })));
     let (found, supported) = (ClusterVersion(SUPPORTED.0 + 1), SUPPORTED);
     let newer_version = fault(command(2, 11, Body::SetClusterVersion { version: found }));
     assert_eq!(newer_version, ApplyFault::NewerClusterVersion { found, supported });
