@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use store::canary::Canary;
-use store::command::layout::{LayoutChange, Places, RegionsChange, Rule};
+use store::command::layout::{Drain, LayoutChange, Places, RegionsChange, Rule};
 use store::command::request::{self, Consistency, Reply, Request, RequestError};
 use store::store::{AdminRequest, Listed, RuleState, RuleStatus};
 use store::types::{ClusterVersion, FIRST_RANGE};
@@ -117,6 +117,16 @@ fn the_leader_of_a_single_range_follows_the_system_rule() {
     world.until("the transfer", |world| world.leader() == Some(other));
     let reason = world.rules()[&b""[..]].state.to_string();
     assert!(reason.contains("has 1 of the system range's voters, and should have 3"), "{reason}");
+}
+
+#[test]
+fn the_system_rule_is_unmet_while_the_voter_of_a_region_drains() {
+    let mut world = cluster(4, |_| {});
+    world.lay_out(LayoutChange::Drain(id(0), Some(Drain::Draining)));
+    world.follow(vec![("", rule("xyz", "", false))]);
+    assert!(
+        world.rules()[&b""[..]].state.to_string().contains("region x has 0 of the system range's voters")
+    );
 }
 
 #[test]

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use placement::{Obstacle, Rule, RuleState, RuleStatus, needed_regions};
 use raft::{NodeId, Status};
 
-use crate::command::layout::{self, Regions};
+use crate::command::layout::{self, Layout};
 use crate::range::RangeKind;
 use crate::replica::ReplicaStatus;
 use crate::store::Store;
@@ -33,7 +33,8 @@ impl<L, E> Store<L, E> {
             let needed = needed_regions(raft.configuration.voters().count(), &live);
             status.needed_regions.extend(needed.map(str::to_owned));
             if prefix.is_empty() {
-                status.state = status.state.max(state_of_first(&rule.places, regions, raft, &live));
+                status.state =
+                    status.state.max(state_of_first(&rule.places, first.state().layout(), raft, answers));
             }
             (prefix.clone(), status)
         };
@@ -41,16 +42,23 @@ impl<L, E> Store<L, E> {
     }
 }
 
-/// Judges the first range by the system rule. `live` has the region of each voter that responds.
-fn state_of_first(rule: &Rule, regions: &Regions, leader: &Status, live: &[&str]) -> RuleState {
-    let voters = || leader.configuration.voters().map(|node| regions.of(node));
-    let lack = rule.quotas(voters().count()).find_map(|(region, needs)| {
-        let has = voters().filter(|of| of == region).count();
+/// Judges the first range by the system rule. A voter that drains does not count, because it will not lead.
+fn state_of_first(
+    rule: &Rule,
+    layout: &Layout,
+    leader: &Status,
+    answers: impl Fn(&NodeId) -> bool,
+) -> RuleState {
+    let (regions, all) = (&layout.regions, || leader.configuration.voters());
+    let staying = || all().filter(|node| !layout.drains.contains_key(node));
+    let lack = rule.quotas(all().count()).find_map(|(region, needs)| {
+        let has = staying().filter(|node| regions.of(*node) == region).count();
         (has < needs).then(|| Obstacle::TooFewVoters { region: region.clone(), has, needs })
     });
+    let rank = |node| rule.rank(regions.of(node));
     match lack {
         Some(obstacle) => RuleState::Unmet(obstacle),
-        None if live.iter().any(|of| rule.rank(of) < rule.rank(regions.of(leader.node))) => {
+        None if staying().filter(answers).any(|node| rank(node) < rank(leader.node)) => {
             RuleState::MovingLeaders
         }
         None => RuleState::Met,
