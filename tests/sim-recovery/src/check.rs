@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use founding::recovery::Condition;
 use founding::{Keys, plan};
-use proto::admin::v1::{CopyId, KeySpan, RangeCopy, Replayed, SurveyedLock};
+use proto::admin::v1::{CopyId, KeySpan, RangeCopy, Replayed, SurveyResponse, SurveyedLock};
 use raft::RangeId;
 use store::command::effects::Body;
 use store::command::request::{Content, Event};
@@ -50,6 +50,7 @@ pub(crate) fn check(monitor: &Monitor, drill: &Drill) -> Result<u64, Violation> 
         format!("{highest:?}")
     })?;
     check_intact(monitor, drill)?;
+    check_majorities(drill)?;
     check_epochs(monitor, drill)?;
     Ok(applied.len() as u64)
 }
@@ -84,9 +85,10 @@ fn check_reported(
 fn locks_at<'a>(drill: &'a Drill, key: &'a Bytes) -> impl Iterator<Item = &'a SurveyedLock> {
     let source =
         plan::ranges(&drill.plan).find(|(keys, _)| keys.contains(key)).and_then(|(_, range)| range.source);
-    let logs = drill.surveys.iter().flat_map(|survey| &survey.replicas);
-    let mut copies = logs.flat_map(|log| log.whole.iter().chain(&log.committed)).flat_map(|of| &of.copies);
-    let copy = copies
+    let copy = drill
+        .surveys
+        .iter()
+        .flat_map(copies_in)
         .find(|of| Some(CopyId { range: of.range, epoch: of.epoch, timestamp: of.timestamp }) == source);
     let locks = copy.into_iter().flat_map(|copy| &copy.locks);
     locks.filter(move |lock| lock.keys.as_ref().is_some_and(|keys| keys.contains(key)))
@@ -117,6 +119,36 @@ fn check_intact(monitor: &Monitor, drill: &Drill) -> Result<(), Violation> {
         }
     }
     Ok(())
+}
+
+/// Checks the converse: an intact span comes from a range most of whose voters have a copy. A loss would rarely show that
+/// they do not.
+fn check_majorities(drill: &Drill) -> Result<(), Violation> {
+    for (keys, range) in plan::ranges(&drill.plan) {
+        let Some(source) =
+            range.source.filter(|_| drill.assessment.condition_at(&keys.start) == Condition::Intact)
+        else {
+            continue;
+        };
+        let copies = || {
+            drill
+                .surveys
+                .iter()
+                .flat_map(|survey| copies_in(survey).map(|copy| (survey.node, copy)))
+                .filter(|(_, copy)| copy.range == source.range)
+        };
+        let has_copy = |voter: &(&u64, &u64)| copies().any(|(node, copy)| (&node, &copy.replica) == *voter);
+        let has_majority =
+            copies().any(|(_, of)| 2 * of.voters.iter().filter(has_copy).count() > of.voters.len());
+        ensure(has_majority, "an intact range has a majority", || {
+            format!("{range:?}: {:#?}", drill.surveys)
+        })?;
+    }
+    Ok(())
+}
+
+fn copies_in(survey: &SurveyResponse) -> impl Iterator<Item = &RangeCopy> {
+    survey.replicas.iter().flat_map(|log| log.whole.iter().chain(&log.committed)).flat_map(|of| &of.copies)
 }
 
 /// Checks that no copy has an epoch that its range has not reached. It would win against copies with later writes.
