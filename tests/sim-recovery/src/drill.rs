@@ -1,6 +1,7 @@
 //! One recovery, on copies of some disks.
 
 use std::fmt::Display;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use founding::plan::Beginning;
@@ -73,7 +74,11 @@ impl Drill {
             founding_disk::found(&mut disk.log, &disk.engine, &plan, survey.node, boot).map_err(failed)?;
             *disk = disk.durable_copy();
         }
-        let settings = Settings { supported: ClusterVersion::NEWEST, ..world.plan.settings.clone() };
+        let mut settings = Settings { supported: ClusterVersion::NEWEST, ..world.plan.settings.clone() };
+        // The new nodes run in lockstep. With room for one read, the first to ask the oracle would always shut out the rest.
+        let usual = Settings::default();
+        settings.waiting = usual.waiting;
+        Arc::make_mut(&mut settings.raft).pending_reads = usual.raft.pending_reads;
         Ok(Some(Self { surveys, assessment, plan, disks, settings, now }))
     }
 
