@@ -28,10 +28,10 @@ fn evict(folder: &Path) {
 }
 
 /// Reads all keys in a scattered order, and returns how many of the gets were prefetched.
-async fn read_all(node: &Node, mut between: impl FnMut()) -> u64 {
+async fn read_all(node: &Node, at_once: usize, mut between: impl FnMut()) -> u64 {
     let before = node.handle.counters().prefetches.get();
     let keys: Vec<_> = (0..KEYS).map(|at| at * 1_237 % KEYS).collect();
-    for keys in keys.chunks(AT_ONCE) {
+    for keys in keys.chunks(at_once) {
         between();
         let replies = join_all(keys.iter().map(|key| node.requests.call(get(&key.to_string())))).await;
         assert!(replies.into_iter().map(found).eq(keys.iter().map(|key| Some(value(*key)))));
@@ -56,11 +56,12 @@ fn gets_are_only_prefetched_while_they_read_from_the_disk() {
 
         let node = Node::start(data.path(), Nowhere);
         node.until_it_leads().await;
-        let cold = read_all(&node, || evict(&data.path().join("engine"))).await;
+        // One at a time. Otherwise the kernel may have read ahead for other gets what a sample is about to read.
+        let cold = read_all(&node, 1, || evict(&data.path().join("engine"))).await;
         assert!(cold > KEYS as u64 / 2, "{cold}");
         // The data fit into the cache of the node.
-        read_all(&node, || ()).await;
-        let warm = read_all(&node, || ()).await;
+        read_all(&node, AT_ONCE, || ()).await;
+        let warm = read_all(&node, AT_ONCE, || ()).await;
         assert!(warm < KEYS as u64 / 50, "{warm}");
         node.stop();
     });
