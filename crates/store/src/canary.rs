@@ -338,6 +338,30 @@ canaries::canaries! {
     SpareMissesSession,
     /// A watch responds while local writes can still get a timestamp before its start.
     WatchStartsOpen,
+    /// An etcd transaction that changes nothing reports the applied revision, although it saw effects in flight.
+    HeaderBehind,
+    /// An etcd transaction that changes nothing is answered at once.
+    HeaderUncommitted,
+    /// A view of the etcd keyspace is handed out while a snapshot is being installed.
+    ViewDuringInstall,
+    /// The sweep of the etcd keyspace also takes the revision after the threshold.
+    SweepsCompactRevision,
+    /// A compaction cancels the etcd watches that have not reached it.
+    CancelsSyncedWatch,
+    /// An etcd event is sent although the put before it has been swept since the event was found.
+    PreviousFromLaterView,
+    /// A new etcd watch reports a revision that its node has not reached.
+    CreatedAhead,
+    /// Requested progress is reported before all watches of the stream have sent their events.
+    ProgressBeforeEvents,
+    /// Progress is reported below the start of an etcd watch.
+    ProgressBeforeStart,
+    /// The revocation of an etcd lease misses keys that are attached or detached in flight.
+    RevokeMissesInFlight,
+    /// An etcd lease gets more keys than one entry can delete.
+    LeaseTooLarge,
+    /// A stream of etcd watches that requires a leader goes on without one.
+    WatchWithoutLeader,
 }
 
 canaries::planting!();

@@ -3,6 +3,7 @@
 //! ```text
 //!   request      requests, replies and errors
 //!   effects      the effects of a command, as stored in the log
+//!   etcd         requests and effects of etcd's API
 //!   transaction  locks, commits, and the messages of two-phase commit
 //!   directory    where each range is
 //!   layout       where administrators want ranges to be
@@ -13,6 +14,7 @@ pub mod bookmark;
 pub mod control;
 pub mod directory;
 pub mod effects;
+pub mod etcd;
 pub mod layout;
 pub mod request;
 pub mod transaction;

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use raft::{Entry, LogIndex, LogPosition, MOST_PAST_TERMS, Payload, RangeId};
 use thiserror::Error;
 
+use super::LeaseName;
 use super::state::{Hold, Lease, Policy, RangeState, Recorded, Session, codec};
 use crate::canary::{Canary, planted};
 use crate::command::directory::Description;
@@ -20,8 +21,10 @@ pub struct AppliedEntries {
     pub batch: Batch,
     /// The new versions of user keys, in the order of the log.
     pub changes: Vec<AppliedChange>,
-    /// The keys whose leases were kept alive.
-    pub renewed: Vec<Bytes>,
+    /// The leases that were kept alive, and those of the etcd keyspace that began or ended.
+    pub renewed: Vec<LeaseName>,
+    /// The cost of reading the changes of the etcd keyspace, in units of versions with small values.
+    pub etcd_effort: usize,
     /// The results of all entries that hold a command.
     pub commands: Vec<AppliedCommand>,
     /// The new range, if the entry is a split. The caller must [finish](RangeState::finish_split) it.
@@ -100,6 +103,14 @@ pub enum ApplyFault {
         found: Timestamp,
         /// The timestamp of the entry before it.
         applied: Timestamp,
+    },
+    /// The entry has another revision of the etcd keyspace than the next one, which is a bug of the proposer.
+    #[error("its revision is {found} instead of {expected}; this is a bug, please report it")]
+    WrongRevision {
+        /// The revision in the entry.
+        found: i64,
+        /// The one that follows from the applied state.
+        expected: i64,
     },
     /// The entry records a write of a session that does not exist, which is a bug of the proposer.
     #[error("session {session} does not exist; this is a bug, please report it")]
@@ -191,7 +202,8 @@ impl RangeState {
             | Body::Conflict(_)
             | Body::GivenUp(_) => {}
             Body::Written(written) => self.change(written.changes, timestamp, applied),
-            Body::KeepAlive(mut keys) => applied.renewed.append(&mut keys),
+            Body::KeepAlive(keys) => applied.renewed.extend(keys.into_iter().map(LeaseName::Key)),
+            Body::Etcd(update) => self.etcd.apply(&update, timestamp, applied)?,
             Body::Lock(lock) => {
                 batch.put(local(self.range, Local::Lock(lock.transaction)), codec::encode_lock(&lock));
                 self.locks.insert(lock);

@@ -37,6 +37,9 @@ pub enum StateError {
         /// What is wrong with it.
         cause: Malformed,
     },
+    /// No version of this program writes such a record of the etcd keyspace.
+    #[error("the data are damaged: the etcd keyspace: {0}; replace this node, its peers have good copies")]
+    Etcd(Malformed),
     /// A merge finds that the right half lacks the freeze that this node has reported.
     #[error(
         "range {right} is merged into range {left}, but is not frozen: the disk has lost data; replace this node"

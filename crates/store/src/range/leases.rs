@@ -1,11 +1,22 @@
 //! The table of a range's leases. It repeats what the newest versions say, so that nobody has to scan for them.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 
 use super::state::codec;
 use super::{Lease, RangeState};
 use crate::storage::engine::Batch;
 use crate::storage::key::lease;
+
+/// Names a lease of either keyspace. Those of etcd sort first, so a split leaves them in the first range.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum LeaseName {
+    /// The id of a lease in the etcd keyspace.
+    Etcd(i64),
+    /// The key of a native lease.
+    Key(Bytes),
+}
 
 /// Returns about how much memory a lease takes, with its timer.
 fn size(key: &[u8]) -> usize {
@@ -16,6 +27,22 @@ impl RangeState {
     /// Returns the memory that the leases take.
     pub(crate) fn lease_bytes(&self) -> usize {
         self.lease_bytes
+    }
+
+    pub(crate) fn lease_names(&self) -> impl Iterator<Item = LeaseName> {
+        let native = self.leases.keys().cloned().map(LeaseName::Key);
+        self.etcd.leases().keys().copied().map(LeaseName::Etcd).chain(native)
+    }
+
+    /// Returns the TTL of a lease, with a name for it that keeps no entry in memory.
+    pub(crate) fn ttl_of(&self, name: &LeaseName) -> Option<(LeaseName, Duration)> {
+        match name {
+            LeaseName::Etcd(id) => self.etcd.leases().get(id).map(|lease| (name.clone(), lease.duration())),
+            LeaseName::Key(key) => {
+                let (key, lease) = self.leases.get_key_value(key)?;
+                Some((LeaseName::Key(key.clone()), lease.ttl.duration()))
+            }
+        }
     }
 
     /// Notes a new version of a key. It ends the key's lease, and may begin the `next` one.

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use raft::{LogIndex, LogPosition, Term};
 
+use super::etcd;
 use super::state::{Hold, Lease, RangeState, Recorded, Session};
 use crate::canary::{Canary, planted};
 use crate::command::effects::{Body, Ceiling, Change, Effects};
@@ -36,6 +37,7 @@ pub struct Overlay {
     resolved: BTreeMap<LogIndex, Arc<Lock>>,
     /// The timestamps of the commits in flight, by transaction.
     commits: BTreeMap<Timestamp, Timestamp>,
+    pub(super) etcd: etcd::Pending,
 }
 
 /// The latest version in flight of a key.
@@ -81,6 +83,7 @@ impl Overlay {
             locks: state.locks().clone(),
             resolved: BTreeMap::new(),
             commits: BTreeMap::new(),
+            etcd: etcd::Pending::default(),
         })
     }
 
@@ -106,6 +109,7 @@ impl Overlay {
                 self.change(&written.changes, index, timestamp);
                 self.commits.insert(commit.transaction, timestamp);
             }
+            Body::Etcd(update) => self.etcd.accept(state.etcd(), index, update),
             Body::Lock(lock) => self.locks.insert(Arc::clone(lock)),
             Body::Resolve { transaction, committed } => {
                 if let Some((lock, committed)) = self.locks.remove(*transaction).zip(*committed)
@@ -189,6 +193,8 @@ impl Overlay {
         while let Some((at, effects)) = self.in_flight.pop_front_if(|(at, _)| *at <= index) {
             if let Body::Written(written) | Body::Commit(written, _) = &effects.body {
                 self.changes_applied(&written.changes, at);
+            } else if let Body::Etcd(update) = &effects.body {
+                self.etcd.applied(at, update);
             } else if let Some(lock) = self.resolved.remove(&at) {
                 self.changes_applied(&lock.changes, at);
             }

@@ -111,7 +111,10 @@ impl StoreFault {
 fn of_state(error: &StateError) -> ExitCode {
     match error {
         StateError::Engine(error) => of_engine(error),
-        StateError::Key(_) | StateError::Local { .. } | StateError::NotFrozen { .. } => ExitCode::Corruption,
+        StateError::Key(_)
+        | StateError::Etcd(_)
+        | StateError::Local { .. }
+        | StateError::NotFrozen { .. } => ExitCode::Corruption,
         StateError::NewerFormat { .. } | StateError::NewerClusterVersion { .. } => ExitCode::NewerFormat,
     }
 }

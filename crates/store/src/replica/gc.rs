@@ -18,7 +18,7 @@ use crate::storage::engine::{Engine, View};
 use crate::types::Timestamp;
 
 /// The approximate size of a removal in memory and in the next flush.
-const REMOVAL_BYTES: usize = 64;
+pub(super) const REMOVAL_BYTES: usize = 64;
 
 /// The ages of versions, sessions and holds on a replica, and its progress in removing garbage.
 #[derive(Debug)]

@@ -19,6 +19,7 @@
 //!   oracle      Timestamps: the timestamp oracle, and the work that waits for it
 //!   txn         Transactions: two-phase commit and wound-wait
 //!   leases      the timers of leases, their keep-alives and their expiry
+//!   etcd        the commands of etcd's API, and the garbage collection of its keyspace
 //!   reshape     splits, merges, and the sizes and loads that lead to them
 //!   snapshots   Snapshots: those that are sent and received
 //!   gc          Gc: MVCC garbage collection, and the expiry of sessions and holds
@@ -28,6 +29,7 @@
 
 mod context;
 mod error;
+mod etcd;
 mod gc;
 mod group;
 mod home;
@@ -68,6 +70,7 @@ use raft::{
     Raft, Time, TransferError, WriteSeq,
 };
 
+use self::etcd::EtcdGc;
 use self::gc::Gc;
 use self::group::{LogSize, Quiescence, RaftGroup};
 use self::leadership::Leadership;
@@ -93,6 +96,7 @@ pub struct Replica {
     quiescence: Quiescence,
     snapshots: Snapshots,
     gc: Gc,
+    etcd_gc: EtcdGc,
     size: Size,
     log_size: LogSize,
 }
@@ -126,6 +130,7 @@ impl Replica {
             ),
             snapshots: Snapshots::default(),
             gc: Gc::new(settings),
+            etcd_gc: EtcdGc::new(settings),
             size: Size::default(),
             log_size,
             state,
@@ -359,9 +364,12 @@ impl Replica {
     ) {
         self.recent.add(&applied.changes);
         self.limit_recent_changes(context);
-        for key in applied.changes.iter().map(|change| &change.key).chain(&applied.renewed) {
-            self.timers.reset(&self.state, key, context.now.time);
-        }
+        self.timers.reset_keys(
+            &self.state,
+            applied.changes.iter().map(|change| &change.key),
+            context.now.time,
+        );
+        applied.renewed.iter().for_each(|name| self.timers.reset(&self.state, name, context.now.time));
         match &mut self.leadership {
             Some(leadership) if was_reshaped => leadership.polls.end_all(out),
             Some(leadership) => leadership.polls.applied(&self.state, &applied.changes, out),
@@ -397,6 +405,7 @@ impl Replica {
         out.access_changed |=
             self.state.policy().version != policy || policy.0 > 0 && entries.iter().any(changes_members);
         out.applied_effort += self.gc.applied(context, self.state.applied().timestamp, &applied.changes);
+        out.applied_effort += applied.etcd_effort;
         self.pending.keys_changed(&applied.changes);
         self.size.applied(&applied.changes);
         self.note_changes(context, &applied, was_reshaped, out);
@@ -411,6 +420,7 @@ impl Replica {
         let index = self.state.applied().position.index;
         self.group.applied(context.now.time, index);
         self.overlay_applied(index);
+        self.leadership.iter_mut().for_each(|leadership| leadership.timestamps.applied(entries));
         self.transactions_applied(was_reshaped, out);
         self.pending.commands_applied(index, &applied.commands, self.group.leader(), out);
         self.reads_applied(context, out)

@@ -25,6 +25,10 @@ pub struct Settings {
     pub flush_entries: usize,
     /// How long a version can be read after it was replaced.
     pub retention: Duration,
+    /// How long the history of the etcd keyspace is kept if no client compacts it. Zero: for ever.
+    pub etcd_retention: Duration,
+    /// How long running watches and streams can still read what a compaction has passed.
+    pub etcd_sweep_delay: Duration,
     /// How long a session lives after its last write.
     pub session_expiry: Duration,
     /// The interval between checks for expired sessions, garbage and other periodic work.
@@ -95,6 +99,8 @@ impl Default for Settings {
             flush_bytes: 32 << 20,
             flush_entries: 100_000,
             retention: Duration::from_secs(600),
+            etcd_retention: Duration::from_secs(24 * 3_600),
+            etcd_sweep_delay: Duration::from_secs(60),
             session_expiry: Duration::from_secs(3_600),
             maintenance_interval: Duration::from_secs(1),
             waiting: 65_536,

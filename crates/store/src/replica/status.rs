@@ -8,6 +8,7 @@ use super::Replica;
 use super::context::Context;
 use super::peers::{MAX_SKEW, Now};
 use crate::command::control::InventoryItem;
+use crate::command::etcd::Revisions;
 use crate::range::{Applied, Descriptor, Merging, RangeKind};
 use crate::types::{ClusterVersion, Timestamp};
 
@@ -44,6 +45,10 @@ pub struct ReplicaStatus {
     pub commits: usize,
     /// The number of leases.
     pub leases: usize,
+    /// The revisions of the etcd keyspace, if this is the first range.
+    pub etcd_revisions: Revisions,
+    /// The number of its leases.
+    pub etcd_leases: usize,
     /// Whether this replica evaluates writes.
     pub serves_writes: bool,
     /// The number of clients that wait for a write.
@@ -158,6 +163,8 @@ impl Replica {
             locks: self.state.locks().iter().len(),
             commits: self.state.commits().len(),
             leases: self.state.leases().len(),
+            etcd_revisions: self.state.etcd().revisions(),
+            etcd_leases: self.state.etcd().leases().len(),
             serves_writes: self.is_ready_to_lead() && !self.is_beginning(),
             waiting_writes: self.pending.waiting_writes(),
             waiting_reads: self.pending.waiting_reads(),

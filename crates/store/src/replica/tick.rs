@@ -7,6 +7,7 @@ use super::Replica;
 use super::context::{Context, Outbox, SnapshotEvent};
 use super::error::StoreFault;
 use super::oracle::Job;
+use super::sweeping::SweepPriority;
 use crate::canary::{Canary, planted};
 use crate::command::effects::SessionUse;
 use crate::range::{Evaluator, Proposal, RangeError, RangeKind, flushed_applied};
@@ -72,6 +73,9 @@ impl Replica {
             return Ok(());
         }
         self.gc.observe(context.now.time, &self.state);
+        if self.state.kind().holds_cluster_state() {
+            self.etcd_gc.observe(context.now.time, self.state.etcd().revisions());
+        }
         self.limit_recent_changes(context);
         if self.leads() {
             self.hold_back(context);
@@ -82,7 +86,11 @@ impl Replica {
             }
         }
         self.look_at_transfers(context, out);
-        out.sweeps.extend(self.gc.sweep_priority(&self.state).map(|priority| (self.state.range(), priority)));
+        let priority = self
+            .gc
+            .sweep_priority(&self.state)
+            .max(self.has_etcd_garbage().then_some(SweepPriority::Garbage));
+        out.sweeps.extend(priority.map(|priority| (self.state.range(), priority)));
         self.compact(context, out)
     }
 
@@ -95,7 +103,10 @@ impl Replica {
         if self.snapshots.is_installing() || self.group.has_lost_disk() || self.state.is_frozen() {
             return Ok(false);
         }
-        self.gc.sweep(context, &self.state, &mut self.size, out)
+        if self.has_etcd_garbage() {
+            self.sweep_etcd(context, out)?;
+        }
+        Ok(self.gc.sweep(context, &self.state, &mut self.size, out)? || self.has_etcd_garbage())
     }
 
     /// Does the periodic work of a user range's leader.
@@ -128,6 +139,7 @@ impl Replica {
             self.propose_unasked(context, |evaluator, clock| evaluator.release_hold(id, clock))?;
         }
         self.pass_ceiling(context)?;
+        self.collect_etcd(context)?;
         let (threshold, version) =
             (self.gc.wanted_threshold(context, self.group.configuration()), self.wanted_version(context));
         self.propose_unasked(context, |evaluator, clock| evaluator.raise_gc_threshold(threshold, clock))?;

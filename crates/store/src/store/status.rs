@@ -8,6 +8,7 @@ use raft::{Boot, RangeId};
 
 use super::{PlacementStatus, RangeCounts, RuleStatus, SetBack, Store, Tolerance};
 use crate::command::bookmark::Bookmark;
+use crate::command::etcd::Revisions;
 use crate::command::layout::Layout;
 use crate::command::transaction::TransactionCounters;
 use crate::range::{Policy, RangeState};
@@ -125,6 +126,18 @@ impl<L, E: Engine> Store<L, E> {
     #[must_use]
     pub fn policy(&self) -> Option<&Policy> {
         self.replicas.first().map(|replica| replica.state().policy())
+    }
+
+    /// Returns the applied revisions of the etcd keyspace.
+    #[must_use]
+    pub fn etcd_revisions(&self) -> Revisions {
+        self.replicas.first().map_or_else(Revisions::default, |first| first.state().etcd().revisions())
+    }
+
+    /// Returns the leader of the first range, as far as this node knows it.
+    #[must_use]
+    pub fn first_leader(&self) -> Option<raft::NodeId> {
+        self.replicas.first()?.leader()
     }
 
     /// Returns the barrier that this node has applied. That is new enough for every fresh timestamp in its outputs so

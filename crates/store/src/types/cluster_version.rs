@@ -28,6 +28,8 @@ impl ClusterVersion {
     pub const BARRIER: ClusterVersion = ClusterVersion(10);
     /// Members have regions, and rules place ranges in them.
     pub const REGIONS: ClusterVersion = ClusterVersion(11);
+    /// There is an etcd keyspace.
+    pub const ETCD: ClusterVersion = ClusterVersion(12);
     /// The newest version that this program supports.
-    pub const NEWEST: ClusterVersion = Self::REGIONS;
+    pub const NEWEST: ClusterVersion = Self::ETCD;
 }

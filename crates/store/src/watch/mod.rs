@@ -17,10 +17,12 @@
 //!   pass      reads all changes between two timestamps, page by page
 //!   local     the keys that may have local writes
 //!   spans     finds the watches of a key
+//!   etcd      the streams of etcd's API, on top of all that
 //!   requests  the requests in progress, and those that wait for their turn
 //! ```
 
 mod buffer;
+pub mod etcd;
 mod feeds;
 mod local;
 mod pass;

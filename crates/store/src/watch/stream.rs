@@ -237,10 +237,10 @@ impl Stream {
         true
     }
 
-    /// Returns the next response, which it must have.
-    pub(super) fn respond(&mut self, now: Time, limits: &Limits, room: usize) -> Response {
+    /// Returns the next response, which it must have, without the events after `until`.
+    pub(super) fn respond(&mut self, now: Time, limits: &Limits, room: usize, until: Timestamp) -> Response {
         let limits = Limits { page_bytes: limits.page_bytes.min(room), ..*limits };
-        let next = self.buffer.next_page(self.frontier, &limits);
+        let next = self.buffer.next_page(self.frontier.min(until), &limits);
         let count =
             next.take_while(|shared| !matches!(shared.event.content, Content::Omitted { .. })).count();
         let events = self.buffer.pop(count);

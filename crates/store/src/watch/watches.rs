@@ -117,6 +117,17 @@ impl Watches {
         id: WatchId,
         room: usize,
     ) -> Option<Result<Response, WatchError>> {
+        self.poll_until(now, id, room, Timestamp::MAX)
+    }
+
+    /// Like [`Watches::poll_response`], but holds back the events after `until`.
+    pub(super) fn poll_until(
+        &mut self,
+        now: Time,
+        id: WatchId,
+        room: usize,
+        until: Timestamp,
+    ) -> Option<Result<Response, WatchError>> {
         self.by_id.get_mut(&id)?.waits_since.get_or_insert(now);
         if !self.advance(now, id) || self.lacks_room(id, room) {
             return None;
@@ -127,11 +138,23 @@ impl Watches {
             Stage::Opening(..) => None,
             Stage::Ended(error) => Some(Err(error.clone())),
             Stage::Streaming(stream) => {
-                let response = stream.respond(now, &self.settings.limits, room);
+                let response = stream.respond(now, &self.settings.limits, room, until);
                 self.counts.events += response.events.len() as u64;
                 Some(Ok(response))
             }
         }
+    }
+
+    /// Asks for a checkpoint at a timestamp that the stores have reached. A response may come first that is still below
+    /// it. The reader then has to ask again.
+    pub(super) fn ask_checkpoint(&mut self, now: Time, id: WatchId, checkpoint: Timestamp) {
+        self.latest = self.latest.max(checkpoint);
+        self.stream(id).into_iter().for_each(|stream| stream.owe(checkpoint, now));
+    }
+
+    /// Notes that the reader of a watch no longer waits, so that it is not taken for stuck.
+    pub(super) fn stop_waiting(&mut self, id: WatchId) {
+        self.by_id.entry(id).and_modify(|watch| watch.waits_since = None);
     }
 
     /// Returns whether the next event of a watch is ready, but larger than `room`.

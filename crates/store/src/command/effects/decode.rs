@@ -38,6 +38,11 @@ pub fn stands_alone(bytes: &[u8]) -> bool {
     is_split(bytes) || bytes.starts_with(&[FORMAT, kind::MERGE])
 }
 
+/// Returns whether an entry claims to concern only the etcd keyspace.
+pub(crate) fn is_etcd(bytes: &[u8]) -> bool {
+    bytes.starts_with(&[FORMAT, kind::ETCD])
+}
+
 /// Returns the bytes that the checksum covers, if it matches.
 fn content(bytes: &[u8]) -> Result<&[u8], Damaged> {
     match bytes.split_last_chunk() {
@@ -93,6 +98,7 @@ pub fn decode(bytes: &Bytes) -> Result<Effects, DecodeError> {
         kind::BOOKMARK => {
             Body::Bookmark { bookmark: Box::new(reader.bookmark()?), expires: reader.timestamp()? }
         }
+        kind::ETCD => Body::Etcd(Box::new(reader.etcd_update()?)),
         kind::BARRIER => Body::Barrier(reader.number()?),
         kind::SET_POLICY => Body::SetPolicy { content: reader.sized()? },
         kind::EXPIRE_SESSIONS => Body::ExpireSessions { floor: reader.timestamp()? },

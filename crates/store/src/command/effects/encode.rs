@@ -88,6 +88,7 @@ fn write(effects: &Effects, out: &mut impl Sink) {
             writer.timestamp(*expires);
             writer.owner(*owner);
         }
+        Body::Etcd(update) => writer.etcd_update(update),
         Body::Barrier(barrier) => writer.number(*barrier),
         Body::ReleaseHold { id } => writer.number(*id),
         Body::SetClusterVersion { version } => writer.number(u64::from(version.0)),
@@ -114,6 +115,7 @@ fn kind_of(body: &Body) -> u8 {
         Body::Hold { owner: None, .. } => kind::HOLD,
         Body::Hold { owner: Some(_), .. } => kind::OWNED_HOLD,
         Body::Bookmark { .. } => kind::BOOKMARK,
+        Body::Etcd(_) => kind::ETCD,
         Body::Barrier(_) => kind::BARRIER,
         Body::SetPolicy { .. } => kind::SET_POLICY,
         Body::ReleaseHold { .. } => kind::RELEASE_HOLD,

@@ -31,6 +31,7 @@ mod error;
 mod intact;
 mod types;
 
+pub(crate) use decode::is_etcd;
 pub use decode::{decode, is_split, stands_alone, verify};
 pub use encode::encode;
 pub use error::{Damaged, DecodeError};
@@ -86,6 +87,7 @@ mod kind {
     pub const BARRIER: u8 = 34;
     /// [`SET_LAYOUT`], followed by regions.
     pub const SET_LAYOUT_WITH_REGIONS: u8 = 35;
+    pub const ETCD: u8 = 36;
     /// Added to a kind if some of its changes have a TTL.
     pub const LEASED: u8 = 0x40;
     /// Added to a kind if an anchor follows the body.

@@ -7,6 +7,7 @@ use raft::{Configuration, LogIndex, RangeId};
 
 use crate::command::bookmark::Bookmark;
 use crate::command::directory::Description;
+use crate::command::etcd;
 use crate::command::layout::Layout;
 use crate::command::request::WriteOutcome;
 use crate::command::transaction::{Commit, Lock};
@@ -130,6 +131,8 @@ pub enum Body {
     },
     /// Raises the barrier, unless it is higher already. Only in the first range.
     Barrier(u64),
+    /// Changes the etcd keyspace. Only in the first range.
+    Etcd(Box<etcd::Update>),
 }
 
 /// A key that has changed since it was read.
@@ -301,6 +304,7 @@ impl Effects {
             _ if self.body.has_ttls() => ClusterVersion::LEASES,
             Body::KeepAlive(_) => ClusterVersion::LEASES,
             Body::Bookmark { .. } => ClusterVersion::BACKUPS,
+            Body::Etcd(_) => ClusterVersion::ETCD,
             Body::Barrier(_) => ClusterVersion::BARRIER,
             Body::SetLayout(ref layout) if !layout.regions.is_empty() => ClusterVersion::REGIONS,
             Body::Conflict(_)

@@ -38,6 +38,8 @@ pub struct Limits {
     pub shortest_ttl_millis: u32,
     /// The maximum TTL in milliseconds.
     pub longest_ttl_millis: u32,
+    /// The maximum number of keys that a write of etcd's API examines, and that one of its leases has.
+    pub etcd_keys: usize,
 }
 
 impl Default for Limits {
@@ -60,6 +62,7 @@ impl Default for Limits {
             lease_bytes: 128 << 20,
             shortest_ttl_millis: 2_000,
             longest_ttl_millis: 24 * 60 * 60 * 1_000,
+            etcd_keys: 100_000,
         }
     }
 }

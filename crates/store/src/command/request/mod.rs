@@ -23,6 +23,7 @@ use bytes::Bytes;
 use raft::{LogIndex, Time};
 
 use crate::command::bookmark::Bookmark;
+use crate::command::etcd;
 use crate::command::layout::LayoutChange;
 use crate::command::transaction::{Access, Message, Priority, TxnStep};
 use crate::types::{Timestamp, Ttl};
@@ -121,6 +122,8 @@ pub enum Request {
         /// The new policy, which the store does not interpret.
         content: Bytes,
     },
+    /// Run a command of etcd's API.
+    Etcd(Box<etcd::Command>),
 }
 
 /// Names a lease, which is a key that was put with a TTL.
@@ -141,7 +144,19 @@ impl Request {
 
     /// Returns about how many bytes it takes in memory, if it may be large.
     pub(crate) fn size(&self) -> usize {
-        self.write().map_or(0, Write::size)
+        match self {
+            Request::Etcd(command) => command.size(),
+            _ => self.write().map_or(0, Write::size),
+        }
+    }
+
+    /// Returns whether it renews a lease. Overload must not end leases, so the limits for writes do not apply to it.
+    #[must_use]
+    pub fn is_keep_alive(&self) -> bool {
+        match self {
+            Request::Etcd(command) => matches!(**command, etcd::Command::KeepAlive(_)),
+            _ => matches!(self, Request::KeepAlive(_)),
+        }
     }
 
     /// Returns the write that it asks for, or the part of one.
@@ -233,6 +248,8 @@ pub enum Reply {
         /// The id that releases it.
         id: u64,
     },
+    /// The outcome of [`Request::Etcd`].
+    Etcd(Box<std::result::Result<etcd::Response, etcd::Error>>),
     /// The request took effect, and there is nothing to report.
     Done,
 }
@@ -249,6 +266,7 @@ impl Reply {
             }
             Reply::Changes(page) => page.events.iter().map(Event::size).sum(),
             Reply::TxnStep(step) => step.size(),
+            Reply::Etcd(outcome) => (**outcome).as_ref().map_or(0, etcd::Response::size),
             Reply::Write(_)
             | Reply::Settled(_)
             | Reply::KeptAlive(_)

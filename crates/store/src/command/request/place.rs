@@ -59,6 +59,7 @@ impl Request {
             | Request::Hold { .. }
             | Request::ReleaseHold { .. }
             | Request::RaiseBarrier(_)
+            | Request::Etcd(_)
             | Request::SetBookmark { .. }
             | Request::SetPolicy { .. } => None,
         }

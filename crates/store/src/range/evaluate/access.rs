@@ -61,6 +61,7 @@ impl<E: Engine> Evaluator<'_, E> {
             | Request::OpenSession
             | Request::Hold { .. }
             | Request::RaiseBarrier(_)
+            | Request::Etcd(_)
             | Request::SetBookmark { .. }
             | Request::SetPolicy { .. } => {
                 return Ok(());

@@ -7,6 +7,7 @@ mod access;
 mod bookmark;
 mod conditions;
 mod delete_range;
+mod etcd;
 mod fingerprint;
 mod layout;
 mod lease;

@@ -4,10 +4,12 @@
 use blake3::Hasher;
 use raft::RangeId;
 
+use crate::command::etcd::EventId;
 use crate::range::StateError;
+use crate::range::etcd::{Index, revisions_in};
 use crate::range::state::{Descriptor, codec};
 use crate::storage::engine::{Cursor, Span, View};
-use crate::storage::key::{Local, decode_value, local, local_span, split_version, user_span};
+use crate::storage::key::{Local, decode_value, etcd, local, local_span, split_version, user_span};
 use crate::types::Timestamp;
 
 /// Returns the hash of a range in `view`. It covers all range-local state, and the user data that can be read at the GC
@@ -26,13 +28,53 @@ pub fn state_hash<V: View>(view: &V, range: RangeId) -> Result<[u8; 32], StateEr
         None => Descriptor::whole(),
     };
     let mut hash = Hasher::new();
-    each(view, &local_span(range), |key, value| {
+    let (own, swept) = (local_span(range), etcd::swept_span());
+    if own.contains(&swept.start) {
+        add_all(&mut hash, view, &Span { end: swept.start, ..own.clone() })?;
+        add_etcd(&mut hash, view)?;
+        add_all(&mut hash, view, &Span { start: swept.end, ..own })?;
+    } else {
+        add_all(&mut hash, view, &own)?;
+    }
+    each_readable(view, &user_span(&descriptor.start, &descriptor.end), threshold, |key, value| {
         add(&mut hash, key, value);
         Ok(())
     })?;
+    Ok(hash.finalize().into())
+}
+
+/// Adds the tables of the etcd keyspace, without their garbage.
+fn add_etcd<V: View>(hash: &mut Hasher, view: &V) -> Result<(), StateError> {
+    let threshold = revisions_in(view)?.threshold;
+    add_all(hash, view, &etcd::attachments_span(None))?;
+    add_all(hash, view, &etcd::history_span(EventId::end_of(threshold).packed(), Timestamp::MAX))?;
+    let index = Index(view.clone());
+    each_readable(&index, &user_span(b"", b""), Timestamp(threshold.cast_unsigned()), |key, stored| {
+        add(hash, key, stored);
+        if let Some(put) = decode_value(stored)? {
+            add(hash, key, &index.record(split_version(key)?.1, put)?);
+        }
+        Ok(())
+    })
+}
+
+fn add_all<V: View>(hash: &mut Hasher, view: &V, span: &Span) -> Result<(), StateError> {
+    each(view, span, |key, value| {
+        add(hash, key, value);
+        Ok(())
+    })
+}
+
+/// Visits the versions that can be read at the threshold or above.
+fn each_readable<V: View>(
+    view: &V,
+    span: &Span,
+    threshold: Timestamp,
+    mut visit: impl FnMut(&[u8], &[u8]) -> Result<(), StateError>,
+) -> Result<(), StateError> {
     // The prefix of the last key, and whether its remaining versions are shadowed at the threshold.
     let (mut last, mut shadowed) = (Vec::<u8>::new(), false);
-    each(view, &user_span(&descriptor.start, &descriptor.end), |key, value| {
+    each(view, span, |key, value| {
         let (prefix, version) = split_version(key)?;
         if last != prefix {
             last.clear();
@@ -41,12 +83,11 @@ pub fn state_hash<V: View>(view: &V, range: RangeId) -> Result<[u8; 32], StateEr
         }
         // A tombstone at or below the threshold is equivalent to no version at all.
         if !shadowed && (version > threshold || decode_value(value)?.is_some()) {
-            add(&mut hash, key, value);
+            visit(key, value)?;
         }
         shadowed |= version <= threshold;
         Ok(())
-    })?;
-    Ok(hash.finalize().into())
+    })
 }
 
 fn each<V: View>(

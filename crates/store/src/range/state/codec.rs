@@ -63,7 +63,7 @@ const ANCHOR: u8 = 5;
 // Since cluster version 5.
 const CONFLICT: u8 = 6;
 
-fn encoded(room: usize, write: impl FnOnce(&mut Writer<'_, Vec<u8>>)) -> Bytes {
+pub(in crate::range) fn encoded(room: usize, write: impl FnOnce(&mut Writer<'_, Vec<u8>>)) -> Bytes {
     let mut out = Vec::with_capacity(1 + room);
     let mut writer = Writer::new(&mut out);
     writer.byte(FORMAT);
@@ -71,7 +71,7 @@ fn encoded(room: usize, write: impl FnOnce(&mut Writer<'_, Vec<u8>>)) -> Bytes {
     out.into()
 }
 
-fn decoded<T>(
+pub(in crate::range) fn decoded<T>(
     what: Local,
     value: &Bytes,
     read: impl FnOnce(&mut Reader<'_>) -> Result<T, Malformed>,

@@ -6,7 +6,7 @@ use raft::RangeId;
 use super::{RangeState, Recorded, codec};
 use crate::range::StateError;
 use crate::storage::engine::{Cursor, View};
-use crate::storage::key::{Local, decode_local, leased_key, local, local_span};
+use crate::storage::key::{Local, decode_local, etcd, leased_key, local, local_span};
 use crate::types::codec::Malformed;
 use crate::types::{ClusterVersion, Timestamp};
 
@@ -18,10 +18,14 @@ impl RangeState {
     /// The state cannot be read, and the replica cannot start.
     pub fn load<V: View>(view: &V, range: RangeId, supported: ClusterVersion) -> Result<Self, StateError> {
         let mut state = Self::empty(range, supported);
-        let span = local_span(range);
+        let (span, tables) = (local_span(range), etcd::tables_span());
         let mut cursor = view.cursor(&span);
         cursor.seek(&span.start)?;
         while let Some((key, value)) = cursor.entry() {
+            if tables.contains(key) {
+                cursor.seek(&tables.end)?;
+                continue;
+            }
             if let Some(leased) = leased_key(key) {
                 let lease = codec::decode_lease(&Bytes::copy_from_slice(value))?;
                 state.remember_lease(Bytes::copy_from_slice(leased), lease);
@@ -83,7 +87,9 @@ impl RangeState {
             Local::Commit(id) => {
                 self.commits.insert(id, codec::decode_commit(what, value)?);
             }
-            Local::SessionWrite(..) | Local::Followed | Local::Leases => {}
+            Local::EtcdRevisions => self.etcd.load_revisions(value)?,
+            Local::EtcdLease(id) => self.etcd.load_lease(id, value)?,
+            Local::SessionWrite(..) | Local::Followed | Local::Leases | Local::EtcdSwept => {}
         }
         Ok(())
     }

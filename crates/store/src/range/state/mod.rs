@@ -11,6 +11,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use raft::{Configuration, LogIndex, LogPosition, RangeId, SnapshotMeta, Term};
 
+use super::etcd::EtcdState;
 use super::{FIRST_USER_RANGE, RangeKind};
 use crate::command::bookmark::Bookmark;
 use crate::command::directory::Directory;
@@ -206,6 +207,7 @@ pub struct RangeState {
     pub(super) commits: BTreeMap<Timestamp, Commit>,
     pub(super) leases: BTreeMap<Bytes, Lease>,
     pub(super) lease_bytes: usize,
+    pub(super) etcd: EtcdState,
 }
 
 impl RangeState {
@@ -236,6 +238,7 @@ impl RangeState {
             commits: BTreeMap::new(),
             leases: BTreeMap::new(),
             lease_bytes: 0,
+            etcd: EtcdState::default(),
         }
     }
 
@@ -393,6 +396,12 @@ impl RangeState {
     #[must_use]
     pub fn leases(&self) -> &BTreeMap<Bytes, Lease> {
         &self.leases
+    }
+
+    /// Returns the revisions and the leases of the etcd keyspace, if this is the first range.
+    #[must_use]
+    pub fn etcd(&self) -> &EtcdState {
+        &self.etcd
     }
 
     /// Returns the bookmarks, by the id of their hold.

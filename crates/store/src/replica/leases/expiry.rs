@@ -1,10 +1,10 @@
 //! Ends the leases that have run out. An expiry is an ordinary delete: until it commits, every read shows the key.
 
-use bytes::Bytes;
 use raft::Time;
 
 use super::fitting;
 use crate::canary::{Canary, planted};
+use crate::range::LeaseName;
 use crate::replica::oracle::Job;
 use crate::replica::{Context, Outbox, Replica, Settings, StoreFault};
 use crate::storage::engine::Engine;
@@ -19,7 +19,7 @@ pub(in crate::replica) struct Expiry {
     /// Whether an expiry waits for a timestamp.
     is_queued: bool,
     /// For a planted bug: what was overdue when the expiry was queued.
-    judged: Vec<Bytes>,
+    judged: Vec<LeaseName>,
 }
 
 impl Expiry {
@@ -77,7 +77,7 @@ impl Replica {
         self.leadership.iter_mut().for_each(|leadership| leadership.expiry.is_queued = false);
     }
 
-    /// Deletes the keys whose leases are overdue at this moment. A user range must have a timestamp for that.
+    /// Ends the leases that are overdue at this moment. A user range must have a timestamp for that.
     pub(in crate::replica) fn expire_leases<L, E: Engine>(
         &mut self,
         context: &Context<'_, L, E>,
@@ -94,11 +94,20 @@ impl Replica {
             true => leadership.expiry.judged.iter().collect::<Vec<_>>(),
             false => self.timers.overdue(now).collect(),
         };
-        // Any change in flight ends the lease anyway.
-        let is_unchanged = |key: &&Bytes| self.state.leases().contains_key(*key) && !overlay.is_changing(key);
-        let overdue: Vec<_> = overdue.into_iter().filter(is_unchanged).cloned().collect();
-        let mut keys = self.take_turn_to_expire(context, overdue, out);
+        let (mut keys, mut ids) = (Vec::new(), Vec::new());
+        for name in overdue {
+            match name {
+                LeaseName::Etcd(id) => ids.push(*id),
+                // Any change in flight ends the lease anyway.
+                LeaseName::Key(key) if overlay.is_changing(key) => {}
+                LeaseName::Key(key) => {
+                    keys.extend(self.state.leases().contains_key(key).then(|| key.clone()))
+                }
+            }
+        }
+        let mut keys = self.take_turn_to_expire(context, keys, out);
         keys.truncate(fitting(keys.iter(), limits));
-        self.propose_unasked(context, |evaluator, clock| evaluator.expire(keys, clock))
+        self.propose_unasked(context, |evaluator, clock| evaluator.expire(keys, clock))?;
+        self.expire_etcd_leases(context, &ids)
     }
 }

@@ -6,13 +6,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use raft::Time;
 
-use crate::range::RangeState;
+use crate::range::{LeaseName, RangeState};
 
 /// When each lease of a range runs out.
 #[derive(Debug, Default)]
 pub(crate) struct Timers {
-    by_key: BTreeMap<Bytes, Time>,
-    by_time: BTreeSet<(Time, Bytes)>,
+    by_name: BTreeMap<LeaseName, Time>,
+    by_time: BTreeSet<(Time, LeaseName)>,
 }
 
 impl Timers {
@@ -25,23 +25,39 @@ impl Timers {
 
     /// Starts those of the leases that have none.
     pub(in crate::replica) fn start_missing(&mut self, state: &RangeState, now: Time) {
-        for key in state.leases().keys() {
-            if !self.by_key.contains_key(key) {
-                self.reset(state, key, now);
+        for name in state.lease_names() {
+            if !self.by_name.contains_key(&name) {
+                self.reset(state, &name, now);
             }
         }
     }
 
-    /// Gives the lease on a key its whole TTL again, or stops the timer if the key has no lease any more.
-    pub(in crate::replica) fn reset(&mut self, state: &RangeState, key: &[u8], now: Time) {
-        if let Some((key, due)) = self.by_key.remove_entry(key) {
-            self.by_time.remove(&(due, key));
+    /// Gives a lease its whole TTL again, or stops its timer if it has ended.
+    pub(in crate::replica) fn reset(&mut self, state: &RangeState, name: &LeaseName, now: Time) {
+        if let Some((name, due)) = self.by_name.remove_entry(name) {
+            self.by_time.remove(&(due, name));
         }
-        if let Some((key, lease)) = state.leases().get_key_value(key) {
-            let due = now + lease.ttl.duration();
-            self.by_key.insert(key.clone(), due);
-            self.by_time.insert((due, key.clone()));
+        if let Some((name, ttl)) = state.ttl_of(name) {
+            self.by_name.insert(name.clone(), now + ttl);
+            self.by_time.insert((now + ttl, name));
         }
+    }
+
+    /// [Resets](Timers::reset) the timers of keys that have changed.
+    pub(in crate::replica) fn reset_keys<'a>(
+        &mut self,
+        state: &RangeState,
+        keys: impl Iterator<Item = &'a Bytes>,
+        now: Time,
+    ) {
+        if !self.by_name.is_empty() || !state.leases().is_empty() {
+            keys.for_each(|key| self.reset(state, &LeaseName::Key(key.clone()), now));
+        }
+    }
+
+    /// Returns when a lease runs out.
+    pub(in crate::replica) fn due(&self, name: &LeaseName) -> Option<Time> {
+        self.by_name.get(name).copied()
     }
 
     /// Returns when the next lease runs out.
@@ -49,14 +65,15 @@ impl Timers {
         self.by_time.first().map(|(due, _)| *due)
     }
 
-    /// Returns the keys whose leases have run out.
-    pub(super) fn overdue(&self, now: Time) -> impl Iterator<Item = &Bytes> {
-        self.by_time.iter().take_while(move |(due, _)| *due <= now).map(|(_, key)| key)
+    /// Returns the leases that have run out.
+    pub(super) fn overdue(&self, now: Time) -> impl Iterator<Item = &LeaseName> {
+        self.by_time.iter().take_while(move |(due, _)| *due <= now).map(|(_, name)| name)
     }
 
     /// Returns the timers of the keys from `key` on, and keeps the others.
     pub(in crate::replica) fn split_off(&mut self, key: &[u8]) -> Self {
-        let by_time = self.by_time.extract_if(.., |(_, leased)| leased[..] >= *key).collect();
-        Self { by_key: self.by_key.split_off(key), by_time }
+        let first = LeaseName::Key(Bytes::copy_from_slice(key));
+        let by_time = self.by_time.extract_if(.., |(_, name)| *name >= first).collect();
+        Self { by_name: self.by_name.split_off(&first), by_time }
     }
 }

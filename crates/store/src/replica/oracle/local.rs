@@ -7,11 +7,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use raft::{Configuration, RangeId, Target, Time};
+use raft::{Configuration, Entry, LogIndex, Payload, RangeId, Target, Time};
 
 use crate::canary::{Canary, planted};
 use crate::command::control::{ControlMessage, TimestampBlock, TimestampRequest};
-use crate::command::effects::{Body, Ceiling};
+use crate::command::effects::{Body, Ceiling, is_etcd};
 use crate::range::{RangeState, Tick};
 use crate::replica::leadership::Leadership;
 use crate::replica::requests::Waiting;
@@ -31,6 +31,8 @@ pub(in crate::replica) struct Oracle {
     /// When the clock was last updated.
     clock_at: Option<Time>,
     used: Ceiling,
+    /// The last applied entry that user ranges depend on. They need not wait for those of the etcd keyspace.
+    last_native: LogIndex,
     /// The last request of each node, once the leadership was confirmed after it had arrived.
     confirmed: BTreeMap<Target, TimestampRequest>,
 }
@@ -41,7 +43,15 @@ impl Oracle {
         if planted(Canary::OracleForgetsCeiling) {
             used.timestamp = Timestamp::ZERO;
         }
-        Self { clock: MedianClock::default(), clock_at: None, used, confirmed: BTreeMap::new() }
+        let (clock, last_native) = (MedianClock::default(), LogIndex::ZERO);
+        Self { clock, clock_at: None, used, last_native, confirmed: BTreeMap::new() }
+    }
+
+    /// Notes applied entries. The first entry of the term is among them before anything is handed out.
+    pub(super) fn applied(&mut self, entries: &[Entry]) {
+        let is_native =
+            |entry: &&Entry| !matches!(&entry.payload, Payload::Command(command) if is_etcd(command));
+        self.last_native = entries.iter().rfind(is_native).map_or(self.last_native, |entry| entry.index);
     }
 
     /// Begins again above a later ceiling, with the same clock.
@@ -66,7 +76,7 @@ impl Oracle {
 
     /// Answers the confirmed requests that fit below the applied ceiling. Returns the ceiling that all of them need.
     fn issue(&mut self, earliest: Timestamp, state: &RangeState, out: &mut Outbox) -> Ceiling {
-        let (ceiling, applied) = (state.ceiling(), state.applied().position.index);
+        let (ceiling, applied) = (state.ceiling(), self.last_native);
         let mut needed = self.used;
         for (to, request) in std::mem::take(&mut self.confirmed) {
             let (timestamp, used) = self.with(&request, earliest);

@@ -11,7 +11,7 @@ mod local;
 mod spares;
 
 use bytes::Bytes;
-use raft::Configuration;
+use raft::{Configuration, Entry};
 
 pub(super) use self::jobs::Job;
 use self::jobs::Jobs;
@@ -46,6 +46,11 @@ impl Timestamps {
             Self::Local(oracle) => oracle.restart_after(ceiling),
             Self::Granted(_) => {}
         }
+    }
+
+    /// Notes that entries were applied.
+    pub(super) fn applied(&mut self, entries: &[Entry]) {
+        self.oracle_mut().into_iter().for_each(|oracle| oracle.applied(entries));
     }
 
     /// Returns the lowest timestamp for the next entry.

@@ -27,12 +27,13 @@ use raft::{LogIndex, NodeId, Term, Time};
 use self::parking::Parking;
 pub(super) use self::polls::Polls;
 use self::prescans::Prescans;
+pub(super) use self::proposals::Awaits;
 use self::proposals::Proposals;
-use self::read_queue::ReadQueue;
+use self::read_queue::{HELD_REPLIES, ReadQueue};
 pub(super) use self::read_queue::{HeldReply, Waiting};
 pub(super) use self::write::Refused;
 use super::{Outbox, Settings};
-use crate::command::request::{RequestError, Token};
+use crate::command::request::{Reply, RequestError, Token};
 use crate::range::{AppliedChange, AppliedCommand};
 
 /// Everything that waits in a replica, whether it leads or not. What waits only in a leader is in its
@@ -125,6 +126,12 @@ impl Pending {
     pub(super) fn refuse(&mut self, token: Token, error: RequestError, out: &mut Outbox) {
         self.prescans.take_finished(token);
         out.refuse(token, error);
+    }
+
+    /// Returns whether a reply may wait for its entry.
+    pub(super) fn has_room_for(&self, reply: &Reply, settings: &Settings) -> bool {
+        let held = self.proposals.reply_bytes();
+        held == 0 || held.saturating_add(reply.size()) <= settings.answer_bytes.saturating_mul(HELD_REPLIES)
     }
 
     /// Returns the number of clients that wait for their entry.

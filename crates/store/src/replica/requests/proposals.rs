@@ -10,7 +10,7 @@ use crate::range;
 use crate::replica::Outbox;
 
 /// What a client waits for.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub(in crate::replica) enum Awaits {
     Write(Token),
     /// A write that is to be given up.
@@ -18,17 +18,24 @@ pub(in crate::replica) enum Awaits {
     Session(Token),
     Hold(Token),
     Done(Token),
+    /// A reply that the evaluation has already determined.
+    Reply(Token, Box<Reply>),
 }
 
 impl Awaits {
-    fn token(self) -> Token {
-        match self {
+    fn token(&self) -> Token {
+        match *self {
             Awaits::Write(token)
             | Awaits::GivenUp(token)
             | Awaits::Session(token)
             | Awaits::Hold(token)
-            | Awaits::Done(token) => token,
+            | Awaits::Done(token)
+            | Awaits::Reply(token, _) => token,
         }
+    }
+
+    fn size(&self) -> usize {
+        if let Awaits::Reply(_, reply) = self { reply.size() } else { 0 }
     }
 
     fn answer(self, applied: &range::AppliedCommand) -> request::Result<Reply> {
@@ -39,6 +46,7 @@ impl Awaits {
             Awaits::Session(_) => Ok(Reply::Session(applied.timestamp)),
             Awaits::Hold(_) => Ok(Reply::Hold { id: applied.timestamp.0 }),
             Awaits::Done(_) => Ok(Reply::Done),
+            Awaits::Reply(_, reply) => Ok(*reply),
         }
     }
 }
@@ -48,6 +56,8 @@ impl Awaits {
 #[derive(Clone, Debug)]
 pub(super) struct Proposals {
     by_position: BTreeMap<(LogIndex, Term), Awaits>,
+    /// The size of the replies that are already determined.
+    reply_bytes: usize,
     /// When the leadership ended, if clients of that time still wait.
     lost_at: Option<Time>,
     /// How long they wait from then on.
@@ -56,14 +66,19 @@ pub(super) struct Proposals {
 
 impl Proposals {
     pub(super) fn new(timeout: Duration) -> Self {
-        Self { by_position: BTreeMap::new(), lost_at: None, timeout }
+        Self { by_position: BTreeMap::new(), reply_bytes: 0, lost_at: None, timeout }
     }
 
     pub(super) fn len(&self) -> usize {
         self.by_position.len()
     }
 
+    pub(super) fn reply_bytes(&self) -> usize {
+        self.reply_bytes
+    }
+
     pub(super) fn add(&mut self, position: LogPosition, awaits: Awaits) {
+        self.reply_bytes += awaits.size();
         self.by_position.insert((position.index, position.term), awaits);
     }
 
@@ -78,14 +93,15 @@ impl Proposals {
     ) {
         while let Some(entry) = self.by_position.first_entry().filter(|entry| entry.key().0 <= index) {
             let ((index, term), awaits) = entry.remove_entry();
-            let position = LogPosition::new(index, term);
+            let (token, position) = (awaits.token(), LogPosition::new(index, term));
+            self.reply_bytes -= awaits.size();
             let found = commands.binary_search_by_key(&index, |reply| reply.position.index);
             let reply = found.ok().and_then(|at| commands.get(at)).filter(|reply| reply.position == position);
             let answer = match reply {
                 Some(reply) => awaits.answer(reply),
                 None => Err(RequestError::NotLeader { leader }),
             };
-            out.replies.push((awaits.token(), answer));
+            out.replies.push((token, answer));
         }
         if self.by_position.is_empty() {
             self.lost_at = None;
@@ -110,6 +126,7 @@ impl Proposals {
         if self.deadline().is_some_and(|deadline| deadline <= now) {
             self.lost_at = None;
             for (_, awaits) in self.by_position.extract_if(.., |(_, of), _| Some(*of) != term) {
+                self.reply_bytes -= awaits.size();
                 out.refuse(awaits.token(), RequestError::OutcomeUnknown);
             }
         }
@@ -118,6 +135,7 @@ impl Proposals {
     /// Reports unknown outcomes after a snapshot has replaced the entries, because nobody can tell which ones were
     /// applied.
     pub(super) fn overtaken(&mut self, out: &mut Outbox) {
+        self.reply_bytes = 0;
         while let Some((_, awaits)) = self.by_position.pop_first() {
             out.refuse(awaits.token(), RequestError::OutcomeUnknown);
         }

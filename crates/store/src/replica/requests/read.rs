@@ -72,14 +72,20 @@ impl Replica {
         Ok(())
     }
 
-    fn check_read<L, E>(&self, context: &Context<'_, L, E>, query: &Query) -> Result<(), RequestError> {
+    /// Checks that the engine has the data of this replica. Only a planted bug `ignores_install`.
+    pub(in crate::replica) fn check_readable(&self, ignores_install: bool) -> Result<(), RequestError> {
         if self.group.has_lost_disk() {
             return Err(RequestError::NotLeader { leader: None });
         }
-        if self.snapshots.is_installing() && !planted(Canary::ReadDuringInstall) {
+        if self.snapshots.is_installing() && !ignores_install {
             let what = "this node is installing a snapshot";
             return Err(RequestError::Busy { what, delay_millis: 1_000 });
         }
+        Ok(())
+    }
+
+    fn check_read<L, E>(&self, context: &Context<'_, L, E>, query: &Query) -> Result<(), RequestError> {
+        self.check_readable(planted(Canary::ReadDuringInstall))?;
         if self.pending.reads.len() >= context.settings.waiting {
             return Err(RequestError::Busy {
                 what: "too many reads are waiting",

@@ -14,7 +14,7 @@ use crate::replica::{Outbox, SHORT_MILLIS, Settings};
 use crate::types::Timestamp;
 
 /// The limit for the keys and values in waiting replies, as a multiple of [`Settings::answer_bytes`].
-const HELD_REPLIES: usize = 8;
+pub(super) const HELD_REPLIES: usize = 8;
 
 /// A reply of the leader that needs no log entry of its own.
 #[derive(Debug)]

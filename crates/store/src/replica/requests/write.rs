@@ -72,8 +72,8 @@ impl Replica {
         out: &mut Outbox,
     ) -> Result<(), StoreFault> {
         self.follow_role(context, out);
-        if let Request::KeepAlive(lease) = &call.request {
-            self.keep_alive_arrived(context, lease);
+        if call.request.is_keep_alive() {
+            self.keep_alive_arrived(context, &call);
         }
         let Some(call) = self.let_through(context, call, out) else { return Ok(()) };
         if let Some(leadership) = self.leadership.as_mut().filter(|_| call.until.is_none()) {
@@ -83,7 +83,7 @@ impl Replica {
         let token = call.token;
         let refused = match call.request {
             Request::Read(read) => return self.read(context, token, read, out),
-            Request::KeepAlive(_) => return self.queue_keep_alive(context, call, out),
+            ref request if request.is_keep_alive() => return self.queue_keep_alive(context, call, out),
             Request::Claim { ref access, .. } => {
                 match self.evaluate(context, |evaluator, _| evaluator.check_keys(&access.keys))? {
                     Ok(()) => return self.schedule(context, call, out),
@@ -159,6 +159,7 @@ impl Replica {
                 };
             }
             Request::KeepAlive(_) => return self.queue_keep_alive(context, call, out),
+            Request::Etcd(command) => self.run_etcd(context, token, call.by, *command, out)?,
             Request::Begin if planted(Canary::BeginsInThePast) => {
                 out.reply(token, Reply::Begun(self.state.applied().timestamp));
                 Ok(())

@@ -98,6 +98,7 @@ impl Replica {
         self.group.snapshot_ingested(context.now.time, self.state.terms());
         self.log_size = LogSize::new(context.settings.compaction, self.state.applied().position.index);
         self.gc.data_replaced();
+        self.etcd_gc.data_replaced();
         self.snapshots.is_installing = false;
         self.pending.snapshot_installed(out);
         self.reads_applied(context, out)

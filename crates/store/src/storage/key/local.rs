@@ -32,6 +32,10 @@ const COMMIT: u8 = 0x31;
 const DESCRIPTION: u8 = 0x40;
 const MERGED: u8 = 0x41;
 const LEASES: u8 = 0x50;
+// The tables of the etcd keyspace follow these.
+const ETCD_REVISIONS: u8 = 0x60;
+const ETCD_LEASE: u8 = 0x61;
+const ETCD_SWEPT: u8 = 0x62;
 
 /// A piece of range-local state.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -113,6 +117,15 @@ pub enum Local {
     ),
     /// The table of leases. Only its [rows](lease) are stored.
     Leases,
+    /// The revisions of the etcd keyspace.
+    EtcdRevisions,
+    /// A lease of the etcd keyspace.
+    EtcdLease(
+        /// Its id.
+        i64,
+    ),
+    /// How far this copy of the etcd keyspace has been swept.
+    EtcdSwept,
 }
 
 impl fmt::Display for Local {
@@ -134,6 +147,9 @@ impl fmt::Display for Local {
             Local::Barrier => f.write_str("the barrier"),
             Local::Bookmark(id) => write!(f, "bookmark {id}"),
             Local::Leases => f.write_str("the table of leases"),
+            Local::EtcdRevisions => f.write_str("the revisions of the etcd keyspace"),
+            Local::EtcdLease(id) => write!(f, "etcd lease {id:x}"),
+            Local::EtcdSwept => f.write_str("the position of the sweep in the etcd keyspace"),
             Local::Description(range) => write!(f, "the description of range {range}"),
             Local::Merged(range) => write!(f, "the end of range {range}"),
             Local::Session(session) => write!(f, "session {session}"),
@@ -182,6 +198,9 @@ pub fn local(range: RangeId, what: Local) -> Vec<u8> {
         Local::Barrier => (BARRIER, [None; 2]),
         Local::Bookmark(id) => (BOOKMARK, [Some(id), None]),
         Local::Leases => (LEASES, [None; 2]),
+        Local::EtcdRevisions => (ETCD_REVISIONS, [None; 2]),
+        Local::EtcdLease(id) => (ETCD_LEASE, [Some(id.cast_unsigned()), None]),
+        Local::EtcdSwept => (ETCD_SWEPT, [None; 2]),
         Local::Description(of) => (DESCRIPTION, [Some(of.0), None]),
         Local::Merged(of) => (MERGED, [Some(of.0), None]),
         Local::Session(session) => (SESSION, [Some(session.0), None]),
@@ -263,6 +282,9 @@ pub fn decode_local(engine_key: &[u8]) -> Result<(RangeId, Local), DecodeError> 
         BARRIER => Local::Barrier,
         BOOKMARK => Local::Bookmark(number(&mut rest)?),
         LEASES => Local::Leases,
+        ETCD_REVISIONS => Local::EtcdRevisions,
+        ETCD_LEASE => Local::EtcdLease(number(&mut rest)?.cast_signed()),
+        ETCD_SWEPT => Local::EtcdSwept,
         DESCRIPTION => Local::Description(RangeId(number(&mut rest)?)),
         MERGED => Local::Merged(RangeId(number(&mut rest)?)),
         SESSION => Local::Session(Timestamp(number(&mut rest)?)),

@@ -15,6 +15,7 @@
 //! Each key has exactly one encoding, and everything else is refused. Decoding never panics.
 
 mod error;
+pub mod etcd;
 mod local;
 mod user;
 mod value;

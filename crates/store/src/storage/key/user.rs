@@ -1,5 +1,6 @@
 //! Keys of versions. They preserve the order of user keys, and are usually decoded without an allocation.
 
+use super::etcd::INDEX_PREFIX;
 use super::{DecodeError, Tag, span_of, untagged};
 use crate::storage::engine::Span;
 use crate::types::Timestamp;
@@ -101,10 +102,13 @@ pub fn split_version(engine_key: &[u8]) -> Result<(&[u8], Timestamp), DecodeErro
     Ok((&engine_key[..=escaped.len()], Timestamp(!u64::from_be_bytes(*timestamp))))
 }
 
-/// Returns what an engine's filters know of a key: the [`version_prefix`] of a version, and all of any other key.
+/// Returns what an engine's filters know of a key: the [`version_prefix`] of a version, also in the index of the etcd
+/// keyspace, and all of any other key.
 #[must_use]
 pub fn filter_prefix(engine_key: &[u8]) -> &[u8] {
-    split_version(engine_key).map_or(engine_key, |(prefix, _)| prefix)
+    let version = engine_key.strip_prefix(&INDEX_PREFIX).unwrap_or(engine_key);
+    let timestamp_bytes = split_version(version).map_or(0, |_| size_of::<Timestamp>());
+    &engine_key[..engine_key.len() - timestamp_bytes]
 }
 
 /// Returns the user key with this [`version_prefix`]: a part of `prefix` if the key has no zero bytes, otherwise a copy

@@ -13,9 +13,11 @@ use bytes::Bytes;
 use raft::{NodeId, RangeId};
 
 use super::{SetBack, Store};
+use crate::command::etcd::Command;
 use crate::command::request::{
     Attempt, Call, Consistency, Query, Read, Request, RequestError, Requester, Token,
 };
+use crate::range::etcd::Reader;
 use crate::range::{RangeKind, RangeState};
 use crate::replica::{Now, Replica, SHORT_MILLIS};
 use crate::storage::engine::Engine;
@@ -32,7 +34,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     pub fn request_by(&mut self, now: Now, token: Token, by: Requester, request: Request) {
         self.advance(now);
         let call = Call { by, ..Call::new(token, request) };
-        if !self.throttle.is_slowing() || !matches!(call.request, Request::Write(_)) {
+        if !self.throttle.is_slowing() || !may_be_delayed(&call.request) {
             self.route(now, call);
         } else if let Err(error) = self.throttle.delay(now.time, call, &self.settings) {
             self.outbox.refuse(token, error);
@@ -51,17 +53,32 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         }
     }
 
+    /// Returns a reader of this node's copy of the etcd keyspace, which any thread can use. After the reply to a
+    /// [`Request::CatchUp`], it is linearizable for the reads that arrived before that request.
+    ///
+    /// # Errors
+    /// The node has no complete copy at the moment.
+    pub fn etcd_reader(&self) -> Result<Reader<E::View>, RequestError> {
+        self.check_serving()?;
+        let first = self.replicas.first().filter(|_| self.fault.is_none());
+        first.ok_or(RequestError::NoLeader)?.etcd_reader(self.disk.engine())
+    }
+
+    fn check_serving(&self) -> Result<(), RequestError> {
+        if self.membership.is_removed() {
+            return Err(RequestError::Removed);
+        }
+        // Reads at a timestamp need no leader, but would be torn as well.
+        if self.set_back() == Some(SetBack::Torn) { Err(RequestError::NoLeader) } else { Ok(()) }
+    }
+
     fn route(&mut self, now: Now, call: Call) {
         let token = call.token;
         if self.fault.is_some() {
             return;
         }
-        if self.membership.is_removed() {
-            return self.outbox.refuse(token, RequestError::Removed);
-        }
-        if self.set_back() == Some(SetBack::Torn) {
-            // Reads at a timestamp need no leader, but would be torn as well.
-            return self.outbox.refuse(token, RequestError::NoLeader);
+        if let Err(error) = self.check_serving() {
+            return self.outbox.refuse(token, error);
         }
         if matches!(call.request, Request::Begin) && self.replicas.is_split() {
             return self.begin(token);
@@ -178,6 +195,14 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     fn holder_of(&self, place: Place<'_>) -> Option<NodeId> {
         let of = self.replicas.directory().nearest(place)?;
         [of.leader].into_iter().chain(of.nodes(true)).find(|node| self.peers.liveness.is_alive(*node))
+    }
+}
+
+/// Returns whether a request waits while the compactions of the engine are behind.
+fn may_be_delayed(request: &Request) -> bool {
+    match request {
+        Request::Etcd(command) => matches!(**command, Command::Txn(_) | Command::Import(..)),
+        _ => matches!(request, Request::Write(_)),
     }
 }
 

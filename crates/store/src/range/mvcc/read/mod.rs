@@ -12,7 +12,7 @@ mod rows;
 mod scan;
 
 pub(crate) use changes::changes_page;
-pub(in crate::range) use point::{newest, size};
+pub(in crate::range) use point::{find, newest, size};
 pub use read_timestamp::{Admission, admit};
 pub(in crate::range) use rows::{Changed, FoundRow, Left, first_change, forward};
 

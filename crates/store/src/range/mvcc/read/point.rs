@@ -10,7 +10,7 @@ use crate::types::{Timestamp, Ttl};
 
 /// Passes the newest version at or below `at` to `found`, unless it is a tombstone. Calls `opened` once the version
 /// was read.
-fn find<V: View, T, E: From<StateError>>(
+pub(crate) fn find<V: View, T, E: From<StateError>>(
     view: &V,
     key: &[u8],
     at: Timestamp,
