@@ -166,7 +166,11 @@ impl Client {
             )
             | Reply::Begun(timestamp)
             | Reply::Claimed { timestamp, .. } => self.seen = *timestamp,
-            Reply::Settled(_) | Reply::TxnStep(_) | Reply::Changes(_) | Reply::KeptAlive(_) => {}
+            Reply::Settled(_)
+            | Reply::TxnStep(_)
+            | Reply::Changes(_)
+            | Reply::KeptAlive(_)
+            | Reply::Etcd(_) => {}
             Reply::Write(WriteOutcome::ConditionFailed { timestamp, version, value, .. }) => {
                 (self.seen, self.version) = (*timestamp, *version);
                 self.value = value.clone().unwrap_or_default();

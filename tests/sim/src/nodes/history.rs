@@ -64,7 +64,7 @@ pub fn timestamp(reply: &Reply) -> Option<Timestamp> {
         Reply::Hold { id } => Some(Timestamp(*id)),
         // The answer to the write itself has the timestamp.
         Reply::Settled(_) => None,
-        Reply::Changes(_) | Reply::KeptAlive(_) | Reply::TxnStep(_) | Reply::Done => None,
+        Reply::Changes(_) | Reply::KeptAlive(_) | Reply::TxnStep(_) | Reply::Etcd(_) | Reply::Done => None,
     }
 }
 

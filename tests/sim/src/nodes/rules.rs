@@ -293,6 +293,7 @@ impl Rules {
             Body::Tick
             | Body::Bookmark { .. }
             | Body::Barrier(_)
+            | Body::Etcd(_)
             | Body::KeepAlive(_)
             | Body::Written(_)
             | Body::ConditionFailed(_)
