@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "for tests only")]
 
 mod cluster;
+mod etcd;
 mod http;
 mod members;
 mod placement;
@@ -17,6 +18,7 @@ mod tokens;
 mod tool;
 
 pub use cluster::Cluster;
+pub use etcd::Etcd;
 pub use http::get;
 pub use network;
 pub use placement::Shares;

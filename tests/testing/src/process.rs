@@ -17,6 +17,7 @@ use proto::v1::kv_client::KvClient;
 use rustix::process::Signal;
 use tonic::transport::{Channel, Endpoint};
 
+use crate::etcd::Etcd;
 use crate::http::get;
 use crate::ports::free_address;
 
@@ -52,6 +53,8 @@ pub struct Options {
     pub program: Option<PathBuf>,
     /// A folder for an authority. With it, the nodes of a cluster get certificates, and tests call them as administrators.
     pub authority: Option<PathBuf>,
+    /// Whether the node opens the port for etcd's API.
+    pub etcd: bool,
 }
 
 /// A node. It keeps its folder and its ports when it is restarted.
@@ -61,6 +64,7 @@ pub struct NodeProcess {
     client: SocketAddr,
     peer: SocketAddr,
     http: SocketAddr,
+    etcd: SocketAddr,
     /// The options of the node. Changes take effect at the next start.
     pub options: Options,
     child: Option<Child>,
@@ -72,8 +76,8 @@ impl NodeProcess {
     #[must_use]
     pub fn new(folder: &Path, options: Options) -> Self {
         fs::create_dir_all(folder).unwrap();
-        let [client, peer, http] = [(); 3].map(|()| free_address());
-        Self { folder: folder.to_owned(), client, peer, http, options, child: None, administrator: None }
+        let [client, peer, http, etcd] = [(); 4].map(|()| free_address());
+        Self { folder: folder.to_owned(), client, peer, http, etcd, options, child: None, administrator: None }
     }
 
     /// Gives the node the certificate of a member, if there is an authority.
@@ -116,6 +120,7 @@ impl NodeProcess {
             .args(["--peer-listen", &self.peer.to_string()])
             .args(["--http-listen", &self.http.to_string()])
             .args(["--termination-log".as_ref(), self.termination_log().as_os_str()])
+            .args(self.options.etcd.then(|| format!("--etcd-listen={}", self.etcd)))
             .env("KV_NODE_MEMORY_BYTES", "256MiB")
             .args(&self.options.flags)
             .envs(self.options.environment.iter().map(|(name, value)| (name, value)))
@@ -223,6 +228,12 @@ impl NodeProcess {
         KvClient::new(self.channel(self.client))
     }
 
+    /// Returns clients for etcd's API. See [`Options::etcd`].
+    #[must_use]
+    pub fn etcd(&self) -> Etcd {
+        Etcd(self.channel(self.etcd))
+    }
+
     fn channel(&self, address: SocketAddr) -> Channel {
         let endpoint = Endpoint::from_shared(format!("http://{address}")).unwrap();
         let endpoint = endpoint.connect_timeout(Duration::from_secs(2)).timeout(Duration::from_secs(10));
@@ -245,6 +256,12 @@ impl NodeProcess {
     #[must_use]
     pub fn http_address(&self) -> SocketAddr {
         self.http
+    }
+
+    /// Returns the address for etcd's API. See [`Options::etcd`].
+    #[must_use]
+    pub fn etcd_address(&self) -> SocketAddr {
+        self.etcd
     }
 
     /// Returns the value of a metric, if the node exports it.
