@@ -85,7 +85,10 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         match call {
             StoreCall::Cover { range, index } => {
                 let meta = self.with(now, range, |replica, _, _| replica.covers(index)).flatten();
-                let bytes = self.replicas.get(range).and_then(|replica| replica.counted_bytes());
+                // The count leaves out the etcd keyspace, so the engine has to estimate a range that has one.
+                let counted =
+                    self.replicas.get(range).filter(|of| of.state().etcd().revisions().current == 1);
+                let bytes = counted.and_then(|replica| replica.counted_bytes());
                 self.outbox.snapshots.push(SnapshotEvent::Covers { range, index, meta, bytes });
             }
             StoreCall::Offer { range, to, id, meta } => {
