@@ -13,6 +13,14 @@ pub struct Bounds {
     pub end: Bytes,
 }
 
+/// Returns the lowest key after all that have a prefix. It is empty if there is none.
+pub(crate) fn prefix_end(prefix: &[u8]) -> Vec<u8> {
+    let length = prefix.iter().rposition(|byte| *byte < u8::MAX).map_or(0, |at| at + 1);
+    let mut end = prefix[..length].to_vec();
+    end.last_mut().into_iter().for_each(|last| *last += 1);
+    end
+}
+
 impl Bounds {
     pub(crate) fn contains(&self, key: &[u8]) -> bool {
         Place::at(key).is_within(&self.start, &self.end)

@@ -10,6 +10,7 @@ mod timestamp;
 mod ttl;
 
 pub use bounds::Bounds;
+pub(crate) use bounds::prefix_end;
 pub use cluster_version::ClusterVersion;
 pub use owner::Owner;
 pub use place::{LOWEST_KEY, Place};

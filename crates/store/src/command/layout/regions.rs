@@ -9,7 +9,7 @@ use raft::NodeId;
 use super::{Places, check_sizes, invalid, keys_within};
 use crate::canary::{Canary, planted};
 use crate::command::request::{Limits, RequestError};
-use crate::types::{Bounds, LOWEST_KEY};
+use crate::types::{Bounds, LOWEST_KEY, prefix_end};
 
 const MAX_RULES: usize = 256;
 /// The longest prefix, in bytes. The rules are part of every status.
@@ -177,10 +177,7 @@ fn check_name(name: &str) -> Result<(), RequestError> {
 
 /// Returns the keys with a prefix.
 pub(crate) fn span_of(prefix: &Bytes) -> Bounds {
-    let length = prefix.iter().rposition(|byte| *byte < u8::MAX).map_or(0, |at| at + 1);
-    let mut end = prefix[..length].to_vec();
-    end.last_mut().into_iter().for_each(|last| *last += 1);
-    Bounds { start: prefix.clone(), end: end.into() }
+    Bounds { start: prefix.clone(), end: prefix_end(prefix).into() }
 }
 
 /// Returns the keys at which those with a prefix start and end, unless that is where all keys do.

@@ -31,6 +31,7 @@ pub use user::{
 pub use value::{decode_ttl, decode_value, encode_leased, encode_value};
 
 use crate::storage::engine::Span;
+use crate::types::prefix_end;
 
 /// The first byte of every key, which says what the key is for. The bytes are part of the format and never change.
 ///
@@ -67,11 +68,6 @@ fn untagged(key: &[u8], tag: Tag) -> Result<&[u8], DecodeError> {
 
 /// Returns the span of all keys that begin with `prefix`, which itself begins with a tag.
 fn span_of(prefix: Vec<u8>) -> Span {
-    let mut end = prefix.clone();
-    // This always leaves the tag, which is never 0xff.
-    while end.pop_if(|last| *last == 0xff).is_some() {}
-    if let Some(last) = end.last_mut() {
-        *last += 1;
-    }
-    Span { start: prefix, end }
+    // The tag is never 0xff, so there is an end.
+    Span { end: prefix_end(&prefix), start: prefix }
 }

@@ -51,6 +51,7 @@ impl Stock {
 
     /// Takes the spares of a block that is being used. The older ones go in any case: the block may serve a read.
     pub(super) fn replace(&mut self, spares: Option<(Spares, Arc<Layout>, Time)>) {
+        // The planted bug lets every fourth block through. Without any spares, it could not show.
         let is_skipped = |(new, ..): &(Spares, _, _)| new.next.id.number % 4 > 0;
         if !(planted(Canary::SpareBelowRead) && spares.as_ref().is_some_and(is_skipped)) {
             self.spares = spares;
