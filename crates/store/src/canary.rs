@@ -362,6 +362,10 @@ canaries::canaries! {
     LeaseTooLarge,
     /// A stream of etcd watches that requires a leader goes on without one.
     WatchWithoutLeader,
+    /// An etcd lease expires although an entry in flight grants it anew or renews it.
+    ExpiryIgnoresRenewal,
+    /// An etcd watch is canceled as compacted although it starts after the compaction.
+    CancelsFutureWatch,
 }
 
 canaries::planting!();

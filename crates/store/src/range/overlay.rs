@@ -280,6 +280,11 @@ impl Overlay {
         self.keys.contains_key(key)
     }
 
+    /// Returns whether an entry in flight grants, renews or ends a lease of the etcd keyspace.
+    pub(crate) fn is_timing(&self, lease: i64) -> bool {
+        self.etcd.is_timing(lease)
+    }
+
     /// Returns the timestamp of a commit that is applied or in flight.
     pub(crate) fn committed(&self, state: &RangeState, transaction: Timestamp) -> Option<Timestamp> {
         let in_flight = self.commits.get(&transaction).filter(|_| !planted(Canary::CommitMissedInFlight));

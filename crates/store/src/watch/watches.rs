@@ -145,10 +145,15 @@ impl Watches {
         }
     }
 
+    /// Notes a timestamp that the stores have reached.
+    pub(super) fn reached(&mut self, timestamp: Timestamp) {
+        self.latest = self.latest.max(timestamp);
+    }
+
     /// Asks for a checkpoint at a timestamp that the stores have reached. A response may come first that is still below
     /// it. The reader then has to ask again.
     pub(super) fn ask_checkpoint(&mut self, now: Time, id: WatchId, checkpoint: Timestamp) {
-        self.latest = self.latest.max(checkpoint);
+        self.reached(checkpoint);
         self.stream(id).into_iter().for_each(|stream| stream.owe(checkpoint, now));
     }
 

@@ -1,4 +1,4 @@
-//! What makes a transaction invalid, whatever the keys hold. It is exactly what etcd refuses.
+//! What makes a transaction invalid, whatever the keys hold.
 
 use std::collections::BTreeSet;
 
@@ -8,6 +8,9 @@ use super::{Delete, Error, KeyRange, Operation, Put, Range, Txn};
 
 /// The maximum number of comparisons, and of operations in a branch. A nested transaction gets what is left.
 const MAX_OPERATIONS: usize = 128;
+
+/// The maximum number of comparisons and operations in all. Nesting would allow far more than the leader has time for.
+const MAX_STEPS: usize = 4_096;
 
 /// What a branch may write.
 #[derive(Default)]
@@ -19,6 +22,9 @@ struct Writes<'a> {
 impl Txn {
     pub(crate) fn check(&self) -> Result<(), Error> {
         self.check_operations(MAX_OPERATIONS)?;
+        if self.steps() > MAX_STEPS {
+            return Err(Error::TooManyOperations);
+        }
         // A single write cannot collide with another.
         if matches!(self.success[..], [] | [Operation::Put(_) | Operation::Delete(_) | Operation::Range(_)])
             && matches!(self.failure[..], [] | [Operation::Range(_)])
@@ -26,6 +32,13 @@ impl Txn {
             return Ok(());
         }
         Writes::of(&self.success).and(Writes::of(&self.failure)).map(drop)
+    }
+
+    fn steps(&self) -> usize {
+        let steps = |operation: &Operation| {
+            if let Operation::Txn(nested) = operation { 1 + nested.steps() } else { 1 }
+        };
+        self.compares.len() + self.operations().map(steps).sum::<usize>()
     }
 
     fn check_operations(&self, most: usize) -> Result<(), Error> {

@@ -144,6 +144,11 @@ impl Update {
     pub(crate) fn needs_space(&self) -> bool {
         !self.granted.is_empty() || self.changes.iter().any(|change| change.put.is_some())
     }
+
+    /// Returns the leases whose timers it starts, resets or stops.
+    pub(crate) fn timed(&self) -> impl Iterator<Item = i64> {
+        self.granted.iter().map(|grant| &grant.id).chain(&self.revoked).chain(&self.renewed).copied()
+    }
 }
 
 impl<S: Sink> Writer<'_, S> {

@@ -156,18 +156,22 @@ impl<E: Engine> Leader<'_, E> {
     fn attached(&self, id: i64) -> Result<BTreeMap<Bytes, Indexed>, Failure> {
         let none = Unapplied::NONE;
         let in_flight = if planted(Canary::RevokeMissesInFlight) { &none } else { &self.pending.changes };
-        let (keyspace, at) = (Keyspace::new(self.engine.view(), in_flight, 0, 0), self.revisions().current);
+        let (view, at) = (self.engine.view(), self.revisions().current);
         let has_it = |put: &Indexed| put.metadata.lease == id;
-        let all = Bounds { start: Bytes::new(), end: Bytes::new() };
-        let changed =
-            in_flight.within(&all, at).filter_map(|(key, put)| Some((key.clone(), put.filter(has_it)?)));
-        let mut attached: BTreeMap<_, _> = changed.collect();
+        let mut attached = BTreeMap::new();
+        if self.pending.has_touched(id) {
+            let all = Bounds { start: Bytes::new(), end: Bytes::new() };
+            attached.extend(
+                in_flight.within(&all, at).filter_map(|(key, put)| Some((key.clone(), put.filter(has_it)?))),
+            );
+        }
         let span = attachments_span(Some(id));
-        let mut cursor = keyspace.view().cursor(&span);
+        let mut cursor = view.cursor(&span);
         cursor.seek(&span.start)?;
-        while let Some((stored, _)) = cursor.entry() {
-            let key = Bytes::copy_from_slice(&stored[span.start.len()..]);
-            attached.extend(keyspace.get(&key, at)?.filter(has_it).map(|put| (key, put)));
+        while let Some((key, stored)) = cursor.entry() {
+            let (key, applied) = (&key[span.start.len()..], Indexed::attached(id, stored)?);
+            let put = in_flight.get(key, at).unwrap_or(Some(applied)).filter(has_it);
+            attached.extend(put.map(|put| (Bytes::copy_from_slice(key), put)));
             cursor.next()?;
         }
         Ok(attached)

@@ -66,6 +66,10 @@ impl<'a, V: View> Draft<'a, V> {
 
     fn perform(&mut self, operation: &Operation) -> Result<OperationResult, Failure> {
         match operation {
+            // Only in a transaction does etcd test a negative revision, too.
+            Operation::Range(range) if range.revision < self.before.compacted.min(0) => {
+                Err(Error::Compacted.into())
+            }
             Operation::Range(range) => {
                 let at = asked_revision(range, &self.before)?.unwrap_or(self.revision());
                 self.keyspace.select(range, at, None).map(OperationResult::Range)

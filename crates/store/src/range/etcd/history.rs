@@ -46,6 +46,9 @@ impl Event {
     pub(crate) fn decode(event: &request::Event, with_previous: bool) -> Option<Self> {
         let Content::Value { value, .. } = &event.content else { return None };
         let (own, before) = read_all(value, value, |from| Ok((from.sized()?, from.optional()?))).ok()?;
+        // A copy, so that it does not keep a large value in memory that nobody counts.
+        let is_pinning = !with_previous && before.as_ref().is_some_and(|before| before.len() > 2 * own.len());
+        let own = if is_pinning { Bytes::copy_from_slice(&own) } else { own };
         let previous =
             before.filter(|_| with_previous).map(|before| Record::decode(&before)).transpose().ok()?;
         let id = EventId::unpacked(event.version);
@@ -141,10 +144,11 @@ pub(crate) fn event_at<V: View>(reader: &Reader<V>, event: Timestamp) -> Result<
     Ok(with_previous(view, id, &Record::decode(&stored)?.change, &stored)?)
 }
 
-/// Returns a page of changes, up to the packed id `until` at most. It may end within a revision.
+/// Returns a page of changes, up to the packed id `until` at most. It may end within a revision. It always has the
+/// values, because their size is not known without reading them.
 pub(crate) fn changes_page<V: View>(
     reader: &Reader<V>,
-    Changes { keys, after, keys_only, .. }: &Changes,
+    Changes { keys, after, .. }: &Changes,
     until: Timestamp,
     limits: &Limits,
 ) -> Result<ChangesPage, RangeError> {
@@ -158,13 +162,8 @@ pub(crate) fn changes_page<V: View>(
         }
         budget.read(stored.len());
         if keys.contains(&change.key) {
-            let content = match keys_only {
-                // The put before it is likely to have the same size.
-                true => Content::Omitted { bytes: 2 * stored.len() },
-                false => {
-                    Content::Value { value: with_previous(reader.view(), id, &change, stored)?, ttl: None }
-                }
-            };
+            let content =
+                Content::Value { value: with_previous(reader.view(), id, &change, stored)?, ttl: None };
             let event =
                 request::Event { key: Bytes::copy_from_slice(&change.key), version: id.packed(), content };
             bytes += event.size();

@@ -1,5 +1,6 @@
 //! Finds keys in the tables, with the changes that are not applied on top.
 
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
@@ -96,6 +97,11 @@ impl<'a, V: View> Keyspace<'a, V> {
     ) -> Result<(), Failure> {
         let unapplied: BTreeMap<_, _> =
             self.in_flight.within(keys, at).chain(self.own.within(keys, at)).collect();
+        let what = "the number of keys that a write examines, including deleted ones,";
+        let too_many = Error::TooLarge { what, limit: self.most_keys };
+        if !unapplied.iter().all(|_| self.budget.takes_key()) {
+            return Err(too_many.into());
+        }
         let mut unapplied = unapplied.into_iter().peekable();
         // Visits the unapplied keys up to a stored one, and then that. Without one, it visits all that are left.
         let mut merge = |stored: Option<(&[u8], Indexed)>| {
@@ -115,8 +121,7 @@ impl<'a, V: View> Keyspace<'a, V> {
             *flow.as_ref().unwrap_or(&ControlFlow::Break(()))
         })?;
         if matches!(left, Left::From(_)) {
-            let what = "the number of keys that a write examines, including deleted ones,";
-            return Err(Error::TooLarge { what, limit: self.most_keys }.into());
+            return Err(too_many.into());
         }
         if flow?.is_continue() {
             _ = merge(None);
@@ -125,7 +130,7 @@ impl<'a, V: View> Keyspace<'a, V> {
     }
 
     /// Returns all keys that exist at a revision.
-    pub(super) fn list(&mut self, keys: &KeyRange, at: Revision) -> Result<Vec<(Bytes, Indexed)>, Failure> {
+    pub(super) fn list(&mut self, keys: &KeyRange, at: Revision) -> Result<Vec<Row>, Failure> {
         let mut rows = Rows::new(self.room());
         self.scan(keys, at, |key, put| rows.push(key, put))?;
         self.keep(rows.key_bytes)?;
@@ -133,9 +138,12 @@ impl<'a, V: View> Keyspace<'a, V> {
     }
 }
 
+/// A key with the put that is in effect for it.
+pub(super) type Row = (Bytes, Indexed);
+
 /// Keys that a scan collects.
 pub(super) struct Rows {
-    pub(super) found: Vec<(Bytes, Indexed)>,
+    pub(super) found: Vec<Row>,
     pub(super) key_bytes: usize,
     room: usize,
 }
@@ -146,6 +154,13 @@ impl Rows {
 
     pub(super) fn new(room: usize) -> Self {
         Self { found: Vec::new(), key_bytes: 0, room }
+    }
+
+    /// Keeps only the first keys in an order.
+    pub(super) fn keep_first(&mut self, count: usize, order: impl Fn(&Row, &Row) -> Ordering) {
+        self.found.sort_by(order);
+        self.found.truncate(count);
+        self.key_bytes = self.found.iter().map(|(key, _)| key.len() + Self::AROUND).sum();
     }
 
     /// Adds a key. Breaks once they exceed the room.

@@ -23,6 +23,8 @@ pub(in crate::range) struct Pending {
     /// Both with the last entry that has changed them.
     revisions: Option<(LogIndex, Revisions)>,
     leases: BTreeMap<i64, (LogIndex, Option<Lease>)>,
+    /// The leases whose timers are out of date, each with the last entry that makes it so.
+    timed: BTreeMap<i64, LogIndex>,
 }
 
 /// Returns what the last of these changes up to a revision has made of its key, if there is such a change.
@@ -68,6 +70,7 @@ impl Pending {
         }
         let touched = touched_by(update, |id| self.lease(state, id));
         self.leases.extend(touched.into_iter().map(|(id, lease)| (id, (index, lease))));
+        self.timed.extend(update.timed().map(|id| (id, index)));
         self.revisions = Some((index, update.revisions));
     }
 
@@ -85,7 +88,16 @@ impl Pending {
                 self.leases.remove(id);
             }
         }
+        for id in update.timed() {
+            if self.timed.get(&id) == Some(&index) {
+                self.timed.remove(&id);
+            }
+        }
         self.revisions.take_if(|(last, _)| *last == index);
+    }
+
+    pub(in crate::range) fn is_timing(&self, id: i64) -> bool {
+        self.timed.contains_key(&id)
     }
 
     pub(super) fn revisions(&self, state: &EtcdState) -> Revisions {
@@ -94,6 +106,11 @@ impl Pending {
 
     pub(super) fn lease(&self, state: &EtcdState, id: i64) -> Option<Lease> {
         self.leases.get(&id).map_or_else(|| state.leases().get(&id).copied(), |(_, lease)| *lease)
+    }
+
+    /// Returns whether a lease begins, ends, gets a key or loses one.
+    pub(super) fn has_touched(&self, id: i64) -> bool {
+        self.leases.contains_key(&id)
     }
 
     /// Returns the ids of all leases.

@@ -6,8 +6,7 @@ use std::ops::ControlFlow;
 use bytes::Bytes;
 
 use super::Failure;
-use super::keyspace::{Keyspace, Rows};
-use super::tables::Indexed;
+use super::keyspace::{Keyspace, Row, Rows};
 use crate::command::etcd::{
     Error, KeyValue, Metadata, Range, RangeResult, Revision, Revisions, Sort, SortTarget,
 };
@@ -29,15 +28,15 @@ fn passes(range: &Range, metadata: &Metadata) -> bool {
         && is_within(metadata.create_revision, range.create_revisions)
 }
 
-/// Keys that are equal in `sort` stay in their own order.
-fn order(sort: Sort, one: &KeyValue, other: &KeyValue) -> Ordering {
-    let (mine, theirs) = (&one.metadata, &other.metadata);
+/// Compares two keys, by `values` if that is what they are sorted by.
+fn order(sort: Sort, (key, put): &Row, (other_key, other): &Row, values: Ordering) -> Ordering {
+    let (mine, theirs) = (&put.metadata, &other.metadata);
     let ascending = match sort.target {
-        SortTarget::Key => one.key.cmp(&other.key),
+        SortTarget::Key => key.cmp(other_key),
         SortTarget::Version => mine.version.cmp(&theirs.version),
         SortTarget::Create => mine.create_revision.cmp(&theirs.create_revision),
         SortTarget::Mod => mine.mod_revision.cmp(&theirs.mod_revision),
-        SortTarget::Value => one.value.cmp(&other.value),
+        SortTarget::Value => values,
     };
     if sort.is_descending == Some(true) { ascending.reverse() } else { ascending }
 }
@@ -51,16 +50,23 @@ impl<V: View> Keyspace<'_, V> {
         known_count: Option<i64>,
     ) -> Result<RangeResult, Failure> {
         let limit = usize::try_from(range.limit).ok().filter(|limit| *limit > 0).unwrap_or(usize::MAX);
-        let needs_all = range.sort.is_descending.is_some() && !range.is_plain()
-            || range.has_filters() && range.sort.target != SortTarget::Key;
-        let wanted = match range.count_only {
+        let Range { sort, count_only, .. } = *range;
+        let needs_all = match sort.target {
+            SortTarget::Key => sort.is_descending == Some(true),
+            _ => sort.is_descending.is_some() || range.has_filters(),
+        };
+        let (kept, is_by_value) = (limit.saturating_add(1), sort.target == SortTarget::Value);
+        let wanted = match count_only {
             true => 0,
             false if needs_all => usize::MAX,
-            false => limit.saturating_add(1),
+            false => kept,
         };
         let (mut rows, mut count) = (Rows::new(self.room()), 0);
         self.scan(&range.keys, at, |key, put| {
             count += 1;
+            if rows.found.len() / 2 >= kept && !is_by_value {
+                rows.keep_first(kept, |one, other| order(sort, one, other, Ordering::Equal));
+            }
             match rows.found.len() < wanted {
                 true if passes(range, &put.metadata) => rows.push(key, put),
                 false if known_count.is_some() => ControlFlow::Break(()),
@@ -77,23 +83,22 @@ impl<V: View> Keyspace<'_, V> {
     fn first_in_order(
         &mut self,
         range: &Range,
-        found: Vec<(Bytes, Indexed)>,
+        found: Vec<Row>,
         limit: usize,
     ) -> Result<Vec<KeyValue>, Failure> {
-        let by_value = range.sort.target == SortTarget::Value;
         let mut rows = Vec::with_capacity(found.len());
         for (key, put) in found {
-            let kv = match by_value {
-                true => self.load(key, put)?,
-                false => KeyValue { key, value: Bytes::new(), metadata: put.metadata },
-            };
-            rows.push((kv, put));
+            let kv =
+                (range.sort.target == SortTarget::Value).then(|| self.load(key.clone(), put)).transpose()?;
+            rows.push(((key, put), kv.map(|kv| kv.value)));
         }
-        rows.sort_by(|(one, _), (other, _)| order(range.sort, one, other));
-        let first = rows.into_iter().take(limit).map(|(kv, put)| match range.keys_only {
-            true => Ok(KeyValue { value: Bytes::new(), ..kv }),
-            false if by_value => Ok(kv),
-            false => self.load(kv.key, put),
+        // The sort is stable, so equal keys stay in their own order.
+        rows.sort_by(|one, other| order(range.sort, &one.0, &other.0, one.1.cmp(&other.1)));
+        let first = rows.into_iter().take(limit).map(|((key, put), value)| {
+            match if range.keys_only { Some(Bytes::new()) } else { value } {
+                Some(value) => Ok(KeyValue { key, value, metadata: put.metadata }),
+                None => self.load(key, put),
+            }
         });
         first.collect()
     }

@@ -146,9 +146,7 @@ impl EtcdState {
             self.revisions = update.revisions;
             store_revisions(&self.revisions, batch);
         }
-        let timed =
-            update.granted.iter().map(|grant| &grant.id).chain(&update.revoked).chain(&update.renewed);
-        applied.renewed.extend(timed.map(|id| LeaseName::Etcd(*id)));
+        applied.renewed.extend(update.timed().map(LeaseName::Etcd));
         Ok(())
     }
 }

@@ -4,6 +4,7 @@
 //! revisions = FORMAT revisions
 //! lease     = FORMAT grant keys key-bytes
 //! swept     = FORMAT event
+//! attached  = FORMAT event                 the last put of the key
 //! index     = a native tombstone, or a native value with: position metadata
 //! history   = FORMAT timestamp change
 //! ```
@@ -15,7 +16,7 @@ use bytes::Bytes;
 
 use crate::command::etcd::{Change, EventId, KeyValue, Metadata, NO_LEASE, Revision, Revisions};
 use crate::range::StateError;
-use crate::range::state::codec::{decoded, encoded};
+use crate::range::state::codec::{decoded, encode_timestamp, encoded};
 use crate::storage::engine::{Batch, Cursor, EngineError, Span, View};
 use crate::storage::key::etcd::{INDEX_PREFIX, attachment, decode_history, history, index};
 use crate::storage::key::{Local, encode_value, local, version};
@@ -65,8 +66,8 @@ pub(super) fn store(id: EventId, timestamp: Timestamp, change: &Change, batch: &
     if old != new && old != NO_LEASE {
         batch.delete(attachment(old, key));
     }
-    if old != new && new != NO_LEASE {
-        batch.put(attachment(new, key), encoded(0, |_| ()));
+    if new != NO_LEASE {
+        batch.put(attachment(new, key), encode_timestamp(id.packed()));
     }
     let record = encoded(NUMBERS + key.len() + put.as_ref().map_or(0, |(_, value)| value.len()), |out| {
         out.timestamp(timestamp);
@@ -103,6 +104,12 @@ pub(super) fn read_all<T>(
 }
 
 impl Indexed {
+    /// Decodes an attachment to a lease. Its metadata have nothing but that lease, which is all that a delete needs.
+    pub(super) fn attached(lease: i64, stored: &[u8]) -> Result<Self, StateError> {
+        let id = read_all(stored.get(1..).unwrap_or_default(), &Bytes::new(), |from| from.timestamp())?;
+        Ok(Self { id: EventId::unpacked(id), metadata: Metadata { lease, ..Metadata::default() } })
+    }
+
     pub(super) fn decode(version: Timestamp, stored: &[u8]) -> Result<Self, StateError> {
         read_all(stored, &Bytes::new(), |from| {
             let id = EventId { revision: version.0.cast_signed(), position: from.small_number()? };

@@ -97,6 +97,8 @@ impl Replica {
         let (mut keys, mut ids) = (Vec::new(), Vec::new());
         for name in overdue {
             match name {
+                // The timer may be that of an earlier lease with this id, or from before the end of an import.
+                LeaseName::Etcd(id) if overlay.is_timing(*id) && !planted(Canary::ExpiryIgnoresRenewal) => {}
                 LeaseName::Etcd(id) => ids.push(*id),
                 // Any change in flight ends the lease anyway.
                 LeaseName::Key(key) if overlay.is_changing(key) => {}

@@ -306,8 +306,17 @@ impl Stream {
 
     /// Ends a watch that has failed. If another attempt may succeed, it ends the stream, so that the client resumes.
     fn end(&mut self, id: i64, error: WatchError, shared: &mut Shared) -> Option<Response> {
+        let start = self.watchers.get(&id).map_or(0, |watcher| watcher.request.start);
         self.remove(id, shared);
         let news = match error {
+            // Its node was behind its start, and has skipped only revisions that it does not need.
+            WatchError::Refused(RequestError::TooOld { oldest, .. })
+                if start > EventId::unpacked(oldest).revision && !planted(Canary::CancelsFutureWatch) =>
+            {
+                let what = "this node has skipped a part of the history to catch up";
+                self.failure = Some(RequestError::Busy { what, delay_millis: 0 }.into());
+                return None;
+            }
             WatchError::Refused(RequestError::TooOld { oldest, .. }) => {
                 News::Compacted(shared.revisions.compacted.max(EventId::unpacked(oldest).revision + 1))
             }

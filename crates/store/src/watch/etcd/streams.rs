@@ -82,6 +82,7 @@ impl Streams {
         let known = self.shared.revisions;
         if (revisions.current, revisions.compacted) >= (known.current, known.compacted) {
             self.shared.revisions = revisions;
+            self.shared.watches.reached(self.present());
         }
         let due = self.leaderless_due.unwrap_or(now + self.shared.settings.leaderless);
         self.leaderless_due = (!has_leader && !planted(Canary::WatchWithoutLeader)).then_some(due);
