@@ -11,6 +11,7 @@ use store::command::effects::{
     Body, Ceiling, Change, ConditionFailed, Conflict, Damaged, DecodeError, Effects, FORMAT, Fingerprint,
     MergeStep, Record, SessionUse, Split, Written, decode, encode, verify,
 };
+use store::command::etcd::{self, EventId, Grant, Metadata, Previous, Revisions, Update};
 use store::command::layout::{Drain, Layout, Places, Regions, Rule, Site};
 use store::command::request::WriteOutcome;
 use store::command::transaction::{Access, Commit, Keys, Lock, Priority};
@@ -163,6 +164,37 @@ fn owner() -> impl Strategy<Value = Option<Owner>> {
     any::<Option<[u8; 16]>>().prop_map(|owner| owner.map(Owner))
 }
 
+/// Signed numbers of every encoded length.
+fn signed() -> impl Strategy<Value = i64> {
+    prop_oneof![4 => number().prop_map(u64::cast_signed), 1 => -2..=0i64]
+}
+
+prop_compose! {
+    fn etcd_change()(
+        key in bytes(6),
+        value in prop::option::of(bytes(20)),
+        [create_revision, mod_revision, version, lease] in prop::array::uniform4(signed()),
+        previous in prop::option::of((signed(), any::<u32>(), signed())),
+    ) -> etcd::Change {
+        let put = value.map(|value| (Metadata { create_revision, mod_revision, version, lease }, value));
+        let previous = previous.map(|(revision, position, lease)| Previous { id: EventId { revision, position }, lease });
+        etcd::Change { key, put, previous }
+    }
+}
+
+prop_compose! {
+    fn etcd_update()(
+        [current, compacted, threshold] in prop::array::uniform3(signed()),
+        import in prop::option::of(number()),
+        granted in prop::collection::vec((signed(), signed(), owner()), 0..3),
+        changes in prop::collection::vec(etcd_change(), 0..4),
+        [revoked, renewed] in prop::array::uniform2(prop::collection::vec(signed(), 0..3)),
+    ) -> Update {
+        let granted = granted.into_iter().map(|(id, ttl, owner)| Grant { id, ttl, owner }).collect();
+        Update { revisions: Revisions { current, compacted, threshold, import }, granted, changes, revoked, renewed }
+    }
+}
+
 fn body() -> impl Strategy<Value = Body> {
     prop_oneof![
         Just(Body::Tick),
@@ -193,6 +225,7 @@ fn body() -> impl Strategy<Value = Body> {
             .prop_map(|(id, timestamp, expires, owner)| Body::Hold { owner, id, timestamp, expires }),
         number().prop_map(|id| Body::ReleaseHold { id }),
         number().prop_map(Body::Barrier),
+        etcd_update().prop_map(|update| Body::Etcd(update.into())),
         number().prop_map(|number| layout_with_regions("m".into(), number)),
         any::<u32>().prop_map(|version| Body::SetClusterVersion { version: ClusterVersion(version) }),
     ]
@@ -282,7 +315,7 @@ proptest! {
     }
 
     #[test]
-    fn random_bytes_are_rejected_or_canonical(kind in 0..32u8, noise in prop::collection::vec(any::<u8>(), 0..200)) {
+    fn random_bytes_are_rejected_or_canonical(kind in 0..40u8, noise in prop::collection::vec(any::<u8>(), 0..200)) {
         let _ = decoded(&Bytes::from(noise.clone()));
         let _ = decoded(&sealed(&noise));
         let _ = decoded(&sealed(&[&[FORMAT, kind], &*noise].concat()));
@@ -417,6 +450,7 @@ fn effects_unknown_to_the_first_release_need_a_newer_cluster_version() {
             10..=13 => ClusterVersion::SETTLES,
             14..=16 => ClusterVersion::ACCESS,
             35 => ClusterVersion::REGIONS,
+            36 => ClusterVersion::ETCD,
             17..=21 | 27.. => ClusterVersion::RANGES,
             22..=26 => ClusterVersion::TRANSACTIONS,
         };
@@ -425,6 +459,22 @@ fn effects_unknown_to_the_first_release_need_a_newer_cluster_version() {
 }
 
 // ---- golden bytes -------------------------------------------------------------------------------------
+
+/// Returns an update with every part that one can have.
+fn etcd_sample(owner: Option<Owner>) -> Update {
+    let metadata = Metadata { create_revision: 4, mod_revision: 300, version: 2, lease: 7 };
+    let previous = Some(Previous { id: EventId { revision: 5, position: 1 }, lease: -1 });
+    Update {
+        revisions: Revisions { current: 300, compacted: 3, threshold: 2, import: Some(9) },
+        granted: vec![Grant { id: 7, ttl: 60, owner }, Grant { id: 8, ttl: 2, owner: None }],
+        changes: vec![
+            etcd::Change { key: "k".into(), put: Some((metadata, "v".into())), previous: None },
+            etcd::Change { key: "a".into(), put: None, previous },
+        ],
+        revoked: vec![-1],
+        renewed: vec![6],
+    }
+}
 
 fn samples() -> Vec<(&'static str, Effects)> {
     let session = Timestamp::from_millis(1_699_999_000_000);
@@ -504,6 +554,10 @@ fn samples() -> Vec<(&'static str, Effects)> {
         .chain(steps)
         .chain([("pinned-split", split("m".into(), 4))])
         .chain([("set-layout-with-regions", layout_with_regions("m".into(), 2))])
+        .chain([
+            ("etcd-unchanged", Body::Etcd(Box::default())),
+            ("etcd", Body::Etcd(etcd_sample(owner).into())),
+        ])
         .map(|(name, body)| (name, effects_of(body)))
         .collect()
 }
@@ -569,5 +623,5 @@ fn the_samples_cover_every_kind() {
         assert_eq!(decoded(&bytes), Ok(effects), "{name}");
     }
     kinds.dedup();
-    assert_eq!(kinds, Vec::from_iter((1..=31).chain([35])));
+    assert_eq!(kinds, Vec::from_iter((1..=31).chain([35, 36])));
 }

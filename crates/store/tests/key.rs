@@ -9,10 +9,11 @@ use raft::{LogIndex, RangeId};
 use store::storage::engine::Span;
 use store::storage::key::{
     DecodeError, Local, Tag, after_versions, decode_local, decode_ttl, decode_value, decode_version,
-    encode_leased, encode_value, holds_span, lease, local, local_span, seek_version, session_writes_span,
-    sessions_span, split_version, user_key, user_span, version, version_prefix, versions_span,
+    encode_leased, encode_value, etcd, filter_prefix, holds_span, lease, local, local_span, seek_version,
+    session_writes_span, sessions_span, split_version, user_key, user_span, version, version_prefix,
+    versions_span,
 };
-use store::types::{Timestamp, Ttl};
+use store::types::{FIRST_RANGE, Timestamp, Ttl};
 
 /// User keys made of bytes that matter for escaping. One is often a prefix of another.
 fn user_key_bytes() -> impl Strategy<Value = Vec<u8>> {
@@ -41,6 +42,10 @@ fn some_local() -> impl Strategy<Value = Local> {
         Just(Local::Pinned),
         Just(Local::Merging),
         Just(Local::ClusterOrigin),
+        Just(Local::EtcdRevisions),
+        Just(Local::EtcdSwept),
+        // Negative ids sort after these.
+        timestamp().prop_map(|id| Local::EtcdLease((id.0 >> 1).cast_signed())),
         timestamp().prop_map(|id| Local::Bookmark(id.0)),
         timestamp().prop_map(|of| Local::Description(RangeId(of.0))),
         timestamp().prop_map(|of| Local::Merged(RangeId(of.0))),
@@ -209,6 +214,33 @@ proptest! {
     }
 
     #[test]
+    fn the_tables_of_the_etcd_keyspace_are_apart_in_the_state_of_the_first_range(
+        (key, at) in (user_key_bytes(), timestamp()),
+        (id, other) in (timestamp(), timestamp()),
+        (range, what) in (range(), some_local()),
+    ) {
+        let [id, other] = [id, other].map(|of| of.0.cast_signed());
+        let rows = [etcd::attachment(id, &key), etcd::index(&version(&key, at)), etcd::history(at)];
+        prop_assert!(rows.is_sorted());
+        for (table, row) in rows.iter().enumerate() {
+            let around = [local_span(FIRST_RANGE), etcd::keyspace_span(), etcd::swept_span(), etcd::tables_span()];
+            prop_assert!(around.iter().all(|span| contains(span, row)));
+            prop_assert_eq!(contains(&etcd::attachments_span(None), row), table == 0);
+            prop_assert_eq!(contains(&etcd::attachments_span(Some(other)), row), table == 0 && id == other);
+            prop_assert_eq!(etcd::decode_history(row), (table == 2).then_some(at));
+            let filtered = if table == 1 { etcd::index(&version_prefix(&key)) } else { row.clone() };
+            prop_assert_eq!(filter_prefix(row), filtered);
+        }
+        let lease = local(FIRST_RANGE, Local::EtcdLease(id));
+        prop_assert_eq!(decode_local(&lease), Ok((FIRST_RANGE, Local::EtcdLease(id))));
+        prop_assert!(contains(&etcd::keyspace_span(), &lease) && !contains(&etcd::swept_span(), &lease));
+        let (state, is_first) = (local(range, what), range == FIRST_RANGE);
+        prop_assert_eq!(contains(&etcd::keyspace_span(), &state), is_first && what >= Local::EtcdRevisions);
+        prop_assert_eq!(contains(&etcd::swept_span(), &state), is_first && what == Local::EtcdSwept);
+        prop_assert!(!contains(&etcd::tables_span(), &state));
+    }
+
+    #[test]
     fn damaged_keys_are_rejected_or_canonical(
         (key, timestamp) in (user_key_bytes(), timestamp()),
         (range, what) in (range(), some_local()),
@@ -279,6 +311,11 @@ fn the_bytes_never_change() {
     assert_eq!(of(Local::SessionWrite(Timestamp(3), 4)), b"\x11\0\0\0\0\0\0\0\x03\0\0\0\0\0\0\0\x04");
     assert_eq!(of(Local::Hold(5)), b"\x20\0\0\0\0\0\0\0\x05");
     assert_eq!(of(Local::Term(LogIndex(6))), b"\x21\0\0\0\0\0\0\0\x06");
+    assert_eq!([Local::EtcdRevisions, Local::EtcdSwept].map(of), [[0x60], [0x62]]);
+    assert_eq!(of(Local::EtcdLease(-2)), b"\x61\xff\xff\xff\xff\xff\xff\xff\xfe");
+    assert_eq!(etcd::attachment(2, b"k"), b"\x01\0\0\0\0\0\0\0\x01\x63\0\0\0\0\0\0\0\x02k");
+    assert_eq!(etcd::index(b"version"), b"\x01\0\0\0\0\0\0\0\x01\x64version");
+    assert_eq!(etcd::history(Timestamp(3)), b"\x01\0\0\0\0\0\0\0\x01\x65\0\0\0\0\0\0\0\x03");
     let tags = [Tag::Meta1, Tag::Meta2, Tag::Transaction, Tag::Intent, Tag::Index, Tag::Etcd];
     assert_eq!(tags.map(|tag| tag as u8), [0x10, 0x11, 0x20, 0x21, 0x50, 0x60]);
     assert_eq!(encode_value(Some(b"v")), Bytes::from_static(b"\x01v"));

@@ -10,6 +10,7 @@ mod cluster_identity;
 mod congestion;
 mod cost;
 mod damage;
+mod etcd;
 mod garbage;
 mod histories;
 mod leases;

@@ -1,0 +1,134 @@
+//! What the simulator's clients of the etcd keyspace do not do, or cannot time. An election timeout is 200 ms here.
+
+mod garbage;
+mod imports;
+mod leases;
+mod reads;
+mod watches;
+
+use std::time::Duration;
+
+use store::command::etcd::{
+    Answer, Command, Delete, Error, KeyRange, KeyValue, Operation, Put, Range, Response, Revision,
+};
+use store::command::request::{self, Reply, Request, RequestError};
+use store::range::etcd::Reader;
+use store::replica::Settings;
+use store::storage::memory::MemoryView;
+use store::types::ClusterVersion;
+
+use crate::cluster::ranges::bytes;
+use crate::cluster::world::World;
+
+const SWEEP_DELAY_MILLIS: usize = 100;
+
+fn cluster() -> World {
+    cluster_with(|_| {})
+}
+
+fn cluster_with(change: impl Fn(&mut Settings)) -> World {
+    World::split_with([""; 0], |settings| {
+        settings.etcd_sweep_delay = Duration::from_millis(SWEEP_DELAY_MILLIS as u64);
+        change(settings);
+    })
+}
+
+fn request(command: Command) -> Request {
+    Request::Etcd(Box::new(command))
+}
+
+fn outcome(reply: request::Result<Reply>) -> Result<Response, Error> {
+    match reply {
+        Ok(Reply::Etcd(outcome)) => *outcome,
+        reply => panic!("{reply:?}"),
+    }
+}
+
+fn put(key: &str, value: &str) -> Command {
+    put_on(0, key, value)
+}
+
+fn put_on(lease: i64, key: &str, value: &str) -> Command {
+    let put = Put { key: bytes(key), value: Some(bytes(value)), lease: Some(lease), with_previous: false };
+    Command::Txn(Operation::Put(put).into())
+}
+
+fn delete(keys: KeyRange) -> Command {
+    Command::Txn(Operation::Delete(Delete { keys, with_previous: false }).into())
+}
+
+fn grant(id: i64) -> Command {
+    Command::Grant { id, ttl: 2 }
+}
+
+fn only(key: &str) -> KeyRange {
+    KeyRange { key: bytes(key), ..KeyRange::default() }
+}
+
+fn all_at(revision: Revision) -> Range {
+    Range { keys: KeyRange::all(), revision, ..Range::default() }
+}
+
+impl World {
+    fn etcd(&mut self, command: Command) -> Result<Response, Error> {
+        outcome(self.routed(request(command)))
+    }
+
+    /// Returns the revision after a command that has to succeed.
+    fn run(&mut self, command: Command) -> Revision {
+        self.etcd(command).unwrap().revision
+    }
+
+    /// Returns a reader of the leader's copy.
+    fn reader(&self) -> Reader<MemoryView> {
+        self.nodes[self.leader().unwrap()].store.as_ref().unwrap().etcd_reader().unwrap()
+    }
+
+    fn etcd_keys(&self) -> Vec<KeyValue> {
+        self.reader().range(&all_at(0), usize::MAX, None).unwrap().kvs
+    }
+
+    fn etcd_leases(&mut self) -> Vec<i64> {
+        let Answer::Leases(ids) = self.etcd(Command::Leases).unwrap().answer else { panic!("no list") };
+        ids
+    }
+
+    /// Compacts, and leaves time for the sweep.
+    fn compact_and_sweep(&mut self, revision: Revision) {
+        self.run(Command::Compact(revision));
+        self.pass_millis(5 * SWEEP_DELAY_MILLIS);
+    }
+}
+
+#[test]
+fn the_keyspace_waits_for_the_upgrade_of_all_members() {
+    let mut world = cluster_with(|settings| settings.supported = ClusterVersion::REGIONS);
+    for command in [put("k", "v"), grant(1), Command::KeepAlive(1), Command::Compact(1), Command::Leases] {
+        assert!(matches!(world.routed(request(command)), Err(RequestError::NeedsUpgrade { .. })));
+    }
+    for at in 0..3 {
+        assert!(matches!(world.routed(request(put("k", "v"))), Err(RequestError::NeedsUpgrade { .. })));
+        world.crash(at);
+        world.nodes[at].settings.supported = ClusterVersion::ETCD;
+        world.settle();
+    }
+    world.until("the upgrade", |world| world.status(0).unwrap().cluster_version == ClusterVersion::ETCD);
+    assert_eq!(world.run(put("k", "v")), 2);
+}
+
+#[test]
+fn full_disks_refuse_only_what_takes_space() {
+    let mut world = cluster();
+    for command in [grant(1), put_on(1, "leased", "v"), put("k", "v")] {
+        world.run(command);
+    }
+    world.nodes.iter_mut().for_each(|node| node.store.as_mut().unwrap().set_free_bytes(0));
+    world.pass_millis(100);
+    for command in [put("k", "w"), grant(2)] {
+        assert!(matches!(world.routed(request(command)), Err(RequestError::DiskReserve { .. })));
+    }
+    let freeing = [Command::KeepAlive(1), delete(only("k")), Command::Revoke(1)];
+    assert_eq!(freeing.map(|command| world.run(command)), [3, 4, 5]);
+    world.compact_and_sweep(5);
+    assert_eq!(world.reader().revisions().threshold, 4);
+}
