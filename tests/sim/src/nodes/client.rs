@@ -289,15 +289,21 @@ impl World {
 
     /// Sends the request of a watch or a holder, and returns its token. It counts as lost after `patience`.
     pub(super) fn send_once(&mut self, request: Request, patience: u64) -> u64 {
-        let (token, leaders) = (self.token(), self.leaders_for(&request));
+        let leaders = self.leaders_for(&request);
         let rng = &mut self.rng.client;
         let host = if leaders.is_empty() || rng.per_mille(50) {
             somewhere(&self.hosts, rng)
         } else {
             rng.pick(&leaders)
         };
+        self.send_once_to(host, request, patience)
+    }
+
+    /// The same to a certain host.
+    pub(super) fn send_once_to(&mut self, host: usize, request: Request, patience: u64) -> u64 {
+        let token = self.token();
         self.queue.push(
-            self.now + rng.range(50_000, 1_500_000),
+            self.now + self.rng.client.range(50_000, 1_500_000),
             Event::Request { host, token, request: Box::new(request) },
         );
         self.queue.push(self.now + patience, Event::Lost { token });
@@ -310,7 +316,9 @@ impl World {
         token: u64,
         answer: &Result<Reply, RequestError>,
     ) -> Result<bool, Violation> {
-        Ok(self.watch_answered(token, answer) || self.holder_answered(token, answer)?)
+        Ok(self.watch_answered(token, answer)
+            || self.holder_answered(token, answer)?
+            || self.etcd_answered(token, answer)?)
     }
 
     fn attempt(&mut self, client: usize) -> Result<(), Violation> {

@@ -177,6 +177,17 @@ marks! {
     LeaderStruck => "transactions: leader crashed or cut off during a commit",
     RegionLost => "regions: a region was cut off or crashed",
     LocalWrite => "regions: a write took a spare timestamp",
+    EtcdChangedTwice => "etcd: key changed twice in one revision",
+    EtcdExpired => "etcd: lease with several keys expired",
+    EtcdAged => "etcd: compacted by age",
+    EtcdCollected => "etcd: GC threshold raised",
+    EtcdFollowerRead => "etcd: linearizable read on a follower",
+    EtcdWatched => "etcd: events delivered",
+    EtcdProgress => "etcd: progress of several watches reported",
+    EtcdNotified => "etcd: progress of a quiet watch reported",
+    EtcdResumedBehind => "etcd: watch resumed on a node that is behind it",
+    EtcdWatchOverflowed => "etcd: events dropped, to be read again",
+    EtcdWatchOvertaken => "etcd: running watch ended as compacted",
 }
 
 /// Counts of every mark.

@@ -7,6 +7,7 @@ use store::snapshot_worker::ChunkMessage;
 use store::store::{BatchSeq, NodeEnvelope, Planned};
 
 use super::ambush::Ambush;
+use super::etcd;
 use crate::kit::fault::Blow;
 
 /// A packet between two hosts.
@@ -64,6 +65,8 @@ pub enum Event {
     TickWatches { node: usize },
     /// The holder of a lock makes its next request.
     HoldLock { holder: usize },
+    /// Something happens to the clients of the etcd keyspace.
+    Etcd(etcd::Event),
     /// A request that is only sent once has reached its deadline.
     Lost { token: u64 },
     /// A fault of the schedule is due.
@@ -128,6 +131,7 @@ impl Event {
             | Event::ReadWatch { .. }
             | Event::TickWatches { .. }
             | Event::HoldLock { .. }
+            | Event::Etcd(_)
             | Event::Lost { .. }
             | Event::Fault(_)
             | Event::Split { .. }

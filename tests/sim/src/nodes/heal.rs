@@ -195,6 +195,7 @@ impl World {
                 self.monitor.user_ranges().find_map(|(range, _)| self.unsettled_user_range(range, &leader))
             })
             .or_else(|| self.miscounted(&leader))
+            .or_else(|| self.etcd_unsettled(self.member_hosts(&leader)))
     }
 
     /// Returns a range that has yet to execute a write after the end of the faults.

@@ -23,6 +23,7 @@
 //!   transaction  the transactions of clients; atomicity: rules of commits over several ranges;
 //!              ambush: faults in the middle of them
 //!   watchers   clients that watch keys; holders: clients that take locks with leases
+//!   etcd       clients of the etcd keyspace, and its model
 //!   tails      the parts of the log that leaders keep for followers that catch up
 //! ```
 
@@ -38,6 +39,7 @@ mod control;
 mod coverage;
 mod cut_link;
 mod disks;
+mod etcd;
 mod event;
 mod filters;
 mod heal;
@@ -99,7 +101,17 @@ const IN_SCENARIOS: &[Canary] = &[
     Canary::LocalBeyondRule,
     Canary::SpareMissesSession,
     Canary::WatchStartsOpen,
+    Canary::ViewDuringInstall,
+    Canary::PreviousFromLaterView,
+    Canary::LeaseTooLarge,
+    Canary::WatchWithoutLeader,
+    Canary::ExpiryIgnoresRenewal,
+    Canary::CancelsFutureWatch,
 ];
+
+fn is_of_etcd(canary: Canary) -> bool {
+    canary >= Canary::HeaderBehind
+}
 
 /// Whole nodes on simulated hosts.
 #[derive(Debug)]
@@ -122,7 +134,10 @@ impl Simulation for Nodes {
 
     fn is_hunted_in(canary: Canary, seed: u64) -> bool {
         // The bugs are in this order: those of one range, of several, of transactions, of moves, of watches and
-        // leases, of the barrier, and of regions.
+        // leases, of the barrier, of regions, and of the etcd keyspace.
+        if is_of_etcd(canary) {
+            return Plan::has_etcd(seed);
+        }
         if canary as usize >= Canary::GrantServesLater as usize {
             return Plan::has_regions(seed)
                 && (canary != Canary::StepTakesSpare || Plan::has_transactions(seed));
@@ -149,7 +164,11 @@ impl Simulation for Nodes {
     fn run(job: &Job<Self>) -> Report {
         let _planted = Planted::new(job.canary);
         let mut report = Report::default();
-        let plan = Plan { faults: job.faults(), ..Plan::draw(job.seed) };
+        let mut plan = Plan { faults: job.faults(), ..Plan::draw(job.seed) };
+        // Its clients would only slow down the hunt for other bugs.
+        if Plan::has_etcd(job.seed) && job.canary.is_none_or(is_of_etcd) {
+            plan.add_etcd(job.seed);
+        }
         match guarded(|| World::new(plan, job.seed, Trace::new(job.keep_text))) {
             Ok(mut world) => {
                 world.holders.canary = job.canary;

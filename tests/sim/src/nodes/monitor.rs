@@ -16,6 +16,7 @@ use store::types::{FIRST_RANGE, Place, Timestamp};
 
 use super::arranger::Turn;
 use super::atomicity::Promises;
+use super::etcd;
 use super::model::{Model, within};
 use super::rules::Rules;
 use crate::kit::Violation;
@@ -27,6 +28,8 @@ pub struct Monitor {
     pub rules: Rules,
     /// All versions ever written.
     pub model: Model,
+    /// The same for the etcd keyspace.
+    pub(super) etcd: etcd::Model,
     /// The time at which each command was first applied by any host.
     pub applied_at: BTreeMap<Timestamp, u64>,
     /// The references of all ranges.
@@ -150,6 +153,7 @@ impl Monitor {
         Ok(Self {
             rules: Rules::new(settings.session_expiry, &settings.limits, settings.retention),
             model: Model::default(),
+            etcd: etcd::Model::default(),
             applied_at: BTreeMap::new(),
             fresh_locks: Vec::new(),
             turns: Vec::new(),
@@ -240,6 +244,7 @@ impl Monitor {
                 self.check_reshaping(range, &effects)?;
                 self.note_shown(&effects);
                 match &effects.body {
+                    Body::Etcd(update) => self.etcd.add(now, effects.timestamp, update),
                     Body::Lock(lock) => self.fresh_locks.push(Arc::clone(lock)),
                     Body::Commit(_, commit) => self.fresh_locks.extend(self.model.locks_of(commit).cloned()),
                     _ => {}

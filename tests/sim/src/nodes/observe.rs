@@ -41,6 +41,7 @@ impl World {
             }
         }
         self.monitor.check_promises()?;
+        self.drive_streams(host)?;
         self.aim_at_locks();
         self.aim_at_turns(host);
         if advanced.is_empty() { Ok(()) } else { self.check_overlap(host) }

@@ -19,6 +19,8 @@ const SPLIT_BYTES: usize = 500;
 const LEAST_FAULTS: usize = 6;
 /// Share of the overloaded plans that stay so, in parts per thousand. They get a weaker check of progress.
 const OVERLOADS_KEPT: u64 = 140;
+/// About the most requests that the clients of the etcd keyspace have in progress.
+const ETCD_REQUESTS: usize = 20;
 
 /// The parameters of a run, all fixed before it begins. Times are in nanoseconds.
 #[derive(Clone, Debug)]
@@ -55,6 +57,8 @@ pub struct Plan {
     pub watches: watch::Settings,
     /// Number of clients that take locks.
     pub holders: usize,
+    /// The settings of the streams of etcd watches, if the etcd keyspace has clients.
+    pub etcd: Option<watch::etcd::Settings>,
     /// Number of keys in use.
     pub keys: usize,
     /// Share of reads among the requests, in parts per thousand.
@@ -138,6 +142,12 @@ impl Plan {
     #[must_use]
     pub fn has_regions(seed: u64) -> bool {
         Plan::splits(seed) && matches!(seed % 64 / 8, 4 | 7)
+    }
+
+    /// Returns whether a seed may [add](Plan::add_etcd) clients of the etcd keyspace.
+    #[must_use]
+    pub fn has_etcd(seed: u64) -> bool {
+        seed % 7 == 3
     }
 
     /// Draws the plan of `seed`.
@@ -224,6 +234,26 @@ impl Plan {
         let more = 4 * (self.watchers + self.holders);
         Arc::make_mut(&mut self.settings.raft).pending_reads += more;
         self.settings.waiting += more;
+    }
+
+    /// Adds clients of the etcd keyspace, if the cluster can serve them.
+    pub fn add_etcd(&mut self, seed: u64) {
+        if self.settings.supported < ClusterVersion::ETCD || self.is_overloaded() {
+            return;
+        }
+        let (rng, election) = (&mut Rng::new(seed, 20), Duration::from_nanos(self.election));
+        self.etcd = Some(watch::etcd::Settings {
+            watches: watchers::settings(self, rng),
+            progress_interval: election * rng.pick(&[1, 3]) / 2,
+            leaderless: 3 * election,
+            ..watch::etcd::Settings::default()
+        });
+        self.settings.etcd_retention = election * rng.pick(&[0, 0, 3]);
+        self.settings.etcd_sweep_delay = election * rng.pick(&[0, 1, 4]) / 2;
+        self.settings.limits.shortest_ttl_millis = self.settings.limits.shortest_ttl_millis.min(1_000);
+        // Their requests come on top of those of the other clients.
+        Arc::make_mut(&mut self.settings.raft).pending_reads += ETCD_REQUESTS;
+        self.settings.waiting += ETCD_REQUESTS;
     }
 
     fn add_regions(&mut self, rng: &mut Rng) {
@@ -341,6 +371,7 @@ impl Plan {
             watchers: 0,
             watches: watch::Settings::default(),
             holders: 0,
+            etcd: None,
             keys: rng.range(2, 8) as usize,
             reads: rng.pick(&[200, 400, 600]),
             transactions: 0,

@@ -78,12 +78,11 @@ impl World {
     fn hold(&mut self, client: usize) -> Request {
         let rng = &mut self.rng.client;
         let state = &self.clients[client];
+        // The garbage of the etcd keyspace has to be gone by the end of the run.
+        let millis = if self.plan.etcd.is_some() { [1, 50, 500] } else { [1, 5_000, 600_000] };
         match state.hold {
             Some((id, _)) if rng.coin() => Request::ReleaseHold { id },
-            _ => Request::Hold {
-                timestamp: state.seen,
-                duration: Duration::from_millis(rng.pick(&[1, 5_000, 600_000])),
-            },
+            _ => Request::Hold { timestamp: state.seen, duration: Duration::from_millis(rng.pick(&millis)) },
         }
     }
 

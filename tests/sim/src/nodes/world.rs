@@ -16,6 +16,7 @@ use super::check::Check;
 use super::client::Client;
 use super::coverage::{Coverage, Mark};
 use super::disks::Watch;
+use super::etcd::Etcd;
 use super::event::Event;
 use super::filters::Filter;
 use super::heal::Healing;
@@ -53,6 +54,7 @@ pub struct World {
     pub(crate) clients: Vec<Client>,
     pub(crate) watchers: Watchers,
     pub(crate) holders: Holders,
+    pub(crate) etcd: Etcd,
     /// The client that waits for each token.
     pub(crate) waiting: BTreeMap<u64, usize>,
     pub(crate) operator: Operator,
@@ -112,6 +114,7 @@ impl World {
             clients: Client::all(&plan, &mut rng.client),
             watchers: Watchers::new(&plan),
             holders: Holders::new(&plan),
+            etcd: Etcd::default(),
             operator: Operator::new(plan.voters, plan.learners),
             outside: None,
             cluster: ClusterId(u128::from(rng.identity.next())),
@@ -180,6 +183,7 @@ impl World {
         for event in watchers.chain((0..self.plan.holders).map(|holder| Event::HoldLock { holder })) {
             self.queue.push(self.plan.election + self.rng.client.below(self.plan.election), event);
         }
+        self.schedule_etcd();
         for (number, fault) in self.plan.faults.iter().enumerate() {
             self.queue.push(fault.at, Event::Fault(number));
         }
@@ -231,6 +235,7 @@ impl World {
         self.watchers.check(model, &self.history)?;
         self.barrier.check(&self.history)?;
         self.holders.check(&self.monitor)?;
+        self.checked += self.check_etcd()?;
         self.check_gets()
     }
 
@@ -282,6 +287,7 @@ impl World {
                 self.hold_lock(holder);
                 Ok(())
             }
+            Event::Etcd(event) => self.dispatch_etcd(event),
             Event::Lost { token } => self.answered_once(token, &Err(RequestError::NoLeader)).map(drop),
             Event::Fault(number) => self.inject(number),
             Event::Split { key } => self.split(key),
