@@ -34,6 +34,8 @@ pub struct NewCluster {
     pub layout: Layout,
     /// Where its data come from. The store does not interpret this.
     pub origin: Bytes,
+    /// Whether it gets an [etcd keyspace](super::etcd::NewKeyspace) before it starts.
+    pub has_etcd: bool,
 }
 
 /// A user range of a [`NewCluster`].
@@ -64,7 +66,9 @@ impl NewCluster {
         RangeState {
             applied: Applied { position: BASE, timestamp: self.opening, last_write: self.opening },
             descriptor: Descriptor { kind, epoch: EPOCH, start, end },
-            cluster_version: if self.layout.regions.is_empty() {
+            cluster_version: if self.has_etcd {
+                ClusterVersion::ETCD
+            } else if self.layout.regions.is_empty() {
                 ClusterVersion::BACKUPS
             } else {
                 ClusterVersion::REGIONS

@@ -233,15 +233,21 @@ fn described(Grant { id, ttl, .. }: Grant, keys: Vec<Bytes>) -> Answer {
     Answer::Lease { id, ttl, remaining: ttl, keys }
 }
 
-/// Adds a key of an import that has begun at the revision `first`.
-fn import_key<V: View>(draft: &mut Draft<'_, V>, kv: KeyValue, first: Revision) -> Result<(), Failure> {
-    let KeyValue { key, value, metadata } = kv;
+/// Checks a key from another history, for a keyspace that begins at the revision `first`.
+pub(super) fn check_imported(
+    KeyValue { key, metadata, .. }: &KeyValue,
+    first: Revision,
+) -> Result<(), Error> {
     let is_sound = (1..=metadata.mod_revision).contains(&metadata.create_revision)
         && metadata.mod_revision < first
         && metadata.version > 0;
-    if key.is_empty() || !is_sound {
-        return Err(Error::InvalidImport.into());
-    }
+    if key.is_empty() || !is_sound { Err(Error::InvalidImport) } else { Ok(()) }
+}
+
+/// Adds a key of an import that has begun at the revision `first`.
+fn import_key<V: View>(draft: &mut Draft<'_, V>, kv: KeyValue, first: Revision) -> Result<(), Failure> {
+    check_imported(&kv, first)?;
+    let KeyValue { key, value, metadata } = kv;
     if metadata.lease != NO_LEASE {
         draft.check_lease(metadata.lease)?;
     }

@@ -13,11 +13,13 @@
 //!   counts    remembers how many keys are left for the next page
 //!   history   reads changes in the order of their revisions
 //!   sweep     removes what the GC threshold has passed
+//!   founding  writes the keyspace of a restored or recovered cluster
 //! ```
 
 mod commands;
 mod counts;
 mod draft;
+mod founding;
 mod history;
 mod keyspace;
 mod pending;
@@ -29,6 +31,7 @@ mod tables;
 
 pub(super) use commands::Leader;
 pub use counts::Counts;
+pub use founding::NewKeyspace;
 pub use history::Event;
 pub(crate) use history::{changes_page, event_at};
 pub(super) use pending::Pending;

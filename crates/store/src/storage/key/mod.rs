@@ -53,7 +53,7 @@ pub enum Tag {
     User = 0x40,
     /// Reserved for indexes.
     Index = 0x50,
-    /// Reserved for etcd domains.
+    /// Reserved for etcd domains. A founding collects the rows of the etcd keyspace here, and removes them at its end.
     Etcd = 0x60,
 }
 
