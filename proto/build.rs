@@ -3,12 +3,13 @@
 use std::error::Error;
 use std::path::PathBuf;
 
-const FILES: [&str; 10] = [
+const FILES: [&str; 11] = [
     "kvcluster/v1/kv.proto",
     "kvcluster/v1/cluster.proto",
     "kvcluster/peer/v1/peer.proto",
     "kvcluster/admin/v1/admin.proto",
     "kvcluster/admin/v1/bookmarks.proto",
+    "kvcluster/admin/v1/etcd.proto",
     "kvcluster/admin/v1/founding.proto",
     "kvcluster/admin/v1/origin.proto",
     "kvcluster/admin/v1/ranges.proto",

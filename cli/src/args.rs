@@ -23,6 +23,7 @@ use crate::watch::Watch;
 
 /// The default addresses.
 const ENDPOINT: &str = "127.0.0.1:7400";
+const ETCD_ENDPOINT: &str = "127.0.0.1:2379";
 pub const ADMIN_ENDPOINT: &str = "127.0.0.1:7401";
 
 const EXAMPLES: &str = "\
@@ -82,6 +83,10 @@ impl Args {
     /// Splits and checks the list of addresses that the command uses.
     pub fn read_endpoints(&mut self) -> Result<(), Failure> {
         let (uses_clients, admin) = match &mut self.command {
+            Command::Export { etcd: true, .. } if self.connection.endpoints == [ENDPOINT] => {
+                self.connection.endpoints = vec![ETCD_ENDPOINT.to_owned()];
+                return Ok(());
+            }
             Command::Certs(_) | Command::Completions { .. } => return Ok(()),
             // It can do without the port for administration, whose default only goes with that of the client port.
             Command::Status(Endpoints { list }) => {
@@ -104,6 +109,9 @@ impl Args {
     /// Uses the socket of the node that this environment describes, unless the user has chosen another way.
     pub fn prefer_socket(&mut self) -> Result<(), Failure> {
         let Connection { endpoints, tls, socket, .. } = &mut self.connection;
+        if let (Command::Export { etcd: true, .. }, Some(_)) = (&self.command, &socket) {
+            return Err(Failure::Usage("a socket does not serve etcd's API: set --endpoints".to_owned()));
+        }
         // A node that is halted has no socket.
         let may_halt = matches!(self.command, Command::Recover(_))
             || matches!(&self.command, Command::Restore(restore) if restore.prefix.is_none());
@@ -281,15 +289,29 @@ pub enum Command {
     Export {
         /// The folder to create; if it exists, it must be empty
         folder: PathBuf,
+        /// Export the keys and leases of etcd's API instead, from an etcd or a KvCluster. Set --endpoints to its port 2379
+        #[arg(long)]
+        etcd: bool,
     },
     /// Import an export into an empty cluster
     #[command(
         after_help = "All checksums are verified before the first write. An interrupted import cannot be \
-        resumed: delete what it wrote with `kvctl del-range --all --paged`, then import again. TTLs begin anew."
+        resumed: delete what it wrote with `kvctl del-range --all --paged`, then import again. TTLs begin anew.\n\n\
+        With --etcd, only the etcd keyspace must be empty. It serves nothing until the import is complete, so repeat \
+        one that was interrupted."
     )]
     Import {
         /// The folder written by `kvctl export`
-        folder: PathBuf,
+        #[arg(required_unless_present = "abandon")]
+        folder: Option<PathBuf>,
+        /// Import what `kvctl export --etcd` has written into the etcd keyspace, through port 7401
+        #[arg(long)]
+        etcd: bool,
+        /// End an interrupted import that cannot be repeated. What it has added stays
+        #[arg(long, requires = "etcd", conflicts_with = "folder")]
+        abandon: bool,
+        #[command(flatten)]
+        endpoints: Endpoints,
     },
     /// Make an authority and a certificate for TLS, for trials and small installations
     #[command(
@@ -311,6 +333,7 @@ impl Command {
     fn admin_endpoints(&mut self) -> Option<&mut Vec<String>> {
         match self {
             Command::Status(endpoints)
+            | Command::Import { etcd: true, endpoints, .. }
             | Command::Admin(AdminArgs { endpoints, .. })
             | Command::Access(AccessArgs { endpoints, .. })
             | Command::Ranges(RangesArgs { endpoints, .. })

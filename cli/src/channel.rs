@@ -48,6 +48,12 @@ impl Dialer {
         Ok(Self { timeout, tls, token: TokenFile(None), socket: connection.socket.clone() })
     }
 
+    /// Returns a dialer for etcd's API.
+    pub fn for_etcd(connection: &Connection) -> Result<Self, Failure> {
+        let token = TokenFile(connection.tls.token_file.clone());
+        Ok(Self { token, ..Self::for_clients(connection, connection.timeout)? })
+    }
+
     /// Returns a dialer for the administration port. It verifies that it talks to a member, at whatever address.
     pub fn for_administration(connection: &Connection) -> Result<Self, Failure> {
         let tls = load(connection.tls.settings()?.map(|tls| tls.server_name(certificates::ANY_MEMBER)))?;

@@ -97,7 +97,14 @@ async fn run(mut args: Args) -> Result<ExitCode, Failure> {
         Command::Lock(lock) => lock::run(&connection, format, lock).await,
         Command::Status(admin) => cluster::status(&connection, &admin.list, format).await,
         Command::Members => cluster::members(&connection, format).await,
-        Command::Export { folder } => transfer::export(&connection, format, &folder).await,
-        Command::Import { folder } => transfer::import(&connection, format, &folder).await,
+        Command::Export { folder, etcd: false } => transfer::export(&connection, format, &folder).await,
+        Command::Export { folder, etcd: true } => transfer::etcd::export(&connection, format, &folder).await,
+        Command::Import { folder, etcd, endpoints, .. } => match folder {
+            Some(folder) if etcd => {
+                transfer::etcd::import(&connection, &endpoints.list, format, &folder).await
+            }
+            Some(folder) => transfer::import(&connection, format, &folder).await,
+            None => transfer::etcd::abandon(&connection, &endpoints.list, format).await,
+        },
     }
 }

@@ -47,7 +47,7 @@ fn missing_in(file: &FileDescriptorProto, at: i32, message: &DescriptorProto) ->
 fn public_apis_are_documented() {
     let set = FileDescriptorSet::decode(proto::DESCRIPTORS).unwrap();
     let files: Vec<_> = set.file.iter().filter(|file| file.package().starts_with("kvcluster.")).collect();
-    assert_eq!(files.len(), 10);
+    assert_eq!(files.len(), 11);
     let missing: Vec<_> = files
         .iter()
         .filter(|file| file.package() != "kvcluster.peer.v1")

@@ -15,7 +15,8 @@ use crate::output::{Format, Object, print};
 const INTERVALS: usize = 16;
 
 fn sum(layer: &Manifest, of: impl Fn(&File) -> u64) -> u64 {
-    layer.spans.iter().flat_map(|span| &span.files).map(of).sum()
+    let etcd = layer.etcd.iter().flat_map(|etcd| etcd.keys.iter().chain(&etcd.leases));
+    layer.spans.iter().chain(etcd).flat_map(|span| &span.files).map(of).sum()
 }
 
 /// Describes a layer.
@@ -23,6 +24,8 @@ pub fn layer(layer: &Manifest) -> (Object, String) {
     let kind = if layer.after.is_some() { "changes" } else { "base" };
     let (rows, bytes, time) =
         (sum(layer, |of| of.rows), sum(layer, |of| of.stored_bytes), Time(layer.wall_millis));
+    let revision = layer.etcd.as_ref().map(|etcd| etcd.revision);
+    let etcd = revision.map(|revision| format!(", etcd revision {revision}")).unwrap_or_default();
     let object = Object::default()
         .with("kind", kind)
         .with("layer", layer.layer.as_str())
@@ -30,8 +33,9 @@ pub fn layer(layer: &Manifest) -> (Object, String) {
         .with("time", time.to_string())
         .timestamp("timestamp", layer.timestamp)
         .with("rows", rows)
-        .with("stored_bytes", bytes);
-    (object, format!("{kind} {} at {time}, rows: {rows}, {}", layer.layer, HumanBytes(bytes)))
+        .with("stored_bytes", bytes)
+        .with("etcd_revision", revision);
+    (object, format!("{kind} {} at {time}, rows: {rows}, {}{etcd}", layer.layer, HumanBytes(bytes)))
 }
 
 fn verified(base: &Layer) -> Option<Time> {

@@ -1,5 +1,6 @@
 //! Commands that take, list, verify and prune backups.
 
+pub mod etcd;
 mod list;
 pub mod place;
 mod scratch;

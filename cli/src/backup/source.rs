@@ -7,10 +7,14 @@ use backup::{Error, Time};
 use bytes::Bytes;
 use client::{Client, Consistency, Scan};
 use proto::admin::v1::bookmarks_client::BookmarksClient;
-use proto::admin::v1::{Bookmark, GetPolicyRequest, KeySpan, RemoveBookmarkRequest, SetBookmarkRequest};
+use proto::admin::v1::{
+    Bookmark, DescribeEtcdResponse, EtcdPage, GetPolicyRequest, KeySpan, ReadEtcdChangesResponse,
+    RemoveBookmarkRequest, SetBookmarkRequest,
+};
 use proto::backup::v1::{Row, SplitKey};
 use tonic::{Code, Response};
 
+use super::etcd::Keyspace;
 use super::place::of_cluster;
 use crate::admin::call::{leader, refusal};
 use crate::args::Connection;
@@ -68,6 +72,10 @@ impl Source {
         }
     }
 
+    fn keyspace(&self) -> Keyspace<'_> {
+        Keyspace::at(&self.endpoints, &self.dialer)
+    }
+
     fn bookmarks(&self) -> Nodes<'_, BookmarksClient<Channel>> {
         Nodes::of(BookmarksClient::new, "backups", self.endpoints.clone(), &self.dialer)
     }
@@ -110,7 +118,7 @@ impl Cluster for Source {
         &self,
         Bookmark { name, id, timestamp, content }: Bookmark,
     ) -> Result<Option<u64>, Error> {
-        let request = SetBookmarkRequest { name, replaces: id, timestamp, content };
+        let request = SetBookmarkRequest { name, replaces: id, timestamp, content, covers_etcd: true };
         let set = async |mut node: BookmarksClient<Channel>| match node.set_bookmark(request.clone()).await {
             Ok(set) => Ok(set.map(|set| Ok(Some(set.id)))),
             Err(status) if status.code() == Code::Aborted => Ok(Response::new(Ok(None))),
@@ -154,5 +162,17 @@ impl Cluster for Source {
             .map_err(of_cluster)?;
         let rows = page.events.into_iter().map(|of| row(of.key, of.version, of.value, of.ttl));
         Ok(Page { rows: rows.collect(), closed: page.closed, resume: page.resume })
+    }
+
+    async fn describe_etcd(&self, timestamp: u64) -> Result<DescribeEtcdResponse, Error> {
+        self.keyspace().describe(timestamp).await
+    }
+
+    async fn scan_etcd(&self, revision: i64, start: Bytes) -> Result<EtcdPage, Error> {
+        self.keyspace().scan(revision, start).await
+    }
+
+    async fn etcd_changes(&self, after: i64, until: i64) -> Result<ReadEtcdChangesResponse, Error> {
+        self.keyspace().changes(after, until).await
     }
 }

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 
 use backup::storage::Storage;
 use backup::{At, Chain, Choice, Piece, Time};
+use bytes::Bytes;
 use clap::{Args as ClapArgs, ValueHint};
 use client::{Client, Scan};
 use founding::{Digest, Keys};
@@ -13,6 +14,7 @@ use indicatif::ProgressBar;
 use proto::admin::v1::KeySpan;
 use proto::backup::v1::{Manifest, Span, Verification};
 
+use super::etcd::Keyspace;
 use super::place::PlaceArgs;
 use super::scratch::Scratch;
 use super::{Stored, list};
@@ -66,6 +68,41 @@ async fn read(storage: &Storage, pieces: &[Piece<'_>], progress: &ProgressBar) -
     Ok(digest)
 }
 
+/// Compares the etcd keyspace in the files of a base, and the one that was restored, with the digest of the base.
+async fn check_etcd(
+    storage: &Storage,
+    alone: &Chain<'_>,
+    restored: Digest,
+    progress: &ProgressBar,
+) -> Result<(), Failure> {
+    let keys = alone.base.etcd.as_ref().and_then(|etcd| etcd.keys.as_ref());
+    let expected = keys.and_then(|keys| Digest::from_bytes(&keys.digest)).unwrap_or_default();
+    read(storage, &alone.etcd_leases(), progress).await?;
+    let what = match read(storage, &alone.etcd_keys(), progress).await? {
+        found if found != expected => "files",
+        _ if restored != expected => "restored keys",
+        _ => return Ok(()),
+    };
+    Err(Failure::Local(format!(
+        "the {what} of the etcd keyspace differ from base {}: take a new base",
+        alone.base.layer
+    )))
+}
+
+/// Returns the digest that the etcd keys of a node would have in a base with this timestamp.
+async fn scan_etcd(endpoint: &str, timestamp: u64) -> Result<Digest, Failure> {
+    let dialer = Dialer::plain();
+    let keyspace = Keyspace::at(&[endpoint.to_owned()], &dialer);
+    let revision = keyspace.describe(u64::MAX).await?.revision;
+    let (mut digest, mut next) = (Digest::default(), (revision > 0).then(Bytes::new));
+    while let Some(start) = next {
+        let page = keyspace.scan(revision, start).await?;
+        page.rows.iter().for_each(|row| digest += Digest::of(&row.key, timestamp, row.value.as_deref()));
+        next = page.resume;
+    }
+    Ok(digest)
+}
+
 impl Verify {
     pub async fn run(&self, access: &PlaceArgs) -> Result<(Object, String), Failure> {
         let (storage, mut signals) = (access.open(&self.stored.place, false)?, Signals::catch()?);
@@ -97,14 +134,17 @@ impl Verify {
             if read(storage, &alone.pieces(&keys), progress).await? != expected {
                 return Err(differs("the files"));
             }
-            if self.restore(storage, other_path.as_ref().unwrap_or(&alone), &keys, progress).await?
-                != expected
-            {
+            let (restored, etcd) =
+                self.restore(storage, other_path.as_ref().unwrap_or(&alone), &keys, progress).await?;
+            if restored != expected {
                 return Err(differs("the restored keys"));
             }
+            if keys.start.is_empty() {
+                check_etcd(storage, &alone, etcd, progress).await?;
+            }
         }
-        let later: Vec<_> =
-            latest.pieces(&KeySpan::default()).into_iter().filter(|of| of.layer.after.is_some()).collect();
+        let pieces = [latest.pieces(&KeySpan::default()), latest.etcd_pieces()].concat();
+        let later: Vec<_> = pieces.into_iter().filter(|of| of.layer.after.is_some()).collect();
         read(storage, &later, progress).await?;
 
         let verification = Verification { wall_millis: wall_time().0, along_two_paths: other_path.is_some() };
@@ -119,14 +159,14 @@ impl Verify {
         Ok((object, format!("base {} of {} is verified: {how}", base.layer, Time(base.wall_millis))))
     }
 
-    /// Restores some keys into a new scratch node, and returns the digest of a scan.
+    /// Restores some keys into a new scratch node, and returns the digests of a scan and of its etcd keys.
     async fn restore(
         &self,
         storage: &Storage,
         chain: &Chain<'_>,
         keys: &KeySpan,
         progress: &ProgressBar,
-    ) -> Result<Digest, Failure> {
+    ) -> Result<(Digest, Digest), Failure> {
         let mut node = Scratch::start(&self.scratch.clone().unwrap_or_else(std::env::temp_dir))?;
         let scanned = async {
             restore_trial(&node.admin, &Dialer::plain(), storage, chain, keys, progress).await?;
@@ -137,7 +177,7 @@ impl Verify {
                     .iter()
                     .for_each(|row| digest += Digest::of(&row.key, row.version, Some(&row.value)));
             }
-            Ok(digest)
+            Ok((digest, scan_etcd(&node.admin, chain.timestamp).await?))
         };
         scanned.await.map_err(|failure| node.explain(failure))
     }

@@ -1,8 +1,10 @@
 //! Takes the steps of a founding on its nodes. Each is safe to repeat. The plan and the opening go to the nodes in the
 //! order of their ids, so the first one decides between two commands that run at once.
 
+mod load;
 mod node;
 
+pub use load::ATTEMPTS;
 pub use node::Founder;
 
 use founding::plan::Beginning;

@@ -75,6 +75,15 @@ impl<'a, Client: Clone> Nodes<'a, Client> {
         self.repeat(&mut None, &mut false, call).await
     }
 
+    /// Like [`Nodes::change`], for a caller that gives its own advice after any failure.
+    pub async fn insist<T>(
+        &self,
+        leader: &mut Option<String>,
+        call: impl AsyncFn(Client) -> Result<Response<T>, Status>,
+    ) -> Result<T, Failure> {
+        self.repeat(leader, &mut false, call).await
+    }
+
     /// Makes a change that is safe to repeat. `leader` is the address to try first, and afterwards that of the node
     /// which made the change.
     pub async fn change<T>(

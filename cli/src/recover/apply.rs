@@ -4,8 +4,9 @@ use clap::Args as ClapArgs;
 use founding::plan::is_recovery;
 use founding::recovery::{Assessment, Condition};
 use futures_util::future::try_join_all;
-use proto::admin::v1::{FoundingPlan, PrepareRequest};
+use proto::admin::v1::FoundingPlan;
 
+use super::prepare::prepare;
 use super::report;
 use super::survivors::{Survivors, assess};
 use crate::admin::bootstrap::peer_address;
@@ -66,13 +67,7 @@ impl Apply {
             if !assess(&founders.nodes).await.map_err(left_halted)?.agrees_with(&founders.plan) {
                 return Err(outdated("the disks have changed"));
             }
-            let request =
-                PrepareRequest { cluster_id: founders.plan.cluster_id.clone(), ..PrepareRequest::default() };
-            let prepared = founders
-                .nodes
-                .iter()
-                .map(|node| node.call(async |mut node| node.prepare(request.clone()).await));
-            let prepared = try_join_all(prepared).await.map_err(left_halted)?;
+            let prepared = prepare(&founders).await.map_err(left_halted)?;
             // Before the opening, so that a command which is interrupted prints them again.
             report::discarded(prepared.into_iter().flat_map(|of| of.discarded), format)
                 .map_err(left_halted)?;

@@ -1,6 +1,7 @@
 //! Commands that bring back a cluster which has lost a majority for good.
 
 mod apply;
+mod prepare;
 mod report;
 mod survivors;
 

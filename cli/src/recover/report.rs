@@ -75,6 +75,21 @@ fn transaction(state: &str, id: u64, parts: &[KeySpan], format: Format) -> std::
     })
 }
 
+/// Returns what is left of the etcd keyspace and a remark, if any survivor has seen it in use.
+fn etcd(
+    Assessment { cluster, is_cluster_intact, etcd_revision, .. }: &Assessment,
+) -> Option<(&'static str, String)> {
+    let kept = format!("at revision {}. It goes on a billion above that", cluster.etcd_revision.max(1));
+    (*etcd_revision > 0).then(|| match (cluster.etcd_importing, is_cluster_intact) {
+        (true, _) => (
+            name(Condition::Lost),
+            "because its import is not complete. Import it again afterwards".to_owned(),
+        ),
+        (false, true) => (name(Condition::Intact), kept),
+        (false, false) => (name(Condition::PossiblyBehind), kept),
+    })
+}
+
 /// Prints the spans and the transactions, and returns the summary.
 pub fn plan(assessment: &Assessment, format: Format) -> Result<(Object, String), Failure> {
     let Assessment { cluster_id, lost, cluster, doubtful, torn, .. } = assessment;
@@ -90,6 +105,7 @@ pub fn plan(assessment: &Assessment, format: Format) -> Result<(Object, String),
         .with("lost", gone)
         .with("doubtful", doubtful.len())
         .with("torn", torn.len())
+        .with("etcd", etcd(assessment).map(|(state, _)| state))
         .with("policy_set", time(cluster.policy_version))
         .with("latest_backup", time(cluster.bookmarked));
     if !assessment.is_needed() {
@@ -106,6 +122,7 @@ pub fn plan(assessment: &Assessment, format: Format) -> Result<(Object, String),
         if assessment.is_cluster_intact { "" } else { ". Later changes to it and to the layout may be lost" };
     lines.push(format!("policy set: {}{stale}", time(cluster.policy_version).unwrap_or("never".to_owned())));
     lines.push(format!("latest backup: {}", time(cluster.bookmarked).unwrap_or("none is known".to_owned())));
+    lines.extend(etcd(assessment).map(|(state, note)| format!("etcd keyspace: {state}, {note}")));
     if !doubtful.is_empty() {
         lines.push(
             "The locks of doubtful transactions are discarded. Their changes will be printed.".to_owned(),

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use backup::Piece;
 use backup::storage::Storage;
+use bytes::Bytes;
 use founding::{Digest, plan};
 use futures_util::future::{try_join, try_join_all};
 use futures_util::{StreamExt, TryFutureExt, TryStreamExt, stream};
@@ -11,30 +12,29 @@ use indicatif::ProgressBar;
 use proto::admin::v1::{LoadRequest, PrepareRequest};
 use proto::backup::v1::Row;
 use tokio::sync::mpsc;
-use tonic::{Code, Response};
 
 use crate::failure::Failure;
-use crate::founders::{Founder, Founders};
+use crate::founders::{ATTEMPTS, Founder, Founders};
 use crate::output::tell;
 
 /// How many files are read at once. They are loaded one after the other: rows that arrive in order need no compaction.
 const FILES_AT_ONCE: usize = 3;
 /// How many blocks are on their way to the nodes.
 const BLOCKS_AT_ONCE: usize = 4;
-/// How often all rows are sent, if nodes keep losing some.
-const ATTEMPTS: usize = 3;
 
 /// Loads and prepares all nodes.
 pub async fn load(
     founders: &Founders,
     storage: &Storage,
     pieces: &[Piece<'_>],
+    etcd: &[Piece<'_>],
     progress: &ProgressBar,
 ) -> Result<(), Failure> {
     let (cluster_id, start) = (&founders.plan.cluster_id, progress.position());
     for _ in 0..ATTEMPTS {
         let mut digests = BTreeMap::new();
         progress.set_position(start);
+        let etcd_digest = load_etcd(founders, storage, etcd, progress).await?;
         // The channel lets the next files arrive while one is loaded.
         let (sender, mut receiver) = mpsc::channel(1);
         let reading = async move {
@@ -57,9 +57,15 @@ pub async fn load(
         });
         try_join(reading, sent.try_buffered(BLOCKS_AT_ONCE).try_collect::<()>()).await?;
         let nodes = founders.nodes.iter().zip(&founders.plan.founders);
-        let prepared = nodes
-            .map(|(node, of)| prepare(node, cluster_id, digests.get(&of.node).copied().unwrap_or_default()));
-        if try_join_all(prepared).await?.into_iter().all(|has_all| has_all) {
+        let prepared = nodes.map(|(node, of)| {
+            let digest = digests.get(&of.node).copied().unwrap_or_default().to_bytes();
+            node.prepare(PrepareRequest {
+                cluster_id: cluster_id.clone(),
+                digest,
+                etcd_digest: etcd_digest.clone(),
+            })
+        });
+        if try_join_all(prepared).await?.iter().all(Option::is_some) {
             return Ok(());
         }
         tell("a node lacks some of its rows, as after a restart: loading them again");
@@ -92,12 +98,23 @@ async fn send(node: &Founder, cluster_id: &str, rows: Vec<Row>) -> Result<(), Fa
     node.call(async |mut node| node.load(request.clone()).await).await.map(drop)
 }
 
-/// Returns whether the node has exactly the rows with this digest. Only then is it prepared.
-async fn prepare(node: &Founder, cluster_id: &str, digest: Digest) -> Result<bool, Failure> {
-    let request = PrepareRequest { cluster_id: cluster_id.to_owned(), digest: digest.to_bytes() };
-    node.call(async |mut node| match node.prepare(request.clone()).await {
-        Err(status) if status.code() == Code::DataLoss => Ok(Response::new(false)),
-        prepared => prepared.map(|_| Response::new(true)),
-    })
-    .await
+/// Sends the etcd keyspace to all nodes, and returns its digest. That is empty if the plan has none.
+async fn load_etcd(
+    founders: &Founders,
+    storage: &Storage,
+    pieces: &[Piece<'_>],
+    progress: &ProgressBar,
+) -> Result<Bytes, Failure> {
+    if founders.plan.etcd_revision == 0 {
+        return Ok(Bytes::new());
+    }
+    let mut digest = Digest::default();
+    founders.load_etcd(&[], &mut digest).await?;
+    for piece in pieces {
+        for rows in storage.read(piece).await? {
+            founders.load_etcd(&rows?, &mut digest).await?;
+        }
+        progress.inc(piece.file.row_bytes);
+    }
+    Ok(digest.to_bytes())
 }

@@ -1,7 +1,7 @@
 //! Restores a backup into empty nodes, which found a new cluster with it.
 
 use backup::storage::Storage;
-use backup::{At, Chain, Choice};
+use backup::{At, Chain, Choice, Piece, Time};
 use bytes::Bytes;
 use founding::Keys;
 use founding::plan::{self, is_recovery};
@@ -59,6 +59,7 @@ pub(super) async fn restore(
             let ids = values::node_ids(&args.nodes)?;
             let wants_policy = args.with_policy && chain.last().policy.is_some();
             if wants_policy == plan.policy.is_empty()
+                || plan.etcd_revision == 0 && chain.etcd_revision() > 0
                 || ids.iter().any(|id| plan.founders.iter().all(|of| of.node != *id))
             {
                 return Err(another());
@@ -75,22 +76,32 @@ pub(super) async fn restore(
                 .iter()
                 .map(|layer| &layer.manifest)
                 .filter(|of| of.cluster_id == own.cluster_id);
+            let revisions = of_cluster.clone().filter_map(|layer| Some(layer.etcd.as_ref()?.revision));
+            let etcd_revision = revisions.max().unwrap_or(0);
             let highest_timestamp = of_cluster.map(|layer| layer.timestamp).fold(chain.timestamp, u64::max);
             let policy = if args.with_policy { policy(&chain, &nodes)? } else { Bytes::new() };
-            let source = Source { highest_timestamp, policy, ..source(&chain, &KeySpan::default()) };
+            let source =
+                Source { highest_timestamp, etcd_revision, policy, ..source(&chain, &KeySpan::default()) };
             let plan =
                 founding::restore::plan(&beginning(args.clock_above), source, members(&nodes, &args.nodes)?);
             let plan = plan.map_err(|error| Failure::Usage(error.to_string()))?;
             let founders = Founders::of(plan, &mut nodes, &dialer).await?;
-            check_space(&founders)?;
+            check_space(&founders, &chain)?;
             founders
         }
     };
     let progress = progress("{spinner} {bytes} of {total_bytes} loaded, {bytes_per_sec}, {elapsed}");
-    progress.set_length(chain.pieces(&KeySpan::default()).iter().map(|piece| piece.file.row_bytes).sum());
+    let pieces = [chain.pieces(&KeySpan::default()), chain.etcd_pieces()];
+    progress.set_length(pieces.iter().flatten().map(|piece| piece.file.row_bytes).sum());
     let founded = found(&mut founders, storage, &chain, &KeySpan::default(), &progress, left_halted).await;
     progress.finish_and_clear();
     founded?;
+    if chain.etcd_timestamp() < chain.timestamp {
+        tell(format!(
+            "warning: the etcd keyspace was restored as of {}, because an import has replaced its later history",
+            Time::of(chain.etcd_timestamp())
+        ));
+    }
     if founders.plan.policy.is_empty() && chain.last().policy.is_some() {
         tell("the policy of the backup was not restored: set one with `kvctl access`");
     }
@@ -102,7 +113,7 @@ pub(super) async fn restore(
     Ok(result(&founders.plan.cluster_id, &chain, "was restored from"))
 }
 
-/// Restores some keys into one empty node.
+/// Restores some keys into one empty node. The etcd keyspace goes with the first keys.
 pub async fn restore_trial(
     endpoint: &str,
     dialer: &Dialer,
@@ -116,7 +127,7 @@ pub async fn restore_trial(
     let plan = founding::restore::plan(&beginning(None), source(chain, keys), members(&nodes, &[])?);
     let mut founders =
         Founders::of(plan.map_err(|error| Failure::Usage(error.to_string()))?, &mut nodes, dialer).await?;
-    check_space(&founders)?;
+    check_space(&founders, chain)?;
     // Nobody goes on with a trial, so its failures need no advice.
     found(&mut founders, storage, chain, keys, progress, |failure| failure).await
 }
@@ -131,12 +142,17 @@ async fn found(
     advise: fn(Failure) -> Failure,
 ) -> Result<(), Failure> {
     if !founders.is_opening() {
-        let pieces = chain.pieces(keys);
+        let (pieces, etcd) = (chain.pieces(keys), etcd_pieces(&founders.plan, chain));
         storage.check_files(&pieces).await?;
+        storage.check_files(&etcd).await?;
         founders.begin().await.map_err(advise)?;
-        load(founders, storage, &pieces, progress).await.map_err(advise)?;
+        load(founders, storage, &pieces, &etcd, progress).await.map_err(advise)?;
     }
     founders.open().await.map_err(advise)
+}
+
+fn etcd_pieces<'a>(plan: &FoundingPlan, chain: &Chain<'a>) -> Vec<Piece<'a>> {
+    if plan.etcd_revision > 0 { chain.etcd_pieces() } else { Vec::new() }
 }
 
 fn result(cluster_id: &str, chain: &Chain<'_>, what: &str) -> (Object, String) {
@@ -236,7 +252,15 @@ fn source(chain: &Chain<'_>, keys: &KeySpan) -> Source {
     }
     ranges.iter_mut().for_each(|range| range.bytes += changed / count);
     let layout = chain.last().layout.clone().unwrap_or_default();
-    Source { origin: origin(chain), highest_timestamp: chain.timestamp, ranges, layout, policy: Bytes::new() }
+    let etcd_revision = if keys.start.is_empty() { chain.etcd_revision() } else { 0 };
+    Source {
+        origin: origin(chain),
+        highest_timestamp: chain.timestamp,
+        etcd_revision,
+        ranges,
+        layout,
+        policy: Bytes::new(),
+    }
 }
 
 /// Returns the policy of a chain as a cluster stores it, already in effect.
@@ -259,16 +283,18 @@ fn policy(chain: &Chain<'_>, nodes: &[Founder]) -> Result<Bytes, Failure> {
     Ok(StoredPolicy { policy: Some(policy), member_tls: member_tls.into() }.encode_to_vec().into())
 }
 
-fn check_space(Founders { plan, nodes, .. }: &Founders) -> Result<(), Failure> {
+fn check_space(Founders { plan, nodes, .. }: &Founders, chain: &Chain<'_>) -> Result<(), Failure> {
+    // Every node gets the etcd keyspace, and has it twice while it builds the tables.
+    let etcd: u64 = etcd_pieces(plan, chain).iter().map(|piece| 2 * disk_bytes(piece.file)).sum();
     let needed = |plan: &FoundingPlan, node| {
         plan::ranges(plan)
             .filter(|(_, range)| range.voters.contains(&node))
             .map(|(_, range)| range.bytes)
-            .sum()
+            .sum::<u64>()
     };
     for (founder, Founder { endpoint, status, .. }) in plan.founders.iter().zip(nodes) {
         let (needed, spare) =
-            (needed(plan, founder.node), status.free_bytes.saturating_sub(status.reserve_bytes));
+            (etcd + needed(plan, founder.node), status.free_bytes.saturating_sub(status.reserve_bytes));
         if needed > spare {
             let (needed, spare) = (HumanBytes(needed), HumanBytes(spare));
             return Err(Failure::Refused(format!(

@@ -13,7 +13,7 @@ use crate::backup::place::of_cluster;
 use crate::bytes::{parse, quoted};
 use crate::data::connect;
 use crate::failure::Failure;
-use crate::output::{Format, Object, progress};
+use crate::output::{Format, Object, progress, tell};
 use crate::transfer::DEADLINE;
 
 struct Running(Client);
@@ -71,6 +71,9 @@ pub(super) async fn restore(
             "{failure}\nThe keys under {shown} may be incomplete: repeat the command to go on"
         ))
     })?;
+    if chain.etcd_revision() > 0 {
+        tell("the etcd keyspace of the backup was left out: only a restore into empty nodes includes it");
+    }
     let object = Object::default().bytes("prefix", &new_prefix, format).with("changes", writes);
     Ok((
         object.timestamp("timestamp", chain.timestamp),

@@ -268,8 +268,8 @@ mod tests {
         manifest.write(folder.path()).unwrap();
         let path = folder.path().join("manifest.json");
         let text = fs::read_to_string(&path).unwrap();
-        fs::write(&path, text.replace("\"format\": 1", "\"format\": 3")).unwrap();
-        assert!(Manifest::read(folder.path()).unwrap_err().to_string().contains("format 3"));
+        fs::write(&path, text.replace("\"format\": 1", "\"format\": 4")).unwrap();
+        assert!(Manifest::read(folder.path()).unwrap_err().to_string().contains("format 4"));
         let file = r#"{"name": "../x", "rows": 1, "bytes": 1, "sha256": ""}"#;
         fs::write(&path, text.replace("[]", &format!("[{file}]"))).unwrap();
         assert!(Manifest::read(folder.path()).unwrap_err().to_string().contains("../x"));

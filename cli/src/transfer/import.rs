@@ -26,6 +26,12 @@ const CONCURRENCY: usize = 8;
 
 pub async fn import(connection: &Connection, format: Format, folder: &Path) -> Result<ExitCode, Failure> {
     let manifest = Manifest::read(folder)?;
+    if manifest.is_of_etcd() {
+        return Err(Failure::Usage(format!(
+            "{} has the keys of an etcd: import it with --etcd",
+            folder.display()
+        )));
+    }
     let ttls = manifest.verify(folder)?;
     let client = connect(connection).await?;
     // Reads all pages, because the first ones may be empty if many keys were deleted or the cluster has been split.

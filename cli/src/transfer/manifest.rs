@@ -6,6 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
 
 use super::files::{self, Reader, at};
 use crate::failure::Failure;
@@ -15,14 +16,16 @@ const NAME: &str = "manifest.json";
 const PLAIN: u32 = 1;
 /// The format of an export with TTLs. Releases that would lose them refuse it by this number.
 const WITH_TTLS: u32 = 2;
+/// The format of an export of the etcd keyspace.
+const ETCD: u32 = 3;
 
 #[derive(Serialize, Deserialize, Debug)]
 #[serde(deny_unknown_fields)]
 pub struct Manifest {
     format: u32,
     cluster_id: String,
-    /// The timestamp of the exported state.
-    timestamp: u64,
+    /// The timestamp of the exported state, or its revision in the etcd keyspace.
+    pub timestamp: u64,
     pub files: Vec<File>,
 }
 
@@ -39,6 +42,23 @@ pub struct File {
 impl Manifest {
     pub fn new(cluster_id: String, timestamp: u64, files: Vec<File>, has_ttls: bool) -> Self {
         Self { format: if has_ttls { WITH_TTLS } else { PLAIN }, cluster_id, timestamp, files }
+    }
+
+    /// Marks the rows as those of the etcd keyspace.
+    pub fn of_etcd(self) -> Self {
+        Self { format: ETCD, ..self }
+    }
+
+    pub fn is_of_etcd(&self) -> bool {
+        self.format == ETCD
+    }
+
+    /// Returns a number that stands for the exported state.
+    pub fn id(&self) -> u64 {
+        let mut hash = Sha256::new_with_prefix(self.timestamp.to_be_bytes());
+        self.files.iter().for_each(|file| hash.update(&file.sha256));
+        let hash = hash.finalize();
+        u64::from_be_bytes(std::array::from_fn(|at| hash[at]))
     }
 
     /// Returns the number of keys in all files.
@@ -66,9 +86,9 @@ impl Manifest {
         let damaged = |why: String| Failure::Local(format!("{}: {why}", name.display()));
         let text = charset::decode(&contents).map_err(|error| damaged(error.to_string()))?;
         let manifest: Self = serde_json::from_str(&text).map_err(|error| damaged(error.to_string()))?;
-        if ![PLAIN, WITH_TTLS].contains(&manifest.format) {
+        if ![PLAIN, WITH_TTLS, ETCD].contains(&manifest.format) {
             return Err(damaged(format!(
-                "format {} is not supported, only formats {PLAIN} and {WITH_TTLS}",
+                "format {} is not supported, only formats {PLAIN} to {ETCD}",
                 manifest.format
             )));
         }

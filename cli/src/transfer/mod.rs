@@ -1,5 +1,6 @@
 //! Exports all keys to a folder, and imports them.
 
+pub mod etcd;
 mod files;
 mod hold;
 mod import;
@@ -10,12 +11,17 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use client::{Client, Scan};
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
 use indicatif::ProgressBar;
+use proto::v1::GetProgressRequest;
+use proto::v1::cluster_client::ClusterClient;
 
 use crate::args::Connection;
+use crate::channel::Dialer;
 use crate::data::connect;
 use crate::failure::Failure;
-use crate::output::{Format, Object, print, progress};
+use crate::output::{Format, Object, print, progress, tell};
 use files::Writer;
 use hold::Hold;
 pub use import::import;
@@ -41,9 +47,29 @@ pub async fn export(connection: &Connection, format: Format, folder: &Path) -> R
     let manifest = writer.finish(cluster_id, timestamp)?;
     manifest.write(folder)?;
     progress.finish_and_clear();
+    if uses_etcd(connection).await? {
+        tell("the keys of etcd's API were left out: export them with --etcd");
+    }
     let object = Object::default().with("keys", manifest.rows()).timestamp("timestamp", timestamp);
     print(format, object, || format!("{} keys as of timestamp {timestamp}", manifest.rows()))?;
     Ok(ExitCode::SUCCESS)
+}
+
+/// Returns whether the first endpoint to answer has seen keys in the etcd keyspace.
+async fn uses_etcd(connection: &Connection) -> Result<bool, Failure> {
+    let dialer = Dialer::for_clients(connection, connection.timeout)?;
+    let ask = async |endpoint: &String| {
+        let progress =
+            ClusterClient::new(dialer.channel(endpoint).ok()?).get_progress(GetProgressRequest {}).await;
+        Some(progress.ok()?.into_inner().uses_etcd)
+    };
+    let mut answers: FuturesUnordered<_> = connection.endpoints.iter().map(ask).collect();
+    while let Some(answer) = answers.next().await {
+        if let Some(uses_etcd) = answer {
+            return Ok(uses_etcd);
+        }
+    }
+    Ok(false)
 }
 
 /// Copies all keys and values as of one timestamp, and returns that timestamp.

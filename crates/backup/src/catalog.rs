@@ -268,7 +268,12 @@ impl<'a> Chain<'a> {
     /// Returns the pieces that have some of these keys. Later ones have later versions of a key.
     #[must_use]
     pub fn pieces(&self, keys: &KeySpan) -> Vec<Piece<'a>> {
+        self.all_steps().flat_map(|step| step.pieces(keys)).collect()
+    }
+
+    /// Returns the base as a step, and then the changes.
+    pub(crate) fn all_steps(&self) -> impl Iterator<Item = Step<'a>> {
         let base = Step { layer: self.base, after: 0, until: self.base.timestamp };
-        [base].iter().chain(&self.steps).flat_map(|step| step.pieces(keys)).collect()
+        [base].into_iter().chain(self.steps.iter().copied())
     }
 }

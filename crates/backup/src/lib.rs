@@ -6,6 +6,7 @@
 //!   import     writes the keys of a prefix into a cluster that runs
 //!   retention  decides which layers can go
 //!   choice     finds the layers that give the state at some time
+//!   etcd       finds their files with the etcd keyspace
 //!   catalog    how the layers of a place fit together
 //!   storage    the objects in a bucket or a folder, and their format
 //! ```
@@ -14,6 +15,7 @@ pub mod canary;
 mod catalog;
 mod choice;
 mod error;
+mod etcd;
 pub mod import;
 pub mod retention;
 pub mod storage;

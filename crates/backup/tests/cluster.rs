@@ -9,13 +9,14 @@ use backup::worker::{About, Cluster, Options, Page, Worker};
 use backup::{Error, Time};
 use bytes::Bytes;
 use founding::{Keys as _, time};
-use proto::admin::v1::{Bookmark, KeySpan};
+use proto::admin::v1::{Bookmark, DescribeEtcdResponse, EtcdPage, KeySpan, ReadEtcdChangesResponse};
 use proto::backup::v1::{Row, SplitKey};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
 use crate::Keys;
 use crate::bucket::Faults;
+use crate::keyspace::Keyspace;
 
 pub const CLUSTER_ID: &str = "0123456789abcdef0123456789abcdef";
 const KEYS: u8 = 24;
@@ -31,6 +32,8 @@ struct State {
     history: Vec<Row>,
     bookmarks: Vec<Bookmark>,
     holds: BTreeMap<u64, u64>,
+    /// Present once clients use it.
+    etcd: Option<Keyspace>,
 }
 
 pub struct Model {
@@ -57,6 +60,11 @@ impl State {
             let value = self.rng.random_bool(0.7).then(|| self.rng.random::<u32>().to_string().into());
             let ttl_millis = u64::from(value.is_some() && self.rng.random_bool(0.1));
             self.history.push(Row { key, version, value, ttl_millis });
+        }
+        if let Some((etcd, row)) =
+            self.etcd.as_mut().zip(self.history.last().filter(|row| row.version == version))
+        {
+            etcd.change(row.key.clone(), version, row.value.clone());
         }
         let held =
             self.bookmarks.iter().map(|bookmark| bookmark.timestamp).chain(self.holds.values().copied());
@@ -93,8 +101,16 @@ impl State {
 impl Model {
     pub fn new(seed: u64, faults: &Faults) -> Self {
         let (rng, history, bookmarks, holds) = (StdRng::seed_from_u64(seed), vec![], vec![], BTreeMap::new());
-        let mut state =
-            State { rng, wall_millis: 1_700_000_000_000, clock: 0, threshold: 0, history, bookmarks, holds };
+        let mut state = State {
+            rng,
+            wall_millis: 1_700_000_000_000,
+            clock: 0,
+            threshold: 0,
+            history,
+            bookmarks,
+            holds,
+            etcd: None,
+        };
         (0..40).for_each(|_| state.pass(1));
         Self { state: state.into(), faults: faults.clone() }
     }
@@ -103,7 +119,10 @@ impl Model {
     pub fn cloned(&self, seed: u64) -> Self {
         let (own, rng) = (self.state.borrow(), StdRng::seed_from_u64(!seed));
         let (history, bookmarks, holds) = (own.history.clone(), own.bookmarks.clone(), own.holds.clone());
-        Self { state: State { rng, history, bookmarks, holds, ..*own }.into(), faults: self.faults.clone() }
+        Self {
+            state: State { rng, history, bookmarks, holds, etcd: own.etcd.clone(), ..*own }.into(),
+            faults: self.faults.clone(),
+        }
     }
 
     /// Returns a worker with tiny files.
@@ -117,6 +136,20 @@ impl Model {
 
     pub fn clock(&self) -> u64 {
         self.state.borrow().clock
+    }
+
+    /// Lets clients begin to use the etcd keyspace, or else imports into it.
+    pub fn upset_etcd(&self) {
+        let mut state = self.state.borrow_mut();
+        let (key, version) = (state.key(), state.tick());
+        match &mut state.etcd {
+            Some(etcd) => etcd.import(key, version),
+            unused => *unused = Some(Keyspace::default()),
+        }
+    }
+
+    pub fn etcd(&self) -> Keyspace {
+        self.state.borrow().etcd.clone().unwrap_or_default()
     }
 
     pub fn end_bookmarks(&self) {
@@ -212,5 +245,18 @@ impl Cluster for Model {
             Ok(state.page(keys, rows, closed))
         })
         .await
+    }
+
+    async fn describe_etcd(&self, timestamp: u64) -> Result<DescribeEtcdResponse, Error> {
+        self.call(|state| Ok(state.etcd.as_ref().map(|etcd| etcd.describe(timestamp)).unwrap_or_default()))
+            .await
+    }
+
+    async fn scan_etcd(&self, revision: i64, start: Bytes) -> Result<EtcdPage, Error> {
+        self.call(|state| state.etcd.as_ref().unwrap().scan(revision, &start)).await
+    }
+
+    async fn etcd_changes(&self, after: i64, until: i64) -> Result<ReadEtcdChangesResponse, Error> {
+        self.call(|state| state.etcd.as_ref().unwrap().changes(after, until)).await
     }
 }

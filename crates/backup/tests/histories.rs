@@ -39,6 +39,9 @@ pub async fn check(seed: u64) -> Checked {
     // The moments that a backup has covered, and from when on there has been a chain without a gap.
     let (mut promised, mut chained_since) = (Vec::<(Time, u64)>::new(), None);
     for round in 0..ROUNDS {
+        if round as u64 % 11 == seed % 16 {
+            cluster.upset_etcd();
+        }
         cluster.pass(rng.random_range(0..40) * MINUTE);
         if rng.random_bool(0.03) {
             cluster.end_bookmarks();
@@ -100,6 +103,7 @@ async fn compare(cluster: &Model, storage: &Storage, promised: &[(Time, u64)], r
         {
             return Err(format!("the state at {} differs from the history", chain.timestamp));
         }
+        cluster.etcd().compare(storage, &chain).await?;
     }
     Ok(())
 }

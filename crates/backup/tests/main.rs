@@ -7,6 +7,7 @@ mod bucket;
 mod cluster;
 mod histories;
 mod import;
+mod keyspace;
 mod places;
 
 use std::collections::BTreeMap;

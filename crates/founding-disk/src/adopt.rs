@@ -11,9 +11,9 @@ use store::storage::key::{encode_value, user_span, version};
 use store::storage::log_store::LogReader;
 use store::types::Timestamp;
 
-use crate::Error;
 use crate::canary::{Canary, planted};
 use crate::replay::replicas;
+use crate::{Error, etcd};
 
 /// Applies the logs of the node `me` as far as the plan says, and ends the transactions and leases in its ranges. Returns
 /// what the doubtful transactions would have changed there. `engine` must be a fresh copy of the one that was surveyed,
@@ -41,6 +41,11 @@ pub fn adopt<L: LogReader, E: Engine>(
         }
     }
     drop(view);
+    let uses_etcd =
+        |state: &RangeState| etcd::if_used(state.etcd().revisions().current, state.etcd().leases().len()) > 0;
+    if plan.etcd_revision == 0 && states.values().any(uses_etcd) {
+        return Err(Error::DropsEtcd);
+    }
 
     let (mut discarded, mut lost) = (Vec::new(), Vec::new());
     for (keys, range) in plan::ranges(plan).filter(|(_, range)| range.voters.contains(&me)) {

@@ -7,12 +7,13 @@ use founding::plan::{self, InvalidPlan};
 use prost::Message;
 use proto::admin::v1::{Founder, FoundingPlan, KeySpan, PlannedRange};
 use raft::{ClusterId, Configuration, DiskId, MemberRole, NodeId};
+use store::command::etcd::MAX_FIRST_REVISION;
 use store::range::{NewCluster, NewRange};
 use store::storage::engine::Engine;
 use store::storage::log_store::LogStore;
 use store::types::{Bounds, LOWEST_KEY, Timestamp};
 
-use crate::{Error, layout};
+use crate::{Error, etcd, layout};
 
 /// Checks that a cluster can be founded by a plan.
 ///
@@ -23,7 +24,7 @@ pub fn check(plan: &FoundingPlan) -> Result<(), InvalidPlan> {
 }
 
 /// Writes the first state of the node `me`, durably. `log` must be empty, and `engine` must have the data of the node's
-/// ranges. `boot` is the last boot counter of the disk.
+/// ranges, and the [loaded](etcd::load) rows of the etcd keyspace, which are used up. `boot` is the last boot counter of the disk.
 ///
 /// # Errors
 /// The disk has failed, or the plan is invalid.
@@ -35,7 +36,8 @@ pub fn found<S: LogStore, E: Engine>(
     boot: u64,
 ) -> Result<(), Error> {
     let (id, cluster) = read(plan)?;
-    Ok(store::store::found(log, engine, (id, NodeId(me)), boot, &cluster)?)
+    store::store::found(log, engine, (id, NodeId(me)), boot, &cluster)?;
+    if cluster.has_etcd { etcd::build(engine, plan) } else { Ok(()) }
 }
 
 fn id(text: &str) -> Result<u128, InvalidPlan> {
@@ -55,6 +57,9 @@ fn read(plan: &FoundingPlan) -> Result<(ClusterId, NewCluster), InvalidPlan> {
     if !members.is_sound() {
         return Err(InvalidPlan::Malformed("it has too many members"));
     }
+    if !(0..=MAX_FIRST_REVISION).contains(&plan.etcd_revision) {
+        return Err(InvalidPlan::Malformed("the revision of the etcd keyspace is out of range"));
+    }
     let range = |(KeySpan { start, end }, range): (KeySpan, &PlannedRange)| {
         let voter = |node: &u64| Some((NodeId(*node), members.members.get(&NodeId(*node))?.disk));
         NewRange {
@@ -71,6 +76,7 @@ fn read(plan: &FoundingPlan) -> Result<(ClusterId, NewCluster), InvalidPlan> {
         policy: plan.policy.clone(),
         layout: plan.layout.as_ref().map(layout::read).unwrap_or_default(),
         origin: plan.origin.as_ref().map(Message::encode_to_vec).unwrap_or_default().into(),
+        has_etcd: plan.etcd_revision > 0,
     };
     Ok((ClusterId(id(&plan.cluster_id)?), cluster))
 }

@@ -1,6 +1,7 @@
 //! Why a step has failed.
 
 use founding::plan::InvalidPlan;
+use store::range::etcd::Failure;
 use store::range::{ApplyError, StateError};
 use store::replica::StoreFault;
 use store::storage::engine::EngineError;
@@ -22,6 +23,21 @@ pub enum Error {
     /// A row cannot be loaded.
     #[error("a row {0}")]
     Row(&'static str),
+    /// The etcd keyspace cannot be read or built.
+    #[error("the etcd keyspace cannot be copied: {0}")]
+    Etcd(#[from] store::command::etcd::Error),
+    /// An older program has made the plan.
+    #[error("the plan would drop the etcd keyspace: cancel the recovery, and plan again with a newer kvctl")]
+    DropsEtcd,
+}
+
+impl From<Failure> for Error {
+    fn from(failure: Failure) -> Self {
+        match failure {
+            Failure::Refused(error) => error.into(),
+            Failure::Fatal(error) => error.into(),
+        }
+    }
 }
 
 macro_rules! from_store {

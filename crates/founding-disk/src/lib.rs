@@ -4,6 +4,7 @@
 //!   survey   reports what the disk holds
 //!   adopt    turns that into the data of a recovered cluster
 //!   load     adds the data of a backup
+//!   etcd     reads the etcd keyspace as rows, and builds it from them
 //!   cluster  makes the disk that of a member of the planned cluster
 //!   replay   applies the logs of replicas that do not run
 //! ```
@@ -12,6 +13,7 @@ mod adopt;
 pub mod canary;
 mod cluster;
 mod error;
+pub mod etcd;
 pub mod layout;
 mod load;
 mod replay;

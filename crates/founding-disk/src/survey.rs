@@ -13,7 +13,7 @@ use store::storage::table::behind;
 use store::types::LOWEST_KEY;
 
 use crate::replay::{Replica, replicas};
-use crate::{Error, layout};
+use crate::{Error, etcd, layout};
 
 /// Surveys a disk without changing it. Its interrupted installs and splits must be finished, as they are by a start. If
 /// the store runs meanwhile, the survey may lack the latest changes.
@@ -143,5 +143,7 @@ fn cluster(state: &RangeState, members: &Configuration) -> pb::ClusterState {
         ceiling: state.ceiling().timestamp.0,
         origin: origin(state.cluster_origin()),
         bookmarked: state.bookmarks().values().map(|bookmark| bookmark.timestamp.0).max().unwrap_or(0),
+        etcd_revision: etcd::if_used(state.etcd().revisions().current, state.etcd().leases().len()),
+        etcd_importing: state.etcd().revisions().import.is_some(),
     }
 }

@@ -6,12 +6,14 @@
 //!   restore   plans where the ranges of a backup go
 //!   plan      what both kinds of plans have in common
 //!   digest    a hash of rows that does not depend on their order
+//!   etcd      the etcd keyspace as rows
 //!   keys      spans of keys
 //!   time      timestamps and wall time
 //! ```
 
 pub mod canary;
 mod digest;
+pub mod etcd;
 mod keys;
 pub mod plan;
 pub mod recovery;

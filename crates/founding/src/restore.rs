@@ -15,6 +15,8 @@ pub struct Source {
     pub origin: Origin,
     /// The highest timestamp in any backup of that cluster.
     pub highest_timestamp: u64,
+    /// The highest revision of the etcd keyspace in any of them. 0 if it was never in use.
+    pub etcd_revision: i64,
     /// The ranges, without voters.
     pub ranges: Vec<PlannedRange>,
     /// The layout.
@@ -32,7 +34,7 @@ pub fn plan(
     source: Source,
     mut founders: Vec<Founder>,
 ) -> Result<FoundingPlan, InvalidPlan> {
-    let Source { origin, highest_timestamp, mut ranges, layout, policy } = source;
+    let Source { origin, highest_timestamp, etcd_revision, mut ranges, layout, policy } = source;
     let voters = odd_part(founders.len().min(MOST_VOTERS));
     founders.iter_mut().take(voters).for_each(|founder| founder.voter = true);
     let copies = match layout.replication {
@@ -60,6 +62,7 @@ pub fn plan(
         ranges,
         policy,
         layout: Some(layout),
+        etcd_revision,
         ..FoundingPlan::default()
     };
     check(&plan).map(|()| plan)
@@ -81,6 +84,7 @@ mod tests {
         let source = Source {
             origin: Origin::default(),
             highest_timestamp: time::last_timestamp(500_000),
+            etcd_revision: 0,
             ranges: ["", "b", "c", "d"].map(range).into(),
             layout: Layout { replication, ..Layout::default() },
             policy: Bytes::new(),

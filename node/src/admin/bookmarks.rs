@@ -9,12 +9,14 @@ use tonic::{Request, Response, Status};
 
 use super::errors;
 use crate::guard::Call;
-use crate::store_loop::RequestSender;
+use crate::store_loop::{Handle, RequestSender};
 use crate::transport::AddressBook;
 
 /// Implements `kvcluster.admin.v1.Bookmarks`.
 #[derive(Clone)]
 pub struct BookmarksService {
+    /// The store.
+    pub handle: Handle,
     /// Sends requests to the store.
     pub requests: RequestSender,
     /// The addresses of the nodes.
@@ -38,9 +40,15 @@ impl Bookmarks for BookmarksService {
         &self,
         request: Request<pb::SetBookmarkRequest>,
     ) -> Result<Response<pb::SetBookmarkResponse>, Status> {
-        let pb::SetBookmarkRequest { name, replaces, timestamp, content } = Call::message(request)?;
+        let pb::SetBookmarkRequest { name, replaces, timestamp, content, covers_etcd } =
+            Call::message(request)?;
         if name.is_empty() {
             return Err(errors::invalid("name is empty"));
+        }
+        if !covers_etcd && self.handle.applied.etcd().revisions.current > 1 {
+            return Err(errors::impossible(
+                "this backup would leave out the etcd keyspace: use a newer kvctl",
+            ));
         }
         let bookmark = Box::new(Bookmark { name: name.into(), timestamp: Timestamp(timestamp), content });
         let replaces = Some(replaces).filter(|id| *id > 0);

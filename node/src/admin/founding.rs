@@ -154,12 +154,29 @@ impl Founding for FoundingService {
         Ok(Response::new(pb::LoadResponse {}))
     }
 
+    async fn read_etcd(
+        &self,
+        request: Request<pb::ReadEtcdRequest>,
+    ) -> Result<Response<pb::EtcdPage>, Status> {
+        let pb::ReadEtcdRequest { cluster_id, start } = Call::message(request)?;
+        self.step(move |node| node.read_etcd(&cluster_id, start)).await.map(Response::new)
+    }
+
+    async fn load_etcd(
+        &self,
+        request: Request<pb::LoadRequest>,
+    ) -> Result<Response<pb::LoadResponse>, Status> {
+        let pb::LoadRequest { cluster_id, rows } = Call::message(request)?;
+        self.step(move |node| node.load_etcd(&cluster_id, &rows)).await?;
+        Ok(Response::new(pb::LoadResponse {}))
+    }
+
     async fn prepare(
         &self,
         request: Request<pb::PrepareRequest>,
     ) -> Result<Response<pb::PrepareResponse>, Status> {
-        let pb::PrepareRequest { cluster_id, digest } = Call::message(request)?;
-        self.step(move |node| node.prepare(&cluster_id, &digest)).await.map(Response::new)
+        let request = Call::message(request)?;
+        self.step(move |node| node.prepare(&request)).await.map(Response::new)
     }
 
     async fn open(&self, request: Request<pb::OpenRequest>) -> Result<Response<pb::OpenResponse>, Status> {

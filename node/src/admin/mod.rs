@@ -4,6 +4,7 @@ mod ask;
 mod beginning;
 mod bookmarks;
 mod errors;
+mod etcd;
 mod founding;
 mod idle;
 mod layout;
@@ -28,6 +29,7 @@ use tonic::{Request, Response, Status};
 
 pub use beginning::Beginning;
 pub use bookmarks::BookmarksService;
+pub(crate) use etcd::EtcdDataService;
 pub(crate) use founding::{FoundingService, Stage};
 pub(crate) use idle::IdleAdmin;
 pub use ranges::RangesService;

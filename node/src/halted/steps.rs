@@ -4,9 +4,11 @@ use std::panic::resume_unwind;
 use std::sync::{Mutex, PoisonError};
 use std::{io, thread};
 
+use bytes::Bytes;
 use founding::Digest;
 use founding::plan::{InvalidPlan, is_recovery};
-use proto::admin::v1::{FoundingPlan, PrepareResponse, SurveyResponse};
+use founding_disk::etcd;
+use proto::admin::v1::{EtcdPage, FoundingPlan, PrepareRequest, PrepareResponse, SurveyResponse};
 use proto::backup::v1::Row;
 use raft::RoleKind;
 use store::storage::engine::Engine;
@@ -75,13 +77,23 @@ pub(crate) struct Halted {
     plan: Option<FoundingPlan>,
     /// The new data engine, while rows are loaded.
     loading: Option<RocksEngine>,
+    /// In a recovery: what the doubtful transactions would have changed in that engine.
+    discarded: Vec<Row>,
     /// Whether the node was opened or released. The data then belong to the next start.
     is_over: bool,
 }
 
 impl Halted {
     pub(crate) fn new(files: Files, offline: Offline, status: NodeStatus) -> io::Result<Self> {
-        Ok(Self { plan: files.plan()?, files, offline, status, loading: None, is_over: false })
+        Ok(Self {
+            plan: files.plan()?,
+            files,
+            offline,
+            status,
+            loading: None,
+            discarded: Vec::new(),
+            is_over: false,
+        })
     }
 
     /// Returns the id of the cluster in the plan, which is empty if there is none.
@@ -125,7 +137,7 @@ impl Halted {
         self.plan.as_ref().ok_or(Refusal::NoPlan)
     }
 
-    pub(crate) fn survey(&self) -> Result<SurveyResponse, Refusal> {
+    pub(crate) fn survey(&mut self) -> Result<SurveyResponse, Refusal> {
         self.check_usable()?;
         let plan = self.plan.clone();
         // There is only memory for one engine, and a node that loads has an empty disk.
@@ -133,6 +145,8 @@ impl Halted {
             let disk_id = hex::write(self.status.identity.disk.0);
             return Ok(SurveyResponse { disk_id, plan, ..SurveyResponse::default() });
         }
+        // A recovery loads the etcd keyspace again after a survey.
+        self.loading = None;
         let (log, engine) = self.offline.open()?;
         Ok(SurveyResponse { plan, ..founding_disk::survey(&log.reader(), &engine)? })
     }
@@ -153,51 +167,84 @@ impl Halted {
         Ok(())
     }
 
-    /// Returns the new engine. It is closed unless it is put back, because it stays unusable after a failure.
-    fn take_new_engine(&mut self) -> Result<RocksEngine, Fault> {
-        let open = || RocksEngine::open(&self.files.new_engine(), &self.offline.engine);
-        Ok(self.loading.take().map_or_else(open, Ok)?)
+    /// Returns the new engine. It is closed unless it is put back, because it stays unusable after a failure. Until a
+    /// recovery is prepared, it then begins anew with the adopted data of the old one.
+    fn take_new_engine(&mut self, cluster_id: &str) -> Result<RocksEngine, Refusal> {
+        let adopts = is_recovery(self.plan_of(cluster_id)?) && self.files.prepared()?.is_none();
+        if let Some(engine) = self.loading.take() {
+            return Ok(engine);
+        }
+        if adopts {
+            self.files.copy_engine()?;
+        }
+        let engine =
+            RocksEngine::open(&self.files.new_engine(), &self.offline.engine).map_err(Fault::from)?;
+        if adopts {
+            let (plan, log) = (self.plan_of(cluster_id)?, self.offline.open_log()?);
+            self.discarded = founding_disk::adopt(&log.reader(), &engine, plan, self.me_in(plan)?)?;
+        }
+        Ok(engine)
     }
 
     pub(crate) fn load(&mut self, cluster_id: &str, rows: &[Row]) -> Result<(), Refusal> {
-        if is_recovery(self.plan_of(cluster_id)?) {
+        let plan = self.plan_of(cluster_id)?;
+        if is_recovery(plan) {
             return Err(Refusal::Misfit("a recovery loads no rows"));
         }
+        let me = self.me_in(plan)?;
+        self.add(cluster_id, |engine, plan| founding_disk::load(engine, plan, me, rows))
+    }
+
+    pub(crate) fn load_etcd(&mut self, cluster_id: &str, rows: &[Row]) -> Result<(), Refusal> {
+        self.add(cluster_id, |engine, plan| etcd::load(engine, plan, rows))
+    }
+
+    pub(crate) fn read_etcd(&mut self, cluster_id: &str, start: Bytes) -> Result<EtcdPage, Refusal> {
+        let plan = self.plan_of(cluster_id)?;
+        if plan.etcd_source != self.me_in(plan)? {
+            return Err(Refusal::Misfit("it does not take the etcd keyspace from this node"));
+        }
+        let engine = self.take_new_engine(cluster_id)?;
+        let page = etcd::read(&engine, start)?;
+        self.loading = Some(engine);
+        Ok(page)
+    }
+
+    fn add(
+        &mut self,
+        cluster_id: &str,
+        load: impl FnOnce(&RocksEngine, &FoundingPlan) -> Result<(), founding_disk::Error>,
+    ) -> Result<(), Refusal> {
+        self.check_plan(cluster_id)?;
         // The call is a repeated one, and the node has all rows.
         if self.files.prepared()?.is_some() {
             return Ok(());
         }
-        let engine = self.take_new_engine()?;
-        let plan = self.plan_of(cluster_id)?;
-        founding_disk::load(&engine, plan, self.me_in(plan)?, rows)?;
+        let engine = self.take_new_engine(cluster_id)?;
+        load(&engine, self.plan_of(cluster_id)?)?;
         engine.keep_up().map_err(Fault::from)?;
         self.loading = Some(engine);
         Ok(())
     }
 
-    pub(crate) fn prepare(&mut self, cluster_id: &str, digest: &[u8]) -> Result<PrepareResponse, Refusal> {
+    pub(crate) fn prepare(&mut self, request: &PrepareRequest) -> Result<PrepareResponse, Refusal> {
+        let PrepareRequest { cluster_id, digest, etcd_digest } = request;
         let plan = &self.plan_of(cluster_id)?.clone();
         if let Some(response) = self.files.prepared()? {
             return Ok(response);
         }
         let me = self.me_in(plan)?;
-        let (engine, discarded) = if is_recovery(plan) {
-            self.files.copy_engine()?;
-            let (engine, log) = (self.take_new_engine()?, self.offline.open_log()?);
-            let discarded = founding_disk::adopt(&log.reader(), &engine, plan, me)?;
-            (engine, discarded)
-        } else {
-            let engine = self.take_new_engine()?;
-            if Digest::from_bytes(digest) != Some(digest_of(&engine, plan)?) {
-                return Err(Refusal::OtherRows);
-            }
-            (engine, Vec::new())
-        };
+        let engine = self.take_new_engine(cluster_id)?;
+        if !is_recovery(plan) && Digest::from_bytes(digest) != Some(digest_of(&engine, plan)?)
+            || plan.etcd_revision > 0 && Digest::from_bytes(etcd_digest) != Some(etcd::digest(&engine)?)
+        {
+            return Err(Refusal::OtherRows);
+        }
         let mut log =
             RocksLogStore::open(&self.files.empty_new_log()?, &self.offline.log).map_err(Fault::from)?;
         founding_disk::found(&mut log, &engine, plan, me, self.status.boot.counter)?;
         drop((log, engine));
-        let response = PrepareResponse { discarded };
+        let response = PrepareResponse { discarded: std::mem::take(&mut self.discarded) };
         self.files.store_prepared(&response)?;
         Ok(response)
     }
@@ -206,7 +253,7 @@ impl Halted {
         self.check_plan(cluster_id)?;
         self.files.prepared()?.ok_or(Refusal::NotPrepared)?;
         // Even if this fails, the decision may be on the disk.
-        self.is_over = true;
+        (self.is_over, self.loading) = (true, None);
         Ok(self.files.begin_opening()?)
     }
 

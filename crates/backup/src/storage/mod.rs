@@ -30,7 +30,7 @@ use prost::Message;
 use proto::backup::v1::{Manifest, Span, Verification};
 
 use crate::{Error, random_id};
-use object::{Reader, Writer};
+use object::{FORMAT, Reader, WITH_ETCD, Writer};
 
 const MANIFEST: &str = "manifest";
 const VERIFIED: &str = "verified";
@@ -127,9 +127,9 @@ impl Storage {
             .map_err(|flaw| self.flawed(path, flaw))
     }
 
-    async fn put_message(&self, path: &Path, message: &impl Message) -> Result<(), Error> {
+    async fn put_message(&self, path: &Path, message: &impl Message, format: u8) -> Result<(), Error> {
         let encode = || {
-            let mut writer = Writer::new(&self.keys)?;
+            let mut writer = Writer::new(&self.keys, format)?;
             writer.add(message, Bytes::new())?;
             writer.finish()
         };
@@ -167,12 +167,13 @@ impl Storage {
             return Ok(stored);
         }
         assert!(has_all_keys(&manifest.spans), "the spans of a layer leave no gap");
-        self.put_message(&folder.object(MANIFEST), &manifest).await.map(|()| manifest)
+        let format = if manifest.etcd.is_some() { WITH_ETCD } else { FORMAT };
+        self.put_message(&folder.object(MANIFEST), &manifest, format).await.map(|()| manifest)
     }
 
     /// Records that a span of an unfinished layer is complete.
     pub(crate) async fn store_span(&self, folder: &Folder, span: &Span) -> Result<(), Error> {
-        self.put_message(&folder.object(&format!("{}.{SPAN}", random_id())), span).await
+        self.put_message(&folder.object(&format!("{}.{SPAN}", random_id())), span, FORMAT).await
     }
 
     /// Records that a base was verified.
@@ -184,7 +185,7 @@ impl Storage {
         base: &Manifest,
         verification: &Verification,
     ) -> Result<(), Error> {
-        self.put_message(&Folder::of(base).object(VERIFIED), verification).await
+        self.put_message(&Folder::of(base).object(VERIFIED), verification, FORMAT).await
     }
 
     /// Deletes a layer. Its manifest goes first, so that an interruption leaves nothing that looks complete.

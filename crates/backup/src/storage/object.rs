@@ -21,8 +21,10 @@ use thiserror::Error;
 use super::keys::{KeyId, KeyRing, Salt};
 
 const MAGIC: &[u8; 8] = b"KVBACKUP";
-/// The version of the format of backups.
-const FORMAT: u8 = 1;
+/// The format of all objects but the manifests below.
+pub(super) const FORMAT: u8 = 1;
+/// The format of a manifest with the etcd keyspace. Programs that would drop that refuse it by this number.
+pub(super) const WITH_ETCD: u8 = 2;
 const PLAIN: u8 = 0;
 const ENCRYPTED: u8 = 1;
 const INDEX: u64 = u64::MAX;
@@ -47,7 +49,7 @@ pub enum Flaw {
     #[error("belongs to another layer or cluster")]
     Misplaced,
     /// A newer version has written it.
-    #[error("has format {0}, but this version reads up to {FORMAT}: use a newer kvctl")]
+    #[error("has format {0}, but this version reads up to {WITH_ETCD}: use a newer kvctl")]
     NewerFormat(u8),
     /// It is encrypted, and no keys were given.
     #[error("is encrypted: set --key-file")]
@@ -75,8 +77,8 @@ pub(super) struct Writer {
 }
 
 impl Writer {
-    pub(super) fn new(keys: &KeyRing) -> io::Result<Self> {
-        let (mut bytes, mut cipher) = ([&MAGIC[..], &[FORMAT]].concat(), None);
+    pub(super) fn new(keys: &KeyRing, format: u8) -> io::Result<Self> {
+        let (mut bytes, mut cipher) = ([&MAGIC[..], &[format]].concat(), None);
         if let Some(key) = keys.first() {
             let salt: Salt = rand::random();
             bytes.extend([&[ENCRYPTED][..], &key.id(), &salt].concat());
@@ -138,15 +140,15 @@ impl Reader {
         let whole = object.split_last_chunk::<32>().filter(|(content, hash)| blake3::hash(content) == **hash);
         let (content, hash) = whole.ok_or(Flaw::Damaged)?;
         let (cipher, rest) = match (content.strip_prefix(MAGIC).ok_or(Flaw::Damaged)?, keys.first()) {
-            ([FORMAT, PLAIN, rest @ ..], None) => (None, rest),
-            ([FORMAT, PLAIN, ..], Some(_)) => return Err(Flaw::NotEncrypted),
-            ([FORMAT, ENCRYPTED, ..], None) => return Err(Flaw::NeedsKey),
-            ([FORMAT, ENCRYPTED, rest @ ..], Some(_)) => {
+            ([FORMAT | WITH_ETCD, PLAIN, rest @ ..], None) => (None, rest),
+            ([FORMAT | WITH_ETCD, PLAIN, ..], Some(_)) => return Err(Flaw::NotEncrypted),
+            ([FORMAT | WITH_ETCD, ENCRYPTED, ..], None) => return Err(Flaw::NeedsKey),
+            ([FORMAT | WITH_ETCD, ENCRYPTED, rest @ ..], Some(_)) => {
                 let (id, rest): (&KeyId, _) = rest.split_first_chunk().ok_or(Flaw::Damaged)?;
                 let (salt, rest) = rest.split_first_chunk().ok_or(Flaw::Damaged)?;
                 (Some(keys.find(id).and_then(|key| key.cipher(salt)).ok_or(Flaw::WrongKey)?), rest)
             }
-            ([format, ..], _) if *format > FORMAT => return Err(Flaw::NewerFormat(*format)),
+            ([format, ..], _) if *format > WITH_ETCD => return Err(Flaw::NewerFormat(*format)),
             _ => return Err(Flaw::Damaged),
         };
         let mut reader = Self { hash: object.slice_ref(hash), blocks: Vec::new(), cipher };
@@ -191,7 +193,7 @@ mod tests {
     }
 
     fn object(keys: &KeyRing) -> Vec<u8> {
-        let mut writer = Writer::new(keys).unwrap();
+        let mut writer = Writer::new(keys, FORMAT).unwrap();
         for text in ["secret one", "secret two"] {
             writer.add(&text.to_owned(), "secret".into()).unwrap();
         }

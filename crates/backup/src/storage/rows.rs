@@ -8,7 +8,7 @@ use founding::Keys;
 use object_store::path::Path;
 use proto::backup::v1::{File, Row, Rows};
 
-use super::object::{Reader, Writer};
+use super::object::{FORMAT, Reader, Writer};
 use super::{Flaw, Folder, KeyRing, Storage};
 use crate::canary::{Canary, planted};
 use crate::{Error, Piece, random_id};
@@ -23,7 +23,7 @@ pub(crate) fn memory(row: &Row) -> usize {
 
 fn encode(mut rows: Vec<Row>, keys: &KeyRing) -> io::Result<(Bytes, Bytes)> {
     rows.sort_by(|one, other| (&one.key, Reverse(one.version)).cmp(&(&other.key, Reverse(other.version))));
-    let (mut writer, mut block, mut bytes) = (Writer::new(keys)?, Rows::default(), 0);
+    let (mut writer, mut block, mut bytes) = (Writer::new(keys, FORMAT)?, Rows::default(), 0);
     let mut rows = rows.into_iter();
     while let Some(row) = rows.next() {
         bytes += memory(&row);

@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use proto::admin::v1::{Bookmark, KeySpan, Layout, Origin, Policy};
+use proto::admin::v1::{
+    Bookmark, DescribeEtcdResponse, EtcdPage, KeySpan, Layout, Origin, Policy, ReadEtcdChangesResponse,
+};
 use proto::backup::v1::{Row, SplitKey};
 
 use crate::{Error, Time};
@@ -58,4 +60,10 @@ pub trait Cluster {
     async fn scan(&self, keys: &KeySpan, timestamp: u64) -> Result<Page, Error>;
     /// Returns the first page of the changes to some keys above `after` and up to `until`.
     async fn changes(&self, keys: &KeySpan, after: u64, until: u64) -> Result<Page, Error>;
+    /// Describes the etcd keyspace at a timestamp.
+    async fn describe_etcd(&self, timestamp: u64) -> Result<DescribeEtcdResponse, Error>;
+    /// Returns the page of its keys at a revision that begins at `start`.
+    async fn scan_etcd(&self, revision: i64, start: Bytes) -> Result<EtcdPage, Error>;
+    /// Returns the first page of its changes between two revisions.
+    async fn etcd_changes(&self, after: i64, until: i64) -> Result<ReadEtcdChangesResponse, Error>;
 }

@@ -53,8 +53,8 @@ pub(super) fn remaining(done: &[Span], cuts: &[Bytes]) -> Vec<KeySpan> {
 }
 
 impl<C: Cluster> Worker<'_, C> {
-    /// Copies the spans that a layer lacks, and stores its manifest.
-    pub(super) async fn complete(&self, mut layer: Manifest) -> Result<Manifest, Error> {
+    /// Copies the spans that a layer lacks, and stores its manifest. Its parent ends at the etcd revision `since`.
+    pub(super) async fn complete(&self, mut layer: Manifest, since: i64) -> Result<Manifest, Error> {
         let folder = Folder::of(&layer);
         if let Some(stored) = self.storage.manifest(&folder).await? {
             return Ok(stored);
@@ -66,16 +66,23 @@ impl<C: Cluster> Worker<'_, C> {
         };
         let mut spans = self.storage.complete_spans(&folder).await?;
         let copies = stream::iter(remaining(&spans, &cuts)).map(|keys| self.copy(&layer, &folder, keys));
+        // The etcd keyspace comes first, because its leases can only be read as they are at present.
+        let copying = async {
+            let etcd = self.copy_etcd(&layer, since).await?;
+            Ok((etcd, copies.buffer_unordered(AT_ONCE).try_concat().await?))
+        };
         let mut hold = None;
         let copied = tokio::select! {
-            copied = copies.buffer_unordered(AT_ONCE).try_concat() => copied,
+            copied = copying => copied,
             error = self.keep(layer.after.unwrap_or(layer.timestamp), &mut hold) => Err(error),
         };
         if let Some(hold) = hold {
             // Otherwise it ends by itself.
             let _ = self.cluster.release_hold(hold).await;
         }
-        spans.extend(copied?);
+        let (etcd, copied) = copied?;
+        layer.etcd = etcd;
+        spans.extend(copied);
         spans.sort_by(|one, other| one.start.cmp(&other.start));
         layer.spans = spans;
         layer.split_keys = if layer.after.is_none() { split_keys } else { Vec::new() };

@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use proto::admin::v1::KeySpan;
-use proto::backup::v1::{Manifest, Part, Row};
+use proto::backup::v1::{Manifest, Part, Row, Span};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep_until};
 
@@ -18,7 +18,7 @@ use super::span::SpanWriter;
 use super::{Cluster, Worker};
 use crate::catalog::Step;
 use crate::storage::{Folder, memory};
-use crate::{Error, random_id};
+use crate::{Error, Piece, random_id};
 
 const HOUR: u64 = 3_600_000;
 /// Rounds follow each other faster while they bring more than this, in bytes. A node keeps 32 MiB of recent changes.
@@ -49,7 +49,7 @@ impl<C: Cluster> Worker<'_, C> {
             let (deadline, about) = (Instant::now() + interval, self.cluster.about().await?);
             let parts = remaining(&[], &cuts_for_changes(&self.cluster.split_keys().await?));
             let folder = Folder { cluster_id: about.cluster_id.clone(), layer: random_id() };
-            let writer = SpanWriter::new(self.storage, &folder, self.options.file_bytes, Bytes::new(), false);
+            let writer = self.writer(&folder, false);
             let (writer, mut after, mut due) = (Mutex::new(writer), mark.timestamp, Instant::now());
             let next = loop {
                 due = deadline.min(due + interval / rounds);
@@ -65,8 +65,9 @@ impl<C: Cluster> Worker<'_, C> {
             let layer = self.manifest(&about, &mark.layer, Some(mark.timestamp), &next);
             mark = Mark { next: Some(next), ..mark }.store(self.cluster).await?;
             let spans = vec![writer.into_inner().close(Bytes::new()).await?];
-            let layer = self.storage.store_manifest(Manifest { spans, ..layer }).await?;
-            mark = mark.at(&layer.layer, layer.timestamp).store(self.cluster).await?;
+            let etcd = self.copy_etcd(&layer, mark.etcd_revision).await?;
+            let layer = self.storage.store_manifest(Manifest { spans, etcd, ..layer }).await?;
+            mark = mark.after(&layer).store(self.cluster).await?;
             if !stored(&layer) {
                 return Ok(());
             }
@@ -115,7 +116,10 @@ impl<C: Cluster> Worker<'_, C> {
         let Some(branch) = catalog.branches().into_iter().rfind(|branch| !branch.steps.is_empty()) else {
             return Ok(Vec::new());
         };
-        let hour = |step: &Step<'_>| step.layer.parts.is_empty().then_some(step.layer.wall_millis / HOUR);
+        // A copy of the etcd keyspace replaces what came before it, so its layer stays on its own.
+        let hour = |step: &Step<'_>| {
+            (step.layer.parts.is_empty() && !step.has_etcd_copy()).then_some(step.layer.wall_millis / HOUR)
+        };
         let mut folded = Vec::new();
         for steps in branch.steps.chunk_by(|one, next| hour(one).is_some() && hour(one) == hour(next)) {
             let [first, .., last] = steps else { continue };
@@ -123,14 +127,7 @@ impl<C: Cluster> Worker<'_, C> {
                 continue;
             }
             let folder = Folder { cluster_id: cluster_id.to_owned(), layer: random_id() };
-            let mut writer =
-                SpanWriter::new(self.storage, &folder, self.options.file_bytes, Bytes::new(), false);
             let all = KeySpan::default();
-            for piece in steps.iter().flat_map(|step| step.pieces(&all)) {
-                // A file is added as a whole, because its later blocks have earlier versions.
-                let blocks = self.storage.read(&piece).await?.collect::<Result<Vec<_>, _>>()?;
-                writer.add(blocks.into_iter().flatten().collect()).await?;
-            }
             let part = |Step { layer, .. }: &Step<'_>| Part {
                 layer: layer.layer.clone(),
                 timestamp: layer.timestamp,
@@ -140,12 +137,28 @@ impl<C: Cluster> Worker<'_, C> {
                 layer: folder.layer.clone(),
                 parent: first.layer.parent.clone(),
                 after: first.layer.after,
-                spans: vec![writer.close(Bytes::new()).await?],
+                spans: vec![self.merge(&folder, steps.iter().flat_map(|step| step.pieces(&all))).await?],
+                etcd: self.fold_etcd(&folder, steps).await?,
                 parts: steps.iter().map(part).collect(),
                 ..last.layer.clone()
             };
             folded.push(self.storage.store_manifest(layer).await?);
         }
         Ok(folded)
+    }
+
+    /// Stores the rows of some pieces as one span.
+    pub(super) async fn merge(
+        &self,
+        folder: &Folder,
+        pieces: impl Iterator<Item = Piece<'_>>,
+    ) -> Result<Span, Error> {
+        let mut writer = self.writer(folder, false);
+        for piece in pieces {
+            // A file is added as a whole, because its later blocks have earlier versions.
+            let blocks = self.storage.read(&piece).await?.collect::<Result<Vec<_>, _>>()?;
+            writer.add(blocks.into_iter().flatten().collect()).await?;
+        }
+        writer.close(Bytes::new()).await
     }
 }

@@ -3,7 +3,7 @@
 
 use prost::Message;
 use proto::admin::v1::Bookmark;
-use proto::backup::v1::{Part, Position};
+use proto::backup::v1::{Manifest, Part, Position};
 
 use super::{About, Cluster};
 use crate::Error;
@@ -23,6 +23,8 @@ pub(super) struct Mark {
     pub(super) timestamp: u64,
     /// The stored layer that ends at the timestamp. Empty if there is none.
     pub(super) layer: String,
+    /// The revision of the etcd keyspace at the end of that layer.
+    pub(super) etcd_revision: i64,
     pub(super) next: Option<Part>,
 }
 
@@ -40,8 +42,8 @@ impl Mark {
     fn find(about: &About, name: String) -> Self {
         let found =
             about.bookmarks.iter().find(|bookmark| bookmark.name == name).cloned().unwrap_or_default();
-        let Position { layer, next } = Position::decode(found.content).unwrap_or_default();
-        Self { name, id: found.id, timestamp: found.timestamp, layer, next }
+        let Position { layer, next, etcd_revision } = Position::decode(found.content).unwrap_or_default();
+        Self { name, id: found.id, timestamp: found.timestamp, layer, etcd_revision, next }
     }
 
     /// Returns the same bookmark as it is now.
@@ -51,13 +53,24 @@ impl Mark {
 
     /// Stores this in the cluster, unless the bookmark has changed since it was read.
     pub(super) async fn store(self, cluster: &impl Cluster) -> Result<Self, Error> {
-        let content = Position { layer: self.layer.clone(), next: self.next.clone() }.encode_to_vec().into();
+        let position = Position {
+            layer: self.layer.clone(),
+            next: self.next.clone(),
+            etcd_revision: self.etcd_revision,
+        };
+        let content = position.encode_to_vec().into();
         let bookmark = Bookmark { name: self.name.clone(), id: self.id, timestamp: self.timestamp, content };
         match cluster.set_bookmark(bookmark).await? {
             Some(id) => Ok(Self { id, ..self }),
             None if self.current(cluster).await?.id == 0 => Err(Error::BookmarkEnded),
             None => Err(Error::Contended("the bookmark of this place")),
         }
+    }
+
+    /// Returns it at the end of a stored layer, from where changes go on.
+    pub(super) fn after(self, layer: &Manifest) -> Self {
+        let etcd_revision = layer.etcd.as_ref().map_or(0, |etcd| etcd.revision);
+        Self { etcd_revision, ..self.at(&layer.layer, layer.timestamp) }
     }
 
     /// Returns it at the end of a layer.

@@ -4,12 +4,14 @@
 //!   cluster  what it needs of a cluster
 //!   marks    the bookmarks, which say where to go on
 //!   copy     reads the rows of a base or of changes
+//!   etcd     reads those of the etcd keyspace
 //!   log      takes layers continuously, and folds them
 //!   span     stores rows in files
 //! ```
 
 mod cluster;
 mod copy;
+mod etcd;
 mod log;
 mod marks;
 mod span;
@@ -111,7 +113,7 @@ impl<'a, C: Cluster> Worker<'a, C> {
         if let Some(newest) =
             catalog.layers.last().filter(|_| planted(Canary::ParentFromPlace) && mark.id > 0)
         {
-            mark = mark.at(&newest.manifest.layer, newest.manifest.timestamp);
+            mark = mark.after(&newest.manifest);
         }
         let is_resumed = base.next.is_some();
         if wanted == Wanted::Standalone {
@@ -174,7 +176,7 @@ impl<'a, C: Cluster> Worker<'a, C> {
                 next
             }
         };
-        let layer = self.complete(self.manifest(about, &mark.layer, None, &next)).await?;
+        let layer = self.complete(self.manifest(about, &mark.layer, None, &next), 0).await?;
         report.layers.push(layer.clone());
         Ok((mark, layer))
     }
@@ -196,7 +198,7 @@ impl<'a, C: Cluster> Worker<'a, C> {
             if planted(Canary::BookmarkMovesEarly) {
                 mark = self.moved(mark, &layer).await?;
             }
-            let layer = self.complete(layer).await?;
+            let layer = self.complete(layer, mark.etcd_revision).await?;
             mark = self.moved(mark, &layer).await?;
             report.layers.push(layer);
             if announced.is_none() {
@@ -212,7 +214,7 @@ impl<'a, C: Cluster> Worker<'a, C> {
             return Ok(current);
         }
         let id = if current.id == 0 { 0 } else { mark.id };
-        Mark { id, ..mark.at(&layer.layer, layer.timestamp) }.store(self.cluster).await
+        Mark { id, ..mark.after(layer) }.store(self.cluster).await
     }
 
     /// Returns the manifest of a layer, without its spans.

@@ -103,6 +103,18 @@ impl<'a> Logs<'a> {
         self.best.get(&FIRST_RANGE)?.whole.as_ref()?.cluster.as_ref()
     }
 
+    /// Returns a node that has that state.
+    pub(super) fn cluster_holder(&self) -> Option<u64> {
+        let best = *self.best.get(&FIRST_RANGE)?;
+        self.iter().find(|log| std::ptr::eq(log.replica, best)).map(|log| log.node)
+    }
+
+    /// Returns the highest revision of the etcd keyspace in any log, which is 0 if none shows it in use.
+    pub(super) fn etcd_revision(&self) -> i64 {
+        let replayed = self.iter().flat_map(|log| log.replica.committed.iter().chain(&log.replica.whole));
+        replayed.filter_map(|of| Some(of.cluster.as_ref()?.etcd_revision)).max().unwrap_or(0)
+    }
+
     /// Returns the copy at the end of a range's best log. If no survivor has begun that log, it is that of the split.
     pub(super) fn newest(&self, range: u64) -> Option<&'a RangeCopy> {
         match self.best.get(&range) {

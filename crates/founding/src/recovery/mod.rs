@@ -62,6 +62,9 @@ pub struct Assessment {
     pub doubtful: BTreeMap<u64, Vec<KeySpan>>,
     /// The committed transactions that have keys in damaged spans, so that only a part of them may be left.
     pub torn: Vec<CommittedTransaction>,
+    /// The highest revision of the etcd keyspace that any survivor has seen. 0 if it is not in use.
+    pub etcd_revision: i64,
+    etcd_source: u64,
     committed: BTreeMap<u64, u64>,
     /// The survivors, without addresses or votes.
     founders: Vec<Founder>,
@@ -108,6 +111,8 @@ pub fn assess(surveys: &[SurveyResponse]) -> Result<Assessment, Unjudgeable> {
         founders: survivors.into_values().map(founder).collect(),
         doubtful: outcomes.doubtful,
         torn: outcomes.torn,
+        etcd_revision: logs.etcd_revision(),
+        etcd_source: logs.cluster_holder().filter(|_| logs.etcd_revision() > 0).unwrap_or(0),
         committed: outcomes.committed,
         cluster,
         spans,
@@ -145,6 +150,7 @@ impl Assessment {
         let is_worse =
             |now: &Span| spans::within(&shown.spans, &now.keys).any(|of| of.condition < now.condition);
         self.damaged().any(is_worse)
+            || self.etcd_revision > 0 && shown.is_cluster_intact && !self.is_cluster_intact
             || !self.lost.is_subset(&shown.lost)
             || self.doubtful.keys().any(|transaction| !shown.doubtful.contains_key(transaction))
     }
@@ -186,6 +192,8 @@ impl Assessment {
             layout: Some(Layout { draining: Vec::new(), leaving: Vec::new(), ..layout }),
             committed: self.committed.clone(),
             doubtful: self.doubtful.keys().copied().collect(),
+            etcd_revision: self.etcd_revision,
+            etcd_source: self.etcd_source,
             founders,
         };
         check(&plan).map(|()| plan)
@@ -199,6 +207,7 @@ impl Assessment {
         self.founders.iter().map(logs).eq(plan.founders.iter().map(logs))
             && sources.eq(plan.ranges.iter().map(|range| (&range.start, range.source)))
             && (&self.committed, &self.cluster.policy) == (&plan.committed, &plan.policy)
+            && (self.etcd_revision, self.etcd_source) == (plan.etcd_revision, plan.etcd_source)
             && self.highest_timestamp < plan.opening
     }
 
@@ -260,6 +269,8 @@ mod tests {
                 highest_timestamp: 0,
                 doubtful: BTreeMap::new(),
                 torn: Vec::new(),
+                etcd_revision: 0,
+                etcd_source: 0,
                 committed: BTreeMap::new(),
                 spans: Vec::new(),
             };

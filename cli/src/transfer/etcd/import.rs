@@ -1,0 +1,134 @@
+//! Imports an export into the empty etcd keyspace, through the port for administration.
+
+use std::path::Path;
+use std::process::ExitCode;
+
+use founding::etcd::Item;
+use proto::admin::v1::ImportEtcdRequest;
+use proto::admin::v1::import_etcd_request::{Begin, Empty, Step};
+use proto::backup::v1::{Row, Rows};
+
+use crate::admin::call::leader;
+use crate::args::Connection;
+use crate::backup::etcd::Keyspace;
+use crate::channel::Dialer;
+use crate::failure::Failure;
+use crate::output::{Format, Object, print, progress};
+use crate::transfer::DEADLINE;
+use crate::transfer::files::Reader;
+use crate::transfer::manifest::Manifest;
+
+/// A step ends once it has this many rows or bytes.
+const STEP_ROWS: usize = 2_000;
+const STEP_BYTES: usize = 512 << 10;
+
+struct Import<'a> {
+    keyspace: Keyspace<'a>,
+    leader: Option<String>,
+    id: u64,
+}
+
+impl Import<'_> {
+    /// Returns the revision after the step.
+    async fn take(&mut self, step: Step) -> Result<i64, Failure> {
+        let request = ImportEtcdRequest { id: self.id, step: Some(step) };
+        let taken = self
+            .keyspace
+            .0
+            .insist(&mut self.leader, async |mut node| node.import_etcd(request.clone()).await);
+        Ok(taken.await?.revision)
+    }
+
+    async fn fill(&mut self, folder: &Path, manifest: &Manifest) -> Result<i64, Failure> {
+        let progress = progress("{bar:30} {human_pos} of {human_len} imported, {per_sec}, {eta} left");
+        let progress = progress.with_finish(indicatif::ProgressFinish::AndClear);
+        progress.set_length(manifest.rows());
+        for file in &manifest.files {
+            let mut reader = Reader::open(folder, file)?;
+            while let Some(rows) = next_rows(&mut reader)? {
+                progress.inc(rows.len() as u64);
+                self.take(Step::Rows(Rows { rows })).await?;
+            }
+        }
+        self.take(Step::End(Empty {})).await
+    }
+}
+
+fn next_rows(reader: &mut Reader) -> Result<Option<Vec<Row>>, Failure> {
+    let (mut rows, mut bytes) = (Vec::new(), 0);
+    while rows.len() < STEP_ROWS
+        && bytes < STEP_BYTES
+        && let Some(row) = reader.next()?
+    {
+        bytes += row.key.len() + row.value.len();
+        rows.push(Row { key: row.key, value: Some(row.value), ..Row::default() });
+    }
+    Ok(Some(rows).filter(|rows| !rows.is_empty()))
+}
+
+/// Reads all rows, so that nothing begins that could not be completed.
+fn survey(folder: &Path, manifest: &Manifest) -> Result<Begin, Failure> {
+    let mut begin = Begin { revision: manifest.timestamp.cast_signed(), ..Begin::default() };
+    for file in &manifest.files {
+        let mut reader = Reader::open(folder, file)?;
+        while let Some(row) = reader.next()? {
+            match Item::read(&row.key, Some(row.value)) {
+                Some(Item::Lease(..)) => begin.leases += 1,
+                Some(Item::Key(key, _)) => begin.longest_key = begin.longest_key.max(key.len() as u64),
+                None => {
+                    return Err(Failure::Local(format!(
+                        "{} has a row that is neither a key nor a lease",
+                        file.name
+                    )));
+                }
+            }
+        }
+    }
+    Ok(begin)
+}
+
+pub async fn import(
+    connection: &Connection,
+    endpoints: &[String],
+    format: Format,
+    folder: &Path,
+) -> Result<ExitCode, Failure> {
+    let manifest = Manifest::read(folder)?;
+    if !manifest.is_of_etcd() {
+        return Err(Failure::Usage(format!(
+            "{} has native keys: import it without --etcd",
+            folder.display()
+        )));
+    }
+    manifest.verify(folder)?;
+    let (begin, dialer) = (survey(folder, &manifest)?, Dialer::for_administration(connection)?);
+    // Fails early if the cluster cannot be reached, because later calls wait for long.
+    leader(endpoints, &dialer).await?;
+    let patient = dialer.with_timeout(connection.timeout.max(DEADLINE));
+    let mut import = Import { keyspace: Keyspace::at(endpoints, &dialer), leader: None, id: manifest.id() };
+    import.take(Step::Begin(begin)).await?;
+    import.keyspace = Keyspace::at(endpoints, &patient);
+    let revision = import.fill(folder, &manifest).await.map_err(|failure| {
+        Failure::Unknown(format!(
+            "{failure}\nThe etcd keyspace serves nothing until the import is complete: repeat the command, or give \
+             it up with `kvctl import --etcd --abandon`"
+        ))
+    })?;
+    super::report(format, manifest.rows() - begin.leases, begin.leases, "now at", revision)
+}
+
+pub async fn abandon(
+    connection: &Connection,
+    endpoints: &[String],
+    format: Format,
+) -> Result<ExitCode, Failure> {
+    let dialer = Dialer::for_administration(connection)?;
+    let mut import = Import { keyspace: Keyspace::at(endpoints, &dialer), leader: None, id: 0 };
+    let revision = import.take(Step::Abandon(Empty {})).await?;
+    print(format, Object::default().with("revision", revision), || {
+        "no import is in progress now. What one has added stays: delete these keys and revoke these leases before the \
+         next import"
+            .to_owned()
+    })?;
+    Ok(ExitCode::SUCCESS)
+}

@@ -1,0 +1,71 @@
+//! Finds the files that give the etcd keyspace at one timestamp.
+
+use proto::admin::v1::KeySpan;
+use proto::backup::v1::{EtcdLayer, Span};
+
+use crate::catalog::Step;
+use crate::{Chain, Piece};
+
+impl<'a> Step<'a> {
+    fn etcd_pieces(self, of: fn(&'a EtcdLayer) -> &'a Option<Span>) -> impl Iterator<Item = Piece<'a>> {
+        let Self { layer, after, until } = self;
+        let files =
+            layer.etcd.iter().flat_map(of).flat_map(|span| span.files.iter().map(move |file| (span, file)));
+        files.map(move |(span, file)| Piece { layer, span, file, keys: KeySpan::default(), after, until })
+    }
+
+    pub(crate) fn etcd_keys(self) -> impl Iterator<Item = Piece<'a>> {
+        self.etcd_pieces(|etcd| &etcd.keys)
+    }
+
+    pub(crate) fn etcd_leases(self) -> impl Iterator<Item = Piece<'a>> {
+        self.etcd_pieces(|etcd| &etcd.leases)
+    }
+
+    /// Returns whether the layer has all keys at its end, in place of changes.
+    pub(crate) fn has_etcd_copy(&self) -> bool {
+        self.layer.etcd.as_ref().is_some_and(|etcd| etcd.complete)
+    }
+}
+
+impl<'a> Chain<'a> {
+    /// Returns the steps that the keyspace is taken from. A copy is of no use before the end of its layer.
+    fn etcd_steps(&self) -> Vec<Step<'a>> {
+        let mut steps: Vec<_> = self.all_steps().collect();
+        steps.pop_if(|last| last.has_etcd_copy() && last.until < last.layer.timestamp);
+        steps.split_off(steps.iter().rposition(Step::has_etcd_copy).unwrap_or(0))
+    }
+
+    /// Returns the timestamp that [`Chain::etcd_pieces`] reach. It is earlier than that of the chain within a layer in
+    /// which an import has replaced the history.
+    #[must_use]
+    pub fn etcd_timestamp(&self) -> u64 {
+        self.etcd_steps().last().map_or(self.timestamp, |last| last.until)
+    }
+
+    /// Returns the revision of the etcd keyspace at the end of the newest layer. It is 0 if that was not in use.
+    #[must_use]
+    pub fn etcd_revision(&self) -> i64 {
+        self.last().etcd.as_ref().map_or(0, |etcd| etcd.revision)
+    }
+
+    /// Returns the pieces with the keys of the etcd keyspace.
+    #[must_use]
+    pub fn etcd_keys(&self) -> Vec<Piece<'a>> {
+        self.etcd_steps().into_iter().flat_map(Step::etcd_keys).collect()
+    }
+
+    /// Returns the pieces with the leases that were seen before and after the timestamp.
+    #[must_use]
+    pub fn etcd_leases(&self) -> Vec<Piece<'a>> {
+        let mut steps = self.etcd_steps();
+        let last = steps.pop().map(|last| Step { until: last.layer.timestamp, ..last });
+        steps.pop().into_iter().chain(last).flat_map(Step::etcd_leases).collect()
+    }
+
+    /// Returns both.
+    #[must_use]
+    pub fn etcd_pieces(&self) -> Vec<Piece<'a>> {
+        [self.etcd_leases(), self.etcd_keys()].concat()
+    }
+}

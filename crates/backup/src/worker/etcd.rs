@@ -1,0 +1,102 @@
+//! Copies the etcd keyspace into a layer, and folds what several layers have of it.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use proto::backup::v1::{EtcdLayer, Manifest, Row, Span};
+
+use super::span::SpanWriter;
+use super::{Cluster, Worker};
+use crate::Error;
+use crate::catalog::Step;
+use crate::storage::Folder;
+
+fn stamped(mut rows: Vec<Row>, timestamp: u64) -> Vec<Row> {
+    rows.iter_mut().for_each(|row| row.version = timestamp);
+    rows
+}
+
+impl<C: Cluster> Worker<'_, C> {
+    /// Returns a writer for a span of all keys.
+    pub(super) fn writer<'a>(&'a self, folder: &'a Folder, has_digest: bool) -> SpanWriter<'a> {
+        SpanWriter::new(self.storage, folder, self.options.file_bytes, Bytes::new(), has_digest)
+    }
+
+    /// Copies what a layer needs of the keyspace, if that is in use. Its parent ends at the revision `since`.
+    pub(super) async fn copy_etcd(&self, layer: &Manifest, since: i64) -> Result<Option<EtcdLayer>, Error> {
+        let state = self.cluster.describe_etcd(layer.timestamp).await?;
+        if state.revision == 0 {
+            return Ok(None);
+        }
+        let (folder, since) = (Folder::of(layer), since.max(1));
+        let changes = match layer.after.filter(|_| since >= state.oldest) {
+            Some(after) => self.copy_etcd_changes(&folder, after, since, state.revision).await?,
+            None => None,
+        };
+        let complete = changes.is_none();
+        let keys = match changes {
+            Some(changes) => changes,
+            None => {
+                let (mut writer, mut next) =
+                    (self.writer(&folder, true), (!state.importing).then(Bytes::new));
+                while let Some(start) = next {
+                    let page = self.cluster.scan_etcd(state.revision, start).await?;
+                    self.take(&mut writer, stamped(page.rows, layer.timestamp)).await?;
+                    next = page.resume;
+                }
+                writer.close(Bytes::new()).await?
+            }
+        };
+        let mut writer = self.writer(&folder, false);
+        self.take(&mut writer, stamped(state.leases, layer.timestamp)).await?;
+        let leases = writer.close(Bytes::new()).await?;
+        Ok(Some(EtcdLayer { revision: state.revision, complete, keys: Some(keys), leases: Some(leases) }))
+    }
+
+    /// Copies the changes between two revisions. Returns `None` if some are too old for a layer that begins `after` a
+    /// timestamp, as when an older program has written its parent.
+    async fn copy_etcd_changes(
+        &self,
+        folder: &Folder,
+        after: u64,
+        mut reached: i64,
+        until: i64,
+    ) -> Result<Option<Span>, Error> {
+        let mut writer = self.writer(folder, false);
+        while reached < until {
+            let page = self.cluster.etcd_changes(reached, until).await?;
+            if page.rows.iter().any(|row| row.version <= after) {
+                return Ok(None);
+            }
+            self.take(&mut writer, page.rows).await?;
+            reached = page.reached;
+        }
+        writer.close(Bytes::new()).await.map(Some)
+    }
+
+    /// Folds the changes of some layers, and keeps the newest row of each lease.
+    pub(super) async fn fold_etcd(
+        &self,
+        folder: &Folder,
+        steps: &[Step<'_>],
+    ) -> Result<Option<EtcdLayer>, Error> {
+        let Some(last) = steps.last().and_then(|last| last.layer.etcd.as_ref()) else { return Ok(None) };
+        let keys = self.merge(folder, steps.iter().flat_map(|step| step.etcd_keys())).await?;
+        let mut leases = BTreeMap::new();
+        for piece in steps.iter().flat_map(|step| step.etcd_leases()) {
+            for rows in self.storage.read(&piece).await? {
+                // A row would keep its whole block in memory.
+                let owned = |row: Row| Row {
+                    key: Bytes::copy_from_slice(&row.key),
+                    value: row.value.as_deref().map(Bytes::copy_from_slice),
+                    ..row
+                };
+                leases.extend(rows?.into_iter().map(owned).map(|row| (row.key.clone(), row)));
+            }
+        }
+        let mut writer = self.writer(folder, false);
+        writer.add(leases.into_values().collect()).await?;
+        let leases = Some(writer.close(Bytes::new()).await?);
+        Ok(Some(EtcdLayer { revision: last.revision, complete: false, keys: Some(keys), leases }))
+    }
+}
