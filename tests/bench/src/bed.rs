@@ -64,6 +64,15 @@ impl Bed {
         Ok(bed)
     }
 
+    /// Starts a new cluster that serves etcd's API, with an empty key space of `keys` keys.
+    ///
+    /// # Errors
+    /// Fails if the cluster does not start.
+    pub async fn start_as_etcd(system: System, setup: &Setup, keys: usize) -> Result<Self, BenchError> {
+        let cluster = Cluster::start_as_etcd(system, setup).await?;
+        Ok(Bed { cluster, keys: Arc::new(Keys::new(keys)), leaders: Vec::new() })
+    }
+
     async fn split(&mut self, replication: Option<u32>) -> Result<(), BenchError> {
         let (count, start) = (self.keys.ranges(), Instant::now());
         let starts: Vec<_> = (1..count).map(|range| key(self.keys.start_of(range))).collect();
@@ -116,7 +125,7 @@ impl Bed {
         seed: u64,
     ) -> Result<(), BenchError> {
         let address = self.cluster.addresses().swap_remove(leader);
-        let protocol = unary(self.cluster.system);
+        let protocol = unary(self.cluster.api);
         let together = (FILL_BYTES / value_bytes.max(1)).clamp(1, FILL_KEYS);
         let values = Values::new(value_bytes, seed);
         let numbers: Vec<_> = (0..self.keys.count()).step_by(step).collect();

@@ -86,3 +86,8 @@ impl BenchError {
         move |source| BenchError::File { path, source }
     }
 }
+
+/// Returns the error for a required call.
+pub fn failed(what: &str, reason: impl ToString) -> BenchError {
+    BenchError::Call { what: what.to_owned(), reason: reason.to_string() }
+}

@@ -11,6 +11,7 @@ mod compare;
 mod disk;
 mod endure;
 mod error;
+mod etcd;
 mod failover;
 mod journal;
 mod json;

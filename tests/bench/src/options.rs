@@ -15,6 +15,7 @@ use crate::cluster::{Setup, System};
 use crate::compare::{Comparison, DEADLINE};
 use crate::endure::EndureOptions;
 use crate::error::BenchError;
+use crate::etcd::EtcdOptions;
 use crate::failover::Failover;
 use crate::json;
 use crate::link::{Protocol, connect};
@@ -60,6 +61,8 @@ enum Command {
     Bank(BankOptions),
     /// Measure watches and leases against their targets, some of them beside etcd.
     Watch(WatchOptions),
+    /// Measure etcd's API against its targets, with the same client for KvCluster and etcd.
+    Etcd(EtcdOptions),
     /// Measure a base, a restore, what backups cost clients, and a forced recovery.
     Backup(BackupOptions),
     /// Measure nine nodes in three regions against their targets, beside etcd at the same distances.
@@ -213,6 +216,7 @@ impl Options {
             Command::Placement(options) => &options.servers,
             Command::Bank(options) => &options.servers,
             Command::Watch(options) => &options.servers,
+            Command::Etcd(options) => &options.servers,
             Command::Backup(options) => &options.servers,
             Command::Regions(options) => &options.servers,
             Command::Memory(options) => &options.servers,
@@ -234,6 +238,7 @@ impl Options {
             Command::Placement(options) => options.run(&setup, seed).await,
             Command::Bank(options) => options.run(&setup, seed).await,
             Command::Watch(options) => options.run(&setup, seed).await,
+            Command::Etcd(options) => options.run(&setup, seed).await,
             Command::Backup(options) => options.run(&setup, seed).await,
             Command::Regions(options) => options.run(&setup).await,
             Command::CatchUp(_) if setup.ranges > 1 => {

@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use etcd_api::etcdserverpb;
 use futures_util::{TryStreamExt, stream};
 use proto::v1::ScanRequest;
 use proto::v1::kv_client::KvClient;
@@ -14,7 +15,7 @@ use super::transfer::{decode, encode};
 use crate::bed::{Bed, Placement, unary};
 use crate::cluster::{POLL, System, too_slow};
 use crate::error::BenchError;
-use crate::link::{Failure, channel, etcd_api};
+use crate::link::{Failure, channel};
 use crate::workload::{Operation, key};
 
 /// The money in a new account.
@@ -76,8 +77,8 @@ pub async fn audit(bed: &mut Bed) -> Result<(), BenchError> {
 
 async fn values(system: System, channel: Channel, start: Bytes, end: Bytes) -> Result<Vec<Bytes>, Status> {
     if system == System::Etcd {
-        let request = etcd_api::RangeRequest { key: start, range_end: end, ..Default::default() };
-        let reply = etcd_api::kv_client::KvClient::new(channel).range(request).await?.into_inner();
+        let request = etcdserverpb::RangeRequest { key: start, range_end: end, ..Default::default() };
+        let reply = etcdserverpb::kv_client::KvClient::new(channel).range(request).await?.into_inner();
         return Ok(reply.kvs.into_iter().map(|row| row.value).collect());
     }
     let (mut client, mut values, mut next) = (KvClient::new(channel), Vec::new(), Some(start));

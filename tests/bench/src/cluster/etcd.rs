@@ -3,13 +3,14 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use etcd_api::etcdserverpb::StatusRequest;
+use etcd_api::etcdserverpb::maintenance_client::MaintenanceClient;
+use prost::Message;
+
 use super::server::{Plan, Server};
 use super::{Setup, Status};
 use crate::error::BenchError;
-use crate::link::channel;
-use crate::link::etcd_api::cluster_client::ClusterClient;
-use crate::link::etcd_api::maintenance_client::MaintenanceClient;
-use crate::link::etcd_api::{MemberAddRequest, MoveLeaderRequest, StatusRequest};
+use crate::link::{Wire, channel};
 
 /// The name and the addresses of a member.
 struct Member {
@@ -113,13 +114,26 @@ pub(super) async fn status(address: &str, tls: Option<&Arc<tls::Client>>) -> Opt
     Some(Status { node, leader: reply.leader, term: reply.raft_term, ready: reply.leader != 0 })
 }
 
+// The crate etcd-api has only what a node serves, so it lacks these two.
+#[derive(Message)]
+struct MoveLeaderRequest {
+    #[prost(uint64, tag = "1")]
+    target: u64,
+}
+
+#[derive(Message)]
+struct MemberAddRequest {
+    #[prost(string, repeated, tag = "1")]
+    peer_urls: Vec<String>,
+    #[prost(bool, tag = "2")]
+    is_learner: bool,
+}
+
 /// Makes the leader at `address` hand over to the member with the id `target`.
 pub(super) async fn move_leader(address: &str, target: u64) -> Result<(), BenchError> {
-    let moved =
-        MaintenanceClient::new(channel(address, None)?).move_leader(MoveLeaderRequest { target }).await;
-    moved
-        .map(drop)
-        .map_err(|status| BenchError::Call { what: "MoveLeader".to_owned(), reason: status.to_string() })
+    let (wire, request) = (Wire::new(address, None)?, MoveLeaderRequest { target });
+    let moved = wire.call("/etcdserverpb.Maintenance/MoveLeader", &request).await;
+    moved.map_err(|kind| BenchError::Call { what: "MoveLeader".to_owned(), reason: kind.to_owned() })
 }
 
 /// Adds a learner with the peer address `peer` to the cluster of the member at `address`. The learner must not run yet.
@@ -130,8 +144,6 @@ pub(super) async fn add_learner(
 ) -> Result<(), BenchError> {
     let request =
         MemberAddRequest { peer_urls: vec![format!("{}://{peer}", scheme(tls.is_some()))], is_learner: true };
-    let added = ClusterClient::new(channel(address, tls)?).member_add(request).await;
-    added
-        .map(drop)
-        .map_err(|status| BenchError::Call { what: "MemberAdd".to_owned(), reason: status.to_string() })
+    let added = Wire::new(address, tls)?.call("/etcdserverpb.Cluster/MemberAdd", &request).await;
+    added.map_err(|kind| BenchError::Call { what: "MemberAdd".to_owned(), reason: kind.to_owned() })
 }

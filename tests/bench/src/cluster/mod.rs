@@ -103,6 +103,8 @@ pub struct Status {
 pub struct Cluster {
     /// The system that the servers belong to.
     pub system: System,
+    /// The system whose API they serve at their addresses for clients.
+    pub api: System,
     /// The servers.
     pub servers: Vec<Server>,
     folder: PathBuf,
@@ -115,12 +117,34 @@ impl Cluster {
     /// # Errors
     /// Fails if a program is missing, does not start, or is not ready in time.
     pub async fn start(system: System, setup: &Setup) -> Result<Self, BenchError> {
-        let mut cluster = Self::launch(system, setup, |_| Ok(())).await?;
-        if system == System::Ours {
-            ours::bootstrap(&cluster.peers()).await?;
+        Self::launch(system, setup, |_| Ok(())).await?.bootstrap().await
+    }
+
+    /// Like [`Cluster::start`], but the addresses for clients serve etcd's API, whichever the system.
+    ///
+    /// # Errors
+    /// See [`Cluster::start`].
+    pub async fn start_as_etcd(system: System, setup: &Setup) -> Result<Self, BenchError> {
+        let open_ports = |plans: &mut [Plan]| {
+            if system == System::Ours {
+                for (port, plan) in free_ports(plans.len())?.into_iter().zip(plans) {
+                    plan.client = format!("127.0.0.1:{port}");
+                    plan.arguments.push(format!("--etcd-listen={}", plan.client));
+                }
+            }
+            Ok(())
+        };
+        let mut cluster = Self::launch(system, setup, open_ports).await?;
+        cluster.api = System::Etcd;
+        cluster.bootstrap().await
+    }
+
+    async fn bootstrap(mut self) -> Result<Self, BenchError> {
+        if self.system == System::Ours {
+            ours::bootstrap(&self.peers()).await?;
         }
-        cluster.settled().await?;
-        Ok(cluster)
+        self.settled().await?;
+        Ok(self)
     }
 
     /// Starts the servers, after `adjust` has changed their plans. Nodes of KvCluster are no cluster yet.
@@ -157,7 +181,7 @@ impl Cluster {
         };
         adjust(&mut plans)?;
         drop(held);
-        let mut cluster = Cluster { system, servers: Vec::new(), folder, setup: setup.clone() };
+        let mut cluster = Cluster { system, api: system, servers: Vec::new(), folder, setup: setup.clone() };
         for plan in plans {
             cluster.servers.push(Server::start(plan)?);
         }

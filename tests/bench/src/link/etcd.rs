@@ -1,43 +1,61 @@
 //! etcd's API.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
+use etcd_api::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
+use etcd_api::etcdserverpb::request_op::Request;
+use etcd_api::etcdserverpb::response_op::Response;
+use etcd_api::etcdserverpb::{
+    Compare, PutRequest, PutResponse, RangeRequest, RangeResponse, RequestOp, ResponseHeader, TxnRequest,
+    TxnResponse,
+};
+use prost::Message;
 
 use super::{Failure, Wire};
 use crate::bank::Balance;
 use crate::workload::{self, Answer, Operation};
 
-/// Generated from `proto/etcd.proto`.
-#[allow(missing_docs, unused_qualifications, clippy::all, reason = "generated; etcd documents its API")]
-pub mod api {
-    tonic::include_proto!("etcdserverpb");
-}
-
-use api::compare::{CompareResult, CompareTarget, TargetUnion};
-use api::request_op::Request;
-use api::response_op::Response;
-use api::{
-    Compare, PutRequest, PutResponse, RangeRequest, RangeResponse, RequestOp, ResponseHeader, TxnRequest,
-    TxnResponse,
-};
-
-/// A connection to one etcd member.
+/// A connection to a server of etcd's API, and to those that stand in for it.
 #[derive(Clone, Debug)]
 pub struct EtcdLink {
-    wire: Wire,
+    wires: Arc<[Wire]>,
 }
 
 impl EtcdLink {
-    /// Creates a link that uses `wire`.
+    /// Creates a link that sends each call to the first of `wires` that takes it. Like etcd's own client, it never
+    /// repeats a call that may have arrived.
     #[must_use]
-    pub fn new(wire: Wire) -> Self {
-        EtcdLink { wire }
+    pub fn new(wires: impl Into<Arc<[Wire]>>) -> Self {
+        EtcdLink { wires: wires.into() }
+    }
+
+    async fn send<A: Message + Default>(
+        &self,
+        path: &'static str,
+        request: &impl Message,
+    ) -> Result<A, Failure> {
+        for wire in self.wires.iter() {
+            if let Some(answer) = wire.attempt(path, request).await {
+                return answer;
+            }
+        }
+        Err("unavailable")
+    }
+
+    /// Reads keys.
+    ///
+    /// # Errors
+    /// Returns the kind of the failure.
+    pub async fn read(&self, request: &RangeRequest) -> Result<RangeResponse, Failure> {
+        self.send("/etcdserverpb.KV/Range", request).await
     }
 
     pub(super) async fn call(&self, operation: Operation) -> Result<Answer, Failure> {
         match operation {
             Operation::Put(key, value) => {
-                let request = PutRequest { key, value };
-                let reply: PutResponse = self.wire.call("/etcdserverpb.KV/Put", &request).await?;
+                let request = PutRequest { key, value, ..PutRequest::default() };
+                let reply: PutResponse = self.send("/etcdserverpb.KV/Put", &request).await?;
                 Ok(written(reply.header.as_ref()))
             }
             Operation::Get(key) | Operation::GetTimestamp(key) => self.range(key, Bytes::new(), 1).await,
@@ -50,8 +68,7 @@ impl EtcdLink {
                 // As in etcd's STM, only the first read is confirmed by a quorum.
                 let (revision, serializable) = (snapshot.unwrap_or(0).cast_signed(), snapshot.is_some());
                 let request = RangeRequest { key, revision, serializable, ..RangeRequest::default() };
-                balance(&self.wire.call("/etcdserverpb.KV/Range", &request).await?, snapshot)
-                    .map(Answer::Balance)
+                balance(&self.read(&request).await?, snapshot).map(Answer::Balance)
             }
             Operation::Commit(transfer) => {
                 let request = TxnRequest {
@@ -59,7 +76,7 @@ impl EtcdLink {
                     compare: transfer.read.map(|(key, read)| has_version(key, read.version)).into(),
                     failure: Vec::new(),
                 };
-                let reply: TxnResponse = self.wire.call("/etcdserverpb.KV/Txn", &request).await?;
+                let reply: TxnResponse = self.send("/etcdserverpb.KV/Txn", &request).await?;
                 Ok(if reply.succeeded { written(reply.header.as_ref()) } else { Answer::Conflict })
             }
             Operation::Cas(key, value, version) => {
@@ -78,7 +95,7 @@ impl EtcdLink {
     /// Returns the kind of the failure.
     pub async fn balances(&self, keys: [Bytes; 2]) -> Result<[Balance; 2], Failure> {
         let request = TxnRequest { success: keys.map(get).into(), ..TxnRequest::default() };
-        let reply: TxnResponse = self.wire.call("/etcdserverpb.KV/Txn", &request).await?;
+        let reply: TxnResponse = self.send("/etcdserverpb.KV/Txn", &request).await?;
         let at = |index: usize| match reply.responses.get(index).and_then(|answer| answer.response.as_ref()) {
             Some(Response::ResponseRange(read)) => balance(read, None),
             _ => Err("malformed answer"),
@@ -87,13 +104,13 @@ impl EtcdLink {
     }
 
     async fn range(&self, key: Bytes, range_end: Bytes, limit: i64) -> Result<Answer, Failure> {
-        let request = RangeRequest { key, range_end, limit, revision: 0, serializable: false };
-        let reply: RangeResponse = self.wire.call("/etcdserverpb.KV/Range", &request).await?;
+        let request = RangeRequest { key, range_end, limit, ..RangeRequest::default() };
+        let reply = self.read(&request).await?;
         Ok(Answer::Rows(reply.kvs.len()))
     }
 
     async fn transact(&self, request: TxnRequest) -> Result<Answer, Failure> {
-        let reply: TxnResponse = self.wire.call("/etcdserverpb.KV/Txn", &request).await?;
+        let reply: TxnResponse = self.send("/etcdserverpb.KV/Txn", &request).await?;
         if reply.succeeded {
             return Ok(written(reply.header.as_ref()));
         }
@@ -112,6 +129,7 @@ fn has_version(key: Bytes, version: u64) -> Compare {
         target: CompareTarget::Mod.into(),
         key,
         target_union: Some(TargetUnion::ModRevision(version.cast_signed())),
+        range_end: Bytes::new(),
     }
 }
 
@@ -126,7 +144,7 @@ fn get(key: Bytes) -> RequestOp {
 }
 
 fn put(key: Bytes, value: Bytes) -> RequestOp {
-    RequestOp { request: Some(Request::RequestPut(PutRequest { key, value })) }
+    RequestOp { request: Some(Request::RequestPut(PutRequest { key, value, ..PutRequest::default() })) }
 }
 
 fn written(header: Option<&ResponseHeader>) -> Answer {

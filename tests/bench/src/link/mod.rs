@@ -16,9 +16,9 @@ use tonic::transport::{Channel, Endpoint};
 
 pub use self::client::{ClientLink, kind};
 pub use batch::BatchLink;
-pub use etcd::{EtcdLink, api as etcd_api};
+pub use etcd::EtcdLink;
 pub use unary::UnaryLink;
-use wire::Wire;
+pub use wire::Wire;
 
 use crate::cluster::System;
 use crate::error::BenchError;
@@ -123,7 +123,7 @@ pub fn connect(
         .take(count)
         .map(|address| {
             Ok(match protocol {
-                Protocol::Etcd => Link::Etcd(EtcdLink::new(Wire::new(address, tls)?)),
+                Protocol::Etcd => Link::Etcd(EtcdLink::new([Wire::new(address, tls)?])),
                 Protocol::Unary => Link::Unary(UnaryLink::new(Wire::new(address, tls)?)),
                 Protocol::Batch => Link::Batch(BatchLink::new(channel(address, tls)?)),
                 Protocol::Client if tls.is_some() => {

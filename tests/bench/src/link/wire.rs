@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use h2::client::{Builder, SendRequest};
+use h2::{Reason, RecvStream};
 use http::uri::{Authority, PathAndQuery, Scheme};
-use http::{HeaderMap, Method, Request, Uri};
+use http::{HeaderMap, Method, Request, Response, Uri};
 use prost::Message;
 use tokio::net::TcpStream;
 use tokio::sync::Mutex;
@@ -56,10 +57,34 @@ impl Wire {
         path: &'static str,
         message: &impl Message,
     ) -> Result<A, Failure> {
-        let mut sender = self.sender().await?.ready().await.map_err(broken)?;
-        let (answer, mut body) = sender.send_request(self.request(path)?, false).map_err(broken)?;
-        body.send_data(framed(message), true).map_err(broken)?;
-        let (head, mut body) = answer.await.map_err(broken)?.into_parts();
+        self.attempt(path, message).await.unwrap_or(Err("unavailable"))
+    }
+
+    /// Like [`Wire::call`], but returns `None` if the call has certainly not reached the server. gRPC's clients send
+    /// those to another one, even if they are writes.
+    pub async fn attempt<A: Message + Default>(
+        &self,
+        path: &'static str,
+        message: &impl Message,
+    ) -> Option<Result<A, Failure>> {
+        let request = match self.request(path) {
+            Ok(request) => request,
+            Err(failure) => return Some(Err(failure)),
+        };
+        let mut sender = self.sender().await.ok()?.ready().await.ok()?;
+        let (answer, mut body) = sender.send_request(request, false).ok()?;
+        body.send_data(framed(message), true).ok()?;
+        match answer.await {
+            Ok(answer) => Some(Self::read(answer).await),
+            // A server that shuts down says which streams it has not taken.
+            Err(error) if error.is_go_away() && error.is_remote() => None,
+            Err(error) if error.reason() == Some(Reason::REFUSED_STREAM) => None,
+            Err(error) => Some(Err(broken(error))),
+        }
+    }
+
+    async fn read<A: Message + Default>(answer: Response<RecvStream>) -> Result<A, Failure> {
+        let (head, mut body) = answer.into_parts();
         if head.headers.contains_key("grpc-status") {
             return Err(refusal(&head.headers).unwrap_or("malformed answer"));
         }

@@ -15,11 +15,14 @@ use bytes::Bytes;
 use clap::{Args, ValueEnum};
 use serde_json::json;
 
+pub use readers::Readers;
+pub use streams::resuming;
+
 use crate::arguments::{Servers, Times, listed, positive};
 use crate::bed::{Bed, Placement, SETTLE, unary};
 use crate::cluster::{Cluster, Setup, too_slow};
 use crate::compare::DEADLINE;
-use crate::error::BenchError;
+use crate::error::{BenchError, failed};
 use crate::json::save;
 use crate::link::{Protocol, connect};
 use crate::load::Load;
@@ -28,7 +31,8 @@ use crate::targets;
 use crate::workload::{Answer, Operation, Workload};
 
 const KEYS: usize = 100_000;
-const VALUE: usize = 256;
+/// The size of the values that [`Readers`] expect.
+pub const VALUE: usize = 256;
 const CLIENTS: usize = 64;
 /// The connections that carry the puts.
 const CONNECTIONS: usize = 4;
@@ -134,8 +138,4 @@ async fn write(cluster: &Cluster, pairs: Vec<(Bytes, Bytes)>) -> Result<u64, Ben
 /// Gives `work` a time limit. `what` is a clause such as "the lease did not end".
 async fn in_time<T>(what: &str, work: impl Future<Output = Result<T, BenchError>>) -> Result<T, BenchError> {
     tokio::time::timeout(PATIENCE, work).await.map_err(|_| too_slow(what, PATIENCE, ""))?
-}
-
-fn failed(what: &str, reason: impl ToString) -> BenchError {
-    BenchError::Call { what: what.to_owned(), reason: reason.to_string() }
 }

@@ -3,6 +3,10 @@
 use std::ops::Range;
 
 use bytes::Bytes;
+use etcd_api::etcdserverpb::watch_client::WatchClient;
+use etcd_api::etcdserverpb::watch_request::RequestUnion;
+use etcd_api::mvccpb::event::EventType;
+use etcd_api::{etcdserverpb, mvccpb};
 use futures_util::future::try_join_all;
 use futures_util::stream::{self, BoxStream};
 use futures_util::{StreamExt, TryStreamExt};
@@ -12,12 +16,9 @@ use tonic::Status;
 use tonic::transport::Channel;
 
 use super::{failed, in_time};
-use crate::cluster::{Cluster, System};
+use crate::cluster::{Cluster, POLL, System};
 use crate::error::BenchError;
-use crate::link::etcd_api::event::EventType;
-use crate::link::etcd_api::watch_client::WatchClient;
-use crate::link::etcd_api::watch_request::RequestUnion;
-use crate::link::{channel_with_window, etcd_api};
+use crate::link::{channel, channel_with_window};
 use crate::workload::{end, key};
 
 /// The keys of a watch.
@@ -72,7 +73,7 @@ impl Opening {
             let address = &addresses[self.server.unwrap_or(connection % addresses.len())];
             let channel = channel_with_window(address, cluster.client_tls(), self.window)?;
             let open = async {
-                let opened = match cluster.system {
+                let opened = match cluster.api {
                     System::Etcd => self.on_etcd(channel, watches).await.map(|stream| vec![stream]),
                     System::Ours => {
                         try_join_all(watches.iter().map(|watch| self.on_ours(channel.clone(), watch))).await
@@ -103,13 +104,14 @@ impl Opening {
 
     /// Puts all watches on one stream, as etcd's own client does.
     async fn on_etcd(self, channel: Channel, watches: &[(usize, Span)]) -> Result<Responses, Status> {
-        let request = |(watch, span): &(usize, Span)| etcd_api::WatchRequest {
-            request_union: Some(RequestUnion::CreateRequest(etcd_api::WatchCreateRequest {
+        let request = |(watch, span): &(usize, Span)| etcdserverpb::WatchRequest {
+            request_union: Some(RequestUnion::CreateRequest(etcdserverpb::WatchCreateRequest {
                 key: span.start.clone(),
                 range_end: span.end.clone(),
                 start_revision: self.after.map_or(0, |after| after.cast_signed() + 1),
                 // With 0, etcd would choose the id.
                 watch_id: *watch as i64 + 1,
+                ..Default::default()
             })),
         };
         let requests: Vec<_> = watches.iter().map(request).collect();
@@ -126,11 +128,33 @@ impl Opening {
     }
 }
 
-fn from_etcd(response: etcd_api::WatchResponse) -> Result<Response, Status> {
+/// Watches all keys with etcd's API, above the revision `after`. Like etcd's own client, it resumes on another server
+/// whenever its stream breaks.
+pub fn resuming(cluster: &Cluster, after: u64) -> Result<Responses, BenchError> {
+    let connect = |address: &String| channel(address, cluster.client_tls());
+    let channels = cluster.addresses().iter().map(connect).collect::<Result<Vec<_>, _>>()?;
+    let start = (channels.into_iter().cycle(), None::<Responses>, after);
+    let responses = stream::unfold(start, |(mut channels, mut open, after)| async move {
+        loop {
+            if let Some(responses) = &mut open
+                && let Some(Ok(response)) = responses.next().await
+            {
+                let after = after.max(response.checkpoint);
+                return Some((Ok(response), (channels, open, after)));
+            }
+            tokio::time::sleep(POLL).await;
+            let opening = Opening { after: Some(after), ..Opening::default() };
+            open = opening.on_etcd(channels.next()?, &[(0, all_keys())]).await.ok();
+        }
+    });
+    Ok(responses.boxed())
+}
+
+fn from_etcd(response: etcdserverpb::WatchResponse) -> Result<Response, Status> {
     if response.canceled {
         return Err(Status::cancelled(response.cancel_reason));
     }
-    let convert = |event: etcd_api::Event| {
+    let convert = |event: mvccpb::Event| {
         let (is_put, pair) = (event.r#type() == EventType::Put, event.kv.unwrap_or_default());
         let value_bytes = is_put.then_some(pair.value.len());
         Event { key: pair.key, version: pair.mod_revision.cast_unsigned(), value_bytes }
