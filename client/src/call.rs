@@ -373,6 +373,7 @@ fn set_attempt(request: &mut Request, attempt: Attempt) {
         | Request::Claim(_)
         | Request::ReleaseClaims(_)
         | Request::RaiseBarrier(_)
+        | Request::Etcd(_)
         | Request::Hold(_)
         | Request::ReleaseHold(_) => return,
     };

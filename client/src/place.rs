@@ -56,6 +56,7 @@ fn first_key(request: &Request) -> Option<&Bytes> {
         | Request::OpenSession(_)
         | Request::CloseSession(_)
         | Request::RaiseBarrier(_)
+        | Request::Etcd(_)
         | Request::Hold(_)
         | Request::ReleaseHold(_) => return None,
     })

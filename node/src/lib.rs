@@ -6,7 +6,7 @@
 //!   command                 the commands of `kv-node`
 //!   server                  a whole node: services and ports, startup and shutdown
 //!   metrics                 metrics for Prometheus
-//!   api, admin              the calls of clients and administrators
+//!   api, etcd, admin        the calls of clients, of etcd's clients, and of administrators
 //!   halted                  a node on which a new cluster is being founded
 //!   health, transport       readiness; messages between nodes
 //!   net                     connections, and limits on the memory that they use
@@ -24,6 +24,7 @@ pub mod api;
 pub mod command;
 pub mod config;
 mod errors;
+pub mod etcd;
 pub mod guard;
 mod halted;
 pub mod health;

@@ -24,7 +24,7 @@ The file is in YAML or JSON. Whatever it leaves out stays as it is; a list of gr
     - name: shop
       subjects: [\"certificate:CN=shop\"]
       prefixes: [shop/]          # \"\" covers all keys; hexPrefixes takes hexadecimal digits
-      verbs: [read, write]       # or admin
+      verbs: [read, write]       # or etcd-read, etcd-write, admin
 
 Grants can also be KvAccess objects, separated by `---`. On Kubernetes, apply those with kubectl instead: the operator
 overwrites what this command sets.";
@@ -84,15 +84,17 @@ fn present<'de, D: serde::Deserializer<'de>, T: Deserialize<'de>>(from: D) -> Re
     T::deserialize(from).map(Some)
 }
 
-/// Parses one of three words in any letter case.
-fn one_of<T: Copy>(text: &str, choices: [(&str, T); 3]) -> Result<T, String> {
-    let [a, b, c] = choices.map(|(name, _)| name);
+/// Parses one of some words in any letter case.
+fn one_of<T: Copy, const N: usize>(text: &str, choices: [(&str, T); N]) -> Result<T, String> {
+    let names = choices.map(|(name, _)| name);
+    let (others, last) = (names[..N - 1].join(", "), names[N - 1]);
     let found = choices.iter().find(|(name, _)| name.eq_ignore_ascii_case(text.trim()));
-    found.map(|(_, value)| *value).ok_or_else(|| format!("{text:?} is not {a}, {b} or {c}"))
+    found.map(|(_, value)| *value).ok_or_else(|| format!("{text:?} is not {others} or {last}"))
 }
 
 pub fn verb(text: &str) -> Result<Verb, String> {
-    one_of(text, [Verb::Read, Verb::Write, Verb::Admin].map(|verb| (::access::verb_name(verb), verb)))
+    let verbs = [Verb::Read, Verb::Write, Verb::EtcdRead, Verb::EtcdWrite, Verb::Admin];
+    one_of(text, verbs.map(|verb| (::access::verb_name(verb), verb)))
 }
 
 pub fn tls_name(mode: TlsMode) -> &'static str {

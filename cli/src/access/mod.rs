@@ -36,7 +36,7 @@ enum AccessCommand {
     Explain {
         /// certificate:CN=NAME, serviceaccount:NAMESPACE/NAME or anonymous
         caller: String,
-        /// read, write or admin
+        /// read, write, etcd-read, etcd-write or admin
         #[arg(value_parser = file::verb)]
         verb: Verb,
         /// The key; not needed for admin

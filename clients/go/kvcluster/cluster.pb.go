@@ -277,8 +277,10 @@ type GetProgressResponse struct {
 	TolerancePending bool `protobuf:"varint,10,opt,name=tolerance_pending,json=tolerancePending,proto3" json:"tolerance_pending,omitempty"`
 	// For people: each certificate of this node that expires soon or cannot work. The wording may change.
 	CertificateWarnings []string `protobuf:"bytes,11,rep,name=certificate_warnings,json=certificateWarnings,proto3" json:"certificate_warnings,omitempty"`
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	// Whether the etcd keyspace has ever had a key.
+	UsesEtcd      bool `protobuf:"varint,12,opt,name=uses_etcd,json=usesEtcd,proto3" json:"uses_etcd,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetProgressResponse) Reset() {
@@ -386,6 +388,13 @@ func (x *GetProgressResponse) GetCertificateWarnings() []string {
 		return x.CertificateWarnings
 	}
 	return nil
+}
+
+func (x *GetProgressResponse) GetUsesEtcd() bool {
+	if x != nil {
+		return x.UsesEtcd
+	}
+	return false
 }
 
 // The failures that a cluster survives. Administrators get the details from Admin.NodeStatus.
@@ -639,7 +648,7 @@ const file_kvcluster_v1_cluster_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\x04R\x04node\x12\x14\n" +
 	"\x05voter\x18\x02 \x01(\bR\x05voter\x12%\n" +
 	"\x0eclient_address\x18\x03 \x01(\tR\rclientAddress\"\x14\n" +
-	"\x12GetProgressRequest\"\xdd\x03\n" +
+	"\x12GetProgressRequest\"\xfa\x03\n" +
 	"\x13GetProgressResponse\x12%\n" +
 	"\x0esnapshot_bytes\x18\x01 \x01(\x04R\rsnapshotBytes\x126\n" +
 	"\x17snapshot_expected_bytes\x18\x02 \x01(\x04R\x15snapshotExpectedBytes\x12\x16\n" +
@@ -652,7 +661,8 @@ const file_kvcluster_v1_cluster_proto_rawDesc = "" +
 	"\ttolerance\x18\t \x01(\v2\x1e.kvcluster.v1.ToleranceSummaryR\ttolerance\x12+\n" +
 	"\x11tolerance_pending\x18\n" +
 	" \x01(\bR\x10tolerancePending\x121\n" +
-	"\x14certificate_warnings\x18\v \x03(\tR\x13certificateWarnings\"\x98\x01\n" +
+	"\x14certificate_warnings\x18\v \x03(\tR\x13certificateWarnings\x12\x1b\n" +
+	"\tuses_etcd\x18\f \x01(\bR\busesEtcd\"\x98\x01\n" +
 	"\x10ToleranceSummary\x12\x1a\n" +
 	"\bfailures\x18\x01 \x01(\rR\bfailures\x12\x1d\n" +
 	"\n" +

@@ -3602,6 +3602,7 @@ type BatchItem struct {
 	//	*BatchItem_Changes
 	//	*BatchItem_KeepAlive
 	//	*BatchItem_RaiseBarrier
+	//	*BatchItem_Etcd
 	Request       isBatchItem_Request `protobuf_oneof:"request"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3820,6 +3821,15 @@ func (x *BatchItem) GetRaiseBarrier() *RaiseBarrierRequest {
 	return nil
 }
 
+func (x *BatchItem) GetEtcd() *EtcdCommand {
+	if x != nil {
+		if x, ok := x.Request.(*BatchItem_Etcd); ok {
+			return x.Etcd
+		}
+	}
+	return nil
+}
+
 type isBatchItem_Request interface {
 	isBatchItem_Request()
 }
@@ -3914,6 +3924,11 @@ type BatchItem_RaiseBarrier struct {
 	RaiseBarrier *RaiseBarrierRequest `protobuf:"bytes,20,opt,name=raise_barrier,json=raiseBarrier,proto3,oneof"`
 }
 
+type BatchItem_Etcd struct {
+	// Only between nodes. Kv.Batch refuses it.
+	Etcd *EtcdCommand `protobuf:"bytes,21,opt,name=etcd,proto3,oneof"`
+}
+
 func (*BatchItem_Get) isBatchItem_Request() {}
 
 func (*BatchItem_Put) isBatchItem_Request() {}
@@ -3950,6 +3965,63 @@ func (*BatchItem_KeepAlive) isBatchItem_Request() {}
 
 func (*BatchItem_RaiseBarrier) isBatchItem_Request() {}
 
+func (*BatchItem_Etcd) isBatchItem_Request() {}
+
+// A request of etcd's API that one node forwards to another.
+type EtcdCommand struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The request, in an encoding that is internal.
+	Encoded []byte `protobuf:"bytes,1,opt,name=encoded,proto3" json:"encoded,omitempty"`
+	// Whether it renews a lease, so that other requests must not crowd it out.
+	IsKeepAlive   bool `protobuf:"varint,2,opt,name=is_keep_alive,json=isKeepAlive,proto3" json:"is_keep_alive,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EtcdCommand) Reset() {
+	*x = EtcdCommand{}
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[56]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EtcdCommand) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EtcdCommand) ProtoMessage() {}
+
+func (x *EtcdCommand) ProtoReflect() protoreflect.Message {
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[56]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EtcdCommand.ProtoReflect.Descriptor instead.
+func (*EtcdCommand) Descriptor() ([]byte, []int) {
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{56}
+}
+
+func (x *EtcdCommand) GetEncoded() []byte {
+	if x != nil {
+		return x.Encoded
+	}
+	return nil
+}
+
+func (x *EtcdCommand) GetIsKeepAlive() bool {
+	if x != nil {
+		return x.IsKeepAlive
+	}
+	return false
+}
+
 // A group of results on a Batch stream.
 type BatchResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3961,7 +4033,7 @@ type BatchResponse struct {
 
 func (x *BatchResponse) Reset() {
 	*x = BatchResponse{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[56]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3973,7 +4045,7 @@ func (x *BatchResponse) String() string {
 func (*BatchResponse) ProtoMessage() {}
 
 func (x *BatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[56]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3986,7 +4058,7 @@ func (x *BatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchResponse.ProtoReflect.Descriptor instead.
 func (*BatchResponse) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{56}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *BatchResponse) GetResults() []*BatchResult {
@@ -4022,6 +4094,7 @@ type BatchResult struct {
 	//	*BatchResult_Changes
 	//	*BatchResult_KeepAlive
 	//	*BatchResult_RaiseBarrier
+	//	*BatchResult_Etcd
 	Result        isBatchResult_Result `protobuf_oneof:"result"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4029,7 +4102,7 @@ type BatchResult struct {
 
 func (x *BatchResult) Reset() {
 	*x = BatchResult{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[57]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4041,7 +4114,7 @@ func (x *BatchResult) String() string {
 func (*BatchResult) ProtoMessage() {}
 
 func (x *BatchResult) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[57]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4054,7 +4127,7 @@ func (x *BatchResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchResult.ProtoReflect.Descriptor instead.
 func (*BatchResult) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{57}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *BatchResult) GetId() uint64 {
@@ -4242,6 +4315,15 @@ func (x *BatchResult) GetRaiseBarrier() *RaiseBarrierResponse {
 	return nil
 }
 
+func (x *BatchResult) GetEtcd() []byte {
+	if x != nil {
+		if x, ok := x.Result.(*BatchResult_Etcd); ok {
+			return x.Etcd
+		}
+	}
+	return nil
+}
+
 type isBatchResult_Result interface {
 	isBatchResult_Result()
 }
@@ -4341,6 +4423,11 @@ type BatchResult_RaiseBarrier struct {
 	RaiseBarrier *RaiseBarrierResponse `protobuf:"bytes,20,opt,name=raise_barrier,json=raiseBarrier,proto3,oneof"`
 }
 
+type BatchResult_Etcd struct {
+	// The outcome of an EtcdCommand, in an encoding that is internal.
+	Etcd []byte `protobuf:"bytes,21,opt,name=etcd,proto3,oneof"`
+}
+
 func (*BatchResult_Error) isBatchResult_Result() {}
 
 func (*BatchResult_Get) isBatchResult_Result() {}
@@ -4378,6 +4465,8 @@ func (*BatchResult_Changes) isBatchResult_Result() {}
 func (*BatchResult_KeepAlive) isBatchResult_Result() {}
 
 func (*BatchResult_RaiseBarrier) isBatchResult_Result() {}
+
+func (*BatchResult_Etcd) isBatchResult_Result() {}
 
 // Why a call failed. The field that is set in `kind` names the reason, and its message has the details. The comment of
 // each field begins with the gRPC status code that a unary call returns.
@@ -4419,7 +4508,7 @@ type ErrorDetail struct {
 
 func (x *ErrorDetail) Reset() {
 	*x = ErrorDetail{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[58]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4431,7 +4520,7 @@ func (x *ErrorDetail) String() string {
 func (*ErrorDetail) ProtoMessage() {}
 
 func (x *ErrorDetail) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[58]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4444,7 +4533,7 @@ func (x *ErrorDetail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErrorDetail.ProtoReflect.Descriptor instead.
 func (*ErrorDetail) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{58}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ErrorDetail) GetMessage() string {
@@ -4761,7 +4850,7 @@ type Locked struct {
 
 func (x *Locked) Reset() {
 	*x = Locked{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[59]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4773,7 +4862,7 @@ func (x *Locked) String() string {
 func (*Locked) ProtoMessage() {}
 
 func (x *Locked) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[59]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4786,7 +4875,7 @@ func (x *Locked) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Locked.ProtoReflect.Descriptor instead.
 func (*Locked) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{59}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Locked) GetKey() []byte {
@@ -4821,7 +4910,7 @@ type SpansRanges struct {
 
 func (x *SpansRanges) Reset() {
 	*x = SpansRanges{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[60]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4833,7 +4922,7 @@ func (x *SpansRanges) String() string {
 func (*SpansRanges) ProtoMessage() {}
 
 func (x *SpansRanges) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[60]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4846,7 +4935,7 @@ func (x *SpansRanges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpansRanges.ProtoReflect.Descriptor instead.
 func (*SpansRanges) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{60}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *SpansRanges) GetBoundary() []byte {
@@ -4871,7 +4960,7 @@ type Denied struct {
 
 func (x *Denied) Reset() {
 	*x = Denied{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[61]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4883,7 +4972,7 @@ func (x *Denied) String() string {
 func (*Denied) ProtoMessage() {}
 
 func (x *Denied) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[61]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4896,7 +4985,7 @@ func (x *Denied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Denied.ProtoReflect.Descriptor instead.
 func (*Denied) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{61}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Denied) GetCaller() string {
@@ -4933,7 +5022,7 @@ type NotLeader struct {
 
 func (x *NotLeader) Reset() {
 	*x = NotLeader{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[62]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4945,7 +5034,7 @@ func (x *NotLeader) String() string {
 func (*NotLeader) ProtoMessage() {}
 
 func (x *NotLeader) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[62]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4958,7 +5047,7 @@ func (x *NotLeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotLeader.ProtoReflect.Descriptor instead.
 func (*NotLeader) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{62}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *NotLeader) GetLeaderNode() uint64 {
@@ -4984,7 +5073,7 @@ type NoLeader struct {
 
 func (x *NoLeader) Reset() {
 	*x = NoLeader{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[63]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4996,7 +5085,7 @@ func (x *NoLeader) String() string {
 func (*NoLeader) ProtoMessage() {}
 
 func (x *NoLeader) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[63]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5009,7 +5098,7 @@ func (x *NoLeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoLeader.ProtoReflect.Descriptor instead.
 func (*NoLeader) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{63}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{64}
 }
 
 // The cluster is busy.
@@ -5023,7 +5112,7 @@ type Busy struct {
 
 func (x *Busy) Reset() {
 	*x = Busy{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[64]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5035,7 +5124,7 @@ func (x *Busy) String() string {
 func (*Busy) ProtoMessage() {}
 
 func (x *Busy) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[64]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5048,7 +5137,7 @@ func (x *Busy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Busy.ProtoReflect.Descriptor instead.
 func (*Busy) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{64}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Busy) GetRetryAfterMillis() uint64 {
@@ -5067,7 +5156,7 @@ type Invalid struct {
 
 func (x *Invalid) Reset() {
 	*x = Invalid{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[65]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5079,7 +5168,7 @@ func (x *Invalid) String() string {
 func (*Invalid) ProtoMessage() {}
 
 func (x *Invalid) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[65]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5092,7 +5181,7 @@ func (x *Invalid) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invalid.ProtoReflect.Descriptor instead.
 func (*Invalid) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{65}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{66}
 }
 
 // The request exceeds a limit.
@@ -5110,7 +5199,7 @@ type TooLarge struct {
 
 func (x *TooLarge) Reset() {
 	*x = TooLarge{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[66]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5122,7 +5211,7 @@ func (x *TooLarge) String() string {
 func (*TooLarge) ProtoMessage() {}
 
 func (x *TooLarge) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[66]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5135,7 +5224,7 @@ func (x *TooLarge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TooLarge.ProtoReflect.Descriptor instead.
 func (*TooLarge) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{66}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *TooLarge) GetWhat() string {
@@ -5170,7 +5259,7 @@ type TooOld struct {
 
 func (x *TooOld) Reset() {
 	*x = TooOld{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[67]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5182,7 +5271,7 @@ func (x *TooOld) String() string {
 func (*TooOld) ProtoMessage() {}
 
 func (x *TooOld) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[67]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5195,7 +5284,7 @@ func (x *TooOld) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TooOld.ProtoReflect.Descriptor instead.
 func (*TooOld) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{67}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *TooOld) GetOldest() uint64 {
@@ -5216,7 +5305,7 @@ type InTheFuture struct {
 
 func (x *InTheFuture) Reset() {
 	*x = InTheFuture{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[68]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5228,7 +5317,7 @@ func (x *InTheFuture) String() string {
 func (*InTheFuture) ProtoMessage() {}
 
 func (x *InTheFuture) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[68]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5241,7 +5330,7 @@ func (x *InTheFuture) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InTheFuture.ProtoReflect.Descriptor instead.
 func (*InTheFuture) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{68}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *InTheFuture) GetLatest() uint64 {
@@ -5260,7 +5349,7 @@ type TooStale struct {
 
 func (x *TooStale) Reset() {
 	*x = TooStale{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[69]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5272,7 +5361,7 @@ func (x *TooStale) String() string {
 func (*TooStale) ProtoMessage() {}
 
 func (x *TooStale) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[69]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5285,7 +5374,7 @@ func (x *TooStale) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TooStale.ProtoReflect.Descriptor instead.
 func (*TooStale) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{69}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{70}
 }
 
 // A majority of the voters is low on disk space.
@@ -5299,7 +5388,7 @@ type DiskReserve struct {
 
 func (x *DiskReserve) Reset() {
 	*x = DiskReserve{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[70]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5311,7 +5400,7 @@ func (x *DiskReserve) String() string {
 func (*DiskReserve) ProtoMessage() {}
 
 func (x *DiskReserve) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[70]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5324,7 +5413,7 @@ func (x *DiskReserve) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskReserve.ProtoReflect.Descriptor instead.
 func (*DiskReserve) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{70}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *DiskReserve) GetNodes() []uint64 {
@@ -5343,7 +5432,7 @@ type SessionExpired struct {
 
 func (x *SessionExpired) Reset() {
 	*x = SessionExpired{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[71]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5355,7 +5444,7 @@ func (x *SessionExpired) String() string {
 func (*SessionExpired) ProtoMessage() {}
 
 func (x *SessionExpired) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[71]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5368,7 +5457,7 @@ func (x *SessionExpired) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionExpired.ProtoReflect.Descriptor instead.
 func (*SessionExpired) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{71}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{72}
 }
 
 // The client has acknowledged the write, and its record is gone.
@@ -5380,7 +5469,7 @@ type AlreadyAcknowledged struct {
 
 func (x *AlreadyAcknowledged) Reset() {
 	*x = AlreadyAcknowledged{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[72]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5392,7 +5481,7 @@ func (x *AlreadyAcknowledged) String() string {
 func (*AlreadyAcknowledged) ProtoMessage() {}
 
 func (x *AlreadyAcknowledged) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[72]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5405,7 +5494,7 @@ func (x *AlreadyAcknowledged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlreadyAcknowledged.ProtoReflect.Descriptor instead.
 func (*AlreadyAcknowledged) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{72}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{73}
 }
 
 // The deadline has expired. A write may still take effect.
@@ -5417,7 +5506,7 @@ type DeadlineExceeded struct {
 
 func (x *DeadlineExceeded) Reset() {
 	*x = DeadlineExceeded{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[73]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5429,7 +5518,7 @@ func (x *DeadlineExceeded) String() string {
 func (*DeadlineExceeded) ProtoMessage() {}
 
 func (x *DeadlineExceeded) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[73]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5442,7 +5531,7 @@ func (x *DeadlineExceeded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeadlineExceeded.ProtoReflect.Descriptor instead.
 func (*DeadlineExceeded) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{73}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{74}
 }
 
 // The write may have taken effect or may still do so. Settle returns its outcome.
@@ -5454,7 +5543,7 @@ type OutcomeUnknown struct {
 
 func (x *OutcomeUnknown) Reset() {
 	*x = OutcomeUnknown{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[74]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5466,7 +5555,7 @@ func (x *OutcomeUnknown) String() string {
 func (*OutcomeUnknown) ProtoMessage() {}
 
 func (x *OutcomeUnknown) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[74]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5479,7 +5568,7 @@ func (x *OutcomeUnknown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutcomeUnknown.ProtoReflect.Descriptor instead.
 func (*OutcomeUnknown) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{74}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{75}
 }
 
 // The node is not a member of the cluster that the client expects.
@@ -5493,7 +5582,7 @@ type WrongCluster struct {
 
 func (x *WrongCluster) Reset() {
 	*x = WrongCluster{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[75]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5505,7 +5594,7 @@ func (x *WrongCluster) String() string {
 func (*WrongCluster) ProtoMessage() {}
 
 func (x *WrongCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[75]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5518,7 +5607,7 @@ func (x *WrongCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrongCluster.ProtoReflect.Descriptor instead.
 func (*WrongCluster) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{75}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *WrongCluster) GetClusterId() string {
@@ -5537,7 +5626,7 @@ type GivenUp struct {
 
 func (x *GivenUp) Reset() {
 	*x = GivenUp{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[76]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5549,7 +5638,7 @@ func (x *GivenUp) String() string {
 func (*GivenUp) ProtoMessage() {}
 
 func (x *GivenUp) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[76]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5562,7 +5651,7 @@ func (x *GivenUp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GivenUp.ProtoReflect.Descriptor instead.
 func (*GivenUp) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{76}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{77}
 }
 
 // Some members run a version that does not know the call. Nodes of the first release do not send this message: they
@@ -5579,7 +5668,7 @@ type NeedsUpgrade struct {
 
 func (x *NeedsUpgrade) Reset() {
 	*x = NeedsUpgrade{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[77]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5591,7 +5680,7 @@ func (x *NeedsUpgrade) String() string {
 func (*NeedsUpgrade) ProtoMessage() {}
 
 func (x *NeedsUpgrade) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[77]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5604,7 +5693,7 @@ func (x *NeedsUpgrade) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NeedsUpgrade.ProtoReflect.Descriptor instead.
 func (*NeedsUpgrade) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{77}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *NeedsUpgrade) GetNeeded() uint32 {
@@ -5856,7 +5945,7 @@ const file_kvcluster_v1_kv_proto_rawDesc = "" +
 	"\bkeyspace\x18\x0f \x01(\tR\bkeyspace\"\x16\n" +
 	"\x14RaiseBarrierResponse\"=\n" +
 	"\fBatchRequest\x12-\n" +
-	"\x05items\x18\x01 \x03(\v2\x17.kvcluster.v1.BatchItemR\x05items\"\x98\t\n" +
+	"\x05items\x18\x01 \x03(\v2\x17.kvcluster.v1.BatchItemR\x05items\"\xc9\t\n" +
 	"\tBatchItem\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12'\n" +
 	"\x0fdeadline_millis\x18\x02 \x01(\rR\x0edeadlineMillis\x12,\n" +
@@ -5879,10 +5968,14 @@ const file_kvcluster_v1_kv_proto_rawDesc = "" +
 	"\achanges\x18\x12 \x01(\v2\x1c.kvcluster.v1.ChangesRequestH\x00R\achanges\x12?\n" +
 	"\n" +
 	"keep_alive\x18\x13 \x01(\v2\x1e.kvcluster.v1.KeepAliveRequestH\x00R\tkeepAlive\x12H\n" +
-	"\rraise_barrier\x18\x14 \x01(\v2!.kvcluster.v1.RaiseBarrierRequestH\x00R\fraiseBarrierB\t\n" +
-	"\arequest\"D\n" +
+	"\rraise_barrier\x18\x14 \x01(\v2!.kvcluster.v1.RaiseBarrierRequestH\x00R\fraiseBarrier\x12/\n" +
+	"\x04etcd\x18\x15 \x01(\v2\x19.kvcluster.v1.EtcdCommandH\x00R\x04etcdB\t\n" +
+	"\arequest\"K\n" +
+	"\vEtcdCommand\x12\x18\n" +
+	"\aencoded\x18\x01 \x01(\fR\aencoded\x12\"\n" +
+	"\ris_keep_alive\x18\x02 \x01(\bR\visKeepAlive\"D\n" +
 	"\rBatchResponse\x123\n" +
-	"\aresults\x18\x01 \x03(\v2\x19.kvcluster.v1.BatchResultR\aresults\"\xb5\t\n" +
+	"\aresults\x18\x01 \x03(\v2\x19.kvcluster.v1.BatchResultR\aresults\"\xcb\t\n" +
 	"\vBatchResult\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x121\n" +
 	"\x05error\x18\x02 \x01(\v2\x19.kvcluster.v1.ErrorDetailH\x00R\x05error\x12-\n" +
@@ -5905,7 +5998,8 @@ const file_kvcluster_v1_kv_proto_rawDesc = "" +
 	"\achanges\x18\x12 \x01(\v2\x1d.kvcluster.v1.ChangesResponseH\x00R\achanges\x12@\n" +
 	"\n" +
 	"keep_alive\x18\x13 \x01(\v2\x1f.kvcluster.v1.KeepAliveResponseH\x00R\tkeepAlive\x12I\n" +
-	"\rraise_barrier\x18\x14 \x01(\v2\".kvcluster.v1.RaiseBarrierResponseH\x00R\fraiseBarrierB\b\n" +
+	"\rraise_barrier\x18\x14 \x01(\v2\".kvcluster.v1.RaiseBarrierResponseH\x00R\fraiseBarrier\x12\x14\n" +
+	"\x04etcd\x18\x15 \x01(\fH\x00R\x04etcdB\b\n" +
 	"\x06result\"\xaa\t\n" +
 	"\vErrorDetail\x12\x18\n" +
 	"\amessage\x18\x01 \x01(\tR\amessage\x128\n" +
@@ -6008,7 +6102,7 @@ func file_kvcluster_v1_kv_proto_rawDescGZIP() []byte {
 	return file_kvcluster_v1_kv_proto_rawDescData
 }
 
-var file_kvcluster_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 78)
+var file_kvcluster_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 79)
 var file_kvcluster_v1_kv_proto_goTypes = []any{
 	(*Consistency)(nil),            // 0: kvcluster.v1.Consistency
 	(*Linearizable)(nil),           // 1: kvcluster.v1.Linearizable
@@ -6066,28 +6160,29 @@ var file_kvcluster_v1_kv_proto_goTypes = []any{
 	(*RaiseBarrierResponse)(nil),   // 53: kvcluster.v1.RaiseBarrierResponse
 	(*BatchRequest)(nil),           // 54: kvcluster.v1.BatchRequest
 	(*BatchItem)(nil),              // 55: kvcluster.v1.BatchItem
-	(*BatchResponse)(nil),          // 56: kvcluster.v1.BatchResponse
-	(*BatchResult)(nil),            // 57: kvcluster.v1.BatchResult
-	(*ErrorDetail)(nil),            // 58: kvcluster.v1.ErrorDetail
-	(*Locked)(nil),                 // 59: kvcluster.v1.Locked
-	(*SpansRanges)(nil),            // 60: kvcluster.v1.SpansRanges
-	(*Denied)(nil),                 // 61: kvcluster.v1.Denied
-	(*NotLeader)(nil),              // 62: kvcluster.v1.NotLeader
-	(*NoLeader)(nil),               // 63: kvcluster.v1.NoLeader
-	(*Busy)(nil),                   // 64: kvcluster.v1.Busy
-	(*Invalid)(nil),                // 65: kvcluster.v1.Invalid
-	(*TooLarge)(nil),               // 66: kvcluster.v1.TooLarge
-	(*TooOld)(nil),                 // 67: kvcluster.v1.TooOld
-	(*InTheFuture)(nil),            // 68: kvcluster.v1.InTheFuture
-	(*TooStale)(nil),               // 69: kvcluster.v1.TooStale
-	(*DiskReserve)(nil),            // 70: kvcluster.v1.DiskReserve
-	(*SessionExpired)(nil),         // 71: kvcluster.v1.SessionExpired
-	(*AlreadyAcknowledged)(nil),    // 72: kvcluster.v1.AlreadyAcknowledged
-	(*DeadlineExceeded)(nil),       // 73: kvcluster.v1.DeadlineExceeded
-	(*OutcomeUnknown)(nil),         // 74: kvcluster.v1.OutcomeUnknown
-	(*WrongCluster)(nil),           // 75: kvcluster.v1.WrongCluster
-	(*GivenUp)(nil),                // 76: kvcluster.v1.GivenUp
-	(*NeedsUpgrade)(nil),           // 77: kvcluster.v1.NeedsUpgrade
+	(*EtcdCommand)(nil),            // 56: kvcluster.v1.EtcdCommand
+	(*BatchResponse)(nil),          // 57: kvcluster.v1.BatchResponse
+	(*BatchResult)(nil),            // 58: kvcluster.v1.BatchResult
+	(*ErrorDetail)(nil),            // 59: kvcluster.v1.ErrorDetail
+	(*Locked)(nil),                 // 60: kvcluster.v1.Locked
+	(*SpansRanges)(nil),            // 61: kvcluster.v1.SpansRanges
+	(*Denied)(nil),                 // 62: kvcluster.v1.Denied
+	(*NotLeader)(nil),              // 63: kvcluster.v1.NotLeader
+	(*NoLeader)(nil),               // 64: kvcluster.v1.NoLeader
+	(*Busy)(nil),                   // 65: kvcluster.v1.Busy
+	(*Invalid)(nil),                // 66: kvcluster.v1.Invalid
+	(*TooLarge)(nil),               // 67: kvcluster.v1.TooLarge
+	(*TooOld)(nil),                 // 68: kvcluster.v1.TooOld
+	(*InTheFuture)(nil),            // 69: kvcluster.v1.InTheFuture
+	(*TooStale)(nil),               // 70: kvcluster.v1.TooStale
+	(*DiskReserve)(nil),            // 71: kvcluster.v1.DiskReserve
+	(*SessionExpired)(nil),         // 72: kvcluster.v1.SessionExpired
+	(*AlreadyAcknowledged)(nil),    // 73: kvcluster.v1.AlreadyAcknowledged
+	(*DeadlineExceeded)(nil),       // 74: kvcluster.v1.DeadlineExceeded
+	(*OutcomeUnknown)(nil),         // 75: kvcluster.v1.OutcomeUnknown
+	(*WrongCluster)(nil),           // 76: kvcluster.v1.WrongCluster
+	(*GivenUp)(nil),                // 77: kvcluster.v1.GivenUp
+	(*NeedsUpgrade)(nil),           // 78: kvcluster.v1.NeedsUpgrade
 }
 var file_kvcluster_v1_kv_proto_depIdxs = []int32{
 	1,   // 0: kvcluster.v1.Consistency.linearizable:type_name -> kvcluster.v1.Linearizable
@@ -6138,90 +6233,91 @@ var file_kvcluster_v1_kv_proto_depIdxs = []int32{
 	38,  // 45: kvcluster.v1.BatchItem.changes:type_name -> kvcluster.v1.ChangesRequest
 	40,  // 46: kvcluster.v1.BatchItem.keep_alive:type_name -> kvcluster.v1.KeepAliveRequest
 	52,  // 47: kvcluster.v1.BatchItem.raise_barrier:type_name -> kvcluster.v1.RaiseBarrierRequest
-	57,  // 48: kvcluster.v1.BatchResponse.results:type_name -> kvcluster.v1.BatchResult
-	58,  // 49: kvcluster.v1.BatchResult.error:type_name -> kvcluster.v1.ErrorDetail
-	10,  // 50: kvcluster.v1.BatchResult.get:type_name -> kvcluster.v1.GetResponse
-	12,  // 51: kvcluster.v1.BatchResult.put:type_name -> kvcluster.v1.PutResponse
-	14,  // 52: kvcluster.v1.BatchResult.conditional_put:type_name -> kvcluster.v1.ConditionalPutResponse
-	16,  // 53: kvcluster.v1.BatchResult.delete:type_name -> kvcluster.v1.DeleteResponse
-	18,  // 54: kvcluster.v1.BatchResult.delete_range:type_name -> kvcluster.v1.DeleteRangeResponse
-	21,  // 55: kvcluster.v1.BatchResult.scan:type_name -> kvcluster.v1.ScanResponse
-	28,  // 56: kvcluster.v1.BatchResult.write:type_name -> kvcluster.v1.WriteResponse
-	43,  // 57: kvcluster.v1.BatchResult.open_session:type_name -> kvcluster.v1.OpenSessionResponse
-	49,  // 58: kvcluster.v1.BatchResult.hold:type_name -> kvcluster.v1.HoldResponse
-	51,  // 59: kvcluster.v1.BatchResult.release_hold:type_name -> kvcluster.v1.ReleaseHoldResponse
-	45,  // 60: kvcluster.v1.BatchResult.settle:type_name -> kvcluster.v1.SettleResponse
-	47,  // 61: kvcluster.v1.BatchResult.close_session:type_name -> kvcluster.v1.CloseSessionResponse
-	30,  // 62: kvcluster.v1.BatchResult.begin:type_name -> kvcluster.v1.BeginResponse
-	32,  // 63: kvcluster.v1.BatchResult.claim:type_name -> kvcluster.v1.ClaimResponse
-	34,  // 64: kvcluster.v1.BatchResult.release_claims:type_name -> kvcluster.v1.ReleaseClaimsResponse
-	39,  // 65: kvcluster.v1.BatchResult.changes:type_name -> kvcluster.v1.ChangesResponse
-	41,  // 66: kvcluster.v1.BatchResult.keep_alive:type_name -> kvcluster.v1.KeepAliveResponse
-	53,  // 67: kvcluster.v1.BatchResult.raise_barrier:type_name -> kvcluster.v1.RaiseBarrierResponse
-	62,  // 68: kvcluster.v1.ErrorDetail.not_leader:type_name -> kvcluster.v1.NotLeader
-	63,  // 69: kvcluster.v1.ErrorDetail.no_leader:type_name -> kvcluster.v1.NoLeader
-	64,  // 70: kvcluster.v1.ErrorDetail.busy:type_name -> kvcluster.v1.Busy
-	65,  // 71: kvcluster.v1.ErrorDetail.invalid:type_name -> kvcluster.v1.Invalid
-	66,  // 72: kvcluster.v1.ErrorDetail.too_large:type_name -> kvcluster.v1.TooLarge
-	67,  // 73: kvcluster.v1.ErrorDetail.too_old:type_name -> kvcluster.v1.TooOld
-	68,  // 74: kvcluster.v1.ErrorDetail.in_the_future:type_name -> kvcluster.v1.InTheFuture
-	69,  // 75: kvcluster.v1.ErrorDetail.too_stale:type_name -> kvcluster.v1.TooStale
-	70,  // 76: kvcluster.v1.ErrorDetail.disk_reserve:type_name -> kvcluster.v1.DiskReserve
-	71,  // 77: kvcluster.v1.ErrorDetail.session_expired:type_name -> kvcluster.v1.SessionExpired
-	72,  // 78: kvcluster.v1.ErrorDetail.already_acknowledged:type_name -> kvcluster.v1.AlreadyAcknowledged
-	73,  // 79: kvcluster.v1.ErrorDetail.deadline_exceeded:type_name -> kvcluster.v1.DeadlineExceeded
-	74,  // 80: kvcluster.v1.ErrorDetail.outcome_unknown:type_name -> kvcluster.v1.OutcomeUnknown
-	75,  // 81: kvcluster.v1.ErrorDetail.wrong_cluster:type_name -> kvcluster.v1.WrongCluster
-	76,  // 82: kvcluster.v1.ErrorDetail.given_up:type_name -> kvcluster.v1.GivenUp
-	77,  // 83: kvcluster.v1.ErrorDetail.needs_upgrade:type_name -> kvcluster.v1.NeedsUpgrade
-	61,  // 84: kvcluster.v1.ErrorDetail.denied:type_name -> kvcluster.v1.Denied
-	60,  // 85: kvcluster.v1.ErrorDetail.spans_ranges:type_name -> kvcluster.v1.SpansRanges
-	59,  // 86: kvcluster.v1.ErrorDetail.locked:type_name -> kvcluster.v1.Locked
-	9,   // 87: kvcluster.v1.Kv.Get:input_type -> kvcluster.v1.GetRequest
-	11,  // 88: kvcluster.v1.Kv.Put:input_type -> kvcluster.v1.PutRequest
-	13,  // 89: kvcluster.v1.Kv.ConditionalPut:input_type -> kvcluster.v1.ConditionalPutRequest
-	15,  // 90: kvcluster.v1.Kv.Delete:input_type -> kvcluster.v1.DeleteRequest
-	17,  // 91: kvcluster.v1.Kv.DeleteRange:input_type -> kvcluster.v1.DeleteRangeRequest
-	19,  // 92: kvcluster.v1.Kv.Scan:input_type -> kvcluster.v1.ScanRequest
-	27,  // 93: kvcluster.v1.Kv.Write:input_type -> kvcluster.v1.WriteRequest
-	29,  // 94: kvcluster.v1.Kv.Begin:input_type -> kvcluster.v1.BeginRequest
-	31,  // 95: kvcluster.v1.Kv.Claim:input_type -> kvcluster.v1.ClaimRequest
-	33,  // 96: kvcluster.v1.Kv.ReleaseClaims:input_type -> kvcluster.v1.ReleaseClaimsRequest
-	35,  // 97: kvcluster.v1.Kv.Watch:input_type -> kvcluster.v1.WatchRequest
-	38,  // 98: kvcluster.v1.Kv.Changes:input_type -> kvcluster.v1.ChangesRequest
-	40,  // 99: kvcluster.v1.Kv.KeepAlive:input_type -> kvcluster.v1.KeepAliveRequest
-	42,  // 100: kvcluster.v1.Kv.OpenSession:input_type -> kvcluster.v1.OpenSessionRequest
-	44,  // 101: kvcluster.v1.Kv.Settle:input_type -> kvcluster.v1.SettleRequest
-	46,  // 102: kvcluster.v1.Kv.CloseSession:input_type -> kvcluster.v1.CloseSessionRequest
-	48,  // 103: kvcluster.v1.Kv.Hold:input_type -> kvcluster.v1.HoldRequest
-	50,  // 104: kvcluster.v1.Kv.ReleaseHold:input_type -> kvcluster.v1.ReleaseHoldRequest
-	52,  // 105: kvcluster.v1.Kv.RaiseBarrier:input_type -> kvcluster.v1.RaiseBarrierRequest
-	54,  // 106: kvcluster.v1.Kv.Batch:input_type -> kvcluster.v1.BatchRequest
-	10,  // 107: kvcluster.v1.Kv.Get:output_type -> kvcluster.v1.GetResponse
-	12,  // 108: kvcluster.v1.Kv.Put:output_type -> kvcluster.v1.PutResponse
-	14,  // 109: kvcluster.v1.Kv.ConditionalPut:output_type -> kvcluster.v1.ConditionalPutResponse
-	16,  // 110: kvcluster.v1.Kv.Delete:output_type -> kvcluster.v1.DeleteResponse
-	18,  // 111: kvcluster.v1.Kv.DeleteRange:output_type -> kvcluster.v1.DeleteRangeResponse
-	21,  // 112: kvcluster.v1.Kv.Scan:output_type -> kvcluster.v1.ScanResponse
-	28,  // 113: kvcluster.v1.Kv.Write:output_type -> kvcluster.v1.WriteResponse
-	30,  // 114: kvcluster.v1.Kv.Begin:output_type -> kvcluster.v1.BeginResponse
-	32,  // 115: kvcluster.v1.Kv.Claim:output_type -> kvcluster.v1.ClaimResponse
-	34,  // 116: kvcluster.v1.Kv.ReleaseClaims:output_type -> kvcluster.v1.ReleaseClaimsResponse
-	36,  // 117: kvcluster.v1.Kv.Watch:output_type -> kvcluster.v1.WatchResponse
-	39,  // 118: kvcluster.v1.Kv.Changes:output_type -> kvcluster.v1.ChangesResponse
-	41,  // 119: kvcluster.v1.Kv.KeepAlive:output_type -> kvcluster.v1.KeepAliveResponse
-	43,  // 120: kvcluster.v1.Kv.OpenSession:output_type -> kvcluster.v1.OpenSessionResponse
-	45,  // 121: kvcluster.v1.Kv.Settle:output_type -> kvcluster.v1.SettleResponse
-	47,  // 122: kvcluster.v1.Kv.CloseSession:output_type -> kvcluster.v1.CloseSessionResponse
-	49,  // 123: kvcluster.v1.Kv.Hold:output_type -> kvcluster.v1.HoldResponse
-	51,  // 124: kvcluster.v1.Kv.ReleaseHold:output_type -> kvcluster.v1.ReleaseHoldResponse
-	53,  // 125: kvcluster.v1.Kv.RaiseBarrier:output_type -> kvcluster.v1.RaiseBarrierResponse
-	56,  // 126: kvcluster.v1.Kv.Batch:output_type -> kvcluster.v1.BatchResponse
-	107, // [107:127] is the sub-list for method output_type
-	87,  // [87:107] is the sub-list for method input_type
-	87,  // [87:87] is the sub-list for extension type_name
-	87,  // [87:87] is the sub-list for extension extendee
-	0,   // [0:87] is the sub-list for field type_name
+	56,  // 48: kvcluster.v1.BatchItem.etcd:type_name -> kvcluster.v1.EtcdCommand
+	58,  // 49: kvcluster.v1.BatchResponse.results:type_name -> kvcluster.v1.BatchResult
+	59,  // 50: kvcluster.v1.BatchResult.error:type_name -> kvcluster.v1.ErrorDetail
+	10,  // 51: kvcluster.v1.BatchResult.get:type_name -> kvcluster.v1.GetResponse
+	12,  // 52: kvcluster.v1.BatchResult.put:type_name -> kvcluster.v1.PutResponse
+	14,  // 53: kvcluster.v1.BatchResult.conditional_put:type_name -> kvcluster.v1.ConditionalPutResponse
+	16,  // 54: kvcluster.v1.BatchResult.delete:type_name -> kvcluster.v1.DeleteResponse
+	18,  // 55: kvcluster.v1.BatchResult.delete_range:type_name -> kvcluster.v1.DeleteRangeResponse
+	21,  // 56: kvcluster.v1.BatchResult.scan:type_name -> kvcluster.v1.ScanResponse
+	28,  // 57: kvcluster.v1.BatchResult.write:type_name -> kvcluster.v1.WriteResponse
+	43,  // 58: kvcluster.v1.BatchResult.open_session:type_name -> kvcluster.v1.OpenSessionResponse
+	49,  // 59: kvcluster.v1.BatchResult.hold:type_name -> kvcluster.v1.HoldResponse
+	51,  // 60: kvcluster.v1.BatchResult.release_hold:type_name -> kvcluster.v1.ReleaseHoldResponse
+	45,  // 61: kvcluster.v1.BatchResult.settle:type_name -> kvcluster.v1.SettleResponse
+	47,  // 62: kvcluster.v1.BatchResult.close_session:type_name -> kvcluster.v1.CloseSessionResponse
+	30,  // 63: kvcluster.v1.BatchResult.begin:type_name -> kvcluster.v1.BeginResponse
+	32,  // 64: kvcluster.v1.BatchResult.claim:type_name -> kvcluster.v1.ClaimResponse
+	34,  // 65: kvcluster.v1.BatchResult.release_claims:type_name -> kvcluster.v1.ReleaseClaimsResponse
+	39,  // 66: kvcluster.v1.BatchResult.changes:type_name -> kvcluster.v1.ChangesResponse
+	41,  // 67: kvcluster.v1.BatchResult.keep_alive:type_name -> kvcluster.v1.KeepAliveResponse
+	53,  // 68: kvcluster.v1.BatchResult.raise_barrier:type_name -> kvcluster.v1.RaiseBarrierResponse
+	63,  // 69: kvcluster.v1.ErrorDetail.not_leader:type_name -> kvcluster.v1.NotLeader
+	64,  // 70: kvcluster.v1.ErrorDetail.no_leader:type_name -> kvcluster.v1.NoLeader
+	65,  // 71: kvcluster.v1.ErrorDetail.busy:type_name -> kvcluster.v1.Busy
+	66,  // 72: kvcluster.v1.ErrorDetail.invalid:type_name -> kvcluster.v1.Invalid
+	67,  // 73: kvcluster.v1.ErrorDetail.too_large:type_name -> kvcluster.v1.TooLarge
+	68,  // 74: kvcluster.v1.ErrorDetail.too_old:type_name -> kvcluster.v1.TooOld
+	69,  // 75: kvcluster.v1.ErrorDetail.in_the_future:type_name -> kvcluster.v1.InTheFuture
+	70,  // 76: kvcluster.v1.ErrorDetail.too_stale:type_name -> kvcluster.v1.TooStale
+	71,  // 77: kvcluster.v1.ErrorDetail.disk_reserve:type_name -> kvcluster.v1.DiskReserve
+	72,  // 78: kvcluster.v1.ErrorDetail.session_expired:type_name -> kvcluster.v1.SessionExpired
+	73,  // 79: kvcluster.v1.ErrorDetail.already_acknowledged:type_name -> kvcluster.v1.AlreadyAcknowledged
+	74,  // 80: kvcluster.v1.ErrorDetail.deadline_exceeded:type_name -> kvcluster.v1.DeadlineExceeded
+	75,  // 81: kvcluster.v1.ErrorDetail.outcome_unknown:type_name -> kvcluster.v1.OutcomeUnknown
+	76,  // 82: kvcluster.v1.ErrorDetail.wrong_cluster:type_name -> kvcluster.v1.WrongCluster
+	77,  // 83: kvcluster.v1.ErrorDetail.given_up:type_name -> kvcluster.v1.GivenUp
+	78,  // 84: kvcluster.v1.ErrorDetail.needs_upgrade:type_name -> kvcluster.v1.NeedsUpgrade
+	62,  // 85: kvcluster.v1.ErrorDetail.denied:type_name -> kvcluster.v1.Denied
+	61,  // 86: kvcluster.v1.ErrorDetail.spans_ranges:type_name -> kvcluster.v1.SpansRanges
+	60,  // 87: kvcluster.v1.ErrorDetail.locked:type_name -> kvcluster.v1.Locked
+	9,   // 88: kvcluster.v1.Kv.Get:input_type -> kvcluster.v1.GetRequest
+	11,  // 89: kvcluster.v1.Kv.Put:input_type -> kvcluster.v1.PutRequest
+	13,  // 90: kvcluster.v1.Kv.ConditionalPut:input_type -> kvcluster.v1.ConditionalPutRequest
+	15,  // 91: kvcluster.v1.Kv.Delete:input_type -> kvcluster.v1.DeleteRequest
+	17,  // 92: kvcluster.v1.Kv.DeleteRange:input_type -> kvcluster.v1.DeleteRangeRequest
+	19,  // 93: kvcluster.v1.Kv.Scan:input_type -> kvcluster.v1.ScanRequest
+	27,  // 94: kvcluster.v1.Kv.Write:input_type -> kvcluster.v1.WriteRequest
+	29,  // 95: kvcluster.v1.Kv.Begin:input_type -> kvcluster.v1.BeginRequest
+	31,  // 96: kvcluster.v1.Kv.Claim:input_type -> kvcluster.v1.ClaimRequest
+	33,  // 97: kvcluster.v1.Kv.ReleaseClaims:input_type -> kvcluster.v1.ReleaseClaimsRequest
+	35,  // 98: kvcluster.v1.Kv.Watch:input_type -> kvcluster.v1.WatchRequest
+	38,  // 99: kvcluster.v1.Kv.Changes:input_type -> kvcluster.v1.ChangesRequest
+	40,  // 100: kvcluster.v1.Kv.KeepAlive:input_type -> kvcluster.v1.KeepAliveRequest
+	42,  // 101: kvcluster.v1.Kv.OpenSession:input_type -> kvcluster.v1.OpenSessionRequest
+	44,  // 102: kvcluster.v1.Kv.Settle:input_type -> kvcluster.v1.SettleRequest
+	46,  // 103: kvcluster.v1.Kv.CloseSession:input_type -> kvcluster.v1.CloseSessionRequest
+	48,  // 104: kvcluster.v1.Kv.Hold:input_type -> kvcluster.v1.HoldRequest
+	50,  // 105: kvcluster.v1.Kv.ReleaseHold:input_type -> kvcluster.v1.ReleaseHoldRequest
+	52,  // 106: kvcluster.v1.Kv.RaiseBarrier:input_type -> kvcluster.v1.RaiseBarrierRequest
+	54,  // 107: kvcluster.v1.Kv.Batch:input_type -> kvcluster.v1.BatchRequest
+	10,  // 108: kvcluster.v1.Kv.Get:output_type -> kvcluster.v1.GetResponse
+	12,  // 109: kvcluster.v1.Kv.Put:output_type -> kvcluster.v1.PutResponse
+	14,  // 110: kvcluster.v1.Kv.ConditionalPut:output_type -> kvcluster.v1.ConditionalPutResponse
+	16,  // 111: kvcluster.v1.Kv.Delete:output_type -> kvcluster.v1.DeleteResponse
+	18,  // 112: kvcluster.v1.Kv.DeleteRange:output_type -> kvcluster.v1.DeleteRangeResponse
+	21,  // 113: kvcluster.v1.Kv.Scan:output_type -> kvcluster.v1.ScanResponse
+	28,  // 114: kvcluster.v1.Kv.Write:output_type -> kvcluster.v1.WriteResponse
+	30,  // 115: kvcluster.v1.Kv.Begin:output_type -> kvcluster.v1.BeginResponse
+	32,  // 116: kvcluster.v1.Kv.Claim:output_type -> kvcluster.v1.ClaimResponse
+	34,  // 117: kvcluster.v1.Kv.ReleaseClaims:output_type -> kvcluster.v1.ReleaseClaimsResponse
+	36,  // 118: kvcluster.v1.Kv.Watch:output_type -> kvcluster.v1.WatchResponse
+	39,  // 119: kvcluster.v1.Kv.Changes:output_type -> kvcluster.v1.ChangesResponse
+	41,  // 120: kvcluster.v1.Kv.KeepAlive:output_type -> kvcluster.v1.KeepAliveResponse
+	43,  // 121: kvcluster.v1.Kv.OpenSession:output_type -> kvcluster.v1.OpenSessionResponse
+	45,  // 122: kvcluster.v1.Kv.Settle:output_type -> kvcluster.v1.SettleResponse
+	47,  // 123: kvcluster.v1.Kv.CloseSession:output_type -> kvcluster.v1.CloseSessionResponse
+	49,  // 124: kvcluster.v1.Kv.Hold:output_type -> kvcluster.v1.HoldResponse
+	51,  // 125: kvcluster.v1.Kv.ReleaseHold:output_type -> kvcluster.v1.ReleaseHoldResponse
+	53,  // 126: kvcluster.v1.Kv.RaiseBarrier:output_type -> kvcluster.v1.RaiseBarrierResponse
+	57,  // 127: kvcluster.v1.Kv.Batch:output_type -> kvcluster.v1.BatchResponse
+	108, // [108:128] is the sub-list for method output_type
+	88,  // [88:108] is the sub-list for method input_type
+	88,  // [88:88] is the sub-list for extension type_name
+	88,  // [88:88] is the sub-list for extension extendee
+	0,   // [0:88] is the sub-list for field type_name
 }
 
 func init() { file_kvcluster_v1_kv_proto_init() }
@@ -6274,8 +6370,9 @@ func file_kvcluster_v1_kv_proto_init() {
 		(*BatchItem_Changes)(nil),
 		(*BatchItem_KeepAlive)(nil),
 		(*BatchItem_RaiseBarrier)(nil),
+		(*BatchItem_Etcd)(nil),
 	}
-	file_kvcluster_v1_kv_proto_msgTypes[57].OneofWrappers = []any{
+	file_kvcluster_v1_kv_proto_msgTypes[58].OneofWrappers = []any{
 		(*BatchResult_Error)(nil),
 		(*BatchResult_Get)(nil),
 		(*BatchResult_Put)(nil),
@@ -6295,8 +6392,9 @@ func file_kvcluster_v1_kv_proto_init() {
 		(*BatchResult_Changes)(nil),
 		(*BatchResult_KeepAlive)(nil),
 		(*BatchResult_RaiseBarrier)(nil),
+		(*BatchResult_Etcd)(nil),
 	}
-	file_kvcluster_v1_kv_proto_msgTypes[58].OneofWrappers = []any{
+	file_kvcluster_v1_kv_proto_msgTypes[59].OneofWrappers = []any{
 		(*ErrorDetail_NotLeader)(nil),
 		(*ErrorDetail_NoLeader)(nil),
 		(*ErrorDetail_Busy)(nil),
@@ -6320,7 +6418,7 @@ func file_kvcluster_v1_kv_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_kvcluster_v1_kv_proto_rawDesc), len(file_kvcluster_v1_kv_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   78,
+			NumMessages:   79,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

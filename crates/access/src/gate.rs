@@ -36,6 +36,9 @@ pub enum Origin {
 /// A call is refused, or may proceed. In the mode Report, it may proceed although a right is missing.
 pub type Verdict = Result<Option<Missing>, Refusal>;
 
+/// Fails if a caller lacks a right.
+pub type Check<'a> = &'a dyn Fn(Need<'_>) -> Result<(), Missing>;
+
 /// What is in effect on one node at one time.
 #[derive(Clone, Debug, Default)]
 pub struct Gate {
@@ -178,7 +181,19 @@ impl Gate {
     /// # Errors
     /// The request is refused.
     pub fn check(&self, caller: &Caller, request: &Request) -> Verdict {
-        self.by_mode(|| need::each(request, |need| self.require(caller, need)))
+        self.check_needs(caller, |check| need::each(request, check))
+    }
+
+    /// Decides whether a caller has all rights that `needs` passes to its argument.
+    ///
+    /// # Errors
+    /// One is missing.
+    pub fn check_needs(
+        &self,
+        caller: &Caller,
+        needs: impl FnOnce(Check<'_>) -> Result<(), Missing>,
+    ) -> Verdict {
+        self.by_mode(|| needs(&|need| self.require(caller, need)))
     }
 
     /// Decides whether a watch that was allowed may send another response. `request` reads the same keys.

@@ -24,7 +24,7 @@ mod succession;
 mod token;
 
 pub use caller::Caller;
-pub use gate::{Gate, Origin, Port, Verdict, locks_out};
+pub use gate::{Check, Gate, Origin, Port, Verdict, locks_out};
 pub use method::Audience;
 pub use need::{Need, verb_name};
 pub use policy::{InvalidPolicy, check_grant, check_issuer, check_policy, check_spaces, check_subject};

@@ -27,7 +27,21 @@ impl Audience {
                 | "ReleaseClaims" | "Watch" | "Changes" | "KeepAlive" | "RaiseBarrier" | "Batch",
             )
             | ("kvcluster.v1.Cluster", "GetRoutes") => Self::Clients,
+            ("etcdserverpb.KV", "Range" | "RangeStream" | "Put" | "DeleteRange" | "Txn" | "Compact")
+            | ("etcdserverpb.Watch", "Watch")
+            | (
+                "etcdserverpb.Lease",
+                "LeaseGrant" | "LeaseRevoke" | "LeaseKeepAlive" | "LeaseTimeToLive" | "LeaseLeases",
+            )
+            | ("etcdserverpb.Maintenance", "Alarm" | "Status" | "Defragment")
+            | ("etcdserverpb.Auth", "AuthEnable" | "AuthDisable" | "AuthStatus")
+            | ("v3lockpb.Lock", "Lock" | "Unlock")
+            | ("v3electionpb.Election", "Campaign" | "Proclaim" | "Leader" | "Observe" | "Resign") => {
+                Self::Clients
+            }
             ("kvcluster.v1.Cluster", "GetCluster" | "GetProgress")
+            | ("etcdserverpb.Cluster", "MemberList")
+            | ("etcdserverpb.Auth", "Authenticate")
             | ("grpc.health.v1.Health", "Check" | "Watch")
             | ("grpc.reflection.v1.ServerReflection", "ServerReflectionInfo")
             | ("grpc.reflection.v1alpha.ServerReflection", "ServerReflectionInfo") => Self::Everybody,
@@ -45,7 +59,12 @@ impl Audience {
             | ("kvcluster.admin.v1.Bookmarks", "SetBookmark" | "RemoveBookmark")
             | (
                 "kvcluster.admin.v1.Founding",
-                "Survey" | "Halt" | "Begin" | "Load" | "Prepare" | "Open" | "Release" | "Finish",
+                "Survey" | "Halt" | "Begin" | "Load" | "ReadEtcd" | "LoadEtcd" | "Prepare" | "Open"
+                | "Release" | "Finish",
+            )
+            | (
+                "kvcluster.admin.v1.EtcdData",
+                "DescribeEtcd" | "ScanEtcd" | "ReadEtcdChanges" | "ImportEtcd",
             )
             | ("kvcluster.admin.v1.Security", "GetPolicy" | "SetPolicy" | "GetReport") => {
                 Self::Administrators

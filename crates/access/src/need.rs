@@ -27,6 +27,8 @@ const SQL_VERSION: &[u8] = b"\xffsql/v";
 impl Need<'_> {
     /// The right to administer the cluster.
     pub const ADMIN: Self = Self::AnyOf(&[Verb::Admin]);
+    /// Any right on the keys of etcd's API.
+    pub const ETCD: Self = Self::AnyOf(&[Verb::EtcdRead, Verb::EtcdWrite]);
 }
 
 /// Returns the name of a right in messages and files.
@@ -37,6 +39,8 @@ pub fn verb_name(verb: Verb) -> &'static str {
         Verb::Read => "read",
         Verb::Write => "write",
         Verb::Admin => "admin",
+        Verb::EtcdRead => "etcd-read",
+        Verb::EtcdWrite => "etcd-write",
     }
 }
 
@@ -88,5 +92,7 @@ pub(crate) fn each<E>(request: &Request, check: impl Fn(Need<'_>) -> Result<(), 
         }
         Request::RaiseBarrier(_) => check(Need::Key(Verb::Write, SQL_VERSION)),
         Request::Hold(_) | Request::ReleaseHold(_) => check(Need::AnyOf(&[Verb::Read])),
+        // Its keys are checked once it is decoded.
+        Request::Etcd(_) => check(Need::ETCD),
     }
 }

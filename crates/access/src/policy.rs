@@ -83,8 +83,8 @@ pub fn check_grant(grant: &Grant) -> Result<(), InvalidPolicy> {
     } else if grant.subjects.is_empty() {
         "needs at least one subject"
     } else if grant.verbs.is_empty() || has(Verb::Unspecified) || grant.verbs().count() < grant.verbs.len() {
-        "needs at least one verb, and each must be read, write or admin"
-    } else if grant.prefixes.is_empty() && (has(Verb::Read) || has(Verb::Write)) {
+        "needs at least one verb, and each must be read, write, etcd-read, etcd-write or admin"
+    } else if grant.prefixes.is_empty() && grant.verbs().any(|verb| verb != Verb::Admin) {
         "needs at least one prefix; an empty one covers all keys"
     } else if has(Verb::Admin) && grant.subjects.iter().any(|subject| subject == ANONYMOUS) {
         "would let everybody change all rights: do not grant admin to anonymous"

@@ -92,6 +92,8 @@ pub struct Member {
 #[derive(Debug)]
 pub struct Acceptor {
     config: Arc<ServerConfig>,
+    /// The same, but it also agrees to HTTP/1.1.
+    with_http1: Arc<ServerConfig>,
     identity: Arc<CertifiedKey>,
     verifier: Option<Arc<dyn ClientCertVerifier>>,
 }
@@ -205,7 +207,9 @@ impl Acceptor {
         // Connections last long, and a resumed one would skip the check of a certificate that has expired since.
         config.session_storage = Arc::new(NoServerSessionStorage {});
         config.send_tls13_tickets = 0;
-        Ok(Self { config: Arc::new(config), identity, verifier })
+        let mut with_http1 = config.clone();
+        with_http1.alpn_protocols.push(b"http/1.1".to_vec());
+        Ok(Self { config: Arc::new(config), with_http1: Arc::new(with_http1), identity, verifier })
     }
 
     /// Returns the certificates that callers see.
@@ -241,10 +245,18 @@ impl Acceptor {
     /// # Errors
     /// The certificate of the caller is not trusted, or the caller was too slow.
     pub async fn accept(&self, socket: TcpStream) -> io::Result<Stream> {
-        timeout(PATIENCE, self.shake_hands(socket)).await?
+        timeout(PATIENCE, Self::shake_hands(&self.config, socket)).await?
     }
 
-    async fn shake_hands(&self, socket: TcpStream) -> io::Result<Stream> {
+    /// Like [`Acceptor::accept`], on a port that also serves HTTP/1.1.
+    ///
+    /// # Errors
+    /// The same as there.
+    pub async fn accept_with_http1(&self, socket: TcpStream) -> io::Result<Stream> {
+        timeout(PATIENCE, Self::shake_hands(&self.with_http1, socket)).await?
+    }
+
+    async fn shake_hands(config: &Arc<ServerConfig>, socket: TcpStream) -> io::Result<Stream> {
         let mut first = [0];
         if socket.peek(&mut first).await? == 0 {
             return Err(io::ErrorKind::UnexpectedEof.into());
@@ -252,7 +264,7 @@ impl Acceptor {
         if first != [HANDSHAKE] {
             return Ok(Stream::Plain(socket));
         }
-        match TlsAcceptor::from(Arc::clone(&self.config)).accept(socket).into_fallible().await {
+        match TlsAcceptor::from(Arc::clone(config)).accept(socket).into_fallible().await {
             Ok(secure) => Ok(Stream::Accepted(Box::new(secure))),
             Err((error, socket)) => {
                 if matches!(cause(&error), Some(rustls::Error::InvalidCertificate(_))) {

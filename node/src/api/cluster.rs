@@ -1,5 +1,7 @@
 //! The `Cluster` service.
 
+use std::sync::Arc;
+
 use proto::v1::cluster_server::Cluster;
 use proto::v1::{
     ClusterMember, GetClusterRequest, GetClusterResponse, GetProgressRequest, GetProgressResponse,
@@ -16,7 +18,7 @@ use crate::errors;
 use crate::guard::Call;
 use crate::hex;
 use crate::net::Remote;
-use crate::store_loop::{Handle, SnapshotSummary, Summary};
+use crate::store_loop::{Applied, Handle, SnapshotSummary, Summary};
 use crate::transport::AddressBook;
 
 /// Implements `kvcluster.v1.Cluster`.
@@ -25,6 +27,7 @@ pub struct ClusterService {
     snapshots: watch::Receiver<SnapshotSummary>,
     book: AddressBook,
     routes: ClientRoutes,
+    applied: Arc<Applied>,
 }
 
 impl ClusterService {
@@ -36,6 +39,7 @@ impl ClusterService {
             snapshots: handle.snapshots(),
             book,
             routes: ClientRoutes::default(),
+            applied: Arc::clone(&handle.applied),
         }
     }
 
@@ -96,6 +100,7 @@ impl Cluster for ClusterService {
             certificate_warnings: self.book.guard().warnings(),
             tolerance_pending: summary.role == Some(RoleKind::Leader) && summary.tolerance.is_none(),
             tolerance: summary.tolerance.map(|of| tolerance::describe(&of).summary()),
+            uses_etcd: self.applied.etcd().revisions.current > 1,
         }))
     }
 

@@ -18,6 +18,7 @@ use store::types::{Bounds, Timestamp, Ttl};
 
 use super::method::Method;
 use crate::errors::invalid;
+use crate::etcd::wire;
 
 /// The maximum staleness that a read may allow.
 const MAX_STALE: Duration = Duration::from_secs(600);
@@ -165,6 +166,7 @@ pub(super) fn request(request: ProtoRequest) -> Result<Request, Refused> {
             }
             Request::RaiseBarrier(raise.barrier)
         }
+        ProtoRequest::Etcd(command) => Request::Etcd(Box::new(wire::unpack(&command)?)),
         ProtoRequest::Settle(settle) => {
             no_keyspace(&settle.keyspace)?;
             let asked = settle
@@ -307,6 +309,7 @@ pub(super) fn response(method: Method, reply: Reply, session_expiry: Duration) -
         (Method::Hold, Reply::Hold { id }) => ProtoResult::Hold(v1::HoldResponse { hold: id }),
         (Method::ReleaseHold, Reply::Done) => ProtoResult::ReleaseHold(v1::ReleaseHoldResponse {}),
         (Method::RaiseBarrier, Reply::Done) => ProtoResult::RaiseBarrier(v1::RaiseBarrierResponse {}),
+        (Method::EtcdCommand, Reply::Etcd(outcome)) => ProtoResult::Etcd(wire::pack_outcome(*outcome)),
         (Method::CloseSession, Reply::Done) => ProtoResult::CloseSession(v1::CloseSessionResponse {}),
         (Method::Settle, Reply::Settled(outcome)) => {
             ProtoResult::Settle(v1::SettleResponse { answer: outcome.map(of_any_write) })
@@ -363,6 +366,8 @@ fn of_write(method: Method, outcome: WriteOutcome) -> Option<ProtoResult> {
         | Method::ReleaseClaims
         | Method::Changes
         | Method::KeepAlive
+        | Method::EtcdCommand
+        | Method::EtcdRead
         | Method::RaiseBarrier => return None,
     })
 }

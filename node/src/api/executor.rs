@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use access::Caller;
 use proto::v1::batch_item::Request as ProtoRequest;
 use proto::v1::batch_result::Result as ProtoResult;
-use proto::v1::{BatchItem, BatchResult, ErrorDetail};
+use proto::v1::{BatchItem, BatchResult, ErrorDetail, EtcdCommand};
 use raft::{ClusterId, NodeId};
 use store::command::request::{RequestError, Requester};
 use store::types::{ClusterVersion, Owner};
@@ -19,6 +19,7 @@ use super::method::Method;
 use super::router::Destination;
 use super::times::RequestTimes;
 use crate::errors;
+use crate::etcd::wire;
 use crate::guard::Call;
 use crate::net::{Answers, Remote, ResponseMemory};
 use crate::store_loop::{Applied, Handle, RequestSender, Summary};
@@ -77,7 +78,7 @@ impl Executor {
     }
 
     /// Returns the unread answers on the connection of a request with these extensions.
-    pub(super) fn answers(&self, of: &Extensions) -> Answers {
+    pub(crate) fn answers(&self, of: &Extensions) -> Answers {
         of.get::<Remote>()
             .map_or_else(|| Answers::new(&self.0.response_memory), |remote| remote.answers.clone())
     }
@@ -103,8 +104,11 @@ impl Executor {
             return then(refusal(id, error));
         };
         let (times, method, begun) = (Arc::clone(&self.0.times), Method::of(&request), Instant::now());
+        let forwarded =
+            (method == Method::EtcdCommand && call.is_between_members()).then(|| times.begin_forwarded());
         let then = move |result| {
             times.add(method, begun.elapsed());
+            drop(forwarded);
             then(result);
         };
         if let Err(error) = convert::check_counts(&request, self.0.settings.batch_operations) {
@@ -114,7 +118,51 @@ impl Executor {
             Ok(caller) => caller,
             Err(refused) => return then(refusal(id, errors::refused(&refused))),
         };
+        if let ProtoRequest::Etcd(command) = &request
+            && let Err(error) = wire::check_forwarded(call, &caller, command)
+        {
+            return then(refusal(id, error));
+        }
+        self.dispatch(call, caller, (id, deadline_millis), begun, request, then);
+    }
+
+    /// Executes a command of etcd's API, whose rights are already checked.
+    pub(crate) fn run_etcd(
+        &self,
+        call: &Call,
+        command: EtcdCommand,
+        patience: Duration,
+        then: impl FnOnce(BatchResult) + Send + 'static,
+    ) {
+        let (times, begun) = (Arc::clone(&self.0.times), Instant::now());
+        let then = move |result| {
+            times.add(Method::EtcdCommand, begun.elapsed());
+            then(result);
+        };
+        let millis = u32::try_from(patience.as_millis()).unwrap_or(u32::MAX).max(1);
+        self.dispatch(call, call.caller().clone(), (0, millis), begun, ProtoRequest::Etcd(command), then);
+    }
+
+    pub(crate) fn note_etcd_read(&self, begun: Instant) {
+        self.0.times.add(Method::EtcdRead, begun.elapsed());
+    }
+
+    /// Returns the way to the store of this node.
+    pub(crate) fn requests(&self) -> RequestSender {
+        self.0.requests.clone()
+    }
+
+    fn dispatch(
+        &self,
+        call: &Call,
+        caller: Caller,
+        (id, deadline_millis): (u64, u32),
+        begun: Instant,
+        request: ProtoRequest,
+        then: impl FnOnce(BatchResult) + Send + 'static,
+    ) {
         let Destination { range, other } = Destination::of(&request, &self.0.summary.borrow());
+        let method = Method::of(&request);
         let dispatch = Dispatch {
             executor: self.clone(),
             id,

@@ -23,11 +23,14 @@ pub(crate) enum Method {
     Changes,
     KeepAlive,
     RaiseBarrier,
+    EtcdCommand,
+    /// Only for metrics: these are served without an executor.
+    EtcdRead,
 }
 
 impl Method {
     /// The names of the methods in metrics, in the order of the variants.
-    pub(super) const NAMES: [&str; 18] = [
+    pub(super) const NAMES: [&str; 20] = [
         "get",
         "put",
         "conditional_put",
@@ -46,6 +49,8 @@ impl Method {
         "changes",
         "keep_alive",
         "raise_barrier",
+        "etcd_command",
+        "etcd_read",
     ];
 
     pub(crate) fn of(request: &Request) -> Self {
@@ -68,6 +73,7 @@ impl Method {
             Request::Changes(_) => Method::Changes,
             Request::KeepAlive(_) => Method::KeepAlive,
             Request::RaiseBarrier(_) => Method::RaiseBarrier,
+            Request::Etcd(_) => Method::EtcdCommand,
         }
     }
 

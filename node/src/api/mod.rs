@@ -33,4 +33,5 @@ pub use kv::KvService;
 pub(crate) use method::Method;
 pub(crate) use routes::shown_start;
 pub use times::RequestTimes;
+pub(crate) use watch::{Driver, Machine};
 pub use watch::{WatchStream, Watching};

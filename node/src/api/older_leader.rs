@@ -1,4 +1,4 @@
-//! Explains the refusals of a leader that knows no transactions, watches, leases or barrier. It finds a condition without a test,
+//! Explains the refusals of a leader that knows no transactions, watches, leases, barrier or etcd. It finds a condition without a test,
 //! an operation without a kind or an item without a request, and calls that invalid.
 
 use proto::v1::batch_item::Request;
@@ -37,6 +37,7 @@ fn needed_version(request: &Request) -> Option<ClusterVersion> {
             Some(ClusterVersion::TRANSACTIONS)
         }
         Request::Claim(_) | Request::ReleaseClaims(_) => Some(ClusterVersion::TRANSACTIONS),
+        Request::Etcd(_) => Some(ClusterVersion::ETCD),
         Request::Changes(_) => Some(ClusterVersion::WATCH),
         Request::KeepAlive(_) => Some(ClusterVersion::LEASES),
         _ => None,

@@ -57,6 +57,7 @@ fn range_and_leader(request: &Request, summary: &Summary) -> Option<(RangeId, Op
         | Request::CloseSession(_)
         | Request::Hold(_)
         | Request::ReleaseHold(_)
+        | Request::Etcd(_)
         | Request::RaiseBarrier(_) => {
             return Some((FIRST_RANGE, summary.leader));
         }

@@ -56,13 +56,15 @@ impl Refused {
 }
 
 /// Settings that three nodes cannot share.
-const OF_ONE_NODE: [&str; 8] = [
+const OF_ONE_NODE: [&str; 10] = [
     "data_dir",
     "client_listen",
     "peer_listen",
     "http_listen",
     "client_advertise",
     "peer_advertise",
+    "etcd_listen",
+    "etcd_advertise",
     "peer_addresses",
     "peer_address_template",
 ];
@@ -109,6 +111,15 @@ fn command() -> Command {
         .long("tls")
         .action(ArgAction::SetTrue)
         .help("Make certificates in the data folder, and require TLS");
+    let etcd = Arg::new("etcd")
+        .long("etcd")
+        .value_name("PORT")
+        .num_args(0..=1)
+        .default_missing_value("2379")
+        .value_parser(value_parser!(u16).range(1..=i64::from(Ports::LAST_FIRST)))
+        .help(
+            "Serve etcd's API on this port of the first node, or on 2379; each further node's is 10 higher",
+        );
     let print =
         Command::new("print").about("Print the configuration in effect, and where each value comes from");
     let reference = Command::new("reference").about("Print the list of all settings");
@@ -121,7 +132,7 @@ fn command() -> Command {
         .subcommand(settings(
             Command::new("dev")
                 .about("Run three nodes in one process, for development")
-                .args([data, port, tls]),
+                .args([data, port, tls, etcd]),
             is_common,
         ))
         .subcommand(
@@ -145,7 +156,10 @@ pub fn read(
     match matches.subcommand() {
         Some(("dev", dev)) => {
             let data = dev.get_one::<PathBuf>("data").cloned().unwrap_or_default();
-            let ports = Ports(dev.get_one("first-port").copied().unwrap_or_default());
+            let ports = Ports {
+                first: dev.get_one("first-port").copied().unwrap_or_default(),
+                etcd: dev.get_one("etcd").copied(),
+            };
             let tls = dev.get_flag("tls");
             let mut common = effective(dev, environment, is_common)?;
             if common.origin("log_level") == Origin::Default {

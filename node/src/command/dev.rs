@@ -29,7 +29,12 @@ const LOOK_AGAIN: Duration = Duration::from_millis(100);
 
 /// The first of the ports that the nodes listen on.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Ports(pub u16);
+pub struct Ports {
+    /// For clients.
+    pub first: u16,
+    /// For etcd's clients, if they are served.
+    pub etcd: Option<u16>,
+}
 
 impl Ports {
     /// The highest possible first port.
@@ -37,12 +42,17 @@ impl Ports {
 
     /// Each node uses three consecutive ports, and the next node's are 10 higher.
     fn address(self, number: u16, service: u16) -> SocketAddr {
-        (Ipv4Addr::LOCALHOST, self.0 + 10 * (number - 1) + service).into()
+        (Ipv4Addr::LOCALHOST, self.first + 10 * (number - 1) + service).into()
+    }
+
+    fn etcd_address(self, number: u16) -> Option<SocketAddr> {
+        self.etcd.map(|first| Self { first, ..self }.address(number, 0))
     }
 
     /// Returns a port of a node that did not start, if another process uses it.
     fn taken(self, number: u16) -> Option<u16> {
-        let mut addresses = (0..3).map(|service| self.address(number, service));
+        let mut addresses =
+            (0..3).map(|service| self.address(number, service)).chain(self.etcd_address(number));
         let is_taken = |address: &SocketAddr| {
             TcpListener::bind(address).is_err_and(|error| error.kind() == ErrorKind::AddrInUse)
         };
@@ -118,6 +128,7 @@ fn config(data: &Path, ports: Ports, common: &Config, number: u16) -> Config {
         client_listen: ports.address(number, 0),
         peer_listen: ports.address(number, 1),
         http_listen: ports.address(number, 2),
+        etcd_listen: ports.etcd_address(number),
         peer_addresses: peers.collect::<BTreeMap<_, _>>(),
         memory_bytes: common.memory_bytes.or(Some(share)),
         ..common.clone()
@@ -183,7 +194,7 @@ async fn status(node: &mut Admin) -> Result<NodeStatusResponse, Termination> {
 fn port_taken(port: u16) -> Termination {
     let what = format!(
         "port {port} is taken: stop the process that uses it, such as another `kv-node dev`, or choose others with \
-         --first-port"
+         --first-port, or after --etcd"
     );
     Termination::new(ExitCode::Configuration, what, None)
 }
@@ -211,6 +222,17 @@ fn summary(data: &Path, ports: Ports, leader: u64, administrator: Option<&Folder
         })
         .collect();
     let endpoints: Vec<_> = (1..=NODES).map(|number| ports.address(number, 0).to_string()).collect();
+    let etcd: Vec<_> =
+        (1..=NODES).filter_map(|number| Some(ports.etcd_address(number)?.to_string())).collect();
+    let etcd = match administrator {
+        _ if etcd.is_empty() => String::new(),
+        None => format!("  etcdctl --endpoints {} put greeting hello\n", etcd.join(",")),
+        Some(_) => format!(
+            "  etcdctl --endpoints {} --cacert $KVCTL_TLS_CA_FILE --cert $KVCTL_TLS_CERT_FILE \
+             --key $KVCTL_TLS_KEY_FILE put greeting hello\n",
+            etcd.join(",")
+        ),
+    };
     format!(
         "\nThree KvCluster nodes are running in this process. Their data folder: {}\n\n\
          \x20          clients           peers and admin       health, metrics\n{nodes}\n\
@@ -221,6 +243,7 @@ fn summary(data: &Path, ports: Ports, leader: u64, administrator: Option<&Folder
          \x20 kvctl put greeting hello\n\
          \x20 kvctl get greeting\n\
          \x20 kvctl status\n\
+         {etcd}\
          \x20 curl http://{}/readyz\n\n\
          Ctrl-C stops the nodes. The next start continues with their data. --log-level info shows what they do.\n\n",
         data.display(),

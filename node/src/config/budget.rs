@@ -18,6 +18,7 @@ const MAX_LOG_CACHE: usize = 16 << 20;
 const MAX_LOG_BLOCKS: usize = 4 << 20;
 const MAX_INBOXES: usize = 256 << 20;
 const MAX_WATCHES: usize = 128 << 20;
+const MAX_ETCD_RESPONSE: usize = 1 << 30;
 const MAX_LEASES: usize = 128 << 20;
 const MAX_RECENT_CHANGES: usize = 32 << 20;
 /// The number of tables that fit on a disk, unless they would be smaller or larger than `TABLE`. Larger tables need
@@ -94,6 +95,12 @@ impl Budget {
         let memtables = MEMTABLES * (self.data_memtable + self.log_memtable);
         let log = self.log_blocks + self.log_cache;
         self.block_cache + memtables + self.inboxes + 2 * self.uncommitted + log
+    }
+
+    /// Returns the maximum size of a response of etcd's API. One that large is made at a time, in the rest of the memory.
+    #[must_use]
+    pub fn largest_etcd_response(&self) -> usize {
+        (self.memory / 8).min(MAX_ETCD_RESPONSE)
     }
 
     /// Returns the free space below which client writes are refused. Everything that accepted writes still cause fits

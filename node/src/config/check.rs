@@ -22,6 +22,8 @@ const FORMER_BATCH_OPERATIONS: usize = 1_000;
 const MIN_RETENTION: Duration = Duration::from_secs(60);
 /// If this were shorter than a write takes on a slow disk, every write would be refused.
 const MIN_WRITE_WAIT: Duration = Duration::from_millis(10);
+/// As in etcd.
+const MIN_PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 /// A forgotten unit would otherwise cause thousands of splits.
 const MIN_SPLIT_BYTES: usize = 1 << 20;
 /// Beyond this, a connection could not be made within its timeout. No two places on earth are that far apart.
@@ -36,8 +38,11 @@ const DEADLINE_TRIPS: u32 = 8;
 impl Effective {
     /// Brings the settings that are text into the form that the rest of the node expects.
     pub(super) fn tidy(&mut self) {
-        let Config { client_advertise, peer_advertise, peer_address_template, .. } = &mut self.config;
-        for address in [client_advertise, peer_advertise, peer_address_template].into_iter().flatten() {
+        let Config { client_advertise, peer_advertise, etcd_advertise, peer_address_template, .. } =
+            &mut self.config;
+        for address in
+            [client_advertise, peer_advertise, etcd_advertise, peer_address_template].into_iter().flatten()
+        {
             if let Ok(plain) = spelling::address(address) {
                 *address = plain.to_owned();
             }
@@ -104,11 +109,12 @@ impl Effective {
 
     fn check_addresses(&self) -> Result<(), ConfigError> {
         let config = &self.config;
-        let listen = [
+        let mut listen = vec![
             ("client_listen", config.client_listen),
             ("peer_listen", config.peer_listen),
             ("http_listen", config.http_listen),
         ];
+        listen.extend(config.etcd_listen.map(|address| ("etcd_listen", address)));
         for (at, (name, address)) in listen.iter().enumerate() {
             if address.port() != 0 && listen[..at].iter().any(|(_, other)| other == address) {
                 return self.wrong(name, "another listener uses this address: choose another port");
@@ -116,6 +122,10 @@ impl Effective {
         }
         self.check_advertised("client_advertise", &config.client_advertise, config.client_listen)?;
         self.check_advertised("peer_advertise", &config.peer_advertise, config.peer_listen)?;
+        if let Some(listen) = config.etcd_listen {
+            let advertised = config.etcd_advertise.clone().or_else(|| config.client_advertise.clone());
+            self.check_advertised("etcd_advertise", &advertised, listen)?;
+        }
         if let Some(template) = &config.peer_address_template
             && !(template.contains("{node}") && spelling::address(template).is_ok())
         {
@@ -236,6 +246,13 @@ impl Effective {
         let config = &self.config;
         if config.retention < MIN_RETENTION {
             return self.wrong("retention", "it must be at least 1m");
+        }
+        if !config.etcd_retention.is_zero() && config.etcd_retention < MIN_RETENTION {
+            return self
+                .wrong("etcd_retention", "it must be at least 1m, or 0s to leave compactions to clients");
+        }
+        if config.etcd_progress_interval < MIN_PROGRESS_INTERVAL {
+            return self.wrong("etcd_progress_interval", "it must be at least 100ms");
         }
         if config.session_expiry < MIN_RETENTION {
             return self.wrong("session_expiry", "it must be at least 1m");

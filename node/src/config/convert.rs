@@ -107,6 +107,7 @@ impl Config {
             serve_torn_restore: self.torn_restore == super::TornRestore::Serve,
             transfers: self.transfers,
             retention: self.retention,
+            etcd_retention: self.etcd_retention,
             session_expiry: self.session_expiry,
             catch_up_bytes_per_second: self.copy_rate(),
             reserve_bytes,
@@ -125,6 +126,23 @@ impl Config {
             buffer_bytes: budget.watches / 8,
             ..store::watch::Settings::default()
         }
+    }
+
+    /// Returns the settings of etcd's watches.
+    #[must_use]
+    pub fn etcd_watches(&self, budget: &Budget) -> store::watch::etcd::Settings {
+        store::watch::etcd::Settings {
+            watches: self.watches(budget),
+            progress_interval: self.etcd_progress_interval,
+            leaderless: self.election_timeout.saturating_mul(3),
+            ..store::watch::etcd::Settings::default()
+        }
+    }
+
+    /// Returns how long a request of etcd's API may wait. As in etcd, it outlasts an election.
+    #[must_use]
+    pub fn etcd_patience(&self) -> Duration {
+        self.deadline.saturating_add(self.election_timeout.saturating_mul(2))
     }
 
     /// Returns the maximum number of bytes per second that are copied to members that lack them.

@@ -99,6 +99,16 @@ settings! {
     /// Address of nodes that are not in `peer_addresses`; `{node}` stands for the node id.
     peer_address_template: Option<String> = None;
 
+    /// Address to listen on for the clients of etcd, usually with port 2379. Default: that port is off.
+    etcd_listen: Option<SocketAddr> = None;
+    /// Address at which they reach this node. Default: the host of `client_advertise` with the port of `etcd_listen`,
+    /// or else `etcd_listen`.
+    etcd_advertise: Option<String> = None;
+    /// Older history of etcd's keys is compacted. At least 1m, or 0s to leave that to clients.
+    etcd_retention: Duration = Duration::from_secs(24 * 3_600);
+    /// Interval between the progress notifications that etcd's watches can ask for. At least 100ms.
+    etcd_progress_interval: Duration = Duration::from_secs(600);
+
     /// Folder with the certificate of this member, its key and the cluster's authority, from `kvctl certs --member`.
     /// Default: /etc/kvcluster/tls, if it exists.
     tls_dir: Option<PathBuf> = None;

@@ -3,7 +3,7 @@
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
-use access::{Audience, Caller, Gate, Origin, Port, Refusal};
+use access::{Audience, Caller, Check, Gate, Missing, Origin, Port, Refusal};
 use proto::v1::batch_item::Request;
 use tokio::sync::watch;
 use tonic::codegen::http::header::AUTHORIZATION;
@@ -81,12 +81,24 @@ impl Call {
     /// Takes the call out of the extensions of a request. A caller can hold back its message after the headers, so the
     /// call is admitted again if that took long, or if the rules have changed since.
     pub(crate) fn of(extensions: &mut Extensions) -> Result<Self, Status> {
-        let unchecked = || Status::internal("the call was not admitted: this is a bug, please report it");
-        let mut call: Self = extensions.remove().ok_or_else(unchecked)?;
-        if call.pass.guard.has_newer_rules(call.gate.rules.version()) || uptime() > call.decided + HOLDS_FOR {
-            call.renew().map_err(not_admitted)?;
-        }
+        let mut call = Self::take(extensions)?;
+        call.refresh().map_err(not_admitted)?;
         Ok(call)
+    }
+
+    /// Like [`Call::of`], for a service that [refreshes](Call::refresh) the call by itself.
+    pub(crate) fn take(extensions: &mut Extensions) -> Result<Self, Status> {
+        let unchecked = || Status::internal("the call was not admitted: this is a bug, please report it");
+        extensions.remove().ok_or_else(unchecked)
+    }
+
+    /// Admits the call again, unless that was just done by the same rules.
+    pub(crate) fn refresh(&mut self) -> Result<(), Refusal> {
+        if self.has_newer_rules() || uptime() > self.decided + HOLDS_FOR { self.renew() } else { Ok(()) }
+    }
+
+    pub(crate) fn has_newer_rules(&self) -> bool {
+        self.pass.guard.has_newer_rules(self.gate.rules.version())
     }
 
     /// Returns the message of a request whose call is still admitted.
@@ -131,11 +143,30 @@ impl Call {
     /// Checks a request of this call, and returns whose it is. `forwarded_for` is the name that a member has sent.
     pub(crate) fn check(&self, request: &Request, forwarded_for: &str) -> Result<Caller, Refusal> {
         let tally = self.pass.guard.tally();
-        if self.audience == Audience::Members {
+        if self.is_between_members() {
             let checked = self.gate.check_forwarded(forwarded_for, request, self.decided);
             return checked.inspect_err(|refusal| tally.refused(refusal));
         }
         tally.count(self.gate.check(&self.caller, request)).map(|()| self.caller.clone())
+    }
+
+    /// Checks the rights that `needs` names. `caller` is that of this call, or the one that a member has named.
+    pub(crate) fn check_needs(
+        &self,
+        caller: &Caller,
+        needs: impl FnOnce(Check<'_>) -> Result<(), Missing>,
+    ) -> Result<(), Refusal> {
+        self.pass.guard.tally().count(self.gate.check_needs(caller, needs))
+    }
+
+    /// Returns whether the method is one that only members may call.
+    pub(crate) fn is_between_members(&self) -> bool {
+        self.audience == Audience::Members
+    }
+
+    /// Returns whether the connection has TLS.
+    pub(crate) fn is_secure(&self) -> bool {
+        matches!(self.pass.origin, Origin::Secure(_))
     }
 
     /// Checks that the watch of this call may send another response. `request` reads the same keys.

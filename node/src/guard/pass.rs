@@ -13,6 +13,7 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 
 use super::Guard;
+use crate::store_loop::uptime;
 
 /// How long a connection that has to close may finish its calls.
 pub(crate) const GRACE: Duration = Duration::from_secs(5);
@@ -58,10 +59,16 @@ fn holder(loaded: &Loaded, port: Port, chain: &[CertificateDer<'_>]) -> Option<C
 
 impl Guard {
     /// Makes an accepted connection secure if the caller asks for that, and finds out who it is.
-    pub(crate) async fn accept(&self, port: Port, socket: TcpStream) -> io::Result<(tls::Stream, Pass)> {
+    pub(crate) async fn accept(
+        &self,
+        port: Port,
+        with_http1: bool,
+        socket: TcpStream,
+    ) -> io::Result<(tls::Stream, Pass)> {
         let address = socket.peer_addr().ok().map(|address| address.ip().to_canonical());
         let loaded = self.loaded();
         let stream = match loaded.as_ref().and_then(|loaded| acceptor(loaded, port)) {
+            Some(acceptor) if with_http1 => acceptor.accept_with_http1(socket).await?,
             Some(acceptor) => acceptor.accept(socket).await?,
             None => tls::Stream::Plain(socket),
         };
@@ -103,6 +110,11 @@ impl Pass {
     /// Returns the pass of whoever can open the socket in the data folder.
     pub(crate) fn local(guard: &Guard) -> Self {
         Self::new(guard, Origin::Secure(Caller::Local), Port::Client)
+    }
+
+    /// Returns whether the node can tell what clients may do.
+    pub(crate) fn knows_rules(&self) -> bool {
+        self.guard.gate().knows_rules(uptime())
     }
 
     /// Ends the streams on the connection, once their requests in progress are answered.

@@ -1,6 +1,7 @@
 //! Metrics for Prometheus, in base units. All names begin with `kvcluster_`, and
 //! `docs/reference/metrics.md` lists them.
 
+mod etcd;
 mod page;
 mod process;
 mod ranges;
@@ -55,6 +56,8 @@ pub struct Sources {
     pub times: Arc<RequestTimes>,
     /// The watches.
     pub watching: Watching,
+    /// The services of etcd's API.
+    pub etcd: Arc<crate::etcd::Shared>,
     /// The memory for messages in transit.
     pub rooms: Rooms,
     /// The certificates, and the counts of refusals.
@@ -120,11 +123,12 @@ impl Collector for Shown {
         page.gauges("build", "Version of the program", [(version, 1.0)])?;
         page.gauge("ready", "1 if this node is ready for traffic", f64::from(u8::from(self.ready)))?;
         process::write(&mut page)?;
-        if let Some(Sources { handle, transport, times, watching, rooms, guard }) = &self.sources {
+        if let Some(Sources { handle, transport, times, watching, etcd, rooms, guard }) = &self.sources {
             threads::write(&mut page, handle)?;
             let times = times.methods().map(|(method, times)| (vec![("method", method.to_owned())], times));
             page.histograms("request_seconds", "Time from the arrival of a request to its answer", times)?;
             watches::write(&mut page, &watching.status())?;
+            etcd::write_watches(&mut page, etcd)?;
             security::write(&mut page, guard)?;
             rocks::write(&mut page, handle.databases())?;
             traffic::write(&mut page, transport, handle.counters().envelopes_sent.get())?;
@@ -162,6 +166,7 @@ impl Collector for Shown {
         )?;
         ranges::write(&mut page, status)?;
         transactions::write(&mut page, &status.counters.transactions)?;
+        status.first.iter().try_for_each(|first| etcd::write_keyspace(&mut page, first))?;
         status.first.as_ref().map_or(Ok(()), |first| replica::write(&mut page, first, self.sums.as_ref()))
     }
 }

@@ -49,6 +49,8 @@ pub struct Connection<S> {
     /// Cuts the connection off.
     switch: Option<oneshot::Receiver<()>>,
     is_cut: bool,
+    /// Whether the client speaks HTTP/1.1. `None` until it has sent something, if it may do that.
+    is_http1: Option<bool>,
     /// Released when the connection is dropped.
     _place: OwnedSemaphorePermit,
 }
@@ -75,8 +77,15 @@ impl<S> Connection<S> {
             answers_read,
             switch: None,
             is_cut: false,
+            is_http1: Some(false),
             _place: place,
         }
+    }
+
+    /// Allows HTTP/1.1, whose clients are silent for as long as they wait for a response.
+    #[must_use]
+    pub fn with_http1(self, is_allowed: bool) -> Self {
+        Self { is_http1: (!is_allowed).then_some(false), ..self }
     }
 
     /// Returns a sender that cuts the connection off, and that is closed when the connection has ended.
@@ -95,11 +104,12 @@ impl<S: AsyncWrite + Unpin> Connection<S> {
         done: Poll<io::Result<T>>,
     ) -> Poll<io::Result<T>> {
         while done.is_pending() && self.look.poll_tick(context).is_ready() {
-            if !std::mem::take(&mut self.heard) {
+            let is_http1 = self.is_http1 == Some(true);
+            if !std::mem::take(&mut self.heard) && !is_http1 {
                 return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
             }
             if self.answers.are_abandoned(&mut self.answers_read) {
-                if self.flushed {
+                if self.flushed && !is_http1 {
                     // If the socket does not accept it at once, the connection closes without an explanation.
                     let _ = Pin::new(&mut self.socket).poll_write(context, &go_away(UNREAD));
                 }
@@ -171,7 +181,12 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for Connection<S> {
         if self.is_cut {
             return Poll::Ready(Err(io::ErrorKind::ConnectionAborted.into()));
         }
+        let before = buffer.filled().len();
         let read = Pin::new(&mut self.socket).poll_read(context, buffer);
+        if self.is_http1.is_none() && buffer.filled().len() > before {
+            self.is_http1 =
+                Some(buffer.filled()[before..].iter().zip(b"PRI ").any(|(one, other)| one != other));
+        }
         self.heard |= read.is_ready();
         self.unless_silent(context, read)
     }

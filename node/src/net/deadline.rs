@@ -16,8 +16,18 @@ impl Deadline {
     /// Returns the deadline of a call that begins now, if its headers set one.
     #[must_use]
     pub fn of(headers: &HeaderMap) -> Option<Self> {
+        Self::earlier_by(WAY_BACK, headers)
+    }
+
+    /// The same for callers that expect to notice the deadline by themselves.
+    #[must_use]
+    pub fn exactly(headers: &HeaderMap) -> Option<Self> {
+        Self::earlier_by(Duration::ZERO, headers)
+    }
+
+    fn earlier_by(most: Duration, headers: &HeaderMap) -> Option<Self> {
         let timeout = parse_timeout(headers.get("grpc-timeout")?.to_str().ok()?)?;
-        Instant::now().checked_add(timeout - WAY_BACK.min(timeout / 10)).map(Self)
+        Instant::now().checked_add(timeout - most.min(timeout / 10)).map(Self)
     }
 }
 

@@ -8,6 +8,7 @@ use std::time::Duration;
 use access::Port;
 use futures_util::future::ready;
 use futures_util::{Stream, StreamExt, stream};
+use socket2::{SockRef, TcpKeepalive};
 use store::replica::ExitCode;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
@@ -19,6 +20,8 @@ use crate::process::Termination;
 
 /// How long to wait after a failed accept.
 const PAUSE: Duration = Duration::from_millis(100);
+/// The interval between TCP keep-alives.
+const PROBE: Duration = Duration::from_secs(15);
 /// The maximum number of accepted connections that wait for a server.
 const WAITING: usize = 16;
 
@@ -29,9 +32,11 @@ pub struct Listener {
     name: &'static str,
     address: SocketAddr,
     most: usize,
+    places: Arc<Semaphore>,
     response_memory: Arc<ResponseMemory>,
     guard: Guard,
     port: Port,
+    with_http1: bool,
 }
 
 impl Listener {
@@ -49,9 +54,11 @@ impl Listener {
                 name,
                 address,
                 most,
+                places: Arc::new(Semaphore::new(most.min(Semaphore::MAX_PERMITS))),
                 response_memory,
                 guard: Guard::default(),
                 port: Port::Client,
+                with_http1: false,
             })
         });
         opened.map_err(|error| {
@@ -73,6 +80,16 @@ impl Listener {
         Self { guard: guard.clone(), port, ..self }
     }
 
+    /// Opens the port for etcd's clients, which also takes HTTP/1.1. It shares the guard of this one, and its limit on
+    /// connections.
+    ///
+    /// # Errors
+    /// The same as for [`Listener::open`].
+    pub fn open_for_etcd(&self, address: SocketAddr) -> Result<Self, Termination> {
+        let opened = Self::open("etcd_listen", address, self.most)?.guarded(&self.guard, self.port);
+        Ok(Self { places: Arc::clone(&self.places), with_http1: true, ..opened })
+    }
+
     /// Returns the address, with the port that the system chose if none was specified.
     #[must_use]
     pub fn address(&self) -> SocketAddr {
@@ -84,8 +101,7 @@ impl Listener {
     /// # Errors
     /// There is no current runtime.
     pub fn accept(self) -> io::Result<Accepting> {
-        let Self { socket, name, address, most, response_memory, .. } = self;
-        let places = Arc::new(Semaphore::new(most.min(Semaphore::MAX_PERMITS)));
+        let Self { socket, name, address, most, places, response_memory, .. } = self;
         let refused = LogThrottle::default();
         let socket = TcpListener::from_std(socket)?;
         Ok(Accepting { socket, name, address, most, places, refused, response_memory })
@@ -105,7 +121,15 @@ impl Listener {
     fn door(&self) -> Door {
         let Self { name, most, response_memory, guard, port, .. } = self;
         let (response_memory, guard) = (Arc::clone(response_memory), guard.clone());
-        Door { name, most: *most, response_memory, guard, port: *port, refused: Arc::default() }
+        Door {
+            name,
+            most: *most,
+            response_memory,
+            guard,
+            port: *port,
+            with_http1: self.with_http1,
+            refused: Arc::default(),
+        }
     }
 
     /// Distributes the connections evenly among `servers` servers, each on its own runtime. Returns a future that
@@ -154,6 +178,7 @@ struct Door {
     response_memory: Arc<ResponseMemory>,
     guard: Guard,
     port: Port,
+    with_http1: bool,
     refused: Arc<LogThrottle>,
 }
 
@@ -169,9 +194,15 @@ impl Door {
             async move {
                 let (socket, place) = accepted?;
                 let answers = Answers::new(&door.response_memory);
-                let (stream, pass) =
-                    door.guard.accept(door.port, socket).await.inspect_err(|error| door.tell(error))?;
-                io::Result::Ok(Accepted { connection: Connection::new(stream, place, answers), pass })
+                if door.with_http1 {
+                    // HTTP/1.1 has no pings that would find a client that has vanished.
+                    SockRef::from(&socket)
+                        .set_tcp_keepalive(&TcpKeepalive::new().with_time(PROBE).with_interval(PROBE))?;
+                }
+                let accepted = door.guard.accept(door.port, door.with_http1, socket).await;
+                let (stream, pass) = accepted.inspect_err(|error| door.tell(error))?;
+                let connection = Connection::new(stream, place, answers).with_http1(door.with_http1);
+                io::Result::Ok(Accepted { connection, pass })
             }
         });
         // An error concerns a single connection.

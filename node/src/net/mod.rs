@@ -18,12 +18,13 @@ pub(crate) use drain::stop_begins;
 pub use listener::{Accepted, Listener};
 pub(crate) use log_throttle::LogThrottle;
 pub(crate) use open_files::{ConnectionLimits, raise_open_files};
+pub(crate) use request_memory::Place;
 pub use request_memory::RequestMemory;
 pub use response_memory::{Answers, ResponseMemory};
 pub(crate) use response_memory::{SHARE_BYTES, counted};
 pub use room::Room;
 pub use rooms::Rooms;
-pub(crate) use unpacked::{Shape, parts_of};
+pub(crate) use unpacked::{Shape, parts_of, parts_of_etcd};
 
 /// What a client may send on a stream before the node reads it, in bytes.
 pub(crate) const CLIENT_WINDOW: u32 = 64 << 10;

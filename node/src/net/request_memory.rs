@@ -34,6 +34,8 @@ pub struct RequestMemory {
     longest: Duration,
     /// The maximum size of a message, and also of the additional memory that it takes when decoded.
     most: usize,
+    /// Returns the error for a message of a size above a limit.
+    too_large: fn(usize, usize) -> Status,
 }
 
 impl RequestMemory {
@@ -42,13 +44,18 @@ impl RequestMemory {
     /// `most`.
     #[must_use]
     pub fn new(bytes: usize, most: usize) -> Self {
-        Self { room: Some(Room::new(bytes)), longest: LONGEST, most }
+        Self { room: Some(Room::new(bytes)), longest: LONGEST, most, too_large: errors::message_too_large }
     }
 
     /// Creates a limit for peers. Their messages never wait, but are refused if they exceed `most`.
     #[must_use]
     pub fn of_peers(most: usize) -> Self {
-        Self { room: None, longest: LONGEST, most }
+        Self { room: None, longest: LONGEST, most, too_large: errors::message_too_large }
+    }
+
+    /// Returns the same memory, for a port with its own limit on messages, and its own error.
+    pub(crate) fn with_limit(&self, most: usize, too_large: fn(usize, usize) -> Status) -> Self {
+        Self { most, too_large, ..self.clone() }
     }
 
     /// Returns the number of bytes that are still missing.
@@ -63,7 +70,7 @@ impl RequestMemory {
     }
 
     /// Requests room for `bytes`.
-    fn place(&self, bytes: u32) -> Option<Place> {
+    pub(crate) fn place(&self, bytes: u32) -> Option<Place> {
         let room = self.room.clone()?;
         let bytes = bytes.min(room.most() / 4);
         let (grant, granted) = oneshot::channel();
@@ -79,15 +86,22 @@ impl RequestMemory {
 
 /// The room of one message. It is released when this is dropped, or when the message is late. A task does that,
 /// because a stream is not polled while its client does not read.
-struct Place {
+pub(crate) struct Place {
     /// `None` once the room is granted.
     granted: Option<oneshot::Receiver<()>>,
     held: JoinHandle<()>,
 }
 
 impl Place {
+    /// Returns the error for a message that is late.
+    pub(crate) fn late() -> Status {
+        Status::deadline_exceeded(
+            "a message took too long to arrive: send smaller messages, or fewer at a time",
+        )
+    }
+
     /// Waits until the room is granted. Returns false if the message is late.
-    fn poll(&mut self, context: &mut Context<'_>) -> Poll<bool> {
+    pub(crate) fn poll(&mut self, context: &mut Context<'_>) -> Poll<bool> {
         if self.held.poll_unpin(context).is_ready() {
             return Poll::Ready(false);
         }
@@ -164,7 +178,7 @@ impl<B> Bounded<B> {
         let (length, most) = (self.messages.length as usize, self.request_memory.most);
         if length > most {
             // gRPC would refuse it too, but without the detail that other errors have.
-            return Err(errors::message_too_large(length, most));
+            return Err((self.request_memory.too_large)(length, most));
         }
         if self.messages.left == 0 {
             self.place = None;
@@ -188,8 +202,7 @@ impl<B: Body<Data = Bytes, Error = Status> + Unpin> Body for Bounded<B> {
             && !ready!(place.poll(context))
         {
             self.place = None;
-            let what = "a message took too long to arrive: send smaller messages, or fewer at a time";
-            return Poll::Ready(Some(Err(Status::deadline_exceeded(what))));
+            return Poll::Ready(Some(Err(Place::late())));
         }
         let frame = ready!(Pin::new(&mut self.body).poll_frame(context));
         if let Some(Ok(frame)) = &frame

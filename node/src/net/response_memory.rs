@@ -88,6 +88,16 @@ impl Answers {
         bytes <= self.room(on_stream)
     }
 
+    /// Returns whether an answer to a single call can be sent now. Small ones always can.
+    pub(crate) fn admits(&self, bytes: usize) -> bool {
+        bytes <= SMALL_BYTES || self.has_room(bytes, false)
+    }
+
+    /// Returns whether a stream may make another answer, whose size it does not know yet.
+    pub(crate) fn may_stream(&self) -> bool {
+        self.bytes() <= SHARE_BYTES || self.has_room(SHARE_BYTES, true)
+    }
+
     /// Returns how large the next answer on a stream may be. Small ones always have room.
     pub(crate) fn room_on_stream(&self) -> usize {
         // The other half is for the encoding.
@@ -127,6 +137,18 @@ impl Answers {
         }
     }
 
+    /// Like [`Answers::count`], but a large answer counts from now on, and not only once it is encoded.
+    pub(crate) fn hold<T: Message>(&self, answer: T) -> Response<T> {
+        let bytes = answer.encoded_len();
+        if bytes <= SMALL_BYTES {
+            return Response::new(answer);
+        }
+        self.add(bytes);
+        let mut answer = self.count(answer);
+        answer.extensions_mut().insert(Arc::new(Held { bytes, answers: self.clone() }));
+        answer
+    }
+
     /// Marks an answer, so that [`counted`] counts its large pieces.
     pub(crate) fn count<T>(&self, answer: T) -> Response<T> {
         let mut answer = Response::new(answer);
@@ -138,7 +160,10 @@ impl Answers {
 /// Counts the large pieces of a marked answer until they are written to the connection.
 pub(crate) fn counted(mut answer: http::Response<Body>) -> http::Response<Body> {
     match answer.extensions_mut().remove::<Answers>() {
-        Some(answers) => answer.map(|body| Body::new(Counted { body, answers })),
+        Some(answers) => {
+            let held = answer.extensions_mut().remove();
+            answer.map(|body| Body::new(Counted { body, answers, held }))
+        }
         None => answer,
     }
 }
@@ -146,6 +171,19 @@ pub(crate) fn counted(mut answer: http::Response<Body>) -> http::Response<Body> 
 struct Counted {
     body: Body,
     answers: Answers,
+    held: Option<Arc<Held>>,
+}
+
+/// An answer that is not encoded yet.
+struct Held {
+    bytes: usize,
+    answers: Answers,
+}
+
+impl Drop for Held {
+    fn drop(&mut self) {
+        self.answers.remove(self.bytes);
+    }
 }
 
 /// A piece of an answer. The connection takes all of it at once, however little the client allows it to send, so the
@@ -186,7 +224,9 @@ impl http_body::Body for Counted {
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
         let frame = ready!(Pin::new(&mut self.body).poll_frame(context));
-        Poll::Ready(frame.map(|frame| Ok(frame?.map_data(|data| self.count(data)))))
+        let frame = frame.map(|frame| Ok(frame?.map_data(|data| self.count(data))));
+        self.held = None;
+        Poll::Ready(frame)
     }
 
     fn is_end_stream(&self) -> bool {

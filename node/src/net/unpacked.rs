@@ -2,6 +2,7 @@
 //! hundreds of bytes in memory.
 
 use bytes::Bytes;
+use etcd_api::etcdserverpb::{Compare, RequestOp};
 use proto::admin::v1::{FormerTokenIssuer, Founder, Grant, PlannedRange};
 use proto::backup::v1::Row;
 use proto::peer::v1::NodeAddress;
@@ -31,11 +32,18 @@ const BYTES: Shape = Shape { bytes: size_of::<Bytes>(), parts: &[] };
 const ADDRESS: Shape = Shape { bytes: size_of::<NodeAddress>(), parts: &[] };
 const HELLO: Shape = Shape { bytes: 0, parts: &[(8, &ADDRESS)] };
 const FRAME: Shape = Shape { bytes: 0, parts: &[(1, &HELLO), (2, &BYTES), (3, &ADDRESS)] };
-const LOAD: Shape = Shape { bytes: 0, parts: &[(2, &Shape { bytes: size_of::<Row>(), parts: &[] })] };
+const ROW: Shape = Shape { bytes: size_of::<Row>(), parts: &[] };
+const LOAD: Shape = Shape { bytes: 0, parts: &[(2, &ROW)] };
+const IMPORT: Shape = Shape { bytes: 0, parts: &[(3, &Shape { bytes: 0, parts: &[(1, &ROW)] })] };
 const FOUNDER: Shape = Shape { bytes: size_of::<Founder>(), parts: &[] };
 const PLANNED_RANGE: Shape = Shape { bytes: size_of::<PlannedRange>(), parts: &[] };
 const PLAN: Shape = Shape { bytes: 0, parts: &[(3, &FOUNDER), (6, &PLANNED_RANGE)] };
 const BEGIN_FOUNDING: Shape = Shape { bytes: 0, parts: &[(1, &PLAN)] };
+const COMPARE: Shape = Shape { bytes: size_of::<Compare>(), parts: &[] };
+static ETCD_OPERATION: Shape = Shape { bytes: size_of::<RequestOp>(), parts: &[(4, &ETCD_TXN)] };
+static ETCD_TXN: Shape =
+    Shape { bytes: 0, parts: &[(1, &COMPARE), (2, &ETCD_OPERATION), (3, &ETCD_OPERATION)] };
+static ETCD_COMMAND: Shape = Shape { bytes: 0, parts: &[(1, &ETCD_TXN)] };
 /// A message that is small, or has no repeated fields.
 const PLAIN: Shape = Shape { bytes: 0, parts: &[] };
 
@@ -47,9 +55,11 @@ impl Shape {
             "/kvcluster.peer.v1.Forward/Batch" => &FORWARDED,
             "/kvcluster.admin.v1.Security/SetPolicy" => &SET_POLICY,
             "/kvcluster.admin.v1.Founding/Begin" => &BEGIN_FOUNDING,
-            "/kvcluster.admin.v1.Founding/Load" => &LOAD,
+            "/kvcluster.admin.v1.Founding/Load" | "/kvcluster.admin.v1.Founding/LoadEtcd" => &LOAD,
+            "/kvcluster.admin.v1.EtcdData/ImportEtcd" => &IMPORT,
             "/kvcluster.v1.Kv/Write" => &WRITE,
             "/kvcluster.peer.v1.Raft/Send" => &FRAME,
+            "/etcdserverpb.KV/Txn" => &ETCD_TXN,
             _ => &PLAIN,
         }
     }
@@ -64,6 +74,13 @@ pub(crate) fn parts_of(item: &BatchItem) -> usize {
         _ => 0,
     };
     size_of::<BatchItem>() + of_write
+}
+
+/// Returns how much memory an encoded command of etcd's API takes beyond its bytes, once it is decoded.
+pub(crate) fn parts_of_etcd(command: &[u8]) -> usize {
+    let mut unpacked = Unpacked::new(&ETCD_COMMAND);
+    unpacked.read(command);
+    unpacked.bytes()
 }
 
 /// Adds up the decoded size while the bytes of a message arrive, before anything is decoded.

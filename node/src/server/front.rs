@@ -4,22 +4,32 @@ use std::convert::Infallible;
 use std::future::ready;
 use std::sync::Arc;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
-use access::Audience;
+use access::{Audience, Refusal};
+use etcd_api::etcdserverpb::kv_server::KvServer as EtcdKvServer;
 use futures_util::TryFutureExt;
 use futures_util::future::MapOk;
 use proto::v1::kv_server::KvServer;
-use tokio::time::timeout_at;
+use tokio::time::{Instant, sleep, timeout_at};
 use tonic::Status;
 use tonic::body::Body;
-use tonic::codegen::http::{Request, Response};
+use tonic::codegen::http::header::AUTHORIZATION;
+use tonic::codegen::http::{HeaderMap, HeaderValue, Request, Response};
 use tonic::codegen::{BoxFuture, Service};
 use tonic::service::Routes;
+use tower::util::BoxService;
 
 use crate::api::KvService;
 use crate::errors;
+use crate::etcd::{self, Etcd};
 use crate::guard::{Call, Pass};
 use crate::net::{Deadline, Remote, RequestMemory, Shape, counted};
+
+/// The interval between checks whether the rules of access are known.
+const LOOK: Duration = Duration::from_millis(20);
+
+type Answer = BoxFuture<Response<Body>, Infallible>;
 
 /// The services on one port.
 #[derive(Clone)]
@@ -27,6 +37,9 @@ pub struct Services {
     /// The `Kv` service, if it is served on this port. It is called directly, because the router takes longer than a
     /// read.
     pub kv: Option<KvServer<KvService>>,
+    /// On the port for etcd's clients: their `KV` service, how long a call may wait for the rules of access, and what
+    /// answers JSON.
+    pub etcd: Option<(EtcdKvServer<Etcd>, Duration, Etcd)>,
     /// The router for all other services.
     pub others: Routes,
     /// Limits the memory held by partially received requests.
@@ -41,21 +54,49 @@ pub struct Front {
 }
 
 impl Front {
-    fn dispatch(
-        &mut self,
-        mut request: Request<Body>,
-    ) -> Result<BoxFuture<Response<Body>, Infallible>, Status> {
+    fn dispatch(&mut self, request: Request<Body>) -> Result<Answer, Status> {
         let path = request.uri().path();
         let audience =
             Audience::of(path).ok_or_else(|| Status::unimplemented("this version has no such method"))?;
         let call =
             Call::admit(&self.pass, path, audience, request.headers()).map_err(errors::not_admitted)?;
-        let (Services { kv, others, request_memory }, shape) = (&mut self.services, Shape::of(path));
-        let is_for_kv = path.starts_with("/kvcluster.v1.Kv/");
+        Ok(self.route(call, request))
+    }
+
+    /// The same with the credentials and errors of etcd. Its clients do not repeat writes, so a node that has just
+    /// started holds their calls for up to `patience`, until it knows what they may do.
+    fn dispatch_etcd(&mut self, mut request: Request<Body>, patience: Duration) -> Result<Answer, Status> {
+        name_bearer(request.headers_mut());
+        let path = request.uri().path();
+        let audience = Audience::of(path).filter(|_| !path.starts_with("/kvcluster."));
+        let audience = audience.ok_or_else(|| etcd::errors::unimplemented(path))?;
+        match Call::admit(&self.pass, path, audience, request.headers()) {
+            Err(Refusal::RulesUnknown) if !patience.is_zero() => {
+                let (mut front, deadline) = (self.clone(), Instant::now() + patience);
+                Ok(Box::pin(async move {
+                    while !front.pass.knows_rules() && Instant::now() < deadline {
+                        sleep(LOOK).await;
+                    }
+                    match front.dispatch_etcd(request, Duration::ZERO) {
+                        Ok(answer) => answer.await,
+                        Err(refused) => Ok(refused.into_http()),
+                    }
+                }))
+            }
+            admitted => Ok(self.route(admitted.map_err(etcd::errors::refused)?, request)),
+        }
+    }
+
+    fn route(&mut self, call: Call, mut request: Request<Body>) -> Answer {
+        let path = request.uri().path();
+        let (Services { kv, etcd, others, request_memory }, shape) = (&mut self.services, Shape::of(path));
+        let kv = kv.as_mut().filter(|_| path.starts_with("/kvcluster.v1.Kv/"));
+        let etcd = etcd.as_mut().filter(|_| path.starts_with("/etcdserverpb.KV/"));
         request.extensions_mut().insert(call);
         let request = request.map(|body| request_memory.bounded(body, shape));
-        Ok(match kv {
-            Some(kv) if is_for_kv => kv.call(request),
+        match (kv, etcd) {
+            (Some(kv), _) => kv.call(request),
+            (_, Some((kv, ..))) => kv.call(request),
             _ => {
                 let mut request = request.map(Body::new);
                 // `Request::remote_addr` looks for it there.
@@ -64,27 +105,54 @@ impl Front {
                 }
                 Box::pin(others.call(request))
             }
-        })
+        }
     }
+}
+
+/// etcd's clients send a token under either of two names, and without a scheme.
+fn name_bearer(headers: &mut HeaderMap) {
+    let Some(token) = headers.remove("token").or_else(|| headers.remove(AUTHORIZATION)) else { return };
+    let scheme: &[u8] = if token.as_bytes().contains(&b' ') { b"" } else { b"Bearer " };
+    headers.insert(
+        AUTHORIZATION,
+        HeaderValue::from_bytes(&[scheme, token.as_bytes()].concat()).unwrap_or(token),
+    );
 }
 
 impl Service<Request<Body>> for Front {
     type Response = Response<Body>;
     type Error = Infallible;
-    type Future = MapOk<BoxFuture<Response<Body>, Infallible>, fn(Response<Body>) -> Response<Body>>;
+    type Future = MapOk<Answer, fn(Response<Body>) -> Response<Body>>;
 
     fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
         Service::<Request<Body>>::poll_ready(&mut self.services.others, context)
     }
 
     fn call(&mut self, mut request: Request<Body>) -> Self::Future {
-        let deadline = Deadline::of(request.headers());
-        if let Some(deadline) = deadline {
-            request.extensions_mut().insert(deadline);
+        if let Some((.., gateway)) = &self.services.etcd
+            && etcd::is_for_gateway(&request)
+        {
+            let (front, memory) = (BoxService::new(self.clone()), self.services.request_memory.clone());
+            let answer: Answer = Box::pin(gateway.clone().answer_http(request, front, memory));
+            return answer.map_ok(counted);
         }
-        let changes = is_administrative_change(request.uri().path());
-        let answer = match (self.dispatch(request), deadline) {
-            (Ok(answer), Some(deadline)) => Box::pin(before(deadline, changes, answer)),
+        let (answer, deadline, late): (_, _, fn() -> Status) =
+            if let Some((_, patience, _)) = self.services.etcd {
+                let deadline = Deadline::exactly(request.headers());
+                (self.dispatch_etcd(request, patience), deadline, etcd::errors::late)
+            } else {
+                let deadline = Deadline::of(request.headers());
+                if let Some(deadline) = deadline {
+                    request.extensions_mut().insert(deadline);
+                }
+                let late: fn() -> Status = match is_administrative_change(request.uri().path()) {
+                    true => || errors::status(errors::deadline_of_change()),
+                    false => || errors::status(errors::deadline(false)),
+                };
+                (self.dispatch(request), deadline, late)
+            };
+        let answer = match (answer, deadline) {
+            (Ok(answer), Some(deadline)) => Box::pin(before(deadline, late, answer)),
             (Ok(answer), None) => answer,
             (Err(refused), _) => Box::pin(ready(Ok(refused.into_http()))),
         };
@@ -99,6 +167,10 @@ fn is_administrative_change(path: &str) -> bool {
             method,
             "Admin/NodeStatus"
                 | "Founding/Survey"
+                | "Founding/ReadEtcd"
+                | "EtcdData/DescribeEtcd"
+                | "EtcdData/ScanEtcd"
+                | "EtcdData/ReadEtcdChanges"
                 | "Ranges/ListRanges"
                 | "Security/GetPolicy"
                 | "Security/GetReport"
@@ -110,13 +182,8 @@ fn is_administrative_change(path: &str) -> bool {
 /// from the `Kv` service, which has the same deadline and is polled first.
 async fn before(
     Deadline(deadline): Deadline,
-    is_administrative_change: bool,
-    answer: BoxFuture<Response<Body>, Infallible>,
+    late: fn() -> Status,
+    answer: Answer,
 ) -> Result<Response<Body>, Infallible> {
-    let late = |_| {
-        let error =
-            if is_administrative_change { errors::deadline_of_change() } else { errors::deadline(false) };
-        Ok(errors::status(error).into_http())
-    };
-    timeout_at(deadline, answer).await.unwrap_or_else(late)
+    timeout_at(deadline, answer).await.unwrap_or_else(|_| Ok(late().into_http()))
 }

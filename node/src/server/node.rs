@@ -47,6 +47,8 @@ pub struct Addresses {
     pub peer: SocketAddr,
     /// For health checks and metrics.
     pub http: SocketAddr,
+    /// For etcd's clients, if that port is open.
+    pub etcd: Option<SocketAddr>,
 }
 
 /// A running node.
@@ -84,6 +86,7 @@ struct Listeners {
     client: Listener,
     peer: Listener,
     http: Listener,
+    etcd: Option<Listener>,
 }
 
 /// Where a running node shows how it is doing.
@@ -105,9 +108,11 @@ impl Node {
         let lock = lock(&config.data_dir, config.lock_timeout).await?;
         let budget = budget(&config, disk_bytes(&config.data_dir)?);
         let most = ConnectionLimits::of(&budget, raise_open_files());
+        let client = Listener::open("client_listen", config.client_listen, most.clients)?
+            .guarded(&guard, Port::Client);
         let listeners = Listeners {
-            client: Listener::open("client_listen", config.client_listen, most.clients)?
-                .guarded(&guard, Port::Client),
+            etcd: config.etcd_listen.map(|address| client.open_for_etcd(address)).transpose()?,
+            client,
             peer: Listener::open("peer_listen", config.peer_listen, most.others)?.guarded(&guard, Port::Peer),
             http: Listener::open("http_listen", config.http_listen, most.others)?,
         };
@@ -115,11 +120,12 @@ impl Node {
             client: listeners.client.address(),
             peer: listeners.peer.address(),
             http: listeners.http.address(),
+            etcd: listeners.etcd.as_ref().map(Listener::address),
         };
         tracing::info!(
             client = %addresses.client, peer = %addresses.peer, http = %addresses.http,
             data = %config.data_dir.display(), version = env!("CARGO_PKG_VERSION"),
-            tls = guard.has_tls(),
+            tls = guard.has_tls(), etcd = addresses.etcd.map(tracing::field::display),
             "kv-node starts"
         );
         let peers = RuntimeThread::start("peers")?;
@@ -143,7 +149,7 @@ impl Node {
             peers.runtime().spawn(services::report("peers", serving));
             State::Idle
         } else {
-            let listeners = (listeners.client, listeners.peer);
+            let listeners = (listeners.client, listeners.peer, listeners.etcd);
             let reports = Reports { readiness: &readiness, scrape: &scrape, restart: &restart };
             Self::open(&config, &budget, book, listeners, (&clients, &peers), &reports)?
         };
@@ -154,7 +160,7 @@ impl Node {
         config: &Config,
         budget: &Budget,
         book: AddressBook,
-        listeners: (Listener, Listener),
+        listeners: (Listener, Listener, Option<Listener>),
         runtimes: (&[RuntimeThread], &RuntimeThread),
         Reports { readiness, scrape, restart }: &Reports<'_>,
     ) -> Result<State, Termination> {
@@ -193,7 +199,9 @@ impl Node {
         peers.runtime().spawn(introduce(handle.clone(), book.clone(), Arc::clone(&transport)));
         let (times, rooms) = (Arc::<RequestTimes>::default(), Rooms::of(config, budget));
         let watching = Watching::new(config.watches(budget));
+        let etcd = Arc::new(crate::etcd::Shared::new(config, budget, handle.clone(), book.clone()));
         scrape.set(Sources {
+            etcd: Arc::clone(&etcd),
             watching: watching.clone(),
             handle: handle.clone(),
             transport: Arc::clone(&transport),
@@ -215,6 +223,7 @@ impl Node {
         let parts = services::Parts {
             founding,
             watching,
+            etcd,
             handle: handle.clone(),
             book: book.clone(),
             security,
@@ -345,7 +354,13 @@ fn mine(config: &Config, addresses: Addresses) -> Mine {
     let mine = |advertised: &Option<String>, listened: SocketAddr| {
         advertised.clone().unwrap_or_else(|| listened.to_string())
     };
+    let beside_clients =
+        |port| Some(format!("{}:{port}", config.client_advertise.as_ref()?.rsplit_once(':')?.0));
+    let etcd = |listened: SocketAddr| {
+        mine(&config.etcd_advertise.clone().or_else(|| beside_clients(listened.port())), listened)
+    };
     Mine {
+        etcd: addresses.etcd.map(etcd),
         peer: mine(&config.peer_advertise, addresses.peer),
         client: mine(&config.client_advertise, addresses.client),
     }

@@ -5,10 +5,12 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use etcd_api::etcdserverpb::kv_server::KvServer as EtcdKvServer;
 use futures_util::Stream;
 use futures_util::future::join_all;
 use proto::admin::v1::admin_server::AdminServer;
 use proto::admin::v1::bookmarks_server::BookmarksServer;
+use proto::admin::v1::etcd_data_server::EtcdDataServer;
 use proto::admin::v1::founding_server::FoundingServer;
 use proto::admin::v1::ranges_server::RangesServer;
 use proto::admin::v1::security_server::SecurityServer;
@@ -28,10 +30,12 @@ use tonic_health::server::HealthReporter;
 use super::front::Services;
 use super::{connections, local};
 use crate::admin::{
-    AdminService, Beginning, BookmarksService, FoundingService, IdleAdmin, RangesService, SecurityService,
+    AdminService, Beginning, BookmarksService, EtcdDataService, FoundingService, IdleAdmin, RangesService,
+    SecurityService,
 };
 use crate::api::{ApiSettings, ClusterService, Executor, ForwardService, KvService, RequestTimes, Watching};
 use crate::config::{Config, PEER_MESSAGE_BYTES};
+use crate::etcd::{self, Etcd};
 use crate::health::Readiness;
 use crate::net::{Accepted, CLIENT_WINDOW, Listener, RequestMemory, Rooms, stop_begins};
 use crate::process::RuntimeThread;
@@ -72,6 +76,8 @@ pub struct Parts {
     pub times: Arc<RequestTimes>,
     /// The watches.
     pub watching: Watching,
+    /// What the services of etcd's API share.
+    pub etcd: Arc<etcd::Shared>,
     /// The memory for messages in transit.
     pub rooms: Rooms,
 }
@@ -80,6 +86,8 @@ pub struct Parts {
 pub struct Serving {
     draining: watch::Sender<bool>,
     clients: Vec<JoinHandle<()>>,
+    pub(super) times: Arc<RequestTimes>,
+    pub(super) etcd: Arc<etcd::Shared>,
 }
 
 impl Serving {
@@ -96,25 +104,29 @@ impl Serving {
 /// Serves clients on all `clients` runtimes and peers on the `peers` runtime. The sockets are already open.
 pub fn serve(
     config: &Config,
-    (client, peer): (Listener, Listener),
+    (client, peer, etcd): (Listener, Listener, Option<Listener>),
     (clients, peers): (&[RuntimeThread], &RuntimeThread),
     parts: Parts,
 ) -> Serving {
     let (draining, drained) = watch::channel(false);
     let [client, peer] = [client, peer].map(|listener| listener.with_room(&parts.rooms.response_memory));
-    let administration = administration(&parts);
+    let administration = administration(config, &parts);
     if let Some(first) = clients.first() {
         let (others, request_memory) = (administration.clone(), parts.rooms.request_memory.clone());
-        let services = Services { kv: Some(kv(config, first, &parts)), others, request_memory };
+        let services = Services { kv: Some(kv(config, first, &parts)), etcd: None, others, request_memory };
         let (data, book) = (config.data_dir.clone(), parts.book.clone());
         let serving = local::serve(client_server(config), services, data, book, drained.clone());
         first.runtime().spawn(report("socket", serving));
         first.runtime().spawn(parts.watching.clone().drive(forwarding_executor(config, first, &parts)));
     }
-    let clients = serve_clients(config, client, clients, &parts, &drained);
+    let mut served = serve_clients(config, client, clients, &parts, &drained);
+    if let Some(listener) = etcd.map(|listener| listener.with_room(&parts.rooms.response_memory)) {
+        served.extend(serve_etcd(config, listener, clients, &parts, &drained));
+    }
+    let (times, etcd) = (Arc::clone(&parts.times), Arc::clone(&parts.etcd));
     let serving = serve_peers(config, peer, peers, parts, administration, drained);
     peers.runtime().spawn(report("peers", serving));
-    Serving { draining, clients }
+    Serving { draining, clients: served, times, etcd }
 }
 
 /// Creates an executor for the requests on one runtime.
@@ -190,7 +202,12 @@ fn serve_clients_on<C: Stream<Item = Accepted> + Send>(
     let cluster = ClusterServer::new(cluster).max_decoding_message_size(most);
     let (reporter, health) = tonic_health::server::health_reporter();
     let health = health.max_decoding_message_size(most);
-    runtime.runtime().spawn(show_health(reporter, parts.readiness.clone(), drained.clone()));
+    runtime.runtime().spawn(show_health(
+        reporter,
+        &["", "kvcluster.v1.Kv", "kvcluster.v1.Cluster"],
+        parts.readiness.clone(),
+        drained.clone(),
+    ));
     let request_memory = parts.rooms.request_memory.clone();
     let server = client_server(config);
     async move {
@@ -202,10 +219,49 @@ fn serve_clients_on<C: Stream<Item = Accepted> + Send>(
             .add_service(v1.max_decoding_message_size(most))
             .add_service(v1alpha.max_decoding_message_size(most))
             .prepare();
-        connections::serve(server, Services { kv: Some(kv), others, request_memory }, connections, drained)
-            .await;
+        connections::serve(
+            server,
+            Services { kv: Some(kv), etcd: None, others, request_memory },
+            connections,
+            drained,
+        )
+        .await;
         Ok(())
     }
+}
+
+fn serve_etcd(
+    config: &Config,
+    listener: Listener,
+    runtimes: &[RuntimeThread],
+    parts: &Parts,
+    drained: &watch::Receiver<bool>,
+) -> Vec<JoinHandle<()>> {
+    let (accepting, connections) = listener.by_turns(runtimes.len());
+    let mut accepting = Some(accepting);
+    let server =
+        client_server(config).max_concurrent_streams(etcd::STREAMS_PER_CONNECTION).accept_http1(true);
+    let serve = |(thread, connections): (&RuntimeThread, _)| {
+        let runtime = thread.runtime();
+        let etcd = Etcd::new(Arc::clone(&parts.etcd), forwarding_executor(config, thread, parts), runtime);
+        if let Some(accepting) = accepting.take() {
+            runtime.spawn(report("etcd", accepting));
+            runtime.spawn(etcd.clone().drive());
+        }
+        let (reporter, health) = tonic_health::server::health_reporter();
+        runtime.spawn(show_health(reporter, &[""], parts.readiness.clone(), drained.clone()));
+        let services = Services {
+            kv: None,
+            others: etcd.routes().add_service(health).prepare(),
+            etcd: Some((EtcdKvServer::new(etcd.clone()), config.etcd_patience(), etcd)),
+            request_memory: parts
+                .rooms
+                .request_memory
+                .with_limit(etcd::MESSAGE_BYTES, etcd::errors::message_too_large),
+        };
+        runtime.spawn(connections::serve(server.clone(), services, connections, drained.clone()))
+    };
+    runtimes.iter().zip(connections).map(serve).collect()
 }
 
 /// Lists only the services on the port for clients.
@@ -219,15 +275,14 @@ fn reflection<'a>() -> tonic_reflection::server::Builder<'a> {
 }
 
 /// Publishes the readiness over gRPC. At shutdown, it also ends the calls that watch it, which would otherwise last
-/// as long as the node.
+/// as long as the node. The service with the empty name is the server as a whole.
 async fn show_health(
     mut reporter: HealthReporter,
+    services: &[&str],
     mut readiness: watch::Receiver<Readiness>,
     drained: watch::Receiver<bool>,
 ) {
     let mut stops = pin!(stop_begins(drained));
-    // The empty name is the server as a whole.
-    let services = ["", "kvcluster.v1.Kv", "kvcluster.v1.Cluster"];
     let mut serves = true;
     while serves {
         let ready = readiness.borrow_and_update().ready;
@@ -247,7 +302,7 @@ async fn show_health(
 }
 
 /// Returns the services that the port for peers shares with the socket file.
-fn administration(parts: &Parts) -> Routes {
+fn administration(config: &Config, parts: &Parts) -> Routes {
     let (handle, addresses, readiness) = (parts.handle.clone(), parts.book.clone(), parts.readiness.clone());
     let cluster = ClusterService::new(&handle, addresses.clone());
     Routes::new(AdminServer::new(AdminService {
@@ -258,8 +313,15 @@ fn administration(parts: &Parts) -> Routes {
         files: parts.founding.files.clone(),
     }))
     .add_service(BookmarksServer::new(BookmarksService {
+        handle: parts.handle.clone(),
         requests: parts.ranges.requests.clone(),
         book: parts.book.clone(),
+    }))
+    .add_service(EtcdDataServer::new(EtcdDataService {
+        handle: parts.handle.clone(),
+        requests: parts.ranges.requests.clone(),
+        book: parts.book.clone(),
+        limits: config.limits(),
     }))
     .add_service(FoundingServer::new(parts.founding.clone()))
     .add_service(SecurityServer::new(parts.security.clone()))
@@ -296,7 +358,7 @@ fn serve_peers(
             ForwardServer::new(forward).max_decoding_message_size(most).max_encoding_message_size(most),
         )
         .prepare();
-    let services = Services { kv: None, others, request_memory: RequestMemory::of_peers(most) };
+    let services = Services { kv: None, etcd: None, others, request_memory: RequestMemory::of_peers(most) };
     async move {
         connections::serve(server, services, listener.incoming()?, drained).await;
         Ok(())
@@ -335,7 +397,7 @@ pub(crate) async fn idle(
         .initial_stream_window_size(PEER_WINDOW)
         .initial_connection_window_size(PEER_CONNECTION_WINDOW)
         .max_frame_size(PEER_FRAME);
-    let services = Services { kv: None, others, request_memory: RequestMemory::of_peers(most) };
+    let services = Services { kv: None, etcd: None, others, request_memory: RequestMemory::of_peers(most) };
     let (_never, drained) = watch::channel(false);
     connections::serve(server, services, peer.incoming()?, drained).await;
     Ok(())

@@ -1,6 +1,7 @@
 //! Graceful shutdown: first the node stops being ready, then it hands over leadership, finishes requests in progress,
 //! and stops its threads.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join;
@@ -20,6 +21,9 @@ use crate::store_loop::Handle;
 /// How long to wait before trying again to hand over leadership.
 const AGAIN: Duration = Duration::from_millis(200);
 
+/// The other nodes have found the new leader once they have forwarded nothing for this long.
+const FORWARDING_ENDS: Duration = Duration::from_millis(200);
+
 /// How long a node that starts again waits for the calls of clients. It must not go on serving for long.
 const LAST_ANSWERS: Duration = Duration::from_millis(100);
 
@@ -37,15 +41,25 @@ impl Node {
             tracing::warn!("leadership was not handed over in time: the other nodes will elect a leader");
         }
         let patience = self.config.drain_timeout;
+        if let State::Running { serving, .. } = &self.state {
+            // etcd's writes have no sessions, so one that is on its way here when the node closes would fail.
+            let quiet = FORWARDING_ENDS + 2 * self.config.round_trip.unwrap_or_default();
+            let _ = timeout(patience, serving.times.forwarding_ends(quiet)).await;
+        }
         self.close(patience).await
     }
 
     /// Closes the node, and starts it again at the same addresses. It is about to leave its cluster, so it hands
     /// nothing over.
     pub(crate) async fn start_again(self) -> Result<Self, Termination> {
-        let Addresses { client, peer, http } = self.addresses();
-        let config =
-            Config { client_listen: client, peer_listen: peer, http_listen: http, ..self.config.clone() };
+        let Addresses { client, peer, http, etcd } = self.addresses();
+        let config = Config {
+            client_listen: client,
+            peer_listen: peer,
+            http_listen: http,
+            etcd_listen: etcd,
+            ..self.config.clone()
+        };
         self.readiness.send_replace(Readiness::stopping());
         self.close(LAST_ANSWERS).await?;
         Self::start(config).await
@@ -56,11 +70,14 @@ impl Node {
         let id = self.id();
         let Self { state, peers, clients, lock, .. } = self;
         let State::Running { handle, running, serving, .. } = state else { return Ok(()) };
+        let (etcd, runtime) = (Arc::clone(&serving.etcd), tokio::runtime::Handle::current());
         serving.drain(patience).await;
         drop(handle);
         let stopped = tokio::task::spawn_blocking(move || {
             // The runtimes go first, so that no new requests reach the store.
             drop((clients, peers));
+            runtime.block_on(etcd.finish_reads());
+            drop(etcd);
             let stopped = running.stop();
             drop(lock);
             stopped

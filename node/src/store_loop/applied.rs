@@ -2,24 +2,63 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
+use store::command::etcd::Revisions;
 use store::storage::engine::Engine;
 use store::store::Store;
 use store::watch::LocalKeys;
+use tokio::sync::watch;
+
+use super::uptime;
 
 /// It is updated before any reply that depends on a later entry.
 #[derive(Debug, Default)]
 pub(crate) struct Applied {
     barrier: AtomicU64,
     local_keys: Mutex<LocalKeys>,
+    etcd: watch::Sender<EtcdApplied>,
+}
+
+/// The state of the etcd keyspace on this node.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub(crate) struct EtcdApplied {
+    pub(crate) revisions: Revisions,
+    /// The uptime since which this node has had no leader.
+    leader_lost: Option<Duration>,
+}
+
+impl EtcdApplied {
+    pub(crate) fn has_leader(&self) -> bool {
+        self.leader_lost.is_none()
+    }
+
+    pub(crate) fn leaderless_for(&self) -> Duration {
+        self.leader_lost.map_or(Duration::ZERO, |lost| uptime().saturating_sub(lost))
+    }
 }
 
 impl Applied {
-    pub(super) fn update<L, E: Engine>(&self, store: &Store<L, E>) {
+    /// A learner knows its last leader for ever, so that only counts if it `hears_leader`.
+    pub(super) fn update<L, E: Engine>(&self, store: &Store<L, E>, hears_leader: bool) {
+        let (before, has_leader) = (self.etcd(), hears_leader && store.first_leader().is_some());
+        let leader_lost = (!has_leader).then(|| before.leader_lost.unwrap_or_else(uptime));
+        let etcd = EtcdApplied { revisions: store.etcd_revisions(), leader_lost };
+        if etcd != before {
+            self.etcd.send_replace(etcd);
+        }
         self.barrier.fetch_max(store.barrier(), Ordering::SeqCst);
         if let Some(layout) = store.layout().filter(|layout| layout.regions.has_local()) {
             self.local_keys().add(layout);
         }
+    }
+
+    pub(crate) fn etcd(&self) -> EtcdApplied {
+        *self.etcd.borrow()
+    }
+
+    pub(crate) fn watch_etcd(&self) -> watch::Receiver<EtcdApplied> {
+        self.etcd.subscribe()
     }
 
     pub(crate) fn barrier(&self) -> u64 {

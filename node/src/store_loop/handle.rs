@@ -5,27 +5,33 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use raft::{Header, NodeId, RangeId};
+use store::command::request::RequestError;
 use store::range::Policy;
-use store::replica::ReplicaStatus;
+use store::range::etcd::Reader;
+use store::replica::{ReplicaStatus, StoreFault};
 use store::snapshot::{ChunkContent, ChunkReply, ChunkRequest};
 use store::store::{AdminError, AdminReply, AdminRequest, Listed, NodeEnvelope, NodeStatus, Roster};
 use thiserror::Error;
 use tokio::sync::{oneshot, watch};
 
 use super::applied::Applied;
+use super::fault::Faults;
 use super::prefetch::Prefetcher;
 use super::surveyor::Surveyor;
 use super::{
     Counters, Inbox, Input, Mailbox, Queue, RequestSender, SnapshotSummary, Summary, Task, distribute,
     folders,
 };
-use crate::rocks::Gauge;
+use crate::rocks::{Gauge, RocksView};
 
 /// The maximum number of snapshot pieces, requested or received, in the queue of the background thread.
 const MAX_CHUNKS: usize = 64;
 /// The maximum number of ranges on a page. The loop does nothing else while it describes them, and their bounds have to
 /// fit into a message.
 const PAGE_RANGES: usize = 256;
+
+/// Reads the etcd keyspace as it was at one moment, on any thread.
+pub(crate) type EtcdReader = Reader<RocksView>;
 
 /// The databases of a node, by name.
 pub(crate) type Databases = Arc<[(&'static str, Gauge)]>;
@@ -48,6 +54,7 @@ pub struct Handle {
     pub(crate) snapshots: watch::Receiver<SnapshotSummary>,
     pub(crate) databases: Databases,
     pub(crate) surveyor: Surveyor,
+    pub(super) faults: Faults,
 }
 
 /// Why an administration call failed, or why its result is unknown.
@@ -120,6 +127,18 @@ impl Handle {
         let resume = page.get(limit).map(|next| next.start.clone());
         page.truncate(limit);
         Some((page, resume))
+    }
+
+    /// Returns a reader of this node's copy of the etcd keyspace. It keeps the data open.
+    pub(crate) async fn etcd_reader(&self) -> Result<EtcdReader, RequestError> {
+        let (answered, answer) = oneshot::channel();
+        self.inbox.send(Input::EtcdReader(answered)).await;
+        answer.await.unwrap_or(Err(RequestError::NoLeader))
+    }
+
+    /// Ends the node, because a read on another thread has failed.
+    pub(crate) fn fail(&self, fault: StoreFault) {
+        self.faults.raise(fault.into());
     }
 
     /// Passes on the list of members that another node of the cluster reported.

@@ -20,7 +20,7 @@ use super::pending::Pending;
 use super::queue::lock;
 use super::requests::{Callback, Mailbox};
 use super::write_limit::{WriteAnswers, WriteLimit};
-use super::{AdminCallError, clock, size};
+use super::{AdminCallError, EtcdReader, clock, size};
 
 /// The limits of the lanes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -61,6 +61,7 @@ pub(crate) enum Input {
         limit: usize,
         answered: oneshot::Sender<Vec<Listed>>,
     },
+    EtcdReader(oneshot::Sender<Result<EtcdReader, RequestError>>),
     Members(Roster),
     /// A runtime is going to send requests. Mailboxes are numbered in the order in which they arrive.
     Mailbox(Arc<Mailbox>),
@@ -433,6 +434,7 @@ mod tests {
         let summary = Summary::without_replica(identity, Boot::default());
         Handle {
             applied: Arc::default(),
+            faults: crate::store_loop::fault::Faults::new(Arc::clone(inbox)),
             surveyor: Default::default(),
             policy: watch::channel(Default::default()).1,
             inbox: Arc::clone(inbox),

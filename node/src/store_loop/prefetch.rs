@@ -22,7 +22,7 @@ use super::requests::Callback;
 use super::watchdog::Pulse;
 
 /// How many reads a node has the disk do at once.
-pub(super) const THREADS: usize = 16;
+pub(crate) const THREADS: usize = 16;
 /// One in so many gets is a sample. All are prefetched while more than one in so many reads from the disk.
 const PART: usize = 64;
 /// The thread that gets all samples, and judges by its own reads. Only one does, because that takes an open file.
@@ -62,7 +62,7 @@ impl Prefetcher {
 
     /// Does the work of the thread with this number, until the prefetcher is closed.
     pub(super) fn run(&self, thread: usize, engine: &impl Engine, pulse: &Pulse, counters: &Counters) {
-        let statistics = (thread == SAMPLER).then(|| File::open("/proc/thread-self/io").ok()).flatten();
+        let statistics = (thread == SAMPLER).then(io_statistics).flatten();
         let disk_bytes = || statistics.as_ref().and_then(bytes_read_from_disks);
         let (mut taken, mut read, mut credit) = (Vec::new(), disk_bytes(), 0_usize);
         while self.queues[thread].take(&mut taken, None) {
@@ -90,6 +90,35 @@ impl Prefetcher {
     pub(super) fn close(&self) {
         self.queues.iter().for_each(Queue::close);
     }
+}
+
+/// Tells by samples whether the gets of etcd's API wait for the disk. They do not pass through the store loop.
+#[derive(Default)]
+pub(crate) struct DiskSampler {
+    gets: AtomicUsize,
+    credit: AtomicUsize,
+}
+
+impl DiskSampler {
+    /// Returns whether gets are worth threads of their own.
+    pub(crate) fn is_cold(&self) -> bool {
+        self.credit.load(Ordering::Relaxed) > 0
+    }
+
+    /// Runs a get on this thread.
+    pub(crate) fn get<T>(&self, get: impl FnOnce() -> T) -> T {
+        let is_sample = self.gets.fetch_add(1, Ordering::Relaxed) % PART == PART - 1;
+        let Some(statistics) = is_sample.then(io_statistics).flatten() else { return get() };
+        let (before, found) = (bytes_read_from_disks(&statistics), get());
+        let used_disk = bytes_read_from_disks(&statistics) != before;
+        let credit = if used_disk { PART } else { self.credit.load(Ordering::Relaxed).saturating_sub(1) };
+        self.credit.store(credit, Ordering::Relaxed);
+        found
+    }
+}
+
+fn io_statistics() -> Option<File> {
+    File::open("/proc/thread-self/io").ok()
 }
 
 /// Returns how much a thread has read that the kernel did not have in its cache, if the kernel counts that.

@@ -49,10 +49,8 @@ impl RequestSender {
             // Claims that wait must not use up the limit for writes, because they wait for a write. And overload
             // must not end leases.
             is_write: request.is_write()
-                && !matches!(
-                    request,
-                    Request::Claim { .. } | Request::ReleaseClaims { .. } | Request::KeepAlive(_)
-                ),
+                && !request.is_keep_alive()
+                && !matches!(request, Request::Claim { .. } | Request::ReleaseClaims { .. }),
             sent_at: clock::monotonic(),
             request,
             callback: Box::new(callback),

@@ -26,6 +26,7 @@ use super::summary::Publisher;
 use super::waiting::Waiting;
 use super::watchdog::Pulse;
 use super::workers::Sharing;
+use crate::rocks::RocksView;
 
 /// The maximum number of client requests in a turn, so that heartbeats do not have to wait for longer.
 const REQUESTS_PER_TURN: usize = 512;
@@ -69,7 +70,7 @@ pub(super) struct StoreLoop<L, E> {
     pub(super) shared: Shared,
 }
 
-impl<L: LogReader + Sync, E: Engine + Sync> StoreLoop<L, E> {
+impl<L: LogReader + Sync, E: Engine<View = RocksView> + Sync> StoreLoop<L, E> {
     /// Runs until the inbox is closed, or the store has a fault.
     pub(super) fn run(mut self) {
         let mut taken = Taken::default();
@@ -147,17 +148,21 @@ impl<L: LogReader + Sync, E: Engine + Sync> StoreLoop<L, E> {
     fn perform_outputs(&mut self, now: Now) -> Result<bool, StoreFault> {
         for _ in 0..OUTPUTS_PER_TURN {
             let output = self.store.poll_output(now, &mut self.sharing);
-            // Published before the replies, which are checked against it.
-            if let Some(policy) =
-                self.store.policy().filter(|policy| policy.version > self.policy.borrow().version)
-            {
-                self.policy.send_replace(policy.clone());
-            }
-            self.applied.update(&self.store);
+            self.publish_applied();
             let Some(output) = output else { return Ok(false) };
             self.perform(output)?;
         }
         Ok(true)
+    }
+
+    /// Comes before replies and readers, which are checked against it.
+    fn publish_applied(&self) {
+        if let Some(policy) =
+            self.store.policy().filter(|policy| policy.version > self.policy.borrow().version)
+        {
+            self.policy.send_replace(policy.clone());
+        }
+        self.applied.update(&self.store, self.publisher.hears_leader());
     }
 
     fn input(&mut self, now: Now, input: Input) {
@@ -183,6 +188,10 @@ impl<L: LogReader + Sync, E: Engine + Sync> StoreLoop<L, E> {
             }
             Input::Ranges { from, limit, answered } => {
                 let _ = answered.send(self.store.ranges(now, &from, limit));
+            }
+            Input::EtcdReader(answered) => {
+                self.publish_applied();
+                let _ = answered.send(self.store.etcd_reader());
             }
             Input::Members(roster) => self.store.told_members(now, roster),
             Input::Mailbox(mailbox) => self.waiting.add_runtime(mailbox),

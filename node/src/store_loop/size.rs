@@ -19,6 +19,7 @@ pub(super) fn of_request(request: &Request) -> usize {
             Request::Read(Read { query: Query::Get { key }, .. }) => key.len(),
             Request::Read(Read { query: Query::Scan(scan), .. }) => scan.start.len() + scan.end.len(),
             Request::Read(Read { query: Query::Changes(of), .. }) => of.keys.start.len() + of.keys.end.len(),
+            Request::Etcd(command) => command.size(),
             Request::KeepAlive(lease) => lease.key.len(),
             Request::SetBookmark { bookmark, .. } => bookmark.name.len() + bookmark.content.len(),
             Request::SetPolicy { content, .. } => content.len(),

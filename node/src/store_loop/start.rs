@@ -11,6 +11,7 @@ use store::storage::log_store::LogStore;
 use store::store::Start;
 use tokio::sync::watch;
 
+use super::applied::Applied;
 use super::background::{Background, SnapshotSummary, free_bytes, free_for_snapshots};
 use super::ballast::Ballast;
 use super::capacity::Capacity;
@@ -34,7 +35,7 @@ use super::watchdog::{Pulse, Watched, watch};
 use super::workers::{self, Sharing};
 use super::{Databases, Handle, clock, plan_runner};
 use crate::config::cpu_limit;
-use crate::rocks::{EngineSettings, LogSettings};
+use crate::rocks::{EngineSettings, LogSettings, RocksView};
 
 /// The parts that a store is made of.
 pub struct Parts {
@@ -91,7 +92,7 @@ pub(super) fn start_on<S, E>(
 ) -> Result<(Handle, Running), Fault>
 where
     S: LogStore<Reader: Send + Sync + 'static> + Send + 'static,
-    E: Engine<View: Send> + Send + Sync + 'static,
+    E: Engine<View = RocksView> + Send + Sync + 'static,
 {
     let Parts { data, settings, snapshot_worker, inbox, threads, outbound, .. } = parts;
     let caught_up_entries = settings.raft.caught_up_entries;
@@ -119,7 +120,8 @@ where
     let publisher = Publisher::new(store.status(clock::now()), caught_up_entries);
     let snapshots = watch::Sender::new(SnapshotSummary::default());
     let policy = watch::Sender::new(store.policy().cloned().unwrap_or_default());
-    let applied = Arc::default();
+    let applied = Arc::<Applied>::default();
+    applied.update(&store, false);
     let prefetcher = Arc::new(Prefetcher::new(Arc::clone(&shared.inbox)));
     let handle = Handle {
         prefetcher: Arc::clone(&prefetcher),
@@ -132,6 +134,7 @@ where
         snapshots: snapshots.subscribe(),
         databases: Arc::clone(&databases),
         surveyor: surveyor.clone(),
+        faults: shared.faults.clone(),
     };
 
     let cores = cpu_limit();

@@ -152,6 +152,11 @@ impl Publisher {
         self.summaries.subscribe()
     }
 
+    /// Returns whether the last summary has a leader.
+    pub(super) fn hears_leader(&self) -> bool {
+        self.summaries.borrow().leader.is_some()
+    }
+
     /// Notes that something may have changed.
     pub(super) fn touch(&mut self) {
         self.due = Some(self.last + PERIOD);

@@ -35,6 +35,8 @@ pub struct Mine {
     pub peer: String,
     /// For clients, host:port.
     pub client: String,
+    /// For etcd's clients, if that port is open.
+    pub etcd: Option<String>,
 }
 
 /// The known addresses of a node, each as host:port.
@@ -83,6 +85,8 @@ pub(super) struct Met {
     pub(super) boot: Boot,
     /// The address of the node for clients.
     client: Option<String>,
+    /// Its address for etcd's clients.
+    etcd: Option<String>,
 }
 
 /// The addresses of all known nodes, and the guard that secures connections to them; cheap to clone.
@@ -254,9 +258,10 @@ impl AddressBook {
         }
     }
 
-    /// Notes that a boot of a node has announced its address for clients.
-    pub(super) fn meet(&self, node: NodeId, boot: Boot, client: Option<String>) {
-        let met = Met { boot, client: client.filter(|client| client.len() <= MAX_BYTES) };
+    /// Notes that a boot of a node has announced its addresses for clients.
+    pub(super) fn meet(&self, node: NodeId, boot: Boot, client: Option<String>, etcd: Option<String>) {
+        let [client, etcd] = [client, etcd].map(|said| said.filter(|said| said.len() <= MAX_BYTES));
+        let met = Met { boot, client, etcd };
         self.0.met.send_if_modified(|all| {
             let news = all.get(&node) != Some(&met) && (all.len() < MAX_NODES || all.contains_key(&node));
             if news {
@@ -355,6 +360,11 @@ impl AddressBook {
         self.0.met.borrow().get(&node)?.client.clone()
     }
 
+    /// The same for etcd's clients.
+    pub(crate) fn etcd_now(&self, node: NodeId) -> Option<String> {
+        self.0.met.borrow().get(&node)?.etcd.clone()
+    }
+
     /// Returns a receiver that is notified of every change.
     pub(super) fn changes(&self) -> watch::Receiver<()> {
         self.0.changed.subscribe()
@@ -367,7 +377,7 @@ impl AddressBook {
         for (node, address) in &self.0.configured.known {
             all.entry(NodeId(*node)).or_default().peer = Some(address.clone());
         }
-        let Mine { peer, client } = self.mine().clone();
+        let Mine { peer, client, .. } = self.mine().clone();
         all.insert(me, Place { peer: Some(peer), client: Some(client), boot, earlier: Vec::new() });
         all
     }
@@ -519,7 +529,7 @@ mod tests {
         open().learn_of_itself(NodeId(3), place("three:1", "three:2", 1));
         let book = open();
         assert_eq!((book.client(NodeId(3)), book.client_now(NodeId(3))), (some("three:2"), None));
-        book.meet(NodeId(3), Boot { counter: 2, nonce: 1 }, some("new:2"));
+        book.meet(NodeId(3), Boot { counter: 2, nonce: 1 }, some("new:2"), None);
         book.learn_hearsay(NodeId(3), place("else:1", "else:2", 9));
         assert_eq!(book.client_now(NodeId(3)), some("new:2"));
     }

@@ -13,7 +13,9 @@ use proto::peer::v1::forward_client::ForwardClient;
 use proto::v1::batch_item::Request;
 use proto::v1::batch_result::Result as Outcome;
 use proto::v1::error_detail::Kind;
-use proto::v1::{BatchItem, BatchResult, Busy, DeadlineExceeded, NoLeader, OutcomeUnknown, TooLarge};
+use proto::v1::{
+    BatchItem, BatchResult, Busy, DeadlineExceeded, EtcdCommand, NoLeader, OutcomeUnknown, TooLarge,
+};
 use raft::{ClusterId, NodeId};
 use tokio::sync::{Notify, OwnedSemaphorePermit, watch};
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
@@ -185,7 +187,9 @@ pub(crate) fn receiver(cluster: ClusterId, node: NodeId) -> String {
 fn most_under_way(item: &BatchItem) -> usize {
     match &item.request {
         Some(Request::Changes(changes)) if changes.wait_millis > 0 => MAX_UNDER_WAY / 2,
-        Some(Request::KeepAlive(_)) => MAX_UNDER_WAY * 2,
+        Some(Request::KeepAlive(_) | Request::Etcd(EtcdCommand { is_keep_alive: true, .. })) => {
+            MAX_UNDER_WAY * 2
+        }
         _ => MAX_UNDER_WAY,
     }
 }

@@ -34,6 +34,7 @@ pub(super) fn addresses(header: &Header, book: &AddressBook) -> Vec<NodeAddress>
         peer_address: place.peer.unwrap_or_default(),
         client_address: place.client.unwrap_or_default(),
         boot_counter: place.boot,
+        etcd_address: book.mine().etcd.clone().filter(|_| node == me).unwrap_or_default(),
     };
     book.all(me, boot.counter).into_iter().map(of).collect()
 }
@@ -52,7 +53,7 @@ pub(super) fn learn(addresses: &[NodeAddress], from: &Peer, book: &AddressBook) 
         let said = |text: &String| (!text.is_empty()).then(|| text.clone());
         let (peer, client) = (said(&address.peer_address), said(&address.client_address));
         if address.node == from.node.0 {
-            book.meet(from.node, from.boot, client.clone());
+            book.meet(from.node, from.boot, client.clone(), said(&address.etcd_address));
             book.learn_of_itself(
                 from.node,
                 Place { peer, client, boot: from.boot.counter, ..Place::default() },
@@ -70,7 +71,11 @@ mod tests {
     use crate::transport::{Mine, PeerAddresses};
 
     fn book(port: u16) -> AddressBook {
-        let mine = Mine { peer: format!("here:{port}"), client: format!("here:{}", port + 1) };
+        let mine = Mine {
+            peer: format!("here:{port}"),
+            client: format!("here:{}", port + 1),
+            etcd: Some("here:2379".into()),
+        };
         AddressBook::new(mine, PeerAddresses::default())
     }
 
@@ -86,6 +91,7 @@ mod tests {
         learn(&hello.addresses, &from, &receiver);
         assert_eq!(receiver.peer(NodeId(3)).as_deref(), Some("here:10"));
         assert_eq!(receiver.client(NodeId(3)).as_deref(), Some("here:11"));
+        assert_eq!(receiver.etcd_now(NodeId(3)).as_deref(), Some("here:2379"));
         assert_eq!(receiver.peer(NodeId(9)).as_deref(), Some("there:1"));
         // What another node says does not replace what the node said itself.
         sender.learn(NodeId(3), Some("wrong:1".into()), None);

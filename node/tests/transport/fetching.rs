@@ -63,7 +63,7 @@ impl Peer {
 
 /// Returns a function that requests a block from a node. The peers are the nodes from 2 on.
 fn fetcher(member: &Member, peers: &[&Peer]) -> impl FnMut(u64, u32) + use<> {
-    let mine = Mine { peer: "me:1".into(), client: "me:2".into() };
+    let mine = Mine { peer: "me:1".into(), client: "me:2".into(), etcd: None };
     let book = AddressBook::new(mine, PeerAddresses::default());
     for (node, peer) in (2..).zip(peers) {
         book.learn(NodeId(node), Some(peer.server.address.to_string()), None);

@@ -32,7 +32,7 @@ impl Member {
     pub fn start_named(data: &Path, host: &str) -> Self {
         let listener = listen();
         let peer = format!("{host}:{}", listener.local_addr().unwrap().port());
-        let mine = Mine { client: format!("client-of-{peer}"), peer };
+        let mine = Mine { client: format!("client-of-{peer}"), peer, etcd: None };
         let book = AddressBook::kept_in(data.join("addresses.json"), mine, PeerAddresses::default());
         let counters = Arc::<TransportCounters>::default();
         let mut senders = Senders::new(Runtime::current(), book.clone(), Arc::clone(&counters));

@@ -35,6 +35,7 @@ fn hello(header: &Header) -> Hello {
         peer_address: "two:1".into(),
         client_address: "two:2".into(),
         boot_counter: 1,
+        etcd_address: String::new(),
     };
     Hello {
         cluster_id: format!("{:032x}", header.cluster.0),

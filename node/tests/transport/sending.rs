@@ -57,7 +57,7 @@ struct Sending {
 
 /// Creates the senders of node 1, which knows the addresses of `peers`.
 fn node_1(peers: &[(u64, &Recorder)]) -> Sending {
-    let mine = Mine { peer: "me:1".into(), client: "me:2".into() };
+    let mine = Mine { peer: "me:1".into(), client: "me:2".into(), etcd: None };
     let book = AddressBook::new(mine, PeerAddresses::default());
     for (node, recorder) in peers {
         book.learn(NodeId(*node), Some(recorder.address()), None);

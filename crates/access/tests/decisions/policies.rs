@@ -12,7 +12,7 @@ fn mistakes_are_named() {
     let cases = [
         (enforced(vec![good(), good()]), "appears twice"),
         (enforced(vec![Grant { prefixes: Vec::new(), ..good() }]), "at least one prefix"),
-        (enforced(vec![Grant { verbs: vec![1, 9], ..good() }]), "read, write or admin"),
+        (enforced(vec![Grant { verbs: vec![1, 9], ..good() }]), "etcd-write or admin"),
         (enforced(vec![grant("anonymous", Verb::Admin, [""])]), "everybody"),
         (enforced(vec![grant(APP, Verb::Read, [vec![0; 1 << 20]])]), "too large"),
         (Policy { tls: TlsMode::Off.into(), ..enforced(Vec::new()) }, "while TLS is off"),

@@ -1,14 +1,17 @@
 //! `Kv.Watch`: the threads and sockets around the node's [watches](store::watch).
 //!
 //! ```text
-//!   driver   sends their requests to the leaders, and passes on the replies
-//!   reads    converts those requests and replies
-//!   stream   the responses of one watch
+//!   driver    hands out their reads, passes on the replies, and wakes their readers; also for etcd's watches
+//!   watching  the native watches on that driver
+//!   reads     sends their reads to the leaders
+//!   stream    the responses of one watch
 //! ```
 
 mod driver;
 mod reads;
 mod stream;
+mod watching;
 
-pub use driver::Watching;
+pub(crate) use driver::{Driver, Machine};
 pub use stream::WatchStream;
+pub use watching::Watching;

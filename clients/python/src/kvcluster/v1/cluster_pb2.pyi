@@ -145,6 +145,7 @@ class GetProgressResponse(_message.Message):
     TOLERANCE_FIELD_NUMBER: _builtins.int
     TOLERANCE_PENDING_FIELD_NUMBER: _builtins.int
     CERTIFICATE_WARNINGS_FIELD_NUMBER: _builtins.int
+    USES_ETCD_FIELD_NUMBER: _builtins.int
     snapshot_bytes: _builtins.int
     """While this node is copying the data from another member: how much of them is here, in bytes."""
     snapshot_expected_bytes: _builtins.int
@@ -165,6 +166,8 @@ class GetProgressResponse(_message.Message):
     """Whether this node leads, but has yet to work out `tolerance` after an election or a change. That takes at most about
     a second.
     """
+    uses_etcd: _builtins.bool
+    """Whether the etcd keyspace has ever had a key."""
     @_builtins.property
     def tolerance(self) -> Global___ToleranceSummary:
         """The failures that the cluster survives right now. Only from its leader. Absent before version 0.2.0."""
@@ -187,10 +190,11 @@ class GetProgressResponse(_message.Message):
         tolerance: Global___ToleranceSummary | None = ...,
         tolerance_pending: _builtins.bool = ...,
         certificate_warnings: _abc.Iterable[_builtins.str] | None = ...,
+        uses_etcd: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["tolerance", b"tolerance"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["certificate_warnings", b"certificate_warnings", "leaderless_ranges", b"leaderless_ranges", "ranges", b"ranges", "ranges_behind", b"ranges_behind", "replicas", b"replicas", "snapshot_bytes", b"snapshot_bytes", "snapshot_expected_bytes", b"snapshot_expected_bytes", "split", b"split", "tolerance", b"tolerance", "tolerance_pending", b"tolerance_pending", "unavailable_ranges", b"unavailable_ranges"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["certificate_warnings", b"certificate_warnings", "leaderless_ranges", b"leaderless_ranges", "ranges", b"ranges", "ranges_behind", b"ranges_behind", "replicas", b"replicas", "snapshot_bytes", b"snapshot_bytes", "snapshot_expected_bytes", b"snapshot_expected_bytes", "split", b"split", "tolerance", b"tolerance", "tolerance_pending", b"tolerance_pending", "unavailable_ranges", b"unavailable_ranges", "uses_etcd", b"uses_etcd"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -1777,6 +1777,7 @@ class BatchItem(_message.Message):
     CHANGES_FIELD_NUMBER: _builtins.int
     KEEP_ALIVE_FIELD_NUMBER: _builtins.int
     RAISE_BARRIER_FIELD_NUMBER: _builtins.int
+    ETCD_FIELD_NUMBER: _builtins.int
     id: _builtins.int
     """Chosen by the client to match the result to the request. Must be unique among the unanswered requests of the
     stream.
@@ -1855,6 +1856,10 @@ class BatchItem(_message.Message):
     def raise_barrier(self) -> Global___RaiseBarrierRequest:
         """Calls Kv.RaiseBarrier."""
 
+    @_builtins.property
+    def etcd(self) -> Global___EtcdCommand:
+        """Only between nodes. Kv.Batch refuses it."""
+
     def __init__(
         self,
         *,
@@ -1878,16 +1883,43 @@ class BatchItem(_message.Message):
         changes: Global___ChangesRequest | None = ...,
         keep_alive: Global___KeepAliveRequest | None = ...,
         raise_barrier: Global___RaiseBarrierRequest | None = ...,
+        etcd: Global___EtcdCommand | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["begin", b"begin", "changes", b"changes", "claim", b"claim", "close_session", b"close_session", "conditional_put", b"conditional_put", "delete", b"delete", "delete_range", b"delete_range", "get", b"get", "hold", b"hold", "keep_alive", b"keep_alive", "open_session", b"open_session", "put", b"put", "raise_barrier", b"raise_barrier", "release_claims", b"release_claims", "release_hold", b"release_hold", "request", b"request", "scan", b"scan", "settle", b"settle", "write", b"write"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["begin", b"begin", "changes", b"changes", "claim", b"claim", "close_session", b"close_session", "conditional_put", b"conditional_put", "delete", b"delete", "delete_range", b"delete_range", "etcd", b"etcd", "get", b"get", "hold", b"hold", "keep_alive", b"keep_alive", "open_session", b"open_session", "put", b"put", "raise_barrier", b"raise_barrier", "release_claims", b"release_claims", "release_hold", b"release_hold", "request", b"request", "scan", b"scan", "settle", b"settle", "write", b"write"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["begin", b"begin", "changes", b"changes", "claim", b"claim", "close_session", b"close_session", "conditional_put", b"conditional_put", "deadline_millis", b"deadline_millis", "delete", b"delete", "delete_range", b"delete_range", "get", b"get", "hold", b"hold", "id", b"id", "keep_alive", b"keep_alive", "open_session", b"open_session", "put", b"put", "raise_barrier", b"raise_barrier", "release_claims", b"release_claims", "release_hold", b"release_hold", "request", b"request", "scan", b"scan", "settle", b"settle", "write", b"write"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["begin", b"begin", "changes", b"changes", "claim", b"claim", "close_session", b"close_session", "conditional_put", b"conditional_put", "deadline_millis", b"deadline_millis", "delete", b"delete", "delete_range", b"delete_range", "etcd", b"etcd", "get", b"get", "hold", b"hold", "id", b"id", "keep_alive", b"keep_alive", "open_session", b"open_session", "put", b"put", "raise_barrier", b"raise_barrier", "release_claims", b"release_claims", "release_hold", b"release_hold", "request", b"request", "scan", b"scan", "settle", b"settle", "write", b"write"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-    _WhichOneofReturnType_request: _TypeAlias = _typing.Literal["get", "put", "conditional_put", "delete", "delete_range", "scan", "write", "open_session", "hold", "release_hold", "settle", "close_session", "begin", "claim", "release_claims", "changes", "keep_alive", "raise_barrier"]  # noqa: Y015
+    _WhichOneofReturnType_request: _TypeAlias = _typing.Literal["get", "put", "conditional_put", "delete", "delete_range", "scan", "write", "open_session", "hold", "release_hold", "settle", "close_session", "begin", "claim", "release_claims", "changes", "keep_alive", "raise_barrier", "etcd"]  # noqa: Y015
     _WhichOneofArgType_request: _TypeAlias = _typing.Literal["request", b"request"]  # noqa: Y015
     def WhichOneof(self, oneof_group: _WhichOneofArgType_request) -> _WhichOneofReturnType_request | None: ...
 
 Global___BatchItem: _TypeAlias = BatchItem  # noqa: Y015
+
+@_typing.final
+class EtcdCommand(_message.Message):
+    """A request of etcd's API that one node forwards to another."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    ENCODED_FIELD_NUMBER: _builtins.int
+    IS_KEEP_ALIVE_FIELD_NUMBER: _builtins.int
+    encoded: _builtins.bytes
+    """The request, in an encoding that is internal."""
+    is_keep_alive: _builtins.bool
+    """Whether it renews a lease, so that other requests must not crowd it out."""
+    def __init__(
+        self,
+        *,
+        encoded: _builtins.bytes = ...,
+        is_keep_alive: _builtins.bool = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["encoded", b"encoded", "is_keep_alive", b"is_keep_alive"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___EtcdCommand: _TypeAlias = EtcdCommand  # noqa: Y015
 
 @_typing.final
 class BatchResponse(_message.Message):
@@ -1939,8 +1971,11 @@ class BatchResult(_message.Message):
     CHANGES_FIELD_NUMBER: _builtins.int
     KEEP_ALIVE_FIELD_NUMBER: _builtins.int
     RAISE_BARRIER_FIELD_NUMBER: _builtins.int
+    ETCD_FIELD_NUMBER: _builtins.int
     id: _builtins.int
     """The id that the client gave the request."""
+    etcd: _builtins.bytes
+    """The outcome of an EtcdCommand, in an encoding that is internal."""
     @_builtins.property
     def error(self) -> Global___ErrorDetail:
         """The request failed."""
@@ -2040,12 +2075,13 @@ class BatchResult(_message.Message):
         changes: Global___ChangesResponse | None = ...,
         keep_alive: Global___KeepAliveResponse | None = ...,
         raise_barrier: Global___RaiseBarrierResponse | None = ...,
+        etcd: _builtins.bytes = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["begin", b"begin", "changes", b"changes", "claim", b"claim", "close_session", b"close_session", "conditional_put", b"conditional_put", "delete", b"delete", "delete_range", b"delete_range", "error", b"error", "get", b"get", "hold", b"hold", "keep_alive", b"keep_alive", "open_session", b"open_session", "put", b"put", "raise_barrier", b"raise_barrier", "release_claims", b"release_claims", "release_hold", b"release_hold", "result", b"result", "scan", b"scan", "settle", b"settle", "write", b"write"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["begin", b"begin", "changes", b"changes", "claim", b"claim", "close_session", b"close_session", "conditional_put", b"conditional_put", "delete", b"delete", "delete_range", b"delete_range", "error", b"error", "etcd", b"etcd", "get", b"get", "hold", b"hold", "keep_alive", b"keep_alive", "open_session", b"open_session", "put", b"put", "raise_barrier", b"raise_barrier", "release_claims", b"release_claims", "release_hold", b"release_hold", "result", b"result", "scan", b"scan", "settle", b"settle", "write", b"write"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["begin", b"begin", "changes", b"changes", "claim", b"claim", "close_session", b"close_session", "conditional_put", b"conditional_put", "delete", b"delete", "delete_range", b"delete_range", "error", b"error", "get", b"get", "hold", b"hold", "id", b"id", "keep_alive", b"keep_alive", "open_session", b"open_session", "put", b"put", "raise_barrier", b"raise_barrier", "release_claims", b"release_claims", "release_hold", b"release_hold", "result", b"result", "scan", b"scan", "settle", b"settle", "write", b"write"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["begin", b"begin", "changes", b"changes", "claim", b"claim", "close_session", b"close_session", "conditional_put", b"conditional_put", "delete", b"delete", "delete_range", b"delete_range", "error", b"error", "etcd", b"etcd", "get", b"get", "hold", b"hold", "id", b"id", "keep_alive", b"keep_alive", "open_session", b"open_session", "put", b"put", "raise_barrier", b"raise_barrier", "release_claims", b"release_claims", "release_hold", b"release_hold", "result", b"result", "scan", b"scan", "settle", b"settle", "write", b"write"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-    _WhichOneofReturnType_result: _TypeAlias = _typing.Literal["error", "get", "put", "conditional_put", "delete", "delete_range", "scan", "write", "open_session", "hold", "release_hold", "settle", "close_session", "begin", "claim", "release_claims", "changes", "keep_alive", "raise_barrier"]  # noqa: Y015
+    _WhichOneofReturnType_result: _TypeAlias = _typing.Literal["error", "get", "put", "conditional_put", "delete", "delete_range", "scan", "write", "open_session", "hold", "release_hold", "settle", "close_session", "begin", "claim", "release_claims", "changes", "keep_alive", "raise_barrier", "etcd"]  # noqa: Y015
     _WhichOneofArgType_result: _TypeAlias = _typing.Literal["result", b"result"]  # noqa: Y015
     def WhichOneof(self, oneof_group: _WhichOneofArgType_result) -> _WhichOneofReturnType_result | None: ...
 

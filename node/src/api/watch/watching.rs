@@ -1,0 +1,89 @@
+//! The native watches of a node.
+
+use std::sync::Arc;
+use std::task::{Poll, Waker};
+
+use raft::Time;
+use store::command::request::{self, Reply, Request, RequestError, Token};
+use store::types::{Bounds, Timestamp};
+use store::watch::{Response, Settings, Status, WatchError, WatchId, Watches};
+
+use super::{Driver, Machine, reads};
+use crate::api::Executor;
+use crate::store_loop::now;
+
+/// The watches of a node, which all of its runtimes share; cheap to clone.
+#[derive(Clone)]
+pub struct Watching(Arc<Driver<Watches>>);
+
+impl Machine for Watches {
+    type Id = WatchId;
+    type Read = Request;
+
+    fn answered(&mut self, now: Time, token: Token, reply: request::Result<Reply>) {
+        self.answered(now, token, reply);
+    }
+
+    fn poll_reads(&mut self, now: Time) -> Vec<(Token, Request)> {
+        self.poll_requests(now)
+    }
+
+    fn take_ready(&mut self) -> impl IntoIterator<Item = WatchId> {
+        self.take_ready()
+    }
+
+    fn next_deadline(&self) -> Option<Time> {
+        self.next_deadline()
+    }
+}
+
+impl Watching {
+    /// Creates the watches. They do nothing until they are [driven](Watching::drive).
+    #[must_use]
+    pub fn new(settings: Settings) -> Self {
+        Self(Arc::new(Driver::new(Watches::new(settings))))
+    }
+
+    pub(super) fn open(&self, keys: &Bounds, after: Option<Timestamp>) -> Result<WatchId, RequestError> {
+        self.0.with(|state| state.machine.open(keys, after))
+    }
+
+    pub(super) fn close(&self, id: WatchId) {
+        self.0.with(|state| {
+            state.machine.close(id);
+            state.forget(id);
+        });
+    }
+
+    /// Returns the next response, or `None` if its first event is larger than `room`.
+    pub(super) fn poll_response(
+        &self,
+        id: WatchId,
+        room: usize,
+        reader: &Waker,
+    ) -> Poll<Option<Result<Response, WatchError>>> {
+        self.0.with(|state| {
+            let response = state.machine.poll_response(now().time, id, room);
+            if response.is_some() || state.machine.lacks_room(id, room) {
+                return Poll::Ready(response);
+            }
+            state.wake_later(id, reader);
+            Poll::Pending
+        })
+    }
+
+    /// Returns the state of the watches.
+    #[must_use]
+    pub fn status(&self) -> Status {
+        self.0.with(|state| state.machine.status(now().time))
+    }
+
+    /// Sends the requests of the watches, for as long as the runtime of `executor` runs. Its forwarder should be one of
+    /// their own, because long polls would take the room of other requests.
+    pub async fn drive(self, executor: Executor) {
+        let prepare = |watches: &mut Watches| watches.set_local_keys(executor.0.applied.local_keys().clone());
+        self.0
+            .drive(prepare, |request, then| reads::send(&executor, request, |reply| then.reply(reply)))
+            .await;
+    }
+}

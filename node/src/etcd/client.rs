@@ -1,0 +1,156 @@
+//! The caller of one call: checks its rights, and takes its commands to the leader.
+
+use std::time::Duration;
+
+use access::{Check, Missing};
+use etcd_api::etcdserverpb as pb;
+use prost::Message;
+use proto::v1::batch_result::Result as ProtoResult;
+use proto::v1::error_detail::Kind;
+use proto::v1::{ErrorDetail, EtcdCommand};
+use store::command::etcd::{Command, Revision};
+use tokio::sync::oneshot;
+use tokio::time::{Instant, sleep, timeout, timeout_at};
+use tonic::{Request, Response, Status};
+
+use super::wire::{Asked, Outcome};
+use super::{Etcd, RETRY, errors, rights};
+use crate::guard::Call;
+use crate::net::{Answers, stop_begins};
+use crate::store_loop::EtcdApplied;
+
+/// Makes requests on behalf of a call; cheap to clone.
+#[derive(Clone)]
+pub(super) struct Client {
+    pub(super) etcd: Etcd,
+    pub(super) call: Call,
+    pub(super) answers: Answers,
+    /// Whether it prefers an error to waiting for a leader.
+    pub(super) requires_leader: bool,
+}
+
+impl Etcd {
+    /// Takes a request apart.
+    pub(super) fn client<T>(&self, mut request: Request<T>) -> Result<(Client, T), Status> {
+        let client = Client {
+            etcd: self.clone(),
+            answers: self.0.executor.answers(request.extensions()),
+            call: Call::take(request.extensions_mut())?,
+            requires_leader: request.metadata().get("hasleader").is_some_and(|value| value == "true"),
+        };
+        client.check_leader()?;
+        Ok((client, request.into_inner()))
+    }
+}
+
+impl Client {
+    /// Fails if the caller requires a leader, and this node has had none for longer than a handover takes.
+    fn check_leader(&self) -> Result<(), Status> {
+        let node = &self.etcd.0.node;
+        let is_leaderless = || node.handle.applied.etcd().leaderless_for() > node.election_timeout;
+        if self.requires_leader && is_leaderless() { Err(errors::no_leader()) } else { Ok(()) }
+    }
+
+    /// Checks the rights that `needs` names, by the rules that are in effect.
+    pub(super) fn authorize(
+        &mut self,
+        needs: impl FnOnce(Check<'_>) -> Result<(), Missing>,
+    ) -> Result<(), Status> {
+        self.call.refresh().map_err(errors::refused)?;
+        self.call.check_needs(self.call.caller(), needs).map_err(errors::refused)
+    }
+
+    pub(super) fn header(&self, revision: Revision) -> Option<pb::ResponseHeader> {
+        self.etcd.header(revision)
+    }
+
+    /// Returns a message or a stream whose large pieces count as unread until they are sent.
+    pub(super) fn respond<T>(&self, answer: T) -> Response<T> {
+        self.answers.count(answer)
+    }
+
+    /// Like [`Client::respond`], for a message that may be large. It counts even before it is encoded.
+    pub(super) fn respond_with<T: Message>(&self, answer: T) -> Response<T> {
+        self.answers.hold(answer)
+    }
+
+    /// Like [`Client::respond_with`], for an answer of the leader that can be asked for again.
+    pub(super) fn respond_if_room<T: Message>(&self, answer: T) -> Result<Response<T>, Status> {
+        let has_room = self.answers.admits(answer.encoded_len());
+        has_room.then(|| self.respond_with(answer)).ok_or_else(errors::too_many_requests)
+    }
+
+    /// Runs a command on the leader.
+    pub(super) async fn run(&mut self, asked: Asked) -> Result<Outcome, Status> {
+        let command = asked.command()?;
+        self.run_as(asked, &command).await
+    }
+
+    /// Like [`Client::run`], if the command is already converted.
+    pub(super) async fn run_as(&mut self, asked: Asked, command: &Command) -> Result<Outcome, Status> {
+        self.authorize(|check| rights::of_command(command, check))?;
+        let packed = asked.pack()?;
+        let deadline = Instant::now() + self.etcd.0.node.patience;
+        // etcd's clients do not repeat writes, because they cannot tell whether that is safe.
+        let outcome = loop {
+            let error = match self.attempt(packed.clone(), deadline).await? {
+                Ok(outcome) => break outcome,
+                Err(error) => error,
+            };
+            let pause = match &error.kind {
+                Some(Kind::NoLeader(_) | Kind::NotLeader(_)) => RETRY,
+                Some(Kind::OutcomeUnknown(_)) if command.is_repeatable() => RETRY,
+                Some(Kind::Busy(busy)) => RETRY.max(Duration::from_millis(busy.retry_after_millis)),
+                _ => return Err(errors::of_detail(error)),
+            };
+            if pause >= deadline.saturating_duration_since(Instant::now()) {
+                return Err(errors::of_detail(error));
+            }
+            self.check_leader()?;
+            sleep(pause).await;
+        };
+        match command {
+            Command::Compact(revision) => self.await_applied(outcome.revision, *revision).await,
+            Command::Txn(_) | Command::Revoke(_) => self.await_applied(outcome.revision, Revision::MIN).await,
+            _ => {}
+        }
+        Ok(outcome)
+    }
+
+    /// The inner error is one of the way, or of the store. The outer one is final.
+    async fn attempt(
+        &self,
+        packed: EtcdCommand,
+        deadline: Instant,
+    ) -> Result<Result<Outcome, ErrorDetail>, Status> {
+        let (answered, answer) = oneshot::channel();
+        let patience = deadline.saturating_duration_since(Instant::now());
+        self.etcd
+            .0
+            .executor
+            .run_etcd(&self.call, packed, patience, |answer| _ = answered.send(answer.result));
+        match timeout_at(deadline, answer).await {
+            Ok(Ok(Some(ProtoResult::Etcd(outcome)))) => Outcome::unpack(outcome).map(Ok),
+            Ok(Ok(Some(ProtoResult::Error(error)))) => Ok(Err(error)),
+            Ok(Ok(_)) => Err(errors::mismatch()),
+            Ok(Err(_)) | Err(_) => Err(errors::timed_out()),
+        }
+    }
+
+    /// Waits until this node has applied a write, so that its caller finds it in a serializable read, and not in a new
+    /// watch. The write has succeeded, so it is not reported as failed if this node is too far behind.
+    async fn await_applied(&self, current: Revision, compacted: Revision) {
+        let node = &self.etcd.0.node;
+        let has_applied = |applied: &EtcdApplied| {
+            applied.revisions.current >= current && applied.revisions.compacted >= compacted
+        };
+        if has_applied(&node.handle.applied.etcd()) {
+            return;
+        }
+        let mut applied = node.handle.applied.watch_etcd();
+        tokio::select! {
+            _ = timeout(node.patience, async { applied.wait_for(has_applied).await.is_ok() }) => {}
+            () = stop_begins(self.call.closing()) => {}
+        }
+    }
+}

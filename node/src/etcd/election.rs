@@ -1,0 +1,133 @@
+//! etcd's Election service. The leader is the front of a [`Queue`].
+
+use bytes::Bytes;
+use etcd_api::etcdserverpb::ResponseHeader;
+use etcd_api::mvccpb::event::EventType;
+use etcd_api::v3electionpb::election_server::Election;
+use etcd_api::v3electionpb::{
+    CampaignRequest, CampaignResponse, LeaderKey, LeaderRequest, LeaderResponse, ProclaimRequest,
+    ProclaimResponse, ResignRequest, ResignResponse,
+};
+use futures_util::stream::{self, BoxStream, StreamExt};
+use tonic::{Request, Response, Status};
+
+use super::lock_queue::{Changes, Joined, Place, Queue, lease_or_new, revision};
+use super::{Client, Etcd};
+
+// Clients compare these texts.
+const NOT_LEADER: &str = "election: not leader";
+const NO_LEADER: &str = "election: no leader";
+const NO_KEY: &str = "\"leader\" field must be provided";
+
+#[tonic::async_trait]
+impl Election for Etcd {
+    type ObserveStream = BoxStream<'static, Result<LeaderResponse, Status>>;
+
+    async fn campaign(
+        &self,
+        request: Request<CampaignRequest>,
+    ) -> Result<Response<CampaignResponse>, Status> {
+        let (mut client, CampaignRequest { name, lease, value }) = self.client(request)?;
+        let (queue, lease) = (Queue::new(&name), lease_or_new(&mut client, lease).await?);
+        let Joined { header, place, is_first, former_value } =
+            queue.join(&mut client, lease, value.clone()).await?;
+        if former_value.is_some_and(|former| former != value) {
+            proclaim(&mut client, &place, value, lease).await?;
+        }
+        if !is_first {
+            queue.wait(&mut client, &place, NOT_LEADER).await?;
+        }
+        let leader = Some(LeaderKey { name, key: place.key, rev: place.created, lease });
+        Ok(Response::new(CampaignResponse { header, leader }))
+    }
+
+    async fn proclaim(
+        &self,
+        request: Request<ProclaimRequest>,
+    ) -> Result<Response<ProclaimResponse>, Status> {
+        let (mut client, ProclaimRequest { leader, value }) = self.client(request)?;
+        let LeaderKey { key, rev, lease, .. } = leader.ok_or_else(|| Status::unknown(NO_KEY))?;
+        let lease = lease_or_new(&mut client, lease).await?;
+        let header = proclaim(&mut client, &Place { key, created: rev }, value, lease).await?;
+        Ok(Response::new(ProclaimResponse { header }))
+    }
+
+    async fn leader(&self, request: Request<LeaderRequest>) -> Result<Response<LeaderResponse>, Status> {
+        let (mut client, LeaderRequest { name }) = self.client(request)?;
+        let leader = current(&mut client, &Queue::new(&name)).await?;
+        if leader.kv.is_none() { Err(Status::unknown(NO_LEADER)) } else { Ok(client.respond(leader)) }
+    }
+
+    async fn observe(
+        &self,
+        request: Request<LeaderRequest>,
+    ) -> Result<Response<Self::ObserveStream>, Status> {
+        let (client, LeaderRequest { name }) = self.client(request)?;
+        let observer = Observer { client: client.clone(), queue: Queue::new(&name), changes: None };
+        let leaders = stream::try_unfold(observer, |mut observer| async {
+            observer.next().await.map(|leader| Some((leader, observer)))
+        });
+        Ok(client.respond(leaders.boxed()))
+    }
+
+    async fn resign(&self, request: Request<ResignRequest>) -> Result<Response<ResignResponse>, Status> {
+        let (mut client, ResignRequest { leader }) = self.client(request)?;
+        let LeaderKey { key, rev, .. } = leader.ok_or_else(|| Status::unknown(NO_KEY))?;
+        let header = Place { key, created: rev }.leave(&mut client).await?.header;
+        Ok(Response::new(ResignResponse { header }))
+    }
+}
+
+async fn proclaim(
+    client: &mut Client,
+    place: &Place,
+    value: Bytes,
+    lease: i64,
+) -> Result<Option<ResponseHeader>, Status> {
+    let set = place.set(client, value, lease).await?;
+    if set.succeeded { Ok(set.header) } else { Err(Status::unknown(NOT_LEADER)) }
+}
+
+/// Reads the leader. The response has no key if there is none.
+async fn current(client: &mut Client, queue: &Queue) -> Result<LeaderResponse, Status> {
+    let mut first = client.range(queue.first()).await?;
+    Ok(LeaderResponse { header: first.header, kv: first.kvs.pop() })
+}
+
+/// Follows the leaders of an election, and their values.
+struct Observer {
+    client: Client,
+    queue: Queue,
+    /// The changes of the key that was reported last.
+    changes: Option<Changes>,
+}
+
+impl Observer {
+    async fn next(&mut self) -> Result<LeaderResponse, Status> {
+        if let Some(changes) = &mut self.changes
+            && let Some(put) = changes.next().await?.filter(|event| event.r#type() == EventType::Put)
+        {
+            return Ok(LeaderResponse { header: changes.header, kv: put.kv });
+        }
+        self.changes = None;
+        let mut leader = current(&mut self.client, &self.queue).await?;
+        loop {
+            let seen = revision(leader.header);
+            if let Some(kv) = &leader.kv {
+                self.changes = Some(Changes::after(&self.client, seen, kv.key.clone(), Bytes::new())?);
+                return Ok(leader);
+            }
+            // The first event of an empty queue is the put of its next leader, however briefly that one leads.
+            let Queue { start, end } = self.queue.clone();
+            let mut changes = Changes::after(&self.client, seen, start, end)?;
+            leader = match changes.next().await?.and_then(|put| put.kv) {
+                Some(kv) => {
+                    let header =
+                        changes.header.map(|header| ResponseHeader { revision: kv.mod_revision, ..header });
+                    LeaderResponse { header, kv: Some(kv) }
+                }
+                None => current(&mut self.client, &self.queue).await?,
+            };
+        }
+    }
+}

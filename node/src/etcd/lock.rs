@@ -1,0 +1,30 @@
+//! etcd's Lock service.
+
+use bytes::Bytes;
+use etcd_api::etcdserverpb::DeleteRangeRequest;
+use etcd_api::v3lockpb::lock_server::Lock;
+use etcd_api::v3lockpb::{LockRequest, LockResponse, UnlockRequest, UnlockResponse};
+use tonic::{Request, Response, Status};
+
+use super::Etcd;
+use super::lock_queue::{Joined, Queue, as_in_recipe, lease_or_new};
+
+/// Clients compare this text.
+const EXPIRED: &str = "mutex: session is expired";
+
+#[tonic::async_trait]
+impl Lock for Etcd {
+    async fn lock(&self, request: Request<LockRequest>) -> Result<Response<LockResponse>, Status> {
+        let (mut client, LockRequest { name, lease }) = self.client(request)?;
+        let (queue, lease) = (Queue::new(&name), lease_or_new(&mut client, lease).await?);
+        let Joined { header, place, is_first, .. } = queue.join(&mut client, lease, Bytes::new()).await?;
+        let header = if is_first { header } else { queue.wait(&mut client, &place, EXPIRED).await? };
+        Ok(Response::new(LockResponse { header, key: place.key }))
+    }
+
+    async fn unlock(&self, request: Request<UnlockRequest>) -> Result<Response<UnlockResponse>, Status> {
+        let (mut client, UnlockRequest { key }) = self.client(request)?;
+        let deleted = client.delete_range(DeleteRangeRequest { key, ..DeleteRangeRequest::default() }).await;
+        Ok(Response::new(UnlockResponse { header: deleted.map_err(as_in_recipe)?.header }))
+    }
+}

@@ -1,0 +1,266 @@
+//! The queue behind a lock or an election. Each lease has one key under the name, and the oldest key is at the front.
+//! Clients that run etcd's recipes themselves use the same keys, so both kinds exclude each other.
+
+use bytes::Bytes;
+use etcd_api::etcdserverpb::compare::{CompareTarget, TargetUnion};
+use etcd_api::etcdserverpb::range_request::{SortOrder, SortTarget};
+use etcd_api::etcdserverpb::request_op::Request as Operation;
+use etcd_api::etcdserverpb::response_op::Response as Outcome;
+use etcd_api::etcdserverpb::watch_request::RequestUnion;
+use etcd_api::etcdserverpb::{
+    Compare, DeleteRangeRequest, LeaseGrantRequest, PutRequest, RangeRequest, RequestOp, ResponseHeader,
+    TxnRequest, TxnResponse, WatchCreateRequest, WatchRequest,
+};
+use etcd_api::mvccpb::event::EventType;
+use etcd_api::mvccpb::{Event, KeyValue};
+use futures_util::{StreamExt, stream};
+use tokio::runtime::Handle;
+use tonic::{Code, Status};
+
+use super::{Client, WatchStream};
+
+/// The TTL of the lease that a caller gets if it names none, in seconds.
+const DEFAULT_TTL: i64 = 60;
+
+/// The keys under a name.
+#[derive(Clone)]
+pub(super) struct Queue {
+    pub(super) start: Bytes,
+    pub(super) end: Bytes,
+}
+
+/// A key in a queue. A later key with the same name is another place.
+#[derive(Clone)]
+pub(super) struct Place {
+    pub(super) key: Bytes,
+    pub(super) created: i64,
+}
+
+/// What a caller finds when it joins a queue.
+pub(super) struct Joined {
+    pub(super) header: Option<ResponseHeader>,
+    pub(super) place: Place,
+    pub(super) is_first: bool,
+    /// The value of the key, if the lease was in the queue already.
+    pub(super) former_value: Option<Bytes>,
+}
+
+impl Queue {
+    pub(super) fn new(name: &[u8]) -> Self {
+        // The zero is the character after the slash.
+        Self { start: [name, b"/"].concat().into(), end: [name, b"0"].concat().into() }
+    }
+
+    /// Returns a request for the key at the front.
+    pub(super) fn first(&self) -> RangeRequest {
+        RangeRequest {
+            key: self.start.clone(),
+            range_end: self.end.clone(),
+            limit: 1,
+            sort_target: SortTarget::Create.into(),
+            sort_order: SortOrder::Ascend.into(),
+            ..RangeRequest::default()
+        }
+    }
+
+    /// Adds the key of a lease, unless it is there.
+    pub(super) async fn join(&self, client: &mut Client, lease: i64, value: Bytes) -> Result<Joined, Status> {
+        let id = format!("{}{:x}", if lease < 0 { "-" } else { "" }, lease.unsigned_abs());
+        let key = Bytes::from([&self.start, id.as_bytes()].concat());
+        let first = read(RangeRequest { keys_only: true, ..self.first() });
+        let absent = Place { key: key.clone(), created: 0 };
+        let txn = TxnRequest {
+            compare: vec![absent.is_unchanged()],
+            success: vec![absent.put(value, lease), first.clone()],
+            failure: vec![read(RangeRequest { key: key.clone(), ..RangeRequest::default() }), first],
+        };
+        let (header, [own, first]) = found(client.txn(txn).await.map_err(as_in_recipe)?);
+        let created = own.as_ref().map_or(revision(header), |own| own.create_revision);
+        Ok(Joined {
+            header,
+            place: Place { key, created },
+            is_first: first.is_none_or(|first| first.create_revision == created),
+            former_value: own.map(|own| own.value),
+        })
+    }
+
+    /// Waits until a place is at the front, and returns the header of the read that shows it. If the place is gone by
+    /// then, the error has the text `lost`. If the wait fails or is cancelled, the place is given up.
+    pub(super) async fn wait(
+        &self,
+        client: &mut Client,
+        place: &Place,
+        lost: &str,
+    ) -> Result<Option<ResponseHeader>, Status> {
+        let mut waiter = Waiter(Some((client.clone(), place.clone())));
+        let reached = self.reach_front(client, place, lost).await;
+        if reached.is_err() {
+            // Before the answer, because a node that stops only waits for its calls.
+            place.abandon(client).await;
+        }
+        waiter.0 = None;
+        reached
+    }
+
+    async fn reach_front(
+        &self,
+        client: &mut Client,
+        place: &Place,
+        lost: &str,
+    ) -> Result<Option<ResponseHeader>, Status> {
+        let ahead = RangeRequest {
+            sort_order: SortOrder::Descend.into(),
+            max_create_revision: place.created - 1,
+            keys_only: true,
+            ..self.first()
+        };
+        let look = TxnRequest {
+            compare: vec![place.is_unchanged()],
+            success: vec![read(ahead)],
+            failure: Vec::new(),
+        };
+        loop {
+            let seen = client.txn(look.clone()).await?;
+            if !seen.succeeded {
+                return Err(Status::unknown(lost));
+            }
+            let (header, [ahead]) = found(seen);
+            let Some(ahead) = ahead else { return Ok(header) };
+            let mut changes = Changes::after(client, revision(header), ahead.key, Bytes::new())?;
+            while changes.next().await?.is_some_and(|event| event.r#type() != EventType::Delete) {}
+        }
+    }
+}
+
+impl Place {
+    fn is_unchanged(&self) -> Compare {
+        Compare {
+            key: self.key.clone(),
+            target: CompareTarget::Create.into(),
+            target_union: Some(TargetUnion::CreateRevision(self.created)),
+            ..Compare::default()
+        }
+    }
+
+    fn put(&self, value: Bytes, lease: i64) -> RequestOp {
+        let put = PutRequest { key: self.key.clone(), value, lease, ..PutRequest::default() };
+        RequestOp { request: Some(Operation::RequestPut(put)) }
+    }
+
+    async fn change(&self, client: &mut Client, change: RequestOp) -> Result<TxnResponse, Status> {
+        let txn =
+            TxnRequest { compare: vec![self.is_unchanged()], success: vec![change], failure: Vec::new() };
+        client.txn(txn).await.map_err(as_in_recipe)
+    }
+
+    /// Sets the value of the key, if it is still this place.
+    pub(super) async fn set(
+        &self,
+        client: &mut Client,
+        value: Bytes,
+        lease: i64,
+    ) -> Result<TxnResponse, Status> {
+        self.change(client, self.put(value, lease)).await
+    }
+
+    /// Deletes the key, if it is still this place.
+    pub(super) async fn leave(&self, client: &mut Client) -> Result<TxnResponse, Status> {
+        let delete = DeleteRangeRequest { key: self.key.clone(), ..DeleteRangeRequest::default() };
+        self.change(client, RequestOp { request: Some(Operation::RequestDeleteRange(delete)) }).await
+    }
+
+    /// Leaves for a caller that cannot be told how that went.
+    async fn abandon(&self, client: &mut Client) {
+        if let Err(error) = self.leave(client).await {
+            tracing::debug!(%error, "the key of a waiter stays until its lease ends");
+        }
+    }
+}
+
+/// Gives up a place when its call is cancelled. It would otherwise hold the lock without anybody knowing.
+struct Waiter(Option<(Client, Place)>);
+
+impl Drop for Waiter {
+    fn drop(&mut self) {
+        if let (Some((mut client, place)), Ok(runtime)) = (self.0.take(), Handle::try_current()) {
+            runtime.spawn(async move { place.abandon(&mut client).await });
+        }
+    }
+}
+
+/// The events of one watch.
+pub(super) struct Changes {
+    responses: WatchStream,
+    events: std::vec::IntoIter<Event>,
+    /// The header that came with the last event.
+    pub(super) header: Option<ResponseHeader>,
+}
+
+impl Changes {
+    pub(super) fn after(
+        client: &Client,
+        revision: i64,
+        key: Bytes,
+        range_end: Bytes,
+    ) -> Result<Self, Status> {
+        let create = WatchCreateRequest {
+            key,
+            range_end,
+            start_revision: revision + 1,
+            ..WatchCreateRequest::default()
+        };
+        let request = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
+        let responses = client.watch(stream::iter([Ok(request)]))?;
+        Ok(Self { responses, events: Vec::new().into_iter(), header: None })
+    }
+
+    /// Returns the next event, or `None` if it was compacted, so that the caller has to read the keys again.
+    pub(super) async fn next(&mut self) -> Result<Option<Event>, Status> {
+        while self.events.as_slice().is_empty() {
+            let ended = || Status::unavailable("the node has ended the wait: call again");
+            let response = self.responses.next().await.ok_or_else(ended)??;
+            if response.compact_revision != 0 {
+                return Ok(None);
+            }
+            if response.canceled {
+                return Err(Status::unknown(response.cancel_reason));
+            }
+            (self.header, self.events) = (response.header, response.events.into_iter());
+        }
+        Ok(self.events.next())
+    }
+}
+
+/// Returns `lease`, or a new one if it is 0.
+pub(super) async fn lease_or_new(client: &mut Client, lease: i64) -> Result<i64, Status> {
+    match lease {
+        0 => Ok(client.grant(LeaseGrantRequest { ttl: DEFAULT_TTL, id: 0 }).await?.id),
+        lease => Ok(lease),
+    }
+}
+
+/// etcd's Lock and Election keep only the text of such errors.
+pub(super) fn as_in_recipe(error: Status) -> Status {
+    match error.code() {
+        Code::NotFound | Code::InvalidArgument => Status::unknown(error.message()),
+        _ => error,
+    }
+}
+
+pub(super) fn revision(header: Option<ResponseHeader>) -> i64 {
+    header.map_or(0, |header| header.revision)
+}
+
+fn read(range: RangeRequest) -> RequestOp {
+    RequestOp { request: Some(Operation::RequestRange(range)) }
+}
+
+/// Returns the header of a transaction, and the key that each of its operations has read.
+fn found<const N: usize>(txn: TxnResponse) -> (Option<ResponseHeader>, [Option<KeyValue>; N]) {
+    let mut outcomes = txn.responses.into_iter();
+    let keys = std::array::from_fn(|_| match outcomes.next()?.response? {
+        Outcome::ResponseRange(mut range) => range.kvs.pop(),
+        _ => None,
+    });
+    (txn.header, keys)
+}
