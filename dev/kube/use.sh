@@ -38,8 +38,9 @@ can_use_kube() {
   fi
 }
 
-# use_kube: uses the cluster of KUBECONFIG, or starts one on this machine. Exports KUBECONFIG, and a PATH with kubectl
-# and helm. Sets started_kube if it has started the cluster, which dev/kube/down.sh then stops.
+# use_kube [OPTION...]: uses the cluster of KUBECONFIG, or starts one on this machine, with these options of up.sh.
+# Exports KUBECONFIG, and a PATH with kubectl and helm. Sets started_kube if it has started the cluster, which
+# dev/kube/down.sh then stops.
 use_kube() {
   local programs
   export started_kube=""
@@ -48,7 +49,7 @@ use_kube() {
   programs=$(dev/kube/build.sh)
   export PATH="$programs:$PATH"
   if ! kube_runs; then started_kube=1; fi
-  KUBECONFIG=$(dev/kube/up.sh)
+  KUBECONFIG=$(dev/kube/up.sh "$@")
   export KUBECONFIG
 }
 
