@@ -1,17 +1,13 @@
 # Sourced by dev/sql-clients and dev/sql-suites, which run the same clients on PostgreSQL and on kv-sql.
 # shellcheck shell=bash
 
-. "$(dirname "${BASH_SOURCE[0]}")/env.sh"
+. "$(dirname "${BASH_SOURCE[0]}")/parts.sh"
 
 # The longest time for one client, in seconds.
 LIMIT=300
 
 programs=$PWD/tests/sql/clients
-# Each set of versions has a folder of its own, so that checkouts do not replace each other's packages.
-venv=$KVCLUSTER_CACHE/tools/sql-clients-$({
-  python3 -c 'import sys; print(sys.base_prefix, sys.version)'
-  cat "$programs/requirements.txt"
-} | sha256sum | cut -c 1-12)
+choose_python sql-clients "$programs/requirements.txt"
 
 work=$(mktemp -d) servers=()
 # stop: ends the servers at once, since their data is not needed. After KILL, PostgreSQL's other processes would stay.
@@ -22,32 +18,6 @@ stop() {
   rm -rf "$work"
 }
 trap stop EXIT
-
-# choose_parts ALL [PART...]: sets $parts to those that are named, or else to all.
-choose_parts() {
-  local part all=$1
-  shift
-  parts=" ${*:-$all} "
-  for part in $parts; do [[ " $all " == *" $part "* ]] || fail "unknown part \"$part\""; done
-}
-
-# wanted PART...: succeeds if one of the parts should run.
-wanted() {
-  local part
-  for part in "$@"; do if [[ $parts == *" $part "* ]]; then return; fi; done
-  return 1
-}
-
-# fetch_python: installs the packages of requirements.txt in $venv, unless they are there.
-fetch_python() (
-  mkdir -p "$KVCLUSTER_CACHE/tools"
-  exec 8>"$KVCLUSTER_CACHE/tools/sql-clients.lock"
-  flock 8
-  if [ -e "$venv/complete" ]; then exit; fi
-  python3 -m venv --clear "$venv" &&
-    "$venv/bin/pip" --quiet --disable-pip-version-check install --no-compile --requirement "$programs/requirements.txt" &&
-    touch "$venv/complete"
-)
 
 # free_ports COUNT: prints the first of so many free ports in a row. They are below those of outgoing connections.
 free_ports() {
