@@ -139,7 +139,7 @@ impl Stream {
         let inner = shared.watches.open(&keys, Some(EventId::end_of(after).packed()));
         let inner = inner.map_err(|error| error.to_string())?;
         shared.owners.insert(inner, (self.id, id));
-        self.watchers.insert(id, Watcher::new(inner, create, after));
+        self.watchers.insert(id, Watcher::new(inner, create, compacted, after));
         self.answers.push_back(created);
         self.reported = self.reported.max(after);
         self.due.insert(id);

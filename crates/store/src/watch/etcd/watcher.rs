@@ -10,6 +10,9 @@ pub(super) struct Watcher {
     /// The native watch. It begins at the present at the latest, so it may deliver events before the start.
     pub(super) inner: WatchId,
     pub(super) request: Create,
+    /// The compaction revision when it began. As in etcd, events there have no previous values: Kubernetes takes that as
+    /// the sign that it has resumed from too old a revision.
+    compacted: Revision,
     /// The native watch has delivered all events up to here.
     pub(super) covered: Revision,
     /// Events that are not sent yet, because they do not fit into one response, or their revision is not complete.
@@ -22,8 +25,17 @@ pub(super) struct Watcher {
 }
 
 impl Watcher {
-    pub(super) fn new(inner: WatchId, request: Create, covered: Revision) -> Self {
-        Self { inner, request, covered, held: Vec::new(), held_bytes: 0, is_quiet: true, owed: None }
+    pub(super) fn new(inner: WatchId, request: Create, compacted: Revision, covered: Revision) -> Self {
+        Self {
+            inner,
+            request,
+            compacted,
+            covered,
+            held: Vec::new(),
+            held_bytes: 0,
+            is_quiet: true,
+            owed: None,
+        }
     }
 
     /// Returns the revision of the last event that is not sent yet.
@@ -39,7 +51,8 @@ impl Watcher {
     pub(super) fn take(&mut self, response: &watch::Response) -> Option<()> {
         let Create { start, no_puts, no_deletes, with_previous, .. } = self.request;
         for event in &response.events {
-            let event = Event::decode(event, with_previous)?;
+            let is_after_compaction = EventId::unpacked(event.version).revision > self.compacted;
+            let event = Event::decode(event, with_previous && is_after_compaction)?;
             if event.revision >= start && !(if event.is_delete { no_deletes } else { no_puts }) {
                 self.held_bytes += event.size();
                 self.held.push(event);
