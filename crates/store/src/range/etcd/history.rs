@@ -8,7 +8,7 @@ use std::ops::ControlFlow;
 use bytes::Bytes;
 
 use super::Reader;
-use super::tables::{Record, read_all, revisions_in};
+use super::tables::{Index, Record, read_all, revisions_in};
 use crate::canary::{Canary, planted};
 use crate::command::etcd::{Change, EventId, KeyValue, Metadata, Revision};
 use crate::command::request::{self, Changes, ChangesPage, Content, Limits, RequestError};
@@ -114,18 +114,13 @@ fn with_previous<V: View>(
     change: &Change,
     stored: &[u8],
 ) -> Result<Bytes, StateError> {
-    let (mut previous, mut before) = (change.previous, None);
-    while let Some(put) = previous {
-        if planted(Canary::PreviousFromLaterView) && view.get(&history(put.id.packed()))?.is_none() {
-            break;
-        }
-        let stored = Record::stored(view, put.id)?;
-        if put.id.revision < id.revision {
-            before = Some(stored);
-            break;
-        }
-        previous = Record::decode(&stored)?.change.previous;
+    let mut previous = change.previous.map(|put| put.id);
+    if previous.is_some_and(|put| put.revision == id.revision) {
+        // A delete reports the key as it was before the revision, whatever has happened to it since.
+        previous = Index(view.clone()).put_at(&change.key, id.revision - 1)?.map(|put| put.id);
     }
+    previous.take_if(|put| planted(Canary::PreviousFromLaterView) && Record::stored(view, *put).is_err());
+    let before = previous.map(|put| Record::stored(view, put)).transpose()?;
     let mut value =
         Vec::with_capacity(stored.len() + before.as_ref().map_or(0, Bytes::len) + 2 * size_of::<u32>());
     let mut writer = Writer::new(&mut value);

@@ -15,8 +15,8 @@
 use bytes::Bytes;
 
 use crate::command::etcd::{Change, EventId, KeyValue, Metadata, NO_LEASE, Revision, Revisions};
-use crate::range::StateError;
 use crate::range::state::codec::{decoded, encode_timestamp, encoded};
+use crate::range::{StateError, read};
 use crate::storage::engine::{Batch, Cursor, EngineError, Span, View};
 use crate::storage::key::etcd::{INDEX_PREFIX, attachment, decode_history, history, index};
 use crate::storage::key::{Local, encode_value, local, version};
@@ -154,6 +154,12 @@ pub(in crate::range) struct Index<V>(pub(in crate::range) V);
 pub(in crate::range) struct IndexCursor<C>(C);
 
 impl<V: View> Index<V> {
+    /// Returns the put that is in effect for a key at a revision.
+    pub(super) fn put_at(&self, key: &[u8], at: Revision) -> Result<Option<Indexed>, StateError> {
+        let decode = |version, stored: &[u8], _| Indexed::decode(version, stored);
+        read::find(self, key, as_version(at), || Ok::<_, StateError>(()), decode)?.transpose()
+    }
+
     /// Returns the encoded record in the history that belongs to a version and its value.
     pub(in crate::range) fn record(&self, version: Timestamp, put: &[u8]) -> Result<Bytes, StateError> {
         Record::stored(&self.0, Indexed::decode(version, put)?.id)

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use store::canary::Canary;
-use store::command::etcd::{Command, Import, KeyRange, MAX_REQUEST_BYTES};
+use store::command::etcd::{Command, Import, KeyRange, MAX_REQUEST_BYTES, Operation, Txn};
 use store::command::request::RequestError;
 use store::range::RangeError;
 use store::range::etcd::Event;
@@ -109,6 +109,21 @@ fn a_revision_beyond_the_limit_ends_only_the_watch_without_fragments() {
     responses.sort_by_key(|response| response.id);
     assert!(matches!(&responses[0].news, News::Canceled(reason) if reason.contains("without fragments")));
     assert!(matches!(&responses[1].news, News::Events { events, .. } if events.len() == 5));
+}
+
+#[test]
+fn each_delete_in_a_revision_reports_the_key_before_that_revision() {
+    let mut serving = Serving::new(|_| {});
+    serving.world.run(put("k", "before"));
+    let id = serving.open(false, [all_keys()]);
+    let steps = [delete(KeyRange::all()), put("k", "between"), delete(KeyRange::all())].map(|step| {
+        let Command::Txn(nested) = step else { panic!("no transaction") };
+        Operation::Txn(nested)
+    });
+    serving.world.run(Command::Txn(Txn { success: steps.into(), ..Txn::default() }));
+    let News::Events { events, .. } = serving.read(id).unwrap().news else { panic!("no events") };
+    let previous: Vec<_> = events.into_iter().map(|event| event.previous.map(|kv| kv.value)).collect();
+    assert_eq!(previous, [Some("before".into()), None, Some("before".into())]);
 }
 
 #[test]
