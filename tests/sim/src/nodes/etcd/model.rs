@@ -121,8 +121,14 @@ impl Model {
         &self.versions[revision as usize].keys
     }
 
-    /// Returns what a watch gets from one revision up to another.
-    pub(super) fn events(&self, watch: &Create, first: Revision, last: Revision) -> Vec<Event> {
+    /// Returns what a watch gets from one revision up to another, if it has begun after a compaction at `compacted`.
+    pub(super) fn events(
+        &self,
+        watch: &Create,
+        compacted: Revision,
+        first: Revision,
+        last: Revision,
+    ) -> Vec<Event> {
         let mut events = Vec::new();
         for revision in first..=last {
             let Version { changes, timestamp, .. } = &self.versions[revision as usize];
@@ -130,7 +136,8 @@ impl Model {
                 let is_delete = put.is_none();
                 let metadata = Metadata { mod_revision: revision, ..Metadata::default() };
                 let kv = put.clone().unwrap_or(KeyValue { key: key.clone(), value: Bytes::new(), metadata });
-                let has_previous = watch.with_previous && kv.metadata.create_revision != revision;
+                let has_previous =
+                    watch.with_previous && revision > compacted && kv.metadata.create_revision != revision;
                 let previous = self.keys(revision - 1).get(key).filter(|_| has_previous).cloned();
                 if !(is_delete && watch.no_deletes || !is_delete && watch.no_puts) {
                     events.push(Event { revision, timestamp: *timestamp, is_delete, kv, previous });

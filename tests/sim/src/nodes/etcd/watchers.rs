@@ -38,7 +38,8 @@ struct Watch {
     next: Revision,
     /// The revision of its host at its creation, until the response to that has arrived.
     unconfirmed: Option<Revision>,
-    /// Whether its start was compacted by then.
+    /// The last compaction by then, and whether that had passed its start.
+    compacted: Revision,
     is_late: bool,
     is_canceled: bool,
 }
@@ -50,7 +51,7 @@ impl Watch {
             && !self.is_late
             && (self.create.start.max(self.next - 1)..=model.present().revision).contains(&revision);
         let first = std::mem::replace(&mut self.next, revision + 1);
-        is_sound.then(|| model.events(&self.create, first, revision))
+        is_sound.then(|| model.events(&self.create, self.compacted, first, revision))
     }
 }
 
@@ -160,6 +161,7 @@ impl World {
                 create: create.clone(),
                 next: if start == 0 { has.current + 1 } else { start },
                 unconfirmed: Some(has.current),
+                compacted: has.compacted,
                 is_late: start != 0 && start < has.compacted,
                 is_canceled: false,
             };
