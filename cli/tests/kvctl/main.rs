@@ -6,6 +6,7 @@ mod access;
 mod administration;
 mod backup;
 mod data;
+mod etcd;
 mod leases;
 mod locks;
 mod placement;
