@@ -97,7 +97,7 @@ impl Budget {
         self.block_cache + memtables + self.inboxes + 2 * self.uncommitted + log
     }
 
-    /// Returns the maximum size of a response of etcd's API. One that large is made at a time, in the rest of the memory.
+    /// Returns the maximum size of a response of etcd's API. Its requests in progress may take as much, too.
     #[must_use]
     pub fn largest_etcd_response(&self) -> usize {
         (self.memory / 8).min(MAX_ETCD_RESPONSE)

@@ -1,5 +1,6 @@
 //! The caller of one call: checks its rights, and takes its commands to the leader.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use access::{Check, Missing};
@@ -9,7 +10,7 @@ use proto::v1::batch_result::Result as ProtoResult;
 use proto::v1::error_detail::Kind;
 use proto::v1::{ErrorDetail, EtcdCommand};
 use store::command::etcd::{Command, Revision};
-use tokio::sync::oneshot;
+use tokio::sync::{OwnedSemaphorePermit, oneshot};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tonic::{Request, Response, Status};
 
@@ -19,6 +20,9 @@ use crate::guard::Call;
 use crate::net::{Answers, stop_begins};
 use crate::store_loop::EtcdApplied;
 
+/// Requests up to this size are not counted. The limits on calls and connections bound them.
+const SMALL_BYTES: usize = 2 << 10;
+
 /// Makes requests on behalf of a call; cheap to clone.
 #[derive(Clone)]
 pub(super) struct Client {
@@ -27,6 +31,8 @@ pub(super) struct Client {
     pub(super) answers: Answers,
     /// Whether it prefers an error to waiting for a leader.
     pub(super) requires_leader: bool,
+    /// The memory for its response, if that is unusually large.
+    pub(super) large: Option<Arc<OwnedSemaphorePermit>>,
 }
 
 impl Etcd {
@@ -34,6 +40,7 @@ impl Etcd {
     pub(super) fn client<T>(&self, mut request: Request<T>) -> Result<(Client, T), Status> {
         let client = Client {
             etcd: self.clone(),
+            large: None,
             answers: self.0.executor.answers(request.extensions()),
             call: Call::take(request.extensions_mut())?,
             requires_leader: request.metadata().get("hasleader").is_some_and(|value| value == "true"),
@@ -45,7 +52,7 @@ impl Etcd {
 
 impl Client {
     /// Fails if the caller requires a leader, and this node has had none for longer than a handover takes.
-    fn check_leader(&self) -> Result<(), Status> {
+    pub(super) fn check_leader(&self) -> Result<(), Status> {
         let node = &self.etcd.0.node;
         let is_leaderless = || node.handle.applied.etcd().leaderless_for() > node.election_timeout;
         if self.requires_leader && is_leaderless() { Err(errors::no_leader()) } else { Ok(()) }
@@ -71,13 +78,24 @@ impl Client {
 
     /// Like [`Client::respond`], for a message that may be large. It counts even before it is encoded.
     pub(super) fn respond_with<T: Message>(&self, answer: T) -> Response<T> {
-        self.answers.hold(answer)
+        match &self.large {
+            Some(room) => self.answers.hold_apart(answer, Arc::clone(room)),
+            None => self.answers.hold(answer),
+        }
     }
 
     /// Like [`Client::respond_with`], for an answer of the leader that can be asked for again.
     pub(super) fn respond_if_room<T: Message>(&self, answer: T) -> Result<Response<T>, Status> {
         let has_room = self.answers.admits(answer.encoded_len());
         has_room.then(|| self.respond_with(answer)).ok_or_else(errors::too_many_requests)
+    }
+
+    /// Counts a request for as long as it may have to wait. It is kept in two forms meanwhile.
+    pub(super) fn count_request(&self, bytes: usize) -> Result<Option<OwnedSemaphorePermit>, Status> {
+        let room = &self.etcd.0.node.requests;
+        (bytes > SMALL_BYTES)
+            .then(|| room.try_take(2 * bytes).ok_or_else(errors::too_many_requests))
+            .transpose()
     }
 
     /// Runs a command on the leader.
@@ -93,6 +111,10 @@ impl Client {
         let deadline = Instant::now() + self.etcd.0.node.patience;
         // etcd's clients do not repeat writes, because they cannot tell whether that is safe.
         let outcome = loop {
+            // The outcome of a write cannot be refused, however large it is.
+            if matches!(command, Command::Txn(_)) && !self.answers.may_stream() {
+                self.await_memory(|| self.answers.may_stream()).await?;
+            }
             let error = match self.attempt(packed.clone(), deadline).await? {
                 Ok(outcome) => break outcome,
                 Err(error) => error,

@@ -4,6 +4,7 @@ use etcd_api::etcdserverpb::kv_server::Kv;
 use etcd_api::etcdserverpb::{self as pb, request_op, response_op};
 use futures_util::stream::BoxStream;
 use futures_util::{StreamExt, TryStreamExt};
+use prost::Message;
 use store::command::etcd::Command;
 use tonic::{Request, Response, Status};
 
@@ -12,11 +13,14 @@ use super::{Client, Etcd, convert, errors};
 
 impl Client {
     pub(super) async fn txn(&mut self, asked: pb::TxnRequest) -> Result<pb::TxnResponse, Status> {
-        let txn = convert::txn(&asked)?;
-        if txn.is_read_only() {
-            return self.read_txn(txn, convert::is_serializable(&asked)).await;
-        }
-        let outcome = self.run_as(Asked::Txn(asked), &Command::Txn(txn)).await?;
+        let command = Command::Txn(convert::txn(&asked)?);
+        let _room = self.count_request(command.size().max(asked.encoded_len()))?;
+        let outcome = match command {
+            Command::Txn(txn) if txn.is_read_only() => {
+                return self.read_txn(txn, convert::is_serializable(&asked)).await;
+            }
+            command => self.run_as(Asked::Txn(asked), &command).await?,
+        };
         Ok(pb::TxnResponse {
             header: self.header(outcome.revision),
             ..outcome.txn.ok_or_else(errors::mismatch)?

@@ -57,6 +57,19 @@ impl Client {
         Ok(lease)
     }
 
+    /// A lease without an owner can have the keys of anybody, so the caller needs the right to delete them.
+    async fn revoke(&mut self, id: i64) -> Result<pb::LeaseRevokeResponse, Status> {
+        self.call.refresh().map_err(errors::refused)?;
+        let (gate, everywhere) = (self.call.gate(), Need::Range(Verb::EtcdWrite, &[], &[]));
+        if gate.enforces() && !gate.rules.allow(self.call.caller(), everywhere) {
+            let outcome = self.run(Asked::TimeToLive(pb::LeaseTimeToLiveRequest { id, keys: true })).await?;
+            let keys = outcome.lease.ok_or_else(errors::mismatch)?.keys;
+            self.authorize(|check| keys.iter().try_for_each(|key| check(Need::Key(Verb::EtcdWrite, key))))?;
+        }
+        let outcome = self.run(Asked::Revoke(id)).await?;
+        Ok(pb::LeaseRevokeResponse { header: self.header(outcome.revision) })
+    }
+
     async fn keep_alive(mut self, id: i64) -> Result<pb::LeaseKeepAliveResponse, Status> {
         // The client opens another stream with its current token, and learns there if that is refused, too.
         self.call.refresh().map_err(|refusal| Status::unavailable(refusal.to_string()))?;
@@ -84,8 +97,7 @@ impl Lease for Etcd {
         request: Request<pb::LeaseRevokeRequest>,
     ) -> Result<Response<pb::LeaseRevokeResponse>, Status> {
         let (mut client, asked) = self.client(request)?;
-        let outcome = client.run(Asked::Revoke(asked.id)).await?;
-        Ok(Response::new(pb::LeaseRevokeResponse { header: self.header(outcome.revision) }))
+        client.revoke(asked.id).await.map(Response::new)
     }
 
     async fn lease_keep_alive(

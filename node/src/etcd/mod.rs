@@ -54,6 +54,7 @@ use self::pool::Pool;
 use self::readers::Readers;
 use crate::api::{Driver, Executor};
 use crate::config::{Budget, Config, cpu_limit};
+use crate::net::Room;
 use crate::store_loop::{DISK_THREADS, DiskSampler, Handle, Summary, now};
 use crate::transport::AddressBook;
 
@@ -81,9 +82,11 @@ pub struct Shared {
     disk: Arc<DiskSampler>,
     /// Watches have their own threads, so that long lists do not delay events.
     history: Pool,
-    /// Held during a read with an unusually large response.
-    large: tokio::sync::Mutex<()>,
+    /// For unusually large responses: one can be made while others of half that size are sent.
+    large: Room,
     largest_response: usize,
+    /// For the requests in progress.
+    requests: Room,
 }
 
 impl Shared {
@@ -91,6 +94,7 @@ impl Shared {
     #[must_use]
     pub fn new(config: &Config, budget: &Budget, handle: Handle, book: AddressBook) -> Self {
         let threads = (cpu_limit().ceil() as u32).clamp(2, 8);
+        let largest_response = budget.largest_etcd_response();
         Self {
             handle,
             book,
@@ -102,8 +106,9 @@ impl Shared {
             points: Pool::new(DISK_THREADS as u32),
             disk: Arc::default(),
             history: Pool::new(threads),
-            large: tokio::sync::Mutex::default(),
-            largest_response: budget.largest_etcd_response(),
+            large: Room::new(largest_response + largest_response / 2),
+            largest_response,
+            requests: Room::new(largest_response),
         }
     }
 

@@ -1,5 +1,6 @@
 //! Reads this node's copy of the keyspace, within the memory for responses.
 
+use std::pin::pin;
 use std::sync::{Arc, PoisonError};
 use std::time::Instant;
 
@@ -51,7 +52,16 @@ impl Client {
         self.authorize(&needs)?;
         let own = &self.etcd.0;
         let readers = if is_serializable { &own.serializable } else { &own.linearizable };
-        let reader = timeout(own.node.patience, readers.next()).await.map_err(|_| errors::timed_out())?;
+        let reader = {
+            let (mut next, begun) = (pin!(readers.next()), Instant::now());
+            loop {
+                match timeout(own.node.election_timeout / 4, &mut next).await {
+                    Ok(reader) => break reader,
+                    Err(_) if begun.elapsed() < own.node.patience => self.check_leader()?,
+                    Err(_) => return Err(errors::timed_out()),
+                }
+            }
+        };
         // A node that caught up for this read may show what was written after the right was taken away.
         if self.call.has_newer_rules() {
             self.authorize(needs)?;
@@ -61,7 +71,7 @@ impl Client {
 
     /// Runs a read, which takes the room that it has. One of single keys only gets another thread for the disk.
     async fn read<T: Message + 'static>(
-        &self,
+        &mut self,
         is_short: bool,
         read: impl Fn(usize) -> Result<T, Failure> + Send + Sync + 'static,
     ) -> Result<T, Status> {
@@ -90,9 +100,13 @@ impl Client {
                     self.await_memory(|| self.answers.admits(size)).await?;
                 }
                 Some(Err(Failure::Refused(Error::ResponseTooLarge { .. }))) => {
-                    let _turn = node.large.lock().await;
-                    self.await_memory(|| !self.answers.is_half_full()).await?;
-                    break node.spans.run(with_room(node.largest_response)).await;
+                    let most = u32::try_from(node.largest_response).unwrap_or(u32::MAX);
+                    let mut room = node.large.take(most).await.ok_or_else(errors::stopped)?;
+                    let result = node.spans.run(with_room(node.largest_response)).await;
+                    if let Some(Ok(response)) = &result {
+                        self.large = room.split(response.encoded_len().min(room.num_permits())).map(Arc::new);
+                    }
+                    break result;
                 }
                 failed => break failed,
             }
@@ -107,7 +121,7 @@ impl Client {
     }
 
     /// Waits until clients have read enough of their responses.
-    async fn await_memory(&self, has_room: impl Fn() -> bool) -> Result<(), Status> {
+    pub(super) async fn await_memory(&self, has_room: impl Fn() -> bool) -> Result<(), Status> {
         let room = async {
             while !has_room() {
                 sleep(RETRY).await;
@@ -118,6 +132,7 @@ impl Client {
 
     pub(super) async fn range(&mut self, asked: pb::RangeRequest) -> Result<pb::RangeResponse, Status> {
         let (range, begun) = (convert::range(&asked)?, Instant::now());
+        let _room = self.count_request(asked.encoded_len())?;
         let reader = self.reader(asked.serializable, |check| check(rights::to_read(&range.keys))).await?;
         let header = self.header(reader.revisions().current);
         let (at, is_point) =
@@ -159,6 +174,7 @@ impl Client {
         asked: pb::RangeRequest,
     ) -> Result<BoxStream<'static, Result<pb::RangeResponse, Status>>, Status> {
         let mut range = convert::range(&asked)?;
+        let _room = self.count_request(asked.encoded_len())?;
         if range.sort.is_descending.is_some() && !(Range { sort: range.sort, ..Range::default() }).is_plain()
         {
             return Err(Status::unimplemented("RangeStream does not support custom sort orders"));
@@ -166,7 +182,8 @@ impl Client {
         if (range.mod_revisions, range.create_revisions) != ((0, 0), (0, 0)) {
             return Err(Status::unimplemented("RangeStream does not support revision filters"));
         }
-        if range.count_only {
+        // etcd accepts a sort target without an order. Sorting takes all keys at once, so they make one message.
+        if range.count_only || !range.is_plain() {
             return Ok(stream::iter([Ok(self.range(asked).await?)]).boxed());
         }
         let reader = self.reader(asked.serializable, |check| check(rights::to_read(&range.keys))).await?;

@@ -8,6 +8,7 @@ use std::task::{Context, Poll, ready};
 use bytes::Bytes;
 use http_body::{Frame, SizeHint};
 use prost::Message;
+use tokio::sync::OwnedSemaphorePermit;
 use tonic::body::Body;
 use tonic::codegen::http;
 use tonic::{Response, Status};
@@ -17,6 +18,9 @@ use crate::errors;
 /// Answers up to this size are not counted, which costs nothing. A connection can leave a few of them unread on each
 /// of its 256 streams, and the number of connections is limited.
 const SMALL_BYTES: usize = 16 << 10;
+
+/// An answer with memory of its own is passed to the connection in slices of this size.
+const SLICE_BYTES: usize = 256 << 10;
 
 /// If no more than this is unread on a connection or stream, its client is considered to be reading.
 pub(crate) const SHARE_BYTES: usize = 64 << 10;
@@ -57,14 +61,16 @@ struct Own {
     bytes: AtomicUsize,
     /// How often answers were read or dropped.
     read: AtomicUsize,
+    /// The number of answers that have memory of their own.
+    apart: AtomicUsize,
 }
 
 impl Answers {
     /// Creates the state of a new connection.
     #[must_use]
     pub fn new(all: &Arc<ResponseMemory>) -> Self {
-        let (bytes, read) = (AtomicUsize::new(0), AtomicUsize::new(0));
-        Self(Arc::new(Own { all: Arc::clone(all), bytes, read }))
+        let (bytes, read, apart) = Default::default();
+        Self(Arc::new(Own { all: Arc::clone(all), bytes, read, apart }))
     }
 
     fn bytes(&self) -> usize {
@@ -124,7 +130,8 @@ impl Answers {
     pub(crate) fn are_abandoned(&self, seen: &mut Option<usize>) -> bool {
         let read = Some(self.0.read.load(Ordering::Relaxed));
         let is_idle = std::mem::replace(seen, read) == read;
-        is_idle && self.bytes() > SHARE_BYTES && self.is_half_full()
+        let has_one_apart = self.0.apart.load(Ordering::Relaxed) > 0;
+        is_idle && (has_one_apart || self.bytes() > SHARE_BYTES && self.is_half_full())
     }
 
     /// Returns the answer to a call, or refuses it if it is large and there is no room. Nothing is lost then: large
@@ -149,6 +156,15 @@ impl Answers {
         answer
     }
 
+    /// Like [`Answers::count`], for an answer that is too large for this memory and has its own `room`. Only the slices
+    /// on their way count here, so other answers pass between them.
+    pub(crate) fn hold_apart<T>(&self, answer: T, room: Arc<OwnedSemaphorePermit>) -> Response<T> {
+        self.0.apart.fetch_add(1, Ordering::Relaxed);
+        let mut answer = self.count(answer);
+        answer.extensions_mut().insert(Arc::new(Apart { _room: room, answers: self.clone() }));
+        answer
+    }
+
     /// Marks an answer, so that [`counted`] counts its large pieces.
     pub(crate) fn count<T>(&self, answer: T) -> Response<T> {
         let mut answer = Response::new(answer);
@@ -161,8 +177,8 @@ impl Answers {
 pub(crate) fn counted(mut answer: http::Response<Body>) -> http::Response<Body> {
     match answer.extensions_mut().remove::<Answers>() {
         Some(answers) => {
-            let held = answer.extensions_mut().remove();
-            answer.map(|body| Body::new(Counted { body, answers, held }))
+            let (held, apart) = (answer.extensions_mut().remove(), answer.extensions_mut().remove());
+            answer.map(|body| Body::new(Counted { body, answers, held, apart, rest: Bytes::new() }))
         }
         None => answer,
     }
@@ -172,6 +188,21 @@ struct Counted {
     body: Body,
     answers: Answers,
     held: Option<Arc<Held>>,
+    apart: Option<Arc<Apart>>,
+    /// What is left of an answer that is passed on in slices.
+    rest: Bytes,
+}
+
+/// The memory of an answer that has its own.
+struct Apart {
+    _room: Arc<OwnedSemaphorePermit>,
+    answers: Answers,
+}
+
+impl Drop for Apart {
+    fn drop(&mut self) {
+        self.answers.0.apart.fetch_sub(1, Ordering::Relaxed);
+    }
 }
 
 /// An answer that is not encoded yet.
@@ -194,6 +225,17 @@ struct Piece {
 }
 
 impl Counted {
+    /// Returns the next piece of `data`, and keeps the rest.
+    fn first_piece(&mut self, mut data: Bytes) -> Bytes {
+        if self.apart.is_none() {
+            return self.count(data);
+        }
+        // A copy, because the last slices would keep the whole answer in memory after its room is released.
+        let slice = Bytes::copy_from_slice(&data.split_to(data.len().min(SLICE_BYTES)));
+        self.rest = data;
+        self.count(slice)
+    }
+
     fn count(&self, data: Bytes) -> Bytes {
         if data.len() <= SMALL_BYTES {
             return data;
@@ -223,18 +265,21 @@ impl http_body::Body for Counted {
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
-        let frame = ready!(Pin::new(&mut self.body).poll_frame(context));
-        let frame = frame.map(|frame| Ok(frame?.map_data(|data| self.count(data))));
+        let frame = match std::mem::take(&mut self.rest) {
+            rest if rest.is_empty() => ready!(Pin::new(&mut self.body).poll_frame(context)),
+            rest => Some(Ok(Frame::data(rest))),
+        };
+        let frame = frame.map(|frame| Ok(frame?.map_data(|data| self.first_piece(data))));
         self.held = None;
         Poll::Ready(frame)
     }
 
     fn is_end_stream(&self) -> bool {
-        self.body.is_end_stream()
+        self.rest.is_empty() && self.body.is_end_stream()
     }
 
     fn size_hint(&self) -> SizeHint {
-        self.body.size_hint()
+        if self.apart.is_some() { SizeHint::default() } else { self.body.size_hint() }
     }
 }
 
@@ -261,6 +306,25 @@ mod tests {
             drop(piece);
             assert_eq!(response_memory.bytes(), 0);
         }
+    }
+
+    #[tokio::test]
+    async fn an_answer_with_its_own_room_counts_only_in_slices() {
+        let (memory, room) = (Arc::new(ResponseMemory::new(usize::MAX)), crate::net::Room::new(1));
+        let answers = Answers::new(&memory);
+        let (_, (), extensions) = answers.hold_apart((), Arc::new(room.try_take(1).unwrap())).into_parts();
+        let mut answer = http::Response::new(Body::new(axum::body::Body::from(vec![7; 3 * SLICE_BYTES])));
+        *answer.extensions_mut() = extensions;
+        let (mut body, mut seen) = (counted(answer).into_body(), None);
+        for _ in 0..3 {
+            let slice = poll_fn(|context| Pin::new(&mut body).poll_frame(context)).await;
+            assert_eq!((memory.bytes(), room.taken()), (SLICE_BYTES, 1));
+            drop(slice);
+            assert!(!answers.are_abandoned(&mut seen), "it reads");
+        }
+        assert!(body.is_end_stream() && answers.are_abandoned(&mut seen));
+        drop(body);
+        assert!(room.taken() == 0 && !answers.are_abandoned(&mut seen));
     }
 
     #[test]
