@@ -3,10 +3,13 @@
 use std::error::Error;
 use std::fs;
 
+use bytes::Bytes;
 use certificates::Purpose;
 use client::Tls;
+use etcd_api::{etcdserverpb as etcd, v3electionpb as election, v3lockpb as lock};
 use process_tests::calls::{put_with_ttl, wait_for_newest_version};
 use prost::Message;
+use proto::admin::v1::{AccessMode, TlsMode, Verb};
 use proto::v1::batch_item::Request;
 use proto::v1::batch_result::Result as Answer;
 use proto::v1::*;
@@ -62,7 +65,11 @@ fn rows(site: &Site) -> Vec<Row> {
     ]
 }
 
-/// The columns: public, keys under app/, other keys, sessions and holds, status, administration, members.
+fn is_of_etcd(path: &str) -> bool {
+    ["/etcdserverpb.", "/v3lockpb.", "/v3electionpb."].iter().any(|package| path.starts_with(package))
+}
+
+/// The columns: public, keys under app/, other keys, what any grant allows, status, administration, members.
 fn column(path: &str, prefix: &str) -> usize {
     match path.rsplit_once('/').unwrap() {
         (
@@ -71,11 +78,21 @@ fn column(path: &str, prefix: &str) -> usize {
         ) => 3,
         ("/kvcluster.v1.Kv", method) if prefix == "app/" && method != "RaiseBarrier" => 1,
         ("/kvcluster.v1.Kv", _) => 2,
+        (_, "MemberList" | "Authenticate") => 0,
+        ("/etcdserverpb.Lease" | "/etcdserverpb.Maintenance" | "/etcdserverpb.Auth", _) => 3,
+        (_, method) if is_of_etcd(path) => 1 + usize::from(prefix != "app/" || method == "Compact"),
         (_, "NodeStatus") => 4,
         (service, _) if service.contains(".admin.") => 5,
         (service, _) if service.contains(".peer.") => 6,
         _ => 0,
     }
+}
+
+fn expected(row: &Row, path: &str, prefix: &str) -> Option<char> {
+    // These also need a verb on all of etcd's keys, which no grant here has.
+    let is_beyond_admin = path.contains(".EtcdData/") && row.name != "administrator";
+    let letter = row.expected.chars().nth(column(path, prefix))?;
+    Some(if letter == 'y' && is_beyond_admin { '-' } else { letter })
 }
 
 /// Returns a request for a method. It is harmless for the cluster, and often invalid.
@@ -99,6 +116,9 @@ fn message(path: &str, prefix: &str) -> Vec<u8> {
                 .encode_to_vec()
         }
         "Admin/TransferLeadership" => proto::admin::v1::TransferLeadershipRequest { to: 99 }.encode_to_vec(),
+        "EtcdData/DescribeEtcd" => {
+            proto::admin::v1::DescribeEtcdRequest { timestamp: 1 << 63 }.encode_to_vec()
+        }
         "Snapshot/Fetch" => {
             proto::peer::v1::FetchRequest { from_node: 2, ..Default::default() }.encode_to_vec()
         }
@@ -106,18 +126,49 @@ fn message(path: &str, prefix: &str) -> Vec<u8> {
     }
 }
 
+/// The same for etcd's API. There is no lease 1, so no call waits for a lock.
+fn etcd_message(path: &str, prefix: &str) -> Vec<u8> {
+    let key = Bytes::from(format!("{prefix}a"));
+    let leader = Some(election::LeaderKey { key: key.clone(), lease: 1, ..Default::default() });
+    match path.rsplit_once('/').unwrap().1 {
+        "Range" | "RangeStream" | "Put" | "DeleteRange" | "Unlock" | "Leader" | "Observe" => {
+            etcd::RangeRequest { key, ..Default::default() }.encode_to_vec()
+        }
+        "Txn" => {
+            let compare = vec![etcd::Compare { key, ..Default::default() }];
+            etcd::TxnRequest { compare, ..Default::default() }.encode_to_vec()
+        }
+        "Watch" => {
+            let create = etcd::WatchCreateRequest { key, ..Default::default() };
+            let request_union = Some(etcd::watch_request::RequestUnion::CreateRequest(create));
+            etcd::WatchRequest { request_union }.encode_to_vec()
+        }
+        "Lock" | "Campaign" => lock::LockRequest { name: key, lease: 1 }.encode_to_vec(),
+        "Proclaim" | "Resign" => election::ResignRequest { leader }.encode_to_vec(),
+        _ => Vec::new(),
+    }
+}
+
 /// Returns the requests to try for a method.
 fn messages(path: &str, prefix: &str) -> Vec<Vec<u8>> {
+    if is_of_etcd(path) {
+        return vec![etcd_message(path, prefix)];
+    }
     let lease = || put_with_ttl(&format!("{prefix}lease"), 3_600_000).encode_to_vec();
     [message(path, prefix)].into_iter().chain(path.ends_with("Kv/Write").then(lease)).collect()
 }
 
 /// Makes a call. Returns the letter for its outcome, and the whole answer as text.
 async fn outcome(node: &NodeProcess, row: &Row, path: &str, message: Vec<u8>) -> (char, String) {
-    let address = if column(path, "") < 4 { node.client_address() } else { node.peer_address() };
+    let address = match column(path, "") {
+        _ if is_of_etcd(path) => node.etcd_address(),
+        ..4 => node.client_address(),
+        _ => node.peer_address(),
+    };
     let mut metadata = MetadataMap::new();
     if let Some(token) = &row.token {
-        metadata.insert("authorization", format!("Bearer {token}").parse().unwrap());
+        let (name, scheme) = if is_of_etcd(path) { ("token", "") } else { ("authorization", "Bearer ") };
+        metadata.insert(name, format!("{scheme}{token}").parse().unwrap());
     }
     if row.name != "member" {
         // Only members may relay calls.
@@ -135,6 +186,12 @@ async fn outcome(node: &NodeProcess, row: &Row, path: &str, message: Vec<u8>) ->
                 _ => 'y',
             }
         }
+        Ok(answer)
+            if path.ends_with("Watch/Watch")
+                && etcd::WatchResponse::decode(&answer[..]).unwrap().canceled =>
+        {
+            '-'
+        }
         Ok(_) => 'y',
         Err(status) if status.source().is_some() => 'x',
         Err(status) => match status.code() {
@@ -145,6 +202,8 @@ async fn outcome(node: &NodeProcess, row: &Row, path: &str, message: Vec<u8>) ->
             {
                 'l'
             }
+            Code::Unavailable if is_of_etcd(path) => 'l',
+            Code::Unimplemented if path.ends_with("AuthEnable") => 'y',
             Code::Unimplemented | Code::Internal => '?',
             _ => 'y',
         },
@@ -154,19 +213,29 @@ async fn outcome(node: &NodeProcess, row: &Row, path: &str, message: Vec<u8>) ->
 
 #[tokio::test]
 async fn each_caller_gets_only_what_it_may_and_no_secret_is_repeated() {
-    let mut site = Site::enforced(3, &["--log-level=debug"]).await;
+    let mut site = Site::start(3, &["--log-level=debug"]).await;
     wait_for_newest_version(&site.cluster).await;
+    let mut policy = site.policy(TlsMode::Permissive, AccessMode::Enforced);
+    policy.grants[0].verbs.extend([Verb::EtcdRead, Verb::EtcdWrite].map(i32::from));
+    site.apply(policy).await;
     let leader = site.cluster.leader().await;
+    // Observe waits until an election has a leader.
+    for candidate in ["app/a/1", "bank/a/1"] {
+        site.cluster.node(leader.node).etcd().put(candidate, "").await;
+    }
     site.add_and_remove().await;
     let rows = rows(&site);
-    let mut said = String::new();
+    let (mut said, leaders_port) = (String::new(), site.cluster.node(leader.node).etcd_address());
     for node in [leader.node, leader.node % 3 + 1].map(|node| site.cluster.node(node)) {
         let removed = rows.iter().find(|row| row.name == "removed member").unwrap();
         let is_refused = async || {
             (outcome(node, removed, "/kvcluster.peer.v1.Raft/Send", Vec::new()).await.0 == 'l').then_some(())
         };
         wait_until("the node knows of the removal", is_refused).await;
-        for path in paths() {
+        // A follower checks etcd's calls as a leader does, and its writes are checked by both.
+        for path in
+            paths().into_iter().filter(|path| !is_of_etcd(path) || node.etcd_address() != leaders_port)
+        {
             let prefixes: &[&str] = if column(&path, "") == 2 { &["app/", "bank/"] } else { &[""] };
             for (row, prefix) in rows.iter().flat_map(|row| prefixes.iter().map(move |prefix| (row, prefix)))
             {
@@ -174,7 +243,7 @@ async fn each_caller_gets_only_what_it_may_and_no_secret_is_repeated() {
                     let (letter, answer) = outcome(node, row, &path, message).await;
                     assert_eq!(
                         Some(letter),
-                        row.expected.chars().nth(column(&path, prefix)),
+                        expected(row, &path, prefix),
                         "{}, {path} {prefix}: {answer}",
                         row.name
                     );

@@ -2,14 +2,15 @@
 
 use std::fs;
 
+use process_tests::calls::wait_for_newest_version;
 use prost::Message;
 use proto::admin::v1::admin_client::AdminClient;
-use proto::admin::v1::{AccessMode, NodeStatusRequest, Policy, TlsMode};
+use proto::admin::v1::{AccessMode, NodeStatusRequest, Policy, TlsMode, Verb};
 use proto::peer::v1::{FetchRequest, ForwardRequest, Hello, RaftFrame};
 use proto::v1::batch_item::Request;
 use proto::v1::batch_result::Result as Answer;
 use proto::v1::consistency::Level;
-use proto::v1::{BatchItem, BatchResponse, Consistency, GetRequest, PutRequest};
+use proto::v1::{BatchItem, BatchResponse, Consistency, EtcdCommand, GetRequest, PutRequest};
 use rustix::process::Signal;
 use testing::{NodeProcess, Options, wait_until};
 use tonic::Code;
@@ -41,6 +42,20 @@ async fn the_leader_checks_what_members_send() {
         let answer =
             BatchResponse::decode(send("Forward/Batch", forwarded.encode_to_vec()).await.unwrap()).unwrap();
         assert_eq!(matches!(answer.results[0].result, Some(Answer::Get(_))), is_allowed, "{answer:?}");
+    }
+    // A put of "app/k" as the first operation of a transaction.
+    let put =
+        EtcdCommand { encoded: b"\x0a\x0b\x12\x09\x12\x07\x0a\x05app/k"[..].into(), is_keep_alive: false };
+    let items = vec![BatchItem { request: Some(Request::Etcd(put)), ..Default::default() }];
+    wait_for_newest_version(&site.cluster).await;
+    let mut policy = site.policy(TlsMode::Permissive, AccessMode::Enforced);
+    policy.grants.iter_mut().for_each(|grant| grant.verbs.push(Verb::EtcdWrite.into()));
+    site.apply(policy).await;
+    for (caller, is_allowed) in [("certificate:CN=app", true), ("certificate:CN=bank", false)] {
+        let forwarded = ForwardRequest { items: items.clone(), callers: vec![caller.into()] };
+        let answer =
+            BatchResponse::decode(send("Forward/Batch", forwarded.encode_to_vec()).await.unwrap()).unwrap();
+        assert_eq!(matches!(answer.results[0].result, Some(Answer::Etcd(_))), is_allowed, "{answer:?}");
     }
     // Node 2 claims to be node 3.
     let (from_disk, to_disk) = (cluster_id.clone(), cluster_id.clone());
