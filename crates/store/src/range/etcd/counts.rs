@@ -7,6 +7,8 @@ use crate::command::etcd::{KeyRange, Range, RangeResult, Revision};
 
 /// How many lists may be in progress at once without counting again.
 const LISTS: usize = 256;
+/// The maximum length of the end of a span, which is kept. Unlike a key, it has no limit of its own.
+const LONGEST_END: usize = 16 << 10;
 
 /// The numbers of keys in some spans at some revisions, which never change.
 #[derive(Debug, Default)]
@@ -22,6 +24,9 @@ impl Counts {
     /// Notes what a page at a revision has left.
     pub fn note(&mut self, range: &Range, at: Revision, page: &RangeResult) {
         let Some(last) = page.kvs.last().filter(|_| page.more && range.is_plain()) else { return };
+        if range.keys.end.len() > LONGEST_END {
+            return;
+        }
         if self.0.len() >= LISTS {
             self.0.pop_front();
         }

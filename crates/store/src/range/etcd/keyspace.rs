@@ -6,9 +6,9 @@ use std::ops::ControlFlow;
 
 use bytes::Bytes;
 
-use super::Failure;
 use super::pending::Unapplied;
 use super::tables::{Index, Indexed, Record, as_version};
+use super::{Failure, within};
 use crate::command::etcd::{Error, KeyRange, KeyValue, Revision};
 use crate::range::read::{self, Left};
 use crate::range::{ReadBudget, StateError};
@@ -16,13 +16,20 @@ use crate::storage::engine::View;
 use crate::storage::key::user_span;
 use crate::types::Bounds;
 
+/// A request may pass so many times as many keys if they are deleted. Every client that takes a lock leaves one, and the
+/// next one reads them all.
+const WITH_DELETED: usize = 10;
+
 /// The keyspace as one request sees it, and how much more of it that request may read.
 pub(super) struct Keyspace<'a, V> {
     index: Index<V>,
     in_flight: &'a Unapplied,
     /// The changes of the request itself.
     pub(super) own: Unapplied,
+    /// For all keys that it passes.
     budget: ReadBudget,
+    /// How many of them exist.
+    keys: usize,
     most_keys: usize,
     bytes: usize,
     most_bytes: usize,
@@ -31,8 +38,9 @@ pub(super) struct Keyspace<'a, V> {
 impl<'a, V: View> Keyspace<'a, V> {
     /// Lets a request examine `most_keys` keys in spans, and keep `most_bytes` of what it reads.
     pub(super) fn new(view: V, in_flight: &'a Unapplied, most_keys: usize, most_bytes: usize) -> Self {
-        let (own, budget) = (Unapplied::default(), ReadBudget::of_keys(most_keys));
-        Self { index: Index(view), in_flight, own, budget, most_keys, bytes: 0, most_bytes }
+        let (own, budget) =
+            (Unapplied::default(), ReadBudget::of_keys(most_keys.saturating_mul(WITH_DELETED)));
+        Self { index: Index(view), in_flight, own, budget, keys: 0, most_keys, bytes: 0, most_bytes }
     }
 
     pub(super) fn view(&self) -> &V {
@@ -59,8 +67,7 @@ impl<'a, V: View> Keyspace<'a, V> {
         if let Some(decided) = self.own.get(key, at).or_else(|| self.in_flight.get(key, at)) {
             return Ok(decided);
         }
-        let decode = |version, stored: &[u8], _| Indexed::decode(version, stored);
-        read::find(&self.index, key, as_version(at), || Ok::<_, StateError>(()), decode)?.transpose()
+        self.index.put_at(key, at)
     }
 
     /// Returns a key with the value of one of its puts.
@@ -97,8 +104,12 @@ impl<'a, V: View> Keyspace<'a, V> {
     ) -> Result<(), Failure> {
         let unapplied: BTreeMap<_, _> =
             self.in_flight.within(keys, at).chain(self.own.within(keys, at)).collect();
-        let what = "the number of keys that a write examines, including deleted ones,";
-        let too_many = Error::TooLarge { what, limit: self.most_keys };
+        let what = "the number of keys that a write passes, including deleted ones until they are compacted,";
+        let too_many = Error::TooLarge { what, limit: self.most_keys.saturating_mul(WITH_DELETED) };
+        let mut visit = |key: &[u8], put| {
+            self.keys += 1;
+            if self.keys > self.most_keys { ControlFlow::Break(()) } else { visit(key, put) }
+        };
         if !unapplied.iter().all(|_| self.budget.takes_key()) {
             return Err(too_many.into());
         }
@@ -126,7 +137,7 @@ impl<'a, V: View> Keyspace<'a, V> {
         if flow?.is_continue() {
             _ = merge(None);
         }
-        Ok(())
+        Ok(within("the number of keys that a write examines", self.keys, self.most_keys)?)
     }
 
     /// Returns all keys that exist at a revision.

@@ -75,6 +75,17 @@ fn what_exceeds_a_limit_is_refused_without_any_effect() {
 }
 
 #[test]
+fn a_write_may_pass_more_deleted_keys_than_existing_ones() {
+    let mut world = cluster_with(|settings| settings.limits.etcd_keys = 2);
+    for key in 0..20 {
+        world.run(put(&key.to_string(), "v"));
+        world.run(delete(KeyRange::all()));
+    }
+    world.run(put("last", "v"));
+    assert!(matches!(world.etcd(delete(KeyRange::all())), Err(Error::TooLarge { limit: 20, .. })));
+}
+
+#[test]
 fn no_reader_shows_a_part_of_a_snapshot() {
     catches(Canary::ViewDuringInstall, || {
         let mut world = filled(cluster());
