@@ -65,15 +65,17 @@ spec:
               verbs:
                 description: |-
                   The rights. read: get and scan keys, and use them in conditions. write: put and delete keys. admin: manage members
-                  and the policy, regardless of prefixes.
+                  and the policy, regardless of prefixes. etcd-read and etcd-write: like read and write, for the keys of etcd's API.
                 items:
                   description: A right.
                   enum:
                   - read
                   - write
                   - admin
+                  - etcd-read
+                  - etcd-write
                   type: string
-                maxItems: 3
+                maxItems: 5
                 minItems: 1
                 type: array
             required:
@@ -82,7 +84,7 @@ spec:
             - verbs
             type: object
             x-kubernetes-validations:
-            - message: read and write need at least one prefix; the empty prefix "" covers all keys
+            - message: every verb but admin needs at least one prefix; the empty prefix "" covers all keys
               rule: self.verbs.all(verb, verb == 'admin') || has(self.prefixes) && size(self.prefixes) > 0
             - message: admin cannot be granted to anonymous
               rule: '!(''admin'' in self.verbs && ''anonymous'' in self.subjects)'

@@ -89,15 +89,17 @@ spec:
               verbs:
                 description: |-
                   The rights. read: get and scan keys, and use them in conditions. write: put and delete keys. admin: manage members
-                  and the policy, regardless of prefixes.
+                  and the policy, regardless of prefixes. etcd-read and etcd-write: like read and write, for the keys of etcd's API.
                 items:
                   description: A right.
                   enum:
                   - read
                   - write
                   - admin
+                  - etcd-read
+                  - etcd-write
                   type: string
-                maxItems: 3
+                maxItems: 5
                 minItems: 1
                 type: array
             required:
@@ -106,7 +108,7 @@ spec:
             - verbs
             type: object
             x-kubernetes-validations:
-            - message: read and write need at least one prefix; the empty prefix "" covers all keys
+            - message: every verb but admin needs at least one prefix; the empty prefix "" covers all keys
               rule: self.verbs.all(verb, verb == 'admin') || has(self.prefixes) && size(self.prefixes) > 0
             - message: admin cannot be granted to anonymous
               rule: '!(''admin'' in self.verbs && ''anonymous'' in self.subjects)'
@@ -1187,6 +1189,20 @@ spec:
               audit:
                 description: Makes members log administrative calls, with the name of the caller.
                 type: boolean
+              etcd:
+                description: Serves etcd's API. Changing this restarts members, one at a time. Older images do not start if it is used.
+                properties:
+                  enabled:
+                    description: Opens port 2379 on members and their Services. Closing it keeps the keys.
+                    type: boolean
+                  retention:
+                    description: 'Age at which history is compacted, or `0s` for never. Default: 24h.'
+                    maxLength: 32
+                    type: string
+                    x-kubernetes-validations:
+                    - message: 'etcd.retention must be 0s, or at least 1m: a whole number followed by s, m or h, as in 24h'
+                      rule: self == '0s' || self.matches('^[1-9][0-9]{0,5}(ms|s|m|h)$') && duration(self) >= duration('1m')
+                type: object
               image:
                 description: The image of kv-node. A new image is rolled out one member at a time, the leader last.
                 maxLength: 512

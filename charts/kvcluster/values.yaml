@@ -60,8 +60,8 @@ networkPolicy:
   apiServerPorts: [443, 6443]
   # Namespaces with KvClusters. Defaults to watchNamespace or, if that is empty, to the namespace of this release.
   memberNamespaces: []
-  # NetworkPolicy peers that may connect to the client port 7400. Members, backups and "helm test" always may.
-  # Empty for everybody.
+  # NetworkPolicy peers that may connect to the client ports 7400 and 2379. Members, backups and "helm test" always
+  # may. Empty for everybody.
   clients: []
   # NetworkPolicy peers that may read metrics. Empty for everybody.
   monitoring: []

@@ -66,6 +66,7 @@ spec:
     # Clients. Members are clients, too, since kvctl in a pod connects to the other members.
     - ports:
         - port: 7400
+        - port: 2379
       from:
         - podSelector:
             matchLabels:
@@ -110,6 +111,7 @@ spec:
     - ports:
         - port: 7400
         - port: 7401
+        - port: 2379
       to:
         - podSelector:
             matchLabels:
@@ -144,6 +146,7 @@ spec:
     # Clients. Members are clients, too, since kvctl in a pod connects to the other members.
     - ports:
         - port: 7400
+        - port: 2379
       from:
         - podSelector:
             matchLabels:
@@ -188,6 +191,7 @@ spec:
     - ports:
         - port: 7400
         - port: 7401
+        - port: 2379
       to:
         - podSelector:
             matchLabels:

@@ -139,3 +139,8 @@ spec:
     resources:
       limits:
         memory: 1Gi
+
+  # etcd's API on port 2379, with keys of its own.
+  etcd:
+    enabled: true
+    retention: 48h # older history is compacted; 0s leaves that to clients

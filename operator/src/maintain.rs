@@ -65,7 +65,10 @@ impl Maintainer<'_> {
     /// Returns why clients that use the Service do not reach the members. `None` if they do, as far as is known. Reads
     /// the current Service, because a recent repair may not be in the cache yet.
     pub async fn misleads(self) -> Option<String> {
-        let wanted = objects::client_service(self.live.cluster);
+        let mut cluster = self.live.cluster.clone();
+        // A paused cluster does not get the port that its spec may ask for.
+        cluster.spec.etcd.take_if(|_| cluster.spec.paused);
+        let wanted = objects::client_service(&cluster);
         let what = described::<Service>(&wanted.name_any());
         match self.live.read::<Service>(&wanted.name_any()).await.ok()? {
             None => Some(format!("{what} is missing")),
@@ -83,7 +86,12 @@ impl Maintainer<'_> {
     }
 
     async fn service(self, wanted: Service, contests: &mut Contests) -> Result<(), Error> {
-        self.keep("apply Service", &self.caches.services, &wanted, contests).await
+        self.keep("apply Service", &self.caches.services, &wanted, contests).await?;
+        let name = wanted.name_any();
+        let live = self.cached(&self.caches.services, &name).filter(|live| self.live.owns(&**live));
+        let closing = live.and_then(|live| objects::services::closing(self.live.cluster, &live));
+        let Some(patch) = closing else { return Ok(()) };
+        unless_race(self.live.merge::<Service>("close a port of Service", MANAGER, &name, patch).await)
     }
 
     /// Gives each region of the spec a Service, and deletes those of other regions.

@@ -143,6 +143,7 @@ fn walk_both(path: &str, written: &Value, back: &Value) {
             if path.ends_with(".electionTimeout")
                 || path.ends_with(".heartbeat")
                 || path.ends_with(".roundTrip")
+                || path.ends_with(".etcd.retention")
                 || path.ends_with("Lifetime")
                 || path.ends_with("After") =>
         {
@@ -160,6 +161,7 @@ fn one_example_shows_every_field_of_the_spec() {
     for (section, path) in [
         ("spec", ""),
         ("spec.storage", "/properties/storage"),
+        ("spec.etcd", "/properties/etcd"),
         ("spec.raft", "/properties/raft"),
         ("spec.ranges", "/properties/ranges"),
         ("spec.restoreFrom", "/properties/restoreFrom"),

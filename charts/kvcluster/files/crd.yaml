@@ -608,6 +608,20 @@ spec:
               audit:
                 description: Makes members log administrative calls, with the name of the caller.
                 type: boolean
+              etcd:
+                description: Serves etcd's API. Changing this restarts members, one at a time. Older images do not start if it is used.
+                properties:
+                  enabled:
+                    description: Opens port 2379 on members and their Services. Closing it keeps the keys.
+                    type: boolean
+                  retention:
+                    description: 'Age at which history is compacted, or `0s` for never. Default: 24h.'
+                    maxLength: 32
+                    type: string
+                    x-kubernetes-validations:
+                    - message: 'etcd.retention must be 0s, or at least 1m: a whole number followed by s, m or h, as in 24h'
+                      rule: self == '0s' || self.matches('^[1-9][0-9]{0,5}(ms|s|m|h)$') && duration(self) >= duration('1m')
+                type: object
               image:
                 description: The image of kv-node. A new image is rolled out one member at a time, the leader last.
                 maxLength: 512

@@ -54,6 +54,7 @@ spec:
     # Clients. Members are clients, too, since kvctl in a pod connects to the other members.
     - ports:
         - port: 7400
+        - port: 2379
       {{- with $.Values.networkPolicy.clients }}
       from:
         - podSelector:
@@ -97,6 +98,7 @@ spec:
     - ports:
         - port: 7400
         - port: 7401
+        - port: 2379
       to:
         - podSelector:
             matchLabels:

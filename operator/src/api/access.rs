@@ -30,7 +30,7 @@ use serde::{Deserialize, Serialize};
 )]
 #[x_kube(
     validation = Rule::new("self.verbs.all(verb, verb == 'admin') || has(self.prefixes) && size(self.prefixes) > 0")
-        .message("read and write need at least one prefix; the empty prefix \"\" covers all keys"),
+        .message("every verb but admin needs at least one prefix; the empty prefix \"\" covers all keys"),
     validation = Rule::new("!('admin' in self.verbs && 'anonymous' in self.subjects)")
         .message("admin cannot be granted to anonymous")
 )]
@@ -51,14 +51,14 @@ pub struct KvAccessSpec {
     pub prefixes: Vec<String>,
 
     /// The rights. read: get and scan keys, and use them in conditions. write: put and delete keys. admin: manage members
-    /// and the policy, regardless of prefixes.
-    #[schemars(length(min = 1, max = 3))]
+    /// and the policy, regardless of prefixes. etcd-read and etcd-write: like read and write, for the keys of etcd's API.
+    #[schemars(length(min = 1, max = 5))]
     pub verbs: Vec<Verb>,
 }
 
 /// A right.
 #[derive(Serialize, Deserialize, JsonSchema, Clone, Copy, Debug, PartialEq, Eq)]
-#[serde(rename_all = "lowercase")]
+#[serde(rename_all = "kebab-case")]
 pub enum Verb {
     /// Get and scan keys, and use them in conditions.
     Read,
@@ -66,6 +66,10 @@ pub enum Verb {
     Write,
     /// Manage members and the policy.
     Admin,
+    /// Read and watch the keys of etcd's API.
+    EtcdRead,
+    /// Change the keys of etcd's API.
+    EtcdWrite,
 }
 
 /// The observed state of the grant.

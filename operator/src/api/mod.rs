@@ -2,6 +2,7 @@
 
 mod access;
 mod backup;
+mod etcd;
 mod founding;
 mod place;
 mod pods;
@@ -17,6 +18,7 @@ mod storage;
 
 pub use access::{KvAccess, Verb};
 pub use backup::{BackupKind, Interval, KvBackup, KvBackupStatus};
+pub use etcd::Etcd;
 pub use founding::{AcceptedPlan, RecoveryPlan, RecoveryStatus, RestoreFrom, RestoreStatus};
 pub use place::Place;
 pub use pods::PullPolicy;

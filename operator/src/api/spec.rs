@@ -10,6 +10,7 @@ use kube::core::Duration;
 use kube::{CustomResource, KubeSchema};
 use serde::{Deserialize, Serialize};
 
+use super::etcd::Etcd;
 use super::founding::RestoreFrom;
 use super::pods::{self, PullPolicy};
 use super::raft::{self, RaftTimings, ReadMode};
@@ -354,6 +355,10 @@ pub struct KvClusterSpec {
     /// keeps the tables.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sql: Option<Sql>,
+
+    /// Serves etcd's API. Changing this restarts members, one at a time. Older images do not start if it is used.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub etcd: Option<Etcd>,
 }
 
 impl KvCluster {
@@ -366,6 +371,18 @@ impl KvCluster {
 }
 
 impl KvClusterSpec {
+    /// Whether members open the port for etcd's clients.
+    #[must_use]
+    pub fn serves_etcd(&self) -> bool {
+        self.etcd.as_ref().is_some_and(|etcd| etcd.enabled)
+    }
+
+    /// Returns the age at which etcd's history is compacted, if it is set.
+    #[must_use]
+    pub fn etcd_retention(&self) -> Option<Duration> {
+        self.etcd.as_ref()?.retention
+    }
+
     /// Whether it asks for a part of the policy other than modes and grants.
     #[must_use]
     pub fn refines_access(&self) -> bool {

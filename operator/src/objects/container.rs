@@ -5,7 +5,7 @@ use k8s_openapi::api::core::v1::{
 };
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
-use super::names::{self, CLIENT_PORT, HTTP_PORT, PEER_PORT};
+use super::names::{self, CLIENT_PORT, ETCD_PORT, HTTP_PORT, PEER_PORT};
 use super::platform::Platform;
 use super::pod::{TLS_VOLUME, VOLUME};
 use super::resources;
@@ -22,13 +22,15 @@ const DATA_DIR: &str = "/data/kv";
 /// Returns the container of a member.
 pub(super) fn container(cluster: &KvCluster, node: u64, platform: Platform) -> Container {
     let spec = &cluster.spec;
+    let mut ports = vec![port("client", CLIENT_PORT), port("peer", PEER_PORT), port("http", HTTP_PORT)];
+    ports.extend(spec.serves_etcd().then(|| port("etcd", ETCD_PORT)));
     Container {
         name: CONTAINER.into(),
         image: Some(spec.image.clone()),
         image_pull_policy: spec.image_pull_policy.map(|policy| policy.name().into()),
         args: Some(vec!["run".into()]),
         env: Some(environment(cluster, node, platform)),
-        ports: Some(vec![port("client", CLIENT_PORT), port("peer", PEER_PORT), port("http", HTTP_PORT)]),
+        ports: Some(ports),
         resources: Some(resources::resources(spec.resources.as_ref())),
         volume_mounts: Some(vec![
             VolumeMount { name: VOLUME.into(), mount_path: MOUNT.into(), ..VolumeMount::default() },
@@ -85,6 +87,8 @@ fn environment(cluster: &KvCluster, node: u64, platform: Platform) -> Vec<EnvVar
         ("SNAPSHOT_BYTES_PER_SECOND", spec.snapshot_bytes_per_second.map(|bytes| bytes.to_string())),
         ("SPLIT_BYTES", spec.split_bytes.map(|bytes| bytes.to_string())),
         ("SPLIT_REQUESTS_PER_SECOND", spec.split_requests_per_second.map(|rate| rate.to_string())),
+        ("ETCD_LISTEN", anywhere(ETCD_PORT).filter(|_| spec.serves_etcd())),
+        ("ETCD_RETENTION", time(spec.etcd_retention())),
     ];
     let variable = |(name, value): (&str, Option<String>)| EnvVar {
         name: format!("KV_NODE_{name}"),

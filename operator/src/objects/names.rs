@@ -10,6 +10,8 @@ pub const CLIENT_PORT: u16 = 7400;
 pub const PEER_PORT: u16 = 7401;
 /// The port for health checks and metrics.
 pub const HTTP_PORT: u16 = 7402;
+/// The port for etcd's clients, if the spec opens it.
+pub const ETCD_PORT: u16 = 2379;
 
 /// The port of SQL gateways.
 pub const SQL_PORT: u16 = 5432;

@@ -63,6 +63,8 @@ fn inputs(spec: &KvClusterSpec) -> Value {
     let fields = [
         ("affinity", value(&spec.affinity)),
         ("electionTimeoutMillis", value(&election_timeout.map(millis))),
+        ("etcd", value(&spec.serves_etcd().then_some(true))),
+        ("etcdRetentionMillis", value(&spec.etcd_retention().map(millis))),
         ("heartbeatMillis", value(&heartbeat.map(millis))),
         ("image", value(&spec.image)),
         ("imagePullPolicy", value(&spec.image_pull_policy)),

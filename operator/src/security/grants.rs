@@ -18,6 +18,8 @@ use crate::status;
 const MOST_BYTES: usize = (1 << 20) - 2 * issuer::MOST_BYTES;
 /// The most status updates in a pass, so that they do not delay a repair.
 const MOST_REPORTS: usize = 32;
+/// The cluster version from which all members know the verbs for etcd's keys.
+const ETCD_VERSION: u32 = 12;
 
 /// The KvAccess objects of a cluster, each with its grant or the reason why it is left out.
 pub(super) struct Grants(Vec<(KvAccess, Result<pb::Grant, String>)>);
@@ -44,17 +46,33 @@ impl Grants {
         Ok(Self(objects.into_iter().zip(grants).collect()))
     }
 
-    pub fn valid(&self) -> Vec<pb::Grant> {
-        self.0.iter().filter_map(|(_, grant)| grant.clone().ok()).collect()
+    /// Returns the valid grants, without the verbs that a cluster of this version does not know. It would refuse the
+    /// whole policy for them, so that no right could be revoked.
+    pub fn valid(&self, cluster_version: u32) -> Vec<pb::Grant> {
+        let known = |mut grant: pb::Grant| {
+            grant.verbs.retain(|verb| cluster_version >= ETCD_VERSION || !is_for_etcd(*verb));
+            (!grant.verbs.is_empty()).then_some(grant)
+        };
+        self.0.iter().filter_map(|(_, grant)| known(grant.clone().ok()?)).collect()
     }
 
     /// Updates the conditions. `applied`: the grants that the cluster has. Returns whether any has changed.
-    pub async fn report(&self, live: Live<'_>, applied: &[pb::Grant]) -> Result<bool, Error> {
+    pub async fn report(
+        &self,
+        live: Live<'_>,
+        applied: &[pb::Grant],
+        cluster_version: u32,
+    ) -> Result<bool, Error> {
         let mut reported = 0;
         for (object, grant) in &self.0 {
             let (truth, reason, message) = match grant {
                 Err(why) => (Truth::False, "Invalid", format!("nothing is granted: {why}")),
                 Ok(grant) if applied.contains(grant) => (Truth::True, "Granted", granted(grant)),
+                Ok(grant) if cluster_version < ETCD_VERSION && grant.verbs.iter().copied().any(is_for_etcd) => (
+                    Truth::False,
+                    "Pending",
+                    "etcd-read and etcd-write are left out until all members know them: upgrade spec.image".into(),
+                ),
                 Ok(_) => (
                     Truth::False,
                     "Pending",
@@ -90,11 +108,17 @@ fn granted(grant: &pb::Grant) -> String {
     }
 }
 
+fn is_for_etcd(verb: i32) -> bool {
+    matches!(verb.try_into(), Ok(pb::Verb::EtcdRead | pb::Verb::EtcdWrite))
+}
+
 fn grant(object: &KvAccess) -> pb::Grant {
     let verb = |verb: &Verb| match verb {
         Verb::Read => pb::Verb::Read,
         Verb::Write => pb::Verb::Write,
         Verb::Admin => pb::Verb::Admin,
+        Verb::EtcdRead => pb::Verb::EtcdRead,
+        Verb::EtcdWrite => pb::Verb::EtcdWrite,
     };
     pb::Grant {
         name: object.name_any(),

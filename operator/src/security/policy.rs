@@ -44,9 +44,10 @@ impl Security<'_> {
         let (mut stored, status) = (found.policy.unwrap_or_default(), found.status.unwrap_or_default());
         let (mut wanted, mut waiting) = (stored.clone(), Vec::new());
         let (grants, issuer) = (Grants::list(self.live).await, issuer.get(self.live).await);
+        let version = self.seen.leader_status().map_or(0, |status| status.cluster_version);
         if !spec.paused {
             wanted.audit = spec.audit;
-            wanted.grants = grants.as_ref().map_or(wanted.grants, Grants::valid);
+            wanted.grants = grants.as_ref().map_or(wanted.grants, |grants| grants.valid(version));
             wanted.grants.retain(|grant| *grant != gateways::grant());
             wanted.grants.extend(spec.sql.as_ref().map(|_| gateways::grant()));
             let limit = spec.max_token_lifetime.map(|time| Duration::from(time).as_secs());
@@ -103,7 +104,7 @@ impl Security<'_> {
             outcome.findings.trouble.push((Trouble::TokenKeysNotRefreshed, why));
         }
         if let Ok(grants) = grants {
-            match grants.report(self.live, &stored.grants).await {
+            match grants.report(self.live, &stored.grants, version).await {
                 Ok(has_changed) => outcome.is_moving |= has_changed,
                 Err(error) if error.is_race() => {}
                 Err(error) => tracing::warn!(%error, "cannot report on a KvAccess"),

@@ -2,6 +2,7 @@
 
 mod api;
 mod backups;
+mod etcd;
 mod node;
 mod ranges;
 mod regions;

@@ -20,9 +20,9 @@ use crate::pass::world::{CLAIMS, CLUSTER, PODS, SETS, World, cluster, member};
 const KEYRING: &str = "/api/v1/namespaces/operator/secrets/kv.shop.authority";
 const FILES: &str = "/api/v1/namespaces/shop/secrets/kv-m1-tls";
 const USERS: &str = "/api/v1/namespaces/shop/secrets/mine";
-const GRANTS: &str = "/apis/kvcluster.dev/v1alpha1/namespaces/shop/kvaccesses";
+pub const GRANTS: &str = "/apis/kvcluster.dev/v1alpha1/namespaces/shop/kvaccesses";
 
-async fn one_member(mut spec: Value) -> (World, FakeNode) {
+pub async fn one_member(mut spec: Value) -> (World, FakeNode) {
     spec["replicas"] = json!(1);
     let (world, cluster, node) = (World::new().await, cluster(spec), leader(&[1]).await);
     node.change(|status| status.security = Some(pb::SecurityStatus::default()));
@@ -34,7 +34,7 @@ async fn one_member(mut spec: Value) -> (World, FakeNode) {
 }
 
 /// Runs a pass of an operator that has just started.
-async fn pass(world: &World) {
+pub async fn pass(world: &World) {
     world.pass(&mut Memory::default()).await.unwrap();
 }
 

@@ -1,4 +1,4 @@
-//! Runs kubectl and helm as subprocesses.
+//! Runs kubectl, helm and etcdctl as subprocesses.
 
 use std::process::Stdio;
 use std::time::Duration;
@@ -51,6 +51,14 @@ pub async fn kubectl(arguments: &[&str]) -> Result<String, CommandError> {
 /// See [`CommandError`].
 pub async fn kubectl_stdin(arguments: &[&str], input: &str) -> Result<String, CommandError> {
     run("kubectl", arguments, input).await
+}
+
+/// Runs etcdctl on this machine. Returns its output.
+///
+/// # Errors
+/// See [`CommandError`].
+pub async fn etcdctl(endpoint: &str, arguments: &[&str]) -> Result<String, CommandError> {
+    run("etcdctl", &[&["--endpoints", endpoint], arguments].concat(), "").await
 }
 
 pub(crate) async fn run(program: &str, arguments: &[&str], input: &str) -> Result<String, CommandError> {

@@ -16,7 +16,7 @@ mod usage;
 
 pub use application::Credential;
 pub use audit::AuditLog;
-pub use command::{CommandError, NEXT_TAG, image, kubectl, kubectl_stdin, repository};
+pub use command::{CommandError, NEXT_TAG, etcdctl, image, kubectl, kubectl_stdin, repository};
 pub use helm::Operator;
 pub use kv_cluster::KvCluster;
 pub use load_pod::LoadPod;

@@ -33,7 +33,7 @@ async fn wait_for_reason(namespace: &Namespace, object: &str, reason: &str) -> E
 }
 
 /// Takes a single backup. Returns its status.
-async fn back_up(
+pub async fn back_up(
     namespace: &Namespace,
     name: &str,
     place: &Value,
@@ -78,7 +78,7 @@ async fn delete_cluster(namespace: &Namespace) -> Ended {
     Ok(())
 }
 
-async fn delete_cluster_and_volumes(namespace: &Namespace) -> Ended {
+pub async fn delete_cluster_and_volumes(namespace: &Namespace) -> Ended {
     delete_cluster(namespace).await?;
     namespace.kubectl(&["delete", "pvc", "--all", "--timeout=120s"]).await?;
     Ok(())

@@ -7,6 +7,7 @@ mod backups;
 mod bank;
 mod crashes;
 mod edits;
+mod etcd;
 mod faults;
 mod life;
 mod maintenance;

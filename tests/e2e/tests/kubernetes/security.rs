@@ -14,7 +14,7 @@ const OWN: Credential<'_> = Credential::Authority;
 pub const CLOSED: &str = "tls: {mode: Required}\naccess: Enforced\naudit: true";
 
 /// Changes the spec, and waits until the change is in effect.
-async fn change(cluster: &KvCluster<'_>, spec: Value) -> Ended {
+pub async fn change(cluster: &KvCluster<'_>, spec: Value) -> Ended {
     cluster.patch(&json!({ "spec": spec }).to_string()).await?;
     Ok(cluster.wait("condition=Ready", 180).await?)
 }

@@ -85,6 +85,7 @@ async fn invalid_specs_are_rejected() {
         rejected("kv", 3, "raft: {roundTrip: 300ms, electionTimeout: 1s}", "five times").await;
         rejected("kv", 3, "raft: {roundTrip: 150ms, heartbeat: 301ms}", "five times").await;
         rejected("kv", 3, "raft: {roundTrip: 1s}", "spec.raft.roundTrip").await;
+        rejected("kv", 3, "etcd: {retention: 1d}", "spec.etcd.retention").await;
         rejected("kv", 3, "regions: [eu west]", "values of the label").await;
         rejected("kv", 3, "regions: [eu-1, EU_1]", "must differ").await;
         rejected("kv", 3, &format!("regions: [{}]", "e".repeat(58)), "59 characters").await;
