@@ -28,14 +28,14 @@ impl Election for Etcd {
         request: Request<CampaignRequest>,
     ) -> Result<Response<CampaignResponse>, Status> {
         let (mut client, CampaignRequest { name, lease, value }) = self.client(request)?;
-        let (queue, lease) = (Queue::new(&name), lease_or_new(&mut client, lease).await?);
-        let Joined { header, place, is_first, former_value } =
-            queue.join(&mut client, lease, value.clone()).await?;
+        let lease = lease_or_new(&mut client, lease).await?;
+        let Joined { header, place, waiter, former_value } =
+            Queue::new(&name).join(&client, lease, value.clone()).await?;
         if former_value.is_some_and(|former| former != value) {
             proclaim(&mut client, &place, value, lease).await?;
         }
-        if !is_first {
-            queue.wait(&mut client, &place, NOT_LEADER).await?;
+        if let Some(waiter) = waiter {
+            waiter.wait(NOT_LEADER).await?;
         }
         let leader = Some(LeaderKey { name, key: place.key, rev: place.created, lease });
         Ok(Response::new(CampaignResponse { header, leader }))

@@ -16,9 +16,13 @@ const EXPIRED: &str = "mutex: session is expired";
 impl Lock for Etcd {
     async fn lock(&self, request: Request<LockRequest>) -> Result<Response<LockResponse>, Status> {
         let (mut client, LockRequest { name, lease }) = self.client(request)?;
-        let (queue, lease) = (Queue::new(&name), lease_or_new(&mut client, lease).await?);
-        let Joined { header, place, is_first, .. } = queue.join(&mut client, lease, Bytes::new()).await?;
-        let header = if is_first { header } else { queue.wait(&mut client, &place, EXPIRED).await? };
+        let lease = lease_or_new(&mut client, lease).await?;
+        let Joined { header, place, waiter, .. } =
+            Queue::new(&name).join(&client, lease, Bytes::new()).await?;
+        let header = match waiter {
+            Some(waiter) => waiter.wait(EXPIRED).await?,
+            None => header,
+        };
         Ok(Response::new(LockResponse { header, key: place.key }))
     }
 

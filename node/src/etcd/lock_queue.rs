@@ -17,7 +17,7 @@ use futures_util::{StreamExt, stream};
 use tokio::runtime::Handle;
 use tonic::{Code, Status};
 
-use super::{Client, WatchStream};
+use super::{Client, WatchStream, errors};
 
 /// The TTL of the lease that a caller gets if it names none, in seconds.
 const DEFAULT_TTL: i64 = 60;
@@ -40,9 +40,18 @@ pub(super) struct Place {
 pub(super) struct Joined {
     pub(super) header: Option<ResponseHeader>,
     pub(super) place: Place,
-    pub(super) is_first: bool,
+    /// `None` if the place is at the front already.
+    pub(super) waiter: Option<Waiter>,
     /// The value of the key, if the lease was in the queue already.
     pub(super) former_value: Option<Bytes>,
+}
+
+/// A place behind others. It is given up when its call is cancelled, or it would get the lock without anybody knowing.
+pub(super) struct Waiter {
+    client: Client,
+    queue: Queue,
+    place: Place,
+    is_waiting: bool,
 }
 
 impl Queue {
@@ -64,7 +73,13 @@ impl Queue {
     }
 
     /// Adds the key of a lease, unless it is there.
-    pub(super) async fn join(&self, client: &mut Client, lease: i64, value: Bytes) -> Result<Joined, Status> {
+    pub(super) async fn join(self, client: &Client, lease: i64, value: Bytes) -> Result<Joined, Status> {
+        // If the call is cancelled meanwhile, the task still learns of the key, and drops its waiter. A key at the front
+        // stays, as in etcd: a repeated call may have been told already that it holds the lock.
+        tokio::spawn(self.add(client.clone(), lease, value)).await.map_err(|_| errors::stopped())?
+    }
+
+    async fn add(self, mut client: Client, lease: i64, value: Bytes) -> Result<Joined, Status> {
         let id = format!("{}{:x}", if lease < 0 { "-" } else { "" }, lease.unsigned_abs());
         let key = Bytes::from([&self.start, id.as_bytes()].concat());
         let first = read(RangeRequest { keys_only: true, ..self.first() });
@@ -76,43 +91,34 @@ impl Queue {
         };
         let (header, [own, first]) = found(client.txn(txn).await.map_err(as_in_recipe)?);
         let created = own.as_ref().map_or(revision(header), |own| own.create_revision);
-        Ok(Joined {
-            header,
-            place: Place { key, created },
-            is_first: first.is_none_or(|first| first.create_revision == created),
-            former_value: own.map(|own| own.value),
-        })
+        let (place, is_behind) =
+            (Place { key, created }, first.is_some_and(|first| first.create_revision != created));
+        let waiter =
+            is_behind.then(|| Waiter { client, queue: self, place: place.clone(), is_waiting: true });
+        Ok(Joined { header, place, waiter, former_value: own.map(|own| own.value) })
     }
+}
 
-    /// Waits until a place is at the front, and returns the header of the read that shows it. If the place is gone by
-    /// then, the error has the text `lost`. If the wait fails or is cancelled, the place is given up.
-    pub(super) async fn wait(
-        &self,
-        client: &mut Client,
-        place: &Place,
-        lost: &str,
-    ) -> Result<Option<ResponseHeader>, Status> {
-        let mut waiter = Waiter(Some((client.clone(), place.clone())));
-        let reached = self.reach_front(client, place, lost).await;
+impl Waiter {
+    /// Waits until the place is at the front, and returns the header of the read that shows it. If the place is gone by
+    /// then, the error has the text `lost`. If the wait fails, the place is given up.
+    pub(super) async fn wait(mut self, lost: &str) -> Result<Option<ResponseHeader>, Status> {
+        let reached = self.reach_front(lost).await;
         if reached.is_err() {
             // Before the answer, because a node that stops only waits for its calls.
-            place.abandon(client).await;
+            self.place.abandon(&mut self.client).await;
         }
-        waiter.0 = None;
+        self.is_waiting = false;
         reached
     }
 
-    async fn reach_front(
-        &self,
-        client: &mut Client,
-        place: &Place,
-        lost: &str,
-    ) -> Result<Option<ResponseHeader>, Status> {
+    async fn reach_front(&mut self, lost: &str) -> Result<Option<ResponseHeader>, Status> {
+        let Self { client, queue, place, .. } = self;
         let ahead = RangeRequest {
             sort_order: SortOrder::Descend.into(),
             max_create_revision: place.created - 1,
             keys_only: true,
-            ..self.first()
+            ..queue.first()
         };
         let look = TxnRequest {
             compare: vec![place.is_unchanged()],
@@ -128,6 +134,15 @@ impl Queue {
             let Some(ahead) = ahead else { return Ok(header) };
             let mut changes = Changes::after(client, revision(header), ahead.key, Bytes::new())?;
             while changes.next().await?.is_some_and(|event| event.r#type() != EventType::Delete) {}
+        }
+    }
+}
+
+impl Drop for Waiter {
+    fn drop(&mut self) {
+        if let Some(runtime) = Handle::try_current().ok().filter(|_| self.is_waiting) {
+            let (mut client, place) = (self.client.clone(), self.place.clone());
+            runtime.spawn(async move { place.abandon(&mut client).await });
         }
     }
 }
@@ -173,17 +188,6 @@ impl Place {
     async fn abandon(&self, client: &mut Client) {
         if let Err(error) = self.leave(client).await {
             tracing::debug!(%error, "the key of a waiter stays until its lease ends");
-        }
-    }
-}
-
-/// Gives up a place when its call is cancelled. It would otherwise hold the lock without anybody knowing.
-struct Waiter(Option<(Client, Place)>);
-
-impl Drop for Waiter {
-    fn drop(&mut self) {
-        if let (Some((mut client, place)), Ok(runtime)) = (self.0.take(), Handle::try_current()) {
-            runtime.spawn(async move { place.abandon(&mut client).await });
         }
     }
 }
