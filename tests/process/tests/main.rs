@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test may fail")]
 
 mod elle;
+mod etcd;
 mod faults;
 mod manual;
 mod regions;

@@ -51,7 +51,7 @@ async fn follower(cluster: &Cluster) -> u64 {
 }
 
 /// Transfers the leadership to a node.
-async fn lead(cluster: &Cluster, node: u64) {
+pub async fn lead(cluster: &Cluster, node: u64) {
     wait_until("the node leads", async || {
         let leader = cluster.leader().await.node;
         if leader != node {

@@ -7,5 +7,5 @@ mod matrix;
 mod members;
 mod methods;
 mod ranges;
-mod site;
+pub mod site;
 mod watches;

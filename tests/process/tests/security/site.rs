@@ -57,7 +57,8 @@ impl Site {
         let company = Folder::make(&folder.path().join("company"), &["company.test".into()], HOUR).unwrap();
         let trust = format!("--tls-client-ca-file={}", company.authority.display());
         let flags = flags.iter().map(ToString::to_string).chain([trust, PATIENT.into()]).collect();
-        let options = Options { flags, authority: Some(folder.path().join("own")), ..Options::default() };
+        let options =
+            Options { flags, authority: Some(folder.path().join("own")), etcd: true, ..Options::default() };
         Self { cluster: Cluster::start(voters, options).await, issuer: Issuer::new("key"), folder }
     }
 

@@ -1,0 +1,107 @@
+//! The services Lock and Election.
+
+use std::time::Duration;
+
+use etcd_api::v3electionpb::election_client::ElectionClient;
+use etcd_api::v3electionpb::*;
+use etcd_api::v3lockpb::lock_client::LockClient;
+use etcd_api::v3lockpb::{LockRequest, LockResponse, UnlockRequest};
+use testing::Etcd;
+use tokio::task::JoinHandle;
+use tonic::{Code, Request, Status};
+
+use super::calls::*;
+
+fn lock(etcd: &Etcd, lease: i64) -> JoinHandle<Result<LockResponse, Status>> {
+    let mut locks = LockClient::new(etcd.0.clone());
+    tokio::spawn(async move { Ok(locks.lock(LockRequest { name: "l".into(), lease }).await?.into_inner()) })
+}
+
+async fn lease(etcd: &Etcd, id: i64) -> i64 {
+    let request = etcd_api::etcdserverpb::LeaseGrantRequest { id, ttl: 600 };
+    etcd.leases().lease_grant(request).await.unwrap().into_inner().id
+}
+
+#[tokio::test]
+async fn a_lock_goes_to_its_waiters_in_order_unless_they_are_gone() {
+    let mut cluster = start(3, &[]).await;
+    let [first, second, third] = [1, 2, 3].map(|node| cluster.node(node).etcd());
+    let mut queue = Watches::open(&first, watch(list("l"))).await;
+    assert_refused(lock(&first, 7).await.unwrap(), Code::Unknown, NO_LEASE);
+
+    // The holder runs the recipe itself.
+    first.put_leased("l/a", "", lease(&first, 0xa).await).await;
+    queue.expect(&["l/a=@2"]).await;
+    let cancelled = lock(&second, lease(&first, 0xb).await);
+    queue.expect(&["l/b=@3"]).await;
+    let expired = lock(&second, lease(&first, 0xc).await);
+    queue.expect(&["l/c=@4"]).await;
+    let patient = lock(&third, lease(&first, -0xd).await);
+    queue.expect(&["l/-d=@5"]).await;
+
+    cancelled.abort();
+    queue.expect(&["-l/b@6"]).await;
+    let mut hasty = Request::new(LockRequest { name: "l".into(), lease: 0xb });
+    hasty.set_timeout(Duration::from_millis(700));
+    LockClient::new(second.0.clone()).lock(hasty).await.unwrap_err();
+    queue.expect(&["l/b=@7", "-l/b@8"]).await;
+    revoke(&first, 0xc).await.unwrap();
+    assert!(!patient.is_finished());
+
+    let released = revoke(&first, 0xa).await.unwrap();
+    assert_refused(soon(expired).await.unwrap(), Code::Unknown, "mutex: session is expired");
+    let held = soon(patient).await.unwrap().unwrap();
+    assert_eq!((&held.key[..], revision(held.header)), (&b"l/-d"[..], released));
+    assert_eq!(lock(&first, -0xd).await.unwrap().unwrap().key, held.key, "the holder may ask again");
+    queue.expect(&["-l/c@9", "-l/a@10"]).await;
+
+    let interrupted = lock(&second, 0xb);
+    queue.expect(&["l/b=@11"]).await;
+    assert_eq!(cluster.node_mut(2).stop().await.code(), Some(0));
+    assert_eq!(soon(interrupted).await.unwrap().unwrap_err().code(), Code::Unavailable);
+    queue.expect(&["-l/b@12"]).await;
+
+    LockClient::new(first.0.clone()).unlock(UnlockRequest { key: held.key }).await.unwrap();
+    soon(lock(&third, 0)).await.unwrap().unwrap();
+    assert_eq!(time_to_live(&first, first.all().await.kvs[0].lease).await.granted_ttl, 60);
+}
+
+#[tokio::test]
+async fn an_observer_sees_each_leader_and_its_values() {
+    let cluster = start(1, &[]).await;
+    let etcd = cluster.node(1).etcd();
+    let mut election = ElectionClient::new(etcd.0.clone());
+    let name = LeaderRequest { name: "e".into() };
+    let campaign = |lease, value: &'static str| {
+        let mut election = ElectionClient::new(etcd.0.clone());
+        let request = CampaignRequest { name: "e".into(), lease, value: value.into() };
+        tokio::spawn(async move { election.campaign(request).await.map(|won| won.into_inner().leader) })
+    };
+    assert_refused(election.leader(name.clone()).await, Code::Unknown, "election: no leader");
+    let mut leaders = election.observe(name.clone()).await.unwrap().into_inner();
+    let mut observed = async || shown(&soon(leaders.message()).await.unwrap().unwrap().kv.unwrap());
+
+    let leader = campaign(lease(&etcd, 1).await, "one").await.unwrap().unwrap();
+    assert_eq!(leader, Some(LeaderKey { name: "e".into(), key: "e/1".into(), rev: 2, lease: 1 }));
+    assert_eq!(observed().await, "e/1=one@2");
+    let mut queue = Watches::open(&etcd, watch(list("e"))).await;
+    let expired = campaign(lease(&etcd, 2).await, "two");
+    queue.expect(&["e/2=two@3"]).await;
+    let next = campaign(lease(&etcd, 3).await, "three");
+    queue.expect(&["e/3=three@4"]).await;
+
+    let proclaim = ProclaimRequest { leader: leader.clone(), value: "new".into() };
+    election.proclaim(proclaim.clone()).await.unwrap();
+    assert_eq!(campaign(1, "newer").await.unwrap().unwrap(), leader);
+    assert_eq!([observed().await, observed().await], ["e/1=new@5", "e/1=newer@6"]);
+
+    revoke(&etcd, 2).await.unwrap();
+    election.resign(ResignRequest { leader }).await.unwrap();
+    assert_refused(soon(expired).await.unwrap(), Code::Unknown, "election: not leader");
+    assert_eq!(soon(next).await.unwrap().unwrap().unwrap().rev, 4);
+    assert_eq!(observed().await, "e/3=three@4");
+    assert_eq!(election.leader(name).await.unwrap().into_inner().kv.unwrap().value, "three");
+    assert_refused(election.proclaim(proclaim).await, Code::Unknown, "election: not leader");
+    let nobody = election.resign(ResignRequest { leader: None }).await;
+    assert_refused(nobody, Code::Unknown, "\"leader\" field must be provided");
+}

@@ -1,0 +1,79 @@
+//! When the port is open, and what it refuses.
+
+use std::net::TcpStream;
+
+use etcd_api::etcdserverpb::auth_client::AuthClient;
+use etcd_api::etcdserverpb::cluster_client::ClusterClient;
+use etcd_api::etcdserverpb::maintenance_client::MaintenanceClient;
+use etcd_api::etcdserverpb::*;
+use process_tests::Release;
+use process_tests::calls::wait_for_newest_version;
+use proto::v1::kv_client::KvClient;
+use testing::{Cluster, Etcd, Options, wait_until};
+use tonic::Code;
+use tonic::transport::Endpoint;
+
+use super::calls::*;
+
+#[tokio::test]
+async fn the_port_is_closed_by_default_and_serves_only_what_is_supported() {
+    let mut cluster = Cluster::start(1, Options::default()).await;
+    wait_for_newest_version(&cluster).await;
+    let node = cluster.node_mut(1);
+    let log = std::fs::read_to_string(node.log()).unwrap();
+    assert!(TcpStream::connect(node.etcd_address()).is_err() && !log.contains(":2379"), "{log}");
+    node.stop().await;
+    node.options.etcd = true;
+    node.start();
+    cluster.leader().await;
+    let (node, etcd) = (cluster.node(1), cluster.node(1).etcd());
+
+    let status = MaintenanceClient::new(etcd.0.clone()).status(StatusRequest {}).await.unwrap().into_inner();
+    assert_eq!((&status.version[..], status.leader), ("3.7.0", status.header.unwrap().member_id));
+    let listed = ClusterClient::new(etcd.0.clone()).member_list(MemberListRequest::default()).await;
+    let members = listed.unwrap().into_inner().members;
+    assert_eq!((members.len(), members[0].id), (1, status.leader));
+    assert_eq!(members[0].client_ur_ls, [format!("http://{}", node.etcd_address())]);
+    let mut auth = AuthClient::new(etcd.0.clone());
+    assert!(!auth.auth_status(AuthStatusRequest {}).await.unwrap().into_inner().enabled);
+    assert_eq!(auth.auth_enable(AuthEnableRequest {}).await.unwrap_err().code(), Code::Unimplemented);
+
+    for method in ["Cluster/MemberAdd", "Maintenance/Snapshot", "Maintenance/MoveLeader", "Auth/UserAdd"] {
+        let mut client = tonic::client::Grpc::new(etcd.0.clone());
+        client.ready().await.unwrap();
+        let path = format!("/etcdserverpb.{method}").try_into().unwrap();
+        let answer =
+            client.unary::<(), (), _>(tonic::Request::new(()), path, tonic_prost::ProstCodec::default());
+        assert_eq!(answer.await.unwrap_err().code(), Code::Unimplemented, "{method}");
+    }
+    // Each port has its own API.
+    let native = KvClient::new(etcd.0.clone()).get(proto::v1::GetRequest::default()).await;
+    assert_eq!(native.unwrap_err().code(), Code::Unimplemented);
+    let other =
+        Etcd(Endpoint::from_shared(format!("http://{}", node.client_address())).unwrap().connect_lazy());
+    assert_eq!(other.kv().put(put("a", "")).await.unwrap_err().code(), Code::Unimplemented);
+}
+
+#[tokio::test]
+async fn writes_wait_for_the_upgrade_of_the_last_member() {
+    let Some(program) = Release::Ranges.program("kv-node") else { return };
+    let mut cluster = Cluster::start(3, Options { program: Some(program), ..Options::default() }).await;
+    for node in 1..=3 {
+        let process = cluster.node_mut(node);
+        process.stop().await;
+        (process.options.program, process.options.etcd) = (None, true);
+        process.start();
+        process.wait_live().await;
+        if node == 2 {
+            // Under a leader of either version.
+            for leader in [3, 2] {
+                crate::faults::lead(&cluster, leader).await;
+                let error = cluster.node(1).etcd().kv().put(put("a", "")).await.unwrap_err();
+                assert!(error.message().contains("upgrade"), "{error:?}");
+            }
+        }
+    }
+    wait_for_newest_version(&cluster).await;
+    let written = async || cluster.node(1).etcd().kv().put(put("a", "")).await.ok();
+    assert_eq!(revision(wait_until("a write", written).await.into_inner().header), 2);
+}
