@@ -35,12 +35,7 @@ impl<'a> Keyspace<'a> {
     }
 
     pub async fn describe(&self, timestamp: u64) -> Result<DescribeEtcdResponse, Error> {
-        self.read(async |mut node| match node.describe_etcd(DescribeEtcdRequest { timestamp }).await {
-            // A cluster with an older member has no keyspace.
-            Err(status) if status.code() == Code::Unimplemented => Ok(Response::new(Default::default())),
-            described => described,
-        })
-        .await
+        self.read(async |mut node| node.describe_etcd(DescribeEtcdRequest { timestamp }).await).await
     }
 
     pub async fn scan(&self, revision: i64, start: Bytes) -> Result<EtcdPage, Error> {

@@ -27,6 +27,9 @@ use crate::ranges::list::fetch;
 use crate::transfer::DEADLINE;
 use crate::wall_time;
 
+/// Below this cluster version there is no etcd keyspace, and members may not know its calls.
+const ETCD_VERSION: u32 = 12;
+
 pub struct Source {
     client: Client,
     endpoints: Vec<String>,
@@ -165,6 +168,10 @@ impl Cluster for Source {
     }
 
     async fn describe_etcd(&self, timestamp: u64) -> Result<DescribeEtcdResponse, Error> {
+        let (_, status) = leader(&self.endpoints, &self.dialer).await.map_err(of_cluster)?;
+        if status.cluster_version < ETCD_VERSION {
+            return Ok(DescribeEtcdResponse::default());
+        }
         self.keyspace().describe(timestamp).await
     }
 

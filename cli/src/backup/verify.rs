@@ -89,11 +89,12 @@ async fn check_etcd(
     )))
 }
 
-/// Returns the digest that the etcd keys of a node would have in a base with this timestamp.
+/// Returns the digest that the restored etcd keys of a node would have in a base with this timestamp.
 async fn scan_etcd(endpoint: &str, timestamp: u64) -> Result<Digest, Failure> {
     let dialer = Dialer::plain();
     let keyspace = Keyspace::at(&[endpoint.to_owned()], &dialer);
-    let revision = keyspace.describe(u64::MAX).await?.revision;
+    // At the first revision, no lease has run out yet.
+    let revision = keyspace.describe(0).await?.revision;
     let (mut digest, mut next) = (Digest::default(), (revision > 0).then(Bytes::new));
     while let Some(start) = next {
         let page = keyspace.scan(revision, start).await?;

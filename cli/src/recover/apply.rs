@@ -2,7 +2,7 @@
 
 use clap::Args as ClapArgs;
 use founding::plan::is_recovery;
-use founding::recovery::{Assessment, Condition};
+use founding::recovery::Assessment;
 use futures_util::future::try_join_all;
 use proto::admin::v1::FoundingPlan;
 
@@ -97,7 +97,7 @@ impl Apply {
             report::UNNEEDED
         } else if assessment.hash() != self.hash {
             "that is not the hash of the present plan: other nodes answer, or other keys are affected. Run `kvctl recover plan` again"
-        } else if !self.accept_empty && assessment.damaged().any(|span| span.condition == Condition::Lost) {
+        } else if !self.accept_empty && assessment.loses_keys() {
             "some keys have no copy left: restore a backup, or give them up with --accept-empty"
         } else {
             return Ok(());

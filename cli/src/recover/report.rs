@@ -131,7 +131,7 @@ pub fn plan(assessment: &Assessment, format: Format) -> Result<(Object, String),
     if behind + gone > 0 {
         lines.push("Keys that are not intact may hold half a transaction that no survivor knows of. Only a restore is consistent.".to_owned());
     }
-    let flag = if gone > 0 { " --accept-empty" } else { "" };
+    let flag = if assessment.loses_keys() { " --accept-empty" } else { "" };
     lines.push(format!(
         "Switch off the lost nodes, and then run: kvctl recover apply {}{flag}",
         assessment.hash()

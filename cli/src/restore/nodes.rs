@@ -76,8 +76,11 @@ pub(super) async fn restore(
                 .iter()
                 .map(|layer| &layer.manifest)
                 .filter(|of| of.cluster_id == own.cluster_id);
-            let revisions = of_cluster.clone().filter_map(|layer| Some(layer.etcd.as_ref()?.revision));
-            let etcd_revision = revisions.max().unwrap_or(0);
+            // Clients may have used a cluster that was restored from the same backup before.
+            let revisions =
+                catalog.layers.iter().filter_map(|layer| Some(layer.manifest.etcd.as_ref()?.revision));
+            let uses_etcd = of_cluster.clone().any(|layer| layer.etcd.is_some());
+            let etcd_revision = revisions.max().filter(|_| uses_etcd).unwrap_or(0);
             let highest_timestamp = of_cluster.map(|layer| layer.timestamp).fold(chain.timestamp, u64::max);
             let policy = if args.with_policy { policy(&chain, &nodes)? } else { Bytes::new() };
             let source =

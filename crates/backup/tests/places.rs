@@ -158,3 +158,20 @@ async fn the_log_notices_that_its_bookmark_or_its_base_is_gone() {
     assert!(!worker.is_restorable().await.unwrap());
     assert!(matches!(worker.follow(Duration::from_millis(2), ending).await, Err(Error::BookmarkEnded)));
 }
+
+/// An older program may complete a base that a newer one has announced.
+#[tokio::test]
+async fn a_base_that_lacks_the_etcd_keyspace_is_not_built_on() {
+    let faults = Faults::new(0);
+    let (cluster, (_, storage)) = (Model::new(0, &faults), Bucket::open(&faults));
+    cluster.upset_etcd();
+    for wanted in [Wanted::Changes, Wanted::Base, Wanted::Changes] {
+        cluster.pass(1_000);
+        cluster.worker(&storage).run(wanted).await.unwrap();
+    }
+    let mut catalog = storage.catalog(None).await.unwrap();
+    catalog.layers.iter_mut().rfind(|layer| layer.manifest.after.is_none()).unwrap().manifest.etcd = None;
+    let (_, chain) = catalog.choose(&Choice { at: At::Latest, cluster: None, layer: None }).unwrap();
+    assert!(chain.base.etcd.is_some());
+    cluster.etcd().compare(&storage, &chain).await.unwrap();
+}

@@ -15,7 +15,7 @@ pub struct Source {
     pub origin: Origin,
     /// The highest timestamp in any backup of that cluster.
     pub highest_timestamp: u64,
-    /// The highest revision of the etcd keyspace in any of them. 0 if it was never in use.
+    /// The highest revision of the etcd keyspace that clients may have seen. 0 if it was never in use.
     pub etcd_revision: i64,
     /// The ranges, without voters.
     pub ranges: Vec<PlannedRange>,

@@ -3,6 +3,7 @@
 //! ```text
 //!   founding/halted     the node runs no store
 //!   founding/plan       the plan
+//!   founding/etcd       the digest of the rows that the etcd keyspace was built from
 //!   founding/prepared   the new databases are complete; has the response of that step
 //!   founding/opening    they are replacing the old ones, which every start finishes first
 //!   log/new, engine/new        the new databases
@@ -15,6 +16,7 @@ use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
+use bytes::Bytes;
 use founding::plan::is_recovery;
 use prost::Message;
 use proto::admin::v1::{FoundingPlan, PrepareResponse};
@@ -25,6 +27,7 @@ use crate::store_loop::{ENGINE, LOG};
 
 const HALTED: &str = "halted";
 const PLAN: &str = "plan";
+const ETCD: &str = "etcd";
 const PREPARED: &str = "prepared";
 const OPENING: &str = "opening";
 const NEW: &str = "new";
@@ -94,7 +97,13 @@ impl Files {
         self.read(PREPARED)
     }
 
-    pub(super) fn store_prepared(&self, response: &PrepareResponse) -> io::Result<()> {
+    /// Returns the digest that a prepared node was given for the etcd keyspace.
+    pub(super) fn etcd_digest(&self) -> io::Result<Bytes> {
+        self.read(ETCD).map(Option::unwrap_or_default)
+    }
+
+    pub(super) fn store_prepared(&self, response: &PrepareResponse, etcd_digest: &Bytes) -> io::Result<()> {
+        self.write(ETCD, &etcd_digest.encode_to_vec())?;
         self.write(PREPARED, &response.encode_to_vec())
     }
 
@@ -119,7 +128,7 @@ impl Files {
     pub(super) fn release(&self) -> io::Result<()> {
         delete(&self.path(PREPARED))?;
         [LOG, ENGINE].iter().try_for_each(|folder| delete(&self.data.join(folder).join(NEW)).map(drop))?;
-        [PLAN, HALTED].iter().try_for_each(|name| delete(&self.path(name)).map(drop))
+        [ETCD, PLAN, HALTED].iter().try_for_each(|name| delete(&self.path(name)).map(drop))
     }
 
     /// Decides for good that the new databases replace the old ones.

@@ -231,7 +231,9 @@ impl Halted {
         let PrepareRequest { cluster_id, digest, etcd_digest } = request;
         let plan = &self.plan_of(cluster_id)?.clone();
         if let Some(response) = self.files.prepared()? {
-            return Ok(response);
+            // Folding changes the rows of leases, and all members must have built their tables from the same ones.
+            let is_same = self.files.etcd_digest()? == etcd_digest;
+            return if is_same { Ok(response) } else { Err(Refusal::OtherRows) };
         }
         let me = self.me_in(plan)?;
         let engine = self.take_new_engine(cluster_id)?;
@@ -245,7 +247,7 @@ impl Halted {
         founding_disk::found(&mut log, &engine, plan, me, self.status.boot.counter)?;
         drop((log, engine));
         let response = PrepareResponse { discarded: std::mem::take(&mut self.discarded) };
-        self.files.store_prepared(&response)?;
+        self.files.store_prepared(&response, etcd_digest)?;
         Ok(response)
     }
 

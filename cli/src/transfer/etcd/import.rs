@@ -1,5 +1,6 @@
 //! Imports an export into the empty etcd keyspace, through the port for administration.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::ExitCode;
 
@@ -11,6 +12,7 @@ use proto::backup::v1::{Row, Rows};
 use crate::admin::call::leader;
 use crate::args::Connection;
 use crate::backup::etcd::Keyspace;
+use crate::bytes::quoted;
 use crate::channel::Dialer;
 use crate::failure::Failure;
 use crate::output::{Format, Object, print, progress};
@@ -21,6 +23,12 @@ use crate::transfer::manifest::Manifest;
 /// A step ends once it has this many rows or bytes.
 const STEP_ROWS: usize = 2_000;
 const STEP_BYTES: usize = 512 << 10;
+/// With a larger value, a step might not fit into a message.
+const VALUE_BYTES: usize = 3 << 20;
+/// The limits of a node for the keys on one lease, and what it counts for each besides its length.
+const LEASE_KEYS: usize = 100_000;
+const LEASE_BYTES: usize = 4 << 20;
+const AROUND_KEY: usize = 32;
 
 struct Import<'a> {
     keyspace: Keyspace<'a>,
@@ -66,25 +74,39 @@ fn next_rows(reader: &mut Reader) -> Result<Option<Vec<Row>>, Failure> {
     Ok(Some(rows).filter(|rows| !rows.is_empty()))
 }
 
-/// Reads all rows, so that nothing begins that could not be completed.
+/// Reads all rows, so that nothing begins that could not be completed. The cluster checks what depends on its settings.
 fn survey(folder: &Path, manifest: &Manifest) -> Result<Begin, Failure> {
-    let mut begin = Begin { revision: manifest.timestamp.cast_signed(), ..Begin::default() };
+    let (mut leases, mut longest_key) = (BTreeMap::<i64, (usize, usize)>::new(), 0);
     for file in &manifest.files {
         let mut reader = Reader::open(folder, file)?;
+        let damaged = |what| Failure::Local(format!("{} has {what}", file.name));
         while let Some(row) = reader.next()? {
-            match Item::read(&row.key, Some(row.value)) {
-                Some(Item::Lease(..)) => begin.leases += 1,
-                Some(Item::Key(key, _)) => begin.longest_key = begin.longest_key.max(key.len() as u64),
-                None => {
-                    return Err(Failure::Local(format!(
-                        "{} has a row that is neither a key nor a lease",
-                        file.name
-                    )));
+            let (key, value) = match Item::read(&row.key, Some(row.value)) {
+                Some(Item::Key(key, Some(value))) => (key, value),
+                Some(Item::Lease(id, _)) => {
+                    leases.insert(id, (0, 0));
+                    continue;
+                }
+                _ => return Err(damaged("a row that is neither a key nor a lease")),
+            };
+            let too_large = |what| {
+                Failure::Usage(format!("nothing was imported: the key {} {what}", quoted(&key, false)))
+            };
+            longest_key = longest_key.max(key.len() as u64);
+            if value.value.len() > VALUE_BYTES {
+                return Err(too_large("has a value of more than 3 MiB"));
+            }
+            if value.lease != 0 {
+                let (keys, bytes) =
+                    leases.get_mut(&value.lease).ok_or_else(|| damaged("a key before its lease"))?;
+                (*keys, *bytes) = (*keys + 1, *bytes + key.len() + AROUND_KEY);
+                if *keys > LEASE_KEYS || *bytes > LEASE_BYTES {
+                    return Err(too_large("has a lease with more than 100,000 keys, or 4 MiB of them"));
                 }
             }
         }
     }
-    Ok(begin)
+    Ok(Begin { revision: manifest.timestamp.cast_signed(), longest_key, leases: leases.len() as u64 })
 }
 
 pub async fn import(

@@ -131,6 +131,12 @@ impl Assessment {
         self.spans.iter().filter(|span| span.condition != Condition::Intact)
     }
 
+    /// Returns whether some keys are given up. Those of an unfinished import into the etcd keyspace are.
+    #[must_use]
+    pub fn loses_keys(&self) -> bool {
+        self.cluster.etcd_importing || self.damaged().any(|span| span.condition == Condition::Lost)
+    }
+
     /// Returns a short hash of the cluster, its lost members, and the damage. Writes to intact spans do not change it.
     #[must_use]
     pub fn hash(&self) -> String {
@@ -140,6 +146,9 @@ impl Assessment {
         self.lost.iter().chain(self.doubtful.keys()).for_each(|id| add(&id.to_le_bytes()));
         for Span { keys, condition, .. } in self.damaged() {
             [&keys.start[..], &keys.end, &[*condition as u8]].into_iter().for_each(&mut add);
+        }
+        if self.cluster.etcd_importing {
+            add(b"etcd");
         }
         hasher.finalize().to_hex()[..HASH_DIGITS].to_owned()
     }
@@ -151,6 +160,7 @@ impl Assessment {
             |now: &Span| spans::within(&shown.spans, &now.keys).any(|of| of.condition < now.condition);
         self.damaged().any(is_worse)
             || self.etcd_revision > 0 && shown.is_cluster_intact && !self.is_cluster_intact
+            || self.cluster.etcd_importing && !shown.cluster.etcd_importing
             || !self.lost.is_subset(&shown.lost)
             || self.doubtful.keys().any(|transaction| !shown.doubtful.contains_key(transaction))
     }
