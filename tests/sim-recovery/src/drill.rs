@@ -14,7 +14,7 @@ use store::storage::log_store::LogStore;
 use store::store::{Start, Store};
 use store::types::ClusterVersion;
 
-use crate::Mark;
+use crate::{Mark, etcd};
 use sim::kit::coverage::Counts;
 use sim::kit::{self, Rng, Violation};
 use sim::nodes::host::{Disk, Host};
@@ -68,9 +68,15 @@ impl Drill {
         let beginning =
             Beginning { cluster_id: "e".repeat(32), wall_millis: now.wall_millis, clock_above: 0 };
         let plan = assessment.plan(&beginning, &assessment.hash()).map_err(failed)?;
+        for (disk, survey) in disks.iter().zip(&surveys) {
+            founding_disk::adopt(&disk.log.reader(), &disk.engine, &plan, survey.node).map_err(failed)?;
+        }
+        if let Some(source) = surveys.iter().position(|survey| survey.node == plan.etcd_source) {
+            etcd::copy(&plan, &disks[source], &disks)?;
+        }
         for (disk, survey) in disks.iter_mut().zip(&surveys) {
-            let (old, boot) = (std::mem::take(&mut disk.log).reader(), disk.boots());
-            founding_disk::adopt(&old, &disk.engine, &plan, survey.node).map_err(failed)?;
+            drop(std::mem::take(&mut disk.log));
+            let boot = disk.boots();
             founding_disk::found(&mut disk.log, &disk.engine, &plan, survey.node, boot).map_err(failed)?;
             *disk = disk.durable_copy();
         }

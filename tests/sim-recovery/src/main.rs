@@ -6,11 +6,13 @@
 //! ```text
 //!   drill  surveys the copies, plans, and carries the plan out
 //!   check  compares the result with everything that the old cluster has applied
+//!   etcd   does both for the etcd keyspace
 //!   serve  starts the new cluster, and uses each of its ranges
 //! ```
 
 mod check;
 mod drill;
+mod etcd;
 mod serve;
 
 use std::process::ExitCode;
@@ -59,6 +61,8 @@ marks! {
     Doubtful => "doubtful transactions",
     /// A commit had parts in damaged spans.
     Torn => "commits with parts in damaged spans",
+    /// A key of the etcd keyspace was compared.
+    EtcdKey => "etcd keys that were kept",
     /// A new cluster was started.
     Served => "recovered clusters that served all ranges",
 }
@@ -99,7 +103,11 @@ impl Simulation for Recoveries {
             None => (None, None),
         };
         let (mut report, mut counts, mut checked) = (Report::default(), Counts::default(), 0);
-        let plan = Plan { faults: job.faults(), ..Plan::draw(job.seed) };
+        let mut plan = Plan { faults: job.faults(), ..Plan::draw(job.seed) };
+        // Its clients would only slow down the hunt for planted bugs.
+        if Plan::has_etcd(job.seed) && job.canary.is_none() {
+            plan.add_etcd(job.seed);
+        }
         match guarded(|| World::new(plan, job.seed, Trace::new(job.keep_text))) {
             Ok(mut world) => {
                 report.violation = guarded(|| run(&mut world, job.seed, &mut counts, &mut checked)).err();
@@ -124,6 +132,7 @@ fn run(world: &mut World, seed: u64, counts: &mut Counts<Mark>, checked: &mut u6
             let Some(drill) = drill::Drill::run(world, &mut rng)? else { continue };
             drill.count(counts);
             *checked += check::check(&world.monitor, &drill)?;
+            counts.add(Mark::EtcdKey, etcd::check(&world.monitor, &drill)?);
             if rng.below(DRILLS) == 0 {
                 serve::serve(drill, &mut rng)?;
                 counts.hit(Mark::Served);
