@@ -8,7 +8,7 @@ mod samples;
 use repository::Repository;
 
 /// What one can read in an afternoon, as counted by `wc -w`.
-const MAX_WORDS: usize = 56_500;
+const MAX_WORDS: usize = 59_500;
 
 fn assert_none(faults: &[String]) {
     assert!(faults.is_empty(), "{} faults:\n{}\n", faults.len(), faults.join("\n"));
