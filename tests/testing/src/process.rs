@@ -77,7 +77,16 @@ impl NodeProcess {
     pub fn new(folder: &Path, options: Options) -> Self {
         fs::create_dir_all(folder).unwrap();
         let [client, peer, http, etcd] = [(); 4].map(|()| free_address());
-        Self { folder: folder.to_owned(), client, peer, http, etcd, options, child: None, administrator: None }
+        Self {
+            folder: folder.to_owned(),
+            client,
+            peer,
+            http,
+            etcd,
+            options,
+            child: None,
+            administrator: None,
+        }
     }
 
     /// Gives the node the certificate of a member, if there is an authority.
