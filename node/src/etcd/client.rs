@@ -31,6 +31,8 @@ pub(super) struct Client {
     pub(super) answers: Answers,
     /// Whether it prefers an error to waiting for a leader.
     pub(super) requires_leader: bool,
+    /// Whether it only removes a key that its call has written. That must work even if its token has expired.
+    pub(super) is_cleaning_up: bool,
     /// The memory for its response, if that is unusually large.
     pub(super) large: Option<Arc<OwnedSemaphorePermit>>,
 }
@@ -41,6 +43,7 @@ impl Etcd {
         let client = Client {
             etcd: self.clone(),
             large: None,
+            is_cleaning_up: false,
             answers: self.0.executor.answers(request.extensions()),
             call: Call::take(request.extensions_mut())?,
             requires_leader: request.metadata().get("hasleader").is_some_and(|value| value == "true"),
@@ -63,6 +66,9 @@ impl Client {
         &mut self,
         needs: impl FnOnce(Check<'_>) -> Result<(), Missing>,
     ) -> Result<(), Status> {
+        if self.is_cleaning_up {
+            return Ok(());
+        }
         self.call.refresh().map_err(errors::refused)?;
         self.call.check_needs(self.call.caller(), needs).map_err(errors::refused)
     }

@@ -11,7 +11,7 @@ use etcd_api::v3electionpb::{
 use futures_util::stream::{self, BoxStream, StreamExt};
 use tonic::{Request, Response, Status};
 
-use super::lock_queue::{Changes, Joined, Place, Queue, lease_or_new, revision};
+use super::lock_queue::{Changes, Place, Queue, lease_or_new, revision};
 use super::{Client, Etcd};
 
 // Clients compare these texts.
@@ -29,14 +29,9 @@ impl Election for Etcd {
     ) -> Result<Response<CampaignResponse>, Status> {
         let (mut client, CampaignRequest { name, lease, value }) = self.client(request)?;
         let lease = lease_or_new(&mut client, lease).await?;
-        let Joined { header, place, waiter, former_value } =
-            Queue::new(&name).join(&client, lease, value.clone()).await?;
-        if former_value.is_some_and(|former| former != value) {
-            proclaim(&mut client, &place, value, lease).await?;
-        }
-        if let Some(waiter) = waiter {
-            waiter.wait(NOT_LEADER).await?;
-        }
+        let waiter = Queue::new(&name).join(&client, lease, Some(value)).await?;
+        let (header, place) = (waiter.joined, waiter.place.clone());
+        waiter.wait(NOT_LEADER).await?;
         let leader = Some(LeaderKey { name, key: place.key, rev: place.created, lease });
         Ok(Response::new(CampaignResponse { header, leader }))
     }
@@ -48,8 +43,9 @@ impl Election for Etcd {
         let (mut client, ProclaimRequest { leader, value }) = self.client(request)?;
         let LeaderKey { key, rev, lease, .. } = leader.ok_or_else(|| Status::unknown(NO_KEY))?;
         let lease = lease_or_new(&mut client, lease).await?;
-        let header = proclaim(&mut client, &Place { key, created: rev }, value, lease).await?;
-        Ok(Response::new(ProclaimResponse { header }))
+        let set = Place { key, created: rev }.set(&mut client, value, lease).await?;
+        let response = set.succeeded.then_some(ProclaimResponse { header: set.header });
+        response.map(Response::new).ok_or_else(|| Status::unknown(NOT_LEADER))
     }
 
     async fn leader(&self, request: Request<LeaderRequest>) -> Result<Response<LeaderResponse>, Status> {
@@ -76,16 +72,6 @@ impl Election for Etcd {
         let header = Place { key, created: rev }.leave(&mut client).await?.header;
         Ok(Response::new(ResignResponse { header }))
     }
-}
-
-async fn proclaim(
-    client: &mut Client,
-    place: &Place,
-    value: Bytes,
-    lease: i64,
-) -> Result<Option<ResponseHeader>, Status> {
-    let set = place.set(client, value, lease).await?;
-    if set.succeeded { Ok(set.header) } else { Err(Status::unknown(NOT_LEADER)) }
 }
 
 /// Reads the leader. The response has no key if there is none.

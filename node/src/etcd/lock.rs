@@ -1,13 +1,12 @@
 //! etcd's Lock service.
 
-use bytes::Bytes;
 use etcd_api::etcdserverpb::DeleteRangeRequest;
 use etcd_api::v3lockpb::lock_server::Lock;
 use etcd_api::v3lockpb::{LockRequest, LockResponse, UnlockRequest, UnlockResponse};
 use tonic::{Request, Response, Status};
 
 use super::Etcd;
-use super::lock_queue::{Joined, Queue, as_in_recipe, lease_or_new};
+use super::lock_queue::{Queue, as_in_recipe, lease_or_new};
 
 /// Clients compare this text.
 const EXPIRED: &str = "mutex: session is expired";
@@ -17,13 +16,9 @@ impl Lock for Etcd {
     async fn lock(&self, request: Request<LockRequest>) -> Result<Response<LockResponse>, Status> {
         let (mut client, LockRequest { name, lease }) = self.client(request)?;
         let lease = lease_or_new(&mut client, lease).await?;
-        let Joined { header, place, waiter, .. } =
-            Queue::new(&name).join(&client, lease, Bytes::new()).await?;
-        let header = match waiter {
-            Some(waiter) => waiter.wait(EXPIRED).await?,
-            None => header,
-        };
-        Ok(Response::new(LockResponse { header, key: place.key }))
+        let waiter = Queue::new(&name).join(&client, lease, None).await?;
+        let key = waiter.place.key.clone();
+        Ok(Response::new(LockResponse { header: waiter.wait(EXPIRED).await?, key }))
     }
 
     async fn unlock(&self, request: Request<UnlockRequest>) -> Result<Response<UnlockResponse>, Status> {

@@ -36,21 +36,15 @@ pub(super) struct Place {
     pub(super) created: i64,
 }
 
-/// What a caller finds when it joins a queue.
-pub(super) struct Joined {
-    pub(super) header: Option<ResponseHeader>,
-    pub(super) place: Place,
-    /// `None` if the place is at the front already.
-    pub(super) waiter: Option<Waiter>,
-    /// The value of the key, if the lease was in the queue already.
-    pub(super) former_value: Option<Bytes>,
-}
-
-/// A place behind others. It is given up when its call is cancelled, or it would get the lock without anybody knowing.
+/// A call that has joined a queue. If it is cancelled, it gives up its place, which would otherwise get the lock without
+/// anybody knowing.
 pub(super) struct Waiter {
     client: Client,
     queue: Queue,
-    place: Place,
+    pub(super) place: Place,
+    /// The header of the write with which it has joined.
+    pub(super) joined: Option<ResponseHeader>,
+    /// False while the lease may hold the lock by an earlier call, and once this one is answered.
     is_waiting: bool,
 }
 
@@ -72,30 +66,32 @@ impl Queue {
         }
     }
 
-    /// Adds the key of a lease, unless it is there.
-    pub(super) async fn join(self, client: &Client, lease: i64, value: Bytes) -> Result<Joined, Status> {
-        // If the call is cancelled meanwhile, the task still learns of the key, and drops its waiter. A key at the front
-        // stays, as in etcd: a repeated call may have been told already that it holds the lock.
+    /// Adds the key of a lease. If that is there, it keeps its place, and without a `value` also its value.
+    pub(super) async fn join(
+        self,
+        client: &Client,
+        lease: i64,
+        value: Option<Bytes>,
+    ) -> Result<Waiter, Status> {
+        // If the call is cancelled meanwhile, the task still learns of the key, and drops its waiter.
         tokio::spawn(self.add(client.clone(), lease, value)).await.map_err(|_| errors::stopped())?
     }
 
-    async fn add(self, mut client: Client, lease: i64, value: Bytes) -> Result<Joined, Status> {
+    async fn add(self, mut client: Client, lease: i64, value: Option<Bytes>) -> Result<Waiter, Status> {
         let id = format!("{}{:x}", if lease < 0 { "-" } else { "" }, lease.unsigned_abs());
         let key = Bytes::from([&self.start, id.as_bytes()].concat());
-        let first = read(RangeRequest { keys_only: true, ..self.first() });
         let absent = Place { key: key.clone(), created: 0 };
+        let own = read(RangeRequest { key: key.clone(), keys_only: true, ..RangeRequest::default() });
+        // The queue is read later, because a write must not have to pass the deleted keys of earlier holders.
         let txn = TxnRequest {
             compare: vec![absent.is_unchanged()],
-            success: vec![absent.put(value, lease), first.clone()],
-            failure: vec![read(RangeRequest { key: key.clone(), ..RangeRequest::default() }), first],
+            success: vec![absent.put(Some(value.clone().unwrap_or_default()), lease)],
+            // This write takes the key over from an earlier call, which then no longer removes it.
+            failure: vec![own, absent.put(value, lease)],
         };
-        let (header, [own, first]) = found(client.txn(txn).await.map_err(as_in_recipe)?);
-        let created = own.as_ref().map_or(revision(header), |own| own.create_revision);
-        let (place, is_behind) =
-            (Place { key, created }, first.is_some_and(|first| first.create_revision != created));
-        let waiter =
-            is_behind.then(|| Waiter { client, queue: self, place: place.clone(), is_waiting: true });
-        Ok(Joined { header, place, waiter, former_value: own.map(|own| own.value) })
+        let (joined, own) = found(client.txn(txn).await.map_err(as_in_recipe)?);
+        let place = Place { key, created: own.as_ref().map_or(revision(joined), |own| own.create_revision) };
+        Ok(Waiter { client, queue: self, place, joined, is_waiting: own.is_none() })
     }
 }
 
@@ -104,16 +100,32 @@ impl Waiter {
     /// then, the error has the text `lost`. If the wait fails, the place is given up.
     pub(super) async fn wait(mut self, lost: &str) -> Result<Option<ResponseHeader>, Status> {
         let reached = self.reach_front(lost).await;
-        if reached.is_err() {
+        if std::mem::take(&mut self.is_waiting) && reached.is_err() {
             // Before the answer, because a node that stops only waits for its calls.
-            self.place.abandon(&mut self.client).await;
+            self.abandon().await;
         }
-        self.is_waiting = false;
         reached
     }
 
+    /// Returns a future that deletes the key, unless a later call has taken it over.
+    fn abandon(&self) -> impl Future<Output = ()> + Send + use<> {
+        let mut client = Client { requires_leader: false, is_cleaning_up: true, ..self.client.clone() };
+        let is_own = Compare {
+            target: CompareTarget::Mod.into(),
+            target_union: Some(TargetUnion::ModRevision(revision(self.joined))),
+            ..self.place.is_unchanged()
+        };
+        let txn =
+            TxnRequest { compare: vec![is_own], success: vec![self.place.delete()], failure: Vec::new() };
+        async move {
+            if let Err(error) = client.txn(txn).await {
+                tracing::debug!(%error, "the key of a waiter stays until its lease ends");
+            }
+        }
+    }
+
     async fn reach_front(&mut self, lost: &str) -> Result<Option<ResponseHeader>, Status> {
-        let Self { client, queue, place, .. } = self;
+        let Self { client, queue, place, is_waiting, .. } = self;
         let ahead = RangeRequest {
             sort_order: SortOrder::Descend.into(),
             max_create_revision: place.created - 1,
@@ -130,8 +142,9 @@ impl Waiter {
             if !seen.succeeded {
                 return Err(Status::unknown(lost));
             }
-            let (header, [ahead]) = found(seen);
+            let (header, ahead) = found(seen);
             let Some(ahead) = ahead else { return Ok(header) };
+            *is_waiting = true;
             let mut changes = Changes::after(client, revision(header), ahead.key, Bytes::new())?;
             while changes.next().await?.is_some_and(|event| event.r#type() != EventType::Delete) {}
         }
@@ -141,8 +154,7 @@ impl Waiter {
 impl Drop for Waiter {
     fn drop(&mut self) {
         if let Some(runtime) = Handle::try_current().ok().filter(|_| self.is_waiting) {
-            let (mut client, place) = (self.client.clone(), self.place.clone());
-            runtime.spawn(async move { place.abandon(&mut client).await });
+            runtime.spawn(self.abandon());
         }
     }
 }
@@ -157,9 +169,15 @@ impl Place {
         }
     }
 
-    fn put(&self, value: Bytes, lease: i64) -> RequestOp {
-        let put = PutRequest { key: self.key.clone(), value, lease, ..PutRequest::default() };
+    fn put(&self, value: Option<Bytes>, lease: i64) -> RequestOp {
+        let (ignore_value, value) = (value.is_none(), value.unwrap_or_default());
+        let put = PutRequest { key: self.key.clone(), value, lease, ignore_value, ..PutRequest::default() };
         RequestOp { request: Some(Operation::RequestPut(put)) }
+    }
+
+    fn delete(&self) -> RequestOp {
+        let delete = DeleteRangeRequest { key: self.key.clone(), ..DeleteRangeRequest::default() };
+        RequestOp { request: Some(Operation::RequestDeleteRange(delete)) }
     }
 
     async fn change(&self, client: &mut Client, change: RequestOp) -> Result<TxnResponse, Status> {
@@ -175,20 +193,12 @@ impl Place {
         value: Bytes,
         lease: i64,
     ) -> Result<TxnResponse, Status> {
-        self.change(client, self.put(value, lease)).await
+        self.change(client, self.put(Some(value), lease)).await
     }
 
     /// Deletes the key, if it is still this place.
     pub(super) async fn leave(&self, client: &mut Client) -> Result<TxnResponse, Status> {
-        let delete = DeleteRangeRequest { key: self.key.clone(), ..DeleteRangeRequest::default() };
-        self.change(client, RequestOp { request: Some(Operation::RequestDeleteRange(delete)) }).await
-    }
-
-    /// Leaves for a caller that cannot be told how that went.
-    async fn abandon(&self, client: &mut Client) {
-        if let Err(error) = self.leave(client).await {
-            tracing::debug!(%error, "the key of a waiter stays until its lease ends");
-        }
+        self.change(client, self.delete()).await
     }
 }
 
@@ -259,12 +269,10 @@ fn read(range: RangeRequest) -> RequestOp {
     RequestOp { request: Some(Operation::RequestRange(range)) }
 }
 
-/// Returns the header of a transaction, and the key that each of its operations has read.
-fn found<const N: usize>(txn: TxnResponse) -> (Option<ResponseHeader>, [Option<KeyValue>; N]) {
-    let mut outcomes = txn.responses.into_iter();
-    let keys = std::array::from_fn(|_| match outcomes.next()?.response? {
-        Outcome::ResponseRange(mut range) => range.kvs.pop(),
-        _ => None,
-    });
-    (txn.header, keys)
+/// Returns the header of a transaction, and the key that its first operation has read.
+fn found(txn: TxnResponse) -> (Option<ResponseHeader>, Option<KeyValue>) {
+    match txn.responses.into_iter().next().and_then(|first| first.response) {
+        Some(Outcome::ResponseRange(mut range)) => (txn.header, range.kvs.pop()),
+        _ => (txn.header, None),
+    }
 }

@@ -19,18 +19,21 @@ use tonic::metadata::MetadataMap;
 use super::requests::Requests;
 use super::responses::{self, Form};
 use super::{JSON, Services, methods, respond};
+use crate::etcd::Etcd;
 use crate::net::RequestMemory;
 
 /// Answers a request for a method of the API.
 pub(super) async fn answer(
+    etcd: Etcd,
     request: Request<Body>,
     services: Services,
     memory: RequestMemory,
 ) -> Response<Body> {
-    call(request, services, memory).await.unwrap_or_else(|error| failure(&error, Form::Body))
+    call(etcd, request, services, memory).await.unwrap_or_else(|error| failure(&error, Form::Body))
 }
 
 async fn call(
+    etcd: Etcd,
     request: Request<Body>,
     services: Services,
     memory: RequestMemory,
@@ -59,7 +62,7 @@ async fn call(
         return Ok(respond(
             StatusCode::OK,
             JSON,
-            responses::message(method.output(), message, Form::Body).await?,
+            responses::message(etcd, method.output(), message, Form::Body).await?,
         ));
     }
     let messages = stream::once(async move { client.streaming(request, path, Encoded).await });
@@ -70,7 +73,7 @@ async fn call(
         stream::PollNext::Left
     });
     let all = all.scan((), |(), message| ready(message));
-    Ok(lines(method.output(), all.boxed()).await)
+    Ok(lines(etcd, method.output(), all.boxed()).await)
 }
 
 /// Returns the messages of a body. After an error, which goes to `fail`, they do not end, since the service
@@ -91,11 +94,13 @@ fn until_error(requests: Requests, fail: oneshot::Sender<Status>) -> BoxStream<'
 
 /// Returns a line for each message, and for the error that ends them. The first of them decides the HTTP status.
 async fn lines(
+    etcd: Etcd,
     kind: MessageDescriptor,
     messages: BoxStream<'static, Result<Bytes, Status>>,
 ) -> Response<Body> {
-    let mut lines =
-        messages.and_then(move |message| responses::message(kind.clone(), message, Form::Line)).boxed();
+    let mut lines = messages
+        .and_then(move |message| responses::message(etcd.clone(), kind.clone(), message, Form::Line))
+        .boxed();
     let first = match lines.next().await {
         Some(Ok(first)) => first,
         Some(Err(error)) => return failure(&error, Form::Line),

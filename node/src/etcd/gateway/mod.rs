@@ -46,7 +46,7 @@ impl Etcd {
         let answers = self.0.executor.answers(request.extensions());
         let mut response = match pages::Page::at(request.uri().path()) {
             Some(page) => page.show(&self, request.into_parts().0).await,
-            None => call::answer(request, services, memory).await,
+            None => call::answer(self, request, services, memory).await,
         };
         // This has its large pieces counted until they are sent.
         response.extensions_mut().insert(answers);

@@ -10,6 +10,8 @@ use serde_json::json;
 use tonic::codegen::http::StatusCode;
 use tonic::{Code, Status};
 
+use crate::etcd::{Etcd, errors};
+
 /// A larger message is converted part by part, since it would take many times its size, and on another thread.
 const SMALL_BYTES: usize = 64 << 10;
 
@@ -23,7 +25,12 @@ pub(super) enum Form {
 }
 
 /// Converts an encoded message.
-pub(super) async fn message(kind: MessageDescriptor, message: Bytes, form: Form) -> Result<Bytes, Status> {
+pub(super) async fn message(
+    etcd: Etcd,
+    kind: MessageDescriptor,
+    message: Bytes,
+    form: Form,
+) -> Result<Bytes, Status> {
     let is_small = message.len() <= SMALL_BYTES;
     let convert = move || {
         let (before, after) = match form {
@@ -39,7 +46,7 @@ pub(super) async fn message(kind: MessageDescriptor, message: Bytes, form: Form)
     let converted = if is_small {
         convert()
     } else {
-        tokio::task::spawn_blocking(convert).await.unwrap_or_else(|error| Err(error.into()))
+        etcd.0.node.spans.run(convert).await.ok_or_else(errors::stopped)?
     };
     converted.map_err(|error| Status::internal(format!("the response cannot be written as JSON: {error}")))
 }

@@ -53,15 +53,23 @@ async fn a_lock_goes_to_its_waiters_in_order_unless_they_are_gone() {
     let held = soon(patient).await.unwrap().unwrap();
     assert_eq!((&held.key[..], revision(held.header)), (&b"l/-d"[..], released));
     assert_eq!(lock(&first, -0xd).await.unwrap().unwrap().key, held.key, "the holder may ask again");
-    queue.expect(&["-l/c@9", "-l/a@10"]).await;
+    queue.expect(&["-l/c@9", "-l/a@10", "l/-d=@11"]).await;
 
+    // A call that is repeated on another node takes the key over, so the end of the first one leaves it alone.
+    let stale = lock(&second, lease(&first, 0xe).await);
+    queue.expect(&["l/e=@12"]).await;
+    let repeated = lock(&third, 0xe);
+    queue.expect(&["l/e=@13"]).await;
     let interrupted = lock(&second, 0xb);
-    queue.expect(&["l/b=@11"]).await;
+    queue.expect(&["l/b=@14"]).await;
     assert_eq!(cluster.node_mut(2).stop().await.code(), Some(0));
     assert_eq!(soon(interrupted).await.unwrap().unwrap_err().code(), Code::Unavailable);
-    queue.expect(&["-l/b@12"]).await;
+    assert_eq!(soon(stale).await.unwrap().unwrap_err().code(), Code::Unavailable);
+    queue.expect(&["-l/b@15"]).await;
 
     LockClient::new(first.0.clone()).unlock(UnlockRequest { key: held.key }).await.unwrap();
+    assert_eq!(soon(repeated).await.unwrap().unwrap().key, "l/e");
+    revoke(&first, 0xe).await.unwrap();
     soon(lock(&third, 0)).await.unwrap().unwrap();
     assert_eq!(time_to_live(&first, first.all().await.kvs[0].lease).await.granted_ttl, 60);
 }
