@@ -130,12 +130,13 @@ impl Maintenance for Etcd {
         }))
     }
 
-    /// There is nothing to do, because the engine gives space back by itself.
+    /// There is nothing to do, because the engine gives space back by itself. As in etcd, the response has no header.
     async fn defragment(
         &self,
         request: Request<pb::DefragmentRequest>,
     ) -> Result<Response<pb::DefragmentResponse>, Status> {
-        Ok(Response::new(pb::DefragmentResponse { header: self.admit(request)?.0 }))
+        self.admit(request)?;
+        Ok(Response::new(pb::DefragmentResponse::default()))
     }
 }
 

@@ -102,6 +102,7 @@ async fn calls_and_errors_have_the_json_of_etcd() {
     gateway.call("/v3/kv/put", json!({"key": "YQ==", "value": large})).await;
     assert!(gateway.call("/v3/kv/range", json!({"key": "YQ=="})).await["kvs"][0]["value"] == large);
     assert_eq!(send(gateway.post("/v3/maintenance/status", "")).await.1["version"], "3.7.0");
+    assert_eq!(send(gateway.post("/v3/maintenance/defragment", "")).await, (200, json!({})));
 
     let error = |code, message| json!({"code": code, "message": message});
     let revoke = gateway.post("/v3/kv/lease/revoke", json!({"ID": 7}));
