@@ -45,7 +45,7 @@ impl Bookmarks for BookmarksService {
         if name.is_empty() {
             return Err(errors::invalid("name is empty"));
         }
-        if !covers_etcd && self.handle.applied.etcd().revisions.current > 1 {
+        if !covers_etcd && self.handle.applied.etcd().revisions.has_history() {
             return Err(errors::impossible(
                 "this backup would leave out the etcd keyspace: use a newer kvctl",
             ));

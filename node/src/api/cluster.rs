@@ -100,7 +100,7 @@ impl Cluster for ClusterService {
             certificate_warnings: self.book.guard().warnings(),
             tolerance_pending: summary.role == Some(RoleKind::Leader) && summary.tolerance.is_none(),
             tolerance: summary.tolerance.map(|of| tolerance::describe(&of).summary()),
-            uses_etcd: self.applied.etcd().revisions.current > 1,
+            uses_etcd: self.applied.etcd().revisions.has_history(),
         }))
     }
 

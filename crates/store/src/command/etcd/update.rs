@@ -113,6 +113,12 @@ impl Revisions {
     pub fn beginning_at(revision: Revision) -> Self {
         Self { current: revision, compacted: revision, threshold: revision - 1, import: None }
     }
+
+    /// Returns whether the keyspace has ever had a key, or an import.
+    #[must_use]
+    pub fn has_history(&self) -> bool {
+        self.current > 1
+    }
 }
 
 impl EventId {

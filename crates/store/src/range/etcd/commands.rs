@@ -63,11 +63,14 @@ impl<E: Engine> Leader<'_, E> {
                 let free = || (now.0.cast_signed().max(1)..).find(|id| self.lease(*id).is_err());
                 let id = if id == NO_LEASE { free().ok_or(Error::LeaseExists)? } else { id };
                 let grant = Grant { owner: by.owner, ..self.grant(id, ttl, 1)? };
-                self.lease(id).map_or(Ok(()), |_| Err(Error::LeaseExists))?;
+                if self.lease(id).is_ok() {
+                    return Err(Error::LeaseExists.into());
+                }
                 Ok((Update { granted: vec![grant], ..self.unchanged() }, described(grant, Vec::new())))
             }
             Command::Revoke(id) => {
-                self.own_lease(id, by).map_err(Failure::from).and_then(|_| self.revoke(id)).map(done)
+                self.own_lease(id, by)?;
+                self.revoke(id).map(done)
             }
             Command::KeepAlive(id) => {
                 let lease = self.own_lease(id, by)?;

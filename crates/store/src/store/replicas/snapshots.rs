@@ -87,7 +87,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
                 let meta = self.with(now, range, |replica, _, _| replica.covers(index)).flatten();
                 // The count leaves out the etcd keyspace, so the engine has to estimate a range that has one.
                 let counted =
-                    self.replicas.get(range).filter(|of| of.state().etcd().revisions().current == 1);
+                    self.replicas.get(range).filter(|of| !of.state().etcd().revisions().has_history());
                 let bytes = counted.and_then(|replica| replica.counted_bytes());
                 self.outbox.snapshots.push(SnapshotEvent::Covers { range, index, meta, bytes });
             }
