@@ -23,6 +23,8 @@ canaries::canaries! {
     LeaseRestored,
     /// A resumed import does not fence off the worker before it.
     DeadWorkerWrites,
+    /// A layer copies the etcd keyspace although an import has replaced it since the announcement.
+    CopiesLaterImport,
 }
 
 canaries::planting!();

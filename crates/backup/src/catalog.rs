@@ -159,13 +159,6 @@ impl Catalog {
         for layer in self.bases().filter(|base| base.manifest.cluster_id == head.cluster_id) {
             let Manifest { layer: id, parent, timestamp, .. } = &layer.manifest;
             let point = [id, parent].into_iter().find_map(|id| points.get(&(id.as_str(), *timestamp)));
-            // An older program may have completed the base, without the etcd keys that the changes build on.
-            let lacks_etcd = |at: &&usize| {
-                let has_keys =
-                    |step: &Step<'_>| step.layer.etcd.as_ref().is_some_and(|etcd| etcd.revision > 1);
-                layer.manifest.etcd.is_none() && branch.steps[..**at].last().is_some_and(has_keys)
-            };
-            let point = point.filter(|at| !lacks_etcd(at));
             branch.bases.extend(point.map(|steps_before| Base { layer, steps_before: *steps_before }));
         }
         branch

@@ -1,10 +1,15 @@
 //! Finds the files that give the etcd keyspace at one timestamp.
 
 use proto::admin::v1::KeySpan;
-use proto::backup::v1::{EtcdLayer, Span};
+use proto::backup::v1::{EtcdLayer, Manifest, Span};
 
 use crate::catalog::Step;
 use crate::{Chain, Piece};
+
+/// Returns whether an import had replaced the keyspace before a layer could read it.
+pub(crate) fn has_lost_etcd(layer: &Manifest) -> bool {
+    layer.etcd.as_ref().is_some_and(|etcd| etcd.keys.is_none())
+}
 
 impl<'a> Step<'a> {
     fn etcd_pieces(self, of: fn(&'a EtcdLayer) -> &'a Option<Span>) -> impl Iterator<Item = Piece<'a>> {
@@ -33,11 +38,12 @@ impl<'a> Chain<'a> {
     fn etcd_steps(&self) -> Vec<Step<'a>> {
         let mut steps: Vec<_> = self.all_steps().collect();
         steps.pop_if(|last| last.has_etcd_copy() && last.until < last.layer.timestamp);
-        steps.split_off(steps.iter().rposition(Step::has_etcd_copy).unwrap_or(0))
+        let copy = steps.iter().rposition(Step::has_etcd_copy).unwrap_or(0);
+        steps.into_iter().skip(copy).take_while(|step| !has_lost_etcd(step.layer)).collect()
     }
 
-    /// Returns the timestamp that [`Chain::etcd_pieces`] reach. It is earlier than that of the chain within a layer in
-    /// which an import has replaced the history.
+    /// Returns the timestamp that [`Chain::etcd_pieces`] reach. It is earlier than that of the chain between an import
+    /// and the layers on either side of it.
     #[must_use]
     pub fn etcd_timestamp(&self) -> u64 {
         self.etcd_steps().last().map_or(self.timestamp, |last| last.until)

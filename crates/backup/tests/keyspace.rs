@@ -18,8 +18,8 @@ type Values = BTreeMap<Bytes, Bytes>;
 pub struct Keyspace {
     /// Every change, oldest first. The first has revision 2.
     history: Vec<Row>,
-    /// The revision and the timestamp at which each import has replaced the history.
-    imports: Vec<(i64, u64)>,
+    /// The revision at which the last import has begun a new history, or 0.
+    first: i64,
 }
 
 fn values<'a>(rows: impl Iterator<Item = &'a Row>) -> Values {
@@ -32,14 +32,14 @@ impl Keyspace {
         self.history.push(Row { key, version, value, ttl_millis: 0 });
     }
 
-    /// Makes a last change that no reader of changes gets to see.
+    /// Makes a change that no reader of changes gets to see. The next revision ends the import, and changes nothing.
     pub fn import(&mut self, key: Bytes, version: u64) {
-        self.change(key, version, Some("imported".into()));
-        self.imports.push((self.revision_at(version), version));
+        (0..2).for_each(|_| self.change(key.clone(), version, Some("imported".into())));
+        self.first = self.revision_at(version);
     }
 
     fn oldest(&self) -> i64 {
-        self.imports.last().map_or(0, |(revision, _)| *revision)
+        (self.first - 1).max(0)
     }
 
     fn revision_at(&self, timestamp: u64) -> i64 {
@@ -55,7 +55,7 @@ impl Keyspace {
     }
 
     pub fn describe(&self, timestamp: u64) -> DescribeEtcdResponse {
-        let revision = Some(self.revision_at(timestamp).max(self.oldest())).filter(|revision| *revision > 1);
+        let revision = Some(self.revision_at(timestamp).max(self.first)).filter(|revision| *revision > 1);
         let lease = Row { key: "lease".into(), value: Some(Bytes::new()), ..Row::default() };
         DescribeEtcdResponse {
             revision: revision.unwrap_or(0),
@@ -95,11 +95,9 @@ impl Keyspace {
         }
         let (mut restored, timestamp) = (values(rows.iter()), chain.etcd_timestamp());
         let has_lease = restored.remove(&b"lease"[..]).is_some();
-        // A layer that was announced before an import, and read after it, has the imported keys.
-        let later = self.imports.iter().filter(|(_, at)| *at > timestamp).map(|(revision, _)| *revision);
-        let mut allowed = [self.revision_at(timestamp)].into_iter().chain(later);
-        let is_early = timestamp < chain.timestamp && self.imports.is_empty();
-        if is_early || !has_lease && !restored.is_empty() || !allowed.any(|at| self.at(at) == restored) {
+        let is_early = timestamp < chain.timestamp && self.first == 0;
+        if is_early || !has_lease && !restored.is_empty() || self.at(self.revision_at(timestamp)) != restored
+        {
             return Err(format!("the etcd keyspace at {} differs from the history", chain.timestamp));
         }
         Ok(())

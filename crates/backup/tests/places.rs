@@ -8,7 +8,8 @@ use backup::storage::Storage;
 use backup::worker::{Cluster, Wanted};
 use backup::{At, Choice, Error, Time};
 use object_store::ObjectStoreExt;
-use proto::backup::v1::{Manifest, Verification};
+use prost::Message;
+use proto::backup::v1::{Manifest, Position, Verification};
 
 use crate::bucket::{Bucket, Faults};
 use crate::cluster::{CLUSTER_ID, Model};
@@ -159,19 +160,58 @@ async fn the_log_notices_that_its_bookmark_or_its_base_is_gone() {
     assert!(matches!(worker.follow(Duration::from_millis(2), ending).await, Err(Error::BookmarkEnded)));
 }
 
-/// An older program may complete a base that a newer one has announced.
+/// An older program would complete an announced layer without the keyspace.
 #[tokio::test]
-async fn a_base_that_lacks_the_etcd_keyspace_is_not_built_on() {
-    let faults = Faults::new(0);
-    let (cluster, (_, storage)) = (Model::new(0, &faults), Bucket::open(&faults));
-    cluster.upset_etcd();
-    for wanted in [Wanted::Changes, Wanted::Base, Wanted::Changes] {
+async fn a_layer_with_the_etcd_keyspace_is_announced_only_to_programs_that_copy_it() {
+    let mut announced = 0;
+    for seed in 0..20 {
+        let faults = Faults::new(seed);
+        let (cluster, (_, storage)) = (Model::new(seed, &faults), Bucket::open(&faults));
+        cluster.upset_etcd();
         cluster.pass(1_000);
-        cluster.worker(&storage).run(wanted).await.unwrap();
+        faults.set_chance(0.05);
+        let _ = cluster.worker(&storage).run(Wanted::Changes).await;
+        faults.set_chance(0.0);
+        for bookmark in cluster.about().await.unwrap().bookmarks {
+            let position = Position::decode(bookmark.content).unwrap();
+            assert_eq!(position.next, None);
+            let Some(next) = position.next_with_etcd else { continue };
+            announced += 1;
+            take(&cluster, &storage, Wanted::Changes).await.unwrap();
+            let catalog = storage.catalog(None).await.unwrap();
+            assert!(
+                catalog.layers.iter().any(|of| of.manifest.layer == next.layer && of.manifest.etcd.is_some())
+            );
+        }
     }
-    let mut catalog = storage.catalog(None).await.unwrap();
-    catalog.layers.iter_mut().rfind(|layer| layer.manifest.after.is_none()).unwrap().manifest.etcd = None;
-    let (_, chain) = catalog.choose(&Choice { at: At::Latest, cluster: None, layer: None }).unwrap();
-    assert!(chain.base.etcd.is_some());
-    cluster.etcd().compare(&storage, &chain).await.unwrap();
+    assert!(announced > 0, "no run was interrupted");
+}
+
+/// One worker reads the keyspace before the import, and the other goes on with the same layer after it.
+#[tokio::test]
+async fn an_import_between_two_workers_leaves_one_history() {
+    for delay in 0..60 {
+        let (cluster, _, storage) = open(delay);
+        cluster.upset_etcd();
+        take(&cluster, &storage, Wanted::Changes).await.unwrap();
+        cluster.pass(1_000);
+        let late = async {
+            for _ in 0..delay {
+                tokio::task::yield_now().await;
+            }
+            cluster.upset_etcd();
+            take(&cluster, &storage, Wanted::Changes).await
+        };
+        let (first, second) = tokio::join!(take(&cluster, &storage, Wanted::Changes), late);
+        let (catalog, layers) = (storage.catalog(None).await.unwrap(), [first.unwrap(), second.unwrap()]);
+        assert_eq!(catalog.branches().len(), 1, "after {delay} steps");
+        let choose = |at| catalog.choose(&Choice { at, cluster: None, layer: None }).unwrap().1;
+        assert_eq!(choose(At::Latest).etcd_timestamp(), choose(At::Latest).timestamp);
+        for layer in layers {
+            assert!(layer.etcd.unwrap().keys.is_some(), "a run has ended without the keyspace");
+            // If both store the manifest at once, either may win. So this may give an earlier state, and say so.
+            let chain = choose(At::Timestamp(layer.timestamp));
+            cluster.etcd().compare(&storage, &chain).await.unwrap();
+        }
+    }
 }

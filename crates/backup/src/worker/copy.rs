@@ -9,6 +9,7 @@ use proto::admin::v1::KeySpan;
 use proto::backup::v1::{Manifest, Row, Span, SplitKey};
 use tokio::time::{Instant, sleep, sleep_until};
 
+use super::marks::Mark;
 use super::span::SpanWriter;
 use super::{Cluster, Worker};
 use crate::Error;
@@ -53,8 +54,8 @@ pub(super) fn remaining(done: &[Span], cuts: &[Bytes]) -> Vec<KeySpan> {
 }
 
 impl<C: Cluster> Worker<'_, C> {
-    /// Copies the spans that a layer lacks, and stores its manifest. Its parent ends at the etcd revision `since`.
-    pub(super) async fn complete(&self, mut layer: Manifest, since: i64) -> Result<Manifest, Error> {
+    /// Copies the spans that the layer which `mark` announces lacks, and stores its manifest.
+    pub(super) async fn complete(&self, mut layer: Manifest, mark: &Mark) -> Result<Manifest, Error> {
         let folder = Folder::of(&layer);
         if let Some(stored) = self.storage.manifest(&folder).await? {
             return Ok(stored);
@@ -68,7 +69,7 @@ impl<C: Cluster> Worker<'_, C> {
         let copies = stream::iter(remaining(&spans, &cuts)).map(|keys| self.copy(&layer, &folder, keys));
         // The etcd keyspace comes first, because its leases can only be read as they are at present.
         let copying = async {
-            let etcd = self.copy_etcd(&layer, since).await?;
+            let etcd = self.copy_etcd(&layer, mark).await?;
             Ok((etcd, copies.buffer_unordered(AT_ONCE).try_concat().await?))
         };
         let mut hold = None;

@@ -3,11 +3,14 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use proto::backup::v1::{EtcdLayer, Manifest, Row, Span};
+use proto::admin::v1::DescribeEtcdResponse;
+use proto::backup::v1::{EtcdLayer, Manifest, Part, Row, Span};
 
+use super::marks::Mark;
 use super::span::SpanWriter;
 use super::{Cluster, Worker};
 use crate::Error;
+use crate::canary::{Canary, planted};
 use crate::catalog::Step;
 use crate::storage::Folder;
 
@@ -22,13 +25,47 @@ impl<C: Cluster> Worker<'_, C> {
         SpanWriter::new(self.storage, folder, self.options.file_bytes, Bytes::new(), has_digest)
     }
 
-    /// Copies what a layer needs of the keyspace, if that is in use. Its parent ends at the revision `since`.
-    pub(super) async fn copy_etcd(&self, layer: &Manifest, since: i64) -> Result<Option<EtcdLayer>, Error> {
-        let state = self.cluster.describe_etcd(layer.timestamp).await?;
+    /// Returns a new layer that ends at the present, with its revision.
+    pub(super) async fn next_layer(&self) -> Result<Part, Error> {
+        let reached = self.etcd_revision().await?;
+        let next = self.present().await?;
+        let state = self.etcd_at(next.timestamp, reached).await?.ok_or(Error::TooOld)?;
+        Ok(Part { etcd_revision: state.revision, ..next })
+    }
+
+    /// Returns the present revision.
+    pub(super) async fn etcd_revision(&self) -> Result<i64, Error> {
+        Ok(self.cluster.describe_etcd(u64::MAX).await?.revision)
+    }
+
+    /// Describes the keyspace at a timestamp by which it had `reached` a revision. Returns `None` if an import may have
+    /// replaced it since. The first revision of a history has no time, so the cluster gives it for any earlier one, too.
+    pub(super) async fn etcd_at(
+        &self,
+        timestamp: u64,
+        reached: i64,
+    ) -> Result<Option<DescribeEtcdResponse>, Error> {
+        let state = self.cluster.describe_etcd(timestamp).await?;
+        let is_of_then = state.oldest <= reached.max(1) || state.revision > state.oldest + 1;
+        Ok((is_of_then || planted(Canary::CopiesLaterImport)).then_some(state))
+    }
+
+    /// Copies what the layer that `mark` announces needs of the keyspace, if that is in use. Storing the mark has waited
+    /// for all writes up to the timestamp of the layer.
+    pub(super) async fn copy_etcd(&self, layer: &Manifest, mark: &Mark) -> Result<Option<EtcdLayer>, Error> {
+        let reached = mark.next.as_ref().map_or(0, |next| next.etcd_revision);
+        let Some(state) = self.etcd_at(layer.timestamp, reached).await? else {
+            if layer.after.is_none() {
+                self.cluster.remove_bookmark(mark.id).await?;
+                return Err(Error::TooOld);
+            }
+            // Another worker may be completing this layer, so a different one in its place would fork the history.
+            return Ok(Some(EtcdLayer { revision: reached.max(1), ..EtcdLayer::default() }));
+        };
         if state.revision == 0 {
             return Ok(None);
         }
-        let (folder, since) = (Folder::of(layer), since.max(1));
+        let (folder, since) = (Folder::of(layer), mark.etcd_revision.max(1));
         let changes = match layer.after.filter(|_| since >= state.oldest) {
             Some(after) => self.copy_etcd_changes(&folder, after, since, state.revision).await?,
             None => None,

@@ -13,10 +13,11 @@ use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep_until};
 
 use super::copy::{AT_ONCE, cuts_for_changes, remaining};
-use super::marks::Mark;
+use super::marks::{Mark, end_of};
 use super::span::SpanWriter;
 use super::{Cluster, Worker};
 use crate::catalog::Step;
+use crate::etcd::has_lost_etcd;
 use crate::storage::{Folder, memory};
 use crate::{Error, Piece, random_id};
 
@@ -51,21 +52,26 @@ impl<C: Cluster> Worker<'_, C> {
             let folder = Folder { cluster_id: about.cluster_id.clone(), layer: random_id() };
             let writer = self.writer(&folder, false);
             let (writer, mut after, mut due) = (Mutex::new(writer), mark.timestamp, Instant::now());
+            let mut reached = mark.etcd_revision;
             let next = loop {
                 due = deadline.min(due + interval / rounds);
                 sleep_until(due).await;
-                let next = Part { layer: folder.layer.clone(), ..self.next_layer().await? };
+                let next = Part { layer: folder.layer.clone(), ..self.present().await? };
                 let bytes = self.round(&writer, &parts, after, next.timestamp).await?;
                 rounds = if bytes > ROUND_BYTES { rounds * 2 } else { rounds / 2 }.clamp(ROUNDS.0, ROUNDS.1);
                 after = next.timestamp;
                 if Instant::now() >= deadline {
-                    break next;
+                    match self.etcd_at(next.timestamp, reached).await? {
+                        Some(state) => break Part { etcd_revision: state.revision, ..next },
+                        // One more round ends the layer after the import.
+                        None => reached = self.etcd_revision().await?,
+                    }
                 }
             };
             let layer = self.manifest(&about, &mark.layer, Some(mark.timestamp), &next);
             mark = Mark { next: Some(next), ..mark }.store(self.cluster).await?;
             let spans = vec![writer.into_inner().close(Bytes::new()).await?];
-            let etcd = self.copy_etcd(&layer, mark.etcd_revision).await?;
+            let etcd = self.copy_etcd(&layer, &mark).await?;
             let layer = self.storage.store_manifest(Manifest { spans, etcd, ..layer }).await?;
             mark = mark.after(&layer).store(self.cluster).await?;
             if !stored(&layer) {
@@ -116,9 +122,11 @@ impl<C: Cluster> Worker<'_, C> {
         let Some(branch) = catalog.branches().into_iter().rfind(|branch| !branch.steps.is_empty()) else {
             return Ok(Vec::new());
         };
-        // A copy of the etcd keyspace replaces what came before it, so its layer stays on its own.
+        // A layer that does not go on from the etcd keyspace before it stays on its own.
         let hour = |step: &Step<'_>| {
-            (step.layer.parts.is_empty() && !step.has_etcd_copy()).then_some(step.layer.wall_millis / HOUR)
+            let stands_alone =
+                !step.layer.parts.is_empty() || step.has_etcd_copy() || has_lost_etcd(step.layer);
+            (!stands_alone).then_some(step.layer.wall_millis / HOUR)
         };
         let mut folded = Vec::new();
         for steps in branch.steps.chunk_by(|one, next| hour(one).is_some() && hour(one) == hour(next)) {
@@ -128,18 +136,13 @@ impl<C: Cluster> Worker<'_, C> {
             }
             let folder = Folder { cluster_id: cluster_id.to_owned(), layer: random_id() };
             let all = KeySpan::default();
-            let part = |Step { layer, .. }: &Step<'_>| Part {
-                layer: layer.layer.clone(),
-                timestamp: layer.timestamp,
-                wall_millis: layer.wall_millis,
-            };
             let layer = Manifest {
                 layer: folder.layer.clone(),
                 parent: first.layer.parent.clone(),
                 after: first.layer.after,
                 spans: vec![self.merge(&folder, steps.iter().flat_map(|step| step.pieces(&all))).await?],
                 etcd: self.fold_etcd(&folder, steps).await?,
-                parts: steps.iter().map(part).collect(),
+                parts: steps.iter().map(|step| end_of(step.layer)).collect(),
                 ..last.layer.clone()
             };
             folded.push(self.storage.store_manifest(layer).await?);

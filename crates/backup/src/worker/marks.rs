@@ -14,6 +14,16 @@ pub fn bookmark_names(place: &str) -> [String; 2] {
     [place.to_owned(), format!("{place} (base)")]
 }
 
+/// Returns where a stored layer ends.
+pub(super) fn end_of(layer: &Manifest) -> Part {
+    Part {
+        layer: layer.layer.clone(),
+        timestamp: layer.timestamp,
+        wall_millis: layer.wall_millis,
+        etcd_revision: layer.etcd.as_ref().map_or(0, |etcd| etcd.revision),
+    }
+}
+
 /// A bookmark with its content.
 #[derive(Clone, PartialEq, Debug)]
 pub(super) struct Mark {
@@ -42,7 +52,9 @@ impl Mark {
     fn find(about: &About, name: String) -> Self {
         let found =
             about.bookmarks.iter().find(|bookmark| bookmark.name == name).cloned().unwrap_or_default();
-        let Position { layer, next, etcd_revision } = Position::decode(found.content).unwrap_or_default();
+        let Position { layer, next, etcd_revision, next_with_etcd } =
+            Position::decode(found.content).unwrap_or_default();
+        let next = next.or(next_with_etcd);
         Self { name, id: found.id, timestamp: found.timestamp, layer, etcd_revision, next }
     }
 
@@ -55,7 +67,8 @@ impl Mark {
     pub(super) async fn store(self, cluster: &impl Cluster) -> Result<Self, Error> {
         let position = Position {
             layer: self.layer.clone(),
-            next: self.next.clone(),
+            next: self.next.clone().filter(|next| next.etcd_revision == 0),
+            next_with_etcd: self.next.clone().filter(|next| next.etcd_revision > 0),
             etcd_revision: self.etcd_revision,
         };
         let content = position.encode_to_vec().into();
@@ -69,8 +82,7 @@ impl Mark {
 
     /// Returns it at the end of a stored layer, from where changes go on.
     pub(super) fn after(self, layer: &Manifest) -> Self {
-        let etcd_revision = layer.etcd.as_ref().map_or(0, |etcd| etcd.revision);
-        Self { etcd_revision, ..self.at(&layer.layer, layer.timestamp) }
+        Self { etcd_revision: end_of(layer).etcd_revision, ..self.at(&layer.layer, layer.timestamp) }
     }
 
     /// Returns it at the end of a layer.

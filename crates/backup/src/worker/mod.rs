@@ -27,9 +27,10 @@ use proto::backup::v1::{Manifest, Part};
 use tokio::time::Instant;
 
 use crate::canary::{Canary, planted};
+use crate::etcd::has_lost_etcd;
 use crate::storage::Storage;
 use crate::{Catalog, Error, Time, random_id};
-use marks::Mark;
+use marks::{Mark, end_of};
 
 /// How often a run starts over, because another worker has moved a bookmark or because it has ended.
 const ATTEMPTS: usize = 20;
@@ -142,10 +143,10 @@ impl<'a, C: Cluster> Worker<'a, C> {
         Ok(())
     }
 
-    /// Returns a new layer that ends at the present.
-    async fn next_layer(&self) -> Result<Part, Error> {
+    /// Returns a new layer that ends at the present. Its etcd revision is not known yet.
+    async fn present(&self) -> Result<Part, Error> {
         let Time(wall_millis) = self.cluster.wall_time();
-        Ok(Part { layer: random_id(), wall_millis, timestamp: self.cluster.begin().await? })
+        Ok(Part { layer: random_id(), wall_millis, timestamp: self.cluster.begin().await?, etcd_revision: 0 })
     }
 
     /// Completes the base that `mark` announces, or else a new one: at the end of `parent`, or at the present.
@@ -159,16 +160,12 @@ impl<'a, C: Cluster> Worker<'a, C> {
         let next = match mark.next.clone() {
             Some(next) => next,
             None => {
-                let next = match report
-                    .layers
-                    .last()
-                    .filter(|last| parent.is_some_and(|of| of.layer == last.layer))
-                {
-                    Some(last) => {
-                        Part { layer: random_id(), timestamp: last.timestamp, wall_millis: last.wall_millis }
-                    }
-                    None => self.next_layer().await?,
-                };
+                let next =
+                    match report.layers.last().filter(|last| parent.is_some_and(|of| of.layer == last.layer))
+                    {
+                        Some(last) => Part { layer: random_id(), ..end_of(last) },
+                        None => self.next_layer().await?,
+                    };
                 let layer = parent.filter(|of| of.timestamp == next.timestamp).map_or("", |of| &of.layer);
                 mark = Mark { next: Some(next.clone()), ..mark.at(layer, next.timestamp) }
                     .store(self.cluster)
@@ -176,7 +173,7 @@ impl<'a, C: Cluster> Worker<'a, C> {
                 next
             }
         };
-        let layer = self.complete(self.manifest(about, &mark.layer, None, &next), 0).await?;
+        let layer = self.complete(self.manifest(about, &mark.layer, None, &next), &mark).await?;
         report.layers.push(layer.clone());
         Ok((mark, layer))
     }
@@ -198,10 +195,11 @@ impl<'a, C: Cluster> Worker<'a, C> {
             if planted(Canary::BookmarkMovesEarly) {
                 mark = self.moved(mark, &layer).await?;
             }
-            let layer = self.complete(layer, mark.etcd_revision).await?;
+            let layer = self.complete(layer, &mark).await?;
             mark = self.moved(mark, &layer).await?;
+            let is_last = announced.is_none() && !has_lost_etcd(&layer);
             report.layers.push(layer);
-            if announced.is_none() {
+            if is_last {
                 return Ok(mark);
             }
         }
