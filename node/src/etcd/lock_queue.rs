@@ -81,15 +81,14 @@ impl Queue {
         let id = format!("{}{:x}", if lease < 0 { "-" } else { "" }, lease.unsigned_abs());
         let key = Bytes::from([&self.start, id.as_bytes()].concat());
         let absent = Place { key: key.clone(), created: 0 };
-        let own = read(RangeRequest { key: key.clone(), keys_only: true, ..RangeRequest::default() });
         // The queue is read later, because a write must not have to pass the deleted keys of earlier holders.
         let txn = TxnRequest {
             compare: vec![absent.is_unchanged()],
             success: vec![absent.put(Some(value.clone().unwrap_or_default()), lease)],
             // This write takes the key over from an earlier call, which then no longer removes it.
-            failure: vec![own, absent.put(value, lease)],
+            failure: vec![absent.read(), absent.put(value, lease)],
         };
-        let (joined, own) = found(client.txn(txn).await.map_err(as_in_recipe)?);
+        let (joined, [own]) = found(client.txn(txn).await.map_err(as_in_recipe)?);
         let place = Place { key, created: own.as_ref().map_or(revision(joined), |own| own.create_revision) };
         Ok(Waiter { client, queue: self, place, joined, is_waiting: own.is_none() })
     }
@@ -125,7 +124,7 @@ impl Waiter {
     }
 
     async fn reach_front(&mut self, lost: &str) -> Result<Option<ResponseHeader>, Status> {
-        let Self { client, queue, place, is_waiting, .. } = self;
+        let Self { client, queue, place, joined, is_waiting } = self;
         let ahead = RangeRequest {
             sort_order: SortOrder::Descend.into(),
             max_create_revision: place.created - 1,
@@ -134,16 +133,20 @@ impl Waiter {
         };
         let look = TxnRequest {
             compare: vec![place.is_unchanged()],
-            success: vec![read(ahead)],
+            success: vec![place.read(), read(ahead)],
             failure: Vec::new(),
         };
         loop {
             let seen = client.txn(look.clone()).await?;
-            if !seen.succeeded {
-                return Err(Status::unknown(lost));
-            }
-            let (header, ahead) = found(seen);
-            let Some(ahead) = ahead else { return Ok(header) };
+            let (header, [Some(own), ahead]) = found(seen) else { return Err(Status::unknown(lost)) };
+            let Some(ahead) = ahead else {
+                if own.mod_revision == revision(*joined) {
+                    return Ok(header);
+                }
+                // Another call has taken the key over. If that is cancelled, it must not delete a lock that is held.
+                let taken = place.change(client, place.put(None, own.lease)).await?;
+                return if taken.succeeded { Ok(taken.header) } else { Err(Status::unknown(lost)) };
+            };
             *is_waiting = true;
             let mut changes = Changes::after(client, revision(header), ahead.key, Bytes::new())?;
             while changes.next().await?.is_some_and(|event| event.r#type() != EventType::Delete) {}
@@ -167,6 +170,10 @@ impl Place {
             target_union: Some(TargetUnion::CreateRevision(self.created)),
             ..Compare::default()
         }
+    }
+
+    fn read(&self) -> RequestOp {
+        read(RangeRequest { key: self.key.clone(), keys_only: true, ..RangeRequest::default() })
     }
 
     fn put(&self, value: Option<Bytes>, lease: i64) -> RequestOp {
@@ -269,10 +276,12 @@ fn read(range: RangeRequest) -> RequestOp {
     RequestOp { request: Some(Operation::RequestRange(range)) }
 }
 
-/// Returns the header of a transaction, and the key that its first operation has read.
-fn found(txn: TxnResponse) -> (Option<ResponseHeader>, Option<KeyValue>) {
-    match txn.responses.into_iter().next().and_then(|first| first.response) {
-        Some(Outcome::ResponseRange(mut range)) => (txn.header, range.kvs.pop()),
-        _ => (txn.header, None),
-    }
+/// Returns the header of a transaction, and the keys that its first operations have read.
+fn found<const N: usize>(txn: TxnResponse) -> (Option<ResponseHeader>, [Option<KeyValue>; N]) {
+    let mut outcomes = txn.responses.into_iter().map(|operation| operation.response);
+    let key = |_| match outcomes.next()?? {
+        Outcome::ResponseRange(mut range) => range.kvs.pop(),
+        _ => None,
+    };
+    (txn.header, std::array::from_fn(key))
 }

@@ -6,6 +6,7 @@ use etcd_api::v3electionpb::election_client::ElectionClient;
 use etcd_api::v3electionpb::*;
 use etcd_api::v3lockpb::lock_client::LockClient;
 use etcd_api::v3lockpb::{LockRequest, LockResponse, UnlockRequest};
+use rustix::process::Signal;
 use testing::Etcd;
 use tokio::task::JoinHandle;
 use tonic::{Code, Request, Status};
@@ -72,6 +73,27 @@ async fn a_lock_goes_to_its_waiters_in_order_unless_they_are_gone() {
     revoke(&first, 0xe).await.unwrap();
     soon(lock(&third, 0)).await.unwrap().unwrap();
     assert_eq!(time_to_live(&first, first.all().await.kvs[0].lease).await.granted_ttl, 60);
+}
+
+#[tokio::test]
+async fn a_late_call_that_is_cancelled_does_not_free_the_lock_of_its_retry() {
+    let cluster = start(3, &[]).await;
+    let leader = cluster.leader().await.node;
+    let (etcd, slow) = (cluster.node(leader).etcd(), cluster.node(leader % 3 + 1));
+    let mut queue = Watches::open(&etcd, watch(list("l"))).await;
+    lock(&etcd, lease(&etcd, 0xa).await).await.unwrap().unwrap();
+    let retry = lock(&etcd, lease(&etcd, 0xb).await);
+    queue.expect(&["l/a=@2", "l/b=@3"]).await;
+    let late = lock(&slow.etcd(), 0xb);
+    queue.expect(&["l/b=@4"]).await;
+
+    slow.signal(Signal::STOP);
+    revoke(&etcd, 0xa).await.unwrap();
+    let held = soon(retry).await.unwrap().unwrap();
+    assert_eq!(revision(held.header), 6, "the key is written again, so the late call no longer owns it");
+    late.abort();
+    slow.signal(Signal::CONT);
+    assert_eq!(slow.etcd().get("l/b").await.unwrap().create_revision, 3);
 }
 
 #[tokio::test]
