@@ -12,6 +12,7 @@ use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
 use tonic::transport::server::{Connected, TcpConnectInfo};
 
 use super::Answers;
+use super::authority::Authorities;
 
 /// The maximum number of bytes that wait for the next flush: about ten small answers.
 const HELD: usize = 4 << 10;
@@ -51,6 +52,8 @@ pub struct Connection<S> {
     is_cut: bool,
     /// Whether the client speaks HTTP/1.1. `None` until it has sent something, if it may do that.
     is_http1: Option<bool>,
+    /// Only on the port for etcd's clients.
+    authorities: Option<Authorities>,
     /// Released when the connection is dropped.
     _place: OwnedSemaphorePermit,
 }
@@ -78,14 +81,17 @@ impl<S> Connection<S> {
             switch: None,
             is_cut: false,
             is_http1: Some(false),
+            authorities: None,
             _place: place,
         }
     }
 
-    /// Allows HTTP/1.1, whose clients are silent for as long as they wait for a response.
+    /// Allows HTTP/1.1, whose clients are silent for as long as they wait for a response, and the authorities
+    /// that etcd's clients send in HTTP/2.
     #[must_use]
     pub fn with_http1(self, is_allowed: bool) -> Self {
-        Self { is_http1: (!is_allowed).then_some(false), ..self }
+        let authorities = is_allowed.then(Authorities::default);
+        Self { is_http1: (!is_allowed).then_some(false), authorities, ..self }
     }
 
     /// Returns a sender that cuts the connection off, and that is closed when the connection has ended.
@@ -186,6 +192,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for Connection<S> {
         if self.is_http1.is_none() && buffer.filled().len() > before {
             self.is_http1 =
                 Some(buffer.filled()[before..].iter().zip(b"PRI ").any(|(one, other)| one != other));
+        }
+        if let Some(authorities) = &mut self.authorities {
+            authorities.overwrite(&mut buffer.filled_mut()[before..]);
         }
         self.heard |= read.is_ready();
         self.unless_silent(context, read)

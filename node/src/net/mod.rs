@@ -1,5 +1,6 @@
 //! Connections, and limits on the memory that requests and answers use in transit.
 
+mod authority;
 mod connection;
 mod deadline;
 mod drain;
