@@ -169,15 +169,16 @@ impl Client {
     /// watch. The write has succeeded, so it is not reported as failed if this node is too far behind.
     async fn await_applied(&self, current: Revision, compacted: Revision) {
         let node = &self.etcd.0.node;
-        let has_applied = |applied: &EtcdApplied| {
+        let is_over = |applied: &EtcdApplied| {
             applied.revisions.current >= current && applied.revisions.compacted >= compacted
+                || applied.is_stalled
         };
-        if has_applied(&node.handle.applied.etcd()) {
+        if is_over(&node.handle.applied.etcd()) {
             return;
         }
         let mut applied = node.handle.applied.watch_etcd();
         tokio::select! {
-            _ = timeout(node.patience, async { applied.wait_for(has_applied).await.is_ok() }) => {}
+            _ = timeout(node.patience, async { applied.wait_for(is_over).await.is_ok() }) => {}
             () = stop_begins(self.call.closing()) => {}
         }
     }

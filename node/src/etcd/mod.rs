@@ -7,6 +7,7 @@
 //!   client                      the caller of one call; takes its commands to the leader
 //!   reads                       reads of this node's copy, within the memory for responses
 //!   readers, pool               where they get their views, and their threads
+//!   stall                       whether this node still gets entries
 //!   wire                        commands on their way to the leader, and outcomes on their way back
 //!   convert, rights, errors     what requests mean, what they need, and why they fail
 //! ```
@@ -25,6 +26,7 @@ mod pool;
 mod readers;
 mod reads;
 mod rights;
+mod stall;
 mod watch;
 pub(crate) mod wire;
 

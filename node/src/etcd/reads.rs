@@ -57,6 +57,9 @@ impl Client {
             loop {
                 match timeout(own.node.election_timeout / 4, &mut next).await {
                     Ok(reader) => break reader,
+                    Err(_) if self.requires_leader && own.node.handle.applied.etcd().is_stalled => {
+                        return Err(errors::no_leader());
+                    }
                     Err(_) if begun.elapsed() < own.node.patience => self.check_leader()?,
                     Err(_) => return Err(errors::timed_out()),
                 }

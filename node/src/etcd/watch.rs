@@ -80,7 +80,7 @@ impl Etcd {
                 tokio::spawn(async move { then.reply(etcd.read_history(read).await) });
             },
         );
-        tokio::join!(follow, drive);
+        tokio::join!(follow, drive, self.detect_stalls());
     }
 
     async fn read_history(&self, read: HistoryRead) -> request::Result<Reply> {

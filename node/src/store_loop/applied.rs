@@ -26,11 +26,14 @@ pub(crate) struct EtcdApplied {
     pub(crate) revisions: Revisions,
     /// The uptime since which this node has had no leader.
     leader_lost: Option<Duration>,
+    /// Whether it has failed to catch up with its leader for an election timeout.
+    pub(crate) is_stalled: bool,
 }
 
 impl EtcdApplied {
+    /// Returns whether this node has a leader that it can follow.
     pub(crate) fn has_leader(&self) -> bool {
-        self.leader_lost.is_none()
+        self.leader_lost.is_none() && !self.is_stalled
     }
 
     pub(crate) fn leaderless_for(&self) -> Duration {
@@ -41,16 +44,23 @@ impl EtcdApplied {
 impl Applied {
     /// A learner knows its last leader for ever, so that only counts if it `hears_leader`.
     pub(super) fn update<L, E: Engine>(&self, store: &Store<L, E>, hears_leader: bool) {
-        let (before, has_leader) = (self.etcd(), hears_leader && store.first_leader().is_some());
-        let leader_lost = (!has_leader).then(|| before.leader_lost.unwrap_or_else(uptime));
-        let etcd = EtcdApplied { revisions: store.etcd_revisions(), leader_lost };
-        if etcd != before {
-            self.etcd.send_replace(etcd);
-        }
+        let has_leader = hears_leader && store.first_leader().is_some();
+        self.change_etcd(|before| {
+            let leader_lost = (!has_leader).then(|| before.leader_lost.unwrap_or_else(uptime));
+            EtcdApplied { revisions: store.etcd_revisions(), leader_lost, ..before }
+        });
         self.barrier.fetch_max(store.barrier(), Ordering::SeqCst);
         if let Some(layout) = store.layout().filter(|layout| layout.regions.has_local()) {
             self.local_keys().add(layout);
         }
+    }
+
+    pub(crate) fn set_stalled(&self, is_stalled: bool) {
+        self.change_etcd(|before| EtcdApplied { is_stalled, ..before });
+    }
+
+    fn change_etcd(&self, change: impl FnOnce(EtcdApplied) -> EtcdApplied) {
+        self.etcd.send_if_modified(|etcd| std::mem::replace(etcd, change(*etcd)) != *etcd);
     }
 
     pub(crate) fn etcd(&self) -> EtcdApplied {

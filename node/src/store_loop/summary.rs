@@ -48,6 +48,8 @@ pub struct Summary {
     pub caught_up: Option<bool>,
     /// Whether a snapshot of the first range is being fetched or installed.
     pub receiving_snapshot: bool,
+    /// Whether the disk is below its reserve.
+    pub is_short_of_space: bool,
     /// The timestamp of the last command that the replica has applied.
     pub applied_timestamp: Timestamp,
     /// The cluster version that the replica has applied, if there is one.
@@ -81,6 +83,7 @@ impl Summary {
             serves_writes: false,
             caught_up: None,
             receiving_snapshot: false,
+            is_short_of_space: false,
             applied_timestamp: Timestamp::ZERO,
             cluster_version: None,
             ranges: RangeCounts::default(),
@@ -95,6 +98,7 @@ impl Summary {
         let mut summary = Self::without_replica(status.identity, status.boot);
         summary.removed = status.removed;
         summary.set_back = status.set_back;
+        summary.is_short_of_space = status.free_bytes <= status.reserve_bytes;
         summary.ranges = status.ranges;
         summary.unavailable_ranges = status.placement.map_or(0, |placement| placement.plan.unavailable);
         summary.tolerance = status.tolerance;

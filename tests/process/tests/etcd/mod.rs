@@ -1,6 +1,6 @@
 //! Tests of etcd's API against real processes.
 
-mod calls;
+pub mod calls;
 mod json;
 mod kv;
 mod leases;

@@ -7,15 +7,21 @@ use std::process::Command;
 use std::time::Duration;
 
 use bytes::Bytes;
+use etcd_api::etcdserverpb::maintenance_client::MaintenanceClient;
+use etcd_api::etcdserverpb::watch_request::RequestUnion;
+use etcd_api::etcdserverpb::{AlarmRequest, AlarmType, LeaseKeepAliveRequest, WatchRequest};
+use futures_util::{FutureExt, StreamExt, stream};
 use process_tests::{Load, refusal, say, verify};
 use proto::v1::error_detail::Kind;
 use proto::v1::kv_client::KvClient;
 use proto::v1::{DeleteRangeRequest, DeleteRequest, DiskReserve, PutRequest};
 use rustix::fs::fstatvfs;
-use testing::{Cluster, Options, wait_until, wait_within};
+use testing::{Cluster, Etcd, Options, wait_until, wait_within};
 use tokio::task::JoinSet;
 use tonic::transport::Channel;
+use tonic::{Code, Request};
 
+use crate::etcd::calls;
 use crate::faults::{SYNC_ERROR, alone, copy, follower, is_root, lead, three};
 
 /// A small file system mounted over the data folder of a node until this is dropped. It has to be larger than the disk
@@ -164,6 +170,23 @@ async fn the_disk_of_the_leader_fills_up() {
     fills_up("disk of the leader fills up", 1, 1).await;
 }
 
+/// Returns the members for which etcd's API lists the alarm NOSPACE.
+async fn alarmed(etcd: &Etcd) -> Vec<u64> {
+    let listed = MaintenanceClient::new(etcd.0.clone()).alarm(AlarmRequest::default()).await;
+    let alarms = listed.unwrap().into_inner().alarms;
+    alarms.iter().filter(|of| of.alarm() == AlarmType::Nospace).map(|of| of.member_id).collect()
+}
+
+/// Checks that etcd's API refuses puts, and lets clients keep a lease and free space.
+async fn check_etcd_without_space(etcd: &Etcd, lease: i64) {
+    let refused = etcd.kv().put(calls::put("more", "")).await;
+    calls::assert_refused(refused, Code::ResourceExhausted, "etcdserver: mvcc: database space exceeded");
+    assert_eq!(calls::keep_alive(etcd, lease).await.unwrap(), 600);
+    let deleted = etcd.kv().delete_range(calls::delete(calls::get("old"))).await.unwrap().into_inner();
+    assert_eq!(deleted.deleted, 1);
+    calls::compact(etcd, calls::revoke(etcd, lease).await.unwrap()).await.unwrap();
+}
+
 /// When a majority is below its disk reserve, the cluster refuses writes that take space and accepts those that free
 /// it.
 #[tokio::test]
@@ -173,9 +196,12 @@ async fn a_majority_is_short_of_space() {
     if !is_root(fault) {
         return;
     }
-    let mut cluster = three().await;
+    let mut cluster = calls::start(3, &[]).await;
     let small = [Small::under(&mut cluster, 2).await, Small::under(&mut cluster, 3).await];
     lead(&cluster, 1).await;
+    let etcd = cluster.node(2).etcd();
+    etcd.put("old", "").await;
+    let lease = etcd.grant(600).await;
     let mut load = Load::start(&cluster, 200);
     load.bulk(&cluster, 1, 100).await;
     load.more(300).await;
@@ -195,10 +221,68 @@ async fn a_majority_is_short_of_space() {
     assert_eq!(refused, Some(Kind::DiskReserve(DiskReserve { nodes: vec![2, 3] })));
     let delete = DeleteRequest { key: "bulk-0".into(), ..DeleteRequest::default() };
     assert!(kv.delete(delete).await.unwrap().into_inner().deleted);
+    check_etcd_without_space(&etcd, lease).await;
+    assert_eq!(alarmed(&cluster.node(leader).etcd()).await, [2, 3]);
     drop(fillers);
     // Clients retry a put until it succeeds, so progress means that puts are accepted again.
     load.more(300).await;
+    wait_until("the alarm ends", async || alarmed(&etcd).await.is_empty().then_some(())).await;
+    etcd.put("more", "").await;
     verify(fault, &mut cluster, &[1, 2, 3], load.stop().await).await;
+}
+
+const NO_LEADER: &str = "etcdserver: no leader";
+
+/// Returns a request that prefers an error to waiting for a leader.
+fn with_leader<T>(message: T) -> Request<T> {
+    let mut request = Request::new(message);
+    request.metadata_mut().insert("hasleader", "true".parse().unwrap());
+    request
+}
+
+/// Such a follower gets no entries, so its watches would stay silent, and its writes would seem to fail.
+#[tokio::test]
+async fn a_follower_that_is_short_of_space_sends_etcds_clients_away() {
+    let _alone = alone().await;
+    if !is_root("disk of a follower below its reserve") {
+        return;
+    }
+    let mut cluster = calls::start(3, &[]).await;
+    let small = Small::of("512m", &mut cluster, 3).await;
+    lead(&cluster, 1).await;
+    let (leader, short) = (cluster.node(1).etcd(), cluster.node(3).etcd());
+    let create = RequestUnion::CreateRequest(calls::watch(calls::get("quiet")));
+    let watch =
+        with_leader(stream::iter([WatchRequest { request_union: Some(create) }]).chain(stream::pending()));
+    short.all().await;
+    let mut responses = short.watches().watch(watch).await.unwrap().into_inner();
+    assert!(responses.message().await.unwrap().unwrap().created);
+
+    let reserve = cluster.node(3).status().await.unwrap().reserve_bytes;
+    let filler = Filler::fill(&small.folder, "filler", reserve / 4 * 3).await;
+    let ended = wait_until("the watch ends", async || {
+        leader.put("busy", "").await;
+        responses.message().now_or_never()
+    });
+    calls::assert_refused(ended.await, Code::Unavailable, NO_LEADER);
+    assert_eq!(alarmed(&short).await, [3]);
+    calls::assert_refused(
+        short.kv().range(with_leader(calls::get("busy"))).await,
+        Code::Unavailable,
+        NO_LEADER,
+    );
+    let renewal = with_leader(stream::iter([LeaseKeepAliveRequest { id: short.grant(600).await }]));
+    let mut renewed = short.leases().lease_keep_alive(renewal).await.unwrap().into_inner();
+    assert_eq!(renewed.message().await.unwrap().unwrap().ttl, 600);
+    let mut put = with_leader(calls::put("forwarded", ""));
+    // That of etcdctl, which is below the node's.
+    put.set_timeout(Duration::from_secs(5));
+    short.kv().put(put).await.unwrap();
+
+    drop(filler);
+    let get = async || short.kv().range(with_leader(calls::get("forwarded"))).await.ok();
+    let found = wait_until("the follower serves again", get);
+    assert_eq!(found.await.into_inner().count, 1);
 }
 
 /// Number of concurrent writers.
