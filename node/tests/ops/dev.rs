@@ -8,7 +8,7 @@ use std::process::Stdio;
 use proto::v1::kv_client::KvClient;
 use proto::v1::{GetRequest, PutRequest};
 use rustix::process::{Pid, Signal, kill_process};
-use testing::{kv_node, wait_until};
+use testing::{Etcd, kv_node, wait_until};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::{Child, Command};
 use tonic::transport::{Channel, Endpoint};
@@ -30,7 +30,7 @@ fn start(data: &Path, first_port: u32) -> Child {
 
 /// Returns a port below those that the system assigns itself. No two tests get the same ports.
 fn first_port(test: u32) -> u32 {
-    20_000 + (std::process::id() % 100 * 4 + test) * 30
+    20_000 + (std::process::id() % 80 * 5 + test) * 30
 }
 
 async fn stop(mut nodes: Child) {
@@ -59,6 +59,29 @@ async fn it_starts_a_cluster_of_three_nodes_that_keeps_its_data() {
     let get = GetRequest { key: "greeting".into(), ..GetRequest::default() };
     let found = wait_until("a read succeeds", async || client(first_port).get(get.clone()).await.ok()).await;
     assert_eq!(found.into_inner().value.unwrap().value, "hello");
+    stop(nodes).await;
+}
+
+#[tokio::test]
+async fn it_serves_etcds_api_at_the_addresses_that_it_prints() {
+    let (folder, first_port) = (tempfile::tempdir().unwrap(), first_port(4));
+    let mut command = command(&folder.path().join("kv-dev"), first_port);
+    let mut nodes =
+        command.args(["--etcd", &(first_port + 3).to_string()]).stdout(Stdio::piped()).spawn().unwrap();
+    let mut lines = BufReader::new(nodes.stdout.take().unwrap()).lines();
+    let endpoints = loop {
+        let line = lines.next_line().await.unwrap().unwrap();
+        if let Some(example) = line.trim().strip_prefix("etcdctl --endpoints ") {
+            break example.split(' ').next().unwrap().to_owned();
+        }
+    };
+    // No call is repeated: the example has to work as soon as it is printed.
+    let mut revisions = Vec::new();
+    for address in endpoints.split(',') {
+        let etcd = Etcd(Endpoint::from_shared(format!("http://{address}")).unwrap().connect_lazy());
+        revisions.push(etcd.put("greeting", "hello").await);
+    }
+    assert_eq!(revisions, [2, 3, 4]);
     stop(nodes).await;
 }
 

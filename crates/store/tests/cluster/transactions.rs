@@ -237,6 +237,28 @@ fn a_claim_holds_up_younger_writes_until_it_is_used_released_or_expired() {
 }
 
 #[test]
+fn claims_last_longer_at_a_distance() {
+    // Each lasts 200 ms or one heartbeat, and some round trips.
+    for (follows_conflict, near_millis) in [(false, 250), (true, 60)] {
+        for round_trip in [0, 20].map(Duration::from_millis) {
+            let mut world = World::split_with(LAYOUTS[1], |settings| settings.round_trip = round_trip);
+            let own = world.begin(1);
+            if follows_conflict {
+                written(world.routed(put("z", "first")).unwrap());
+                let Request::Write(write) = commit(own, own.age, &["z"], &["z"]) else { unreachable!() };
+                world.routed(Request::Write(Write { claims_on_conflict: true, ..write })).unwrap();
+            } else {
+                world.routed(claim(own, "z")).unwrap();
+            }
+            let younger = world.submit(put("z", "younger"));
+            world.pass_millis(near_millis);
+            assert_eq!(world.reply(younger).is_some(), round_trip.is_zero(), "{follows_conflict}");
+            written(world.wait_for(younger).unwrap());
+        }
+    }
+}
+
+#[test]
 fn writes_that_lock_in_opposite_orders_all_get_through() {
     let mut world = World::split_at(LAYOUTS[1]);
     let (session, orders) = (world.open_session(), [["a", "k", "z"], ["k", "z", "a"], ["z", "a", "k"]]);

@@ -3,6 +3,7 @@ use raft::{Entry, LogIndex, LogPosition, Payload, Term};
 
 use super::fixture::{Leader, RANGE, SUPPORTED, bytes, load, operations, put};
 use crate::command::effects::{Body, Change, DecodeError, Effects, Record, Written, encode};
+use crate::command::etcd::{Revisions, Update};
 use crate::command::transaction::{Lock, Priority};
 use crate::range::{AppliedChange, ApplyFault, RangeState, apply};
 use crate::storage::engine::{Change as EngineChange, Engine};
@@ -140,6 +141,13 @@ fn a_damaged_entry_stops_the_replica() {
         let fault = fault(entry(2, Payload::Command(damaged.into())));
         assert!(matches!(fault, ApplyFault::Undecodable(DecodeError::Damaged(_))), "byte {at}: {fault:?}");
     }
+}
+
+#[test]
+fn an_etcd_revision_that_is_not_the_next_one_stops_the_replica() {
+    let revisions = Revisions { current: 3, ..Revisions::default() };
+    let skipping = command(2, 11, Body::Etcd(Box::new(Update { revisions, ..Update::default() })));
+    assert_eq!(fault(skipping), ApplyFault::WrongRevision { found: 3, expected: 1 });
 }
 
 fn sealed(mut content: Vec<u8>) -> Payload {
