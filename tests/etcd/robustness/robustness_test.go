@@ -120,6 +120,8 @@ func record(on stage, s scenario) ([]report.ClientReport, int64) {
 	}
 	stop()
 	running.Wait()
+	// Only a quiet watch gets progress notifications, and not every fault interrupts the traffic.
+	time.Sleep(calm)
 
 	last, err := clients.NewClient(endpoints)
 	require.NoError(on, err)
