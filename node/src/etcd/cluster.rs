@@ -37,7 +37,7 @@ impl Etcd {
 
 /// Returns the members that are known to be below their disk reserve.
 pub(super) fn short_of_space(status: &NodeStatus, first: &ReplicaStatus) -> BTreeSet<u64> {
-    let me = (status.free_bytes < status.reserve_bytes).then_some(&first.raft.node);
+    let me = status.is_short_of_space().then_some(&first.raft.node);
     first.short_of_space.iter().chain(me).map(|node| node.0).collect()
 }
 

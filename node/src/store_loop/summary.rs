@@ -97,8 +97,8 @@ impl Summary {
     pub(crate) fn of(status: NodeStatus, caught_up_entries: u64) -> Self {
         let mut summary = Self::without_replica(status.identity, status.boot);
         summary.removed = status.removed;
+        summary.is_short_of_space = status.is_short_of_space();
         summary.set_back = status.set_back;
-        summary.is_short_of_space = status.free_bytes <= status.reserve_bytes;
         summary.ranges = status.ranges;
         summary.unavailable_ranges = status.placement.map_or(0, |placement| placement.plan.unavailable);
         summary.tolerance = status.tolerance;

@@ -32,7 +32,7 @@ pub struct NodeStatus {
     pub boot: Boot,
     /// Free space on the disk.
     pub free_bytes: u64,
-    /// The node is short of space when less than this is free.
+    /// The free space that clients may not use.
     pub reserve_bytes: u64,
     /// Event counters.
     pub counters: NodeCounters,
@@ -55,6 +55,12 @@ pub struct NodeStatus {
 }
 
 impl NodeStatus {
+    /// Returns whether nothing but the reserve is free.
+    #[must_use]
+    pub fn is_short_of_space(&self) -> bool {
+        self.free_bytes <= self.reserve_bytes
+    }
+
     /// Returns the layout as it is shown: without former members.
     #[must_use]
     pub fn shown_layout(&self) -> Option<Layout> {
