@@ -28,6 +28,9 @@ const SPARSE: usize = 50;
 const FEW_KEYS: usize = 100_000;
 /// The longest measurement of gets.
 const GETS: Duration = Duration::from_secs(5);
+/// Gets go on for so many intervals before they count as settled. With their warm-up, that outlasts the retention time
+/// by default.
+const SETTLING: u32 = 3;
 
 /// The figures of one interval. Sizes are those of the largest server.
 #[derive(Clone, Debug, Serialize)]
@@ -41,12 +44,21 @@ pub(super) struct Sample {
 }
 
 /// Gets per second.
-#[derive(Clone, Copy, Debug, Default, Serialize)]
+#[derive(Clone, Copy, Debug, Serialize)]
 pub(super) struct Gets {
     /// In another cluster, whose data fit into the cache.
     pub(super) small: f64,
+    /// Right after the writes. The cache is empty, and their last garbage is still being removed.
+    pub(super) at_once: LargeGets,
+    /// After more gets have filled the cache.
+    pub(super) settled: LargeGets,
+}
+
+/// Gets per second on the data that a run has written.
+#[derive(Clone, Copy, Debug, Serialize)]
+pub(super) struct LargeGets {
     /// Of the keys that the writes were drawn from.
-    pub(super) after: f64,
+    pub(super) drawn: f64,
     /// Of keys between those.
     pub(super) absent: f64,
 }
@@ -80,30 +92,42 @@ impl Run {
         if part == Part::Overwrite {
             setup.node_arguments.push(format!("--retention={}s", RETENTION.as_secs()));
         }
-        let gets = async |bed: &mut Bed, workload| {
-            Ok::<_, BenchError>(run(bed, workload, interval.min(GETS), seed).await?.operations_per_second)
+        // Each client counts on from the seed. With the same one, gets would ask for the keys of the first puts.
+        let mut seeds = (0..).step_by(CLIENTS).map(|offset| seed.wrapping_add(offset));
+        let mut run = async |bed: &mut Bed, workload, measure| {
+            run(bed, workload, measure, seeds.next().unwrap_or(seed)).await
         };
+        let short = interval.min(GETS);
         let mut bed = Bed::start(system, &setup, FEW_KEYS.min(keys)).await?;
         bed.fill(VALUE, seed).await?;
-        let small = gets(&mut bed, Workload::Get).await?;
+        let small = run(&mut bed, Workload::Get, short).await?.operations_per_second;
         bed.cluster.stop().await;
 
         let mut bed = Bed::start(system, &setup, keys).await?;
         let (term, start, mut samples) = (bed.cluster.term().await, Instant::now(), Vec::new());
         while start.elapsed().as_secs_f64() < 60.0 * options.minutes.unwrap_or(minutes) {
-            // Each client counts on from the seed.
-            let seed = seed.wrapping_add((samples.len() * CLIENTS) as u64);
-            let puts = run(&mut bed, Workload::Put, interval, seed).await?;
+            let puts = run(&mut bed, Workload::Put, interval).await?;
             let sample = Sample::of(&bed, start.elapsed(), puts).await?;
             println!("{}", sample.line());
             samples.push(sample);
         }
         let has_elected = bed.cluster.term().await != term;
         until_calm(&bed.cluster.pids()).await;
-        let after = gets(&mut bed, Workload::Get).await?;
-        let gets = Gets { small, after, absent: gets(&mut bed, Workload::GetAbsent).await? };
+        let at_once = LargeGets::measure(async |workload| run(&mut bed, workload, short).await).await?;
+        run(&mut bed, Workload::Get, interval * SETTLING).await?;
+        let settled = LargeGets::measure(async |workload| run(&mut bed, workload, short).await).await?;
+        let gets = Gets { small, at_once, settled };
         bed.cluster.stop().await;
         Ok(Run { part, side: side.to_owned(), servers: setup.servers, keys, samples, gets, has_elected })
+    }
+}
+
+impl LargeGets {
+    async fn measure(
+        mut run: impl AsyncFnMut(Workload) -> Result<Measured, BenchError>,
+    ) -> Result<Self, BenchError> {
+        let drawn = run(Workload::Get).await?.operations_per_second;
+        Ok(Self { drawn, absent: run(Workload::GetAbsent).await?.operations_per_second })
     }
 }
 

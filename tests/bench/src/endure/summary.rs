@@ -1,7 +1,7 @@
 //! The ratios at the end of a long run.
 
 use super::Part;
-use super::run::{Gets, PUT_BYTES, RETENTION, Run, Sample};
+use super::run::{Gets, LargeGets, PUT_BYTES, RETENTION, Run, Sample};
 
 /// The seconds at the start, and those at the end, whose throughput is compared.
 const FIRST: f64 = 120.0;
@@ -23,7 +23,14 @@ pub(super) fn render(run: &Run) -> String {
         Part::Insert => puts,
     };
     let peak = |figure: fn(&Sample) -> u64| run.samples.iter().map(figure).max().unwrap_or(0) >> 20;
-    let Gets { small, after, absent } = run.gets;
+    let Gets { small, at_once, settled } = run.gets;
+    let gets = |when: &str, LargeGets { drawn, absent }| {
+        format!(
+            "gets {when}: {drawn:.0} per second, {:.2} x those on small data; of absent keys {:.2} x",
+            drawn / small,
+            absent / small
+        )
+    };
     [
         format!("{puts:.0} puts; last minute {last:.0} per second, {:.2} x the first two", last / first),
         format!(
@@ -36,11 +43,8 @@ pub(super) fn render(run: &Run) -> String {
             "a server writes {:.1} bytes per byte put",
             written / (run.servers * PUT_BYTES) as f64 / puts
         ),
-        format!(
-            "gets {after:.0} per second, {:.2} x those on small data; of absent keys {:.2} x",
-            after / small,
-            absent / small
-        ),
+        gets("at once", at_once),
+        gets("once settled", settled),
         format!(
             "largest range {} MiB; memory at most {} MiB; {}",
             peak(|sample| sample.largest_range_bytes),
@@ -86,13 +90,22 @@ mod tests {
             servers: 3,
             keys: 1_000,
             samples: (1..).zip([300, 100, 900, 100]).map(sample).collect(),
-            gets: Gets { small: 1_000.0, after: 400.0, absent: 700.0 },
+            gets: Gets {
+                small: 1_000.0,
+                at_once: LargeGets { drawn: 400.0, absent: 700.0 },
+                settled: LargeGets { drawn: 600.0, absent: 900.0 },
+            },
             has_elected: false,
         };
         let text = render(&run);
-        for expected in
-            ["0.50 x the first", "2.00 x the live", "5.0 bytes", "0.40 x", "0.70 x", "range 900 MiB"]
-        {
+        for expected in [
+            "0.50 x the first",
+            "2.00 x the live",
+            "5.0 bytes",
+            "at once: 400 per second, 0.40 x those on small data; of absent keys 0.70 x",
+            "settled: 600 per second, 0.60 x those on small data; of absent keys 0.90 x",
+            "range 900 MiB",
+        ] {
             assert!(text.contains(expected), "{expected}: {text}");
         }
     }
