@@ -7,6 +7,8 @@ FROM rust:1.95-bookworm AS build
 RUN apt-get update \
     && apt-get install --yes --no-install-recommends libclang-dev \
     && rm -rf /var/lib/apt/lists/*
+# Speeds RocksDB up in the same ways as dev/rocksdb.
+ENV CXXFLAGS="-fno-semantic-interposition -DNPERF_CONTEXT -DNIOSTATS_CONTEXT"
 WORKDIR /src
 COPY . .
 RUN --mount=type=cache,target=/usr/local/cargo/registry \
