@@ -99,15 +99,15 @@ fn a_compaction_that_does_not_fit_waits_for_space() {
     let settings = EngineSettings { memtable_bytes: 8 << 20, ..EngineSettings::default() };
     let free = || free_bytes(disk.path()).expect("the free space should be known");
     let engine = RocksEngine::open(disk.path(), &settings).expect("there should be room");
-    (0..7).for_each(|_| flush_one(&engine, 2));
-    // Eight files would be merged into one, which takes as much space as all of them.
+    (0..11).for_each(|_| flush_one(&engine, 2));
+    // Twelve files would be merged into one, which takes as much space as all of them.
     let filler = disk.path().join("filler");
     fs::write(&filler, vec![7; free() as usize - (12 << 20)]).expect("there should be room");
     engine.gauge().look_for_space().expect("the maintenance should succeed");
     (0..3).for_each(|_| flush_one(&engine, 1));
     drop(engine);
     let engine = RocksEngine::open(disk.path(), &settings).expect("it should open on a full disk");
-    assert_eq!(engine.gauge().levels().youngest_files, 10);
+    assert_eq!(engine.gauge().levels().youngest_files, 14);
     assert!(engine.view().get(&7_u64.to_be_bytes()).expect("the read should succeed").is_some());
     for number in 0..30_u64 {
         let mut batch = Batch::default();
@@ -141,7 +141,7 @@ fn a_range_is_adopted_without_a_compaction_that_does_not_fit() {
     let mut batch = Batch::default();
     batch.put(vec![99], vec![1]);
     engine.write(batch).expect("there should be room");
-    (0..8).for_each(|_| flush_one(&engine, 4));
+    (0..12).for_each(|_| flush_one(&engine, 3));
     wait_for_compaction(&engine);
     // Otherwise the replaced files would free their space later.
     drop(engine);

@@ -74,7 +74,7 @@ fn a_snapshot_between_other_ranges_does_not_stop_their_writes() {
     engine.remove(&spans).expect("the removal should succeed");
     engine.adopt(&spans, &staging).expect("the adoption should succeed");
     let levels = engine.gauge().levels();
-    assert!(levels.youngest_files < 24 && !levels.stopped, "{levels:?}");
+    assert!(levels.youngest_files < 20 && !levels.stopped, "{levels:?}");
     assert!((1..=FILES).all(|key| engine.view().get(&[key, 1]) == Ok(Some(Bytes::from_static(b"7")))));
 }
 

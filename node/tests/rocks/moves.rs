@@ -156,7 +156,7 @@ fn a_large_range_does_not_end_up_below_a_single_table() {
     let mut member = Member { engine, disk, rng: Rng(1), held: BTreeSet::new(), value_bytes: 1_000 };
     member.adopt(0..2);
     // These flushes are merged into one table, which reaches across the missing ranges.
-    for number in 0..8 {
+    for number in 0..12 {
         let mut batch = Batch::default();
         [2, RANGES].into_iter().for_each(|range| batch.put(key(range, RANGE_BYTES), vec![number]));
         member.engine.write(batch).expect("there should be room");

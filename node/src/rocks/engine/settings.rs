@@ -5,7 +5,7 @@ use store::storage::key::filter_prefix;
 
 use crate::rocks::database;
 use crate::rocks::failure::Cause;
-use crate::rocks::pieces::Pieces;
+use crate::rocks::pieces::{MERGED_FILES, Pieces};
 
 /// A table is compacted if among this many consecutive entries there are this many removals. A sweep beside writers
 /// reaches about 95 %. That must not count, or each flush would rewrite the whole next level.
@@ -13,9 +13,6 @@ const REMOVALS: (usize, usize) = (10_000, 9_900);
 /// A table is also compacted if this share of its entries are removals: a few removals of large values do not fill a
 /// table. A sweep beside writers reaches about 0.75.
 const REMOVED_PART: f64 = 0.85;
-/// The youngest level is merged into the next one once it has this many files. Many of them are small, because the store
-/// also flushes memtables that are not full. Gets skip them by their filters.
-const MERGED_FILES: i32 = 8;
 
 /// Limits on the memory and disk space that the engine uses.
 #[derive(Clone, Debug)]
@@ -46,7 +43,7 @@ impl EngineSettings {
         // Changes arrive sorted, so the memtable searches from the last place among the keys of the same kind.
         let hints = "memtable_insert_with_hint_prefix_extractor=rocksdb.CappedPrefix.1";
         let mut options = database::options(self.pieces())?.get_options_from_string(hints)?;
-        options.set_level_zero_file_num_compaction_trigger(MERGED_FILES);
+        options.set_level_zero_file_num_compaction_trigger(MERGED_FILES as i32);
         // A get does not know the timestamp of its version, so the filters leave that out. Each table has this name, and
         // its filter is only used while the name is the same.
         options.set_prefix_extractor(SliceTransform::create(

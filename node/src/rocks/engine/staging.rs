@@ -15,11 +15,12 @@ use super::ingest::{Files, refused};
 use super::{RocksEngine, RocksView, Shared, is_empty};
 use crate::rocks::database::{self, Database, sync_folder};
 use crate::rocks::failure::Cause;
+use crate::rocks::pieces::{MERGED_FILES, SPARE_FILES};
 use crate::rocks::space::free_bytes;
 use crate::rocks::tables::{LEVELS, Table};
 
-/// How many files are adopted in one step.
-const AT_ONCE: usize = 12;
+/// How many files are adopted in one step. All of them may end up in the youngest level.
+const AT_ONCE: usize = SPARE_FILES as usize;
 
 /// The extension of an area that is being deleted. No name of an area has one.
 const DISCARDED: &str = "discarded";
@@ -146,7 +147,7 @@ fn clear_above(shared: &Shared, incoming: &[Table]) -> Result<(), Cause> {
 /// Compacts the youngest level if it is filling up. Adopted files end up there if tables of other ranges reach across
 /// their span, and RocksDB stops all writes when that level has too many files.
 fn make_room(engine: &RocksEngine, spans: &[Span]) -> Result<(), EngineError> {
-    if engine.gauge().levels().youngest_files < AT_ONCE as u64 {
+    if engine.gauge().levels().youngest_files < MERGED_FILES {
         return Ok(());
     }
     engine.change("compact adopted files", |shared| {
