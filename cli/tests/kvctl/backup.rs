@@ -20,11 +20,13 @@ impl Folder {
     }
 }
 
-/// Returns the files in a place whose paths contain all of these parts.
+/// Returns the finished files in a place whose paths contain all of these parts.
 pub fn files(place: impl AsRef<Path>, parts: &[&str]) -> Vec<PathBuf> {
     let entries = std::fs::read_dir(place).into_iter().flatten().map(|entry| entry.unwrap().path());
     let all = entries.flat_map(|path| if path.is_dir() { files(path, parts) } else { vec![path] });
-    all.filter(|path| parts.iter().all(|part| path.to_str().unwrap().contains(part))).collect()
+    // A file is written as NAME#1 and then renamed. If its writer is killed, it keeps that name.
+    let finished = all.filter(|path| !path.file_name().unwrap().to_str().unwrap().contains('#'));
+    finished.filter(|path| parts.iter().all(|part| path.to_str().unwrap().contains(part))).collect()
 }
 
 /// Puts 500 keys with this prefix, and returns the timestamp.
