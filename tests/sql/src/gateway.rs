@@ -50,7 +50,12 @@ impl Gateway {
 
     /// Starts a gateway, and waits until it listens.
     pub async fn start(cluster: &Cluster, flags: &[&str]) -> Self {
-        let mut child = Self::command(cluster).args(flags).stdout(Stdio::piped()).spawn().unwrap();
+        Self::spawn(Self::command(cluster).args(flags)).await
+    }
+
+    /// Runs a [command](Self::command), and waits until the gateway listens.
+    pub async fn spawn(command: &mut Command) -> Self {
+        let mut child = command.stdout(Stdio::piped()).spawn().unwrap();
         let mut lines = BufReader::new(child.stdout.as_mut().unwrap()).lines();
         let address = loop {
             let line = lines.next_line().await.unwrap().expect("kv-sql ended before it listened");

@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use sql_tests::{Connection, Gateway};
+use testing::{Cluster, Options, wait_until};
 use tokio::time::timeout;
 
 use crate::protocol::script::{converse, encode};
@@ -90,15 +91,19 @@ async fn slow_statements_starve_nobody_and_can_be_canceled() {
 
 #[tokio::test]
 async fn long_computations_leave_a_thread_for_cancel_requests() {
-    // With this memory, there are four spare threads.
-    let (_cluster, gateway) = Gateway::with_node(&["--memory-bytes", "256MiB"]).await;
-    let count = std::thread::available_parallelism().unwrap().get().min(32) + 8;
-    let mut busy = join_all((0..count).map(|_| gateway.connect())).await;
+    // Statements get six threads: two as for two cores, and four spare ones with this memory.
+    let cluster = Cluster::start(1, Options::default()).await;
+    let settings = [("TOKIO_WORKER_THREADS", "2"), ("KV_SQL_MEMORY_BYTES", "256MiB")];
+    let gateway = Gateway::spawn(Gateway::command(&cluster).envs(settings)).await;
+    let (mut probe, mut busy) = (gateway.connect().await, join_all((0..10).map(|_| gateway.connect())).await);
     for connection in &mut busy {
         connection.write(&encode(&format!("Query {}", SLOW[3]))).await;
     }
-    for connection in &mut busy {
-        assert_eq!(cancel(&gateway, connection).await.as_deref(), Some("57014"));
+    let unanswered = async || timeout(Duration::from_secs(1), probe.query("SELECT 1")).await.err();
+    wait_until("all threads are busy", unanswered).await;
+    // A session without a thread answers only after another has ended, and any of them may be without one.
+    for state in join_all(busy.iter_mut().map(|connection| cancel(&gateway, connection))).await {
+        assert_eq!(state.as_deref(), Some("57014"));
     }
 }
 
