@@ -94,9 +94,7 @@ impl Comparison {
     /// # Errors
     /// Fails if a cluster does not start or a result cannot be written.
     pub async fn run(&self) -> Result<(), BenchError> {
-        let rows = if self.full { rows::full() } else { rows::short() };
-        let chosen =
-            |row: &Row| self.only.is_empty() || self.only.iter().any(|text| row.matches(text, &rows));
+        let rows = rows::select(if self.full { rows::full() } else { rows::short() }, &self.only)?;
         let mut results = Results {
             seed: self.seed,
             cores: std::thread::available_parallelism().map_or(0, usize::from),
@@ -112,7 +110,7 @@ impl Comparison {
         };
         println!("{} cores, Linux {}, seed {}", results.cores, results.kernel, results.seed);
         let mut peaks = BTreeMap::new();
-        for row in rows.iter().filter(|row| chosen(row)) {
+        for row in &rows {
             let result = self.row(row, &mut peaks).await?;
             results.rows.push(result);
             save(self.json.as_deref(), &results)?;

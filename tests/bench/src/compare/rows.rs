@@ -3,6 +3,7 @@
 use serde::Serialize;
 
 use crate::bed::Placement;
+use crate::error::BenchError;
 use crate::link::Protocol;
 use crate::workload::Workload;
 
@@ -89,8 +90,7 @@ impl Row {
 
     /// Returns whether `text` selects this row: it has to be the whole name or, if none of `rows` has that name, part
     /// of it.
-    #[must_use]
-    pub fn matches(&self, text: &str, rows: &[Row]) -> bool {
+    fn matches(&self, text: &str, rows: &[Row]) -> bool {
         match rows.iter().any(|row| row.name() == text) {
             true => self.name() == text,
             false => self.name().contains(text),
@@ -203,6 +203,16 @@ pub fn full() -> Vec<Row> {
     rows
 }
 
+/// Returns the rows that an item of `only` selects, or all if it is empty.
+pub fn select(rows: Vec<Row>, only: &[String]) -> Result<Vec<Row>, BenchError> {
+    if let Some(text) = only.iter().find(|text| !rows.iter().any(|row| row.matches(text, &rows))) {
+        let names = Vec::from_iter(rows.iter().map(Row::name)).join(", ");
+        return Err(BenchError::Unable(format!("--only {text} selects no row: choose one of {names}")));
+    }
+    let is_chosen = |row: &&Row| only.is_empty() || only.iter().any(|text| row.matches(text, &rows));
+    Ok(rows.iter().filter(is_chosen).cloned().collect())
+}
+
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
@@ -222,9 +232,14 @@ mod tests {
 
     #[test]
     fn a_full_name_selects_one_row_and_a_partial_name_several() {
-        let rows = short();
-        let selected = |text: &str| rows.iter().filter(|row| row.matches(text, &rows)).count();
-        assert_eq!((selected("put/1"), selected("get"), selected("nothing")), (1, 5, 0));
+        let selected = |text: &str| select(short(), &[text.to_owned()]).unwrap().len();
+        assert_eq!((selected("put/1"), selected("get")), (1, 5));
+    }
+
+    #[test]
+    fn a_name_that_selects_nothing_is_refused() {
+        let error = select(short(), &["get".to_owned(), "put/1,put/64".to_owned()]).unwrap_err().to_string();
+        assert!(error.starts_with("--only put/1,put/64 selects no row: choose one of put/1, "), "{error}");
     }
 
     #[test]
