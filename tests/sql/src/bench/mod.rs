@@ -78,7 +78,6 @@ pub async fn run(settings: &Settings) {
 }
 
 async fn run_pgbench(cluster: &Cluster, servers: [Pgbench; 2], runs: u8) {
-    const WRITERS: &str = "-N -c 16 -M prepared";
     let [gateway, postgres] = servers;
     let print = |name: &str, [ours, theirs]: [f64; 2]| {
         println!("| {name} | {ours:.1} | {theirs:.1} | {:.2} |", ours / theirs)
@@ -90,7 +89,7 @@ async fn run_pgbench(cluster: &Cluster, servers: [Pgbench; 2], runs: u8) {
     let is_tidy =
         async || client.scan(&Scan::prefix(keys::JOBS)).await.unwrap().rows.is_empty().then_some(());
     wait_within(Duration::from_secs(600), "the old rows are deleted", is_tidy).await;
-    for flags in ["-S -c 64 -M prepared", "-S -c 64 -M simple", WRITERS, "-c 16 -M prepared"] {
+    for flags in ["-S -c 64 -M prepared", "-S -c 64 -M simple", "-N -c 16 -M prepared", "-c 16 -M prepared"] {
         print(&format!("`{flags}`"), medians(runs, servers, |server| server.rate(flags)));
     }
     let [ours, theirs] = servers.map(|server| server.serializable("-c 16 -M prepared"));
@@ -100,8 +99,7 @@ async fn run_pgbench(cluster: &Cluster, servers: [Pgbench; 2], runs: u8) {
     let update = "UPDATE pgbench_accounts SET abalance = abalance + 1 WHERE aid <= 100000";
     print("`UPDATE` of 100,000 rows, seconds", [gateway.time(update).await, postgres.time(update).await]);
     let index = "CREATE INDEX CONCURRENTLY ON pgbench_accounts (abalance)";
-    let (ours, theirs) =
-        (gateway.time_beside(WRITERS, index).await, postgres.time_beside(WRITERS, index).await);
+    let (ours, theirs) = (gateway.time_beside(index).await, postgres.time_beside(index).await);
     print("an index beside `-N`, seconds", [ours[0], theirs[0]]);
     print("`-N` meanwhile", [ours[1], theirs[1]]);
 

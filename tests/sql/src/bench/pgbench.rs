@@ -12,6 +12,16 @@ use crate::postgres::program;
 
 /// A million accounts.
 const SCALE: &str = "10";
+/// The script of `-N`, for 16 clients that each have their own accounts. Two that share one may fail each other.
+const SEPARATE_UPDATES: &str = r"
+\set aid 16 * random(0, 62499) + :client_id + 1
+\set delta random(-5000, 5000)
+BEGIN;
+UPDATE pgbench_accounts SET abalance = abalance + :delta WHERE aid = :aid;
+SELECT abalance FROM pgbench_accounts WHERE aid = :aid;
+INSERT INTO pgbench_history (tid, bid, aid, delta, mtime) VALUES (1, 1, :aid, :delta, CURRENT_TIMESTAMP);
+END;
+";
 
 /// pgbench on a server.
 #[derive(Clone, Copy)]
@@ -68,14 +78,17 @@ impl Pgbench {
     }
 
     /// Runs a statement beside writers, none of which may fail. Returns its seconds and their transactions per second.
-    pub async fn time_beside(self, flags: &str, sql: &str) -> [f64; 2] {
+    pub async fn time_beside(self, sql: &str) -> [f64; 2] {
         let mut connection = Connection::open(self.server).await.unwrap();
         let mut count = async || -> f64 {
             let sql = "SELECT count(*) FROM pgbench_history";
             connection.rows(sql).await[0].parse().unwrap()
         };
         let errors = NamedTempFile::new().unwrap();
-        let mut command = Self { seconds: 3600, ..self }.run(&format!("{flags} --verbose-errors"));
+        let script = NamedTempFile::new().unwrap();
+        std::fs::write(&script, SEPARATE_UPDATES).unwrap();
+        let mut command = Self { seconds: 3600, ..self }.run("-c 16 -M prepared --verbose-errors");
+        command.arg("-f").arg(script.path());
         let mut writers =
             command.stdout(std::process::Stdio::null()).stderr(errors.reopen().unwrap()).spawn().unwrap();
         let idle = count().await;
