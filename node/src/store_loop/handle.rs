@@ -146,7 +146,8 @@ impl Handle {
         self.inbox.send(Input::Members(roster)).await;
     }
 
-    /// Returns a summary that is updated within some tens of milliseconds.
+    /// Returns a summary that is updated within some tens of milliseconds, and before each answer of
+    /// [`Self::status`].
     #[must_use]
     pub fn summary(&self) -> watch::Receiver<Summary> {
         self.summary.clone()

@@ -180,6 +180,9 @@ impl<L: LogReader + Sync, E: Engine<View = RocksView> + Sync> StoreLoop<L, E> {
                 self.store.admin(now, token, request);
             }
             Input::Status(answered) => {
+                // Whoever learns of a leader here must not be told by the next call that there is none.
+                self.publisher.publish_now(now, &self.store);
+                self.publish_applied();
                 // The caller may have gone away.
                 let _ = answered.send(self.store.status(now));
             }

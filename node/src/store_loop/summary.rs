@@ -173,9 +173,18 @@ impl Publisher {
 
     /// Publishes a summary if it is due.
     pub(super) fn publish<L: LogReader, E: Engine>(&mut self, now: Now, store: &Store<L, E>) {
-        if self.due.take_if(|due| *due <= now.time).is_none() {
-            return;
+        if self.due.take_if(|due| *due <= now.time).is_some() {
+            self.update(now, store);
         }
+    }
+
+    /// Publishes a summary in the middle of a turn, whose rest may call for another one.
+    pub(super) fn publish_now<L: LogReader, E: Engine>(&mut self, now: Now, store: &Store<L, E>) {
+        self.update(now, store);
+        self.touch();
+    }
+
+    fn update<L: LogReader, E: Engine>(&mut self, now: Now, store: &Store<L, E>) {
         self.last = now.time;
         let mut summary = Summary::of(store.status(now), self.caught_up_entries);
         if summary.ranges.is_split && self.routes_version != Some(store.routes_version()) {

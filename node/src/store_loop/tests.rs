@@ -1,4 +1,4 @@
-//! Failures of the log in a running node.
+//! The loop of a running node: what it publishes, and failures of its log.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -114,4 +114,22 @@ fn a_panic_of_a_thread_is_a_fault() {
     assert_eq!(answer, Err(RequestError::OutcomeUnknown));
     assert_eq!(fault, Fault::Panicked { thread: "log" });
     assert_eq!(running.stop(), Err(fault));
+}
+
+/// A script asks for the status until there is a leader, and then goes on with a call that reads the summary.
+#[tokio::test]
+async fn the_summary_is_no_older_than_a_status() {
+    let data = TempDir::new().unwrap();
+    let (handle, running) = start(data.path(), &Arc::new(AtomicU8::new(WELL)));
+    let voters = vec![(NodeId(1), handle.summary().borrow().identity.disk)];
+    handle.admin(AdminRequest::Bootstrap { cluster: ClusterId(1), voters }).await.unwrap();
+    let (requests, replies) = handle.requests();
+    tokio::spawn(replies);
+    handle.summary().wait_for(|summary| summary.serves_writes).await.unwrap();
+    for _ in 0..10 {
+        put(&requests).await.unwrap();
+        let applied = handle.status().await.unwrap().first.unwrap().applied.timestamp;
+        assert!(handle.summary().borrow().applied_timestamp >= applied);
+    }
+    running.stop().unwrap();
 }
