@@ -180,7 +180,7 @@ impl<L: LogReader + Sync, E: Engine<View = RocksView> + Sync> StoreLoop<L, E> {
                 self.store.admin(now, token, request);
             }
             Input::Status(answered) => {
-                // Whoever learns of a leader here must not be told by the next call that there is none.
+                // The caller's next call may read the summary, and must not see an older state.
                 self.publisher.publish_now(now, &self.store);
                 self.publish_applied();
                 // The caller may have gone away.

@@ -125,7 +125,9 @@ async fn the_summary_is_no_older_than_a_status() {
     handle.admin(AdminRequest::Bootstrap { cluster: ClusterId(1), voters }).await.unwrap();
     let (requests, replies) = handle.requests();
     tokio::spawn(replies);
-    handle.summary().wait_for(|summary| summary.serves_writes).await.unwrap();
+    let mut summary = handle.summary();
+    let serves = summary.wait_for(|summary| summary.serves_writes);
+    drop(tokio::time::timeout(Duration::from_secs(30), serves).await.unwrap().unwrap());
     for _ in 0..10 {
         put(&requests).await.unwrap();
         let applied = handle.status().await.unwrap().first.unwrap().applied.timestamp;
