@@ -188,7 +188,7 @@ async fn a_range_without_members_makes_the_cluster_unhealthy() {
 async fn a_demotion_that_costs_copies_says_so() {
     let cluster = Cluster::start(3, Options::default()).await;
     run(&cluster.nodes, "ranges split m").success();
-    summary(&cluster.nodes, |summary| summary["replication"] == 3).await;
+    cluster.wait_placed("all nodes have both ranges", 2, |shares| shares.values().eq(&[2; 3])).await;
     let leader = cluster.leader().await.node;
     let demote = |node: u64| run(&cluster.nodes, &format!("admin demote {node}")).errors;
     let two = "kvctl: the cluster survives no failure: the system range has 2 voters\n";

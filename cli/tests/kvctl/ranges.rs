@@ -79,7 +79,11 @@ async fn leaders_and_members_of_ranges_are_changed() {
     let led = async || ranges(follower).get(2).filter(|range| range["leader"] != 0).cloned();
     let range = wait_until("the last range has a leader", led).await;
     let to = range["leader"].as_u64().unwrap() % 3 + 1;
-    let transfer = kvctl(follower, &["ranges", "transfer", &range["range"].to_string(), &to.to_string()]);
+    let transfer = ["ranges", "transfer", &range["range"].to_string(), &to.to_string()];
+    // The split and the put have only needed two of the three nodes.
+    let heard =
+        async || Some(kvctl(follower, &transfer)).filter(|of| !of.errors.contains("no response from"));
+    let transfer = wait_until("the new leader has heard from its successor", heard).await;
     assert!(transfer.success().ends_with(&format!("goes to node {to}\n")));
     // The cluster may move leadership back at any time.
     let elected = async || (ranges(follower)[2]["term"] != range["term"]).then_some(());

@@ -1,7 +1,8 @@
 use founding::plan::Beginning;
 use founding::recovery::assess;
 use proto::admin::v1::{
-    BeginFoundingRequest, HaltRequest, NodeState, OpenRequest, PrepareRequest, ReleaseRequest, SurveyRequest,
+    BeginFoundingRequest, HaltRequest, NodeState, OpenRequest, PrepareRequest, Range, ReleaseRequest,
+    SurveyRequest,
 };
 use serde_json::Value;
 use testing::{Cluster, NodeProcess, Options, wait_until};
@@ -18,9 +19,17 @@ fn plan(nodes: &[NodeProcess], lost: &str) -> (Value, String) {
 
 /// Waits until the first node has all writes. A recovery would otherwise rightly lose some.
 pub async fn settled(cluster: &Cluster) -> Vec<Value> {
+    let mut applied = Vec::new();
+    for node in &cluster.nodes {
+        applied.extend(node.list_ranges().await.unwrap_or_default());
+    }
+    applied.retain(|range| range.voters.contains(&1));
+    assert!(applied.iter().any(|range| range.applied_index > 0), "{applied:?}");
+    // A stale scan would not show it, because the leader answers those that span several ranges.
     let has_all = async || {
-        let scanned = kvctl(&cluster.nodes[..1], &["scan", "--all", "--stale", "5m"]);
-        (scanned.out == kvctl(&cluster.nodes, &["scan", "--all"]).out).then_some(())
+        let own = cluster.nodes[0].list_ranges().await?;
+        let has = |of: &Range| own.iter().any(|own| own.id == of.id && own.applied_index >= of.applied_index);
+        applied.iter().all(has).then_some(())
     };
     wait_until("the first node has all writes", has_all).await;
     contents(&cluster.nodes)
@@ -102,11 +111,11 @@ async fn a_range_without_any_copy_is_only_given_up_on_request() {
     kvctl(&cluster.nodes, &[vec!["ranges", "split"], splits.iter().map(String::as_str).collect()].concat())
         .success();
     splits.iter().for_each(|prefix| _ = fill(&cluster.nodes, prefix, "first"));
-    let is_settled = async || {
-        let placement = kvctl(&cluster.nodes, &["admin", "status", "-o", "json"]).json("placement");
-        (placement["moving"] == 0 && placement["short_of_copies"] == 0).then_some(())
-    };
-    wait_until("the ranges are placed", is_settled).await;
+    cluster
+        .wait_placed("all nodes have ranges", 10, |shares| {
+            shares.len() == 7 && !shares.values().any(|of| *of == 0)
+        })
+        .await;
     let (before, ranges) = (contents(&cluster.nodes), ranges(&cluster.nodes));
     let doomed = ranges.iter().find(|range| range["start"] == "e").unwrap();
     let lost: Vec<_> =

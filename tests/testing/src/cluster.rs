@@ -39,6 +39,13 @@ impl Cluster {
             wait_until("the node is bootstrapped", bootstrap).await;
         }
         self.leader().await;
+        // Until a new cluster has chosen its version, which takes a report from each voter, writes can be refused.
+        if self.options.program.is_none() {
+            for node in &self.nodes[..voters] {
+                let look = async || node.status().await.filter(|status| status.cluster_version > 1);
+                wait_until("the cluster has chosen its version", look).await;
+            }
+        }
     }
 
     /// Starts this many nodes with empty disks, which are no cluster yet.
