@@ -8,7 +8,7 @@ use crate::storage::{Folder, Storage};
 use crate::{Base, Catalog, Error, Layer, Time, Unreadable};
 
 const HOUR: u64 = 3_600_000;
-/// How long an unfinished layer stays after it was last written to, in milliseconds.
+/// How long an unfinished layer or file stays after it was last written to, in milliseconds.
 const UNFINISHED: u64 = 7 * 24 * HOUR;
 /// How long the parts of a folded layer stay after its end, in milliseconds. A restore may be reading them.
 const FOLDED: u64 = 3 * HOUR;
@@ -64,5 +64,6 @@ pub async fn prune(
     for folder in &expired {
         storage.delete(folder).await?;
     }
+    storage.delete_half_written(cluster_id, Time(now.0.saturating_sub(UNFINISHED))).await?;
     Ok(expired)
 }

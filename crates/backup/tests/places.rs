@@ -1,10 +1,11 @@
 //! Places that two copies of a cluster write to, that lose objects, or that nobody writes to any more.
 
+use std::fs::{self, File};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use backup::retention::prune;
-use backup::storage::Storage;
+use backup::storage::{Access, KeyRing, Storage};
 use backup::worker::{Cluster, Wanted};
 use backup::{At, Choice, Error, Time};
 use object_store::ObjectStoreExt;
@@ -130,6 +131,31 @@ async fn the_newest_base_and_the_newest_verified_one_outlast_any_retention() {
     let left = storage.catalog(Some(CLUSTER_ID)).await.unwrap().layers;
     assert_eq!(Vec::from_iter(left.iter().map(|layer| &layer.manifest)), [&bases[1], &bases[3]]);
     assert_eq!((bucket.paths(&foreign).await.len(), bucket.paths("notes.txt").await.len()), (1, 1));
+}
+
+#[tokio::test]
+async fn what_a_killed_writer_leaves_in_a_folder_is_pruned_after_a_week() {
+    let (cluster, place) = (open(5).0, tempfile::tempdir().unwrap());
+    let storage =
+        Storage::open(place.path().to_str().unwrap(), &Access::default(), KeyRing::default()).unwrap();
+    let base = take(&cluster, &storage, Wanted::Base).await.unwrap();
+    let (now, root) = (cluster.wall_time().0 + 30 * DAY, place.path().join(CLUSTER_ID));
+    let leave = |layer: &str, name: &str, days: u64| {
+        fs::create_dir_all(root.join(layer)).unwrap();
+        let path = root.join(layer).join(name);
+        File::create(&path)
+            .unwrap()
+            .set_modified(UNIX_EPOCH + Duration::from_millis(now - days * DAY))
+            .unwrap();
+        path
+    };
+    let (killed, running) = ("a".repeat(32), "b".repeat(32));
+    let gone = [leave(&base.layer, "1.rows#1", 8), leave(&killed, "2.rows#12", 8), root.join(&killed)];
+    let kept =
+        [leave(&running, "3.rows#1", 6), leave(&base.layer, "mine#1.txt", 8), leave("mine", "notes#1", 8)];
+    assert_eq!(prune(&storage, CLUSTER_ID, Time(now), None).await.unwrap(), []);
+    assert_eq!((gone.map(|path| path.exists()), kept.map(|path| path.exists())), ([false; 3], [true; 3]));
+    assert_eq!(restored(&storage, At::Latest, None).await.unwrap(), cluster.keys_at(base.timestamp));
 }
 
 #[tokio::test]

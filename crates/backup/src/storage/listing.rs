@@ -21,10 +21,13 @@ struct Listed {
     modified: u64,
 }
 
+/// Returns whether a name can be the id of a cluster or a layer.
+pub(super) fn is_id(name: &str) -> bool {
+    name.len() == 32 && name.bytes().all(|digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f'))
+}
+
 /// Returns the folder and the name of an object, unless something else has put it into the place.
 fn locate(path: &Path) -> Option<(Folder, &str)> {
-    let is_id =
-        |name: &str| name.len() == 32 && name.bytes().all(|digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f'));
     let [cluster_id, layer, name] = path.as_ref().split('/').collect::<Vec<_>>()[..] else { return None };
     let folder = Folder { cluster_id: cluster_id.to_owned(), layer: layer.to_owned() };
     (is_id(cluster_id) && is_id(layer)).then_some((folder, name))

@@ -7,6 +7,7 @@
 //!   CLUSTER/LAYER/verified  the last verification of a base
 //! ```
 
+mod half_written;
 mod keys;
 mod listing;
 mod object;
@@ -20,6 +21,7 @@ pub use rows::Blocks;
 pub(crate) use rows::memory;
 
 use std::io;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -31,6 +33,7 @@ use proto::backup::v1::{Manifest, Span, Verification};
 
 use crate::{Error, random_id};
 use object::{FORMAT, Reader, WITH_ETCD, Writer};
+use place::Place;
 
 const MANIFEST: &str = "manifest";
 const VERIFIED: &str = "verified";
@@ -68,6 +71,8 @@ impl Folder {
 pub struct Storage {
     store: Arc<dyn ObjectStore>,
     name: String,
+    /// Where the objects are, if the place is a folder.
+    directory: Option<PathBuf>,
     keys: KeyRing,
 }
 
@@ -77,13 +82,14 @@ impl Storage {
     /// # Errors
     /// It is misspelt, or credentials are missing.
     pub fn open(place: &str, access: &Access, keys: KeyRing) -> Result<Self, Error> {
-        place::open(place, access).map(|(store, name)| Self::on(store, name, keys))
+        let Place { store, name, directory } = place::open(place, access)?;
+        Ok(Self { store, name, directory, keys })
     }
 
     /// Returns the place in a store that is open.
     #[must_use]
     pub fn on(store: Arc<dyn ObjectStore>, name: String, keys: KeyRing) -> Self {
-        Self { store, name, keys }
+        Self { store, name, directory: None, keys }
     }
 
     /// Returns the name of the place, which does not depend on how it was spelt.

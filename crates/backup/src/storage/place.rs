@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
+use std::path::PathBuf;
 use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -34,8 +35,16 @@ pub struct Access {
     pub creates: bool,
 }
 
-/// Returns the store of a place, and its name in one spelling.
-pub(super) fn open(place: &str, access: &Access) -> Result<(Arc<dyn ObjectStore>, String), Error> {
+/// A place that is open.
+pub(super) struct Place {
+    pub(super) store: Arc<dyn ObjectStore>,
+    /// Its name, in one spelling.
+    pub(super) name: String,
+    /// `None` for a bucket.
+    pub(super) directory: Option<PathBuf>,
+}
+
+pub(super) fn open(place: &str, access: &Access) -> Result<Place, Error> {
     let place = place.trim();
     let wrong = || {
         Error::Setting(format!(
@@ -61,10 +70,10 @@ pub(super) fn open(place: &str, access: &Access) -> Result<(Arc<dyn ObjectStore>
         _ => return Err(wrong()),
     };
     let name = format!("{scheme}://{bucket}/{path}").trim_end_matches('/').to_owned();
-    Ok((Arc::new(PrefixStore::new(store, path)), name))
+    Ok(Place { store: Arc::new(PrefixStore::new(store, path)), name, directory: None })
 }
 
-fn folder(path: &str, creates: bool) -> Result<(Arc<dyn ObjectStore>, String), Error> {
+fn folder(path: &str, creates: bool) -> Result<Place, Error> {
     let unusable =
         |error: &dyn std::error::Error| Error::Setting(format!("the folder {path} cannot be used: {error}"));
     match creates.then(|| std::fs::create_dir(path)) {
@@ -75,7 +84,8 @@ fn folder(path: &str, creates: bool) -> Result<(Arc<dyn ObjectStore>, String), E
         .and_then(|_| std::fs::canonicalize(path))
         .map_err(|error| unusable(&error))?;
     let store = LocalFileSystem::new_with_prefix(&folder).map_err(|error| unusable(&error))?;
-    Ok((Arc::new(store.with_fsync(true).with_automatic_cleanup(true)), folder.display().to_string()))
+    let store = Arc::new(store.with_fsync(true).with_automatic_cleanup(true));
+    Ok(Place { store, name: folder.display().to_string(), directory: Some(folder) })
 }
 
 impl Access {
@@ -147,7 +157,7 @@ mod tests {
         let variables =
             variables.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
         open(place, &Access { variables, ..Access::default() })
-            .map(|(_, name)| name)
+            .map(|place| place.name)
             .map_err(|error| error.to_string())
     }
 
