@@ -1,9 +1,9 @@
-//! Removals free disk space.
+//! Removals free disk space, and room in the cache.
 
 use std::time::{Duration, Instant};
 
 use node::rocks::{EngineSettings, RocksEngine};
-use store::storage::engine::{Batch, Engine, View};
+use store::storage::engine::{Batch, Engine, Span, View};
 use tempfile::TempDir;
 
 const KEYS: u32 = 20_000;
@@ -34,6 +34,25 @@ fn removals_free_space_without_further_writes() {
     let full = change(&|batch, key| batch.put(key, vec![7; 1_000]));
     change(&|batch, key| batch.delete(key));
     wait_until_small(&engine, full / 100, || {});
+}
+
+#[test]
+fn the_blocks_of_replaced_tables_leave_the_cache() {
+    let folder = TempDir::new().expect("a temporary folder");
+    let engine = RocksEngine::open(folder.path(), &EngineSettings::default()).expect("it should open");
+    let mut batch = Batch::default();
+    (0..KEYS).for_each(|key| batch.put(key.to_be_bytes().to_vec(), vec![7; 1_000]));
+    engine.write(batch).expect("the write should succeed");
+    engine.flush().expect("the flush should succeed");
+    assert!((0..KEYS).all(|key| engine.view().get(&key.to_be_bytes()).is_ok_and(|found| found.is_some())));
+    let (cached, begun) = (|| engine.gauge().levels().cache_bytes, Instant::now());
+    let full = cached();
+    assert!(full > u64::from(KEYS) * 1_000, "{full}");
+    engine.remove(&[Span { start: vec![0], end: vec![0xff] }]).expect("the removal should succeed");
+    while cached() > full / 1_000 {
+        assert!(begun.elapsed() < Duration::from_secs(60), "{} of {full} bytes are cached", cached());
+        std::thread::sleep(LOOK);
+    }
 }
 
 #[test]
