@@ -27,6 +27,8 @@ ENTRYPOINT ["/usr/local/bin/kv-operator"]
 
 FROM gcr.io/distroless/cc-debian12:nonroot AS kv-node
 COPY --from=build /programs/kv-node /programs/kvctl /programs/kv-sql /usr/local/bin/
+# RocksDB fills its cache from many threads. With an arena for each, what one frees is of no use to the others.
+ENV MALLOC_ARENA_MAX=2
 USER 65532:65532
 EXPOSE 7400 7401 7402
 ENTRYPOINT ["/usr/local/bin/kv-node"]
