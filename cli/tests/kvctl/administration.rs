@@ -3,7 +3,7 @@ use std::time::Duration;
 use client::{Client, Write};
 use testing::{Cluster, NodeProcess, Options, wait_until, wait_within};
 
-use crate::{Printed, begin, end, kvctl};
+use crate::{Printed, begin, end, healthy, kvctl};
 
 #[tokio::test]
 async fn bootstrap_waits_for_nodes_that_are_not_running_yet() {
@@ -61,8 +61,7 @@ async fn members_are_added_and_removed() {
     };
     let four = async || (count(r#""role":"voter""#) == 4).then_some(());
     wait_until("node 4 is a voter", four).await;
-    let healthy = async || Some(kvctl(first, &["status"])).filter(|status| status.code == 0);
-    assert!(wait_until("all members are healthy", healthy).await.text().contains("leading"));
+    assert!(healthy(first, &[]).await.text().contains("leading"));
     // A member that has not received the latest write yet does not count as behind.
     kvctl(first, &["put", "greeting", "hello"]).success();
     let status = kvctl(first, &["status"]);

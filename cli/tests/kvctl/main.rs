@@ -22,7 +22,7 @@ mod watch;
 use std::io::{Read, Write};
 use std::process::{Child, Command, Stdio};
 
-use testing::NodeProcess;
+use testing::{NodeProcess, wait_until};
 
 /// The output and the exit code of a command.
 #[derive(PartialEq, Eq, Debug)]
@@ -82,6 +82,12 @@ fn command(nodes: &[NodeProcess], arguments: &[&str]) -> Command {
 
 fn begin(nodes: &[NodeProcess], arguments: &[&str]) -> Child {
     command(nodes, arguments).spawn().unwrap()
+}
+
+/// Returns the status once all is well. The members of a new cluster learn each other's addresses one by one.
+async fn healthy(nodes: &[NodeProcess], flags: &[&str]) -> Printed {
+    let status = async || Some(kvctl(nodes, &[flags, &["status"]].concat())).filter(|of| of.code == 0);
+    wait_until("all is well", status).await
 }
 
 /// Waits for the next line of a running command, and reads nothing beyond it.

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use testing::{Cluster, NodeProcess, Options, wait_until};
 
 use crate::ranges::{listed, ranges};
-use crate::{Printed, begin, end, kvctl, kvctl_with};
+use crate::{Printed, begin, end, healthy, kvctl, kvctl_with};
 
 pub fn run(nodes: &[NodeProcess], line: &str) -> Printed {
     kvctl(nodes, &line.split(' ').collect::<Vec<_>>())
@@ -228,8 +228,7 @@ async fn a_replacement_is_not_done_until_every_range_has_its_copies() {
     fails(nodes, "status", 3, "promote a third");
     let promoted = async || (run(nodes, "admin promote 4").code == 0).then_some(());
     wait_until("the promotion", promoted).await;
-    let status =
-        wait_until("all is well", async || Some(run(nodes, "status")).filter(|of| of.code == 0)).await;
+    let status = healthy(nodes, &[]).await;
     assert!(status.text().contains("survives 1 failure: the system range has 3 voters"), "{status:?}");
 
     let other = lost % 3 + 1;
@@ -245,7 +244,7 @@ async fn a_replacement_is_not_done_until_every_range_has_its_copies() {
 async fn a_stranger_at_the_address_of_a_member_is_not_taken_for_it() {
     let mut cluster = Cluster::start(3, Options::default()).await;
     let leader = cluster.leader().await.node;
-    wait_until("all is well", async || (run(&cluster.nodes, "status").code == 0).then_some(())).await;
+    healthy(&cluster.nodes, &[]).await;
     let stranger = cluster.node_mut(leader % 3 + 1);
     stranger.kill();
     std::fs::remove_dir_all(stranger.data()).unwrap();

@@ -1,6 +1,6 @@
 use testing::{Cluster, Options, wait_until};
 
-use crate::{Printed, kvctl};
+use crate::{Printed, healthy, kvctl};
 
 /// Starts a cluster whose nodes have a certificate that `kvctl certs` has made in `folder`.
 async fn with_certificates(folder: &str, mode: &str) -> Cluster {
@@ -18,13 +18,6 @@ async fn with_certificates(folder: &str, mode: &str) -> Cluster {
     Cluster::start(3, Options { flags, ..Options::default() }).await
 }
 
-/// Returns the status once all is well. The members of a new cluster learn each other's addresses one by one.
-async fn healthy(cluster: &Cluster, flags: &[&str]) -> Printed {
-    let status =
-        async || Some(kvctl(&cluster.nodes, &[flags, &["status"]].concat())).filter(|of| of.code == 0);
-    wait_until("all is well", status).await
-}
-
 #[tokio::test]
 async fn clients_choose_tls_unless_it_is_required() {
     let folder = tempfile::tempdir().unwrap();
@@ -36,7 +29,7 @@ async fn clients_choose_tls_unless_it_is_required() {
         let run = |arguments: &[&str]| kvctl(&cluster.nodes, arguments);
         run(&[&secure[..], &["put", "k", "v"]].concat()).success();
         assert_eq!(run(&[&secure[..], &["get", "k"]].concat()).success(), "v");
-        assert_eq!(healthy(&cluster, &secure).await.success().matches("127.0.0.1").count(), 3);
+        assert_eq!(healthy(&cluster.nodes, &secure).await.success().matches("127.0.0.1").count(), 3);
         let plain = run(&["--timeout", "1s", "get", "k"]);
         match mode {
             "permissive" => assert_eq!(plain.success(), "v"),
@@ -102,7 +95,7 @@ async fn status_warns_before_certificates_expire() {
     let folder = folder.path().to_str().unwrap();
     assert!(kvctl(&[], &["certs", folder]).success().contains("only until its authority expires"));
     let cluster = with_certificates(folder, "permissive").await;
-    let status = healthy(&cluster, &[]).await;
+    let status = healthy(&cluster.nodes, &[]).await;
     assert!(
         status.success().contains("warning: node 3: its certificate for clients is only valid"),
         "{status:?}"
