@@ -103,9 +103,23 @@ pub(super) async fn bootstrap(peers: &[String]) -> Result<(), BenchError> {
     }
     let request = BootstrapRequest { cluster_id: format!("{:032x}", rand::random::<u128>()), voters };
     for peer in peers {
-        admin(peer)?.bootstrap(request.clone()).await.map_err(failed("Bootstrap"))?;
+        // A node that the leader has reached first refuses until it has learnt the first voters.
+        let mut node = admin(peer)?;
+        once_available(async || node.bootstrap(request.clone()).await).await.map_err(failed("Bootstrap"))?;
     }
     Ok(())
+}
+
+/// Repeats a call while the node is unavailable, for at most the time of a start.
+async fn once_available<T>(mut call: impl AsyncFnMut() -> tonic::Result<T>) -> tonic::Result<T> {
+    let start = Instant::now();
+    loop {
+        match call().await {
+            Err(status) if status.code() == Code::Unavailable && start.elapsed() < START => {}
+            answer => return answer,
+        }
+        tokio::time::sleep(POLL).await;
+    }
 }
 
 /// Adds the empty node `peer` to the cluster of `leader` as a learner. Returns its id. Both are peer addresses.
@@ -119,15 +133,9 @@ pub(super) async fn add_learner(leader: &str, peer: &str) -> Result<u64, BenchEr
         .map_err(failed("NodeStatus"))?
         .into_inner()
         .configuration_at;
-    let start = Instant::now();
-    let reserved = loop {
-        match leader.reserve_member(ReserveMemberRequest { planned_on, abandon: 0 }).await {
-            // A new leader refuses until it has committed an entry, which takes a while at a distance.
-            Err(status) if status.code() == Code::Unavailable && start.elapsed() < START => {}
-            answer => break answer.map_err(failed("ReserveMember"))?.into_inner(),
-        }
-        tokio::time::sleep(POLL).await;
-    };
+    // A new leader refuses until it has committed an entry, which takes a while at a distance.
+    let reserve = async || leader.reserve_member(ReserveMemberRequest { planned_on, abandon: 0 }).await;
+    let reserved = once_available(reserve).await.map_err(failed("ReserveMember"))?.into_inner();
     let request = AddLearnerRequest {
         planned_on: Some(reserved.configuration_at.unwrap_or(LogPosition::default())),
         node: reserved.node,
