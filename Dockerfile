@@ -1,23 +1,37 @@
 # Builds two images: kv-node (with kvctl and kv-sql) and kv-operator.
 #   docker build --target kv-node --tag kv-node:0.2.0 .
 #   docker build --target kv-operator --tag kv-operator:0.2.0 .
+# "--build-arg PGO=false" skips the profile-guided optimisation of kv-node, which runs it under load.
 # The programs write only to /data, so the root file system can be read-only.
 
 FROM rust:1.95-bookworm AS build
 RUN apt-get update \
     && apt-get install --yes --no-install-recommends libclang-dev \
     && rm -rf /var/lib/apt/lists/*
-# Speeds RocksDB up in the same ways as dev/rocksdb.
-ENV CXXFLAGS="-fno-semantic-interposition -DNPERF_CONTEXT -DNIOSTATS_CONTEXT"
 WORKDIR /src
 COPY . .
 RUN --mount=type=cache,target=/usr/local/cargo/registry \
     --mount=type=cache,target=/src/target \
-    cargo build --locked --release --package node --package kvctl --package sql --package operator \
+    cargo build --locked --release --package kvctl --package sql --package operator \
     && mkdir /programs \
-    && for program in kv-node kvctl kv-sql kv-operator; do \
+    && for program in kvctl kv-sql kv-operator; do \
          strip --strip-debug -o "/programs/$program" "target/release/$program"; \
        done
+
+FROM build AS build-node
+ARG PGO=true
+# How many large pieces of RocksDB are compiled at once.
+ARG JOBS=4
+# Speeds RocksDB up in the same ways as dev/rocksdb, where that is not used.
+ENV CXXFLAGS="-fno-semantic-interposition -DNPERF_CONTEXT -DNIOSTATS_CONTEXT"
+RUN --mount=type=cache,target=/usr/local/cargo/registry \
+    --mount=type=cache,target=/src/target \
+    case "$PGO" in \
+      true) program=$(KVCLUSTER_CACHE=/src/target/cache dev/pgo) ;; \
+      false) cargo build --locked --release --package node && program=target/release/kv-node ;; \
+      *) echo "PGO is \"$PGO\", but must be true or false" >&2; exit 1 ;; \
+    esac \
+    && strip --strip-debug -o /programs/kv-node "$program"
 
 FROM gcr.io/distroless/cc-debian12:nonroot AS kv-operator
 COPY --from=build /programs/kv-operator /usr/local/bin/
@@ -26,7 +40,7 @@ EXPOSE 8080
 ENTRYPOINT ["/usr/local/bin/kv-operator"]
 
 FROM gcr.io/distroless/cc-debian12:nonroot AS kv-node
-COPY --from=build /programs/kv-node /programs/kvctl /programs/kv-sql /usr/local/bin/
+COPY --from=build-node /programs/kv-node /programs/kvctl /programs/kv-sql /usr/local/bin/
 # RocksDB fills its cache from many threads. With an arena for each, what one frees is of no use to the others.
 ENV MALLOC_ARENA_MAX=2
 USER 65532:65532

@@ -29,6 +29,7 @@ mod regions;
 #[cfg(test)]
 mod stand_in;
 mod targets;
+mod train;
 mod watch;
 mod workload;
 

@@ -26,6 +26,7 @@ use crate::overload::Overload;
 use crate::placement::PlacementOptions;
 use crate::ranges::RangesOptions;
 use crate::regions::RegionsOptions;
+use crate::train::TrainOptions;
 use crate::watch::WatchOptions;
 use crate::workload::{Keys, Workload};
 
@@ -67,6 +68,8 @@ enum Command {
     Backup(BackupOptions),
     /// Measure nine nodes in three regions against their targets, beside etcd at the same distances.
     Regions(RegionsOptions),
+    /// Run a little of every workload, to collect a profile for dev/pgo.
+    Train(TrainOptions),
 }
 
 #[derive(Debug, Args)]
@@ -219,6 +222,7 @@ impl Options {
             Command::Etcd(options) => &options.servers,
             Command::Backup(options) => &options.servers,
             Command::Regions(options) => &options.servers,
+            Command::Train(options) => &options.servers,
             Command::Memory(options) => &options.servers,
         };
         let (setup, seed, json) = (servers.setup()?, servers.common.seed(), servers.common.json.clone());
@@ -241,6 +245,7 @@ impl Options {
             Command::Etcd(options) => options.run(&setup, seed).await,
             Command::Backup(options) => options.run(&setup, seed).await,
             Command::Regions(options) => options.run(&setup).await,
+            Command::Train(options) => options.run(&setup, seed).await,
             Command::CatchUp(_) if setup.ranges > 1 => {
                 Err(BenchError::Unable("catch-up measures a single range: leave out --ranges".to_owned()))
             }
@@ -343,6 +348,18 @@ mod tests {
                 let parsed = Options::try_parse_from(["kvbench", command.get_name(), &typed]);
                 assert!(parsed.is_ok(), "{typed}: {}", parsed.err().unwrap());
             }
+        }
+    }
+
+    /// The tests cannot run that script, which takes too long.
+    #[test]
+    fn the_commands_of_dev_pgo_are_valid() {
+        let commands: Vec<_> =
+            include_str!("../../../dev/pgo").lines().filter(|line| line.starts_with("train ")).collect();
+        assert!(!commands.is_empty());
+        for command in commands {
+            let parsed = Options::try_parse_from(command.split_whitespace());
+            assert!(parsed.is_ok(), "{command}: {}", parsed.err().unwrap());
         }
     }
 

@@ -16,7 +16,7 @@ use clap::{Args, ValueEnum};
 use serde_json::json;
 
 pub use readers::Readers;
-pub use streams::resuming;
+pub use streams::{Opening, resuming};
 
 use crate::arguments::{Servers, Times, listed, positive};
 use crate::bed::{Bed, Placement, SETTLE, unary};
