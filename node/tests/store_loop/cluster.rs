@@ -15,8 +15,21 @@ fn every_node_reads_what_the_leader_wrote() {
         for place in 0..3 {
             assert_eq!(cluster.get(place, "a").await.as_deref(), Some("1"), "at {place}");
         }
-        let leader = cluster.leader(None).await;
-        let refused = cluster.node((leader + 1) % 3).requests.call(put("a", "2")).await;
+        let refused = loop {
+            let leader = cluster.leader(None).await;
+            let term =
+                async |place| cluster.node(place).handle.status().await.unwrap().first.unwrap().raft.term;
+            let (before, follower) =
+                (cluster.node(leader).handle.summary().borrow().clone(), (leader + 1) % 3);
+            let answer = cluster.node(follower).requests.call(put("a", "2")).await;
+            // On a busy machine, the follower may have begun an election meanwhile.
+            if before.serves_writes
+                && answer != Err(RequestError::NoLeader)
+                && term(follower).await == before.term
+            {
+                break answer;
+            }
+        };
         assert!(matches!(refused, Err(RequestError::NotLeader { leader: Some(_) })), "{refused:?}");
         cluster.stop();
     });

@@ -15,10 +15,10 @@ use store::types::{ClusterVersion, Timestamp};
 use tempfile::TempDir;
 use tokio::task::{spawn_local, yield_now};
 
-use crate::store_loop::rig::{Node, Nowhere, block_on, found, get, put};
+use crate::store_loop::rig::{Node, block_on, found, get, put};
 
 async fn one(data: &TempDir) -> Node {
-    let node = Node::start(data.path(), Nowhere);
+    let node = Node::alone(data.path());
     node.bootstrap(vec![(NodeId(1), node.disk())]).await;
     node.until_it_leads().await;
     node
@@ -37,7 +37,7 @@ fn acknowledged_writes_survive_a_restart() {
         boot
     });
     block_on(async {
-        let node = Node::start(data.path(), Nowhere);
+        let node = Node::alone(data.path());
         node.until_it_leads().await;
         assert_eq!(found(node.requests.call(get("a")).await).as_deref(), Some("1"));
         let summary = node.handle.summary().borrow().clone();
@@ -53,7 +53,7 @@ fn acknowledged_writes_survive_a_restart() {
 fn an_empty_node_serves_no_requests_and_reports_its_disk() {
     let data = TempDir::new().unwrap();
     block_on(async {
-        let node = Node::start(data.path(), Nowhere);
+        let node = Node::alone(data.path());
         let status = node.handle.status().await.unwrap();
         assert_eq!((status.identity.member, status.first.is_some()), (None, false));
         assert!(status.free_bytes > 0);
@@ -138,7 +138,7 @@ fn threads_share_the_ranges_while_these_are_split() {
         rounds
     });
     block_on(async {
-        let node = Node::start(data.path(), Nowhere);
+        let node = Node::alone(data.path());
         node.until(|summary| summary.ranges.led == WRITERS / 2).await;
         for (writer, round) in rounds.into_iter().enumerate() {
             assert!(found(Ok(patiently(&node.requests, get(&key(writer))).await)) == Some(value(round)));
@@ -217,7 +217,7 @@ fn stopping_answers_all_callers_and_refuses_new_ones() {
         replies.await;
     });
     block_on(async {
-        let node = Node::start(data.path(), Nowhere);
+        let node = Node::alone(data.path());
         node.until_it_leads().await;
         let done = done.lock().unwrap().clone();
         for number in done {
@@ -233,7 +233,7 @@ fn a_full_inbox_refuses_at_once() {
     let data = TempDir::new().unwrap();
     block_on(async {
         let limits = InboxLimits { foreground_requests: 0, ..InboxLimits::default() };
-        let node = Node::start_with(data.path(), Nowhere, limits);
+        let node = Node::alone_with(data.path(), limits);
         let (replied, reply) = std::sync::mpsc::channel();
         node.requests.send(get("a"), move |reply| replied.send(reply).unwrap());
         assert!(matches!(reply.try_recv(), Ok(Err(RequestError::Busy { .. }))));

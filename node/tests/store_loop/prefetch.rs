@@ -9,7 +9,7 @@ use rustix::fs::{Advice, fadvise};
 use tempfile::TempDir;
 use walkdir::WalkDir;
 
-use crate::store_loop::rig::{Node, Nowhere, block_on, found, get, put};
+use crate::store_loop::rig::{Node, block_on, found, get, put};
 
 const KEYS: usize = 4_000;
 const AT_ONCE: usize = 50;
@@ -44,7 +44,7 @@ fn gets_are_only_prefetched_while_they_read_from_the_disk() {
     // The temporary folder may be in memory.
     let data = TempDir::new_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
     block_on(async {
-        let node = Node::start(data.path(), Nowhere);
+        let node = Node::alone(data.path());
         node.bootstrap(vec![(NodeId(1), node.disk())]).await;
         node.until_it_leads().await;
         for first in (0..KEYS).step_by(AT_ONCE) {
@@ -54,7 +54,7 @@ fn gets_are_only_prefetched_while_they_read_from_the_disk() {
         }
         node.stop();
 
-        let node = Node::start(data.path(), Nowhere);
+        let node = Node::alone(data.path());
         node.until_it_leads().await;
         // One at a time. Otherwise the kernel may have read ahead for other gets what a sample is about to read.
         let cold = read_all(&node, 1, || evict(&data.path().join("engine"))).await;

@@ -30,12 +30,12 @@ pub fn block_on<T>(test: impl Future<Output = T>) -> T {
     runtime.block_on(local.run_until(async { tokio::time::timeout(PATIENCE, test).await.unwrap() }))
 }
 
-/// Returns settings with faster elections than in production, and small logs.
-pub fn settings() -> Settings {
+/// Returns settings with a short heartbeat and small logs.
+fn settings(election_timeout: Duration) -> Settings {
     let settings = Settings::default();
     let raft = raft::Settings {
         heartbeat: Duration::from_millis(50),
-        election_timeout: Duration::from_millis(300),
+        election_timeout,
         promise: Duration::from_millis(300),
         ..(*settings.raft).clone()
     };
@@ -45,7 +45,7 @@ pub fn settings() -> Settings {
 }
 
 /// Drops everything.
-pub struct Nowhere;
+struct Nowhere;
 
 impl Outbound for Nowhere {
     fn send(&mut self, _: Vec<NodeEnvelope>) {}
@@ -60,11 +60,27 @@ pub struct Node {
 }
 
 impl Node {
+    /// Starts a node with faster elections than in production.
     pub fn start(data: &Path, outbound: impl Outbound + 'static) -> Self {
-        Self::start_with(data, outbound, InboxLimits::default())
+        Self::launch(data, outbound, InboxLimits::default(), Duration::from_millis(300))
     }
 
-    pub fn start_with(data: &Path, outbound: impl Outbound + 'static, inbox: InboxLimits) -> Self {
+    /// Starts a node without peers, which does not refuse writes because of a slow sync.
+    pub fn alone(data: &Path) -> Self {
+        Self::alone_with(data, InboxLimits { write_wait: PATIENCE, ..InboxLimits::default() })
+    }
+
+    pub fn alone_with(data: &Path, inbox: InboxLimits) -> Self {
+        // Even the only voter steps down if a sync outlasts this.
+        Self::launch(data, Nowhere, inbox, Duration::from_secs(2))
+    }
+
+    fn launch(
+        data: &Path,
+        outbound: impl Outbound + 'static,
+        inbox: InboxLimits,
+        election_timeout: Duration,
+    ) -> Self {
         let snapshot_worker = snapshot_worker::Settings {
             tick: Duration::from_millis(20),
             ..snapshot_worker::Settings::default()
@@ -73,7 +89,7 @@ impl Node {
             data: data.to_owned(),
             engine: EngineSettings::default(),
             log: LogSettings::default(),
-            settings: settings(),
+            settings: settings(election_timeout),
             snapshot_worker,
             inbox,
             threads: Some(4),
@@ -174,11 +190,11 @@ impl Cluster {
         self.nodes[place].as_ref().unwrap()
     }
 
-    /// Reads from a node. Waits until that knows a leader, and has no snapshot to install.
+    /// Reads from a node. Waits until that knows a leader, and has caught up.
     pub async fn get(&self, place: usize, key: &str) -> Option<String> {
         loop {
             match self.node(place).requests.call(get(key)).await {
-                Err(RequestError::NoLeader | RequestError::Busy { .. }) => {
+                Err(RequestError::NoLeader | RequestError::NotLeader { .. } | RequestError::Busy { .. }) => {
                     tokio::time::sleep(Duration::from_millis(10)).await;
                 }
                 answer => return found(answer),

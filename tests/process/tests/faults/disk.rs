@@ -73,6 +73,11 @@ async fn a_node_with_a_rolled_back_disk_does_not_rejoin() {
     node.start();
     node.wait_live().await;
     load.more(300).await;
+    // The others only notice the rollback if they have heard from this boot, which they have once they send it entries.
+    let committed = cluster.leader().await.commit_index;
+    let caught_up =
+        async || cluster.node(lost).status().await.filter(|status| status.applied_index >= committed);
+    wait_until("the node has caught up", caught_up).await;
     let node = cluster.node_mut(lost);
     node.kill();
     fs::remove_dir_all(&data).unwrap();

@@ -42,6 +42,8 @@ async fn one_behind() -> (Cluster, Load) {
         base.filter(|base| *base > missed)
     })
     .await;
+    // The load may have caused an election, and the keeper would send no snapshot.
+    lead(&cluster, SENDER).await;
     (cluster, load)
 }
 
