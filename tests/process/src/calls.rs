@@ -6,19 +6,8 @@ use proto::v1::{
     ChangesRequest, KeepAliveRequest, Operation, PutWithTtlOperation, WatchRequest, WatchResponse,
     WriteRequest,
 };
-use store::types::ClusterVersion;
-use testing::{Cluster, wait_until};
 use tonic::transport::Channel;
 use tonic::{IntoRequest, Status, Streaming};
-
-/// Waits until all nodes accept every call. In a new cluster, that takes a moment.
-pub async fn wait_for_newest_version(cluster: &Cluster) {
-    for node in &cluster.nodes {
-        let look =
-            async || node.status().await.filter(|status| status.cluster_version == ClusterVersion::NEWEST.0);
-        wait_until("the node has the newest cluster version", look).await;
-    }
-}
 
 /// Returns a write that begins a lease.
 #[must_use]

@@ -39,12 +39,18 @@ impl Cluster {
             wait_until("the node is bootstrapped", bootstrap).await;
         }
         self.leader().await;
-        // Until a new cluster has chosen its version, which takes a report from each voter, writes can be refused.
+        // A new cluster can refuse writes until it has chosen its version, which takes a report from each voter.
         if self.options.program.is_none() {
             for node in &self.nodes[..voters] {
-                let look = async || node.status().await.filter(|status| status.cluster_version > 1);
-                wait_until("the cluster has chosen its version", look).await;
+                node.wait_upgraded().await;
             }
+        }
+    }
+
+    /// Waits until all nodes accept every call, which takes a moment after the last one is upgraded.
+    pub async fn wait_upgraded(&self) {
+        for node in &self.nodes {
+            node.wait_upgraded().await;
         }
     }
 

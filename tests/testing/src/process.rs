@@ -15,6 +15,7 @@ use proto::admin::v1::security_client::SecurityClient;
 use proto::admin::v1::{NodeStatusRequest, NodeStatusResponse};
 use proto::v1::kv_client::KvClient;
 use rustix::process::Signal;
+use store::types::ClusterVersion;
 use tonic::transport::{Channel, Endpoint};
 
 use crate::etcd::Etcd;
@@ -199,6 +200,13 @@ impl NodeProcess {
     /// Panics if the node does not answer in time.
     pub async fn wait_live(&mut self) -> NodeStatusResponse {
         wait_until("the node answers", async || self.status().await).await
+    }
+
+    /// Waits until the node has the newest cluster version.
+    pub(crate) async fn wait_upgraded(&self) {
+        let look =
+            async || self.status().await.filter(|status| status.cluster_version == ClusterVersion::NEWEST.0);
+        wait_until("the node has the newest cluster version", look).await;
     }
 
     /// Returns the status of the node, or `None` if it does not answer.

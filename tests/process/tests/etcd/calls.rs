@@ -8,7 +8,6 @@ use etcd_api::etcdserverpb::watch_request::RequestUnion;
 use etcd_api::etcdserverpb::*;
 use etcd_api::mvccpb::event::EventType;
 use etcd_api::mvccpb::{Event, KeyValue};
-use process_tests::calls::wait_for_newest_version;
 use testing::{Cluster, Etcd, Options};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::UnboundedReceiverStream;
@@ -19,9 +18,7 @@ pub const NO_LEASE: &str = "etcdserver: requested lease not found";
 /// Starts nodes that serve etcd's API.
 pub async fn start(voters: usize, flags: &[&str]) -> Cluster {
     let flags = flags.iter().map(ToString::to_string).collect();
-    let cluster = Cluster::start(voters, Options { flags, etcd: true, ..Options::default() }).await;
-    wait_for_newest_version(&cluster).await;
-    cluster
+    Cluster::start(voters, Options { flags, etcd: true, ..Options::default() }).await
 }
 
 /// Fails the test if something does not happen.

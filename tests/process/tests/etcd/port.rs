@@ -9,7 +9,6 @@ use etcd_api::etcdserverpb::cluster_client::ClusterClient;
 use etcd_api::etcdserverpb::maintenance_client::MaintenanceClient;
 use etcd_api::etcdserverpb::*;
 use process_tests::Release;
-use process_tests::calls::wait_for_newest_version;
 use proto::v1::kv_client::KvClient;
 use testing::{Cluster, Etcd, Options, wait_until};
 use tonic::Code;
@@ -20,7 +19,6 @@ use super::calls::*;
 #[tokio::test]
 async fn the_port_is_closed_by_default_and_serves_only_what_is_supported() {
     let mut cluster = Cluster::start(1, Options::default()).await;
-    wait_for_newest_version(&cluster).await;
     let node = cluster.node_mut(1);
     let log = std::fs::read_to_string(node.log()).unwrap();
     assert!(TcpStream::connect(node.etcd_address()).is_err() && !log.contains(":2379"), "{log}");
@@ -103,7 +101,7 @@ async fn writes_wait_for_the_upgrade_of_the_last_member() {
             }
         }
     }
-    wait_for_newest_version(&cluster).await;
+    cluster.wait_upgraded().await;
     let written = async || cluster.node(1).etcd().kv().put(put("a", "")).await.ok();
     assert_eq!(revision(wait_until("a write", written).await.into_inner().header), 2);
 }

@@ -5,7 +5,6 @@ use etcd_api::etcdserverpb::request_op::Request;
 use etcd_api::etcdserverpb::*;
 use etcd_api::v3lockpb::LockRequest;
 use etcd_api::v3lockpb::lock_client::LockClient;
-use process_tests::calls::wait_for_newest_version;
 use proto::admin::v1::{AccessMode, TlsMode, Verb};
 use serde_json::json;
 use testing::Etcd;
@@ -33,7 +32,6 @@ async fn allow(site: &Site, verbs: &[Verb]) {
 #[tokio::test]
 async fn callers_need_the_verbs_for_their_keys_and_own_their_leases() {
     let site = Site::start(1, &[]).await;
-    wait_for_newest_version(&site.cluster).await;
     let (address, administrator) = (site.cluster.node(1).etcd_address(), site.cluster.node(1).etcd());
     let [app, bank] = ["app", "bank"]
         .map(|name| Etcd(channel(address, Some(&site.certify("own", name, &Purpose::Client, HOUR)))));

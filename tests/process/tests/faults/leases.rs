@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use process_tests::calls::{keep_alive, put_with_ttl, wait_for_newest_version};
+use process_tests::calls::{keep_alive, put_with_ttl};
 use proto::v1::GetRequest;
 use testing::wait_until;
 
@@ -14,7 +14,6 @@ const TTL_MILLIS: u64 = 3_000;
 async fn only_a_lease_that_is_kept_alive_outlasts_its_leader() {
     let _alone = alone().await;
     let mut cluster = three().await;
-    wait_for_newest_version(&cluster).await;
     let leader = cluster.leader().await.node;
     let mut kv = cluster.node(leader % 3 + 1).kv();
     // This one is older, so without its keep-alives it would end no later than the other.

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::join_all;
-use process_tests::calls::wait_for_newest_version;
 use process_tests::{Proxies, say};
 use proto::v1::consistency::Level;
 use proto::v1::kv_client::KvClient;
@@ -146,7 +145,6 @@ async fn a_mirror_equals_a_scan_at_each_checkpoint_despite_kills_cuts_and_splits
     let program = Mirror::build().await;
     let mut cluster = three().await;
     let proxies = Proxies::between(&mut cluster).await;
-    wait_for_newest_version(&cluster).await;
     cluster.split(format!("{PREFIX}50")).await;
     let writers = Writers::default();
     let clients: Vec<_> = cluster.nodes.iter().map(|node| writers.write(node.kv())).collect();

@@ -1,6 +1,6 @@
 //! Watches, leases and the barrier in a cluster that is upgraded from a release without them.
 
-use process_tests::calls::{changes, keep_alive, open_watch, put_with_ttl, wait_for_newest_version, watch};
+use process_tests::calls::{changes, keep_alive, open_watch, put_with_ttl, watch};
 use process_tests::{Load, refusal};
 use proto::v1::error_detail::Kind;
 use proto::v1::{
@@ -70,7 +70,7 @@ pub async fn are_refused(cluster: &Cluster) {
 
 /// Makes each new call through each node, once all of them are upgraded.
 pub async fn work(cluster: &Cluster, load: &mut Load) {
-    wait_for_newest_version(cluster).await;
+    cluster.wait_upgraded().await;
     for (node, barrier) in cluster.nodes.iter().zip(1..) {
         wait_until("the barrier is raised", async || node.kv().raise_barrier(raise(barrier)).await.ok())
             .await;

@@ -4,7 +4,6 @@ use std::fs;
 use std::process::Command;
 
 use bytes::Bytes;
-use process_tests::calls::wait_for_newest_version;
 use proto::v1::condition::Test;
 use proto::v1::kv_client::KvClient;
 use proto::v1::operation::Kind;
@@ -90,7 +89,6 @@ async fn random_call(kv: &mut KvClient<Channel>, random: &mut StdRng) -> Result<
 async fn no_sequence_of_calls_depends_on_keys_outside_the_prefixes() {
     let flags = ["--delete-range-keys=2"];
     let (empty, full) = tokio::join!(Site::enforced(1, &flags), Site::enforced(1, &flags));
-    tokio::join!(wait_for_newest_version(&empty.cluster), wait_for_newest_version(&full.cluster));
     let mut administrator = full.cluster.node(1).kv();
     for key in OUTSIDE {
         administrator

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use certificates::Purpose;
 use client::Tls;
 use etcd_api::{etcdserverpb as etcd, v3electionpb as election, v3lockpb as lock};
-use process_tests::calls::{put_with_ttl, wait_for_newest_version};
+use process_tests::calls::put_with_ttl;
 use prost::Message;
 use proto::admin::v1::{AccessMode, TlsMode, Verb};
 use proto::v1::batch_item::Request;
@@ -214,7 +214,6 @@ async fn outcome(node: &NodeProcess, row: &Row, path: &str, message: Vec<u8>) ->
 #[tokio::test]
 async fn each_caller_gets_only_what_it_may_and_no_secret_is_repeated() {
     let mut site = Site::start(3, &["--log-level=debug"]).await;
-    wait_for_newest_version(&site.cluster).await;
     let mut policy = site.policy(TlsMode::Permissive, AccessMode::Enforced);
     policy.grants[0].verbs.extend([Verb::EtcdRead, Verb::EtcdWrite].map(i32::from));
     site.apply(policy).await;

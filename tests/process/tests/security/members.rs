@@ -2,7 +2,6 @@
 
 use std::fs;
 
-use process_tests::calls::wait_for_newest_version;
 use prost::Message;
 use proto::admin::v1::admin_client::AdminClient;
 use proto::admin::v1::{AccessMode, NodeStatusRequest, Policy, TlsMode, Verb};
@@ -47,7 +46,6 @@ async fn the_leader_checks_what_members_send() {
     let put =
         EtcdCommand { encoded: b"\x0a\x0b\x12\x09\x12\x07\x0a\x05app/k"[..].into(), is_keep_alive: false };
     let items = vec![BatchItem { request: Some(Request::Etcd(put)), ..Default::default() }];
-    wait_for_newest_version(&site.cluster).await;
     let mut policy = site.policy(TlsMode::Permissive, AccessMode::Enforced);
     policy.grants.iter_mut().for_each(|grant| grant.verbs.push(Verb::EtcdWrite.into()));
     site.apply(policy).await;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use process_tests::calls::{changes, keep_alive, open_watch, put_with_ttl, wait_for_newest_version, watch};
+use process_tests::calls::{changes, keep_alive, open_watch, put_with_ttl, watch};
 use proto::admin::v1::{AccessMode, TlsMode, Verb};
 use proto::v1::kv_client::KvClient;
 use proto::v1::{PutRequest, WatchRequest, WatchResponse};
@@ -13,12 +13,6 @@ use tonic::{Code, Request, Status, Streaming};
 use crate::security::site::{Site, after, channel, get};
 
 const KEY: &str = "app/k";
-
-async fn start() -> Site {
-    let site = Site::enforced(1, &[]).await;
-    wait_for_newest_version(&site.cluster).await;
-    site
-}
 
 /// Leaves the client "app" with only this right.
 async fn allow_only(site: &Site, verb: Verb) {
@@ -43,7 +37,7 @@ fn code<T>(answer: Result<T, Status>) -> Code {
 
 #[tokio::test]
 async fn watches_take_the_right_to_read_and_leases_the_right_to_write() {
-    let site = start().await;
+    let site = Site::enforced(1, &[]).await;
     let (allowed, denied) = (Code::Ok, Code::PermissionDenied);
     let mut app = site.kv(1, "app");
     for (verb, reads, writes) in [(Verb::Write, denied, allowed), (Verb::Read, allowed, denied)] {
@@ -62,7 +56,7 @@ async fn watches_take_the_right_to_read_and_leases_the_right_to_write() {
 
 #[tokio::test]
 async fn a_watch_ends_when_its_grant_is_revoked() {
-    let site = start().await;
+    let site = Site::enforced(1, &[]).await;
     let (_, mut stream) = open_watch(site.kv(1, "app"), watch(KEY)).await.unwrap();
     deliver(&site, &mut stream).await.unwrap();
     allow_only(&site, Verb::Write).await;
@@ -71,7 +65,7 @@ async fn a_watch_ends_when_its_grant_is_revoked() {
 
 #[tokio::test]
 async fn a_watch_ends_when_its_token_expires() {
-    let site = start().await;
+    let site = Site::enforced(1, &[]).await;
     let token = site.issuer.token(after(8), &[]);
     let open = async || {
         let mut request = Request::new(watch(KEY));
