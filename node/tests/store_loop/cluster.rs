@@ -17,16 +17,12 @@ fn every_node_reads_what_the_leader_wrote() {
         }
         let refused = loop {
             let leader = cluster.leader(None).await;
-            let term =
-                async |place| cluster.node(place).handle.status().await.unwrap().first.unwrap().raft.term;
-            let (before, follower) =
-                (cluster.node(leader).handle.summary().borrow().clone(), (leader + 1) % 3);
-            let answer = cluster.node(follower).requests.call(put("a", "2")).await;
+            let before = cluster.node(leader).handle.summary().borrow().clone();
+            let follower = cluster.node((leader + 1) % 3);
+            let answer = follower.requests.call(put("a", "2")).await;
+            let term = follower.handle.status().await.unwrap().first.unwrap().raft.term;
             // On a busy machine, the follower may have begun an election meanwhile.
-            if before.serves_writes
-                && answer != Err(RequestError::NoLeader)
-                && term(follower).await == before.term
-            {
+            if before.serves_writes && term == before.term && answer != Err(RequestError::NoLeader) {
                 break answer;
             }
         };
