@@ -49,8 +49,8 @@ pub struct Servers {
     /// Extra argument for every kv-node, as in --node-arg=--read-mode=read-index; may be repeated.
     #[arg(long, allow_hyphen_values = true)]
     node_arg: Vec<String>,
-    /// Split the keys of KvCluster into this many ranges of equal size before a run [default: 1; for bank: 16; for
-    /// placement: 48].
+    /// Split the keys of KvCluster into this many ranges of equal size before a run [default: 1; for bank and train: 16;
+    /// for placement: 48].
     #[arg(long, value_parser = positive)]
     pub ranges: Option<usize>,
     /// Folder for the data of all servers, which is deleted afterwards; by default in the temporary folder.
