@@ -12,7 +12,6 @@ use tokio::time::sleep;
 use crate::arguments::{Servers, positive};
 use crate::bed::{Bed, Placement};
 use crate::cluster::{POLL, Server, Setup, System};
-use crate::compare::DEADLINE;
 use crate::disk;
 use crate::error::BenchError;
 use crate::json::save;
@@ -191,18 +190,7 @@ async fn end_backup(server: &Server, place: &str) -> Result<(), BenchError> {
 }
 
 fn puts(rate: Option<f64>, seed: u64) -> Load {
-    Load {
-        workload: Workload::Put,
-        clients: 64,
-        value_bytes: 256,
-        rate,
-        scatter: false,
-        warm_up: Duration::from_secs(1),
-        measure: BESIDE_LOG,
-        begin_within: DEADLINE,
-        deadline: DEADLINE,
-        seed,
-    }
+    Load { rate, warm_up: Duration::from_secs(1), ..Load::closed(Workload::Put, 64, 256, BESIDE_LOG, seed) }
 }
 
 async fn beside_base(bed: &Bed, place: &str, seed: u64, figures: &mut Figures) -> Result<(), BenchError> {

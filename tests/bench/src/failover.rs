@@ -139,16 +139,12 @@ impl Failover {
 
     fn load(&self, rate: Option<f64>, measure: Duration, clients: usize) -> Load {
         Load {
-            workload: Workload::Put,
-            clients,
-            value_bytes: VALUE,
             rate,
             scatter: true,
             warm_up: WARM_UP,
-            measure,
             begin_within: LATE,
             deadline: ATTEMPT,
-            seed: self.seed,
+            ..Load::closed(Workload::Put, clients, VALUE, measure, self.seed)
         }
     }
 }

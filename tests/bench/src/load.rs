@@ -13,6 +13,8 @@ use crate::process::Usage;
 use crate::recorder::{Expected, Recorder};
 use crate::workload::{Answer, Keys, Source, Values, Workload};
 
+/// Time limit for an operation. In an open loop, it counts from the scheduled start.
+pub const DEADLINE: Duration = Duration::from_secs(5);
 /// Pause of a closed-loop client after a failure, to avoid hammering a node that refuses requests.
 const PAUSE: Duration = Duration::from_millis(10);
 /// Timer resolution of an open loop.
@@ -44,6 +46,31 @@ pub struct Load {
     pub deadline: Duration,
     /// Seed for all random choices.
     pub seed: u64,
+}
+
+impl Load {
+    /// Creates a closed loop without a warm-up, in which each client stays on one connection.
+    #[must_use]
+    pub fn closed(
+        workload: Workload,
+        clients: usize,
+        value_bytes: usize,
+        measure: Duration,
+        seed: u64,
+    ) -> Self {
+        Self {
+            workload,
+            clients,
+            value_bytes,
+            rate: None,
+            scatter: false,
+            warm_up: Duration::ZERO,
+            measure,
+            begin_within: DEADLINE,
+            deadline: DEADLINE,
+            seed,
+        }
+    }
 }
 
 /// The result of a load.
@@ -223,18 +250,8 @@ mod tests {
     use crate::stand_in::StandIn;
 
     fn load(workload: Workload, clients: usize, rate: Option<f64>) -> Load {
-        Load {
-            workload,
-            clients,
-            value_bytes: 32,
-            rate,
-            scatter: false,
-            warm_up: Duration::from_millis(100),
-            measure: Duration::from_millis(1000),
-            begin_within: Duration::from_secs(5),
-            deadline: Duration::from_secs(5),
-            seed: 1,
-        }
+        let warm_up = Duration::from_millis(100);
+        Load { rate, warm_up, ..Load::closed(workload, clients, 32, Duration::from_secs(1), 1) }
     }
 
     async fn put(server: StandIn, protocol: Protocol, load: &Load) -> Outcome {

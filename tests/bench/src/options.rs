@@ -12,7 +12,7 @@ use crate::bank::BankOptions;
 use crate::catch_up::{CatchUp, Data, Part};
 use crate::certificates::trusting;
 use crate::cluster::{Setup, System};
-use crate::compare::{Comparison, DEADLINE};
+use crate::compare::Comparison;
 use crate::endure::EndureOptions;
 use crate::error::BenchError;
 use crate::etcd::EtcdOptions;
@@ -270,11 +270,7 @@ impl CompareOptions {
             setup,
             full: self.full,
             only: self.only,
-            protocols: self
-                .sides
-                .into_iter()
-                .filter(|side| !(has_tls && *side == Protocol::Client))
-                .collect(),
+            protocols: self.sides.into_iter().filter(|side| !has_tls || side.supports_tls()).collect(),
             runs: self.runs,
             warm_up: Duration::from_secs_f64(self.times.warm_up),
             measure: Duration::from_secs_f64(self.times.seconds),
@@ -303,16 +299,16 @@ impl LoadOptions {
     async fn run(&self) -> Result<(), BenchError> {
         let seed = self.common.seed();
         let load = Load {
-            workload: self.workload,
-            clients: self.clients,
-            value_bytes: self.value_bytes,
             rate: self.rate,
             scatter: self.endpoints.len() > 1,
             warm_up: Duration::from_secs_f64(self.times.warm_up),
-            measure: Duration::from_secs_f64(self.times.seconds),
-            begin_within: DEADLINE,
-            deadline: DEADLINE,
-            seed,
+            ..Load::closed(
+                self.workload,
+                self.clients,
+                self.value_bytes,
+                Duration::from_secs_f64(self.times.seconds),
+                seed,
+            )
         };
         let identity = self.tls_cert_file.as_deref().zip(self.tls_key_file.as_deref());
         let tls = self.tls_ca_file.as_deref().map(|authority| trusting(authority, identity)).transpose()?;

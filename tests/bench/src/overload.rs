@@ -8,10 +8,9 @@ use serde::Serialize;
 use crate::bed::{Bed, Placement, unary};
 use crate::cluster::cgroup::Quota;
 use crate::cluster::{Setup, System};
-use crate::compare::DEADLINE;
 use crate::error::BenchError;
 use crate::json::save;
-use crate::load::Load;
+use crate::load::{DEADLINE, Load};
 use crate::measure::Measured;
 use crate::process::Usage;
 use crate::workload::Workload;
@@ -127,18 +126,7 @@ impl Overload {
     }
 
     fn load(&self, rate: Option<f64>, clients: usize) -> Load {
-        Load {
-            workload: Workload::Put,
-            clients,
-            value_bytes: VALUE,
-            rate,
-            scatter: false,
-            warm_up: WARM_UP,
-            measure: MEASURE,
-            begin_within: DEADLINE,
-            deadline: DEADLINE,
-            seed: self.seed,
-        }
+        Load { rate, warm_up: WARM_UP, ..Load::closed(Workload::Put, clients, VALUE, MEASURE, self.seed) }
     }
 }
 

@@ -8,7 +8,7 @@ use clap::{Args, ValueEnum};
 use crate::arguments::{Servers, above_zero, positive};
 use crate::bed::{Bed, Placement};
 use crate::cluster::{Setup, System};
-use crate::compare::{DEADLINE, Row};
+use crate::compare::Row;
 use crate::error::BenchError;
 use crate::link::Protocol;
 use crate::load::Load;
@@ -54,12 +54,9 @@ impl TrainOptions {
     async fn train(&self, mut bed: Bed, protocols: &[Protocol], seed: u64) -> Result<(), BenchError> {
         bed.fill(VALUE, seed).await?;
         let has_tls = bed.cluster.client_tls().is_some();
-        for &protocol in protocols {
-            for &workload in Workload::value_variants() {
-                let is_simple = matches!(workload, Workload::Put | Workload::Get);
-                if protocol != Protocol::Client || is_simple && !has_tls {
-                    self.load(&mut bed, protocol, workload, Placement::Leader, seed).await?;
-                }
+        for &protocol in protocols.iter().filter(|protocol| !has_tls || protocol.supports_tls()) {
+            for &workload in Workload::value_variants().iter().filter(|load| protocol.supports(**load)) {
+                self.load(&mut bed, protocol, workload, Placement::Leader, seed).await?;
             }
         }
         // Followers forward these requests.
@@ -80,16 +77,8 @@ impl TrainOptions {
         seed: u64,
     ) -> Result<(), BenchError> {
         let load = Load {
-            workload,
-            clients: CLIENTS,
-            value_bytes: VALUE,
-            rate: None,
             scatter: placement == Placement::Random,
-            warm_up: Duration::ZERO,
-            measure: Duration::from_secs_f64(self.seconds),
-            begin_within: DEADLINE,
-            deadline: DEADLINE,
-            seed,
+            ..Load::closed(workload, CLIENTS, VALUE, Duration::from_secs_f64(self.seconds), seed)
         };
         let connections = Row::of_curve(workload, CLIENTS).connections(protocol);
         let measured = bed.run(protocol, placement, connections, &load).await?;

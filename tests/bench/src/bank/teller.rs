@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 use tokio::time::timeout;
 
 use super::{Balance, Transfer};
-use crate::compare::DEADLINE;
 use crate::link::{Failure, Link, Links};
+use crate::load::DEADLINE;
 use crate::workload::{Answer, Keys, Operation, key};
 
 const LATE: Failure = "no answer in time";

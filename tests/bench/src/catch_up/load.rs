@@ -9,7 +9,6 @@ use super::table::Column;
 use super::{Columns, Data, LIMIT};
 use crate::bed::{Bed, Placement};
 use crate::cluster::{Cluster, POLL, Server, Setup, System, too_slow};
-use crate::compare::DEADLINE;
 use crate::error::BenchError;
 use crate::link::Protocol;
 use crate::load::{Load, run_during};
@@ -83,16 +82,9 @@ pub async fn measure(setup: &Setup, data: Data, killed: bool) -> Result<Loaded, 
 
 fn load(data: Data, rate: Option<f64>, measure: Duration) -> Load {
     Load {
-        workload: Workload::Put,
-        clients: CLIENTS,
-        value_bytes: data.value_bytes,
         rate,
-        scatter: false,
         warm_up: WARM_UP,
-        measure,
-        begin_within: DEADLINE,
-        deadline: DEADLINE,
-        seed: data.seed,
+        ..Load::closed(Workload::Put, CLIENTS, data.value_bytes, measure, data.seed)
     }
 }
 

@@ -10,7 +10,6 @@ use super::table::Column;
 use super::{Columns, Data, LIMIT};
 use crate::bed::{Bed, Placement};
 use crate::cluster::{Setup, System, too_slow};
-use crate::compare::DEADLINE;
 use crate::error::BenchError;
 use crate::link::Protocol;
 use crate::load::{Load, run};
@@ -70,18 +69,7 @@ pub async fn measure(setup: &Setup, data: Data) -> Result<Returning, BenchError>
 /// Writes empty values to a single key until the leader's log begins after `index`. A node flushes, and then cuts its
 /// log, after 32 MiB or 50,000 entries. This many small entries hardly change the data: they take about 3 MB.
 async fn outgrow(bed: &Bed, leader: usize, index: u64) -> Result<(), BenchError> {
-    let load = Load {
-        workload: Workload::PutHot,
-        clients: CLIENTS,
-        value_bytes: 0,
-        rate: None,
-        scatter: false,
-        warm_up: Duration::ZERO,
-        measure: Duration::from_secs(1),
-        begin_within: DEADLINE,
-        deadline: DEADLINE,
-        seed: 0,
-    };
+    let load = Load::closed(Workload::PutHot, CLIENTS, 0, Duration::from_secs(1), 0);
     let start = Instant::now();
     while bed.cluster.servers[leader]
         .metric("kvcluster_raft_base_index")

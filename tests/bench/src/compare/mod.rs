@@ -21,9 +21,6 @@ use crate::workload::Workload;
 
 pub use rows::Row;
 
-/// Time limit for an operation. In an open loop, it counts from the scheduled start.
-pub const DEADLINE: Duration = Duration::from_secs(5);
-
 /// Settings of the `compare` command.
 #[derive(Clone, Debug)]
 pub struct Comparison {
@@ -214,17 +211,17 @@ impl Comparison {
 
     fn load(&self, row: &Row, rate: Option<f64>, round: usize) -> Load {
         Load {
-            workload: row.workload,
-            clients: row.clients,
-            value_bytes: row.value_bytes,
             rate,
             scatter: row.placement == Placement::Random,
             warm_up: self.warm_up,
-            measure: self.measure,
-            begin_within: DEADLINE,
-            deadline: DEADLINE,
             // All sides of a round use the same seed.
-            seed: self.seed.wrapping_add(round as u64 * 1_000_003),
+            ..Load::closed(
+                row.workload,
+                row.clients,
+                row.value_bytes,
+                self.measure,
+                self.seed.wrapping_add(round as u64 * 1_000_003),
+            )
         }
     }
 }

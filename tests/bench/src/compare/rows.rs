@@ -104,10 +104,7 @@ impl Row {
         if self.stream {
             protocols.push(Protocol::Batch);
         }
-        if self.stream
-            && self.placement == Placement::Leader
-            && matches!(self.workload, Workload::Put | Workload::Get)
-        {
+        if self.stream && self.placement == Placement::Leader && Protocol::Client.supports(self.workload) {
             protocols.push(Protocol::Client);
         }
         protocols

@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::{EndureOptions, Part};
 use crate::bed::{Bed, Placement};
 use crate::cluster::{Ranges, Setup, System};
-use crate::compare::{DEADLINE, Row};
+use crate::compare::Row;
 use crate::disk;
 use crate::error::BenchError;
 use crate::link::Protocol;
@@ -170,17 +170,9 @@ async fn run(
         System::Ours => Protocol::Batch,
     };
     let load = Load {
-        workload,
-        clients: CLIENTS,
-        value_bytes: VALUE,
-        rate: None,
-        scatter: false,
         // Reads fill the cache first. All writes have to count.
         warm_up: if workload == Workload::Put { Duration::ZERO } else { measure / 2 },
-        measure,
-        begin_within: DEADLINE,
-        deadline: DEADLINE,
-        seed,
+        ..Load::closed(workload, CLIENTS, VALUE, measure, seed)
     };
     bed.run(protocol, Placement::Leader, Row::of_curve(workload, CLIENTS).connections(protocol), &load).await
 }

@@ -13,7 +13,6 @@ use serde_json::json;
 use crate::arguments::{Servers, Times, above_zero, listed, positive};
 use crate::bed::{Bed, Placement, SETTLE};
 use crate::cluster::{Setup, System};
-use crate::compare::DEADLINE;
 use crate::error::{BenchError, failed};
 use crate::json::save;
 use crate::link::Protocol;
@@ -83,16 +82,9 @@ impl EtcdOptions {
         }
         println!("seed {seed}");
         let load = Load {
-            workload: Workload::Put,
-            clients: CLIENTS,
-            value_bytes: VALUE,
-            rate: None,
             scatter: self.placement == Placement::Random,
             warm_up: Duration::from_secs_f64(self.times.warm_up),
-            measure: Duration::from_secs_f64(self.times.seconds),
-            begin_within: DEADLINE,
-            deadline: DEADLINE,
-            seed,
+            ..Load::closed(Workload::Put, CLIENTS, VALUE, Duration::from_secs_f64(self.times.seconds), seed)
         };
         let mut lines = Vec::new();
         for row in &self.only {

@@ -22,7 +22,7 @@ pub use wire::Wire;
 
 use crate::cluster::System;
 use crate::error::BenchError;
-use crate::workload::{Answer, Operation};
+use crate::workload::{Answer, Operation, Workload};
 
 /// A protocol to talk to a system under test.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum, Serialize)]
@@ -46,6 +46,18 @@ impl Protocol {
             Protocol::Etcd => System::Etcd,
             Protocol::Unary | Protocol::Batch | Protocol::Client => System::Ours,
         }
+    }
+
+    /// Returns whether the load generator can send this workload with it.
+    #[must_use]
+    pub fn supports(self, workload: Workload) -> bool {
+        self != Protocol::Client || matches!(workload, Workload::Put | Workload::Get)
+    }
+
+    /// Returns whether the load generator can encrypt it.
+    #[must_use]
+    pub fn supports_tls(self) -> bool {
+        self != Protocol::Client
     }
 }
 

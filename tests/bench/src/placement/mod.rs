@@ -14,7 +14,6 @@ use serde::Serialize;
 use crate::arguments::{Servers, Times, above_zero, listed, positive};
 use crate::bed::Bed;
 use crate::cluster::{Server, Setup, System};
-use crate::compare::DEADLINE;
 use crate::error::BenchError;
 use crate::json::save;
 use crate::load::Load;
@@ -88,16 +87,14 @@ impl PlacementOptions {
         println!("seed {seed}");
         let setup = Setup { ranges, replication: Some(COPIES), ..setup.clone() };
         let load = Load {
-            workload: Workload::Put,
-            clients: PACED_CLIENTS,
-            value_bytes: VALUE,
-            rate: None,
-            scatter: false,
             warm_up: Duration::from_secs_f64(self.times.warm_up),
-            measure: Duration::from_secs_f64(self.times.seconds),
-            begin_within: DEADLINE,
-            deadline: DEADLINE,
-            seed,
+            ..Load::closed(
+                Workload::Put,
+                PACED_CLIENTS,
+                VALUE,
+                Duration::from_secs_f64(self.times.seconds),
+                seed,
+            )
         };
         let mut results = Results { seed, ranges, ..Results::default() };
         for part in &self.only {

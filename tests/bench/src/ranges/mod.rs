@@ -12,7 +12,6 @@ use serde::Serialize;
 
 use crate::arguments::{Servers, Times, above_zero, listed, positive};
 use crate::cluster::Setup;
-use crate::compare::DEADLINE;
 use crate::error::BenchError;
 use crate::json::save;
 use crate::link::Protocol;
@@ -81,16 +80,8 @@ impl RangesOptions {
         let mut results = Results { seed, ranges: setup.ranges, ..Results::default() };
         let protocol = if self.batch { Protocol::Batch } else { Protocol::Unary };
         let load = Load {
-            workload: Workload::Mix50,
-            clients: 64,
-            value_bytes: VALUE,
-            rate: None,
-            scatter: false,
             warm_up: Duration::from_secs_f64(self.times.warm_up),
-            measure: Duration::from_secs_f64(self.times.seconds),
-            begin_within: DEADLINE,
-            deadline: DEADLINE,
-            seed,
+            ..Load::closed(Workload::Mix50, 64, VALUE, Duration::from_secs_f64(self.times.seconds), seed)
         };
         for part in &self.only {
             match part {

@@ -21,7 +21,6 @@ pub use streams::{Opening, resuming};
 use crate::arguments::{Servers, Times, listed, positive};
 use crate::bed::{Bed, Placement, SETTLE, unary};
 use crate::cluster::{Cluster, Setup, too_slow};
-use crate::compare::DEADLINE;
 use crate::error::{BenchError, failed};
 use crate::json::save;
 use crate::link::{Protocol, connect};
@@ -88,16 +87,8 @@ impl WatchOptions {
     pub async fn run(&self, setup: &Setup, seed: u64) -> Result<(), BenchError> {
         println!("seed {seed}");
         let load = Load {
-            workload: Workload::Put,
-            clients: CLIENTS,
-            value_bytes: VALUE,
-            rate: None,
-            scatter: false,
             warm_up: Duration::from_secs_f64(self.times.warm_up),
-            measure: Duration::from_secs_f64(self.times.seconds),
-            begin_within: DEADLINE,
-            deadline: DEADLINE,
-            seed,
+            ..Load::closed(Workload::Put, CLIENTS, VALUE, Duration::from_secs_f64(self.times.seconds), seed)
         };
         let mut lines = Vec::new();
         for row in &self.only {
