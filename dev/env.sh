@@ -48,3 +48,11 @@ fail() {
   printf '\n%s: %s\n' "${0##*/}" "$*" >&2
   exit 1
 }
+
+# need_component COMPONENT CHECK...: installs a component of the Rust toolchain, unless the check succeeds.
+need_component() {
+  if command "${@:2}" >/dev/null 2>&1; then return; fi
+  command -v rustup >/dev/null || fail "install the component \"$1\" of your Rust toolchain"
+  echo "$1 is missing, installing it" >&2
+  rustup component add "$1" >&2
+}
