@@ -107,12 +107,13 @@ impl Gc {
         out: &mut Outbox,
     ) -> Result<bool, StoreFault> {
         let (now, span) = (context.now.time, state.span());
+        // A sweep can last for minutes, so each step takes what has become garbage by then.
+        let threshold = flushed_threshold(context.engine, state.range())?;
         if !self.sweeping.is_running() {
-            let threshold = flushed_threshold(context.engine, state.range())?;
             let is_short = context.peers.spare_bytes() == 0;
             self.sweeping.begin(now, threshold, &span.start, context.settings.retention, is_short);
         }
-        let Some((from, threshold)) = self.sweeping.next_step() else { return Ok(false) };
+        let Some(from) = self.sweeping.next_step() else { return Ok(false) };
         let budget = context.settings.sweep_versions;
         let mut step = gc_batch(&context.engine.view().in_passing(), &span, &from, threshold, budget)?;
         let goes_on = self.sweeping.stepped(now, &mut step);

@@ -67,6 +67,7 @@ struct Tally {
 struct Running {
     /// Where the next step starts.
     from: Vec<u8>,
+    /// The threshold of its first step.
     threshold: Timestamp,
     begun: Time,
     is_needed: bool,
@@ -139,9 +140,9 @@ impl Sweeping {
         self.running.is_some()
     }
 
-    /// Returns where the running sweep goes on, and its threshold.
-    pub(super) fn next_step(&self) -> Option<(Vec<u8>, Timestamp)> {
-        self.running.as_ref().map(|sweep| (sweep.from.clone(), sweep.threshold))
+    /// Returns where the running sweep goes on.
+    pub(super) fn next_step(&self) -> Option<Vec<u8>> {
+        self.running.as_ref().map(|sweep| sweep.from.clone())
     }
 
     /// Begins a sweep at `from` if one is due. While space `is_short`, it always is.

@@ -129,3 +129,33 @@ fn writers_cannot_outrun_garbage_collection() {
     let (versions, retained) = (Versions::of(&world.nodes[0].engine.view()).count(), 61 * KEYS);
     assert!(versions < retained * 3 / 2, "{versions} versions, of which {retained} must be kept");
 }
+
+/// A burst of removals would make RocksDB compact early.
+#[test]
+fn removals_keep_the_pace_of_the_writers() {
+    const KEYS: usize = 3_000;
+    const PUTS: usize = 50;
+    let mut world = World::new(23, 1);
+    world.crash(0);
+    let settings = &mut world.nodes[0].settings;
+    (settings.sweep_versions, settings.sweep_pause) = (20, Duration::from_millis(200));
+    world.start(0);
+    world.bootstrap(1);
+    // The factor has no divisor in common with the number of keys, so they take turns in a scattered order.
+    let mut keys = (0..).map(|turn| turn * 1_117 % KEYS);
+    let mut removals_beside_puts = || {
+        let versions = |world: &World| Versions::of(&world.nodes[0].engine.view()).count();
+        let before = versions(&world);
+        for _ in 0..5 {
+            let put = |key: usize| Operation::Put { key: format!("{key:04}").into(), value: "v".into() };
+            let operations = keys.by_ref().take(PUTS).map(put).collect();
+            world.done(Request::Write(Write { operations, ..Write::default() }));
+            (0..50).for_each(|_| world.pass(20_000));
+        }
+        (before + 5 * PUTS - versions(&world)) as f64 / (5 * PUTS) as f64
+    };
+    // The first five minutes fill the keys, wait for the retention time, and clear the garbage that was left meanwhile.
+    let ratios: Vec<f64> = (0..100).map(|_| removals_beside_puts()).collect::<Vec<_>>().split_off(60);
+    let mean = ratios.iter().sum::<f64>() / ratios.len() as f64;
+    assert!(mean > 0.9 && ratios.iter().all(|ratio| *ratio < 1.6), "{ratios:?}");
+}

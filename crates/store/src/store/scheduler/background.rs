@@ -17,7 +17,7 @@ const PATIENCE: u32 = 5;
 impl<L: LogReader, E: Engine> Store<L, E> {
     /// Takes the steps of sweeps that are due.
     pub(crate) fn sweep(&mut self, now: Now) {
-        if let Some(range) = self.scheduler.begin_sweep_step(now.time, self.settings.sweep_pause) {
+        if let Some(range) = self.scheduler.begin_sweep_step(now.time, &self.settings) {
             self.take_sweep_step(now, range);
         }
         for _ in 0..STEPS_IN_A_ROW {

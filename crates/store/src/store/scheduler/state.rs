@@ -129,9 +129,9 @@ impl Scheduler {
         self.sweeps.begin_paid_step(settings)
     }
 
-    /// Returns the range that takes a step of its sweep now, after a pause of at least `least_pause`.
-    pub(super) fn begin_sweep_step(&mut self, now: Time, least_pause: Duration) -> Option<RangeId> {
-        self.sweeps.begin_step(now, least_pause)
+    /// Returns the range that takes a step of its sweep now, because its pause is over.
+    pub(super) fn begin_sweep_step(&mut self, now: Time, settings: &Settings) -> Option<RangeId> {
+        self.sweeps.begin_step(now, settings)
     }
 
     pub(super) fn finish_sweep(&mut self, range: RangeId) {

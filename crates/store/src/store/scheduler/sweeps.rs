@@ -2,6 +2,9 @@
 //!
 //! Steps are taken at a slow pace of their own. Work that must keep up with writers is also paid for by them: each
 //! applied change buys a part of a step, which is taken at once. So no load can outrun it.
+//!
+//! Removals should come as evenly as the changes. RocksDB compacts early if a table has more removals than values, and
+//! each such compaction rewrites a whole level.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -13,11 +16,15 @@ use crate::replica::{Settings, SweepPriority};
 /// The pause after a step, as a multiple of its duration. The duration includes the work that was done alongside, so
 /// that removal slows down when the disk is slow or the node is busy.
 const PAUSE: u32 = 4;
-/// How many versions each applied change pays for. A sweep reads about five for each one that it removes. And a range
-/// that is scanned for its split grows by a tenth meanwhile.
-const VERSIONS_PER_CHANGE: usize = 10;
+/// What each applied change pays, in the unit of the prices.
+const FEE: isize = 20;
+/// The price of a version that is examined for garbage. A change pays for four, so sweeps keep up once a quarter of what
+/// they examine is garbage. That is more than it takes to need one, so they go on without a break.
+const GARBAGE_PRICE: isize = FEE / 4;
+/// The price of a version that is scanned for a split. A change pays for ten, so the range grows by a tenth meanwhile.
+const SPLIT_PRICE: isize = FEE / 10;
 /// The maximum number of steps that are paid for in advance.
-const MAX_PAID_STEPS: usize = 1024;
+const MAX_PAID_STEPS: isize = 1024;
 /// The maximum number of paid steps in a row. Heartbeats wait for them.
 pub(super) const STEPS_IN_A_ROW: usize = 16;
 /// One in so many unpaid steps goes to the lowest priority, which a steady load would otherwise starve.
@@ -29,8 +36,8 @@ pub(super) struct Sweeps {
     waiting: BTreeMap<SweepPriority, BTreeSet<RangeId>>,
     /// For each priority, the first waiting range from here on takes the next step.
     turns: BTreeMap<SweepPriority, RangeId>,
-    /// The versions that are paid for, and have not been examined yet.
-    paid: usize,
+    /// What writers have paid for steps that are still to come. Negative after a step that they have not paid for.
+    balance: isize,
     /// Counts the unpaid steps, up to [`FAIR_PART`].
     unpaid: u32,
     /// When the next step may start without being paid for.
@@ -49,27 +56,33 @@ impl Sweeps {
         self.waiting.entry(priority).or_default().insert(range);
     }
 
-    /// Notes that changes with this [effort](crate::range::effort) were applied.
+    /// Notes that changes with this [effort](crate::range::effort) were applied. They pay nothing while no range has to
+    /// keep up with them, or its sweep would begin with a burst.
     pub(super) fn pay(&mut self, effort: usize, settings: &Settings) {
-        let most = MAX_PAID_STEPS.saturating_mul(settings.sweep_versions);
-        self.paid = self.paid.saturating_add(effort.saturating_mul(VERSIONS_PER_CHANGE)).min(most);
+        let most = self.highest().and_then(|priority| price(priority, settings)).unwrap_or(0);
+        let fees = isize::try_from(effort).unwrap_or(isize::MAX).saturating_mul(FEE);
+        self.balance = self.balance.saturating_add(fees).min(most.saturating_mul(MAX_PAID_STEPS));
     }
 
     /// Begins a step if one is paid for and a range has to keep up with writers. Returns that range.
     pub(super) fn begin_paid_step(&mut self, settings: &Settings) -> Option<RangeId> {
-        let left = self.paid.checked_sub(settings.sweep_versions.max(1))?;
-        let priority = self.highest().filter(|priority| *priority > SweepPriority::Leisurely)?;
-        self.paid = left;
+        let priority = self.highest()?;
+        self.balance -= price(priority, settings).filter(|price| *price <= self.balance)?;
         self.next(priority)
     }
 
-    /// Begins a step if one is due after a pause of at least `least_pause`, and returns its range.
-    pub(super) fn begin_step(&mut self, now: Time, least_pause: Duration) -> Option<RangeId> {
-        self.pause(now, least_pause);
+    /// Begins a step if one is due after its pause, and returns its range. It replaces the next paid one, so that the
+    /// pace is the higher of the two, and not their sum.
+    pub(super) fn begin_step(&mut self, now: Time, settings: &Settings) -> Option<RangeId> {
+        self.pause(now, settings.sweep_pause);
         let highest = self.highest().filter(|_| self.due <= now)?;
         self.stepped = Some(now);
         self.unpaid = (self.unpaid + 1) % FAIR_PART;
-        self.next(if self.unpaid == 0 { *self.waiting.keys().next()? } else { highest })
+        let priority = if self.unpaid == 0 { *self.waiting.keys().next()? } else { highest };
+        if let Some(price) = price(priority, settings).filter(|_| priority == highest) {
+            self.balance = self.balance.saturating_sub(price).max(-price);
+        }
+        self.next(priority)
     }
 
     fn highest(&self) -> Option<SweepPriority> {
@@ -103,6 +116,16 @@ impl Sweeps {
     }
 }
 
+/// Returns the price of a step, or `None` if writers do not pay for this priority.
+fn price(priority: SweepPriority, settings: &Settings) -> Option<isize> {
+    let each = match priority {
+        SweepPriority::Leisurely => return None,
+        SweepPriority::Garbage => GARBAGE_PRICE,
+        SweepPriority::Split => SPLIT_PRICE,
+    };
+    Some(isize::try_from(settings.sweep_versions.max(1)).unwrap_or(isize::MAX).saturating_mul(each))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -124,23 +147,41 @@ mod tests {
         assert_eq!(std::iter::from_fn(next).collect::<Vec<_>>(), [9, 8, 4, 6, 2].map(RangeId));
     }
 
+    /// Returns how many steps follow changes with this effort.
+    fn paid_steps(sweeps: &mut Sweeps, effort: usize, settings: &Settings) -> usize {
+        sweeps.pay(effort, settings);
+        std::iter::from_fn(|| sweeps.begin_paid_step(settings)).count()
+    }
+
     #[test]
     fn writers_only_pay_for_work_that_has_to_keep_up_with_them() {
         let (mut sweeps, settings) = (leisurely(&[2, 4]), Settings::default());
-        let steps = |sweeps: &mut Sweeps| std::iter::from_fn(|| sweeps.begin_paid_step(&settings)).count();
-        sweeps.pay(settings.sweep_versions, &settings);
-        assert_eq!(steps(&mut sweeps), 0);
+        assert_eq!(paid_steps(&mut sweeps, settings.sweep_versions, &settings), 0);
         sweeps.add(RangeId(4), SweepPriority::Garbage);
-        assert_eq!(steps(&mut sweeps), VERSIONS_PER_CHANGE);
-        sweeps.pay(usize::MAX, &settings);
-        assert_eq!(steps(&mut sweeps), MAX_PAID_STEPS);
+        assert_eq!(paid_steps(&mut sweeps, 0, &settings), 0, "earlier changes have paid nothing");
+        assert_eq!(paid_steps(&mut sweeps, settings.sweep_versions, &settings), 4);
+        assert_eq!(paid_steps(&mut sweeps, usize::MAX, &settings), MAX_PAID_STEPS as usize);
+        sweeps.add(RangeId(2), SweepPriority::Split);
+        assert_eq!(paid_steps(&mut sweeps, settings.sweep_versions, &settings), 10);
+    }
+
+    #[test]
+    fn unpaid_steps_replace_one_paid_step() {
+        let settings = Settings { sweep_pause: Duration::ZERO, ..Settings::default() };
+        let mut sweeps = Sweeps::default();
+        sweeps.add(RangeId(4), SweepPriority::Garbage);
+        for unpaid in [1, 100] {
+            (0..unpaid).for_each(|_| assert_eq!(sweeps.begin_step(Time::ZERO, &settings), Some(RangeId(4))));
+            assert_eq!(paid_steps(&mut sweeps, settings.sweep_versions, &settings), 3);
+        }
     }
 
     #[test]
     fn urgent_ranges_do_not_starve_the_others() {
+        let settings = Settings { sweep_pause: Duration::ZERO, ..Settings::default() };
         let mut sweeps = leisurely(&[2]);
         sweeps.add(RangeId(4), SweepPriority::Garbage);
-        let steps = [(); 8].map(|()| sweeps.begin_step(Time::ZERO, Duration::ZERO).unwrap().0);
+        let steps = [(); 8].map(|()| sweeps.begin_step(Time::ZERO, &settings).unwrap().0);
         assert_eq!(steps, [4, 4, 4, 2, 4, 4, 4, 2]);
     }
 
