@@ -8,7 +8,7 @@ use crate::rocks::{MEMTABLES, Pieces};
 /// anyway.
 pub const MIN_MEMORY: Size = Size(192 << 20);
 /// Larger memtables make flushes longer and recovery slower, and save little.
-const MAX_DATA_MEMTABLE: usize = 32 << 20;
+const MAX_DATA_MEMTABLE: usize = 40 << 20;
 /// Entries that the log drops while they are in a memtable are never written to a table. This one is as large as the log
 /// can become before it is compacted.
 const MAX_LOG_MEMTABLE: usize = 64 << 20;

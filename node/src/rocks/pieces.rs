@@ -19,7 +19,7 @@ const CONGESTED_FILES: (u64, u64) = (20, 32);
 /// than a leader may be silent.
 const MAX_FILES: i32 = 36;
 /// The size of the level below the youngest, in tables. It matches what is merged into it.
-const LEVEL: usize = 4;
+const LEVEL: usize = 5;
 /// The maximum number of tables in the next level that a table may overlap; RocksDB ends tables accordingly. It
 /// compacts up to twice as many if that includes neighbouring tables.
 const OVERLAP: usize = 6;

@@ -96,7 +96,7 @@ impl Default for Settings {
             limits,
             supported: ClusterVersion::NEWEST,
             compaction: Compaction::default(),
-            flush_bytes: 32 << 20,
+            flush_bytes: 40 << 20,
             flush_entries: 100_000,
             retention: Duration::from_secs(600),
             etcd_retention: Duration::from_secs(24 * 3_600),
