@@ -263,3 +263,13 @@ fn the_hash_covers_every_readable_difference() {
     assert_ne!(state_hash(&leader.engine.view(), RANGE).unwrap(), before);
     assert_eq!(leader.value("a"), Some(bytes("2")));
 }
+
+#[test]
+fn large_new_versions_do_not_hold_up_the_sweep_of_their_key() {
+    const BUDGET: usize = 100;
+    let (mut leader, value) = (Leader::new(), "v".repeat(48 << 10));
+    let versions: Vec<Timestamp> = (0..40).map(|_| leader.put("hot", &value)).collect();
+    let sweep = gc_batch(&leader.engine.view(), &user_span(b"", b""), &[], versions[20], BUDGET).unwrap();
+    assert!(sweep.next.is_some());
+    assert!((BUDGET / 2..BUDGET).contains(&sweep.removed), "{}", sweep.removed);
+}

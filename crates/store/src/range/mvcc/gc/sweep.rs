@@ -45,8 +45,8 @@ pub struct Sweep {
     pub removed: usize,
 }
 
-/// Examines the versions of user keys in `span`, starting at `from`, until about `budget` versions were examined or are
-/// to be removed. Large values count as several versions. The batch must be written before the next step.
+/// Examines the versions of user keys in `span`, starting at `from`, until about `budget` versions were examined. Large
+/// values count as several versions. The batch must be written before the next step.
 ///
 /// The removals stay correct whatever is written meanwhile, because a new version is the newest of its key.
 ///
@@ -88,7 +88,9 @@ pub fn gc_batch<V: View>(
                 batch.delete(key.to_vec());
                 removed += effort(stored.len());
                 bytes += size;
-                if batch.changes.len() >= budget || looked_at >= budget {
+                // The next step reads the newest versions of this key again. If they are large, they use up its budget,
+                // and it would remove less than writers add.
+                if looked_at >= budget && 2 * removed >= budget {
                     // If there is a tombstone above, it stays until everything that it shadows is gone.
                     return Ok(Sweep { batch, bytes, next: Some(prefix), effort: looked_at, removed });
                 }
