@@ -50,7 +50,7 @@ impl Pieces {
     }
 
     /// Returns the free space that one compaction can take. For the youngest level, this covers the next level and at
-    /// least eight files. If there are more, `Space` counts the actual sizes.
+    /// least seven files. If there are more, `Space` counts the actual sizes.
     #[must_use]
     pub const fn compaction(self) -> usize {
         2 * OVERLAP * self.table

@@ -107,7 +107,7 @@ impl Gc {
         out: &mut Outbox,
     ) -> Result<bool, StoreFault> {
         let (now, span) = (context.now.time, state.span());
-        // A sweep can last for minutes, so each step takes what has become garbage by then.
+        // A sweep can last for minutes, so each step uses the latest threshold.
         let threshold = flushed_threshold(context.engine, state.range())?;
         if !self.sweeping.is_running() {
             let is_short = context.peers.spare_bytes() == 0;

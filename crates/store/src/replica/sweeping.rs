@@ -56,7 +56,7 @@ struct Period {
 /// What a sweep has done.
 #[derive(Clone, Copy, Debug, Default)]
 struct Tally {
-    /// The changes whose garbage it could remove.
+    /// The changes that the threshold passed between the start of the sweep before it and its own.
     changes: Changes,
     examined: usize,
     removed: usize,

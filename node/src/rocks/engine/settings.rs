@@ -8,10 +8,10 @@ use crate::rocks::failure::Cause;
 use crate::rocks::pieces::{MERGED_FILES, Pieces};
 
 /// A table is compacted if among this many consecutive entries there are this many removals. A sweep beside writers
-/// reaches about 95 %. That must not count, or each flush would rewrite the whole next level.
+/// can reach 95 %. That must not count, or each flush would rewrite the whole next level.
 const REMOVALS: (usize, usize) = (10_000, 9_900);
 /// A table is also compacted if this share of its entries are removals: a few removals of large values do not fill a
-/// table. A sweep beside writers reaches about 0.75.
+/// table. A sweep beside writers stays below that, unless it is far behind.
 const REMOVED_PART: f64 = 0.85;
 
 /// Limits on the memory and disk space that the engine uses.

@@ -67,7 +67,7 @@ pub async fn measure(setup: &Setup, data: Data) -> Result<Returning, BenchError>
 }
 
 /// Writes empty values to a single key until the leader's log begins after `index`. A node flushes, and then cuts its
-/// log, after 32 MiB or 50,000 entries. This many small entries hardly change the data: they take about 3 MB.
+/// log, after 40 MiB or 100,000 entries. This many small entries hardly change the data: they take about 6 MB.
 async fn outgrow(bed: &Bed, leader: usize, index: u64) -> Result<(), BenchError> {
     let load = Load::closed(Workload::PutHot, CLIENTS, 0, Duration::from_secs(1), 0);
     let start = Instant::now();

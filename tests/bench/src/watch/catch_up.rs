@@ -16,8 +16,8 @@ use crate::targets::{Line, Target};
 
 /// If few keys have changed, it is one in this many.
 const FEW: usize = 1_000;
-/// A node flushes its data after 32 MiB of writes.
-const PADDING_MEBIBYTES: usize = 40;
+/// A node flushes its data after 40 MiB of writes.
+const PADDING_MEBIBYTES: usize = 50;
 const TARGET_SECONDS: f64 = 3.0;
 
 pub async fn measure(setup: &Setup, keys: usize, seed: u64) -> Result<Vec<Line>, BenchError> {

@@ -3,8 +3,8 @@
 //! Steps are taken at a slow pace of their own. Work that must keep up with writers is also paid for by them: each
 //! applied change buys a part of a step, which is taken at once. So no load can outrun it.
 //!
-//! Removals should come as evenly as the changes. RocksDB compacts early if a table has more removals than values, and
-//! each such compaction rewrites a whole level.
+//! Removals should be spread as evenly as the changes. RocksDB compacts early if a table has more removals than values,
+//! and each such compaction rewrites a whole level.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -16,10 +16,10 @@ use crate::replica::{Settings, SweepPriority};
 /// The pause after a step, as a multiple of its duration. The duration includes the work that was done alongside, so
 /// that removal slows down when the disk is slow or the node is busy.
 const PAUSE: u32 = 4;
-/// What each applied change pays, in the unit of the prices.
+/// What each applied change adds to the balance.
 const FEE: isize = 20;
 /// The price of a version that is examined for garbage. A change pays for four, so sweeps keep up once a quarter of what
-/// they examine is garbage. That is more than it takes to need one, so they go on without a break.
+/// they examine is garbage. A sweep is needed at a fifth, so under a steady load there are hardly any breaks.
 const GARBAGE_PRICE: isize = FEE / 4;
 /// The price of a version that is scanned for a split. A change pays for ten, so the range grows by a tenth meanwhile.
 const SPLIT_PRICE: isize = FEE / 10;
@@ -56,8 +56,8 @@ impl Sweeps {
         self.waiting.entry(priority).or_default().insert(range);
     }
 
-    /// Notes that changes with this [effort](crate::range::effort) were applied. They pay nothing while no range has to
-    /// keep up with them, or its sweep would begin with a burst.
+    /// Notes that changes with this [effort](crate::range::effort) were applied. Nothing is saved up while no range is
+    /// urgent, because the next sweep would then begin with a burst.
     pub(super) fn pay(&mut self, effort: usize, settings: &Settings) {
         let most = self.highest().and_then(|priority| price(priority, settings)).unwrap_or(0);
         let fees = isize::try_from(effort).unwrap_or(isize::MAX).saturating_mul(FEE);
