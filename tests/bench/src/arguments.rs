@@ -11,6 +11,8 @@ use clap::{Arg, Args, Command, ValueEnum};
 use crate::certificates::Certificates;
 use crate::cluster::{Setup, on_disk};
 use crate::error::BenchError;
+use crate::load::Load;
+use crate::workload::Workload;
 
 /// The duration of each run.
 #[derive(Clone, Copy, Debug, Args)]
@@ -21,6 +23,16 @@ pub struct Times {
     /// Seconds of load before the measurement starts.
     #[arg(long, default_value_t = 2.0, value_parser = above_zero)]
     pub warm_up: f64,
+}
+
+impl Times {
+    /// Returns a closed loop that warms up and measures for these times.
+    #[must_use]
+    pub fn load(&self, workload: Workload, clients: usize, value_bytes: usize, seed: u64) -> Load {
+        let (warm_up, measure) =
+            (Duration::from_secs_f64(self.warm_up), Duration::from_secs_f64(self.seconds));
+        Load { warm_up, ..Load::closed(workload, clients, value_bytes, measure, seed) }
+    }
 }
 
 /// Arguments of every command.

@@ -301,14 +301,7 @@ impl LoadOptions {
         let load = Load {
             rate: self.rate,
             scatter: self.endpoints.len() > 1,
-            warm_up: Duration::from_secs_f64(self.times.warm_up),
-            ..Load::closed(
-                self.workload,
-                self.clients,
-                self.value_bytes,
-                Duration::from_secs_f64(self.times.seconds),
-                seed,
-            )
+            ..self.times.load(self.workload, self.clients, self.value_bytes, seed)
         };
         let identity = self.tls_cert_file.as_deref().zip(self.tls_key_file.as_deref());
         let tls = self.tls_ca_file.as_deref().map(|authority| trusting(authority, identity)).transpose()?;

@@ -210,18 +210,13 @@ impl Comparison {
     }
 
     fn load(&self, row: &Row, rate: Option<f64>, round: usize) -> Load {
+        // All sides of a round use the same seed.
+        let seed = self.seed.wrapping_add(round as u64 * 1_000_003);
         Load {
             rate,
             scatter: row.placement == Placement::Random,
             warm_up: self.warm_up,
-            // All sides of a round use the same seed.
-            ..Load::closed(
-                row.workload,
-                row.clients,
-                row.value_bytes,
-                self.measure,
-                self.seed.wrapping_add(round as u64 * 1_000_003),
-            )
+            ..Load::closed(row.workload, row.clients, row.value_bytes, self.measure, seed)
         }
     }
 }

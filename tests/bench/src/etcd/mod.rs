@@ -5,8 +5,6 @@ mod list;
 mod rates;
 mod restart;
 
-use std::time::Duration;
-
 use clap::{Args, ValueEnum};
 use serde_json::json;
 
@@ -83,8 +81,7 @@ impl EtcdOptions {
         println!("seed {seed}");
         let load = Load {
             scatter: self.placement == Placement::Random,
-            warm_up: Duration::from_secs_f64(self.times.warm_up),
-            ..Load::closed(Workload::Put, CLIENTS, VALUE, Duration::from_secs_f64(self.times.seconds), seed)
+            ..self.times.load(Workload::Put, CLIENTS, VALUE, seed)
         };
         let mut lines = Vec::new();
         for row in &self.only {

@@ -138,7 +138,7 @@ pub fn connect(
                 Protocol::Etcd => Link::Etcd(EtcdLink::new([Wire::new(address, tls)?])),
                 Protocol::Unary => Link::Unary(UnaryLink::new(Wire::new(address, tls)?)),
                 Protocol::Batch => Link::Batch(BatchLink::new(channel(address, tls)?)),
-                Protocol::Client if tls.is_some() => {
+                _ if tls.is_some() && !protocol.supports_tls() => {
                     return Err(BenchError::Unable("the client is only measured without TLS".to_owned()));
                 }
                 Protocol::Client => Link::Client(ClientLink::new(address)),

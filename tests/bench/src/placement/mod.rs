@@ -5,8 +5,6 @@ mod rebalance;
 mod restore;
 mod scaling;
 
-use std::time::Duration;
-
 use clap::{Args, ValueEnum};
 use futures_util::future::join_all;
 use serde::Serialize;
@@ -16,7 +14,6 @@ use crate::bed::Bed;
 use crate::cluster::{Server, Setup, System};
 use crate::error::BenchError;
 use crate::json::save;
-use crate::load::Load;
 use crate::process::until_calm;
 use crate::workload::Workload;
 
@@ -86,16 +83,7 @@ impl PlacementOptions {
         }
         println!("seed {seed}");
         let setup = Setup { ranges, replication: Some(COPIES), ..setup.clone() };
-        let load = Load {
-            warm_up: Duration::from_secs_f64(self.times.warm_up),
-            ..Load::closed(
-                Workload::Put,
-                PACED_CLIENTS,
-                VALUE,
-                Duration::from_secs_f64(self.times.seconds),
-                seed,
-            )
-        };
+        let load = self.times.load(Workload::Put, PACED_CLIENTS, VALUE, seed);
         let mut results = Results { seed, ranges, ..Results::default() };
         for part in &self.only {
             match part {

@@ -5,7 +5,6 @@ mod idle;
 mod peak;
 
 use std::path::PathBuf;
-use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 use serde::Serialize;
@@ -79,10 +78,7 @@ impl RangesOptions {
         println!("seed {seed}");
         let mut results = Results { seed, ranges: setup.ranges, ..Results::default() };
         let protocol = if self.batch { Protocol::Batch } else { Protocol::Unary };
-        let load = Load {
-            warm_up: Duration::from_secs_f64(self.times.warm_up),
-            ..Load::closed(Workload::Mix50, 64, VALUE, Duration::from_secs_f64(self.times.seconds), seed)
-        };
+        let load = self.times.load(Workload::Mix50, 64, VALUE, seed);
         for part in &self.only {
             match part {
                 Part::Peak => {

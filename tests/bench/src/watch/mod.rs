@@ -86,10 +86,7 @@ impl WatchOptions {
     /// Fails if a cluster does not start, a watch breaks or gets wrong events, or a lease ends early.
     pub async fn run(&self, setup: &Setup, seed: u64) -> Result<(), BenchError> {
         println!("seed {seed}");
-        let load = Load {
-            warm_up: Duration::from_secs_f64(self.times.warm_up),
-            ..Load::closed(Workload::Put, CLIENTS, VALUE, Duration::from_secs_f64(self.times.seconds), seed)
-        };
+        let load = self.times.load(Workload::Put, CLIENTS, VALUE, seed);
         let mut lines = Vec::new();
         for row in &self.only {
             println!("\n{row:?}");
