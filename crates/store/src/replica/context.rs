@@ -82,6 +82,8 @@ pub struct Outbox {
     pub applied_entries: usize,
     /// How many bytes were applied.
     pub applied_bytes: usize,
+    /// How many keys sweeps have removed from the engine.
+    pub(crate) removals: usize,
     /// The [effort](crate::range::effort) of reading the versions that were applied.
     pub(crate) applied_effort: usize,
     /// Whether one of them replaced the policy, or changed the members of a cluster that has one.
@@ -158,6 +160,7 @@ impl Outbox {
             reply_bytes: _,
             applied_entries,
             applied_bytes,
+            removals,
             applied_effort,
             access_changed,
             transactions,
@@ -182,6 +185,7 @@ impl Outbox {
         self.splits.extend(splits);
         self.applied_entries += applied_entries;
         self.applied_bytes += applied_bytes;
+        self.removals += removals;
         self.applied_effort += applied_effort;
         self.access_changed |= access_changed;
         self.transactions += transactions;

@@ -147,7 +147,7 @@ impl Replica {
             self.etcd_gc.swept = threshold;
         }
         if !batch.is_empty() {
-            out.applied_bytes += batch.changes.len() * super::gc::REMOVAL_BYTES;
+            out.removals += batch.changes.len();
             context.engine.write(batch)?;
         }
         Ok(())

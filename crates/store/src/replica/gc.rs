@@ -17,9 +17,6 @@ use crate::range::{AppliedChange, Hold, RangeState, effort};
 use crate::storage::engine::{Engine, View};
 use crate::types::Timestamp;
 
-/// The approximate size of a removal in memory and in the next flush.
-pub(super) const REMOVAL_BYTES: usize = 64;
-
 /// The ages of versions, sessions and holds on a replica, and its progress in removing garbage.
 #[derive(Debug)]
 pub(super) struct Gc {
@@ -118,7 +115,7 @@ impl Gc {
         let mut step = gc_batch(&context.engine.view().in_passing(), &span, &from, threshold, budget)?;
         let goes_on = self.sweeping.stepped(now, &mut step);
         if !step.batch.is_empty() {
-            out.applied_bytes += step.batch.changes.len() * REMOVAL_BYTES;
+            out.removals += step.batch.changes.len();
             context.engine.write(step.batch)?;
             size.swept(&from, step.bytes);
         }

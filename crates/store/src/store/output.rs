@@ -176,6 +176,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             snapshots,
             applied_entries,
             applied_bytes,
+            removals,
             applied_effort,
             access_changed,
             control_messages,
@@ -184,6 +185,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             ..
         } = outbox;
         self.disk.applied(applied_entries, applied_bytes);
+        self.disk.swept(now.time, removals);
         if access_changed {
             // After a crash, the node must not let in callers that it has already locked out.
             self.disk.hurry_flush();

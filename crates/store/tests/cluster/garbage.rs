@@ -159,3 +159,28 @@ fn removals_keep_the_pace_of_the_writers() {
     let mean = ratios.iter().sum::<f64>() / ratios.len() as f64;
     assert!(mean > 0.9 && ratios.iter().all(|ratio| *ratio < 1.6), "{ratios:?}");
 }
+
+/// Each flush of removals makes RocksDB rewrite much of a level.
+#[test]
+fn a_long_sweep_is_flushed_once() {
+    const KEYS: usize = 2_000;
+    let mut world = World::new(24, 1);
+    world.crash(0);
+    let settings = &mut world.nodes[0].settings;
+    (settings.sweep_versions, settings.sweep_pause) = (20, Duration::from_millis(200));
+    settings.flush_entries = usize::MAX;
+    world.start(0);
+    world.bootstrap(1);
+    let put = |key: usize| Operation::Put { key: format!("{key:04}").into(), value: "v".into() };
+    for keys in (0..2 * KEYS).map(|turn| turn % KEYS).collect::<Vec<_>>().chunks(500) {
+        let operations = keys.iter().copied().map(put).collect();
+        world.done(Request::Write(Write { operations, ..Write::default() }));
+    }
+    let durable_after_five_seconds = |_| {
+        (0..250).for_each(|_| world.pass(20_000));
+        Versions::of(&world.nodes[0].engine.durable_copy().view()).count()
+    };
+    let mut durable: Vec<_> = (0..30).map(durable_after_five_seconds).collect::<Vec<_>>().split_off(2);
+    durable.dedup();
+    assert_eq!(durable, [2 * KEYS, KEYS]);
+}

@@ -8,15 +8,26 @@ use raft::Time;
 use crate::range::gc::LEAST_RETENTION;
 use crate::replica::Settings;
 
-/// Anything that was applied is flushed within one part in so many of the retention time. Garbage stays that much longer,
+/// What was applied is usually flushed within one part in so many of the retention time. Garbage stays that much longer,
 /// because it is only removed below the flushed threshold.
 const RETENTION_PART: u32 = 8;
+/// The approximate size of a removal in memory and in the next flush.
+const REMOVAL_BYTES: usize = 64;
+/// A flush counts as a sweep's if its removals take this many times the bytes of everything else.
+const MOSTLY: usize = 8;
+/// How long such a flush waits for the end of the sweep.
+const SWEEP_PERIOD: Duration = Duration::from_secs(60);
+/// A sweep counts as over when it has removed nothing for this long.
+const SWEEP_SILENCE: Duration = Duration::from_secs(1);
 
 /// What has been applied since the last flush began.
 #[derive(Debug)]
 pub(super) struct Flushing {
     entries: usize,
     bytes: usize,
+    /// The size of the removals of sweeps, and when the last one was made.
+    removal_bytes: usize,
+    swept: Time,
     /// When the last flush began.
     begun: Time,
     under_way: bool,
@@ -25,12 +36,27 @@ pub(super) struct Flushing {
 
 impl Flushing {
     pub(super) fn new(now: Time) -> Self {
-        Self { entries: 0, bytes: 0, begun: now, under_way: false, is_urgent: false }
+        Self {
+            entries: 0,
+            bytes: 0,
+            removal_bytes: 0,
+            swept: now,
+            begun: now,
+            under_way: false,
+            is_urgent: false,
+        }
     }
 
     pub(super) fn applied(&mut self, entries: usize, bytes: usize) {
         self.entries += entries;
         self.bytes += bytes;
+    }
+
+    pub(super) fn swept(&mut self, now: Time, removals: usize) {
+        if removals > 0 {
+            self.removal_bytes += removals * REMOVAL_BYTES;
+            self.swept = now;
+        }
     }
 
     /// Makes the next flush begin as soon as possible.
@@ -42,8 +68,9 @@ impl Flushing {
     /// the last flush is long ago. The latter lets deletions free space even when nothing else is written.
     /// `is_short` means that the disk is short of space.
     pub(super) fn is_due(&mut self, now: Time, settings: &Settings, is_short: bool) -> bool {
-        let much = self.bytes >= settings.flush_bytes || self.entries >= settings.flush_entries;
-        let late = self.bytes > 0 && now.since(self.begun) >= longest(settings, is_short);
+        let bytes = self.bytes + self.removal_bytes;
+        let much = bytes >= settings.flush_bytes || self.entries >= settings.flush_entries;
+        let late = bytes > 0 && now.since(self.begun) >= self.longest(now, settings, is_short);
         if self.under_way || !much && !late && !self.is_urgent {
             return false;
         }
@@ -54,11 +81,17 @@ impl Flushing {
     pub(super) fn done(&mut self) {
         self.under_way = false;
     }
-}
 
-fn longest(settings: &Settings, is_short: bool) -> Duration {
-    let retention = if is_short { LEAST_RETENTION } else { settings.retention.max(LEAST_RETENTION) };
-    retention / RETENTION_PART
+    /// Returns the longest time between two flushes. RocksDB merges a table of removals at once, and rewrites much of the
+    /// next level however small the table is. So with a short retention, a sweep is not flushed every few seconds.
+    fn longest(&self, now: Time, settings: &Settings, is_short: bool) -> Duration {
+        if is_short {
+            return LEAST_RETENTION / RETENTION_PART;
+        }
+        let usual = settings.retention.max(LEAST_RETENTION) / RETENTION_PART;
+        let is_sweeping = self.removal_bytes > MOSTLY * self.bytes && now.since(self.swept) < SWEEP_SILENCE;
+        if is_sweeping { usual.max(SWEEP_PERIOD) } else { usual }
+    }
 }
 
 #[cfg(test)]
@@ -94,5 +127,28 @@ mod tests {
         flushing.applied(1, 1);
         assert!(!flushing.is_due(at(1_149), &settings, false));
         assert!(flushing.is_due(at(1_083), &settings, true), "space is short");
+    }
+
+    /// Returns after how many seconds a flush is due, if `(removals, applied bytes)` come in each of the first `seconds`.
+    fn due_after(seconds: u64, (removals, bytes): (usize, usize), is_short: bool) -> Option<u64> {
+        let settings = Settings { retention: Duration::from_secs(80), ..Settings::default() };
+        let mut flushing = Flushing::new(at(0));
+        (1..1_000).find(|second| {
+            if *second <= seconds {
+                flushing.swept(at(*second), removals);
+                flushing.applied(0, bytes);
+            }
+            flushing.is_due(at(*second), &settings, is_short)
+        })
+    }
+
+    #[test]
+    fn the_removals_of_a_sweep_are_flushed_together() {
+        assert_eq!(due_after(3, (100, 0), false), Some(10), "a short sweep");
+        assert_eq!(due_after(30, (100, 100), false), Some(31), "right after a longer one");
+        assert_eq!(due_after(999, (100, 100), false), Some(60), "within a minute");
+        assert_eq!(due_after(999, (32_768, 0), false), Some(20), "when the memtable is full");
+        assert_eq!(due_after(999, (100, 6_400), false), Some(10), "writers go first");
+        assert_eq!(due_after(999, (100, 0), true), Some(8), "space is short");
     }
 }

@@ -58,6 +58,11 @@ impl<L, E> Disk<L, E> {
         self.flushing.applied(entries, bytes);
     }
 
+    /// Counts the keys that sweeps have removed from the engine.
+    pub(crate) fn swept(&mut self, now: Time, removals: usize) {
+        self.flushing.swept(now, removals);
+    }
+
     /// Makes the next flush begin as soon as possible.
     pub(crate) fn hurry_flush(&mut self) {
         self.flushing.hurry();
