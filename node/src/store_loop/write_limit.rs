@@ -2,7 +2,7 @@
 //! clients would give up while they are executed.
 //!
 //! Like the window of a TCP connection in slow start, the limit grows with each write that is answered quickly. If
-//! answers are late, it falls to what the measured rate allows.
+//! answers stay late, it falls to what the measured rate allows.
 //!
 //! A range without a quorum answers nothing, and would take the whole limit. So a range that has less than an equal
 //! share of the limit may exceed it.
@@ -52,13 +52,24 @@ pub(super) struct WriteLimit {
     /// The answers since `since`, by the monotonic clock.
     recent: WriteAnswers,
     since: Duration,
+    /// When answers were last found to be late.
+    late_at: Option<Duration>,
     delay: Duration,
 }
 
 impl WriteLimit {
     pub(super) fn new(wait: Duration) -> Self {
         let (since, recent) = (Duration::ZERO, WriteAnswers::default());
-        Self { wait, limit: FIRST, under_way: 0, by_range: BTreeMap::new(), recent, since, delay: DELAY.0 }
+        Self {
+            wait,
+            limit: FIRST,
+            under_way: 0,
+            by_range: BTreeMap::new(),
+            recent,
+            since,
+            late_at: None,
+            delay: DELAY.0,
+        }
     }
 
     /// Admits a write.
@@ -99,18 +110,22 @@ impl WriteLimit {
         }
         self.recent.executed += answered.executed;
         self.recent.waited += answered.waited;
-        let elapsed = now.saturating_sub(self.since);
-        if elapsed >= self.wait / 4 {
-            self.look(elapsed);
+        if now.saturating_sub(self.since) >= self.wait / 4 {
+            self.look(now);
             (self.recent, self.since) = (WriteAnswers::default(), now);
         }
     }
 
-    /// Adapts the limit to the rate that was measured over `elapsed`.
-    fn look(&mut self, elapsed: Duration) {
+    /// Adapts the limit to the rate of the recent answers.
+    fn look(&mut self, now: Duration) {
         let waited = self.recent.mean().unwrap_or_default();
         self.delay = waited.clamp(DELAY.0, DELAY.1);
-        if waited > self.wait {
+        if waited <= self.wait {
+            return;
+        }
+        // Answers that are late only once have waited for a stall, which is over. Under overload, more follow soon.
+        if self.late_at.replace(now).is_some_and(|before| now.saturating_sub(before) <= waited + self.wait) {
+            let elapsed = now.saturating_sub(self.since);
             let in_time = f64::from(self.recent.executed) * self.wait.div_duration_f64(elapsed);
             // A little below the measured rate, so that the queue gets shorter.
             self.limit = ((in_time * 0.75) as usize).clamp(MIN, self.limit.max(MIN));
@@ -223,6 +238,33 @@ mod tests {
             write_limit.answered(&WriteAnswers { count, ranges, ..WriteAnswers::default() }, TURN);
         }
         assert_eq!(fill(&mut write_limit, 2), 0);
+    }
+
+    #[test]
+    fn nothing_is_refused_for_a_stall_that_is_over() {
+        for (stalled_turns, idle_turns) in [(60, 0), (80, 0), (500, 0), (60, 1_000)] {
+            let mut server = Server::new();
+            server.run(1, 256, 0);
+            server.run(stalled_turns, 0, 0);
+            // The late answers come in two parts.
+            server.run(2, 0, 128);
+            server.run(idle_turns, 0, 0);
+            server.run(1, 1, 1);
+            let (executed, refused, _) = server.run(100, 256, 256);
+            assert_eq!((executed, refused), (25_600, 0), "{stalled_turns} stalled, {idle_turns} idle");
+        }
+    }
+
+    #[test]
+    fn the_quick_answers_of_one_range_do_not_hide_the_late_ones_of_another() {
+        let mut write_limit = WriteLimit::new(WAIT);
+        for turn in 1..=100 {
+            let (count, each) = if turn % 40 == 0 { (100, 4 * WAIT) } else { (1, TURN) };
+            (0..count).for_each(|_| write_limit.enter(None).unwrap());
+            let (executed, waited) = (count as u32, count as u32 * each);
+            write_limit.answered(&WriteAnswers { count, executed, waited, ranges: Vec::new() }, turn * TURN);
+        }
+        assert!(write_limit.limit() < FIRST / 4, "{}", write_limit.limit());
     }
 
     #[test]
