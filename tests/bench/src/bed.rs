@@ -10,7 +10,7 @@ use tokio::task::JoinSet;
 use crate::cluster::{Cluster, Ranges, Setup, System};
 use crate::error::BenchError;
 use crate::journal::Write;
-use crate::link::{Link, Links, Protocol, connect};
+use crate::link::{Link, Links, Protocol, Route, connect};
 use crate::load::{Load, Outcome, run};
 use crate::measure::Measured;
 use crate::workload::{Answer, Keys, Source, Values, Workload, key};
@@ -43,8 +43,8 @@ pub struct Bed {
     pub cluster: Cluster,
     /// The key space.
     pub keys: Arc<Keys>,
-    /// The index of the server that leads each range. Empty if there is only one range.
-    leaders: Vec<usize>,
+    /// The leaders of the ranges. Empty if there is only one range.
+    routes: Vec<Route>,
 }
 
 impl Bed {
@@ -55,7 +55,7 @@ impl Bed {
     pub async fn start(system: System, setup: &Setup, keys: usize) -> Result<Self, BenchError> {
         let keys = Keys::new(keys).in_ranges(if system == System::Ours { setup.ranges } else { 1 });
         let mut bed =
-            Bed { cluster: Cluster::start(system, setup).await?, keys: Arc::new(keys), leaders: Vec::new() };
+            Bed { cluster: Cluster::start(system, setup).await?, keys: Arc::new(keys), routes: Vec::new() };
         if bed.keys.ranges() > 1 {
             let split = bed.split(setup.replication).await;
             // The end of a server explains more than the calls that failed because of it.
@@ -70,7 +70,7 @@ impl Bed {
     /// Fails if the cluster does not start.
     pub async fn start_as_etcd(system: System, setup: &Setup, keys: usize) -> Result<Self, BenchError> {
         let cluster = Cluster::start_as_etcd(system, setup).await?;
-        Ok(Bed { cluster, keys: Arc::new(Keys::new(keys)), leaders: Vec::new() })
+        Ok(Bed { cluster, keys: Arc::new(Keys::new(keys)), routes: Vec::new() })
     }
 
     async fn split(&mut self, replication: Option<u32>) -> Result<(), BenchError> {
@@ -84,10 +84,14 @@ impl Bed {
             self.cluster.placed(self.cluster.servers.len()).await?;
         }
         self.find_leaders().await?;
-        let led = |server| self.leaders.iter().filter(|leader| **leader == server).count();
-        let led: Vec<_> = (0..self.cluster.servers.len()).map(led).collect();
-        println!("  split into {count} ranges in {seconds:.1} s; the servers lead {led:?}");
+        println!("  split into {count} ranges in {seconds:.1} s; the servers lead {:?}", self.led());
         Ok(())
+    }
+
+    /// Returns how many ranges each server leads.
+    fn led(&self) -> Vec<usize> {
+        let led = |server| self.routes.iter().filter(|route| route.server == server).count();
+        (0..self.cluster.servers.len()).map(led).collect()
     }
 
     /// Looks up the leaders of the ranges for [`Bed::links`].
@@ -95,9 +99,13 @@ impl Bed {
     /// # Errors
     /// Fails if they keep moving.
     pub async fn find_leaders(&mut self) -> Result<(), BenchError> {
-        if self.keys.ranges() > 1 {
-            self.leaders =
-                Ranges::of(&self.cluster)?.leaders(self.keys.ranges(), self.leaders.clone()).await?;
+        if self.cluster.splits_by_itself() {
+            self.routes = Ranges::of(&self.cluster)?.routes(&self.keys).await?;
+        } else if self.keys.ranges() > 1 {
+            let known = self.routes.iter().map(|route| route.server).collect();
+            let leaders = Ranges::of(&self.cluster)?.leaders(self.keys.ranges(), known).await?;
+            let route = |(range, server)| Route { start: self.keys.start_of(range), server };
+            self.routes = leaders.into_iter().enumerate().map(route).collect();
         }
         Ok(())
     }
@@ -193,15 +201,17 @@ impl Bed {
         leader: usize,
     ) -> Result<Links, BenchError> {
         let (addresses, tls) = (self.cluster.addresses(), self.cluster.client_tls());
-        let each = connections.div_ceil(addresses.len());
         Ok(match placement {
-            Placement::Random => connect(protocol, &addresses, tls, each * addresses.len())?.into(),
-            Placement::Leader if self.leaders.is_empty() => {
+            Placement::Random => {
+                connect(protocol, &addresses, tls, connections.next_multiple_of(addresses.len()))?.into()
+            }
+            Placement::Leader if self.routes.is_empty() => {
                 connect(protocol, &addresses[leader..=leader], tls, connections)?.into()
             }
             Placement::Leader => {
+                let each = connections.div_ceil(self.led().into_iter().filter(|ranges| *ranges > 0).count());
                 let groups = addresses.chunks(1).map(|address| connect(protocol, address, tls, each));
-                Links { groups: groups.collect::<Result<_, _>>()?, leaders: self.leaders.clone() }
+                Links { groups: groups.collect::<Result<_, _>>()?, routes: self.routes.clone() }
             }
         })
     }

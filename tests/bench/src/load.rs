@@ -222,7 +222,7 @@ async fn client(shared: Arc<Shared>, mut source: Source, number: usize) {
             shared.recorder().record(expected, Err(NOT_SENT), intended, Instant::now());
             continue;
         }
-        let links = shared.links.of(shared.keys.range_of(key));
+        let links = shared.links.of(key);
         let link = if load.scatter { source.below(links.len()) } else { number % links.len() };
         let mut link = links[link].clone();
         let deadline = intended + load.deadline;

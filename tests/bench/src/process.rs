@@ -11,6 +11,8 @@ const TICK_MICROS: u64 = 10_000;
 const CALM: Duration = Duration::from_secs(2);
 /// How much calm processes may write to storage in this interval. An idle kv-node or etcd writes less.
 const CALM_BYTES: u64 = 1 << 20;
+/// How much CPU time idle processes may use in this interval: a tenth of a core.
+const IDLE_MICROS: u64 = 200_000;
 /// How often [`until_calm`] looks at most.
 const LOOKS: usize = 30;
 
@@ -70,12 +72,28 @@ impl Usage {
 
 /// Waits until these processes write next to nothing, for example because compactions have ended, but at most a minute.
 pub async fn until_calm(pids: &[u32]) {
-    let written = || pids.iter().map(|pid| Usage::of(*pid).written_bytes).sum::<u64>();
-    let mut before = written();
+    until(pids, |used| used.written_bytes < CALM_BYTES).await;
+}
+
+/// Like [`until_calm`], but also waits for work that only takes CPU time, such as a sweep.
+pub async fn until_idle(pids: &[u32]) {
+    until(pids, |used| used.written_bytes < CALM_BYTES && used.cpu_micros < IDLE_MICROS).await;
+}
+
+/// Waits until the processes together use little in one interval.
+async fn until(pids: &[u32], is_little: impl Fn(Usage) -> bool) {
+    let total = || {
+        pids.iter().map(|pid| Usage::of(*pid)).fold(Usage::default(), |sum, one| Usage {
+            cpu_micros: sum.cpu_micros + one.cpu_micros,
+            written_bytes: sum.written_bytes + one.written_bytes,
+            ..sum
+        })
+    };
+    let mut before = total();
     for _ in 0..LOOKS {
         tokio::time::sleep(CALM).await;
-        let now = written();
-        if now.saturating_sub(before) < CALM_BYTES {
+        let now = total();
+        if is_little(now.since(before)) {
             return;
         }
         before = now;

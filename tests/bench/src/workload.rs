@@ -123,6 +123,17 @@ impl Keys {
         (range * self.count()).div_ceil(self.ranges)
     }
 
+    /// Returns how many keys sort before `bound`, which need not be one of them.
+    #[must_use]
+    pub fn below(&self, bound: &[u8]) -> usize {
+        let (mut low, mut high) = (0, self.count);
+        while low < high {
+            let middle = low.midpoint(high);
+            (low, high) = if key(middle) < bound { (middle + 1, high) } else { (low, middle) };
+        }
+        low
+    }
+
     /// Returns the number of keys.
     #[must_use]
     pub fn count(&self) -> usize {
@@ -253,6 +264,12 @@ pub fn end() -> Bytes {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn any_bound_divides_the_keys() {
+        let bounds: [&[u8]; 5] = [b"", &key(42), b"key-00000000005", b"key-000000000042+", &end()];
+        assert_eq!(bounds.map(|bound| Keys::new(100).below(bound)), [0, 42, 50, 43, 100]);
+    }
 
     #[test]
     fn keys_sort_like_their_numbers_and_before_the_end() {

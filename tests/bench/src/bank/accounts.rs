@@ -31,7 +31,7 @@ const PATIENCE: Duration = Duration::from_secs(30);
 pub async fn open(bed: &mut Bed) -> Result<(), BenchError> {
     let leader = bed.cluster.settled().await?;
     let links = bed.links(unary(bed.cluster.system), Placement::Leader, 1, leader)?;
-    let teller = Teller { links: &links, keys: &bed.keys, number: 0, prefetch: false };
+    let teller = Teller { links: &links, number: 0, prefetch: false };
     let numbers: Vec<_> = (0..bed.keys.count()).collect();
     let ranges = numbers.chunk_by(|a, b| bed.keys.range_of(*a) == bed.keys.range_of(*b));
     let write = async |batch: &[usize]| {

@@ -20,7 +20,7 @@ use crate::compare::Row;
 use crate::error::BenchError;
 use crate::link::{Failure, Links, Protocol};
 use crate::recorder::latencies;
-use crate::workload::{Keys, Operation, Workload, key};
+use crate::workload::{Operation, Workload, key};
 
 /// Pause between single puts, and after a failure.
 const PAUSE: Duration = Duration::from_millis(5);
@@ -51,7 +51,6 @@ struct Tally {
 
 struct Run {
     links: Links,
-    keys: Arc<Keys>,
     chooser: Arc<Chooser>,
     prefetch: bool,
     seed: u64,
@@ -74,7 +73,6 @@ pub async fn run(
     let (transfers, commits, puts) = (latencies(), latencies(), latencies());
     let run = Arc::new(Run {
         links: bed.links(protocol, Placement::Leader, connections, leader)?,
-        keys: Arc::clone(&bed.keys),
         chooser,
         prefetch: options.etcd_prefetch,
         seed,
@@ -139,7 +137,7 @@ impl Run {
     }
 
     fn client(&self, number: usize) -> (Teller<'_>, SmallRng) {
-        let teller = Teller { links: &self.links, keys: &self.keys, number, prefetch: self.prefetch };
+        let teller = Teller { links: &self.links, number, prefetch: self.prefetch };
         (teller, SmallRng::seed_from_u64(self.seed.wrapping_add(number as u64)))
     }
 

@@ -7,14 +7,13 @@ use tokio::time::timeout;
 use super::{Balance, Transfer};
 use crate::link::{Failure, Link, Links};
 use crate::load::DEADLINE;
-use crate::workload::{Answer, Keys, Operation, key};
+use crate::workload::{Answer, Operation, key};
 
 const LATE: Failure = "no answer in time";
 
 /// A client.
 pub struct Teller<'a> {
     pub links: &'a Links,
-    pub keys: &'a Keys,
     /// Differs from that of all other clients.
     pub number: usize,
     /// Whether etcd reads both accounts in one call.
@@ -67,7 +66,7 @@ impl Teller<'_> {
     }
 
     fn link(&self, account: usize) -> &Link {
-        let links = self.links.of(self.keys.range_of(account));
+        let links = self.links.of(account);
         &links[self.number % links.len()]
     }
 }

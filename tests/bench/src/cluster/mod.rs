@@ -67,7 +67,7 @@ pub struct Setup {
     pub splits_by_itself: bool,
     /// How many copies each of these ranges has. `None`: the default of KvCluster.
     pub replication: Option<u32>,
-    /// The name of a KvCluster's data within `folder`. Clusters that run at the same time need different names.
+    /// The name of the cluster's data within `folder`. Clusters of one system that run at the same time need different names.
     pub name: &'static str,
     /// Path of the etcd server.
     pub etcd: PathBuf,
@@ -167,8 +167,8 @@ impl Cluster {
             System::Ours | System::Etcd => setup.clone(),
         };
         let folder = setup.folder.join(match system {
-            System::Etcd => "etcd",
-            System::Ours => setup.name,
+            System::Etcd => format!("{}-etcd", setup.name),
+            System::Ours => setup.name.to_owned(),
         });
         // An interrupted run may have left data behind.
         let _ = std::fs::remove_dir_all(&folder);
@@ -191,6 +191,12 @@ impl Cluster {
                 .await?;
         }
         Ok(cluster)
+    }
+
+    /// Returns whether ranges can appear that the load generator has not made.
+    #[must_use]
+    pub fn splits_by_itself(&self) -> bool {
+        self.system == System::Ours && self.setup.splits_by_itself
     }
 
     fn peers(&self) -> Vec<String> {

@@ -13,7 +13,8 @@ use tonic::{Response, Status};
 
 use super::{Cluster, POLL, START, too_slow};
 use crate::error::BenchError;
-use crate::link::channel;
+use crate::link::{Route, channel};
+use crate::workload::Keys;
 
 /// Concurrent splits.
 const SPLITTERS: usize = 32;
@@ -107,8 +108,7 @@ impl Ranges {
     pub async fn leaders(&self, count: usize, mut known: Vec<usize>) -> Result<Vec<usize>, BenchError> {
         let start = Instant::now();
         while start.elapsed() < SPREADING {
-            let server = |range: &Range| (0..self.0.len()).find(|server| *server as u64 + 1 == range.leader);
-            let leaders: Vec<_> = self.list().await?.iter().filter_map(server).collect();
+            let leaders: Vec<_> = self.list().await?.iter().filter_map(|range| self.leader(range)).collect();
             if leaders.len() == count && leaders == known {
                 return Ok(leaders);
             }
@@ -120,6 +120,21 @@ impl Ranges {
             SPREADING,
             &format!("; {} of {count} ranges have one", known.len()),
         ))
+    }
+
+    /// Returns the leaders of these keys as they are now. The keys of a range without one go to another server.
+    ///
+    /// # Errors
+    /// Fails if no server answers in time.
+    pub async fn routes(&self, keys: &Keys) -> Result<Vec<Route>, BenchError> {
+        let route =
+            |range: &Range| Some(Route { start: keys.below(&range.start), server: self.leader(range)? });
+        Ok(self.list().await?.iter().filter_map(route).collect())
+    }
+
+    /// Returns the index of the server that leads a range.
+    fn leader(&self, range: &Range) -> Option<usize> {
+        (0..self.0.len()).find(|server| *server as u64 + 1 == range.leader)
     }
 
     /// Asks one server after another until one of them accepts the call.

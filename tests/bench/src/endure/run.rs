@@ -13,7 +13,7 @@ use crate::error::BenchError;
 use crate::link::Protocol;
 use crate::load::Load;
 use crate::measure::{Measured, as_millis, list_failures};
-use crate::process::until_calm;
+use crate::process::{until_calm, until_idle};
 use crate::workload::Workload;
 
 const CLIENTS: usize = 256;
@@ -31,6 +31,8 @@ const GETS: Duration = Duration::from_secs(5);
 /// Gets go on for so many intervals before they count as settled. With their warm-up, that outlasts the retention time
 /// by default.
 const SETTLING: u32 = 3;
+/// How often settled gets take turns with those on small data. The speed of a machine varies from minute to minute.
+const ROUNDS: usize = 3;
 
 /// The figures of one interval. Sizes are those of the largest server.
 #[derive(Clone, Debug, Serialize)]
@@ -44,14 +46,20 @@ pub(super) struct Sample {
 }
 
 /// Gets per second.
-#[derive(Clone, Copy, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize)]
 pub(super) struct Gets {
-    /// In another cluster, whose data fit into the cache.
-    pub(super) small: f64,
     /// Right after the writes. The cache is empty, and their last garbage is still being removed.
     pub(super) at_once: LargeGets,
-    /// After more gets have filled the cache.
-    pub(super) settled: LargeGets,
+    /// After more gets have filled the cache, and the garbage is gone.
+    pub(super) settled: Vec<Round>,
+}
+
+/// Gets per second on two clusters, one after the other.
+#[derive(Clone, Copy, Debug, Serialize)]
+pub(super) struct Round {
+    /// In a cluster whose data fit into the cache.
+    pub(super) small: f64,
+    pub(super) large: LargeGets,
 }
 
 /// Gets per second on the data that a run has written.
@@ -84,6 +92,7 @@ impl Run {
         setup: &Setup,
         seed: u64,
     ) -> Result<Self, BenchError> {
+        let small_setup = Setup { name: "small", ..setup.clone() };
         let (mut setup, interval) = (setup.clone(), Duration::from_secs_f64(options.interval));
         let (keys, minutes) = match part {
             Part::Overwrite => (options.keys, 30.0),
@@ -98,11 +107,6 @@ impl Run {
             run(bed, workload, measure, seeds.next().unwrap_or(seed)).await
         };
         let short = interval.min(GETS);
-        let mut bed = Bed::start(system, &setup, FEW_KEYS.min(keys)).await?;
-        bed.fill(VALUE, seed).await?;
-        let small = run(&mut bed, Workload::Get, short).await?.operations_per_second;
-        bed.cluster.stop().await;
-
         let mut bed = Bed::start(system, &setup, keys).await?;
         let (term, start, mut samples) = (bed.cluster.term().await, Instant::now(), Vec::new());
         while start.elapsed().as_secs_f64() < 60.0 * options.minutes.unwrap_or(minutes) {
@@ -115,9 +119,21 @@ impl Run {
         until_calm(&bed.cluster.pids()).await;
         let at_once = LargeGets::measure(async |workload| run(&mut bed, workload, short).await).await?;
         run(&mut bed, Workload::Get, interval * SETTLING).await?;
-        let settled = LargeGets::measure(async |workload| run(&mut bed, workload, short).await).await?;
-        let gets = Gets { small, at_once, settled };
+
+        let mut settled = Vec::new();
+        for _ in 0..ROUNDS {
+            // What the large cluster still does in the background would slow the small one down, too.
+            until_idle(&bed.cluster.pids()).await;
+            let large = LargeGets::measure(async |workload| run(&mut bed, workload, short).await).await?;
+            // In a new cluster, as in `compare`, the data are still in the memtable. That is the fastest case.
+            let mut other = Bed::start(system, &small_setup, FEW_KEYS.min(keys)).await?;
+            other.fill(VALUE, seed).await?;
+            let small = run(&mut other, Workload::Get, short).await?.operations_per_second;
+            other.cluster.stop().await;
+            settled.push(Round { small, large });
+        }
         bed.cluster.stop().await;
+        let gets = Gets { at_once, settled };
         Ok(Run { part, side: side.to_owned(), servers: setup.servers, keys, samples, gets, has_elected })
     }
 }

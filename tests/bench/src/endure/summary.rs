@@ -1,7 +1,8 @@
 //! The ratios at the end of a long run.
 
 use super::Part;
-use super::run::{Gets, LargeGets, PUT_BYTES, RETENTION, Run, Sample};
+use super::run::{Gets, PUT_BYTES, RETENTION, Round, Run, Sample};
+use crate::measure::Spread;
 
 /// The seconds at the start, and those at the end, whose throughput is compared.
 const FIRST: f64 = 120.0;
@@ -23,14 +24,8 @@ pub(super) fn render(run: &Run) -> String {
         Part::Insert => puts,
     };
     let peak = |figure: fn(&Sample) -> u64| run.samples.iter().map(figure).max().unwrap_or(0) >> 20;
-    let Gets { small, at_once, settled } = run.gets;
-    let gets = |when: &str, LargeGets { drawn, absent }| {
-        format!(
-            "gets {when}: {drawn:.0} per second, {:.2} x those on small data; of absent keys {:.2} x",
-            drawn / small,
-            absent / small
-        )
-    };
+    let Gets { at_once, settled } = &run.gets;
+    let small = Spread::of(settled.iter().map(|round| round.small)).median;
     [
         format!("{puts:.0} puts; last minute {last:.0} per second, {:.2} x the first two", last / first),
         format!(
@@ -43,7 +38,7 @@ pub(super) fn render(run: &Run) -> String {
             "a server writes {:.1} bytes per byte put",
             written / (run.servers * PUT_BYTES) as f64 / puts
         ),
-        gets("at once", at_once),
+        gets("at once", &[Round { small, large: *at_once }]),
         gets("once settled", settled),
         format!(
             "largest range {} MiB; memory at most {} MiB; {}",
@@ -53,6 +48,17 @@ pub(super) fn render(run: &Run) -> String {
         ),
     ]
     .join("\n")
+}
+
+/// Describes the medians of some rounds of gets.
+fn gets(when: &str, rounds: &[Round]) -> String {
+    let median = |figure: fn(&Round) -> f64| Spread::of(rounds.iter().map(figure)).median;
+    format!(
+        "gets {when}: {:.0} per second, {:.2} x those on small data; of absent keys {:.2} x",
+        median(|round| round.large.drawn),
+        median(|round| round.large.drawn / round.small),
+        median(|round| round.large.absent / round.small),
+    )
 }
 
 fn mean(figures: impl Iterator<Item = f64>) -> f64 {
@@ -65,6 +71,7 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
+    use crate::endure::run::LargeGets;
     use crate::link::Protocol;
     use crate::load::Outcome;
     use crate::measure::Measured;
@@ -91,9 +98,10 @@ mod tests {
             keys: 1_000,
             samples: (1..).zip([300, 100, 900, 100]).map(sample).collect(),
             gets: Gets {
-                small: 1_000.0,
                 at_once: LargeGets { drawn: 400.0, absent: 700.0 },
-                settled: LargeGets { drawn: 600.0, absent: 900.0 },
+                settled: [(500.0, 300.0), (1_000.0, 900.0), (2_000.0, 600.0)]
+                    .map(|(small, drawn)| Round { small, large: LargeGets { drawn, absent: 1.5 * drawn } })
+                    .into(),
             },
             has_elected: false,
         };

@@ -96,26 +96,36 @@ impl Link {
     }
 }
 
+/// The server that leads a range.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Route {
+    /// The number of the range's first key.
+    pub start: usize,
+    /// The index of the server.
+    pub server: usize,
+}
+
 /// The connections of a load.
 #[derive(Debug)]
 pub struct Links {
-    /// The connections to each leader, or a single group for all ranges.
+    /// The connections to each server, or a single group for all ranges.
     pub groups: Vec<Vec<Link>>,
-    /// The group of each range. Empty if there is only one group.
-    pub leaders: Vec<usize>,
+    /// In the order of their keys. Empty if there is only one group.
+    pub routes: Vec<Route>,
 }
 
 impl Links {
-    /// Returns the connections for the range at this position.
+    /// Returns the connections for the key with this number.
     #[must_use]
-    pub fn of(&self, range: usize) -> &[Link] {
-        &self.groups[self.leaders.get(range).copied().unwrap_or(0)]
+    pub fn of(&self, key: usize) -> &[Link] {
+        let below = &self.routes[..self.routes.partition_point(|route| route.start <= key)];
+        &self.groups[below.last().map_or(0, |route| route.server)]
     }
 }
 
 impl From<Vec<Link>> for Links {
     fn from(links: Vec<Link>) -> Self {
-        Links { groups: vec![links], leaders: Vec::new() }
+        Links { groups: vec![links], routes: Vec::new() }
     }
 }
 
