@@ -324,3 +324,15 @@ fn a_voter_that_was_promoted_before_an_adoption_gets_its_statefulset_back() {
     run(&Case { replicas: 4, begun: true, zones: "aacb", events: events.concat(), ..Case::default() })
         .unwrap();
 }
+
+#[test]
+fn a_cluster_that_runs_on_a_deleted_claim_alone_is_adopted_and_saved() {
+    let cached = |fresh| Event::PlanThroughCaches { fresh, leader: Leader::Now, performed_twice: false };
+    let events = [
+        // The only vote moves to member 2, whose claim still looks fine in the cache.
+        &[Event::Regions("ba"), cached([false, false, true]), Event::Doom(1), cached([false; 3])][..],
+        &[Event::Plan { performed_twice: false }, Event::Wipe(0), Event::Orphan],
+    ];
+    let events = events.concat();
+    run(&Case { replicas: 2, begun: true, zones: "ab", regions: "ab", events, ..Case::default() }).unwrap();
+}

@@ -86,7 +86,8 @@ impl World {
         (self.recorded, self.remembered) = (Recorded::default(), Remembered::default());
         self.spec.retained_volumes = None;
         self.discarded.clear();
-        if self.claims().all(|(_, claim)| claim.deleting || claim.unused) {
+        // A deleted claim stays for as long as its pod runs.
+        if self.claims().all(|(_, claim)| claim.deleting || claim.unused) && !self.runs_orphaned() {
             self.forget_group();
         }
     }
