@@ -4,11 +4,22 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use store::command::request::{Consistency, Operation, Request, RequestError, Write};
+use store::replica::Settings;
 use store::storage::engine::Engine;
 
 use crate::cluster::check::Versions;
 use crate::cluster::world::World;
 use crate::cluster::{delete, get, put, value, written};
+
+/// Returns a cluster of one node, whose settings `adjust` has changed.
+fn one_node(seed: u64, adjust: impl FnOnce(&mut Settings)) -> World {
+    let mut world = World::new(seed, 1);
+    world.crash(0);
+    adjust(&mut world.nodes[0].settings);
+    world.start(0);
+    world.bootstrap(1);
+    world
+}
 
 #[test]
 fn unreadable_versions_are_removed_without_further_writes() {
@@ -42,11 +53,9 @@ fn unreadable_versions_are_removed_without_further_writes() {
 fn a_deleted_key_is_removed_soon_after_the_retention() {
     // Flushes begin on a schedule of their own.
     for delay_seconds in [1, 30] {
-        let mut world = World::new(12, 1);
-        world.crash(0);
-        world.nodes[0].settings.flush_entries = usize::MAX;
-        world.start(0);
-        world.bootstrap(1);
+        let mut world = one_node(12, |settings| {
+            settings.flush_entries = usize::MAX;
+        });
         let pass_seconds = |world: &mut World, seconds| (0..50 * seconds).for_each(|_| world.pass(20_000));
         let versions = |world: &World| Versions::of(&world.nodes[0].engine.view()).count();
         world.done(put("k", "1"));
@@ -63,11 +72,9 @@ fn a_deleted_key_is_removed_soon_after_the_retention() {
 fn garbage_is_removed_faster_than_it_is_made() {
     const KEYS: usize = 1_000;
     const TIMES: usize = 10;
-    let mut world = World::new(20, 1);
-    world.crash(0);
-    world.nodes[0].settings.maintenance_interval = Duration::from_secs(1);
-    world.start(0);
-    world.bootstrap(1);
+    let mut world = one_node(20, |settings| {
+        settings.maintenance_interval = Duration::from_secs(1);
+    });
     for time in 0..TIMES {
         let value = Bytes::from(time.to_string());
         let put = |key: usize| Operation::Put { key: format!("{key:03}").into(), value: value.clone() };
@@ -112,12 +119,9 @@ fn a_hold_lasts_for_its_duration_despite_clock_jumps() {
 #[test]
 fn writers_cannot_outrun_garbage_collection() {
     const KEYS: usize = 200;
-    let mut world = World::new(22, 1);
-    world.crash(0);
-    let settings = &mut world.nodes[0].settings;
-    (settings.sweep_versions, settings.sweep_pause) = (50, Duration::from_secs(1));
-    world.start(0);
-    world.bootstrap(1);
+    let mut world = one_node(22, |settings| {
+        (settings.sweep_versions, settings.sweep_pause) = (50, Duration::from_secs(1));
+    });
     for _ in 0..300 {
         let put = |key: usize| Operation::Put { key: format!("{key:03}").into(), value: "v".into() };
         for keys in (0..KEYS).collect::<Vec<_>>().chunks(50) {
@@ -135,12 +139,9 @@ fn writers_cannot_outrun_garbage_collection() {
 fn removals_keep_the_pace_of_the_writers() {
     const KEYS: usize = 3_000;
     const PUTS: usize = 50;
-    let mut world = World::new(23, 1);
-    world.crash(0);
-    let settings = &mut world.nodes[0].settings;
-    (settings.sweep_versions, settings.sweep_pause) = (20, Duration::from_millis(200));
-    world.start(0);
-    world.bootstrap(1);
+    let mut world = one_node(23, |settings| {
+        (settings.sweep_versions, settings.sweep_pause) = (20, Duration::from_millis(200));
+    });
     // The factor has no divisor in common with the number of keys, so they take turns in a scattered order.
     let mut keys = (0..).map(|turn| turn * 1_117 % KEYS);
     let mut removals_beside_puts = || {
@@ -164,13 +165,10 @@ fn removals_keep_the_pace_of_the_writers() {
 #[test]
 fn a_long_sweep_is_flushed_once() {
     const KEYS: usize = 2_000;
-    let mut world = World::new(24, 1);
-    world.crash(0);
-    let settings = &mut world.nodes[0].settings;
-    (settings.sweep_versions, settings.sweep_pause) = (20, Duration::from_millis(200));
-    settings.flush_entries = usize::MAX;
-    world.start(0);
-    world.bootstrap(1);
+    let mut world = one_node(24, |settings| {
+        (settings.sweep_versions, settings.sweep_pause) = (20, Duration::from_millis(200));
+        settings.flush_entries = usize::MAX;
+    });
     let put = |key: usize| Operation::Put { key: format!("{key:04}").into(), value: "v".into() };
     for keys in (0..2 * KEYS).map(|turn| turn % KEYS).collect::<Vec<_>>().chunks(500) {
         let operations = keys.iter().copied().map(put).collect();

@@ -281,6 +281,11 @@ pub fn run(case: &Case) -> Held {
     })
 }
 
+/// Returns a pass that sees the current leader, and only the `fresh` kinds of objects as they are.
+fn cached(fresh: [bool; 3]) -> Event {
+    Event::PlanThroughCaches { fresh, leader: Leader::Now, performed_twice: false }
+}
+
 #[test]
 fn surplus_learners_wait_for_a_voter_that_is_being_replaced() {
     let events =
@@ -292,7 +297,6 @@ fn surplus_learners_wait_for_a_voter_that_is_being_replaced() {
 #[test]
 fn a_voter_whose_removal_has_begun_keeps_its_vote_if_the_cluster_has_been_scaled_up_since() {
     let plan = Event::Plan { performed_twice: false };
-    let cached = |fresh| Event::PlanThroughCaches { fresh, leader: Leader::Now, performed_twice: false };
     let events = [
         &[Event::Depose, Event::NextLeaderLacksIt(true), Event::Replace(20), Event::Doom(3), Event::Scale(1)]
             [..],
@@ -327,7 +331,6 @@ fn a_voter_that_was_promoted_before_an_adoption_gets_its_statefulset_back() {
 
 #[test]
 fn a_cluster_that_runs_on_a_deleted_claim_alone_is_adopted_and_saved() {
-    let cached = |fresh| Event::PlanThroughCaches { fresh, leader: Leader::Now, performed_twice: false };
     let events = [
         // The only vote moves to member 2, whose claim still looks fine in the cache.
         &[Event::Regions("ba"), cached([false, false, true]), Event::Doom(1), cached([false; 3])][..],
