@@ -7,9 +7,10 @@ use crate::rocks::database;
 use crate::rocks::failure::Cause;
 use crate::rocks::pieces::{MERGED_FILES, Pieces};
 
-/// A table is compacted if among this many consecutive entries there are this many removals. A sweep beside writers
-/// can reach 95 %. That must not count, or each flush would rewrite the whole next level.
-const REMOVALS: (usize, usize) = (10_000, 9_900);
+/// A table is compacted if it has about this many removals in a row, which scans would have to skip. A single value ends
+/// the row: a sweep beside writers leaves very few between its removals, and each flush would rewrite the whole next
+/// level. This must be a multiple of 128, or RocksDB rounds its window up and so tolerates some values.
+const REMOVALS_IN_A_ROW: usize = 76 * 128;
 /// A table is also compacted if this share of its entries are removals: a few removals of large values do not fill a
 /// table. A sweep beside writers stays below that, unless it is far behind.
 const REMOVED_PART: f64 = 0.85;
@@ -71,7 +72,7 @@ impl EngineSettings {
         options.set_compression_per_level(&levels);
         // Tables that contain almost only removals are compacted, so that deletions free space even if nothing else
         // is written, and scans do not have to skip the removals forever.
-        options.add_compact_on_deletion_collector_factory(REMOVALS.0, REMOVALS.1, REMOVED_PART);
+        options.add_compact_on_deletion_collector_factory(REMOVALS_IN_A_ROW, REMOVALS_IN_A_ROW, REMOVED_PART);
         Ok(options)
     }
 }
@@ -93,4 +94,44 @@ fn tables(cache: &Cache) -> BlockBasedOptions {
     // Scans are common, and larger blocks make the index a quarter of its default size.
     tables.set_block_size(16 << 10);
     tables
+}
+
+#[cfg(test)]
+mod tests {
+    use rocksdb::WriteBatch;
+    use tempfile::TempDir;
+
+    use super::*;
+    use crate::rocks::database::Database;
+
+    /// Returns whether RocksDB wants to compact a table of 100,000 entries, in which these are removals.
+    fn is_compacted(is_removal: impl Fn(u32) -> bool) -> bool {
+        let folder = TempDir::new().unwrap();
+        let options = EngineSettings::default().options().unwrap();
+        let database = Database::open_idle(folder.path(), options).unwrap();
+        let mut batch = WriteBatch::default();
+        for key in 0..100_000_u32 {
+            if is_removal(key) { batch.delete(key.to_be_bytes()) } else { batch.put(key.to_be_bytes(), []) }
+        }
+        database.db.write(batch).unwrap();
+        database.db.flush().unwrap();
+        database.property("rocksdb.compaction-pending").unwrap() > 0
+    }
+
+    #[test]
+    fn a_sweep_beside_writers_causes_no_compaction() {
+        for values in [60, 1_000, 9_000] {
+            assert!(!is_compacted(|key| key < 60_000 && key % values > 0), "one value in {values}");
+        }
+    }
+
+    #[test]
+    fn many_removals_in_a_row_cause_a_compaction() {
+        assert!(is_compacted(|key| (777..10_777).contains(&key)));
+    }
+
+    #[test]
+    fn a_table_of_mostly_removals_causes_a_compaction() {
+        assert!(is_compacted(|key| key % 10 > 0));
+    }
 }
