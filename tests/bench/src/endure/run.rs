@@ -28,8 +28,8 @@ const SPARSE: usize = 50;
 const FEW_KEYS: usize = 100_000;
 /// The longest measurement of gets.
 const GETS: Duration = Duration::from_secs(5);
-/// Gets go on for so many intervals before they count as settled. With their warm-up, that outlasts the retention time
-/// by default.
+/// Gets go on for so many intervals before they count as settled. With their warm-ups, that outlasts the retention time
+/// by default. Sweeps of the last garbage go on for some minutes more.
 const SETTLING: u32 = 3;
 /// How often settled gets take turns with those on small data. The speed of a machine varies from minute to minute.
 const ROUNDS: usize = 3;
@@ -50,7 +50,7 @@ pub(super) struct Sample {
 pub(super) struct Gets {
     /// Right after the writes. The cache is empty, and their last garbage is still being removed.
     pub(super) at_once: LargeGets,
-    /// After more gets have filled the cache, and the garbage is gone.
+    /// After more gets have filled the cache, and the retention time has passed.
     pub(super) settled: Vec<Round>,
 }
 
@@ -118,7 +118,11 @@ impl Run {
         let has_elected = bed.cluster.term().await != term;
         until_calm(&bed.cluster.pids()).await;
         let at_once = LargeGets::measure(async |workload| run(&mut bed, workload, short).await).await?;
-        run(&mut bed, Workload::Get, interval * SETTLING).await?;
+        for _ in 0..SETTLING {
+            let gets = run(&mut bed, Workload::Get, interval).await?;
+            let line = rate_line(start.elapsed().as_secs_f64(), "gets", &gets);
+            println!("{line}{}", list_failures(&gets.failures));
+        }
 
         let mut settled = Vec::new();
         for _ in 0..ROUNDS {
@@ -162,17 +166,21 @@ impl Sample {
     }
 
     fn line(&self) -> String {
-        let failures = list_failures(&self.puts.failures);
         format!(
-            "{:5.0} s {:7.0} puts/s  p99 {:>7} ms  disk {:5} MiB  memory {:4} MiB  largest range {:4} MiB{failures}",
-            self.seconds,
-            self.puts.operations_per_second,
-            as_millis(self.puts.p99_micros),
+            "{}  disk {:5} MiB  memory {:4} MiB  largest range {:4} MiB{}",
+            rate_line(self.seconds, "puts", &self.puts),
             self.disk_bytes >> 20,
             self.puts.rss_bytes >> 20,
             self.largest_range_bytes >> 20,
+            list_failures(&self.puts.failures),
         )
     }
+}
+
+/// Describes the `operations` of an interval that ended after `seconds`.
+fn rate_line(seconds: f64, operations: &str, measured: &Measured) -> String {
+    let (rate, p99) = (measured.operations_per_second, as_millis(measured.p99_micros));
+    format!("{seconds:5.0} s {rate:7.0} {operations}/s  p99 {p99:>7} ms")
 }
 
 async fn run(
