@@ -120,8 +120,7 @@ impl Run {
         let at_once = LargeGets::measure(async |workload| run(&mut bed, workload, short).await).await?;
         for _ in 0..SETTLING {
             let gets = run(&mut bed, Workload::Get, interval).await?;
-            let line = rate_line(start.elapsed().as_secs_f64(), "gets", &gets);
-            println!("{line}{}", list_failures(&gets.failures));
+            println!("{}", line(start.elapsed().as_secs_f64(), "gets", &gets, ""));
         }
 
         let mut settled = Vec::new();
@@ -166,21 +165,23 @@ impl Sample {
     }
 
     fn line(&self) -> String {
-        format!(
-            "{}  disk {:5} MiB  memory {:4} MiB  largest range {:4} MiB{}",
-            rate_line(self.seconds, "puts", &self.puts),
+        let sizes = format!(
+            "  disk {:5} MiB  memory {:4} MiB  largest range {:4} MiB",
             self.disk_bytes >> 20,
             self.puts.rss_bytes >> 20,
             self.largest_range_bytes >> 20,
-            list_failures(&self.puts.failures),
-        )
+        );
+        line(self.seconds, "puts", &self.puts, &sizes)
     }
 }
 
-/// Describes the `operations` of an interval that ended after `seconds`.
-fn rate_line(seconds: f64, operations: &str, measured: &Measured) -> String {
+/// Describes the `operations` of an interval that ended after `seconds`, with more `columns` before its failures.
+fn line(seconds: f64, operations: &str, measured: &Measured, columns: &str) -> String {
     let (rate, p99) = (measured.operations_per_second, as_millis(measured.p99_micros));
-    format!("{seconds:5.0} s {rate:7.0} {operations}/s  p99 {p99:>7} ms")
+    format!(
+        "{seconds:5.0} s {rate:7.0} {operations}/s  p99 {p99:>7} ms{columns}{}",
+        list_failures(&measured.failures)
+    )
 }
 
 async fn run(
