@@ -49,11 +49,16 @@ impl Pieces {
         self.table
     }
 
+    /// Returns how much of the next level a table overlaps at most.
+    pub(super) const fn overlap(self) -> usize {
+        OVERLAP * self.table
+    }
+
     /// Returns the free space that one compaction can take. For the youngest level, this covers the next level and at
     /// least seven files. If there are more, `Space` counts the actual sizes.
     #[must_use]
     pub const fn compaction(self) -> usize {
-        2 * OVERLAP * self.table
+        2 * self.overlap()
     }
 
     /// Returns the free space that flushing all memtables can take.
@@ -69,7 +74,7 @@ impl Pieces {
         options.set_target_file_size_base(self.table as u64);
         options.set_blob_file_size(self.table as u64);
         options.set_max_bytes_for_level_base((LEVEL * self.table) as u64);
-        options.set_max_compaction_bytes((OVERLAP * self.table) as u64);
+        options.set_max_compaction_bytes(self.overlap() as u64);
         options.set_level_zero_slowdown_writes_trigger(MAX_FILES);
         options.set_level_zero_stop_writes_trigger(MAX_FILES);
         // The size of older levels never blocks writers.

@@ -20,6 +20,11 @@ pub fn free_bytes(folder: &Path) -> io::Result<u64> {
     Ok(found.f_bavail.saturating_mul(found.f_frsize))
 }
 
+/// Returns the free space that the next compaction can take.
+pub(super) fn needed_bytes(pieces: Pieces, tables: &Tables) -> u64 {
+    tables.largest_compaction().max(pieces.compaction() as u64).min(tables.bytes() + MARGIN)
+}
+
 /// Controls whether a database compacts.
 #[derive(Debug)]
 pub(super) struct Space {
@@ -41,8 +46,7 @@ impl Space {
     /// [`Pieces::compaction`] the next one can take, for example after a stall, or if the tables were created with
     /// other settings.
     pub(super) fn look(&self, db: &DB, tables: &Tables, free: u64) -> Result<u64, Cause> {
-        let planned = self.pieces.compaction() as u64;
-        let needed = tables.largest_compaction().max(planned).min(tables.bytes() + MARGIN);
+        let needed = needed_bytes(self.pieces, tables);
         let fits = free >= needed;
         if fits != self.compacts() {
             db.set_options(&[("disable_auto_compactions", if fits { "false" } else { "true" })])?;
@@ -56,6 +60,6 @@ impl Space {
                 );
             }
         }
-        Ok(needed.saturating_sub(planned))
+        Ok(needed.saturating_sub(self.pieces.compaction() as u64))
     }
 }

@@ -55,6 +55,7 @@ pub(super) struct Table {
     pub(super) bytes: u64,
     /// Its entries, apart from removals.
     pub(super) values: u64,
+    pub(super) removals: u64,
 }
 
 impl Table {
@@ -68,6 +69,7 @@ impl Table {
             last: file.end_key.unwrap_or_default(),
             bytes: file.size as u64,
             values: file.num_entries.saturating_sub(file.num_deletions),
+            removals: file.num_deletions,
         };
         let mut tables: Vec<_> = db.live_files()?.into_iter().map(table).collect();
         tables.sort_unstable_by(|a, b| (&a.first, &a.last).cmp(&(&b.first, &b.last)));
@@ -79,6 +81,21 @@ impl Table {
     }
 }
 
+/// A compaction that is possible: of the youngest level, or of an older table, with what it overlaps in the next level.
+#[derive(Debug)]
+pub(super) struct Compaction<'a> {
+    /// The table that is moved down, or the largest of them.
+    pub(super) table: &'a Table,
+    /// The level that it is merged into.
+    pub(super) into: usize,
+    /// The size of all that is rewritten.
+    pub(super) bytes: u64,
+    /// The part of it in the youngest level.
+    pub(super) youngest_bytes: u64,
+    /// The removals that are moved down.
+    pub(super) removals: u64,
+}
+
 /// All tables of a database.
 #[derive(Debug)]
 pub(super) struct Tables {
@@ -87,7 +104,7 @@ pub(super) struct Tables {
     /// The level into which the youngest is merged. Those between them are empty.
     base: usize,
     largest_compaction: u64,
-    bytes: u64,
+    level_bytes: [u64; LEVELS],
     /// How many times larger their keys and values are without compression.
     pub(super) compression: f64,
 }
@@ -95,23 +112,57 @@ pub(super) struct Tables {
 impl Tables {
     /// Takes tables in the order of their keys.
     fn new(tables: Vec<Table>, base: usize) -> Self {
-        let (base, bytes) = (base.clamp(1, LEVELS - 1), bytes_of(&tables));
-        let mut all =
-            Self { levels: Default::default(), base, largest_compaction: 0, bytes, compression: 1.0 };
-        tables.into_iter().for_each(|table| all.levels[table.level.min(LEVELS - 1)].push(table));
-        let merged = bytes_of(&all.levels[0]) + bytes_of(&all.levels[base]);
-        let others = all.levels[1..LEVELS - 1].iter().flatten().map(|table| all.compaction_of(table));
-        all.largest_compaction = others.fold(merged, u64::max);
+        let (base, mut levels) = (base.clamp(1, LEVELS - 1), <[Vec<Table>; LEVELS]>::default());
+        tables.into_iter().for_each(|table| levels[table.level.min(LEVELS - 1)].push(table));
+        let level_bytes = levels.each_ref().map(bytes_of);
+        let mut all = Self { levels, base, largest_compaction: 0, level_bytes, compression: 1.0 };
+        // The youngest level may be empty now, but not for long.
+        let least = all.level_bytes(base);
+        all.largest_compaction = all.compactions().map(|compaction| compaction.bytes).fold(least, u64::max);
         all
     }
 
     /// Returns the size of all tables.
     pub(super) fn bytes(&self) -> u64 {
-        self.bytes
+        self.level_bytes.iter().sum()
     }
 
-    /// Returns the most that one compaction has to rewrite: the youngest level and the next, or an older table and those that
-    /// it overlaps in the next level.
+    /// Returns how many levels there are from the one that the youngest is merged into.
+    pub(super) fn older_levels(&self) -> usize {
+        LEVELS - self.base
+    }
+
+    /// Returns the size of the tables in one level.
+    pub(super) fn level_bytes(&self, level: usize) -> u64 {
+        self.level_bytes[level]
+    }
+
+    /// Returns the number of entries in all tables, apart from removals.
+    pub(super) fn values(&self) -> u64 {
+        self.levels.iter().flatten().map(|table| table.values).sum()
+    }
+
+    /// Returns all compactions that are possible now.
+    pub(super) fn compactions(&self) -> impl Iterator<Item = Compaction<'_>> {
+        let (youngest, youngest_bytes) = (&self.levels[0], self.level_bytes(0));
+        let merge = youngest.iter().max_by_key(|table| table.bytes).map(|table| Compaction {
+            table,
+            into: self.base,
+            bytes: youngest_bytes + self.level_bytes(self.base),
+            youngest_bytes,
+            removals: youngest.iter().map(|table| table.removals).sum(),
+        });
+        let others = self.levels[1..LEVELS - 1].iter().flatten().map(|table| Compaction {
+            table,
+            into: table.level + 1,
+            bytes: self.compaction_of(table),
+            youngest_bytes: 0,
+            removals: table.removals,
+        });
+        merge.into_iter().chain(others)
+    }
+
+    /// Returns the most that one compaction has to rewrite.
     pub(super) fn largest_compaction(&self) -> u64 {
         self.largest_compaction
     }

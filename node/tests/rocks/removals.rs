@@ -6,6 +6,8 @@ use node::rocks::{EngineSettings, RocksEngine};
 use store::storage::engine::{Batch, Engine, Span, View};
 use tempfile::TempDir;
 
+use crate::rocks::small::value;
+
 const KEYS: u32 = 20_000;
 /// How often to check the size, because RocksDB does not report when a compaction finishes.
 const LOOK: Duration = Duration::from_millis(10);
@@ -34,6 +36,33 @@ fn removals_free_space_without_further_writes() {
     let full = change(&|batch, key| batch.put(key, vec![7; 1_000]));
     change(&|batch, key| batch.delete(key));
     wait_until_small(&engine, full / 100, || {});
+}
+
+/// Such removals end up among the values of a middle level, and no more writes come to push them down.
+#[test]
+fn scattered_removals_free_space_on_a_full_disk() {
+    const KEYS: u32 = 60_000;
+    let folder = TempDir::new().expect("a temporary folder");
+    let (memtable_bytes, table_bytes, reserve_bytes) = (2 << 20, 2 << 20, u64::MAX);
+    let settings = EngineSettings { memtable_bytes, table_bytes, reserve_bytes, ..EngineSettings::default() };
+    let engine = RocksEngine::open(folder.path(), &settings).expect("it should open");
+    let flush = |batch| engine.write(batch).and_then(|()| engine.flush()).expect("the write should succeed");
+    for first in 0..40 {
+        let mut batch = Batch::default();
+        let keys = (first..KEYS).step_by(40);
+        keys.for_each(|key| batch.put(key.to_be_bytes().to_vec(), value(key.into(), 1_000)));
+        flush(batch);
+    }
+    let full = engine.gauge().levels().table_bytes;
+    let mut batch = Batch::default();
+    (0..KEYS).step_by(13).for_each(|key| batch.delete(key.to_be_bytes().to_vec()));
+    flush(batch);
+    wait_until_small(&engine, full / 100 * 94, || engine.keep_up().expect("the maintenance should succeed"));
+    let view = engine.view();
+    for key in 0..KEYS {
+        let found = view.get(&key.to_be_bytes()).expect("the read should succeed");
+        assert_eq!(found.is_some(), key % 13 > 0, "{key}");
+    }
 }
 
 #[test]

@@ -61,7 +61,7 @@ impl Collection {
 
     /// Returns how many files to copy from at once.
     fn wanted(&self, large: LargeValues, free: u64, is_on: bool) -> u64 {
-        let is_short = free < self.reserve.saturating_add(self.reserve / 4);
+        let is_short = is_short(free, self.reserve);
         // Garbage must not take most of the room that is left, or the node would seem full and give ranges away.
         let spare = if is_short { 0.0 } else { (free - self.reserve) as f64 / large.bytes.max(1) as f64 };
         let begin = spare.clamp(SHORT, PLENTY);
@@ -76,6 +76,11 @@ impl Collection {
         let spared = free.saturating_sub(self.reserve) / (2 * file);
         spared.clamp(1, MAX_FILES).min(room).min(large.files)
     }
+}
+
+/// Returns whether the free space is so close to the reserve that even little garbage is worth removing.
+pub(super) fn is_short(free: u64, reserve: u64) -> bool {
+    free < reserve.saturating_add(reserve / 4)
 }
 
 /// Statistics of the files with large values.

@@ -1,6 +1,7 @@
 //! State machine data in a RocksDB database without a write-ahead log.
 
 mod buffer;
+mod early;
 mod estimate;
 mod garbage;
 mod ingest;
@@ -13,12 +14,14 @@ mod view;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
+use std::time::Instant;
 
 use bytes::Bytes;
 use rocksdb::{CompactOptions, FlushOptions, Options, ReadOptions, ReadTier, WriteBatch, WriteOptions};
 use store::storage::engine::{Batch, Cursor, Engine, EngineError, Estimate, IngestEntry, Span, View};
 
 use self::buffer::Buffer;
+use self::early::EarlyCompactions;
 use self::garbage::Collection;
 use self::recent::Recent;
 use super::database::Database;
@@ -54,6 +57,7 @@ struct Shared {
     /// Whether that file system has hard links.
     has_hard_links: bool,
     collection: Collection,
+    early: EarlyCompactions,
     buffer: Buffer,
     recent: Recent,
     failed: Failed<EngineError>,
@@ -86,8 +90,10 @@ impl RocksEngine {
         staging::clean_up(&staged)?;
         let mut unlogged = WriteOptions::default();
         unlogged.disable_wal(true);
+        let database = Arc::new(database);
         let shared = Shared {
-            database: Arc::new(database),
+            early: EarlyCompactions::new(Arc::clone(&database), settings.pieces(), settings.reserve_bytes),
+            database,
             settings: settings.clone(),
             options,
             unlogged,
@@ -192,7 +198,9 @@ impl Engine for RocksEngine {
 
     fn keep_up(&self) -> Result<(), EngineError> {
         self.change("look for garbage", |shared| {
-            shared.collection.look(&shared.database, free_bytes(&shared.incoming)?)
+            let free = free_bytes(&shared.incoming)?;
+            shared.collection.look(&shared.database, free)?;
+            shared.early.look(Instant::now(), free)
         })
     }
 

@@ -11,9 +11,6 @@ use crate::rocks::pieces::{MERGED_FILES, Pieces};
 /// the row: a sweep beside writers leaves very few between its removals, and each flush would rewrite the whole next
 /// level. This must be a multiple of 128, or RocksDB rounds its window up and so tolerates some values.
 const REMOVALS_IN_A_ROW: usize = 76 * 128;
-/// A table is also compacted if this share of its entries are removals: a few removals of large values do not fill a
-/// table. A sweep beside writers stays below that, unless it is far behind.
-const REMOVED_PART: f64 = 0.85;
 
 /// Limits on the memory and disk space that the engine uses.
 #[derive(Clone, Debug)]
@@ -70,9 +67,8 @@ impl EngineSettings {
         let mut levels = [DBCompressionType::Lz4; 7];
         levels[..2].fill(DBCompressionType::None);
         options.set_compression_per_level(&levels);
-        // Tables that contain almost only removals are compacted, so that deletions free space even if nothing else
-        // is written, and scans do not have to skip the removals forever.
-        options.add_compact_on_deletion_collector_factory(REMOVALS_IN_A_ROW, REMOVALS_IN_A_ROW, REMOVED_PART);
+        // The share of removals in a table says nothing about the space that they free: see `early`.
+        options.add_compact_on_deletion_collector_factory(REMOVALS_IN_A_ROW, REMOVALS_IN_A_ROW, 0.0);
         Ok(options)
     }
 }
@@ -131,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn a_table_of_mostly_removals_causes_a_compaction() {
-        assert!(is_compacted(|key| key % 10 > 0));
+    fn a_table_of_mostly_removals_causes_no_compaction() {
+        assert!(!is_compacted(|key| key % 10 > 0));
     }
 }

@@ -82,8 +82,8 @@ impl Flushing {
         self.under_way = false;
     }
 
-    /// Returns the longest time between two flushes. RocksDB merges a table of removals at once, and rewrites much of the
-    /// next level however small the table is. So with a short retention, a sweep is not flushed every few seconds.
+    /// Returns the longest time between two flushes. RocksDB merges a table with some thousand removals in a row at once,
+    /// and rewrites much of the next level. So with a short retention, a sweep is not flushed every few seconds.
     fn longest(&self, now: Time, settings: &Settings, is_short: bool) -> Duration {
         if is_short {
             return LEAST_RETENTION / RETENTION_PART;
