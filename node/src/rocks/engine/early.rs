@@ -209,8 +209,12 @@ mod tests {
 
     /// Looks after some idle periods, and returns whether that starts a compaction.
     fn starts(engine: &RocksEngine, periods: u32, free: u64) -> bool {
+        is_compacting(engine, Instant::now() + IDLE.1 * periods, free)
+    }
+
+    fn is_compacting(engine: &RocksEngine, now: Instant, free: u64) -> bool {
         let early = &engine.shared.early;
-        early.look(Instant::now() + IDLE.1 * periods, free).unwrap();
+        early.look(now, free).unwrap();
         early.state.lock().unwrap().thread.is_some()
     }
 
@@ -254,10 +258,7 @@ mod tests {
         let folder = TempDir::new().unwrap();
         let engine = with_removals(&folder, 20);
         let (early, before) = (&engine.shared.early, Instant::now());
-        let is_compacting = |now| {
-            early.look(now, SHORT).unwrap();
-            early.state.lock().unwrap().thread.is_some()
-        };
+        let is_compacting = |now| is_compacting(&engine, now, SHORT);
         assert!(is_compacting(before));
         while is_compacting(before) {
             thread::yield_now();
