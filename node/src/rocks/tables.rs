@@ -22,8 +22,10 @@ impl Catalog {
             return Ok(Arc::clone(tables));
         }
         let base = db.property_int_value("rocksdb.base-level")?.unwrap_or_default();
+        let totals = Totals::of(db)?;
         let tables = Arc::new(Tables {
-            compression: compression(db)?,
+            compression: totals.compression(),
+            metadata_bytes: totals.sum(&["index block size", "filter block size"]),
             ..Tables::new(Table::all_of(db)?, base as usize)
         });
         *known = Some((version, Arc::clone(&tables)));
@@ -31,17 +33,28 @@ impl Catalog {
     }
 }
 
-/// Returns the size of the keys and values in all tables, for each byte that they take there.
-fn compression(db: &DB) -> Result<f64, Cause> {
-    // These are in memory, because all tables are open.
-    let properties = db.property_value("rocksdb.aggregated-table-properties")?.unwrap_or_default();
-    let of =
-        |name: &str| properties.split("; ").find_map(|line| line.strip_prefix(name)?.parse::<u64>().ok());
-    let content = of("raw key size=").zip(of("raw value size=")).map(|(keys, values)| keys + values);
-    Ok(match (content, of("data block size=")) {
-        (Some(content), Some(stored @ 1..)) => content as f64 / stored as f64,
-        _ => 1.0,
-    })
+/// The properties of all tables added up, as RocksDB prints them.
+struct Totals(String);
+
+impl Totals {
+    fn of(db: &DB) -> Result<Self, Cause> {
+        // These are in memory, because all tables are open.
+        Ok(Self(db.property_value("rocksdb.aggregated-table-properties")?.unwrap_or_default()))
+    }
+
+    /// Returns the sum of the properties whose names begin with one of `names`.
+    fn sum(&self, names: &[&str]) -> u64 {
+        let lines = self.0.split("; ").filter(|line| names.iter().any(|name| line.starts_with(name)));
+        lines.filter_map(|line| line.rsplit_once('=')?.1.parse::<u64>().ok()).sum()
+    }
+
+    /// Returns the size of the keys and values, for each byte that they take in the tables.
+    fn compression(&self) -> f64 {
+        match self.sum(&["data block size"]) {
+            0 => 1.0,
+            stored => self.sum(&["raw key size", "raw value size"]) as f64 / stored as f64,
+        }
+    }
 }
 
 /// A file with sorted entries.
@@ -107,6 +120,8 @@ pub(super) struct Tables {
     level_bytes: [u64; LEVELS],
     /// How many times larger their keys and values are without compression.
     pub(super) compression: f64,
+    /// The size of their indexes and filters.
+    pub(super) metadata_bytes: u64,
 }
 
 impl Tables {
@@ -115,7 +130,8 @@ impl Tables {
         let (base, mut levels) = (base.clamp(1, LEVELS - 1), <[Vec<Table>; LEVELS]>::default());
         tables.into_iter().for_each(|table| levels[table.level.min(LEVELS - 1)].push(table));
         let level_bytes = levels.each_ref().map(bytes_of);
-        let mut all = Self { levels, base, largest_compaction: 0, level_bytes, compression: 1.0 };
+        let mut all =
+            Self { levels, base, largest_compaction: 0, level_bytes, compression: 1.0, metadata_bytes: 0 };
         // The youngest level may be empty now, but not for long.
         let least = all.level_bytes(base);
         all.largest_compaction = all.compactions().map(|compaction| compaction.bytes).fold(least, u64::max);
@@ -218,6 +234,16 @@ mod tests {
 
     fn tables<const N: usize>(upper: [Table; N], oldest: Vec<Table>, base: usize) -> Tables {
         Tables::new(upper.into_iter().chain(oldest).collect(), base)
+    }
+
+    #[test]
+    fn totals_include_properties_with_remarks_in_their_names() {
+        let folder = tempfile::TempDir::new().unwrap();
+        let db = DB::open_default(folder.path()).unwrap();
+        db.put([1; 100], [2; 300]).and_then(|()| db.flush()).unwrap();
+        let totals = Totals::of(&db).unwrap();
+        assert_eq!(totals.sum(&["raw key size", "raw value size"]), 108 + 300);
+        assert!(totals.sum(&["index block size"]) > 0);
     }
 
     #[test]

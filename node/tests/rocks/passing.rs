@@ -21,7 +21,7 @@ fn read_all(view: &impl View) -> usize {
 }
 
 #[test]
-fn nothing_that_is_read_in_passing_is_cached() {
+fn nothing_that_is_scanned_in_passing_is_cached() {
     let folder = TempDir::new().expect("a temporary folder");
     let settings = EngineSettings { cache_bytes: 64 << 20, ..EngineSettings::default() };
     let engine = RocksEngine::open(folder.path(), &settings).expect("it should open");

@@ -5,6 +5,7 @@ mod early;
 mod estimate;
 mod garbage;
 mod ingest;
+mod partitioning;
 mod recent;
 mod references;
 mod settings;
@@ -23,6 +24,7 @@ use store::storage::engine::{Batch, Cursor, Engine, EngineError, Estimate, Inges
 use self::buffer::Buffer;
 use self::early::EarlyCompactions;
 use self::garbage::Collection;
+use self::partitioning::Partitioning;
 use self::recent::Recent;
 use super::database::Database;
 use super::failure::{Cause, Failed};
@@ -58,6 +60,7 @@ struct Shared {
     has_hard_links: bool,
     collection: Collection,
     early: EarlyCompactions,
+    partitioning: Partitioning,
     buffer: Buffer,
     recent: Recent,
     failed: Failed<EngineError>,
@@ -102,6 +105,7 @@ impl RocksEngine {
             files: AtomicU64::new(0),
             staged,
             collection: Collection::new(settings.pieces(), settings.reserve_bytes),
+            partitioning: Partitioning::new(settings.cache_bytes),
             buffer: Buffer::default(),
             recent: Recent::default(),
             failed: Failed::default(),
@@ -200,6 +204,7 @@ impl Engine for RocksEngine {
         self.change("look for garbage", |shared| {
             let free = free_bytes(&shared.incoming)?;
             shared.collection.look(&shared.database, free)?;
+            shared.partitioning.look(&shared.database)?;
             shared.early.look(Instant::now(), free)
         })
     }

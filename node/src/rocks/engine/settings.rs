@@ -1,6 +1,9 @@
 //! The RocksDB options for state machine data.
 
-use rocksdb::{BlockBasedIndexType, BlockBasedOptions, Cache, DBCompressionType, Options, SliceTransform};
+use rocksdb::{
+    BlockBasedIndexType, BlockBasedOptions, Cache, DBCompressionType, LruCacheOptions, Options,
+    SliceTransform,
+};
 use store::storage::key::filter_prefix;
 
 use crate::rocks::database;
@@ -11,6 +14,11 @@ use crate::rocks::pieces::{MERGED_FILES, Pieces};
 /// the row: a sweep beside writers leaves very few between its removals, and each flush would rewrite the whole next
 /// level. This must be a multiple of 128, or RocksDB rounds its window up and so tolerates some values.
 const REMOVALS_IN_A_ROW: usize = 76 * 128;
+/// The least size of a shard of the cache, in bytes. A whole filter can take several megabytes, and one that does not fit
+/// into its shard is read again for every get.
+const SHARD: usize = 32 << 20;
+/// The cache has at most two to the power of this many shards, as by default.
+const SHARD_BITS: u32 = 6;
 
 /// Limits on the memory and disk space that the engine uses.
 #[derive(Clone, Debug)]
@@ -55,7 +63,7 @@ impl EngineSettings {
             None,
         ));
         options.set_memtable_prefix_bloom_ratio(0.02);
-        let cache = Cache::new_lru_cache(self.cache_bytes);
+        let cache = cache(self.cache_bytes);
         options.set_block_based_table_factory(&tables(&cache));
         options.set_blob_cache(&cache);
         // Starts with no files, and then copies from the oldest, whatever they contain: see `garbage`.
@@ -73,6 +81,13 @@ impl EngineSettings {
     }
 }
 
+fn cache(bytes: usize) -> Cache {
+    let mut options = LruCacheOptions::default();
+    options.set_capacity(bytes);
+    options.set_num_shard_bits((bytes / SHARD).max(1).ilog2().min(SHARD_BITS) as i32);
+    Cache::new_lru_cache_opts(&options)
+}
+
 fn tables(cache: &Cache) -> BlockBasedOptions {
     let mut tables = BlockBasedOptions::default();
     tables.set_block_cache(cache);
@@ -84,6 +99,7 @@ fn tables(cache: &Cache) -> BlockBasedOptions {
     tables.set_bloom_filter(10.0, false);
     tables.set_whole_key_filtering(false);
     // If the data are far larger than the cache, a get reads a small part of a filter or an index instead of all of it.
+    // Small databases change this later: see `partitioning`.
     tables.set_index_type(BlockBasedIndexType::TwoLevelIndexSearch);
     tables.set_partition_filters(true);
     tables.set_pin_top_level_index_and_filter(true);

@@ -15,7 +15,7 @@ use crate::rocks::failure::Cause;
 #[derive(Clone)]
 pub struct RocksView {
     pinned: Arc<Pinned>,
-    /// `None` in a view that is read in passing. Its blocks do not stay in the cache, and it may last for long.
+    /// `None` in a view that is read in passing. Its cursors do not fill the cache, and it may last for long.
     seekers: Option<Arc<Seekers>>,
     /// Why the view lacks a write. All reads fail with this, instead of returning outdated values.
     failure: Option<Arc<EngineError>>,
@@ -59,23 +59,22 @@ impl RocksView {
     fn check(&self) -> Result<(), EngineError> {
         self.failure.as_deref().map_or(Ok(()), |error| Err(error.clone()))
     }
+}
 
-    /// Returns an iterator that only finds versions of the user key that it seeks, and skips the tables without any.
-    fn seeker<'a>(&self, pinned: &'a Pinned) -> DBRawIterator<'a> {
-        let mut options = self.read_options();
-        options.set_prefix_same_as_start(true);
-        pinned.borrow_dependent().raw_iterator_opt(options)
-    }
+/// Returns an iterator that only finds versions of the user key that it seeks, and skips the tables without any.
+fn seeker(pinned: &Pinned) -> DBRawIterator<'_> {
+    let mut options = read_options();
+    options.set_prefix_same_as_start(true);
+    pinned.borrow_dependent().raw_iterator_opt(options)
+}
 
-    fn read_options(&self) -> ReadOptions {
-        let mut options = ReadOptions::default();
-        // This is the default, but everything relies on it.
-        options.set_verify_checksums(true);
-        options.fill_cache(self.seekers.is_some());
-        // Dropping a cursor does not wait until files are deleted.
-        options.set_background_purge_on_iterator_cleanup(true);
-        options
-    }
+fn read_options() -> ReadOptions {
+    let mut options = ReadOptions::default();
+    // This is the default, but everything relies on it.
+    options.set_verify_checksums(true);
+    // Dropping a cursor does not wait until files are deleted.
+    options.set_background_purge_on_iterator_cleanup(true);
+    options
 }
 
 impl View for RocksView {
@@ -87,7 +86,7 @@ impl View for RocksView {
 
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
         self.check()?;
-        let found = self.pinned.borrow_dependent().get_pinned_opt(key, self.read_options());
+        let found = self.pinned.borrow_dependent().get_pinned_opt(key, read_options());
         let found = found.map_err(|error| Cause::from(error).of_engine("read"))?;
         Ok(found.map(|value| Bytes::copy_from_slice(&value)))
     }
@@ -99,14 +98,14 @@ impl View for RocksView {
     ) -> Result<Option<T>, EngineError> {
         self.check()?;
         let Some(seekers) = &self.seekers else {
-            return seek(&mut self.seeker(&self.pinned), &version, found);
+            return seek(&mut seeker(&self.pinned), &version, found);
         };
         seekers.with_dependent(|pinned, idle| {
             let idle = || idle.lock().unwrap_or_else(PoisonError::into_inner);
-            let seeker = idle().pop();
-            let mut seeker = seeker.unwrap_or_else(|| self.seeker(pinned));
-            let found = seek(&mut seeker, &version, found)?;
-            idle().push(seeker);
+            let reused = idle().pop();
+            let mut iterator = reused.unwrap_or_else(|| seeker(pinned));
+            let found = seek(&mut iterator, &version, found)?;
+            idle().push(iterator);
             Ok(found)
         })
     }
@@ -114,8 +113,10 @@ impl View for RocksView {
     fn cursor(&self, span: &Span) -> RocksCursor<'_> {
         // RocksDB does not accept an upper bound below the lower one.
         let within = (!span.is_empty()).then(|| {
-            let mut options = self.read_options();
+            let mut options = read_options();
             options.set_total_order_seek(true);
+            // Reads of single keys always fill the cache, or each of them could read a whole filter again.
+            options.fill_cache(self.seekers.is_some());
             options.set_iterate_lower_bound(&span.start[..]);
             options.set_iterate_upper_bound(&span.end[..]);
             self.pinned.borrow_dependent().raw_iterator_opt(options)
