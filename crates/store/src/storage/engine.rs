@@ -257,7 +257,7 @@ pub trait View: Clone + 'static {
     where
         Self: 'a;
 
-    /// Returns the same view for a single pass over a lot of data: its reads do not evict what other readers use
+    /// Returns the same view for a single pass over a lot of data: its cursors do not evict what other readers use
     /// often from the cache.
     #[must_use]
     fn in_passing(self) -> Self {

@@ -1,8 +1,8 @@
 //! Decides whether new tables have their index and filter in one piece each, or in partitions.
 //!
-//! Whole ones that are pinned in the cache spare a get nearly half of its time in RocksDB. But if they do not fit there, it
-//! reads hundreds of kilobytes instead of a few. So a database starts with partitions, and only does without them while
-//! it is small. Tables stay as they were written, and ingested ones always have partitions.
+//! Whole ones that are pinned in the cache spare a get a third to a half of its time in RocksDB. But if they do not fit
+//! there, it reads hundreds of kilobytes instead of a few. So a database starts with partitions, and only does without
+//! them while it is small. Tables stay as they were written, and ingested ones always have partitions.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -39,9 +39,8 @@ impl Partitioning {
         let fits = database.tables()?.metadata_bytes <= self.cache_bytes / CACHE_PART;
         // RocksDB writes its options to a file, which would fail on a full disk. The database hardly grows then.
         if fits != self.is_whole.load(Ordering::Relaxed) && database.has_room_to_compact() {
-            database
-                .db
-                .set_options(&[("block_based_table_factory", if fits { WHOLE } else { PARTITIONED })])?;
+            let tables = if fits { WHOLE } else { PARTITIONED };
+            database.db.set_options(&[("block_based_table_factory", tables)])?;
             self.is_whole.store(fits, Ordering::Relaxed);
         }
         Ok(())
