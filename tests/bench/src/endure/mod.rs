@@ -3,6 +3,7 @@
 mod plot;
 mod run;
 mod summary;
+mod terms;
 
 use std::path::PathBuf;
 

@@ -2,8 +2,10 @@
 
 use std::time::{Duration, Instant};
 
+use proto::admin::v1::Range;
 use serde::Serialize;
 
+use super::terms::Terms;
 use super::{EndureOptions, Part};
 use crate::bed::{Bed, Placement};
 use crate::cluster::{Ranges, Setup, System};
@@ -43,6 +45,8 @@ pub(super) struct Sample {
     pub(super) disk_bytes: u64,
     /// 0 for etcd, and before the first split.
     pub(super) largest_range_bytes: u64,
+    /// The new terms of all ranges, including planned transfers. A range only counts after the interval of its split.
+    pub(super) elections: u64,
 }
 
 /// Gets per second.
@@ -80,7 +84,6 @@ pub(super) struct Run {
     pub(super) keys: usize,
     pub(super) samples: Vec<Sample>,
     pub(super) gets: Gets,
-    pub(super) has_elected: bool,
 }
 
 impl Run {
@@ -108,14 +111,14 @@ impl Run {
         };
         let short = interval.min(GETS);
         let mut bed = Bed::start(system, &setup, keys).await?;
-        let (term, start, mut samples) = (bed.cluster.term().await, Instant::now(), Vec::new());
+        let mut terms = Terms::of(bed.cluster.term().await, &ranges(&bed).await?);
+        let (start, mut samples) = (Instant::now(), Vec::new());
         while start.elapsed().as_secs_f64() < 60.0 * options.minutes.unwrap_or(minutes) {
             let puts = run(&mut bed, Workload::Put, interval).await?;
-            let sample = Sample::of(&bed, start.elapsed(), puts).await?;
+            let sample = Sample::of(&bed, start.elapsed(), puts, &mut terms).await?;
             println!("{}", sample.line());
             samples.push(sample);
         }
-        let has_elected = bed.cluster.term().await != term;
         until_calm(&bed.cluster.pids()).await;
         let at_once = LargeGets::measure(async |workload| run(&mut bed, workload, short).await).await?;
         for _ in 0..SETTLING {
@@ -137,7 +140,7 @@ impl Run {
         }
         bed.cluster.stop().await;
         let gets = Gets { at_once, settled };
-        Ok(Run { part, side: side.to_owned(), servers: setup.servers, keys, samples, gets, has_elected })
+        Ok(Run { part, side: side.to_owned(), servers: setup.servers, keys, samples, gets })
     }
 }
 
@@ -151,27 +154,33 @@ impl LargeGets {
 }
 
 impl Sample {
-    async fn of(bed: &Bed, elapsed: Duration, puts: Measured) -> Result<Self, BenchError> {
-        let ranges = match bed.cluster.system {
-            System::Etcd => Vec::new(),
-            System::Ours => Ranges::of(&bed.cluster)?.list().await?,
-        };
+    async fn of(bed: &Bed, elapsed: Duration, puts: Measured, terms: &mut Terms) -> Result<Self, BenchError> {
+        let ranges = ranges(bed).await?;
         Ok(Sample {
             seconds: elapsed.as_secs_f64(),
             puts,
             disk_bytes: bed.cluster.servers.iter().map(|of| disk::used(&of.plan.data)).max().unwrap_or(0),
             largest_range_bytes: ranges.iter().map(|range| range.approximate_bytes).max().unwrap_or(0),
+            elections: terms.advance(Terms::of(bed.cluster.term().await, &ranges)),
         })
     }
 
     fn line(&self) -> String {
         let sizes = format!(
-            "  disk {:5} MiB  memory {:4} MiB  largest range {:4} MiB",
+            "  disk {:5} MiB  memory {:4} MiB  largest range {:4} MiB  elections {}",
             self.disk_bytes >> 20,
             self.puts.rss_bytes >> 20,
             self.largest_range_bytes >> 20,
+            self.elections,
         );
         line(self.seconds, "puts", &self.puts, &sizes)
+    }
+}
+
+async fn ranges(bed: &Bed) -> Result<Vec<Range>, BenchError> {
+    match bed.cluster.system {
+        System::Etcd => Ok(Vec::new()),
+        System::Ours => Ranges::of(&bed.cluster)?.list().await,
     }
 }
 

@@ -7,6 +7,8 @@ use crate::measure::Spread;
 /// The seconds at the start, and those at the end, whose throughput is compared.
 const FIRST: f64 = 120.0;
 const LAST: f64 = 60.0;
+/// Large compactions come about once a minute, so a single minute may have two or none. This many seconds even that out.
+const LATE: f64 = 300.0;
 
 /// Describes a run in a few lines.
 pub(super) fn render(run: &Run) -> String {
@@ -16,7 +18,10 @@ pub(super) fn render(run: &Run) -> String {
     let first =
         run.samples.iter().enumerate().filter(|(at, sample)| *at == 0 || sample.seconds < FIRST * 1.05);
     let first = mean(first.map(|(_, sample)| rate(sample)));
-    let last = mean(run.samples.iter().filter(|sample| sample.seconds > end.seconds - LAST * 0.95).map(rate));
+    let [last, late] = [LAST, LATE].map(|seconds| {
+        let start = end.seconds - seconds + LAST * 0.05;
+        mean(run.samples.iter().filter(|sample| sample.seconds > start).map(rate))
+    });
     let puts: f64 = run.samples.iter().map(|sample| sample.puts.operations as f64).sum();
     let written: f64 = run.samples.iter().map(|of| of.puts.written_bytes * of.puts.operations as f64).sum();
     let versions = match run.part {
@@ -28,6 +33,7 @@ pub(super) fn render(run: &Run) -> String {
     let small = Spread::of(settled.iter().map(|round| round.small)).median;
     [
         format!("{puts:.0} puts; last minute {last:.0} per second, {:.2} x the first two", last / first),
+        format!("last five minutes {late:.0} per second, {:.2} x the first two", late / first),
         format!(
             "disk at the end {} MiB, {:.2} x the live and retained data; at most {} MiB",
             end.disk_bytes >> 20,
@@ -41,10 +47,10 @@ pub(super) fn render(run: &Run) -> String {
         gets("at once", &[Round { small, large: *at_once }]),
         gets("once settled", settled),
         format!(
-            "largest range {} MiB; memory at most {} MiB; {}",
+            "largest range {} MiB; memory at most {} MiB; elections during the writes: {}",
             peak(|sample| sample.largest_range_bytes),
             peak(|sample| sample.puts.rss_bytes),
-            if run.has_elected { "the leader has changed" } else { "no election" },
+            run.samples.iter().map(|sample| sample.elections).sum::<u64>(),
         ),
     ]
     .join("\n")
@@ -90,29 +96,31 @@ mod tests {
             },
             disk_bytes: 2 * (1_000 + 60 * 100) * PUT_BYTES as u64,
             largest_range_bytes: u64::from(rate) << 20,
+            elections: minute.into(),
         };
         let run = Run {
             part: Part::Overwrite,
             side: "ours".to_owned(),
             servers: 3,
             keys: 1_000,
-            samples: (1..).zip([300, 100, 900, 100]).map(sample).collect(),
+            samples: (1..).zip([300, 100, 900, 200, 200, 100]).map(sample).collect(),
             gets: Gets {
                 at_once: LargeGets { drawn: 400.0, absent: 700.0 },
                 settled: [(500.0, 300.0), (1_000.0, 900.0), (2_000.0, 600.0)]
                     .map(|(small, drawn)| Round { small, large: LargeGets { drawn, absent: 1.5 * drawn } })
                     .into(),
             },
-            has_elected: false,
         };
         let text = render(&run);
         for expected in [
-            "0.50 x the first",
+            "last minute 100 per second, 0.50 x the first",
+            "last five minutes 300 per second, 1.50 x the first",
             "2.00 x the live",
             "5.0 bytes",
             "at once: 400 per second, 0.40 x those on small data; of absent keys 0.70 x",
             "settled: 600 per second, 0.60 x those on small data; of absent keys 0.90 x",
             "range 900 MiB",
+            "elections during the writes: 21",
         ] {
             assert!(text.contains(expected), "{expected}: {text}");
         }
