@@ -7,6 +7,7 @@ use proto::v1::batch_item::Request as ProtoRequest;
 use proto::v1::batch_result::Result as ProtoResult;
 use proto::v1::error_detail::Kind;
 use proto::v1::{BatchItem, ScanRequest};
+use testing::{Cluster, Options};
 
 use crate::api::rig::{batches, get, item, one, put};
 
@@ -76,7 +77,10 @@ async fn an_invalid_item_does_not_affect_the_others() {
 
 #[tokio::test]
 async fn large_answers_are_split_into_messages_that_clients_accept_by_default() {
-    let (_cluster, mut kv) = one().await;
+    // That leaves room for more than 20 unread answers, however late the client begins to read.
+    let flags = vec!["--memory-bytes=1GiB".to_owned()];
+    let cluster = Cluster::start(1, Options { flags, ..Options::default() }).await;
+    let mut kv = cluster.node(1).kv();
     kv.put(put("key", &"v".repeat(1 << 20))).await.unwrap();
     // The client aborts a stream that has a message above 4 MiB.
     let gets = (0..200).map(|id| item(id, ProtoRequest::Get(get("key")))).collect();

@@ -50,10 +50,17 @@ fn an_isolated_leader_steps_down_and_acknowledges_nothing() {
     block_on(async {
         let cluster = Cluster::start().await;
         cluster.put(None, "a", "1").await;
-        let first = cluster.leader(None).await;
-        cluster.cut_off[first].store(true, Ordering::Relaxed);
-        let lost = cluster.node(first).requests.call(put("a", "lost")).await;
-        assert_eq!(lost, Err(RequestError::OutcomeUnknown));
+        let first = loop {
+            let leader = cluster.leader(None).await;
+            cluster.cut_off[leader].store(true, Ordering::Relaxed);
+            match cluster.node(leader).requests.call(put("a", "lost")).await {
+                Err(RequestError::OutcomeUnknown) => break leader,
+                // On a busy machine, it may have stepped down before it got the write.
+                Err(RequestError::NoLeader | RequestError::NotLeader { .. }) => {}
+                other => panic!("{other:?}"),
+            }
+            cluster.cut_off[leader].store(false, Ordering::Relaxed);
+        };
         cluster.node(first).until(|summary| summary.role != Some(RoleKind::Leader)).await;
         cluster.put(Some(first), "a", "2").await;
         cluster.cut_off[first].store(false, Ordering::Relaxed);

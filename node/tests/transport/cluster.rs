@@ -121,11 +121,12 @@ fn a_node_that_moved_is_found_and_fetches_a_snapshot() {
         for (key, value) in [("first", "1"), (&format!("key {number}"), "2")] {
             assert_eq!(cluster.get(2, key).await.as_deref(), Some(value));
         }
-        let leader = cluster.running().find(|member| member.node.handle.summary().borrow().serves_writes);
-        assert_eq!(leader.unwrap().book.peer(id(2)), Some(new.clone()));
         // A follower learns the address even though the node that moved has nothing else to tell it.
         for member in cluster.running() {
             member.knows_client(id(2), &new).await;
+        }
+        for member in cluster.running().take(2) {
+            assert_eq!(member.book.peer(id(2)), Some(new.clone()));
         }
         cluster.stop();
     });

@@ -176,15 +176,24 @@ fn a_deadline_ends_the_wait_and_late_answers_are_ignored() {
     block_on(async {
         let mut leader = Leader::start();
         let mut forwarding = Forwarding::to_leader(&leader);
-        forwarding.ask(1, 50, put(1));
+        forwarding.ask(0, 0, get());
         let mut session = leader.accept().await;
-        let late = session.next().await.unwrap();
-        assert!(matches!(forwarding.refusals(1).await[..], [(1, Kind::DeadlineExceeded(_))]));
-        session.answer(vec![done(late.id, 5)]);
-        forwarding.ask(2, 0, get());
-        let item = session.next().await.unwrap();
-        session.answer(vec![got(item.id, 6)]);
-        assert_eq!(forwarding.result().await, got(2, 6));
+        session.next().await.unwrap();
+        // On a busy machine, the put may reach its deadline before it is sent.
+        let mut was_sent = false;
+        while !was_sent {
+            forwarding.ask(1, 50, put(1));
+            assert!(matches!(forwarding.refusals(1).await[..], [(1, Kind::DeadlineExceeded(_))]));
+            forwarding.ask(2, 0, get());
+            let mut item = session.next().await.unwrap();
+            was_sent = item.request == Some(put(1));
+            if was_sent {
+                session.answer(vec![done(item.id, 5)]);
+                item = session.next().await.unwrap();
+            }
+            session.answer(vec![got(item.id, 6)]);
+            assert_eq!(forwarding.result().await, got(2, 6));
+        }
     });
 }
 
