@@ -172,10 +172,10 @@ async fn deadlines_can_be_unlimited() {
 #[tokio::test]
 async fn calls_fail_after_the_runtime_has_ended() {
     let node = Node::start(|_, _| done()).await;
-    let builder = node.builder().deadline(Duration::from_millis(200));
+    let builder = node.builder();
     let connect = || {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-        runtime.block_on(builder.connect()).unwrap()
+        runtime.block_on(builder.connect()).unwrap().with_deadline(Duration::from_millis(200))
     };
     let client = tokio::task::spawn_blocking(connect).await.unwrap();
     let put = tokio::time::timeout(Duration::from_secs(20), client.put("k", "v"));

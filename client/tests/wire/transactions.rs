@@ -160,7 +160,7 @@ async fn closure_is_only_repeated_if_it_needs_a_new_snapshot() {
 #[tokio::test]
 async fn each_unknown_commit_is_named_by_its_own_error() {
     let node = Node::start(|_, _| Act::Silence).await;
-    let client = node.builder().deadline(Duration::from_millis(300)).connect().await.unwrap();
+    let client = node.builder().connect().await.unwrap().with_deadline(Duration::from_millis(300));
     let commit = async |value: &'static str| {
         let done = client.transaction(async |t| {
             t.put("a", value);
@@ -180,12 +180,25 @@ async fn each_unknown_commit_is_named_by_its_own_error() {
 
 #[tokio::test]
 async fn many_keys_are_read_a_few_hundred_at_a_time() {
-    let node = Node::start(|before, item| if before == 0 { serve(before, item) } else { Act::Silence }).await;
-    let client = node.builder().deadline(Duration::from_millis(300)).connect().await.unwrap();
+    let node = Node::start(|before, item| {
+        let is_answered = before == 0 || matches!(item, Item::Get(get) if get.key == "-");
+        if is_answered { serve(before, item) } else { Act::Silence }
+    })
+    .await;
+    let client = node.builder().connect().await.unwrap();
     let keys = || (0..1_000).map(|number| format!("{number:03}"));
-    client.read_transaction(async |t| t.get_many(keys()).await).await.unwrap_err();
+    let all_have_arrived = async {
+        wait_until("the first gets arrive", async || node.seen(|seen| seen.items.len() > 256).then_some(()))
+            .await;
+        // On the stream, this one comes after all that were sent.
+        client.get("-").await.unwrap();
+    };
+    tokio::select! {
+        read = client.read_transaction(async |t| t.get_many(keys()).await) => panic!("{read:?}"),
+        () = all_have_arrived => {}
+    }
     let is_late = |item: &Item| matches!(item, Item::Get(get) if get.key > "256");
-    assert!(node.seen(|seen| seen.items.len() > 256 && !seen.items.iter().any(is_late)));
+    assert!(node.seen(|seen| !seen.items.iter().any(is_late)));
 }
 
 #[tokio::test]
