@@ -201,7 +201,7 @@ impl Engine for RocksEngine {
     }
 
     fn keep_up(&self) -> Result<(), EngineError> {
-        self.change("look for garbage", |shared| {
+        self.change("maintain its files", |shared| {
             let free = free_bytes(&shared.incoming)?;
             shared.collection.look(&shared.database, free)?;
             shared.partitioning.look(&shared.database)?;

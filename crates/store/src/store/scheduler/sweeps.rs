@@ -3,8 +3,7 @@
 //! Steps are taken at a slow pace of their own. Work that must keep up with writers is also paid for by them: each
 //! applied change buys a part of a step, which is taken at once. So no load can outrun it.
 //!
-//! Removals should be spread as evenly as the changes. RocksDB compacts early if a table has more removals than values,
-//! and each such compaction rewrites a whole level.
+//! Removals should be spread as evenly as the changes, because a long row of them makes RocksDB rewrite much of a level.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
