@@ -339,3 +339,15 @@ fn a_cluster_that_runs_on_a_deleted_claim_alone_is_adopted_and_saved() {
     let events = events.concat();
     run(&Case { replicas: 2, begun: true, zones: "ab", regions: "ab", events, ..Case::default() }).unwrap();
 }
+
+#[test]
+fn a_cluster_that_stops_beside_older_volumes_is_adopted_once_those_are_labelled() {
+    let plan = Event::Plan { performed_twice: false };
+    let events = [
+        &[Event::Recreate, Event::Decide { adopt: false }, plan, plan, cached([true, false, false])][..],
+        &[Event::GoesOn, plan, plan, plan, Event::Orphan, Event::GoesOn],
+        // Its only member stops before the operator has seen the decision.
+        &[Event::Decide { adopt: true }, Event::DeleteSet(0)],
+    ];
+    run(&Case { replicas: 3, begun: true, zones: "ab", events: events.concat(), ..Case::default() }).unwrap();
+}

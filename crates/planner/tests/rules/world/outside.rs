@@ -121,6 +121,15 @@ impl World {
         }
     }
 
+    /// Follows the instructions of the operator if several clusters could be adopted: the latest one is meant.
+    fn label_older_volumes(&mut self) {
+        let cluster_of = |node: &NodeId| self.object(*node)?.claim.as_ref()?.cluster_id.clone();
+        let Some(latest) = self.group.members.keys().find_map(cluster_of) else { return };
+        for claim in self.objects.values_mut().filter_map(|objects| objects.claim.as_mut()) {
+            claim.removed |= claim.cluster_id.as_ref().is_some_and(|cluster| *cluster != latest);
+        }
+    }
+
     /// A person decides what to do with volumes of an earlier cluster. It is only adopted if a majority of its voters
     /// still exists.
     pub fn decide(&mut self, adopt: bool) {
@@ -143,7 +152,7 @@ impl World {
             return;
         }
         if self.spec.retained_volumes.is_some() {
-            return;
+            return self.label_older_volumes();
         }
         let claims = self.claims().filter(|(_, claim)| !claim.removed && !claim.deleting);
         let clusters: BTreeSet<Option<ClusterId>> =
