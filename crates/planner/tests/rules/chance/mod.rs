@@ -351,3 +351,16 @@ fn a_cluster_that_stops_beside_older_volumes_is_adopted_once_those_are_labelled(
     ];
     run(&Case { replicas: 3, begun: true, zones: "ab", events: events.concat(), ..Case::default() }).unwrap();
 }
+
+#[test]
+fn a_new_cluster_does_not_inherit_the_repairs_of_a_deleted_one() {
+    let plan = Event::Plan { performed_twice: false };
+    let events = [
+        &[Event::Orphan, plan, plan, plan, Event::Retention(false)][..],
+        &[plan; 7],
+        &[Event::Damage(0), cached([false; 3]), Event::Recreate, plan, plan, plan, Event::GoesOn],
+        &[plan, plan, plan, Event::Template(0), plan, plan],
+    ];
+    run(&Case { replicas: 4, begun: true, is_split: true, events: events.concat(), ..Case::default() })
+        .unwrap();
+}

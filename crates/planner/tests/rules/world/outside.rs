@@ -170,6 +170,7 @@ impl World {
     pub(super) fn forget_group(&mut self) {
         self.group = Group::default();
         self.told = self.told.take().map(|_| planner::Regions::default());
+        self.repairing = 0;
         self.behind.clear();
         self.decommissioning.clear();
         self.silent_since.clear();
