@@ -24,7 +24,7 @@ pub enum Action {
         /// The region that it is assigned to. `None` if the spec has no regions.
         region: Option<String>,
     },
-    /// Removes the mark of an unused volume, before a node is told to use it.
+    /// Removes the mark of an unused volume, before a node is told to use it. Refused if the claim is being deleted.
     MarkUsed {
         /// The member.
         node: NodeId,
@@ -165,6 +165,8 @@ pub enum Action {
         node: NodeId,
         /// The uid of the claim.
         uid: Uid,
+        /// Whether it was seen as unused. If so, the deletion is refused once it has been marked as used.
+        unused: bool,
     },
 }
 

@@ -35,6 +35,8 @@ canaries::canaries! {
     QuorumUnguarded,
     /// A volume that a node was told to use still counts as unused.
     UsedUnmarked,
+    /// The disk that bootstraps the cluster is recorded while its claim can still be discarded.
+    DiscardedVolumeIsFirst,
     /// A member is replaced for its silence under a template that has been corrected since.
     EarlierTemplateBlamed,
     /// A learner is promoted before it has caught up.

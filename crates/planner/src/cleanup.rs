@@ -73,6 +73,6 @@ pub(crate) fn delete_or_mark(observed: &Observed, node: NodeId, claim: &Claim) -
     let uid = claim.uid.clone();
     match observed.remembered.undeletable.contains(&uid) {
         true => Action::MarkRemoved { node, uid },
-        false => Action::DeleteClaim { node, uid },
+        false => Action::DeleteClaim { node, uid, unused: claim.unused },
     }
 }

@@ -53,16 +53,23 @@ pub(crate) fn step(observed: &Observed) -> Step {
         (None, Some(disk)) if report.has_empty_disk() && planted(Canary::BeginsUnrecorded) => {
             pods::use_volume(node, &objects, begin(cluster_id, node, disk, report))
         }
-        (None, Some(disk)) if report.has_empty_disk() => Step::Act(
-            Action::RecordFirst { node, disk: disk.clone() },
-            format!("the empty disk {disk} will bootstrap the cluster"),
-        ),
+        (None, Some(disk)) if report.has_empty_disk() => {
+            let action = Action::RecordFirst { node, disk: disk.clone() };
+            let record = Step::Act(action, format!("the empty disk {disk} will bootstrap the cluster"));
+            // An unused claim may have been discarded without the cache showing it yet. A used one is not discarded.
+            if planted(Canary::DiscardedVolumeIsFirst) {
+                record
+            } else {
+                pods::use_volume(node, &objects, record)
+            }
+        }
         (None, Some(_)) => {
             Step::Stop(format!("the volume of member {node} holds the data of another cluster"))
         }
         (Some((_, first)), Some(disk)) if first != disk => {
             Step::Stop(format!("the disk of member {node} is not the one recorded to bootstrap the cluster"))
         }
+        // Earlier versions of the operator record the disk without removing the mark.
         (Some((_, first)), Some(_)) => {
             pods::use_volume(node, &objects, begin(cluster_id, node, first, report))
         }

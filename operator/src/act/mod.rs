@@ -58,7 +58,7 @@ impl Act<'_> {
             Action::UpdateSet { node, uid } => self.update_set(*node, uid).await,
             Action::DeletePod { node, uid } => self.delete_pod(*node, uid).await,
             Action::DeleteSet { node, uid } => self.delete_set(*node, uid).await,
-            Action::DeleteClaim { node, uid } => self.delete_claim(*node, uid).await,
+            Action::DeleteClaim { node, uid, unused } => self.delete_claim(*node, uid, *unused).await,
         }
     }
 }

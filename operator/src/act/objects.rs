@@ -109,23 +109,36 @@ impl Act<'_> {
     }
 
     pub(super) async fn mark_used(self, node: NodeId, uid: &Uid) -> Result<(), Error> {
-        self.mark_claim(node, uid, "annotations", json!({ annotations::UNUSED: null })).await
+        // Without the mark, the pod that keeps the claim from going away would not be deleted.
+        let live = self.claim_if(node, uid, |live| live.metadata.deletion_timestamp.is_none()).await?;
+        self.mark_claim(&live, "annotations", json!({ annotations::UNUSED: null })).await
     }
 
     pub(super) async fn mark_removed(self, node: NodeId, uid: &Uid) -> Result<(), Error> {
-        self.mark_claim(node, uid, "labels", json!({ labels::REMOVED: labels::TRUE })).await
+        let live = self.claim_if(node, uid, |_| true).await?;
+        self.mark_claim(&live, "labels", json!({ labels::REMOVED: labels::TRUE })).await
     }
 
-    /// Changes `field` in the metadata of the claim, if it is still the one that the plan was based on.
-    async fn mark_claim(&self, node: NodeId, uid: &Uid, field: &str, marks: Value) -> Result<(), Error> {
+    /// Reads the claim, if it is still the one that the plan was based on, and `is_as_planned`.
+    async fn claim_if(
+        self,
+        node: NodeId,
+        uid: &Uid,
+        is_as_planned: impl FnOnce(&PersistentVolumeClaim) -> bool,
+    ) -> Result<PersistentVolumeClaim, Error> {
         let name = names::member(self.live.cluster, node.0);
-        let live: PersistentVolumeClaim = self.live.same(&name, uid).await?;
+        let live = Some(self.live.same(&name, uid).await?).filter(is_as_planned);
+        live.ok_or_else(|| Error::Outdated { what: described::<PersistentVolumeClaim>(&name) })
+    }
+
+    /// Changes `field` in the metadata of the claim, unless the claim has changed since it was read.
+    async fn mark_claim(self, live: &PersistentVolumeClaim, field: &str, marks: Value) -> Result<(), Error> {
         let patch = json!({ "metadata": {
             "uid": live.uid(),
             "resourceVersion": live.resource_version(),
             field: marks,
         }});
-        self.live.merge::<PersistentVolumeClaim>("mark claim", MARKING_MANAGER, &name, patch).await
+        self.live.merge::<PersistentVolumeClaim>("mark claim", MARKING_MANAGER, &live.name_any(), patch).await
     }
 
     pub(super) async fn delete_pod(self, node: NodeId, uid: &Uid) -> Result<(), Error> {
@@ -138,8 +151,8 @@ impl Act<'_> {
             .await
     }
 
-    pub(super) async fn delete_claim(self, node: NodeId, uid: &Uid) -> Result<(), Error> {
-        let name = names::member(self.live.cluster, node.0);
-        self.live.delete(&self.live.same::<PersistentVolumeClaim>(&name, uid).await?).await
+    pub(super) async fn delete_claim(self, node: NodeId, uid: &Uid, unused: bool) -> Result<(), Error> {
+        let live = self.claim_if(node, uid, |live| !unused || objects::claim::is_unused(live)).await?;
+        self.live.delete(&live).await
     }
 }

@@ -25,7 +25,7 @@ use operator::controller;
 use operator::error::Error;
 use operator::live::Live;
 use operator::memory::Memory;
-use operator::objects::{labels, template_hash};
+use operator::objects::{annotations, labels, template_hash};
 use operator::observe::Seen;
 use planner::{Action, Change, NodeId, Observed, Uid, plan};
 use proto::admin::v1::NodeStatusResponse;
@@ -601,6 +601,37 @@ async fn a_claim_that_was_made_anew_since_it_was_read_is_not_deleted() {
     assert!(world.api.get(&path).is_some());
     live.delete(&next).await.unwrap();
     assert!(world.api.get(&path).is_none());
+}
+
+#[tokio::test]
+async fn an_unused_claim_is_either_used_or_deleted() {
+    let world = World::new().await;
+    let (cluster, path) = (cluster(json!({})), format!("{CLAIMS}/kv-m1"));
+    let mut unused = claim(&cluster, 1);
+    unused.annotations_mut().insert(annotations::UNUSED.into(), labels::TRUE.into());
+    world.api.put(&path, &unused);
+    let kube = world.kube();
+    let seen = Seen::look(&kube, &world.caches(), &cluster, &mut Memory::default()).await;
+    let act = Act { live: Live { kube: &kube, cluster: &cluster }, seen: &seen };
+    let (node, uid) = (NodeId(1), Uid("claim-1".to_owned()));
+    let delete = Action::DeleteClaim { node, uid: uid.clone(), unused: true };
+    let mark = Action::MarkUsed { node, uid };
+
+    act.perform(&mark).await.unwrap();
+    let late = act.perform(&delete).await;
+    assert!(matches!(late, Err(Error::Outdated { .. })), "it is used: {late:?}");
+    assert!(world.api.get(&path).is_some());
+
+    world.api.put(&path, &unused);
+    act.perform(&delete).await.unwrap();
+    assert!(world.api.get(&path).is_none());
+
+    // A pod keeps it from going away.
+    unused.metadata.deletion_timestamp = Some(Timestamp::now().into());
+    world.api.put(&path, &unused);
+    let late = act.perform(&mark).await;
+    assert!(matches!(late, Err(Error::Outdated { .. })), "it is being deleted: {late:?}");
+    assert_eq!(world.api.get(&path).unwrap()["metadata"]["annotations"][annotations::UNUSED], labels::TRUE);
 }
 
 /// Returns a cluster with three voters whose leader has not heard from the third for a minute. `third` runs in that

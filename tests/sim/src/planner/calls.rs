@@ -103,8 +103,9 @@ impl World {
             }
             Action::DeletePod { node, uid } => Write::DeletePod(*node, current(&self.pods, *node, uid)?),
             Action::DeleteSet { node, uid } => Write::DeleteSet(*node, current(&self.sets, *node, uid)?),
-            Action::DeleteClaim { node, uid } => {
-                Write::DeleteClaim(*node, current(&self.claims, *node, uid)?)
+            Action::DeleteClaim { node, uid, unused } => {
+                let is_taken = *unused && !self.claims.get(*node)?.object.unused;
+                (!is_taken).then_some(Write::DeleteClaim(*node, current(&self.claims, *node, uid)?))?
             }
             _ => return None,
         })

@@ -364,3 +364,15 @@ fn a_new_cluster_does_not_inherit_the_repairs_of_a_deleted_one() {
     run(&Case { replicas: 4, begun: true, is_split: true, events: events.concat(), ..Case::default() })
         .unwrap();
 }
+
+#[test]
+pub fn a_volume_that_was_just_discarded_is_not_chosen_to_bootstrap_the_cluster() {
+    let plan = Event::Plan { performed_twice: false };
+    let events = [
+        &[Event::Regions("a"), plan, plan, Event::Regions(""), Event::LoseRegion(Some("a"))][..],
+        &[cached([true, false, false]), Event::GoesOn, plan],
+        // The pod starts after all, and the cache of claims has not seen the deletion.
+        &[Event::LoseRegion(None), cached([false, true, true])],
+    ];
+    run(&Case { replicas: 1, zones: "ab", events: events.concat(), ..Case::default() }).unwrap();
+}

@@ -69,7 +69,7 @@ impl World {
             }
             Action::MarkUsed { node, uid } => {
                 let claim = self.objects.get_mut(node).and_then(|objects| objects.claim.as_mut());
-                if let Some(claim) = claim.filter(|claim| claim.uid == *uid) {
+                if let Some(claim) = claim.filter(|claim| claim.uid == *uid && !claim.deleting) {
                     claim.unused = false;
                 }
             }
@@ -110,7 +110,11 @@ impl World {
                     (objects.set, objects.pod) = (None, None);
                 }
             }
-            Action::DeleteClaim { node, uid } => {
+            Action::DeleteClaim { node, uid, unused } => {
+                let claim = self.objects.get(node).and_then(|objects| objects.claim.as_ref());
+                if *unused && claim.is_some_and(|claim| !claim.unused) {
+                    return Ok(());
+                }
                 self.is_no_member(*node, "loses its volume")?;
                 self.holds_nothing(*node)?;
                 self.delete_claim(*node, uid);
