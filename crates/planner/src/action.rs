@@ -24,7 +24,7 @@ pub enum Action {
         /// The region that it is assigned to. `None` if the spec has no regions.
         region: Option<String>,
     },
-    /// Removes the mark of an unused volume, before a node is told to use it. Refused if the claim is being deleted.
+    /// Removes the mark of an unused volume, before a node is told to use it. Refused if the claim was discarded.
     MarkUsed {
         /// The member.
         node: NodeId,
@@ -128,6 +128,8 @@ pub enum Action {
         node: NodeId,
         /// The uid of the claim.
         uid: Uid,
+        /// As in [`Action::DeleteClaim`].
+        unused: bool,
     },
     /// Scales a StatefulSet to one pod or none.
     ScaleSet {
@@ -165,7 +167,7 @@ pub enum Action {
         node: NodeId,
         /// The uid of the claim.
         uid: Uid,
-        /// Whether it was seen as unused. If so, the deletion is refused once it has been marked as used.
+        /// Whether it was seen as unused. If so, this is refused once the claim has been marked as used.
         unused: bool,
     },
 }

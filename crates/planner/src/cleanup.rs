@@ -38,7 +38,7 @@ fn take_down(observed: &Observed, node: NodeId, objects: &MemberObjects) -> Step
     let own = observed.usable_claim(objects);
     let keeps = observed.spec.retention == Retention::Retain && !planted(Canary::RetentionIgnored);
     if let (Some(claim), true) = (own, keeps) {
-        let action = Action::MarkRemoved { node, uid: claim.uid.clone() };
+        let action = Action::MarkRemoved { node, uid: claim.uid.clone(), unused: claim.unused };
         return Step::Act(
             action,
             format!("member {node} was removed: its volume is kept, but no longer used"),
@@ -70,9 +70,9 @@ fn take_down(observed: &Observed, node: NodeId, objects: &MemberObjects) -> Step
 /// Marks the claim instead if the operator lacks the permission to delete it, so that a person can delete it and
 /// nothing else is held up.
 pub(crate) fn delete_or_mark(observed: &Observed, node: NodeId, claim: &Claim) -> Action {
-    let uid = claim.uid.clone();
+    let (uid, unused) = (claim.uid.clone(), claim.unused);
     match observed.remembered.undeletable.contains(&uid) {
-        true => Action::MarkRemoved { node, uid },
-        false => Action::DeleteClaim { node, uid, unused: claim.unused },
+        true => Action::MarkRemoved { node, uid, unused },
+        false => Action::DeleteClaim { node, uid, unused },
     }
 }

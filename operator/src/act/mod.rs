@@ -53,7 +53,7 @@ impl Act<'_> {
             Action::CreateClaim { node, region } => self.create_claim(*node, region.as_deref()).await,
             Action::MarkUsed { node, uid } => self.mark_used(*node, uid).await,
             Action::CreateSet { node } => self.create_set(*node).await,
-            Action::MarkRemoved { node, uid } => self.mark_removed(*node, uid).await,
+            Action::MarkRemoved { node, uid, unused } => self.mark_removed(*node, uid, *unused).await,
             Action::ScaleSet { node, uid, replicas } => self.scale_set(*node, uid, *replicas).await,
             Action::UpdateSet { node, uid } => self.update_set(*node, uid).await,
             Action::DeletePod { node, uid } => self.delete_pod(*node, uid).await,

@@ -109,14 +109,26 @@ impl Act<'_> {
     }
 
     pub(super) async fn mark_used(self, node: NodeId, uid: &Uid) -> Result<(), Error> {
-        // Without the mark, the pod that keeps the claim from going away would not be deleted.
-        let live = self.claim_if(node, uid, |live| live.metadata.deletion_timestamp.is_none()).await?;
+        let is_kept = |live: &PersistentVolumeClaim| {
+            live.metadata.deletion_timestamp.is_none() && !objects::claim::is_removed(live)
+        };
+        let live = self.claim_if(node, uid, is_kept).await?;
         self.mark_claim(&live, "annotations", json!({ annotations::UNUSED: null })).await
     }
 
-    pub(super) async fn mark_removed(self, node: NodeId, uid: &Uid) -> Result<(), Error> {
-        let live = self.claim_if(node, uid, |_| true).await?;
+    pub(super) async fn mark_removed(self, node: NodeId, uid: &Uid, unused: bool) -> Result<(), Error> {
+        let live = self.claim_to_discard(node, uid, unused).await?;
         self.mark_claim(&live, "labels", json!({ labels::REMOVED: labels::TRUE })).await
+    }
+
+    /// Reads the claim, unless it was seen as `unused` and has been marked as used since.
+    async fn claim_to_discard(
+        self,
+        node: NodeId,
+        uid: &Uid,
+        unused: bool,
+    ) -> Result<PersistentVolumeClaim, Error> {
+        self.claim_if(node, uid, |live| !unused || objects::claim::is_unused(live)).await
     }
 
     /// Reads the claim, if it is still the one that the plan was based on, and `is_as_planned`.
@@ -152,7 +164,6 @@ impl Act<'_> {
     }
 
     pub(super) async fn delete_claim(self, node: NodeId, uid: &Uid, unused: bool) -> Result<(), Error> {
-        let live = self.claim_if(node, uid, |live| !unused || objects::claim::is_unused(live)).await?;
-        self.live.delete(&live).await
+        self.live.delete(&self.claim_to_discard(node, uid, unused).await?).await
     }
 }

@@ -604,7 +604,7 @@ async fn a_claim_that_was_made_anew_since_it_was_read_is_not_deleted() {
 }
 
 #[tokio::test]
-async fn an_unused_claim_is_either_used_or_deleted() {
+async fn an_unused_claim_is_either_used_or_discarded() {
     let world = World::new().await;
     let (cluster, path) = (cluster(json!({})), format!("{CLAIMS}/kv-m1"));
     let mut unused = claim(&cluster, 1);
@@ -615,16 +615,17 @@ async fn an_unused_claim_is_either_used_or_deleted() {
     let act = Act { live: Live { kube: &kube, cluster: &cluster }, seen: &seen };
     let (node, uid) = (NodeId(1), Uid("claim-1".to_owned()));
     let delete = Action::DeleteClaim { node, uid: uid.clone(), unused: true };
+    let remove = Action::MarkRemoved { node, uid: uid.clone(), unused: true };
     let mark = Action::MarkUsed { node, uid };
 
-    act.perform(&mark).await.unwrap();
-    let late = act.perform(&delete).await;
-    assert!(matches!(late, Err(Error::Outdated { .. })), "it is used: {late:?}");
-    assert!(world.api.get(&path).is_some());
-
-    world.api.put(&path, &unused);
-    act.perform(&delete).await.unwrap();
-    assert!(world.api.get(&path).is_none());
+    for [first, second] in [[&mark, &delete], [&delete, &mark], [&mark, &remove], [&remove, &mark]] {
+        world.api.put(&path, &unused);
+        act.perform(first).await.unwrap();
+        let before = world.api.get(&path);
+        let late = act.perform(second).await;
+        assert!(matches!(late, Err(Error::Outdated { .. })), "{second:?} after {first:?}: {late:?}");
+        assert_eq!(world.api.get(&path), before);
+    }
 
     // A pod keeps it from going away.
     unused.metadata.deletion_timestamp = Some(Timestamp::now().into());

@@ -240,11 +240,11 @@ pub fn a_claim_that_may_not_be_deleted_is_kept() {
     let mut world = at_rest(3);
     (world.spec.retention, world.spec.replicas) = (Retention::Delete, 1);
     let (observed, action) = before(world, "delete-claim");
-    let Action::DeleteClaim { node, uid, .. } = action else { panic!("{action:?}") };
+    let Action::DeleteClaim { node, uid, unused } = action else { panic!("{action:?}") };
     let mut memory = Memory::default();
     refuse(&observed, &mut memory, 0, true);
     let next = plan(&seen(&observed, &mut memory, 500)).action;
-    assert_eq!(next, Some(Action::MarkRemoved { node, uid }));
+    assert_eq!(next, Some(Action::MarkRemoved { node, uid, unused }));
 }
 
 #[test]

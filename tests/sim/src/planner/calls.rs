@@ -86,6 +86,13 @@ impl World {
                 };
                 self.claims.get(*node).is_none().then_some(Write::CreateClaim(*node, claim))?
             }
+            Action::MarkUsed { node, .. } if self.claims.get(*node)?.object.removed => return None,
+            Action::MarkRemoved { node, unused: true, .. }
+            | Action::DeleteClaim { node, unused: true, .. }
+                if !self.claims.get(*node)?.object.unused =>
+            {
+                return None;
+            }
             Action::MarkUsed { node, uid } => Write::MarkUsed(*node, current(&self.claims, *node, uid)?),
             Action::CreateSet { node } => {
                 self.sets.get(*node).is_none().then_some(Write::CreateSet(*node, template))?
@@ -98,14 +105,13 @@ impl World {
                 let replicas = self.sets.get(*node)?.object.replicas;
                 Write::ApplySet(*node, current(&self.sets, *node, uid)?, replicas, template)
             }
-            Action::MarkRemoved { node, uid } => {
+            Action::MarkRemoved { node, uid, .. } => {
                 Write::MarkRemoved(*node, current(&self.claims, *node, uid)?)
             }
             Action::DeletePod { node, uid } => Write::DeletePod(*node, current(&self.pods, *node, uid)?),
             Action::DeleteSet { node, uid } => Write::DeleteSet(*node, current(&self.sets, *node, uid)?),
-            Action::DeleteClaim { node, uid, unused } => {
-                let is_taken = *unused && !self.claims.get(*node)?.object.unused;
-                (!is_taken).then_some(Write::DeleteClaim(*node, current(&self.claims, *node, uid)?))?
+            Action::DeleteClaim { node, uid, .. } => {
+                Write::DeleteClaim(*node, current(&self.claims, *node, uid)?)
             }
             _ => return None,
         })

@@ -69,7 +69,9 @@ impl World {
             }
             Action::MarkUsed { node, uid } => {
                 let claim = self.objects.get_mut(node).and_then(|objects| objects.claim.as_mut());
-                if let Some(claim) = claim.filter(|claim| claim.uid == *uid && !claim.deleting) {
+                if let Some(claim) =
+                    claim.filter(|claim| claim.uid == *uid && !claim.deleting && !claim.removed)
+                {
                     claim.unused = false;
                 }
             }
@@ -110,16 +112,15 @@ impl World {
                     (objects.set, objects.pod) = (None, None);
                 }
             }
-            Action::DeleteClaim { node, uid, unused } => {
-                let claim = self.objects.get(node).and_then(|objects| objects.claim.as_ref());
-                if *unused && claim.is_some_and(|claim| !claim.unused) {
-                    return Ok(());
-                }
+            Action::DeleteClaim { node, unused: true, .. }
+            | Action::MarkRemoved { node, unused: true, .. }
+                if self.is_used(*node) => {}
+            Action::DeleteClaim { node, uid, .. } => {
                 self.is_no_member(*node, "loses its volume")?;
                 self.holds_nothing(*node)?;
                 self.delete_claim(*node, uid);
             }
-            Action::MarkRemoved { node, uid } => {
+            Action::MarkRemoved { node, uid, .. } => {
                 self.is_no_member(*node, "has its volume marked")?;
                 let Some(objects) = self.objects.get_mut(node) else { return Ok(()) };
                 if let Some(claim) = objects.claim.as_mut().filter(|claim| claim.uid == *uid) {
@@ -129,6 +130,10 @@ impl World {
             other => unreachable!("{other:?} is not an action on objects"),
         }
         Ok(())
+    }
+
+    fn is_used(&self, node: NodeId) -> bool {
+        self.objects.get(&node).and_then(|objects| objects.claim.as_ref()).is_some_and(|claim| !claim.unused)
     }
 
     /// Checks that no data of an earlier cluster is deleted.
