@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use rocksdb::CompactOptions;
 
 use super::garbage::is_short;
+use super::pacing;
 use crate::rocks::database::Database;
 use crate::rocks::failure::Cause;
 use crate::rocks::pieces::Pieces;
@@ -92,7 +93,7 @@ impl EarlyCompactions {
             let (begun, mut options) = (Instant::now(), CompactOptions::default());
             // RocksDB's own compactions wait meanwhile, because they would need space too.
             options.set_exclusive_manual_compaction(true);
-            database.db.compact_range_opt(Some(&key), Some(&key), &options);
+            pacing::at_full_speed(|| database.db.compact_range_opt(Some(&key), Some(&key), &options));
             Instant::now() + PAUSE * begun.elapsed()
         };
         let thread = thread::Builder::new().name("compaction".into()).spawn(compact);

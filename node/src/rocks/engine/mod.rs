@@ -5,6 +5,7 @@ mod early;
 mod estimate;
 mod garbage;
 mod ingest;
+mod pacing;
 mod partitioning;
 mod recent;
 mod references;
@@ -24,6 +25,7 @@ use store::storage::engine::{Batch, Cursor, Engine, EngineError, Estimate, Inges
 use self::buffer::Buffer;
 use self::early::EarlyCompactions;
 use self::garbage::Collection;
+use self::pacing::Pacing;
 use self::partitioning::Partitioning;
 use self::recent::Recent;
 use super::database::Database;
@@ -60,6 +62,7 @@ struct Shared {
     has_hard_links: bool,
     collection: Collection,
     early: EarlyCompactions,
+    pacing: Pacing,
     partitioning: Partitioning,
     buffer: Buffer,
     recent: Recent,
@@ -96,6 +99,7 @@ impl RocksEngine {
         let database = Arc::new(database);
         let shared = Shared {
             early: EarlyCompactions::new(Arc::clone(&database), settings.pieces(), settings.reserve_bytes),
+            pacing: Pacing::new(&database, settings.pieces(), settings.reserve_bytes),
             database,
             settings: settings.clone(),
             options,
@@ -168,7 +172,9 @@ impl Shared {
         let mut options = CompactOptions::default();
         options.set_exclusive_manual_compaction(false);
         for span in spans {
-            self.database.db.compact_range_opt(Some(&span.start), Some(&span.end), &options);
+            pacing::at_full_speed(|| {
+                self.database.db.compact_range_opt(Some(&span.start), Some(&span.end), &options)
+            });
         }
         self.database.check_background()
     }
@@ -205,7 +211,9 @@ impl Engine for RocksEngine {
             let free = free_bytes(&shared.incoming)?;
             shared.collection.look(&shared.database, free)?;
             shared.partitioning.look(&shared.database)?;
-            shared.early.look(Instant::now(), free)
+            let now = Instant::now();
+            shared.pacing.look(&shared.database, now, free)?;
+            shared.early.look(now, free)
         })
     }
 

@@ -6,6 +6,7 @@ use rocksdb::{
 };
 use store::storage::key::filter_prefix;
 
+use super::pacing;
 use crate::rocks::database;
 use crate::rocks::failure::Cause;
 use crate::rocks::pieces::{MERGED_FILES, Pieces};
@@ -57,11 +58,7 @@ impl EngineSettings {
         options.set_level_zero_file_num_compaction_trigger(MERGED_FILES as i32);
         // A get does not know the timestamp of its version, so the filters leave that out. Each table has this name, and
         // its filter is only used while the name is the same.
-        options.set_prefix_extractor(SliceTransform::create(
-            "kvcluster.filter_prefix.1",
-            filter_prefix,
-            None,
-        ));
+        options.set_prefix_extractor(SliceTransform::create("kvcluster.filter_prefix.1", prefix, None));
         options.set_memtable_prefix_bloom_ratio(0.02);
         let cache = cache(self.cache_bytes);
         options.set_block_based_table_factory(&tables(&cache));
@@ -79,6 +76,11 @@ impl EngineSettings {
         options.add_compact_on_deletion_collector_factory(REMOVALS_IN_A_ROW, REMOVALS_IN_A_ROW, 0.0);
         Ok(options)
     }
+}
+
+fn prefix(key: &[u8]) -> &[u8] {
+    pacing::count_key();
+    filter_prefix(key)
 }
 
 fn cache(bytes: usize) -> Cache {

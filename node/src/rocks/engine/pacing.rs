@@ -1,0 +1,225 @@
+//! Spreads compactions out while clients write. RocksDB runs them in long bursts at full speed, which leave writers
+//! little of the disk and the CPU.
+//!
+//! RocksDB's rate limiter does not help: its rate cannot be changed later, and it also holds back flushes, which the
+//! store waits for. Instead, the thread of a compaction pauses when it asks for the prefix of a key. A compaction filter
+//! is the only other callback for each key, and that would make compactions read all large values.
+
+use std::cell::Cell;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+use std::{fs, thread};
+
+use super::garbage::is_short;
+use crate::rocks::database::Database;
+use crate::rocks::failure::Cause;
+use crate::rocks::pieces::{MERGED_FILES, Pieces, SPARE_FILES};
+use crate::rocks::space::needed_bytes;
+
+/// A compaction pauses after this many keys, which is a few milliseconds of work.
+const KEYS: u32 = 4_096;
+/// The longest pause. The time since the one before may have been spent between two compactions.
+const LONGEST_PAUSE: Duration = Duration::from_millis(50);
+/// Compactions work for at least this share of the time.
+const LEAST_SHARE: f64 = 0.25;
+/// They no longer pause if the bytes that wait to be compacted would fill this many tables.
+const BACKLOG_TABLES: u64 = 128;
+/// The same goes for this many files in the youngest level, well before writers are slowed down.
+const BACKLOG_FILES: u64 = MERGED_FILES + SPARE_FILES / 2;
+/// A database below this size, in tables, is compacted at full speed. Pauses keep about four tables of replaced data on
+/// the disk, which should stay a small part of it.
+const SMALL_TABLES: u64 = 40;
+/// With fewer changes than this since the last look, there are no writers to pause for.
+const BUSY_CHANGES: u64 = 100;
+/// How long a share is valid. The next look can be late, because its thread also waits for flushes.
+const VALID: Duration = Duration::from_secs(3);
+
+/// The callback has no state of its own. Besides, the threads belong to the process, and not to a database.
+static PACE: Mutex<Pace> = Mutex::new(Pace { share: None, waiters: 0 });
+
+thread_local! {
+    /// The keys that this thread has seen since its last pause.
+    static SEEN: Cell<u32> = const { Cell::new(0) };
+    /// When that pause ended.
+    static RESUMED: Cell<Option<Instant>> = const { Cell::new(None) };
+    static IS_COMPACTING: bool =
+        fs::read("/proc/thread-self/comm").is_ok_and(|name| name == b"rocksdb:low\n");
+}
+
+#[derive(Clone, Copy)]
+struct Pace {
+    /// The share of the time in which compactions work, and when it expires.
+    share: Option<(f64, Instant)>,
+    /// The number of threads that wait for a compaction.
+    waiters: usize,
+}
+
+impl Pace {
+    fn lock() -> MutexGuard<'static, Self> {
+        PACE.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn pause(self, now: Instant, worked: Duration) -> Duration {
+        let share = self.share.filter(|(_, expires)| now < *expires && self.waiters == 0);
+        share.map_or(Duration::ZERO, |(share, _)| worked.mul_f64(1.0 / share - 1.0).min(LONGEST_PAUSE))
+    }
+
+    /// Pauses this thread for the work since its last pause.
+    fn keep(self, now: Instant) {
+        thread::sleep(self.pause(now, now.duration_since(RESUMED.get().unwrap_or(now))));
+        RESUMED.set(Some(Instant::now()));
+    }
+}
+
+/// Counts a key whose prefix RocksDB asks for, and pauses now and then if that is for a compaction.
+pub(super) fn count_key() {
+    SEEN.set((SEEN.get() + 1) % KEYS);
+    if SEEN.get() == 0 && IS_COMPACTING.with(|is| *is) {
+        let pace = *Pace::lock();
+        pace.keep(Instant::now());
+    }
+}
+
+/// Lets no compaction pause while this thread `waits` for one, which may have to wait for others.
+pub(super) fn at_full_speed(waits: impl FnOnce()) {
+    Pace::lock().waiters += 1;
+    waits();
+    Pace::lock().waiters -= 1;
+}
+
+/// Sets the pace of compactions.
+pub(super) struct Pacing {
+    pieces: Pieces,
+    /// Space is short if less than about this much is free.
+    reserve: u64,
+    /// The sequence number at the last look.
+    sequence: AtomicU64,
+}
+
+impl Pacing {
+    pub(super) fn new(database: &Database, pieces: Pieces, reserve: u64) -> Self {
+        Self { pieces, reserve, sequence: AtomicU64::new(database.db.latest_sequence_number()) }
+    }
+
+    /// Must be called about once a second.
+    pub(super) fn look(&self, database: &Database, now: Instant, free: u64) -> Result<(), Cause> {
+        let (tables, table_bytes) = (database.tables()?, self.pieces.table() as u64);
+        let spare = free.saturating_sub(needed_bytes(self.pieces, &tables));
+        let sequence = database.db.latest_sequence_number();
+        let load = Load {
+            changes: sequence.saturating_sub(self.sequence.swap(sequence, Ordering::Relaxed)),
+            youngest_files: database.property("rocksdb.num-files-at-level0")?,
+            backlog_tables: database.property("rocksdb.estimate-pending-compaction-bytes")? / table_bytes,
+            size_tables: tables.bytes() / table_bytes,
+            is_short: is_short(spare, self.reserve),
+        };
+        Pace::lock().share = Some((load.share(), now + VALID));
+        Ok(())
+    }
+}
+
+/// What decides how much of the time compactions work.
+#[derive(Clone, Copy)]
+struct Load {
+    changes: u64,
+    youngest_files: u64,
+    backlog_tables: u64,
+    size_tables: u64,
+    /// Whether the disk is short of space.
+    is_short: bool,
+}
+
+impl Load {
+    /// The share grows with the backlog, so it settles where compactions just keep up.
+    fn share(self) -> f64 {
+        if self.is_short || self.size_tables < SMALL_TABLES || self.changes < BUSY_CHANGES {
+            return 1.0;
+        }
+        let youngest =
+            self.youngest_files.saturating_sub(MERGED_FILES) as f64 / (BACKLOG_FILES - MERGED_FILES) as f64;
+        let backlog = self.backlog_tables as f64 / BACKLOG_TABLES as f64;
+        youngest.max(backlog).clamp(LEAST_SHARE, 1.0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::mpsc;
+
+    use rocksdb::WriteBatch;
+    use store::storage::key::version;
+    use store::types::Timestamp;
+    use tempfile::TempDir;
+
+    use super::*;
+    use crate::rocks::EngineSettings;
+    use crate::rocks::pieces::congestion_percent;
+
+    const BUSY: Load =
+        Load { changes: 10_000, youngest_files: 0, backlog_tables: 0, size_tables: 1_000, is_short: false };
+
+    #[test]
+    fn compactions_speed_up_with_their_backlog() {
+        let shares = [0, 64, 128, 1_000].map(|backlog_tables| Load { backlog_tables, ..BUSY }.share());
+        assert_eq!(shares, [LEAST_SHARE, 0.5, 1.0, 1.0]);
+    }
+
+    #[test]
+    fn compactions_do_not_pause_if_that_helps_no_writer() {
+        let youngest_files = (0..).find(|files| congestion_percent(files + 1) > 0).unwrap();
+        assert_eq!([Load { youngest_files, ..BUSY }, Load { changes: 5, ..BUSY }].map(Load::share), [1.0; 2]);
+    }
+
+    #[test]
+    fn compactions_do_not_pause_if_the_space_that_they_free_matters() {
+        assert_eq!(
+            [Load { is_short: true, ..BUSY }, Load { size_tables: 30, ..BUSY }].map(Load::share),
+            [1.0; 2]
+        );
+    }
+
+    #[test]
+    fn a_pause_follows_the_work_unless_the_share_is_old_or_somebody_waits() {
+        let (now, millis) = (Instant::now(), Duration::from_millis);
+        let pace = Pace { share: Some((0.25, now + VALID)), waiters: 0 };
+        assert_eq!(pace.pause(now, millis(4)), millis(12));
+        assert_eq!(pace.pause(now, millis(60_000)), LONGEST_PAUSE);
+        assert_eq!(pace.pause(now + VALID, millis(4)), Duration::ZERO);
+        assert_eq!(Pace { waiters: 1, ..pace }.pause(now, millis(4)), Duration::ZERO);
+    }
+
+    #[test]
+    fn a_thread_sleeps_for_the_work_since_its_last_pause() {
+        let (begun, worked) = (Instant::now(), Duration::from_millis(10));
+        RESUMED.set(Some(begun));
+        Pace { share: Some((0.25, begun + VALID)), waiters: 0 }.keep(begun + worked);
+        assert!(RESUMED.get() >= Some(begun + 3 * worked));
+    }
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn only_compactions_pause() {
+        let folder = TempDir::new().unwrap();
+        let options = EngineSettings::default().options().unwrap();
+        let Database { db, .. } = &Database::open_idle(folder.path(), options).unwrap();
+        // Whoever wants to pause gets stuck.
+        let pace = Pace::lock();
+        for at in [1, 2] {
+            let mut batch = WriteBatch::default();
+            (0..4 * KEYS).for_each(|key| batch.put(version(&key.to_be_bytes(), Timestamp(at)), []));
+            db.write(batch).unwrap();
+            db.flush().unwrap();
+        }
+        let (done, compacted) = mpsc::channel();
+        thread::scope(|scope| {
+            scope.spawn(|| {
+                db.compact_range(None::<&[u8]>, None::<&[u8]>);
+                done.send(()).unwrap();
+            });
+            let early = compacted.recv_timeout(Duration::from_millis(500));
+            drop(pace);
+            assert!(early.is_err(), "the compaction has not paused");
+        });
+    }
+}
