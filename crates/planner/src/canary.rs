@@ -45,6 +45,8 @@ canaries::canaries! {
     EvenVoters,
     /// New members are added no matter how many are still catching up.
     CatchUpUnbounded,
+    /// Learners that are down count as catching up, so that two of them keep any member from being added.
+    SilentMemberCatchesUp,
     /// The objects of a member are deleted before the member is removed.
     ObjectsBeforeRemoval,
     /// The volumes of removed members are deleted, whatever the spec says.

@@ -8,7 +8,7 @@ use crate::members::{Members, voters_of};
 use crate::observed::{LeaderView, MemberView, Observed, Pod, Report, ReportedState, Role, Set};
 use crate::plan::Step;
 
-/// How long a member must be silent towards its leader before the loss of its volume counts.
+/// How long a member must not answer its leader to count as silent. Only then does the loss of its volume count.
 const SILENT_MILLIS: u64 = 10_000;
 
 /// Why a member has to go.
@@ -40,6 +40,10 @@ pub(crate) fn step(observed: &Observed, members: &Members<'_>) -> Step {
     Step::Act(action, format!("member {} is removed: {}", member.node, loss.why))
 }
 
+pub(crate) fn is_silent(member: &MemberView) -> bool {
+    !member.answers && member.silent_millis >= SILENT_MILLIS
+}
+
 /// Whether the member is a learner that is lost. The leader and Kubernetes may not have noticed the loss yet.
 pub(crate) fn is_being_removed(observed: &Observed, member: &MemberView) -> bool {
     member.role == Role::Learner && loss(observed, member).is_some()
@@ -65,7 +69,7 @@ pub(crate) fn loss(observed: &Observed, member: &MemberView) -> Option<Loss> {
         Some(ReportedState::Corruption) => return certain("its data is damaged"),
         _ => {}
     }
-    if member.answers || member.silent_millis < SILENT_MILLIS {
+    if !is_silent(member) {
         return None;
     }
     let claim = objects.and_then(|objects| objects.claim.as_ref());

@@ -376,3 +376,18 @@ pub fn a_volume_that_was_just_discarded_is_not_chosen_to_bootstrap_the_cluster()
     ];
     run(&Case { replicas: 1, zones: "ab", events: events.concat(), ..Case::default() }).unwrap();
 }
+
+#[test]
+pub fn learners_that_are_down_do_not_block_their_own_replacement() {
+    let plan = Event::Plan { performed_twice: false };
+    let events = [
+        &[Event::Damage(0), Event::Depose, Event::Scale(1)][..],
+        &[plan; 7],
+        &[Event::Template(0), Event::DeleteSet(2), plan, Event::Orphan, plan, Event::KillPod(8)],
+        // Two learners get the bad image. Their claims are deleted, so their pods are not restarted.
+        &[Event::Doom(0), plan, Event::GoesOn, Event::Doom(2), Event::KillPod(0), Event::Doom(3)],
+        &[Event::Scale(4)],
+    ];
+    let events = events.concat();
+    run(&Case { replicas: 6, begun: true, is_split: true, zones: "ab", events, ..Case::default() }).unwrap();
+}
