@@ -4,6 +4,7 @@
 mod batch;
 mod client;
 mod etcd;
+mod gathered;
 mod unary;
 mod wire;
 

@@ -14,6 +14,7 @@ use tokio::net::TcpStream;
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 
+use super::gathered::Gathered;
 use super::{Failure, code};
 use crate::error::BenchError;
 
@@ -139,7 +140,7 @@ async fn connect(shared: &Arc<Shared>) -> Result<SendRequest<Bytes>, Failure> {
     let (sender, connection) = Builder::new()
         .initial_window_size(each)
         .initial_connection_window_size(all)
-        .handshake(stream)
+        .handshake(Gathered::new(stream))
         .await
         .map_err(broken)?;
     let shared: Weak<Shared> = Arc::downgrade(shared);
