@@ -46,7 +46,7 @@ canaries::canaries! {
     /// New members are added no matter how many are still catching up.
     CatchUpUnbounded,
     /// Learners that are down count as catching up, so that two of them keep any member from being added.
-    SilentMemberCatchesUp,
+    DownMemberCatchesUp,
     /// The objects of a member are deleted before the member is removed.
     ObjectsBeforeRemoval,
     /// The volumes of removed members are deleted, whatever the spec says.

@@ -30,10 +30,10 @@ pub(crate) fn finish(observed: &Observed, members: &Members<'_>) -> Step {
 }
 
 /// Reserves a new id if there are too few members.
-pub(crate) fn step(_: &Observed, members: &Members<'_>) -> Step {
+pub(crate) fn step(observed: &Observed, members: &Members<'_>) -> Step {
     let Some(view) = members.changeable() else { return Step::Done };
-    // A silent member is sent no data, and may be the very one that waits for a replacement.
-    let receives = |member: &MemberView| !repair::is_silent(member) || planted(Canary::SilentMemberCatchesUp);
+    // A member that is down receives no data, and may be the very one that waits for a replacement.
+    let receives = |member: &MemberView| observed.runs(member) || planted(Canary::DownMemberCatchesUp);
     let is_behind = |member: &&MemberView| member.role == Role::Learner && !member.caught_up;
     let catching_up = members.staying().filter(is_behind).filter(|member| receives(member)).count();
     let too_many = catching_up >= MOST_CATCHING_UP && !planted(Canary::CatchUpUnbounded);

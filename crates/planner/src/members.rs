@@ -233,6 +233,11 @@ impl Observed {
         (is_own || planted(Canary::ForeignReportBelieved)).then_some(report)
     }
 
+    /// Whether the member's node is running. One that has just been added reports, but does not answer its leader yet.
+    pub(crate) fn runs(&self, member: &MemberView) -> bool {
+        member.answers || self.report(member.node).is_some()
+    }
+
     /// Whether Kubernetes considers the member's node ready to serve.
     pub(crate) fn is_ready(&self, node: NodeId) -> bool {
         self.objects.get(&node).is_some_and(MemberObjects::ready)

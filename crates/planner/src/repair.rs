@@ -8,7 +8,7 @@ use crate::members::{Members, voters_of};
 use crate::observed::{LeaderView, MemberView, Observed, Pod, Report, ReportedState, Role, Set};
 use crate::plan::Step;
 
-/// How long a member must not answer its leader to count as silent. Only then does the loss of its volume count.
+/// How long a member must be silent towards its leader before the loss of its volume counts.
 const SILENT_MILLIS: u64 = 10_000;
 
 /// Why a member has to go.
@@ -40,10 +40,6 @@ pub(crate) fn step(observed: &Observed, members: &Members<'_>) -> Step {
     Step::Act(action, format!("member {} is removed: {}", member.node, loss.why))
 }
 
-pub(crate) fn is_silent(member: &MemberView) -> bool {
-    !member.answers && member.silent_millis >= SILENT_MILLIS
-}
-
 /// Whether the member is a learner that is lost. The leader and Kubernetes may not have noticed the loss yet.
 pub(crate) fn is_being_removed(observed: &Observed, member: &MemberView) -> bool {
     member.role == Role::Learner && loss(observed, member).is_some()
@@ -69,7 +65,7 @@ pub(crate) fn loss(observed: &Observed, member: &MemberView) -> Option<Loss> {
         Some(ReportedState::Corruption) => return certain("its data is damaged"),
         _ => {}
     }
-    if !is_silent(member) {
+    if member.answers || member.silent_millis < SILENT_MILLIS {
         return None;
     }
     let claim = objects.and_then(|objects| objects.claim.as_ref());
@@ -167,9 +163,7 @@ fn heir(observed: &Observed, members: &Members<'_>, old: &MemberView, has_extra:
         (!planted(Canary::ReplacedAnywhere)).then(|| observed.crowding(member.node, &voters))
     };
     let is_able = |member: &MemberView| member.caught_up && member.answers;
-    // A member that has just been added does not answer its leader yet.
-    let runs = |member: &MemberView| member.answers || observed.report(member.node).is_some();
-    let learners = members.staying().filter(|member| member.role == Role::Learner && runs(member));
+    let learners = members.staying().filter(|member| member.role == Role::Learner && observed.runs(member));
     let is_overdue = observed.remembered.doing_millis >= DEADLINE_MILLIS;
     let best = learners
         .filter(|member| !observed.is_leaving(member.node) && (is_able(member) || !is_overdue))

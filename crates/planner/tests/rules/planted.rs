@@ -100,7 +100,7 @@ const BY_RULES: [(Canary, fn()); 88] = [
         Canary::DiscardedVolumeIsFirst,
         chance::a_volume_that_was_just_discarded_is_not_chosen_to_bootstrap_the_cluster,
     ),
-    (Canary::SilentMemberCatchesUp, chance::learners_that_are_down_do_not_block_their_own_replacement),
+    (Canary::DownMemberCatchesUp, chance::learners_that_are_down_do_not_block_their_own_replacement),
     (Canary::RegionForgotten, regions::a_member_keeps_its_region_while_its_machine_is_unknown),
     (Canary::VotersIgnoreRegions, regions::existing_members_stay_and_new_ones_take_their_share_of_the_votes),
     (Canary::ForeignRuleStays, regions::rules_follow_the_spec),

@@ -2,7 +2,7 @@
 
 use planner::{Action, NodeId, Role, plan};
 
-use crate::common::{at_rest, comes_to_rest, split};
+use crate::common::{at_rest, comes_to_rest, silence, split};
 use crate::world::World;
 
 #[test]
@@ -25,6 +25,19 @@ fn scaling_down_removes_members_that_are_being_replaced_first() {
     assert!(comes_to_rest(&mut world));
     let members: Vec<NodeId> = world.members().into_iter().map(|(node, _)| node).collect();
     assert_eq!(members, [1, 5, 6].map(NodeId), "two members stay, and one is new");
+}
+
+#[test]
+fn new_learners_count_as_catching_up_before_they_answer_their_leader() {
+    let mut world = at_rest(9);
+    world.spec.replicas = 10;
+    let reserves = |observed: &_| matches!(plan(observed).action, Some(Action::Reserve { .. }));
+    let mut observed = world.observe();
+    // A leader counts the silence of a new member from its own election.
+    [8, 9].into_iter().for_each(|node| silence(&mut observed, NodeId(node)));
+    assert!(reserves(&observed), "learners that are down do not count");
+    observed.objects = world.observe().objects;
+    assert!(!reserves(&observed));
 }
 
 /// Grows a cluster from one member to two. The second has a pod, but is not a member yet.

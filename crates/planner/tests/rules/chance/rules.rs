@@ -11,8 +11,6 @@ use crate::world::{Held, World, hold};
 
 /// Maximum number of members that catch up at the same time.
 const MOST_CATCHING_UP: usize = 2;
-/// How long a member must not answer until it no longer counts as catching up.
-const SILENT_MILLIS: u64 = 10_000;
 
 /// Checks a plan against the observation that it is based on.
 pub fn of_plan(looked_at: &Observed, planned: &Plan) -> Held {
@@ -96,8 +94,9 @@ pub fn of_action(world: &World, looked_at: &Observed, action: &Action) -> Held {
         }
         Action::Reserve { abandon: None, .. } => {
             let learners = view(looked_at)?.members.iter().filter(|member| member.role == Role::Learner);
+            let reports = |node| looked_at.objects.get(&node).is_some_and(|objects| objects.report.is_some());
             let catching_up = learners
-                .filter(|member| member.answers || member.silent_millis < SILENT_MILLIS)
+                .filter(|member| member.answers || reports(member.node))
                 .filter(|member| !member.caught_up && !is_decommissioning(looked_at, member.node))
                 .count();
             hold(catching_up < MOST_CATCHING_UP, || "too many members catch up at the same time".to_owned())
