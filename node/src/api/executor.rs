@@ -79,8 +79,12 @@ impl Executor {
 
     /// Returns the unread answers on the connection of a request with these extensions.
     pub(crate) fn answers(&self, of: &Extensions) -> Answers {
-        of.get::<Remote>()
-            .map_or_else(|| Answers::new(&self.0.response_memory), |remote| remote.answers.clone())
+        self.answers_of(of.get())
+    }
+
+    /// Returns the unread answers of a client. On the socket file, each call counts by itself.
+    pub(super) fn answers_of(&self, remote: Option<&Remote>) -> Answers {
+        remote.map_or_else(|| Answers::new(&self.0.response_memory), |remote| remote.answers.clone())
     }
 
     /// Returns the deadline of requests that do not set one.

@@ -23,12 +23,14 @@ mod outgoing;
 mod router;
 mod routes;
 mod times;
+mod unary;
 mod watch;
 
 pub use batch::Batches;
 pub use cluster::ClusterService;
 pub use executor::{ApiSettings, Executor};
 pub use forward::ForwardService;
+pub(crate) use kv::KvMethod;
 pub use kv::KvService;
 pub(crate) use method::Method;
 pub(crate) use routes::shown_start;

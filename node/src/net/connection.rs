@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::{Buf, BytesMut};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::sync::{OwnedSemaphorePermit, oneshot};
+use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
 use tonic::transport::server::{Connected, TcpConnectInfo};
 
@@ -47,9 +47,6 @@ pub struct Connection<S> {
     answers: Answers,
     /// How often the client had read answers at the last tick.
     answers_read: Option<usize>,
-    /// Cuts the connection off.
-    switch: Option<oneshot::Receiver<()>>,
-    is_cut: bool,
     /// Whether the client speaks HTTP/1.1. `None` until it has sent something, if it may do that.
     is_http1: Option<bool>,
     /// Only on the port for etcd's clients.
@@ -78,8 +75,6 @@ impl<S> Connection<S> {
             flushed,
             answers,
             answers_read,
-            switch: None,
-            is_cut: false,
             is_http1: Some(false),
             authorities: None,
             _place: place,
@@ -92,13 +87,6 @@ impl<S> Connection<S> {
     pub fn with_http1(self, is_allowed: bool) -> Self {
         let authorities = is_allowed.then(Authorities::default);
         Self { is_http1: (!is_allowed).then_some(false), authorities, ..self }
-    }
-
-    /// Returns a sender that cuts the connection off, and that is closed when the connection has ended.
-    pub fn switch(&mut self) -> oneshot::Sender<()> {
-        let (sender, receiver) = oneshot::channel();
-        self.switch = Some(receiver);
-        sender
     }
 }
 
@@ -181,12 +169,6 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for Connection<S> {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        if let Some(Poll::Ready(sent)) = self.switch.as_mut().map(|switch| Pin::new(switch).poll(context)) {
-            (self.switch, self.is_cut) = (None, sent.is_ok());
-        }
-        if self.is_cut {
-            return Poll::Ready(Err(io::ErrorKind::ConnectionAborted.into()));
-        }
         let before = buffer.filled().len();
         let read = Pin::new(&mut self.socket).poll_read(context, buffer);
         if self.is_http1.is_none() && buffer.filled().len() > before {
@@ -210,10 +192,10 @@ pub struct Remote {
     pub answers: Answers,
 }
 
-impl Connected for Connection<tls::Stream> {
-    type ConnectInfo = Remote;
-
-    fn connect_info(&self) -> Remote {
+impl Connection<tls::Stream> {
+    /// Returns its client.
+    #[must_use]
+    pub fn remote(&self) -> Remote {
         Remote { address: self.socket.socket().connect_info(), answers: self.answers.clone() }
     }
 }

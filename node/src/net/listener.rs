@@ -287,7 +287,6 @@ mod tests {
     use std::pin::pin;
 
     use tokio::io::AsyncReadExt;
-    use tonic::transport::server::Connected;
 
     use super::*;
 
@@ -300,7 +299,7 @@ mod tests {
         for turn in 0..6 {
             let client = TcpStream::connect(address).await.unwrap();
             let served = servers[turn % 2].next().await.unwrap().connection;
-            assert_eq!(served.connect_info().address.remote_addr(), client.local_addr().ok());
+            assert_eq!(served.remote().address.remote_addr(), client.local_addr().ok());
         }
         drop(servers);
         accepting.await.unwrap().unwrap();

@@ -1,22 +1,52 @@
 //! Serves each connection by itself, so that it can be closed gracefully when its credential ends.
 
-use std::io;
+use std::convert::Infallible;
 use std::pin::pin;
 use std::sync::Arc;
+use std::time::Duration;
 
-use futures_util::{Stream, StreamExt, stream};
+use futures_util::{Stream, StreamExt};
+use hyper::body::Incoming;
+use hyper::service::service_fn;
+use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use hyper_util::server::conn::auto::Builder;
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
-use tokio::time::sleep;
-use tonic::transport::Server;
+use tokio::time::timeout;
+use tonic::body::Body;
+use tonic::codegen::http::{Request, Response};
 
 use super::front::{Front, Services};
-use crate::guard::GRACE;
+use crate::guard::{GRACE, Pass};
 use crate::net::{Accepted, stop_begins};
 
 /// How many calls a client may have cancelled before the node has looked at them. Beyond that, HTTP/2 takes it for an
 /// attack and closes the connection. Calls that time out while the node is paused pile up like this.
 const CANCELLED_CALLS: usize = 4_096;
+/// The time between pings, and for their answers. It limits how long a client or peer that vanished holds its streams.
+const KEEP_ALIVE: Duration = Duration::from_secs(10);
+
+/// The settings of the connections on one port. tonic's own server would copy the services for every call.
+pub(super) type Server = Builder<TokioExecutor>;
+
+/// Returns a server for HTTP/1.1 and HTTP/2, without a limit on the calls of a connection.
+pub(super) fn server() -> Server {
+    let mut server = Server::new(TokioExecutor::new());
+    // Without a timer, headers could take for ever to arrive.
+    server.http1().timer(TokioTimer::new());
+    server
+        .http2()
+        .timer(TokioTimer::new())
+        .keep_alive_interval(KEEP_ALIVE)
+        .keep_alive_timeout(KEEP_ALIVE)
+        .auto_date_header(false)
+        .max_concurrent_streams(None)
+        .max_pending_accept_reset_streams(CANCELLED_CALLS)
+        // This limit counts over the whole life of a connection, which may be months.
+        .max_local_error_reset_streams(None);
+    server
+}
 
 /// Serves connections until `drained` becomes true, and then waits for the calls in progress.
 pub(super) async fn serve(
@@ -25,15 +55,27 @@ pub(super) async fn serve(
     connections: impl Stream<Item = Accepted>,
     drained: watch::Receiver<bool>,
 ) {
-    let server = server.http2_max_pending_accept_reset_streams(Some(CANCELLED_CALLS));
+    let serve = |Accepted { connection, pass }| {
+        let (pass, remote) = (Arc::new(pass), Some(connection.remote()));
+        let front = Front { services: services.clone(), pass: Arc::clone(&pass), remote };
+        serve_one(server.clone(), connection, pass, drained.clone(), move |request| front.answer(request))
+    };
+    run_all(connections.map(serve), drained.clone()).await;
+}
+
+/// Runs the task of each new connection until `drained` becomes true, and then waits for those tasks.
+pub(super) async fn run_all(
+    connections: impl Stream<Item = impl Future<Output = ()> + Send + 'static>,
+    drained: watch::Receiver<bool>,
+) {
     let mut served = JoinSet::new();
     // The port closes at the end of this block.
     {
-        let (mut connections, mut stops) = (pin!(connections), pin!(stop_begins(drained.clone())));
+        let (mut connections, mut stops) = (pin!(connections), pin!(stop_begins(drained)));
         loop {
             tokio::select! {
-                Some(accepted) = connections.next() => {
-                    served.spawn(serve_one(server.clone(), services.clone(), accepted, drained.clone()));
+                Some(serving) = connections.next() => {
+                    served.spawn(serving);
                 }
                 Some(_) = served.join_next() => {}
                 () = &mut stops => break,
@@ -43,31 +85,29 @@ pub(super) async fn serve(
     while served.join_next().await.is_some() {}
 }
 
-async fn serve_one(server: Server, services: Services, accepted: Accepted, drained: watch::Receiver<bool>) {
-    let (mut connection, pass) = (accepted.connection, Arc::new(accepted.pass));
-    let mut switch = connection.switch();
-    let front = Front { services, pass: Arc::clone(&pass) };
-    let closes = async move {
-        let has_lapsed = tokio::select! {
-            () = switch.closed() => false,
-            () = stop_begins(drained) => false,
-            () = pass.lapses() => true,
-        };
-        pass.close();
-        if has_lapsed {
-            // A caller can ignore the request to go away.
-            tokio::spawn(async move {
-                tokio::select! {
-                    () = switch.closed() => {}
-                    () = sleep(GRACE) => {
-                        switch.send(()).ok();
-                    }
-                }
-            });
-        }
+/// Answers the calls on a connection until it ends. Asks the caller to go away once `drained` becomes true or the pass
+/// lapses.
+pub(super) async fn serve_one<A: Future<Output = Result<Response<Body>, Infallible>> + Send + 'static>(
+    server: Server,
+    connection: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    pass: Arc<Pass>,
+    drained: watch::Receiver<bool>,
+    answer: impl Fn(Request<Body>) -> A,
+) {
+    let service = service_fn(move |request: Request<Incoming>| answer(request.map(Body::new)));
+    let mut serving = pin!(server.serve_connection(TokioIo::new(connection), service));
+    // Errors are not logged: any caller can cause them, and most just mean that it has gone.
+    let has_lapsed = tokio::select! {
+        _ = &mut serving => return pass.close(),
+        () = stop_begins(drained) => false,
+        () = pass.lapses() => true,
     };
-    let only = stream::iter([io::Result::Ok(connection)]).chain(stream::pending());
-    if let Err(error) = server.serve_with_incoming_shutdown(front, only, closes).await {
-        tracing::error!(%error, "a connection could not be served");
+    pass.close();
+    serving.as_mut().graceful_shutdown();
+    if has_lapsed {
+        // A caller can ignore the request to go away.
+        drop(timeout(GRACE, serving).await);
+    } else {
+        drop(serving.await);
     }
 }

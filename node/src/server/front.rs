@@ -3,14 +3,12 @@
 use std::convert::Infallible;
 use std::future::ready;
 use std::sync::Arc;
-use std::task::{Context, Poll};
 use std::time::Duration;
 
 use access::{Audience, Refusal};
 use etcd_api::etcdserverpb::kv_server::KvServer as EtcdKvServer;
-use futures_util::TryFutureExt;
 use futures_util::future::MapOk;
-use proto::v1::kv_server::KvServer;
+use futures_util::{FutureExt, TryFutureExt};
 use tokio::time::{Instant, sleep, timeout_at};
 use tonic::Status;
 use tonic::body::Body;
@@ -18,13 +16,14 @@ use tonic::codegen::http::header::AUTHORIZATION;
 use tonic::codegen::http::{HeaderMap, HeaderValue, Request, Response};
 use tonic::codegen::{BoxFuture, Service};
 use tonic::service::Routes;
+use tower::service_fn;
 use tower::util::BoxService;
 
-use crate::api::KvService;
+use crate::api::{KvMethod, KvService};
 use crate::errors;
 use crate::etcd::{self, Etcd};
 use crate::guard::{Call, Pass};
-use crate::net::{Deadline, Remote, RequestMemory, Shape, counted};
+use crate::net::{Bounded, Deadline, Remote, RequestMemory, Shape, counted};
 
 /// The interval between checks whether the rules of access are known.
 const LOOK: Duration = Duration::from_millis(20);
@@ -36,7 +35,7 @@ type Answer = BoxFuture<Response<Body>, Infallible>;
 pub struct Services {
     /// The `Kv` service, if it is served on this port. It is called directly, because the router takes longer than a
     /// read.
-    pub kv: Option<KvServer<KvService>>,
+    pub kv: Option<Arc<KvService>>,
     /// On the port for etcd's clients: their `KV` service, how long a call may wait for the rules of access, and what
     /// answers JSON.
     pub etcd: Option<(EtcdKvServer<Etcd>, Duration, Etcd)>,
@@ -51,28 +50,71 @@ pub struct Services {
 pub struct Front {
     pub services: Services,
     pub pass: Arc<Pass>,
+    /// `None` on the socket file.
+    pub remote: Option<Remote>,
 }
 
 impl Front {
-    fn dispatch(&mut self, request: Request<Body>) -> Result<Answer, Status> {
+    pub fn answer(&self, mut request: Request<Body>) -> MapOk<Answer, fn(Response<Body>) -> Response<Body>> {
+        if let Some((.., gateway)) = &self.services.etcd
+            && etcd::is_for_gateway(&request)
+        {
+            self.name_remote(&mut request);
+            let (front, memory) = (self.clone(), self.services.request_memory.clone());
+            let front = BoxService::new(service_fn(move |request| front.answer(request)));
+            let answer: Answer = Box::pin(gateway.clone().answer_http(request, front, memory));
+            return answer.map_ok(counted);
+        }
+        let (answer, deadline, late): (_, _, fn() -> Status) =
+            if let Some((_, patience, _)) = self.services.etcd {
+                let deadline = Deadline::exactly(request.headers());
+                (self.dispatch_etcd(request, patience), deadline, etcd::errors::late)
+            } else {
+                let deadline = Deadline::of(request.headers());
+                let late: fn() -> Status = match is_administrative_change(request.uri().path()) {
+                    true => || errors::status(errors::deadline_of_change()),
+                    false => || errors::status(errors::deadline(false)),
+                };
+                (self.dispatch(request, deadline), deadline, late)
+            };
+        let answer = match (answer, deadline) {
+            (Ok(answer), Some(deadline)) => Box::pin(before(deadline, late, answer)),
+            (Ok(answer), None) => answer,
+            (Err(refused), _) => Box::pin(ready(Ok(refused.into_http()))),
+        };
+        answer.map_ok(counted)
+    }
+
+    fn dispatch(&self, request: Request<Body>, deadline: Option<Deadline>) -> Result<Answer, Status> {
         let path = request.uri().path();
         let audience =
             Audience::of(path).ok_or_else(|| Status::unimplemented("this version has no such method"))?;
         let call =
             Call::admit(&self.pass, path, audience, request.headers()).map_err(errors::not_admitted)?;
-        Ok(self.route(call, request))
+        let Some((method, kv)) = KvMethod::of(path).zip(self.services.kv.clone()) else {
+            return Ok(self.route(call, request));
+        };
+        let request = self.bounded(request);
+        Ok(match method {
+            KvMethod::Unary(method) => {
+                let answer = kv.unary(method, (call, deadline, self.remote.as_ref()), request)?;
+                Box::pin(answer.map(|answer| Ok(answer.unwrap_or_else(Status::into_http))))
+            }
+            KvMethod::Batch => Box::pin(kv.batch(self.extended(call, request)).map(Ok)),
+            KvMethod::Watch => Box::pin(kv.watch(self.extended(call, request)).map(Ok)),
+        })
     }
 
     /// The same with the credentials and errors of etcd. Its clients do not repeat writes, so a node that has just
     /// started holds their calls for up to `patience`, until it knows what they may do.
-    fn dispatch_etcd(&mut self, mut request: Request<Body>, patience: Duration) -> Result<Answer, Status> {
+    fn dispatch_etcd(&self, mut request: Request<Body>, patience: Duration) -> Result<Answer, Status> {
         name_bearer(request.headers_mut());
         let path = request.uri().path();
         let audience = Audience::of(path).filter(|_| !path.starts_with("/kvcluster."));
         let audience = audience.ok_or_else(|| etcd::errors::unimplemented(path))?;
         match Call::admit(&self.pass, path, audience, request.headers()) {
             Err(Refusal::RulesUnknown) if !patience.is_zero() => {
-                let (mut front, deadline) = (self.clone(), Instant::now() + patience);
+                let (front, deadline) = (self.clone(), Instant::now() + patience);
                 Ok(Box::pin(async move {
                     while !front.pass.knows_rules() && Instant::now() < deadline {
                         sleep(LOOK).await;
@@ -87,24 +129,37 @@ impl Front {
         }
     }
 
-    fn route(&mut self, call: Call, mut request: Request<Body>) -> Answer {
-        let path = request.uri().path();
-        let (Services { kv, etcd, others, request_memory }, shape) = (&mut self.services, Shape::of(path));
-        let kv = kv.as_mut().filter(|_| path.starts_with("/kvcluster.v1.Kv/"));
-        let etcd = etcd.as_mut().filter(|_| path.starts_with("/etcdserverpb.KV/"));
-        request.extensions_mut().insert(call);
-        let request = request.map(|body| request_memory.bounded(body, shape));
-        match (kv, etcd) {
-            (Some(kv), _) => kv.call(request),
-            (_, Some((kv, ..))) => kv.call(request),
-            _ => {
-                let mut request = request.map(Body::new);
-                // `Request::remote_addr` looks for it there.
-                if let Some(Remote { address, .. }) = request.extensions().get().cloned() {
-                    request.extensions_mut().insert(address);
-                }
-                Box::pin(others.call(request))
+    fn route(&self, call: Call, request: Request<Body>) -> Answer {
+        let mut request = self.extended(call, self.bounded(request));
+        match &self.services.etcd {
+            Some((kv, ..)) if request.uri().path().starts_with("/etcdserverpb.KV/") => {
+                kv.clone().call(request)
             }
+            _ => {
+                // `Request::remote_addr` looks for it there.
+                if let Some(remote) = &self.remote {
+                    request.extensions_mut().insert(remote.address.clone());
+                }
+                Box::pin(self.services.others.clone().call(request.map(Body::new)))
+            }
+        }
+    }
+
+    fn bounded(&self, request: Request<Body>) -> Request<Bounded<Body>> {
+        let shape = Shape::of(request.uri().path());
+        request.map(|body| self.services.request_memory.bounded(body, shape))
+    }
+
+    /// Adds the extensions that services look for.
+    fn extended<B>(&self, call: Call, mut request: Request<B>) -> Request<B> {
+        request.extensions_mut().insert(call);
+        self.name_remote(&mut request);
+        request
+    }
+
+    fn name_remote<B>(&self, request: &mut Request<B>) {
+        if let Some(remote) = &self.remote {
+            request.extensions_mut().insert(remote.clone());
         }
     }
 }
@@ -117,47 +172,6 @@ fn name_bearer(headers: &mut HeaderMap) {
         AUTHORIZATION,
         HeaderValue::from_bytes(&[scheme, token.as_bytes()].concat()).unwrap_or(token),
     );
-}
-
-impl Service<Request<Body>> for Front {
-    type Response = Response<Body>;
-    type Error = Infallible;
-    type Future = MapOk<Answer, fn(Response<Body>) -> Response<Body>>;
-
-    fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
-        Service::<Request<Body>>::poll_ready(&mut self.services.others, context)
-    }
-
-    fn call(&mut self, mut request: Request<Body>) -> Self::Future {
-        if let Some((.., gateway)) = &self.services.etcd
-            && etcd::is_for_gateway(&request)
-        {
-            let (front, memory) = (BoxService::new(self.clone()), self.services.request_memory.clone());
-            let answer: Answer = Box::pin(gateway.clone().answer_http(request, front, memory));
-            return answer.map_ok(counted);
-        }
-        let (answer, deadline, late): (_, _, fn() -> Status) =
-            if let Some((_, patience, _)) = self.services.etcd {
-                let deadline = Deadline::exactly(request.headers());
-                (self.dispatch_etcd(request, patience), deadline, etcd::errors::late)
-            } else {
-                let deadline = Deadline::of(request.headers());
-                if let Some(deadline) = deadline {
-                    request.extensions_mut().insert(deadline);
-                }
-                let late: fn() -> Status = match is_administrative_change(request.uri().path()) {
-                    true => || errors::status(errors::deadline_of_change()),
-                    false => || errors::status(errors::deadline(false)),
-                };
-                (self.dispatch(request), deadline, late)
-            };
-        let answer = match (answer, deadline) {
-            (Ok(answer), Some(deadline)) => Box::pin(before(deadline, late, answer)),
-            (Ok(answer), None) => answer,
-            (Err(refused), _) => Box::pin(ready(Ok(refused.into_http()))),
-        };
-        answer.map_ok(counted)
-    }
 }
 
 /// Returns whether the method at this path changes the cluster. A new one is taken to, until it is listed here.
@@ -178,7 +192,7 @@ fn is_administrative_change(path: &str) -> bool {
     })
 }
 
-/// Ends a call at its deadline, before tonic would report it as `CANCELLED`. A write that is under way gets its error
+/// Ends a call at its deadline. A write that is under way gets its error
 /// from the `Kv` service, which has the same deadline and is polled first.
 async fn before(
     Deadline(deadline): Deadline,

@@ -11,16 +11,16 @@ use access::Audience;
 use proto::{LOCAL_ADDRESS, LOCAL_SOCKET};
 use tokio::net::UnixListener;
 use tokio::sync::watch;
+use tokio_stream::StreamExt;
 use tokio_stream::wrappers::UnixListenerStream;
 use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::http::{HeaderValue, Request, Response};
-use tonic::transport::Server;
-use tower::{ServiceExt, service_fn};
+use tower::ServiceExt;
 
+use super::connections::{Server, run_all, serve_one};
 use super::front::{Front, Services};
 use crate::guard::{Pass, RELAYED};
-use crate::net::stop_begins;
 use crate::transport::{AddressBook, connect_to, with_causes};
 
 /// Serves the socket until `drained` becomes true. A node without a certificate has none, because its ports are open.
@@ -39,14 +39,14 @@ pub(super) async fn serve(
         _ => {}
     }
     let connections = UnixListenerStream::new(listen(&path).map_err(failed)?);
-    let pass = Arc::new(Pass::local(book.guard()));
-    let front = Front { services, pass: Arc::clone(&pass) };
-    let service = service_fn(move |request| dispatch(front.clone(), book.clone(), request));
-    let closes = async {
-        stop_begins(drained).await;
-        pass.close();
+    let serve = |connection| {
+        let (pass, book) = (Arc::new(Pass::local(book.guard())), book.clone());
+        let front = Front { services: services.clone(), pass: Arc::clone(&pass), remote: None };
+        let answer = move |request| dispatch(front.clone(), book.clone(), request);
+        serve_one(server.clone(), connection, pass, drained.clone(), answer)
     };
-    server.serve_with_incoming_shutdown(service, connections, closes).await.map_err(io::Error::other)
+    run_all(connections.filter_map(Result::ok).map(serve), drained.clone()).await;
+    Ok(())
 }
 
 fn listen(path: &Path) -> io::Result<UnixListener> {
@@ -68,7 +68,7 @@ async fn dispatch(
     let is_here = [LOCAL_ADDRESS, &book.mine().peer, &book.mine().client].contains(&address);
     // Requests on keys find the leader by themselves.
     if is_here || Audience::of(request.uri().path()) == Some(Audience::Clients) {
-        return front.oneshot(request).await;
+        return front.answer(request).await;
     }
     // The port for clients may show a certificate that members do not trust.
     let peer = book.peer_of_client(address).filter(|_| book.guard().uses_tls());

@@ -18,17 +18,16 @@ use proto::peer::v1::forward_server::ForwardServer;
 use proto::peer::v1::raft_server::RaftServer;
 use proto::peer::v1::snapshot_server::SnapshotServer;
 use proto::v1::cluster_server::ClusterServer;
-use proto::v1::kv_server::KvServer;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 use tonic::service::Routes;
-use tonic::transport::Server;
 use tonic_health::ServingStatus;
 use tonic_health::server::HealthReporter;
 
+use super::connections::{self, Server};
 use super::front::Services;
-use super::{connections, local};
+use super::local;
 use crate::admin::{
     AdminService, Beginning, BookmarksService, EtcdDataService, FoundingService, IdleAdmin, RangesService,
     SecurityService,
@@ -115,7 +114,13 @@ pub fn serve(
         let (others, request_memory) = (administration.clone(), parts.rooms.request_memory.clone());
         let services = Services { kv: Some(kv(config, first, &parts)), etcd: None, others, request_memory };
         let (data, book) = (config.data_dir.clone(), parts.book.clone());
-        let serving = local::serve(client_server(config), services, data, book, drained.clone());
+        let serving = local::serve(
+            client_server(config.streams_per_connection).http2_only(),
+            services,
+            data,
+            book,
+            drained.clone(),
+        );
         first.runtime().spawn(report("socket", serving));
         first.runtime().spawn(parts.watching.clone().drive(forwarding_executor(config, first, &parts)));
     }
@@ -165,10 +170,9 @@ fn forwarding_executor(config: &Config, runtime: &RuntimeThread, parts: &Parts) 
     executor(config, runtime, parts, Some(forwarder))
 }
 
-fn kv(config: &Config, runtime: &RuntimeThread, parts: &Parts) -> KvServer<KvService> {
+fn kv(config: &Config, runtime: &RuntimeThread, parts: &Parts) -> Arc<KvService> {
     let (most, executor) = (config.message_bytes.0, forwarding_executor(config, runtime, parts));
-    let kv = KvService::new(executor, parts.watching.clone(), config.streams_per_connection);
-    KvServer::new(kv).max_decoding_message_size(most).max_encoding_message_size(most)
+    Arc::new(KvService::new(executor, parts.watching.clone(), config.streams_per_connection, most))
 }
 
 fn serve_clients(
@@ -209,7 +213,7 @@ fn serve_clients_on<C: Stream<Item = Accepted> + Send>(
         drained.clone(),
     ));
     let request_memory = parts.rooms.request_memory.clone();
-    let server = client_server(config);
+    let server = client_server(config.streams_per_connection).http2_only();
     async move {
         let v1 = reflection().build_v1().map_err(io::Error::other)?;
         let v1alpha = reflection().build_v1alpha().map_err(io::Error::other)?;
@@ -239,8 +243,7 @@ fn serve_etcd(
 ) -> Vec<JoinHandle<()>> {
     let (accepting, connections) = listener.by_turns(runtimes.len());
     let mut accepting = Some(accepting);
-    let server =
-        client_server(config).max_concurrent_streams(etcd::STREAMS_PER_CONNECTION).accept_http1(true);
+    let server = client_server(etcd::STREAMS_PER_CONNECTION);
     let serve = |(thread, connections): (&RuntimeThread, _)| {
         let runtime = thread.runtime();
         let etcd = Etcd::new(Arc::clone(&parts.etcd), forwarding_executor(config, thread, parts), runtime);
@@ -343,12 +346,6 @@ fn serve_peers(
     let Parts { handle, book, transport, .. } = parts;
     let raft = RaftService::new(handle.clone(), book, Arc::clone(&transport), config.election_timeout);
     let snapshot = SnapshotService::new(handle, transport);
-    // One stream carries frames with several appends. A window of one append would block it after each of them.
-    let server = server(config)
-        .initial_stream_window_size(PEER_WINDOW)
-        .initial_connection_window_size(PEER_CONNECTION_WINDOW)
-        .max_frame_size(PEER_FRAME)
-        .max_concurrent_streams(None);
     let others = administration
         .add_service(RaftServer::new(raft).max_decoding_message_size(most))
         .add_service(
@@ -360,25 +357,30 @@ fn serve_peers(
         .prepare();
     let services = Services { kv: None, etcd: None, others, request_memory: RequestMemory::of_peers(most) };
     async move {
-        connections::serve(server, services, listener.incoming()?, drained).await;
+        connections::serve(peer_server(), services, listener.incoming()?, drained).await;
         Ok(())
     }
 }
 
-fn client_server(config: &Config) -> Server {
-    server(config)
+fn client_server(streams_per_connection: u32) -> Server {
+    let mut server = connections::server();
+    server
+        .http2()
+        .max_concurrent_streams(streams_per_connection)
         .initial_stream_window_size(CLIENT_WINDOW)
-        .initial_connection_window_size(CLIENT_CONNECTION_WINDOW)
+        .initial_connection_window_size(CLIENT_CONNECTION_WINDOW);
+    server
 }
 
-/// Creates a server with the settings that all gRPC servers of a node share.
-fn server(config: &Config) -> Server {
-    Server::builder()
-        .max_concurrent_streams(config.streams_per_connection)
-        .tcp_nodelay(true)
-        // Limits how long a client or peer that vanished holds its streams.
-        .http2_keepalive_interval(Some(Duration::from_secs(10)))
-        .http2_keepalive_timeout(Some(Duration::from_secs(10)))
+fn peer_server() -> Server {
+    let mut server = connections::server().http2_only();
+    // One stream carries frames with several appends. A window of one append would block it after each of them.
+    server
+        .http2()
+        .initial_stream_window_size(PEER_WINDOW)
+        .initial_connection_window_size(PEER_CONNECTION_WINDOW)
+        .max_frame_size(PEER_FRAME);
+    server
 }
 
 /// Serves the administration of a node that runs no store. A halted one also takes the steps of a founding.
@@ -392,14 +394,9 @@ pub(crate) async fn idle(
         most = FOUNDING_MESSAGE_BYTES;
         others = others.add_service(FoundingServer::new(founding).max_decoding_message_size(most));
     }
-    let server = Server::builder()
-        .tcp_nodelay(true)
-        .initial_stream_window_size(PEER_WINDOW)
-        .initial_connection_window_size(PEER_CONNECTION_WINDOW)
-        .max_frame_size(PEER_FRAME);
     let services = Services { kv: None, etcd: None, others, request_memory: RequestMemory::of_peers(most) };
     let (_never, drained) = watch::channel(false);
-    connections::serve(server, services, peer.incoming()?, drained).await;
+    connections::serve(peer_server(), services, peer.incoming()?, drained).await;
     Ok(())
 }
 
