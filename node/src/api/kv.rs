@@ -102,7 +102,7 @@ impl KvService {
         unary::check_encoding(request.headers())?;
         let (answers, body) = (self.executor.answers_of(remote), request.into_body());
         Ok(async move {
-            let message = unary::receive(body, self.message_bytes).await?;
+            let message = unary::receive(body).await?;
             let request = (method.decode)(message).map_err(|error| Status::internal(error.to_string()))?;
             // A caller can hold back its message after the headers.
             call.refresh().map_err(errors::not_admitted)?;

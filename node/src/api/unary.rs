@@ -14,7 +14,7 @@ use tonic::codegen::http::{self, HeaderMap, HeaderName, HeaderValue};
 use tonic::metadata::MetadataValue;
 use tonic::{Response, Status};
 
-use crate::errors;
+use crate::net::Bounded;
 
 /// The length of the prefix of a message: a compression flag, and the length of the message.
 const PREFIX: usize = 5;
@@ -31,40 +31,25 @@ pub(super) fn check_encoding(headers: &HeaderMap) -> Result<(), Status> {
     Err(refusal)
 }
 
-/// Reads the only message of a request, of at most `most` bytes. It is copied, so that a key that is kept does not hold
-/// on to the buffer of the connection.
-pub(super) async fn receive(
-    mut body: impl http_body::Body<Data = Bytes, Error = Status> + Unpin,
-    most: usize,
-) -> Result<Bytes, Status> {
-    let mut received = Vec::new();
+/// Reads the only message of a request. It is copied, so that a key that is kept does not hold on to the buffer of the
+/// connection.
+pub(super) async fn receive(mut body: Bounded<Body>) -> Result<Bytes, Status> {
+    let (mut received, mut missing) = (Vec::new(), None);
     while let Some(frame) = body.frame().await {
         let Ok(data) = frame?.into_data() else { continue };
         received.extend_from_slice(&data);
-        if let Some(missing) = missing(&received, most)? {
-            received.reserve_exact(missing);
+        let Some((&[flag, length @ ..], message)) = received.split_first_chunk::<PREFIX>() else { continue };
+        if flag != 0 {
+            return Err(Status::internal("the message is flagged as compressed: turn compression off"));
         }
+        // The body has checked this length.
+        missing = (u32::from_be_bytes(length) as usize).checked_sub(message.len());
+        received.reserve_exact(missing.unwrap_or_default());
     }
-    match missing(&received, most)? {
+    match missing {
         Some(0) => Ok(Bytes::from(received).split_off(PREFIX)),
-        _ => Err(Status::internal("the request ends without a complete message")),
+        _ => Err(Status::internal("the request ends with an incomplete message, or has none")),
     }
-}
-
-/// Returns how many bytes of the message are yet to come, or `None` if its prefix is not complete.
-fn missing(received: &[u8], most: usize) -> Result<Option<usize>, Status> {
-    let Some((&[flag, ref length @ ..], message)) = received.split_first_chunk::<PREFIX>() else {
-        return Ok(None);
-    };
-    if flag != 0 {
-        return Err(Status::internal("the message is flagged as compressed: turn compression off"));
-    }
-    let length = u32::from_be_bytes(*length) as usize;
-    if length > most {
-        return Err(errors::message_too_large(length, most));
-    }
-    let several = || Status::internal("the request has more than one message, but the method takes one");
-    length.checked_sub(message.len()).map(Some).ok_or_else(several)
 }
 
 /// Encodes an answer of at most `most` bytes, with the status of a successful call.
@@ -92,12 +77,20 @@ pub(super) fn respond(answer: Response<impl Message>, most: usize) -> Result<htt
 
 #[cfg(test)]
 mod tests {
-    use futures_util::{FutureExt, StreamExt};
+    use futures_util::{FutureExt, Stream, StreamExt};
     use proptest::prelude::*;
     use proto::v1::PutRequest;
     use tonic::Code;
 
     use super::*;
+    use crate::net::RequestMemory;
+
+    fn bounded(
+        frames: impl Stream<Item = Result<Frame<Bytes>, Status>> + Send + 'static,
+        most: usize,
+    ) -> Bounded<Body> {
+        RequestMemory::of_peers(most).bounded(Body::new(StreamBody::new(frames)), "/kvcluster.v1.Kv/Put")
+    }
 
     fn framed(message: &[u8]) -> Vec<u8> {
         [&[0][..], &(message.len() as u32).to_be_bytes(), message].concat()
@@ -108,7 +101,7 @@ mod tests {
     }
 
     fn receive_all(frames: Vec<Result<Frame<Bytes>, Status>>, most: usize) -> Result<Bytes, Status> {
-        receive(StreamBody::new(stream::iter(frames)), most).now_or_never().unwrap()
+        receive(bounded(stream::iter(frames), most)).now_or_never().unwrap()
     }
 
     proptest! {
@@ -123,10 +116,10 @@ mod tests {
 
     #[test]
     fn a_request_that_ends_early_is_refused() {
-        let whole = framed(b"message");
-        for length in 0..whole.len() {
-            let refused = receive_all(parts(&whole[..length], 3), 100).unwrap_err();
-            assert!(refused.message().contains("without a complete message"), "{length}: {refused:?}");
+        let (one, two) = (framed(b"message"), framed(b"message").repeat(2));
+        for length in (0..one.len() + PREFIX).filter(|length| *length != one.len()) {
+            let refused = receive_all(parts(&two[..length], 3), 100).unwrap_err();
+            assert!(refused.message().contains("incomplete message"), "{length}: {refused:?}");
         }
     }
 
@@ -144,8 +137,8 @@ mod tests {
             [(&two[..], "more than one"), (&[1, 0, 0, 0, 9], "compressed"), (&[0, 0, 0, 0, 101], "101")]
         {
             for size in [1, 100] {
-                let body = StreamBody::new(stream::iter(parts(bytes, size)).chain(stream::pending()));
-                let refused = receive(body, 100).now_or_never().unwrap().unwrap_err();
+                let body = bounded(stream::iter(parts(bytes, size)).chain(stream::pending()), 100);
+                let refused = receive(body).now_or_never().unwrap().unwrap_err();
                 assert!(refused.message().contains(cause), "{refused:?}");
             }
         }

@@ -25,7 +25,7 @@ pub use response_memory::{Answers, ResponseMemory};
 pub(crate) use response_memory::{SHARE_BYTES, counted};
 pub use room::Room;
 pub use rooms::Rooms;
-pub(crate) use unpacked::{Shape, parts_of, parts_of_etcd};
+pub(crate) use unpacked::{parts_of, parts_of_etcd};
 
 /// What a client may send on a stream before the node reads it, in bytes.
 pub(crate) const CLIENT_WINDOW: u32 = 64 << 10;

@@ -13,8 +13,8 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 use tonic::Status;
 
-use super::unpacked::Unpacked;
-use super::{Room, Shape};
+use super::Room;
+use super::unpacked::{Shape, Unpacked};
 use crate::errors;
 
 /// A message that takes longer than this to arrive is refused, to make room for others.
@@ -23,6 +23,17 @@ const LONGEST: Duration = Duration::from_secs(30);
 const PREFIX: u32 = 5;
 /// Messages up to this size are not checked for how much memory they take when decoded.
 const SMALL_BYTES: u32 = 256 << 10;
+
+/// The methods that take any number of messages. All others take one.
+const CLIENT_STREAMS: [&str; 7] = [
+    "/kvcluster.v1.Kv/Batch",
+    "/kvcluster.peer.v1.Forward/Batch",
+    "/kvcluster.peer.v1.Raft/Send",
+    "/etcdserverpb.Lease/LeaseKeepAlive",
+    "/etcdserverpb.Watch/Watch",
+    "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo",
+    "/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo",
+];
 
 /// Limits the memory held by messages that have arrived in part, on all connections. Without it, clients that begin
 /// many large messages and finish none could fill the memory, because no other limit counts a request before it is
@@ -64,9 +75,10 @@ impl RequestMemory {
         self.room.as_ref().map_or(0, Room::taken)
     }
 
-    /// Wraps a body whose messages have this shape, and reads it only while there is room for them.
-    pub(crate) fn bounded<B>(&self, body: B, shape: &'static Shape) -> Bounded<B> {
-        Bounded { body, request_memory: self.clone(), messages: Messages::new(shape), place: None }
+    /// Wraps the body of a call of the method at `path`, and reads it only while there is room for its messages.
+    pub(crate) fn bounded<B>(&self, body: B, path: &str) -> Bounded<B> {
+        let (messages, is_stream) = (Messages::new(Shape::of(path)), CLIENT_STREAMS.contains(&path));
+        Bounded { body, request_memory: self.clone(), messages, is_stream, place: None }
     }
 
     /// Requests room for `bytes`.
@@ -131,23 +143,24 @@ struct Messages {
     length: u32,
     /// The number of its bytes that are still missing.
     left: u32,
+    /// The number of messages whose prefix has arrived.
+    begun: u64,
 }
 
 impl Messages {
     fn new(shape: &'static Shape) -> Self {
-        Self { shape, unpacked: None, prefix: 0, known: 0, length: 0, left: 0 }
+        Self { shape, unpacked: None, prefix: 0, known: 0, length: 0, left: 0, begun: 0 }
     }
 
-    /// Advances by `data`. Returns whether a message began there.
-    fn read(&mut self, mut data: &[u8]) -> bool {
-        let mut began = false;
+    /// Advances by `data`.
+    fn read(&mut self, mut data: &[u8]) {
         loop {
             let (of_message, others) = data.split_at(data.len().min(self.left as usize));
             self.left -= of_message.len() as u32;
             if let Some(unpacked) = &mut self.unpacked {
                 unpacked.read(of_message);
             }
-            let Some((byte, rest)) = others.split_first() else { return began };
+            let Some((byte, rest)) = others.split_first() else { return };
             data = rest;
             self.prefix = self.prefix << 8 | u64::from(*byte);
             self.known += 1;
@@ -156,7 +169,7 @@ impl Messages {
                 self.length = self.prefix as u32;
                 self.left = self.length;
                 self.unpacked = (self.left > SMALL_BYTES).then(|| Box::new(Unpacked::new(self.shape)));
-                (self.prefix, self.known, began) = (0, 0, true);
+                (self.prefix, self.known, self.begun) = (0, 0, self.begun + 1);
             }
         }
     }
@@ -167,6 +180,8 @@ pub(crate) struct Bounded<B> {
     body: B,
     request_memory: RequestMemory,
     messages: Messages,
+    /// Whether the method takes any number of messages.
+    is_stream: bool,
     /// The room of a message that did not arrive at once.
     place: Option<Place>,
 }
@@ -174,15 +189,20 @@ pub(crate) struct Bounded<B> {
 impl<B> Bounded<B> {
     /// Requests or releases room after `data` has arrived.
     fn arrived(&mut self, data: &[u8]) -> Result<(), Status> {
-        let began = self.messages.read(data);
+        let earlier = self.messages.begun;
+        self.messages.read(data);
+        if !self.is_stream && self.messages.begun > 1 {
+            return Err(Status::internal("the request has more than one message, but the method takes one"));
+        }
         let (length, most) = (self.messages.length as usize, self.request_memory.most);
         if length > most {
             // gRPC would refuse it too, but without the detail that other errors have.
             return Err((self.request_memory.too_large)(length, most));
         }
-        if self.messages.left == 0 {
+        // The only message of a call keeps its room, because it is not executed before the request has ended.
+        if self.messages.left == 0 && self.is_stream {
             self.place = None;
-        } else if began {
+        } else if self.messages.left > 0 && self.messages.begun > earlier {
             self.place = self.request_memory.place(self.messages.left);
         }
         let unpacked = self.messages.unpacked.as_ref().map_or(0, |unpacked| unpacked.bytes());
@@ -224,11 +244,14 @@ impl<B: Body<Data = Bytes, Error = Status> + Unpin> Body for Bounded<B> {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::VecDeque;
+    use std::collections::{BTreeSet, VecDeque};
 
     use futures_util::future::poll_fn;
+    use prost_reflect::{DescriptorPool, MethodDescriptor};
 
     use super::*;
+
+    const WRITE: &str = "/kvcluster.v1.Kv/Write";
 
     /// A body that stays pending after these parts.
     struct Parts(VecDeque<Bytes>);
@@ -257,7 +280,7 @@ mod tests {
     }
 
     fn bounded(request_memory: &RequestMemory, parts: Parts) -> Bounded<Parts> {
-        request_memory.bounded(parts, Shape::of("/kvcluster.v1.Kv/Write"))
+        request_memory.bounded(parts, WRITE)
     }
 
     async fn next(body: &mut Bounded<Parts>) -> Result<usize, Status> {
@@ -282,7 +305,7 @@ mod tests {
     async fn room_is_taken_for_missing_bytes_until_they_arrive() {
         let request_memory = RequestMemory::new(1_000, usize::MAX);
         // The last message begins in the first part.
-        let mut body = bounded(&request_memory, parts(&[10, 0, 150], 64));
+        let mut body = request_memory.bounded(parts(&[10, 0, 150], 64), "/kvcluster.v1.Kv/Batch");
         next(&mut body).await.unwrap();
         next(&mut body).await.unwrap();
         assert_eq!(request_memory.bytes(), 150 - (64 - 25));
@@ -293,13 +316,48 @@ mod tests {
     #[test]
     fn messages_are_tracked_however_they_are_split() {
         for size in 1..200 {
-            let (mut messages, mut began) = (Messages::new(Shape::of("")), 0);
-            for part in parts(&[10, 0, 150, 1], size).0 {
-                began += usize::from(messages.read(&part));
-            }
-            assert_eq!((messages.left, messages.known), (0, 0), "{size}");
-            assert!((1..=4).contains(&began) && (size > 5 || began == 4), "{size}: {began}");
+            let mut messages = Messages::new(Shape::of(""));
+            parts(&[10, 0, 150, 1], size).0.iter().for_each(|part| messages.read(part));
+            assert_eq!((messages.left, messages.known, messages.begun), (0, 0, 4), "{size}");
         }
+    }
+
+    #[tokio::test]
+    async fn the_only_message_of_a_request_keeps_its_room_until_it_is_late() {
+        let request_memory =
+            RequestMemory { longest: Duration::from_millis(50), ..RequestMemory::new(1_000, usize::MAX) };
+        // The message is complete, but the request never ends.
+        let mut body = bounded(&request_memory, parts(&[150], 100));
+        let late = loop {
+            if let Err(late) = timeout(LONGEST, next(&mut body)).await.expect("it waits for ever") {
+                break late;
+            }
+        };
+        assert_eq!(late.code(), tonic::Code::DeadlineExceeded);
+    }
+
+    #[tokio::test]
+    async fn a_second_message_is_refused_if_the_method_takes_one() {
+        let request_memory = RequestMemory::new(1_000, usize::MAX);
+        let refused = next(&mut bounded(&request_memory, parts(&[3, 0], 100))).await.unwrap_err();
+        assert!(refused.message().contains("more than one message"), "{refused:?}");
+    }
+
+    #[test]
+    fn all_methods_that_take_a_stream_are_listed() {
+        let reflection = [
+            tonic_reflection::pb::v1::FILE_DESCRIPTOR_SET,
+            tonic_reflection::pb::v1alpha::FILE_DESCRIPTOR_SET,
+        ];
+        let others = [proto::DESCRIPTORS, etcd_api::DESCRIPTORS, tonic_health::pb::FILE_DESCRIPTOR_SET];
+        let mut streams = BTreeSet::new();
+        for descriptors in reflection.into_iter().chain(others) {
+            for service in DescriptorPool::decode(descriptors).unwrap().services() {
+                let methods = service.methods().filter(MethodDescriptor::is_client_streaming);
+                streams.extend(methods.map(|method| format!("/{}/{}", service.full_name(), method.name())));
+            }
+        }
+        assert_eq!(streams, CLIENT_STREAMS.map(String::from).into());
     }
 
     #[tokio::test]

@@ -23,7 +23,7 @@ use crate::api::{KvMethod, KvService};
 use crate::errors;
 use crate::etcd::{self, Etcd};
 use crate::guard::{Call, Pass};
-use crate::net::{Bounded, Deadline, Remote, RequestMemory, Shape, counted};
+use crate::net::{Bounded, Deadline, Remote, RequestMemory, counted};
 
 /// The interval between checks whether the rules of access are known.
 const LOOK: Duration = Duration::from_millis(20);
@@ -146,8 +146,9 @@ impl Front {
     }
 
     fn bounded(&self, request: Request<Body>) -> Request<Bounded<Body>> {
-        let shape = Shape::of(request.uri().path());
-        request.map(|body| self.services.request_memory.bounded(body, shape))
+        let (head, body) = request.into_parts();
+        let body = self.services.request_memory.bounded(body, head.uri.path());
+        Request::from_parts(head, body)
     }
 
     /// Adds the extensions that services look for.

@@ -36,8 +36,10 @@ impl Requests {
 
     /// Returns the only message. An empty body is an empty message.
     pub(super) async fn only(mut self) -> Result<Bytes, Status> {
-        let first = self.next().await?.unwrap_or_default();
-        match self.next().await? {
+        // The message keeps its room until the body has ended.
+        let mut place = None;
+        let first = self.read(&mut place).await?.unwrap_or_default();
+        match self.read(&mut place).await? {
             Some(_) => {
                 Err(Status::invalid_argument("this call takes one JSON object, but the body has more"))
             }
@@ -47,11 +49,16 @@ impl Requests {
 
     /// Returns the next message, or `None` at the end of the body.
     pub(super) async fn next(&mut self) -> Result<Option<Bytes>, Status> {
-        let (mut object, mut place) = (Object::default(), None::<Place>);
+        self.read(&mut None).await
+    }
+
+    /// The same, but leaves the room of a large message in `place`.
+    async fn read(&mut self, place: &mut Option<Place>) -> Result<Option<Bytes>, Status> {
+        let mut object = Object::default();
         while !object.read(&mut self.rest)? {
             if place.is_none() && object.text.len() > SMALL_BYTES {
                 let left = self.body.size_hint().upper().unwrap_or(u64::MAX).min(OBJECT_BYTES as u64);
-                place = self.memory.place((left as u32).saturating_add(object.text.len() as u32));
+                *place = self.memory.place((left as u32).saturating_add(object.text.len() as u32));
             }
             let frame = poll_fn(|context| match place.as_mut().map(|place| place.poll(context)) {
                 Some(Poll::Pending) => Poll::Pending,
@@ -135,7 +142,31 @@ impl Object {
 
 #[cfg(test)]
 mod tests {
+    use futures_util::{FutureExt, StreamExt, stream};
+    use http_body::Frame;
+    use http_body_util::StreamBody;
+    use prost_reflect::DescriptorPool;
+    use tokio::task::yield_now;
+
     use super::*;
+
+    #[tokio::test]
+    async fn the_only_object_keeps_its_room_until_the_body_ends() {
+        let kind = DescriptorPool::decode(etcd_api::DESCRIPTORS)
+            .unwrap()
+            .get_message_by_name("etcdserverpb.PutRequest");
+        let pieces = [format!(r#"{{"value":"{}"#, "a".repeat(2 * SMALL_BYTES)), r#""}"#.to_owned()];
+        let pieces = stream::iter(pieces).map(|piece| Ok::<_, Status>(Frame::data(Bytes::from(piece))));
+        let body = Body::new(StreamBody::new(pieces.chain(stream::pending())));
+        let memory = RequestMemory::new(1 << 20, usize::MAX);
+        let mut only = Box::pin(Requests::new(body, kind.unwrap(), memory.clone()).only());
+        // The room is granted and released by a task, which runs in between.
+        for _ in 0..5 {
+            assert!(only.as_mut().now_or_never().is_none());
+            yield_now().await;
+        }
+        assert!(memory.bytes() > 0);
+    }
 
     #[test]
     fn objects_are_found_however_they_are_split() {
