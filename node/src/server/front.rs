@@ -193,8 +193,8 @@ fn is_administrative_change(path: &str) -> bool {
     })
 }
 
-/// Ends a call at its deadline. A write that is under way gets its error
-/// from the `Kv` service, which has the same deadline and is polled first.
+/// Ends a call at its deadline. A write that is under way gets its error from the `Kv` service, which has the same
+/// deadline and is polled first.
 async fn before(
     Deadline(deadline): Deadline,
     late: fn() -> Status,
