@@ -29,6 +29,8 @@ use crate::net::{Bounded, Deadline, Remote, RequestMemory, counted};
 const LOOK: Duration = Duration::from_millis(20);
 
 type Answer = BoxFuture<Response<Body>, Infallible>;
+/// An answer whose large pieces count as unread until they are sent.
+type CountedAnswer = MapOk<Answer, fn(Response<Body>) -> Response<Body>>;
 
 /// The services on one port.
 #[derive(Clone)]
@@ -55,7 +57,7 @@ pub struct Front {
 }
 
 impl Front {
-    pub fn answer(&self, mut request: Request<Body>) -> MapOk<Answer, fn(Response<Body>) -> Response<Body>> {
+    pub fn answer(&self, mut request: Request<Body>) -> CountedAnswer {
         if let Some((.., gateway)) = &self.services.etcd
             && etcd::is_for_gateway(&request)
         {
