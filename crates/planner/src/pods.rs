@@ -3,7 +3,7 @@
 use crate::action::Action;
 use crate::canary::{Canary, planted};
 use crate::ids::NodeId;
-use crate::observed::{MemberObjects, Observed};
+use crate::observed::{MemberObjects, Observed, ReportedState};
 use crate::plan::Step;
 use crate::regions::assign;
 
@@ -68,6 +68,11 @@ pub(crate) fn use_volume(node: NodeId, objects: &MemberObjects, then: Step) -> S
 /// Deletes the pod that keeps an unused claim from being deleted. It may have found a machine at the last moment.
 pub(crate) fn release(observed: &Observed, node: NodeId, objects: &MemberObjects) -> Option<Step> {
     objects.claim.as_ref().filter(|claim| claim.deleting && claim.unused && observed.owns(claim))?;
+    // No member runs on an unused volume, so the cache is behind, and this pod has a new claim of the same name.
+    let is_member = objects.report.as_ref().is_some_and(|report| report.state == ReportedState::Member);
+    if is_member && !planted(Canary::MemberReleasesOldClaim) {
+        return None;
+    }
     let pod = objects.pod.as_ref().filter(|pod| !pod.deleting && !pod.unschedulable)?;
     let action = Action::DeletePod { node, uid: pod.uid.clone() };
     Some(Step::Act(action, format!("the pod of member {node} holds an empty volume that is being deleted")))

@@ -15,7 +15,7 @@ use crate::{
 const CASES: usize = 20_000;
 
 /// Bugs in the code around a plan, each with the rule that finds it.
-const BY_RULES: [(Canary, fn()); 88] = [
+const BY_RULES: [(Canary, fn()); 89] = [
     (Canary::AnyAnswerCounts, passes::an_answer_counts_for_the_member_that_gave_it),
     (Canary::MisaddressedLeaderIgnored, passes::a_leader_is_believed_at_whatever_address_it_answers),
     (Canary::DeposedLeaderBelieved, passes::the_leader_of_the_latest_term_of_this_cluster_is_believed),
@@ -101,6 +101,7 @@ const BY_RULES: [(Canary, fn()); 88] = [
         chance::a_volume_that_was_just_discarded_is_not_chosen_to_bootstrap_the_cluster,
     ),
     (Canary::DownMemberCatchesUp, chance::learners_that_are_down_do_not_block_their_own_replacement),
+    (Canary::MemberReleasesOldClaim, chance::a_member_is_not_restarted_for_a_discarded_claim_in_the_cache),
     (Canary::RegionForgotten, regions::a_member_keeps_its_region_while_its_machine_is_unknown),
     (Canary::VotersIgnoreRegions, regions::existing_members_stay_and_new_ones_take_their_share_of_the_votes),
     (Canary::ForeignRuleStays, regions::rules_follow_the_spec),

@@ -391,3 +391,16 @@ pub fn learners_that_are_down_do_not_block_their_own_replacement() {
     let events = events.concat();
     run(&Case { replicas: 6, begun: true, is_split: true, zones: "ab", events, ..Case::default() }).unwrap();
 }
+
+#[test]
+pub fn a_member_is_not_restarted_for_a_discarded_claim_in_the_cache() {
+    let plan = Event::Plan { performed_twice: false };
+    let events = [
+        &[plan, plan, Event::LoseRegion(Some("a")), plan, Event::GoesOn, Event::Regions(""), plan][..],
+        &[cached([true, false, false]), Event::GoesOn, plan, Event::GoesOn, plan, plan, plan],
+        // The cluster has been bootstrapped on a second claim, but the cache still shows the first.
+        &[cached([false, false, true])],
+    ];
+    let events = events.concat();
+    run(&Case { replicas: 1, zones: "ab", regions: "ab", events, ..Case::default() }).unwrap();
+}
