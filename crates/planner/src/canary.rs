@@ -47,6 +47,8 @@ canaries::canaries! {
     CatchUpUnbounded,
     /// Learners that are down count as catching up, so that two of them keep any member from being added.
     DownMemberCatchesUp,
+    /// So do learners that are to be replaced because only the operator can reach them.
+    CutOffMemberCatchesUp,
     /// A member is restarted because the cache still shows an unused claim of its name that was being deleted.
     MemberReleasesOldClaim,
     /// The objects of a member are deleted before the member is removed.

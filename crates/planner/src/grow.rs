@@ -32,8 +32,11 @@ pub(crate) fn finish(observed: &Observed, members: &Members<'_>) -> Step {
 /// Reserves a new id if there are too few members.
 pub(crate) fn step(observed: &Observed, members: &Members<'_>) -> Step {
     let Some(view) = members.changeable() else { return Step::Done };
-    // A member that is down receives no data, and may be the very one that waits for a replacement.
-    let receives = |member: &MemberView| observed.runs(member) || planted(Canary::DownMemberCatchesUp);
+    // A member that is down or cut off receives no data, and may be the very one that waits for a replacement.
+    let receives = |member: &MemberView| {
+        let may_answer = !observed.is_leaving(member.node) || planted(Canary::CutOffMemberCatchesUp);
+        member.answers || observed.runs(member) && may_answer || planted(Canary::DownMemberCatchesUp)
+    };
     let is_behind = |member: &&MemberView| member.role == Role::Learner && !member.caught_up;
     let catching_up = members.staying().filter(is_behind).filter(|member| receives(member)).count();
     let too_many = catching_up >= MOST_CATCHING_UP && !planted(Canary::CatchUpUnbounded);

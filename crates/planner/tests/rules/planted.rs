@@ -7,7 +7,7 @@ use proptest::strategy::{Strategy, ValueTree};
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 
 use crate::{
-    chance, decommissions, layout, modes, objects, passes, ranges, regions, replace, tolerance, trust,
+    chance, decommissions, layout, modes, objects, passes, ranges, regions, replace, size, tolerance, trust,
     volumes, zones,
 };
 
@@ -15,7 +15,7 @@ use crate::{
 const CASES: usize = 20_000;
 
 /// Bugs in the code around a plan, each with the rule that finds it.
-const BY_RULES: [(Canary, fn()); 89] = [
+const BY_RULES: [(Canary, fn()); 90] = [
     (Canary::AnyAnswerCounts, passes::an_answer_counts_for_the_member_that_gave_it),
     (Canary::MisaddressedLeaderIgnored, passes::a_leader_is_believed_at_whatever_address_it_answers),
     (Canary::DeposedLeaderBelieved, passes::the_leader_of_the_latest_term_of_this_cluster_is_believed),
@@ -102,6 +102,7 @@ const BY_RULES: [(Canary, fn()); 89] = [
     ),
     (Canary::DownMemberCatchesUp, chance::learners_that_are_down_do_not_block_their_own_replacement),
     (Canary::MemberReleasesOldClaim, chance::a_member_is_not_restarted_for_a_discarded_claim_in_the_cache),
+    (Canary::CutOffMemberCatchesUp, size::learners_that_are_cut_off_do_not_block_their_own_replacement),
     (Canary::RegionForgotten, regions::a_member_keeps_its_region_while_its_machine_is_unknown),
     (Canary::VotersIgnoreRegions, regions::existing_members_stay_and_new_ones_take_their_share_of_the_votes),
     (Canary::ForeignRuleStays, regions::rules_follow_the_spec),

@@ -40,6 +40,21 @@ fn new_learners_count_as_catching_up_before_they_answer_their_leader() {
     assert!(!reserves(&observed));
 }
 
+#[test]
+pub fn learners_that_are_cut_off_do_not_block_their_own_replacement() {
+    let world = at_rest(9);
+    let mut observed = world.observe();
+    let cut_off = [8, 9].map(NodeId);
+    cut_off.into_iter().for_each(|node| silence(&mut observed, node));
+    // The operator still reaches them.
+    observed.objects = world.observe().objects;
+    for node in cut_off {
+        observed.objects.get_mut(&node).unwrap().set.as_mut().unwrap().replace = true;
+    }
+    let planned = plan(&observed);
+    assert!(matches!(planned.action, Some(Action::Reserve { .. })), "{planned:?}");
+}
+
 /// Grows a cluster from one member to two. The second has a pod, but is not a member yet.
 fn with_a_pod_of_a_second_member() -> World {
     let mut world = at_rest(1);

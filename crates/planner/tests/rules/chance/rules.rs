@@ -96,7 +96,9 @@ pub fn of_action(world: &World, looked_at: &Observed, action: &Action) -> Held {
             let learners = view(looked_at)?.members.iter().filter(|member| member.role == Role::Learner);
             let reports = |node| looked_at.objects.get(&node).is_some_and(|objects| objects.report.is_some());
             let catching_up = learners
-                .filter(|member| member.answers || reports(member.node))
+                .filter(|member| {
+                    member.answers || reports(member.node) && !is_leaving(looked_at, member.node)
+                })
                 .filter(|member| !member.caught_up && !is_decommissioning(looked_at, member.node))
                 .count();
             hold(catching_up < MOST_CATCHING_UP, || "too many members catch up at the same time".to_owned())
