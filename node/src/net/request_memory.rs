@@ -5,6 +5,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
+use access::Audience;
 use bytes::Bytes;
 use futures_util::FutureExt;
 use http_body::{Body, Frame, SizeHint};
@@ -23,6 +24,9 @@ const LONGEST: Duration = Duration::from_secs(30);
 const PREFIX: u32 = 5;
 /// Messages up to this size are not checked for how much memory they take when decoded.
 const SMALL_BYTES: u32 = 256 << 10;
+/// The limit for the messages that anybody may send to the port for peers, where none waits for room. They have no
+/// fields yet.
+const PUBLIC_BYTES: usize = 4 << 10;
 
 /// The methods that take any number of messages. All others take one.
 const CLIENT_STREAMS: [&str; 7] = [
@@ -78,7 +82,9 @@ impl RequestMemory {
     /// Wraps the body of a call of the method at `path`, and reads it only while there is room for its messages.
     pub(crate) fn bounded<B>(&self, body: B, path: &str) -> Bounded<B> {
         let (messages, is_stream) = (Messages::new(Shape::of(path)), CLIENT_STREAMS.contains(&path));
-        Bounded { body, request_memory: self.clone(), messages, is_stream, place: None }
+        let is_public = self.room.is_none() && Audience::of(path) == Some(Audience::Everybody);
+        let most = if is_public { self.most.min(PUBLIC_BYTES) } else { self.most };
+        Bounded { body, request_memory: Self { most, ..self.clone() }, messages, is_stream, place: None }
     }
 
     /// Requests room for `bytes`.
@@ -384,6 +390,15 @@ mod tests {
             let late = next(&mut body).await.unwrap_err();
             assert_eq!(late.code(), tonic::Code::DeadlineExceeded);
         }
+    }
+
+    #[tokio::test]
+    async fn strangers_cannot_send_large_messages_to_the_port_for_peers() {
+        let request_memory = RequestMemory::of_peers(4 << 20);
+        let body = |path| request_memory.bounded(parts(&[1 << 20], 100), path);
+        next(&mut body("/kvcluster.peer.v1.Snapshot/Fetch")).await.unwrap();
+        let refused = next(&mut body("/kvcluster.v1.Cluster/GetCluster")).await.unwrap_err();
+        assert!(refused.message().contains("1048576"), "{refused:?}");
     }
 
     #[tokio::test]

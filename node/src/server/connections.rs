@@ -30,7 +30,7 @@ const KEEP_ALIVE: Duration = Duration::from_secs(10);
 /// The settings of the connections on one port. tonic's own server would copy the services for every call.
 pub(super) type Server = Builder<TokioExecutor>;
 
-/// Returns a server for HTTP/1.1 and HTTP/2, without a limit on the calls of a connection.
+/// Returns a server for HTTP/1.1 and HTTP/2.
 pub(super) fn server() -> Server {
     let mut server = Server::new(TokioExecutor::new());
     // Without a timer, headers could take for ever to arrive.
@@ -41,7 +41,6 @@ pub(super) fn server() -> Server {
         .keep_alive_interval(KEEP_ALIVE)
         .keep_alive_timeout(KEEP_ALIVE)
         .auto_date_header(false)
-        .max_concurrent_streams(None)
         .max_pending_accept_reset_streams(CANCELLED_CALLS)
         // This limit counts over the whole life of a connection, which may be months.
         .max_local_error_reset_streams(None);

@@ -49,6 +49,8 @@ const CLIENT_CONNECTION_WINDOW: u32 = 32 << 20;
 const PEER_WINDOW: u32 = 16 << 20;
 /// The window of a connection between peers. It leaves room for heartbeats while forwarded requests wait.
 const PEER_CONNECTION_WINDOW: u32 = 4 * PEER_WINDOW;
+/// The maximum number of calls on a connection to the port for peers. They need only a few, but anybody can connect.
+const PEER_STREAMS: u32 = 1_024;
 /// The maximum size of an HTTP/2 frame between peers. Each frame costs the sender a system call.
 const PEER_FRAME: u32 = 256 << 10;
 
@@ -377,6 +379,7 @@ fn peer_server() -> Server {
     // One stream carries frames with several appends. A window of one append would block it after each of them.
     server
         .http2()
+        .max_concurrent_streams(PEER_STREAMS)
         .initial_stream_window_size(PEER_WINDOW)
         .initial_connection_window_size(PEER_CONNECTION_WINDOW)
         .max_frame_size(PEER_FRAME);
