@@ -1,8 +1,10 @@
 //! Collects the batches of all ranges, and hands them to RocksDB as one. Each write to RocksDB has a fixed cost, and
 //! its memtable takes sorted keys much faster. Without a write-ahead log, waiting here makes nothing less durable.
 
+use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use bytes::Bytes;
 use rocksdb::WriteBatch;
 use store::storage::engine::{Batch, Change, EngineError};
 
@@ -17,7 +19,9 @@ pub(super) struct Buffer(Mutex<State>);
 
 #[derive(Default)]
 struct State {
-    changes: Vec<Change>,
+    /// The last change of each key; `None` deletes it. Every batch of a range rewrites its applied position.
+    changes: HashMap<Vec<u8>, Option<Bytes>>,
+    /// The size of all changes that were added, even of those that were replaced since.
     bytes: usize,
     /// Why some changes never got there.
     lost: Option<EngineError>,
@@ -25,10 +29,15 @@ struct State {
 
 impl Buffer {
     /// Adds a batch. Returns whether the buffer is full.
-    pub(super) fn add(&self, mut batch: Batch) -> bool {
+    pub(super) fn add(&self, batch: Batch) -> bool {
         let mut state = self.state();
-        state.bytes += batch.changes.iter().map(Change::size).sum::<usize>();
-        state.changes.append(&mut batch.changes);
+        for change in batch.changes {
+            state.bytes += change.size();
+            match change {
+                Change::Put { key, value } => state.changes.insert(key, Some(value)),
+                Change::Delete { key } => state.changes.insert(key, None),
+            };
+        }
         state.changes.len() >= FULL.0 || state.bytes >= FULL.1
     }
 
@@ -54,25 +63,22 @@ impl Buffer {
 }
 
 impl State {
-    /// Returns the last change of each key, in the order of the keys.
+    /// Returns the changes in the order of their keys.
     fn take(&mut self) -> WriteBatch {
-        let Self { mut changes, bytes, .. } = std::mem::take(self);
-        let mut batch = WriteBatch::with_capacity_bytes(bytes + changes.len() * CHANGE_BYTES);
-        // The sort is stable.
-        changes.sort_by(|one, other| key(one).cmp(key(other)));
-        for last in changes.chunk_by(|one, other| key(one) == key(other)).filter_map(<[_]>::last) {
-            match last {
-                Change::Put { key, value } => batch.put(key, value),
-                Change::Delete { key } => batch.delete(key),
+        let bytes = std::mem::take(&mut self.bytes) + self.changes.len() * CHANGE_BYTES;
+        let mut batch = WriteBatch::with_capacity_bytes(bytes);
+        let mut sorted: Vec<_> = self.changes.iter().map(|(key, value)| (key.as_slice(), value)).collect();
+        sorted.sort_unstable_by_key(|(key, _)| *key);
+        for (key, value) in sorted {
+            match value {
+                Some(value) => batch.put(key, value),
+                None => batch.delete(key),
             }
         }
+        self.changes.clear();
+        self.changes.shrink_to(FULL.0);
         batch
     }
-}
-
-fn key(change: &Change) -> &[u8] {
-    let (Change::Put { key, .. } | Change::Delete { key }) = change;
-    key
 }
 
 #[cfg(test)]
@@ -109,9 +115,13 @@ mod tests {
     #[test]
     fn the_buffer_is_bounded_without_readers() {
         let (engine, _folder) = open();
-        for _ in 0..3 * FULL.0 {
-            engine.write(put(0, 0)).unwrap();
+        for key in 0..3 * FULL.0 {
+            engine.write(Batch { changes: vec![Change::Delete { key: key.to_be_bytes().into() }] }).unwrap();
             assert!(engine.shared.buffer.state().changes.len() < FULL.0);
+        }
+        for _ in 0..FULL.1 {
+            engine.write(put(0, 0)).unwrap();
+            assert!(engine.shared.buffer.state().bytes < FULL.1);
         }
         let mut large = Batch::default();
         large.put(vec![0], vec![0; FULL.1]);
