@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::canary::Canary;
+use crate::commit_notice::CommitNotice;
 use crate::durability::Gate;
 use crate::entry::Payload;
 use crate::lease::Rounds;
@@ -272,6 +273,7 @@ impl Raft {
             votes: configuration.is_voter(self.me.peer.node),
             term_start: next,
             awaited: next,
+            notice: CommitNotice::new(self.commit),
             applied_elsewhere: None,
             elected_at: self.now,
             rounds: Rounds::new(),

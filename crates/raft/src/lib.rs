@@ -17,6 +17,7 @@
 
 pub mod canary;
 pub mod codec;
+mod commit_notice;
 mod compaction;
 mod configuration;
 mod durability;

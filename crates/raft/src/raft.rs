@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::canary::Canary;
+use crate::commit_notice::CommitNotice;
 use crate::configuration::Configuration;
 use crate::durability::{Durability, Gate};
 use crate::election::Campaign;
@@ -140,6 +141,7 @@ pub(crate) struct Leader {
     pub(crate) term_start: LogIndex,
     /// Followers are told at once when entries up to here are committed.
     pub(crate) awaited: LogIndex,
+    pub(crate) notice: CommitNotice,
     /// An entry that another replica has applied, and the latest round when the leader was told.
     pub(crate) applied_elsewhere: Option<(Round, LogIndex)>,
     /// The size of this term's uncommitted entries in bytes.
@@ -532,8 +534,8 @@ impl Raft {
         self.append_command(command)
     }
 
-    /// Like [`Raft::propose`], for a command that no follower is waiting to apply. They learn of its commit from the
-    /// next append or heartbeat, or when one of them reads, which saves a message for each.
+    /// Like [`Raft::propose`], for a command that no follower is waiting to apply. They learn of such commits in
+    /// batches: at the latest with the first heartbeat after their ack, or when one of them reads.
     ///
     /// # Errors
     /// The same as for [`Raft::propose`].

@@ -1,6 +1,7 @@
 //! Replicates entries from the leader to its followers, and advances the commit index (§3.5, §3.6.2).
 
 use crate::canary::Canary;
+use crate::commit_notice::CommitNotice;
 use crate::durability::Gate;
 use crate::entry::{Entry, Payload};
 use crate::error::ProposeError;
@@ -21,6 +22,7 @@ use crate::types::{LogIndex, LogPosition, NodeId, Round, Term, Time};
 struct Sender<'a> {
     me: &'a Identity,
     term: Term,
+    /// The commit index that followers are told.
     commit: LogIndex,
     awaited: LogIndex,
     log: &'a Log,
@@ -209,7 +211,7 @@ impl Raft {
         let mut sender = Sender {
             me: &self.me,
             term: self.hard_state.term,
-            commit: self.commit,
+            commit: leader.notice.index(self.commit, leader.awaited),
             awaited: leader.awaited,
             log: &self.log,
             settings: &self.settings,
@@ -241,7 +243,7 @@ impl Raft {
         let mut sender = Sender {
             me: &self.me,
             term: self.hard_state.term,
-            commit: self.commit,
+            commit: leader.notice.index(self.commit, leader.awaited),
             awaited: leader.awaited,
             log: &self.log,
             settings: &self.settings,
@@ -596,6 +598,7 @@ impl Raft {
         let beyond_match = self.planted(Canary::CommitBeyondMatch);
         let Role::Leader(leader) = &mut self.role else { return Round(0) };
         let round = leader.rounds.begin(now);
+        leader.notice = CommitNotice::new(self.commit);
         let promise = self.settings.asked_promise();
         for progress in &mut leader.progress {
             progress.transit.sent(round, now, self.log.last().index);
@@ -634,6 +637,7 @@ impl Raft {
         let first = self.commit.next().max(leader.term_start);
         let freed: usize = self.log.cached_between(first, index).map(Entry::size).sum();
         leader.uncommitted_bytes = leader.uncommitted_bytes.saturating_sub(freed);
+        leader.notice.committed(freed);
         leader.replicate_due = true;
         self.commit = index;
         self.unpark_reads();

@@ -1,7 +1,7 @@
 //! Clients: each runs one operation at a time, writes unique values and records every outcome in the history.
 
 use raft::canary::Canary;
-use raft::{ProposeError, RangeId};
+use raft::{ProposeError, Raft, RangeId};
 
 use super::coverage::Mark;
 use super::event::{Answer, Event};
@@ -158,7 +158,8 @@ impl World {
         let padding = self.rng.client.below(self.plan.padding + 1) as usize;
         let command = Command { key: waiter.key, id, action }.encode(padding);
         let Some(replica) = self.hosts[host].replicas.get_mut(&range) else { return Ok(()) };
-        match replica.raft.propose(now, command) {
+        let propose = if waiter.client.is_multiple_of(2) { Raft::propose } else { Raft::propose_quietly };
+        match propose(&mut replica.raft, now, command) {
             Ok(at) => {
                 if self.canary == Some(Canary::ReplyBeforeApply) {
                     self.monitor.acknowledged(range, at)?;
