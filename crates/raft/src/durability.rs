@@ -143,8 +143,8 @@ impl Durability {
         self.next = WriteSeq(self.next.0 + 1);
     }
 
-    /// Notes that all writes up to `seq` are durable. Returns the replies that waited for them.
-    pub(crate) fn completed(&mut self, seq: WriteSeq) -> Vec<Outgoing> {
+    /// Notes that all writes up to `seq` are durable.
+    pub(crate) fn completed(&mut self, seq: WriteSeq) {
         assert!(seq < self.next, "a write completed that was never handed out");
         while self.in_flight.front().is_some_and(|write| write.seq <= seq) {
             if let Some(write) = self.in_flight.pop_front() {
@@ -154,8 +154,12 @@ impl Durability {
             }
         }
         self.completed = self.completed.max(seq);
+    }
+
+    /// Takes the replies whose gates are open.
+    pub(crate) fn release(&mut self) -> impl Iterator<Item = Outgoing> {
         let completed = self.completed;
-        self.withheld.extract_if(.., |(until, _)| *until <= completed).map(|(_, reply)| reply).collect()
+        self.withheld.extract_if(.., move |(until, _)| *until <= completed).map(|(_, reply)| reply)
     }
 
     /// Numbers writes from the last completed one on, and removes duplicate withheld replies.

@@ -67,7 +67,7 @@ pub use raft::Raft;
 pub use restore::{Restored, bootstrap};
 pub use settings::{ReadMode, Settings, SettingsError};
 pub use snapshot::TRANSFER_SILENCE;
-pub use status::{Counters, FollowerState, FollowerStatus, RoleKind, Status};
+pub use status::{Counters, FollowerState, FollowerStatus, Outline, RoleKind, Status};
 pub use terms::MOST_PAST_TERMS;
 pub use types::{
     CampaignId, LogIndex, LogPosition, NodeId, RangeId, ReadId, ReplicaId, Round, SnapshotId, Term, Time,

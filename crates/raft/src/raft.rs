@@ -552,13 +552,14 @@ impl Raft {
     pub fn log_persisted(&mut self, now: Time, seq: WriteSeq) {
         self.advance(now);
         let term = self.term();
-        let released = self.durability.completed(seq);
-        if matches!(self.role, Role::LostDisk) {
-            return;
-        }
+        self.durability.completed(seq);
+        let has_lost_disk = matches!(self.role, Role::LostDisk);
         // Replies from earlier terms are of no use to anyone.
-        for reply in released.into_iter().filter(|reply| reply.message.term >= term) {
+        for reply in self.durability.release().filter(|reply| reply.message.term >= term && !has_lost_disk) {
             self.out.add().messages.push(reply);
+        }
+        if has_lost_disk {
+            return;
         }
         self.finish_install();
         self.become_leader_if_elected();
@@ -663,13 +664,17 @@ impl Raft {
     }
 
     fn hand_out(&mut self, entries: Vec<crate::entry::Entry>) {
-        if !entries.is_empty() {
-            self.handed_before = self.handed;
+        if entries.is_empty() {
+            return;
         }
-        for entry in entries {
+        self.handed_before = self.handed;
+        for entry in &entries {
             assert_eq!(entry.index, self.handed.next(), "entries are applied in order");
             self.handed = entry.index;
-            self.out.add().apply.push(entry);
+        }
+        match &mut self.out.add().apply {
+            apply if apply.is_empty() => *apply = entries,
+            apply => apply.extend(entries),
         }
     }
 

@@ -57,6 +57,23 @@ pub struct Status {
     pub behind: Option<bool>,
 }
 
+/// The part of a [`Status`] that is cheap enough to look at after every message.
+#[derive(Clone, Copy, Debug)]
+pub struct Outline<'a> {
+    /// The current role.
+    pub role: RoleKind,
+    /// The current term.
+    pub term: Term,
+    /// The leader, if known.
+    pub leader: Option<NodeId>,
+    /// The configuration in force, and its position.
+    pub configuration: &'a (LogPosition, Arc<Configuration>),
+    /// The configuration as of the commit index, and its position.
+    pub committed_configuration: &'a (LogPosition, Arc<Configuration>),
+    /// See [`Status::behind`].
+    pub behind: Option<bool>,
+}
+
 /// The role of a replica.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum RoleKind {
@@ -165,16 +182,37 @@ impl Raft {
         &self.counters
     }
 
+    /// Returns the part of the [status](Raft::status) that rarely changes, without copying anything large.
+    #[must_use]
+    pub fn outline(&self) -> Outline<'_> {
+        let (role, behind) = match &self.role {
+            Role::Follower(follower) => (RoleKind::Follower, follower.behind),
+            Role::PreCandidate(_) => (RoleKind::PreCandidate, None),
+            Role::Candidate(_) => (RoleKind::Candidate, None),
+            Role::Leader(_) => (RoleKind::Leader, Some(false)),
+            Role::LostDisk => (RoleKind::LostDisk, None),
+        };
+        Outline {
+            role,
+            term: self.term(),
+            leader: self.known_leader(),
+            configuration: self.log.configuration(),
+            committed_configuration: self.log.configuration_as_of(self.commit),
+            behind,
+        }
+    }
+
     /// Returns a copy of the visible state. `now` decides whether the lease holds.
     #[must_use]
     pub fn status(&self, now: Time) -> Status {
-        let (configuration_at, configuration) = self.log.configuration().clone();
+        let Outline { role, term, leader, configuration, committed_configuration, behind } = self.outline();
+        let (configuration_at, configuration) = configuration.clone();
         let mut status = Status {
             node: self.me.peer.node,
-            role: RoleKind::Follower,
-            term: self.term(),
+            role,
+            term,
             vote: self.hard_state.vote,
-            leader: self.known_leader(),
+            leader,
             leader_is_silent: false,
             commit: self.commit,
             applied: self.applied,
@@ -183,28 +221,23 @@ impl Raft {
             last: self.log.last(),
             configuration,
             configuration_at,
-            committed_configuration: self.log.configuration_as_of(self.commit).clone(),
+            committed_configuration: committed_configuration.clone(),
             followers: Vec::new(),
             lease: false,
             uncommitted_bytes: 0,
             transfer_to: None,
             receiving_snapshot: !self.inbound.is_idle(),
             overruled: self.hard_state.overruled,
-            behind: None,
+            behind,
         };
         match &self.role {
             Role::Follower(follower) => {
-                status.behind = follower.behind;
                 let longest_timeout = 2 * self.settings.election_timeout;
                 status.leader_is_silent =
                     follower.heard_at.is_some_and(|at| now.since(at) >= longest_timeout);
             }
-            Role::PreCandidate(_) => status.role = RoleKind::PreCandidate,
-            Role::Candidate(_) => status.role = RoleKind::Candidate,
-            Role::LostDisk => status.role = RoleKind::LostDisk,
+            Role::PreCandidate(_) | Role::Candidate(_) | Role::LostDisk => {}
             Role::Leader(leader) => {
-                status.role = RoleKind::Leader;
-                status.behind = Some(false);
                 status.lease = self.lease_holds_at(now);
                 status.uncommitted_bytes = leader.uncommitted_bytes;
                 status.transfer_to = leader.transfer.as_ref().map(|transfer| transfer.to);

@@ -135,6 +135,17 @@ impl Outbox {
         Self { reply_bytes: self.reply_bytes.clone(), ..Self::default() }
     }
 
+    /// Takes everything that belongs into one output.
+    pub(crate) fn take(&mut self) -> Self {
+        let mut taken = std::mem::take(self);
+        (self.transactions, self.described) = (taken.transactions, std::mem::take(&mut taken.described));
+        keep_capacity(&mut taken.messages, &mut self.messages);
+        keep_capacity(&mut taken.items, &mut self.items);
+        keep_capacity(&mut taken.writes, &mut self.writes);
+        keep_capacity(&mut taken.replies, &mut self.replies);
+        taken
+    }
+
     /// Takes over what a [part](Outbox::part) has collected.
     pub(crate) fn append(&mut self, part: Self) {
         // Names every field, so that a new one cannot be forgotten.
@@ -198,6 +209,16 @@ impl Outbox {
 
     pub(crate) fn refuse(&mut self, token: Token, error: RequestError) {
         self.replies.push((token, Err(error)));
+    }
+}
+
+/// Gives the memory of a `taken` list to the `next` one, which would otherwise grow step by step again.
+fn keep_capacity<T>(taken: &mut Vec<T>, next: &mut Vec<T>) {
+    /// The memory of longer lists is not kept, because they are rare.
+    const LONGEST: usize = 1_024;
+    if taken.capacity() <= LONGEST {
+        std::mem::swap(taken, next);
+        taken.append(next);
     }
 }
 

@@ -62,7 +62,7 @@ impl Replica {
     pub(super) fn follow_role<L, E>(&mut self, context: &Context<'_, L, E>, out: &mut Outbox) {
         // A quiescent range does not miss the heartbeats of a dead leader.
         let is_alive = |node| !self.state.kind().may_quiesce() || context.peers.liveness.is_alive(node);
-        if !self.group.refresh(context.now.time, is_alive) {
+        if !self.group.refresh(is_alive) {
             return;
         }
         let leads = self.group.leading_term();

@@ -165,8 +165,6 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     }
 
     fn take(&mut self, now: Now) -> Output {
-        let outbox = std::mem::take(&mut self.outbox);
-        (self.outbox.transactions, self.outbox.described) = (outbox.transactions, outbox.described);
         let Outbox {
             messages,
             mut items,
@@ -183,7 +181,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             session_uses,
             sweeps,
             ..
-        } = outbox;
+        } = self.outbox.take();
         self.disk.applied(applied_entries, applied_bytes);
         self.disk.swept(now.time, removals);
         if access_changed {

@@ -68,7 +68,8 @@ pub(in crate::range) fn encoded(room: usize, write: impl FnOnce(&mut Writer<'_, 
     let mut writer = Writer::new(&mut out);
     writer.byte(FORMAT);
     write(&mut writer);
-    out.into()
+    // With spare capacity, `Bytes` would need a second allocation.
+    out.into_boxed_slice().into()
 }
 
 pub(in crate::range) fn decoded<T>(

@@ -10,8 +10,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use raft::{
     Change, ChangeError, ChangeResult, CompactError, Configuration, Entry, FollowerStatus, Header, LogIndex,
-    LogPosition, LogRead, Message, NodeId, Output, ProposeError, Raft, ReadError, ReadPurpose, RoleKind,
-    SnapshotId, SnapshotMeta, Target, Term, Time, TransferError, WriteSeq,
+    LogPosition, LogRead, Message, NodeId, Outline, Output, ProposeError, Raft, ReadError, ReadPurpose,
+    RoleKind, SnapshotId, SnapshotMeta, Target, Term, Time, TransferError, WriteSeq,
 };
 
 use crate::command::request::Token;
@@ -72,17 +72,18 @@ impl RaftGroup {
 
     /// Updates the view if it is stale, and returns whether it was. Another node only counts as the leader while it
     /// `is_alive`.
-    pub(in crate::replica) fn refresh(&mut self, now: Time, is_alive: impl FnOnce(NodeId) -> bool) -> bool {
+    pub(in crate::replica) fn refresh(&mut self, is_alive: impl FnOnce(NodeId) -> bool) -> bool {
         if !std::mem::take(&mut self.is_stale) {
             return false;
         }
-        let status = self.raft.status(now);
-        self.leader = status.leader.filter(|leader| *leader == status.node || is_alive(*leader));
-        self.leading_term = (status.role == RoleKind::Leader).then_some(status.term);
-        self.lost_disk = status.role == RoleKind::LostDisk;
-        self.configuration = status.configuration;
-        self.members = status.committed_configuration;
-        self.lags = status.behind.unwrap_or(self.lags);
+        let Outline { role, term, leader, configuration, committed_configuration, behind } =
+            self.raft.outline();
+        self.leader = leader.filter(|leader| role == RoleKind::Leader || is_alive(*leader));
+        self.leading_term = (role == RoleKind::Leader).then_some(term);
+        self.lost_disk = role == RoleKind::LostDisk;
+        self.configuration = Arc::clone(&configuration.1);
+        self.members = committed_configuration.clone();
+        self.lags = behind.unwrap_or(self.lags);
         true
     }
 
@@ -245,7 +246,7 @@ impl RaftGroup {
         self.raft.poll_output(now)
     }
 
-    /// Proposes a command. If it `is_quiet`, followers learn of its commit only with the next message.
+    /// Proposes a command. If it `is_quiet`, followers may not learn of its commit until a heartbeat.
     pub(in crate::replica) fn propose(
         &mut self,
         now: Time,

@@ -11,4 +11,4 @@ mod unowned;
 
 pub use counts::RangeCounts;
 pub use snapshots::StoreCall;
-pub(super) use state::{Lent, Replicas};
+pub(super) use state::Replicas;

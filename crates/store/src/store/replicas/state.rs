@@ -23,7 +23,8 @@ use crate::types::{Bounds, FIRST_RANGE, LOWEST_KEY, Place};
 pub(crate) struct Replicas {
     /// Kept apart, because the others read its state while they change their own.
     first: Option<Replica>,
-    user: BTreeMap<RangeId, (Box<Replica>, Standing)>,
+    /// A replica that is [lent](Replicas::lend) leaves its place empty, and is still counted.
+    user: BTreeMap<RangeId, (Option<Box<Replica>>, Standing)>,
     counts: RangeCounts,
     key_owners: KeyOwners,
     unowned_spans: UnownedSpans,
@@ -41,13 +42,6 @@ pub(crate) struct Replicas {
     routes_version: u64,
     /// The seed for election timeouts.
     seed: u64,
-}
-
-/// The replica of a user range that is away for a step of work. It is still counted.
-#[derive(Debug)]
-pub(crate) struct Lent {
-    pub(crate) replica: Box<Replica>,
-    standing: Standing,
 }
 
 /// What the directory means for a replica.
@@ -89,7 +83,7 @@ impl Replicas {
     pub(crate) fn get(&self, range: RangeId) -> Option<&Replica> {
         match RangeKind::initial(range) {
             RangeKind::Unsplit | RangeKind::System => self.first(),
-            RangeKind::User => self.user.get(&range).map(|(replica, _)| &**replica),
+            RangeKind::User => self.user.get(&range)?.0.as_deref(),
         }
     }
 
@@ -98,7 +92,9 @@ impl Replicas {
     pub(crate) fn enter(&mut self, range: RangeId) -> Option<(&mut Replica, Option<&Replica>, &KeyOwners)> {
         Some(match RangeKind::initial(range) {
             RangeKind::Unsplit | RangeKind::System => (self.first.as_mut()?, None, &self.key_owners),
-            RangeKind::User => (&mut self.user.get_mut(&range)?.0, self.first.as_ref(), &self.key_owners),
+            RangeKind::User => {
+                (self.user.get_mut(&range)?.0.as_mut()?, self.first.as_ref(), &self.key_owners)
+            }
         })
     }
 
@@ -107,7 +103,7 @@ impl Replicas {
     }
 
     pub(crate) fn user_ranges(&self) -> impl Iterator<Item = &Replica> {
-        self.user.values().map(|(replica, _)| &**replica)
+        self.user.values().filter_map(|(replica, _)| replica.as_deref())
     }
 
     /// Returns the number of user ranges here, of those that are busy, and the memory of their leases.
@@ -171,18 +167,22 @@ impl Replicas {
         match RangeKind::initial(range) {
             RangeKind::Unsplit | RangeKind::System => self.first = Some(replica),
             RangeKind::User => {
-                self.user.insert(range, (Box::new(replica), standing));
+                self.user.insert(range, (Some(Box::new(replica)), standing));
                 self.counts.add(standing);
             }
         }
     }
 
-    pub(crate) fn lend(&mut self, range: RangeId) -> Option<Lent> {
-        self.user.remove(&range).map(|(replica, standing)| Lent { replica, standing })
+    /// Takes the replica of a user range away for a step of work.
+    pub(crate) fn lend(&mut self, range: RangeId) -> Option<Box<Replica>> {
+        self.user.get_mut(&range)?.0.take()
     }
 
-    pub(crate) fn give_back(&mut self, Lent { replica, standing }: Lent) {
-        self.user.insert(replica.state().range(), (replica, standing));
+    pub(crate) fn give_back(&mut self, replica: Box<Replica>) {
+        let Some((place, _)) = self.user.get_mut(&replica.state().range()) else {
+            unreachable!("a lent replica keeps its place")
+        };
+        *place = Some(replica);
     }
 
     /// Takes the standing of a replica that has done its work.
@@ -212,7 +212,7 @@ impl Replicas {
     fn update_key_owners(&mut self, range: RangeId) -> Option<Bounds> {
         let replica = match RangeKind::initial(range) {
             RangeKind::Unsplit | RangeKind::System => self.first.as_ref()?,
-            RangeKind::User => &self.user.get(&range)?.0,
+            RangeKind::User => self.user.get(&range)?.0.as_ref()?,
         };
         self.key_owners.update(replica.state())
     }
@@ -392,7 +392,8 @@ impl Replicas {
 
     /// Begins to remove the replica of a user range, and returns its id.
     pub(super) fn remove(&mut self, range: RangeId) -> Option<ReplicaId> {
-        let (replica, standing) = self.user.remove(&range)?;
+        let replica = self.lend(range)?;
+        let (_, standing) = self.user.remove(&range)?;
         self.counts.subtract(standing);
         let id = self.key_owners.lowest(range);
         self.key_owners.retire(replica.state());

@@ -19,7 +19,6 @@ use crate::replica::{Context, Now, Outbox, Replica, StoreFault};
 use crate::storage::engine::Engine;
 use crate::storage::log_store::LogReader;
 use crate::store::Store;
-use crate::store::replicas::Lent;
 
 /// The threads that can help with a step.
 pub trait Workers<L, E> {
@@ -58,7 +57,7 @@ pub(crate) struct Done {
 
 #[derive(Debug)]
 struct Task {
-    lent: Lent,
+    replica: Box<Replica>,
     duty: Duty,
     done: Option<Done>,
 }
@@ -81,7 +80,7 @@ impl<L: LogReader, E: Engine> Work<'_, L, E> {
     /// Returns whether these ranges have more reads than writes in progress.
     #[must_use]
     pub fn is_mostly_reading(&self) -> bool {
-        let all = self.tasks.iter().map(|task| task.lent.replica.reads_and_writes());
+        let all = self.tasks.iter().map(|task| task.replica.reads_and_writes());
         let (reads, writes) = all.fold((0, 0), |(reads, writes), of| (reads + of.0, writes + of.1));
         reads > writes
     }
@@ -89,7 +88,7 @@ impl<L: LogReader, E: Engine> Work<'_, L, E> {
     /// Does the work of the next range. Returns `false` if none was left.
     pub fn do_next(&mut self) -> bool {
         let Some(task) = self.tasks.split_off_first_mut() else { return false };
-        task.done = Some(task.duty.perform(&mut task.lent.replica, self.context, self.out));
+        task.done = Some(task.duty.perform(&mut task.replica, self.context, self.out));
         true
     }
 
@@ -137,17 +136,17 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         duties: impl Iterator<Item = (RangeId, Duty)>,
         workers: &mut dyn Workers<L, E>,
     ) -> Vec<Done> {
-        let lend = |(range, duty)| Some(Task { lent: self.replicas.lend(range)?, duty, done: None });
+        let lend = |(range, duty)| Some(Task { replica: self.replicas.lend(range)?, duty, done: None });
         let mut tasks: Vec<_> = duties.filter_map(lend).collect();
         let Some(first) = tasks.first() else { return Vec::new() };
         let mut out = std::mem::take(&mut self.outbox);
-        let context = self.context(now, first.lent.replica.state().range());
+        let context = self.context(now, first.replica.state().range());
         let mut work = Work { context: &context, tasks: &mut tasks, out: &mut out };
         workers.help(&mut work);
         work.finish();
         self.outbox = out;
-        let give_back = |Task { lent, done, .. }| {
-            self.replicas.give_back(lent);
+        let give_back = |Task { replica, done, .. }| {
+            self.replicas.give_back(replica);
             done
         };
         tasks.into_iter().filter_map(give_back).collect()
