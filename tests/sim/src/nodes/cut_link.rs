@@ -32,8 +32,9 @@ impl World {
     /// Lets the clients work again, and makes the nodes so busy that they spread their leaders.
     pub(super) fn resume_under_load(&mut self) {
         self.hosts.iter_mut().filter_map(|host| host.store.as_mut()).for_each(|of| of.set_cpu_percent(100));
-        // A commit over a detour takes longer than the most impatient clients wait.
-        (self.plan.patience, self.plan.late) = (self.plan.election * 3, 0);
+        // Like the default deadline. A write may wait three election timeouts for its turn, and then still has to commit
+        // over a detour.
+        (self.plan.patience, self.plan.late) = (self.plan.election * 5, 0);
         for client in 0..self.clients.len() {
             self.clients[client].resume();
             self.queue.push(self.now, Event::Wake { client });
