@@ -1,4 +1,4 @@
-//! Waits until a server has applied the log.
+//! Waits until a server has applied the log, and finds out how it got there.
 
 use std::time::{Duration, Instant};
 
@@ -8,6 +8,8 @@ use crate::error::BenchError;
 
 /// Polling interval.
 const POLL: Duration = Duration::from_millis(50);
+/// How long a snapshot may take to show in the metrics. A node publishes those counters once a second.
+const PUBLISHED: Duration = Duration::from_secs(5);
 
 /// Returns the index up to which a running server has applied the log.
 ///
@@ -43,4 +45,21 @@ pub async fn until_applied(
         }
         tokio::time::sleep(POLL).await;
     }
+}
+
+/// Waits until the metrics of a server that has caught up show its snapshot. Returns false if they never do.
+pub async fn has_received_snapshot(system: System, server: &Server) -> bool {
+    let start = Instant::now();
+    while server.metric(system.snapshot_metric()).await.unwrap_or_default() == 0 {
+        if start.elapsed() > PUBLISHED {
+            return false;
+        }
+        tokio::time::sleep(POLL).await;
+    }
+    true
+}
+
+/// Returns the snapshot bytes that a node has received since its last start. They can be a second old.
+pub async fn received_by(node: &Server) -> u64 {
+    node.metric("kvcluster_snapshot_received_bytes_total").await.unwrap_or_default()
 }

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use super::applied::{applied, until_applied};
+use super::applied::{applied, has_received_snapshot, until_applied};
 use super::table::Column;
 use super::{Columns, Data};
 use crate::bed::Bed;
@@ -73,7 +73,7 @@ pub async fn measure(system: System, setup: &Setup, data: Data) -> Result<Idle, 
     until_applied(system, &mut learner, index, look).await?;
     let seconds = start.elapsed().as_secs_f64();
 
-    if learner.metric(system.snapshot_metric()).await.unwrap_or_default() == 0 {
+    if !has_received_snapshot(system, &learner).await {
         let reason = "the learner received the log instead of a snapshot: use more --keys";
         return Err(BenchError::Unable(reason.to_owned()));
     }

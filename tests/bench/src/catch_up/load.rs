@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use serde::Serialize;
 
+use super::applied::received_by;
 use super::table::Column;
 use super::{Columns, Data, LIMIT};
 use crate::bed::{Bed, Placement};
@@ -99,11 +100,6 @@ async fn until_caught_up(cluster: &mut Cluster, learner: &mut Server, node: u64)
         tokio::time::sleep(POLL).await;
     }
     Ok(())
-}
-
-/// Returns the snapshot bytes that a node has received since its last start.
-async fn received_by(learner: &Server) -> u64 {
-    learner.metric(System::Ours.snapshot_metric()).await.unwrap_or_default()
 }
 
 /// Kills and restarts `learner` once it has received `bytes`. Returns the number of bytes it had received.

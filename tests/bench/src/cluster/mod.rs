@@ -51,7 +51,7 @@ impl System {
     pub fn snapshot_metric(self) -> &'static str {
         match self {
             System::Etcd => "etcd_network_snapshot_receive_success",
-            System::Ours => "kvcluster_snapshot_received_bytes_total",
+            System::Ours => "kvcluster_snapshot_installs_total",
         }
     }
 }
