@@ -5,7 +5,7 @@ use std::error::Error;
 use std::io::Write;
 use std::path::PathBuf;
 
-use node::rocks::{LogSettings, RocksLogStore};
+use node::log_store::{DiskLogStore, LogSettings};
 use raft::{Entry, LogIndex, Payload};
 use serde_json::{Value, json};
 use store::command::effects::{Body, decode};
@@ -15,7 +15,7 @@ use store::types::FIRST_RANGE;
 
 fn main() -> Result<(), Box<dyn Error>> {
     let data = PathBuf::from(std::env::args_os().nth(1).ok_or("usage: etcd_log DATA_DIR")?);
-    let log = RocksLogStore::open(&data.join("log"), &LogSettings::default())?;
+    let log = DiskLogStore::open(&data.join("log"), &LogSettings::default())?;
     let reader = log.reader();
     let first = reader.replicas()?.into_iter().find(|(range, _)| *range == FIRST_RANGE);
     let (range, replica) = first.ok_or("the node has no log")?;

@@ -14,7 +14,8 @@
 //!   process                 threads, locks, exit codes, logging
 //!   store_loop              the thread that owns the store, and the threads that wait for the disk
 //!   config                  settings, and how memory and disk are divided
-//!   rocks                   the Raft log and the data in RocksDB
+//!   log_store               the Raft logs on disk
+//!   rocks                   the data in RocksDB, and the logs in the format of the releases
 //! ```
 
 #![allow(clippy::result_large_err, reason = "a `Termination` is returned once, when the process ends")]
@@ -29,6 +30,7 @@ pub mod guard;
 mod halted;
 pub mod health;
 mod hex;
+pub mod log_store;
 pub mod metrics;
 pub mod net;
 pub mod process;

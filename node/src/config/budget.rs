@@ -12,6 +12,8 @@ const MAX_DATA_MEMTABLE: usize = 40 << 20;
 /// Entries that the log drops while they are in a memtable are never written to a table. This one is as large as the log
 /// can become before it is compacted.
 const MAX_LOG_MEMTABLE: usize = 64 << 20;
+/// Space is only freed in whole segments, but each new one takes three syncs.
+const MAX_LOG_SEGMENT: usize = 16 << 20;
 const MIN_MEMTABLE: usize = 2 << 20;
 const MAX_UNCOMMITTED: usize = 64 << 20;
 const MAX_LOG_CACHE: usize = 16 << 20;
@@ -95,6 +97,12 @@ impl Budget {
         let memtables = MEMTABLES * (self.data_memtable + self.log_memtable);
         let log = self.log_blocks + self.log_cache;
         self.block_cache + memtables + self.inboxes + 2 * self.uncommitted + log
+    }
+
+    /// Returns the size of a segment of the log. The reserve that is meant for the log's tables covers segments, too.
+    #[must_use]
+    pub fn log_segment(&self) -> usize {
+        self.log_memtable.min(MAX_LOG_SEGMENT)
     }
 
     /// Returns the maximum size of a response of etcd's API. Its requests in progress may take as much, too.

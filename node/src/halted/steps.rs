@@ -18,7 +18,8 @@ use thiserror::Error;
 
 use super::Files;
 use crate::hex;
-use crate::rocks::{RocksEngine, RocksLogStore};
+use crate::log_store::DiskLogStore;
+use crate::rocks::RocksEngine;
 use crate::store_loop::{Fault, Offline};
 
 /// Why a step was not taken.
@@ -243,7 +244,7 @@ impl Halted {
             return Err(Refusal::OtherRows);
         }
         let mut log =
-            RocksLogStore::open(&self.files.empty_new_log()?, &self.offline.log).map_err(Fault::from)?;
+            DiskLogStore::open(&self.files.empty_new_log()?, &self.offline.log).map_err(Fault::from)?;
         founding_disk::found(&mut log, &engine, plan, me, self.status.boot.counter)?;
         drop((log, engine));
         let response = PrepareResponse { discarded: std::mem::take(&mut self.discarded) };

@@ -147,6 +147,11 @@ impl Database {
         Ok(self.mark.set(sequence)?)
     }
 
+    /// Makes the mark itself durable.
+    pub(super) fn sync_mark(&self) -> Result<(), Cause> {
+        Ok(self.mark.sync()?)
+    }
+
     /// Returns why the database stopped, which it reports to writers. The batch for that is empty.
     fn why_stopped(&self) -> Cause {
         let mut unlogged = WriteOptions::default();

@@ -9,7 +9,7 @@ use store::storage::log_store::LogStoreError;
 
 /// Why an operation failed.
 #[derive(Clone, Debug)]
-pub(super) enum Cause {
+pub(crate) enum Cause {
     /// The device or the file system reported an error.
     Io(String),
     /// No space is left.
@@ -46,7 +46,7 @@ impl From<io::Error> for Cause {
 
 impl Cause {
     /// Converts to an error of the data engine, which was doing `action`.
-    pub(super) fn of_engine(self, action: &'static str) -> EngineError {
+    pub(crate) fn of_engine(self, action: &'static str) -> EngineError {
         match self {
             Self::Io(detail) => EngineError::Io { action, detail },
             Self::NoSpace => EngineError::NoSpace { action },
@@ -55,7 +55,7 @@ impl Cause {
     }
 
     /// Converts to an error of the log.
-    pub(super) fn of_log(self) -> LogStoreError {
+    pub(crate) fn of_log(self) -> LogStoreError {
         match self {
             Self::Io(detail) => LogStoreError::Sync { detail },
             Self::NoSpace => LogStoreError::NoSpace,
@@ -66,7 +66,7 @@ impl Cause {
 
 /// The first failure of a handle and its clones. It is permanent.
 #[derive(Debug)]
-pub(super) struct Failed<E>(OnceLock<E>);
+pub(crate) struct Failed<E>(OnceLock<E>);
 
 impl<E> Default for Failed<E> {
     fn default() -> Self {
@@ -76,12 +76,12 @@ impl<E> Default for Failed<E> {
 
 impl<E: Clone> Failed<E> {
     /// Returns the failure, if there was one.
-    pub(super) fn check(&self) -> Result<(), E> {
+    pub(crate) fn check(&self) -> Result<(), E> {
         self.0.get().map_or(Ok(()), |error| Err(error.clone()))
     }
 
     /// Keeps the failure, unless there was one before.
-    pub(super) fn keep<T>(&self, result: Result<T, E>) -> Result<T, E> {
+    pub(crate) fn keep<T>(&self, result: Result<T, E>) -> Result<T, E> {
         result.inspect_err(|error| {
             self.0.get_or_init(|| error.clone());
         })

@@ -17,13 +17,13 @@ const LENGTH: usize = 12;
 
 /// The mark of a database.
 #[derive(Debug)]
-pub(super) struct Mark {
+pub(crate) struct Mark {
     file: File,
 }
 
 impl Mark {
     /// Opens the mark, or creates it, and returns its value.
-    pub(super) fn open(path: &Path) -> Result<(Self, Option<u64>), Cause> {
+    pub(crate) fn open(path: &Path) -> Result<(Self, Option<u64>), Cause> {
         let mut file = OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path)?;
         let mut bytes = Vec::new();
         file.read_to_end(&mut bytes)?;
@@ -40,12 +40,12 @@ impl Mark {
     }
 
     /// Marks everything up to this sequence number as durable.
-    pub(super) fn set(&self, sequence: u64) -> io::Result<()> {
+    pub(crate) fn set(&self, sequence: u64) -> io::Result<()> {
         self.file.write_all_at(&encode(sequence), 0)
     }
 
     /// Syncs the mark itself.
-    pub(super) fn sync(&self) -> io::Result<()> {
+    pub(crate) fn sync(&self) -> io::Result<()> {
         self.file.sync_all()
     }
 }

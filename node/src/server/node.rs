@@ -23,10 +23,11 @@ use crate::config::{Budget, Config, memory_limit};
 use crate::guard::Guard;
 use crate::halted::Files;
 use crate::health::{Readiness, observe};
+use crate::log_store::LogSettings;
 use crate::metrics::{Scrape, Sources};
 use crate::net::{ConnectionLimits, Listener, Rooms, raise_open_files};
 use crate::process::{DamageMark, Restart, RuntimeThread, Termination, lock};
-use crate::rocks::{EngineSettings, LogSettings};
+use crate::rocks::EngineSettings;
 use crate::store_loop::{self, Handle, InboxLimits, Offline, Parts, Running};
 use crate::transport::{AddressBook, Mine, PeerAddresses, Senders, TransportCounters, introduce};
 
@@ -308,7 +309,12 @@ fn offline(config: &Config, budget: &Budget) -> Offline {
             table_bytes: budget.table,
             reserve_bytes: budget.reserve(),
         },
-        log: LogSettings { memtable_bytes: budget.log_memtable, cache_bytes: budget.log_blocks },
+        log: LogSettings {
+            segment_bytes: budget.log_segment(),
+            memtable_bytes: budget.log_memtable,
+            cache_bytes: budget.log_blocks,
+            reserve_bytes: budget.reserve(),
+        },
     }
 }
 

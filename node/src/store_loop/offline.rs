@@ -15,7 +15,8 @@ use super::clock;
 use super::fault::Fault;
 use super::folders::{self, Folders};
 use super::released::ReleasedSnapshots;
-use crate::rocks::{EngineSettings, LogSettings, RocksEngine, RocksLogStore};
+use crate::log_store::{DiskLogStore, LogSettings};
+use crate::rocks::{EngineSettings, RocksEngine};
 
 /// A data folder on which no store runs.
 pub(crate) struct Offline {
@@ -25,11 +26,11 @@ pub(crate) struct Offline {
 }
 
 impl Offline {
-    pub(crate) fn open_log(&self) -> Result<RocksLogStore, Fault> {
-        Ok(RocksLogStore::open(&self.data.join(folders::LOG), &self.log)?)
+    pub(crate) fn open_log(&self) -> Result<DiskLogStore, Fault> {
+        Ok(DiskLogStore::open(&self.data.join(folders::LOG), &self.log)?)
     }
 
-    pub(crate) fn open(&self) -> Result<(RocksLogStore, RocksEngine), Fault> {
+    pub(crate) fn open(&self) -> Result<(DiskLogStore, RocksEngine), Fault> {
         let folders = Folders::of(&self.data);
         folders.check_log()?;
         let log = self.open_log()?;

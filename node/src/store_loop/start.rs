@@ -35,7 +35,8 @@ use super::watchdog::{Pulse, Watched, watch};
 use super::workers::{self, Sharing};
 use super::{Databases, Handle, clock, plan_runner};
 use crate::config::cpu_limit;
-use crate::rocks::{EngineSettings, LogSettings, RocksView};
+use crate::log_store::{LogSettings, Phase, Upkeep};
+use crate::rocks::{EngineSettings, RocksView};
 
 /// The parts that a store is made of.
 pub struct Parts {
@@ -43,7 +44,7 @@ pub struct Parts {
     pub data: PathBuf,
     /// The memory of the data engine.
     pub engine: EngineSettings,
-    /// The memory of the log.
+    /// The sizes of the log's files and buffers.
     pub log: LogSettings,
     /// The settings of the store.
     pub settings: Settings,
@@ -91,12 +92,13 @@ pub(super) fn start_on<S, E>(
     parts: Parts,
 ) -> Result<(Handle, Running), Fault>
 where
-    S: LogStore<Reader: Send + Sync + 'static> + Send + 'static,
+    S: LogStore<Reader: Send + Sync + 'static> + Upkeep + Send + 'static,
     E: Engine<View = RocksView> + Send + Sync + 'static,
 {
     let Parts { data, settings, snapshot_worker, inbox, threads, outbound, .. } = parts;
     let caught_up_entries = settings.raft.caught_up_entries;
     let (mut store, Start { free_bytes, nonce: boot, .. }) = open_store(&mut log, &engine, &data, settings)?;
+    log.upgrade(store.cluster_version(), Phase::Starting)?;
     let surveyor = Surveyor::new(log.reader(), engine.clone());
     // If the node seemed smaller for a moment, its restart would move ranges.
     let mut capacity = Capacity::new();
@@ -148,7 +150,7 @@ where
         outbound,
         publisher,
         policy,
-        applied,
+        applied: Arc::clone(&applied),
         waiting: Waiting::new(),
         pulse: Arc::clone(&turns),
         meter: LoadMeter::new(&shared.counters),
@@ -157,7 +159,8 @@ where
         sharing,
         shared: shared.clone(),
     };
-    let log_writer = LogWriter { store: log, batches, pulse: Arc::clone(&writes), shared: shared.clone() };
+    let log_writer =
+        LogWriter { store: log, batches, applied, pulse: Arc::clone(&writes), shared: shared.clone() };
     let flusher = Flusher { engine: engine.clone(), flushes: to_flush, shared: shared.clone() };
     let disk = data.clone();
     let background = Background {

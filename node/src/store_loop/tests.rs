@@ -13,12 +13,14 @@ use store::snapshot::ChunkRequest;
 use store::snapshot_worker;
 use store::storage::log_store::{LogBatch, LogStore, LogStoreError};
 use store::store::{AdminRequest, NodeEnvelope};
+use store::types::ClusterVersion;
 use tempfile::TempDir;
 
 use super::ballast::Ballast;
 use super::start::start_on;
 use super::{Fault, Handle, InboxLimits, Outbound, Parts, RequestSender, Running};
-use crate::rocks::{EngineSettings, LogSettings, RocksEngine, RocksLogReader, RocksLogStore};
+use crate::log_store::{DiskLogReader, DiskLogStore, LogSettings, Phase, Upkeep};
+use crate::rocks::{EngineSettings, RocksEngine};
 
 const WELL: u8 = 0;
 const FAILS: u8 = 1;
@@ -26,12 +28,12 @@ const PANICS: u8 = 2;
 
 /// A real log that fails on demand.
 struct FailingLog {
-    log: RocksLogStore,
+    log: DiskLogStore,
     mode: Arc<AtomicU8>,
 }
 
 impl LogStore for FailingLog {
-    type Reader = RocksLogReader;
+    type Reader = DiskLogReader;
 
     fn write(&mut self, batch: &LogBatch) -> Result<(), LogStoreError> {
         match self.mode.load(Ordering::Relaxed) {
@@ -41,8 +43,18 @@ impl LogStore for FailingLog {
         }
     }
 
-    fn reader(&self) -> RocksLogReader {
+    fn reader(&self) -> DiskLogReader {
         self.log.reader()
+    }
+}
+
+impl Upkeep for FailingLog {
+    fn upgrade(&mut self, version: ClusterVersion, phase: Phase) -> Result<(), LogStoreError> {
+        self.log.upgrade(version, phase)
+    }
+
+    fn tidy(&mut self) -> Result<bool, LogStoreError> {
+        self.log.tidy()
     }
 }
 
@@ -68,7 +80,7 @@ fn start(data: &Path, mode: &Arc<AtomicU8>) -> (Handle, Running) {
         threads: None,
         outbound: Box::new(Nowhere),
     };
-    let log = RocksLogStore::open(&data.join("log"), &parts.log).unwrap();
+    let log = DiskLogStore::open(&data.join("log"), &parts.log).unwrap();
     let engine = RocksEngine::open(&data.join("engine"), &parts.engine).unwrap();
     let ballast = Ballast::open(data, parts.snapshot_worker.reserve_bytes, 0).unwrap();
     start_on(FailingLog { log, mode: Arc::clone(mode) }, engine, true, Arc::new([]), ballast, parts).unwrap()

@@ -1,10 +1,14 @@
 //! Failures that end a process, and what happens at the next start.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use proto::admin::v1::{BootstrapRequest, NodeState};
+use proto::v1::PutRequest;
 use testing::{Cluster, NodeProcess, Options, get, wait_until};
+
+use crate::log_store::{marked_end, segments};
+use crate::rocks::files::flip_bit;
 
 fn reason(node: &NodeProcess) -> (String, u64) {
     let text = fs::read_to_string(node.termination_log()).unwrap();
@@ -12,26 +16,15 @@ fn reason(node: &NodeProcess) -> (String, u64) {
     (reason["reason"].as_str().unwrap().to_owned(), reason["exit_code"].as_u64().unwrap())
 }
 
-/// Returns the write-ahead logs in a folder, the newest last.
-fn logs(folder: &Path) -> Vec<PathBuf> {
-    let files = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
-    let mut logs: Vec<_> = files.filter(|path| path.extension().is_some_and(|kind| kind == "log")).collect();
-    logs.sort();
-    logs
-}
-
 #[tokio::test]
 async fn after_corruption_a_node_stays_up_and_takes_no_part() {
     let mut cluster = Cluster::start(1, Options::default()).await;
     let node = cluster.node_mut(1);
     let disk = node.status().await.unwrap().disk_id;
+    node.kv().put(PutRequest { key: "key".into(), ..PutRequest::default() }).await.unwrap();
     node.stop().await;
-    let log = logs(&node.data().join("log/db")).pop().unwrap();
-    let mut bytes = fs::read(&log).unwrap();
-    // In the middle, because damage at the end might be a torn write.
-    let middle = bytes.len() / 2;
-    bytes[middle] ^= 0xff;
-    fs::write(&log, bytes).unwrap();
+    let log = node.data().join("log");
+    flip_bit(&segments(&log).pop().unwrap(), marked_end(&log) / 2, 0);
 
     node.start();
     assert_eq!(node.wait().await.code(), Some(70));

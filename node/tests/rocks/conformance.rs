@@ -4,7 +4,8 @@ use std::fs;
 use std::fs::OpenOptions;
 use std::path::PathBuf;
 
-use node::rocks::{EngineSettings, LogSettings, RocksEngine, RocksLogStore};
+use node::log_store::{DiskLogStore, LogSettings};
+use node::rocks::{EngineSettings, RocksEngine};
 use raft::{LogIndex, RangeId};
 use store::storage::conformance::{self, EngineHarness, LogHarness};
 use store::storage::engine::EngineError;
@@ -55,15 +56,15 @@ fn entry_key(range: RangeId, index: LogIndex) -> Vec<u8> {
 }
 
 impl LogHarness for OnDisk {
-    type Store = RocksLogStore;
+    type Store = DiskLogStore;
 
-    fn open(&mut self) -> Result<RocksLogStore, LogStoreError> {
-        RocksLogStore::open(&self.path(), &LogSettings::default())
+    fn open(&mut self) -> Result<DiskLogStore, LogStoreError> {
+        DiskLogStore::open(&self.path(), &LogSettings::default())
     }
 
-    fn crash(&mut self, _: RocksLogStore, _: Choose<'_>) {}
+    fn crash(&mut self, _: DiskLogStore, _: Choose<'_>) {}
 
-    fn crash_during(&mut self, mut store: RocksLogStore, batch: &LogBatch, choose: Choose<'_>) {
+    fn crash_during(&mut self, mut store: DiskLogStore, batch: &LogBatch, choose: Choose<'_>) {
         let mark = self.path().join("mark");
         let length = |file: &PathBuf| fs::metadata(file).expect("it should exist").len();
         let log = ending(&self.path(), ".log").pop().expect("a write-ahead log should exist");
@@ -140,11 +141,11 @@ fn a_log_of_a_newer_version_is_refused() {
     drop(LogHarness::open(&mut disk).expect("an empty folder should open"));
     let db =
         rocksdb::DB::open(&rocksdb::Options::default(), disk.path().join("db")).expect("it should exist");
-    let checksum = crc32fast::hash(&[0, 2, 0, 0, 0]);
-    db.put([0], [&checksum.to_le_bytes()[..], &[2, 0, 0, 0]].concat()).expect("the write should succeed");
+    let checksum = crc32fast::hash(&[0, 3, 0, 0, 0]);
+    db.put([0], [&checksum.to_le_bytes()[..], &[3, 0, 0, 0]].concat()).expect("the write should succeed");
     drop(db);
     let opened = LogHarness::open(&mut disk).err();
-    assert_eq!(opened, Some(LogStoreError::NewerFormat { found: 2, supported: 1 }));
+    assert_eq!(opened, Some(LogStoreError::NewerFormat { found: 3, supported: 2 }));
 }
 
 #[test]

@@ -4,12 +4,14 @@ use std::collections::BTreeMap;
 use std::fs::{self, OpenOptions};
 use std::path::{Path, PathBuf};
 
-use node::rocks::{EngineSettings, LogSettings, RocksEngine, RocksLogStore};
+use node::log_store::{DiskLogStore, LogSettings};
+use node::rocks::{EngineSettings, RocksEngine};
 use raft::{Entry, LogIndex, ReplicaId};
 use store::storage::engine::{Batch, Cursor, Engine, EngineError, Span, View};
 use store::storage::log_store::{LogBatch, LogItem, LogReader, LogStore, LogStoreError};
 use tempfile::TempDir;
 
+use crate::log_store::segments;
 use crate::rocks::files::{RANGE, Rng, append, copy, ending, entry, flip_bit};
 
 /// Damages a file in a random way, and returns a description.
@@ -43,7 +45,8 @@ fn damage(file: &Path, rng: &mut Rng) -> String {
 
 /// Returns all files that matter. Nothing relies on RocksDB's LOG, LOCK, IDENTITY and OPTIONS.
 fn files(folder: &Path) -> Vec<PathBuf> {
-    let mut files = vec![folder.join("mark")];
+    let mut files = vec![folder.join("mark"), folder.join("db/segments/mark")];
+    files.extend(segments(folder));
     for end in [".log", ".sst", ".blob", "CURRENT"] {
         files.extend(ending(folder, end));
     }
@@ -57,7 +60,7 @@ fn files(folder: &Path) -> Vec<PathBuf> {
 
 /// Damages copies of a folder `rounds` times, each in the database in `within`. `check` returns whether the damage was
 /// noticed, and fails if data is wrong or missing without notice.
-fn sweep(folder: &Path, within: &str, rounds: usize, check: impl Fn(&Path, &str) -> bool) {
+pub(crate) fn sweep(folder: &Path, within: &str, rounds: usize, check: impl Fn(&Path, &str) -> bool) {
     let mut noticed = BTreeMap::<String, (usize, usize)>::new();
     let mut rng = Rng(1);
     for round in 0..rounds {
@@ -80,8 +83,8 @@ fn sweep(folder: &Path, within: &str, rounds: usize, check: impl Fn(&Path, &str)
     assert!(noticed.values().all(|(_, noticed)| *noticed > 0), "{noticed:?}");
 }
 
-fn open_log(folder: &Path) -> Result<RocksLogStore, LogStoreError> {
-    RocksLogStore::open(folder, &LogSettings::default())
+fn open_log(folder: &Path) -> Result<DiskLogStore, LogStoreError> {
+    DiskLogStore::open(folder, &LogSettings::default())
 }
 
 /// Creates a log with entries in tables and in the write-ahead log.

@@ -7,10 +7,12 @@ use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use node::rocks::{EngineSettings, LogSettings, RocksEngine, RocksLogStore, free_bytes};
+use node::log_store::{DiskLogStore, LogSettings, Phase, Upkeep};
+use node::rocks::{EngineSettings, RocksEngine, free_bytes};
 use raft::{LogIndex, ReplicaId};
 use store::storage::engine::{Batch, Engine, EngineError, Span, View};
 use store::storage::log_store::{LogBatch, LogItem, LogReader, LogStore, LogStoreError};
+use store::types::ClusterVersion;
 use tempfile::TempDir;
 
 use crate::rocks::files::{RANGE, append, entry};
@@ -166,12 +168,17 @@ fn a_log_on_a_full_disk_stops() {
     let (ended, end) = mpsc::channel();
     let rounds = thread::spawn(move || {
         (0..24).for_each(|_| {
-            fill_log();
+            fill_log(ClusterVersion::FIRST);
             ended.send(()).expect("the receiver should exist");
         });
     });
     while rounds_go_on(&end) {}
     rounds.join().expect("every round should succeed");
+}
+
+#[test]
+fn segments_on_a_full_disk_stop() {
+    fill_log(ClusterVersion::NEWEST);
 }
 
 /// Waits for the end of a round. Returns whether there may be another one.
@@ -183,10 +190,11 @@ fn rounds_go_on(end: &Receiver<()>) -> bool {
     }
 }
 
-fn fill_log() {
+fn fill_log(version: ClusterVersion) {
     let Some(disk) = Disk::new("size=16m") else { return };
-    let settings = LogSettings { memtable_bytes: 1 << 20, ..LogSettings::default() };
-    let mut store = RocksLogStore::open(disk.path(), &settings).expect("there should be room");
+    let settings = LogSettings { segment_bytes: 1 << 20, memtable_bytes: 1 << 20, ..LogSettings::default() };
+    let mut store = DiskLogStore::open(disk.path(), &settings).expect("there should be room");
+    store.upgrade(version, Phase::Running).expect("there should be room");
     store
         .write(&LogBatch { items: vec![LogItem::Create(RANGE, ReplicaId(1))] })
         .expect("there should be room");
@@ -202,7 +210,7 @@ fn fill_log() {
     assert_eq!(store.write(&LogBatch::default()), Err(LogStoreError::NoSpace));
     drop(store);
     disk.grow();
-    let store = RocksLogStore::open(disk.path(), &settings).expect("there should be room");
+    let store = DiskLogStore::open(disk.path(), &settings).expect("there should be room");
     let found = store.reader().entries(RANGE, LogIndex(1), LogIndex(u64::MAX), usize::MAX);
     let found = found.expect("nothing should be damaged");
     assert!(found.len() as u64 >= written && written > 1_000, "{} of {written} are there", found.len());

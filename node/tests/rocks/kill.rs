@@ -6,21 +6,25 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use bytes::Bytes;
-use node::rocks::{EngineSettings, LogSettings, RocksEngine, RocksLogStore};
+use node::log_store::{DiskLogStore, LogSettings, Phase, Upkeep};
+use node::rocks::{EngineSettings, RocksEngine};
 use raft::{LogIndex, ReplicaId};
 use store::storage::engine::{Batch, Engine, View};
 use store::storage::log_store::{LogBatch, LogItem, LogReader, LogStore};
+use store::types::ClusterVersion;
 use tempfile::TempDir;
 
 use crate::rocks::files::{RANGE, Rng, append, entry};
 
 const FOLDER: &str = "KV_NODE_TEST_FOLDER";
-const ROUNDS: usize = 6;
+const ROUNDS: usize = 10;
+/// The log moves to segments at this index.
+const UPGRADED: u64 = 1_000;
 
-fn open(folder: &Path) -> (RocksLogStore, RocksEngine) {
-    let log = RocksLogStore::open(
+fn open(folder: &Path) -> (DiskLogStore, RocksEngine) {
+    let log = DiskLogStore::open(
         &folder.join("log"),
-        &LogSettings { memtable_bytes: 256 << 10, ..LogSettings::default() },
+        &LogSettings { segment_bytes: 16 << 10, memtable_bytes: 256 << 10, ..LogSettings::default() },
     );
     let settings =
         EngineSettings { memtable_bytes: 256 << 10, cache_bytes: 1 << 20, ..EngineSettings::default() };
@@ -48,6 +52,9 @@ fn writes_until_it_is_killed() {
     let mut last = replicas.first().map_or(0, |(_, stored)| stored.last.0);
     let mut flush_at = last;
     loop {
+        if last >= UPGRADED {
+            log.upgrade(ClusterVersion::NEWEST, Phase::Running).expect("the log should move");
+        }
         let next: Vec<_> = (last + 1..last + 4).map(entry).collect();
         last += next.len() as u64;
         log.write(&append(next)).expect("the write should succeed");
@@ -108,5 +115,5 @@ fn reported_writes_survive_a_kill() {
         assert_eq!(view.get(&one.to_be_bytes()).expect("nothing should be damaged").is_some(), one > 0);
         assert_eq!(view.get(&(one + 3).to_be_bytes()), Ok(None));
     }
-    assert!(in_log > 0 && in_engine > 0);
+    assert!(in_log > 2 * UPGRADED && in_engine > 0);
 }

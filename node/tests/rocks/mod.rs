@@ -2,10 +2,10 @@
 //! only real files have.
 
 mod conformance;
-mod damage;
+pub(crate) mod damage;
 pub(crate) mod files;
 mod filters;
-mod full;
+pub(crate) mod full;
 mod install;
 mod kill;
 mod moves;

@@ -5,10 +5,12 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use node::rocks::{EngineSettings, LogSettings, RocksEngine, RocksLogStore};
+use node::log_store::{DiskLogStore, LogSettings, Phase, Upkeep};
+use node::rocks::{EngineSettings, RocksEngine};
 use raft::{BaseWrite, HardState, LogIndex, LogPosition, ReplicaId, SnapshotMeta, Term};
 use store::storage::engine::{Batch, Engine, IngestEntry, Span, View};
 use store::storage::log_store::{LogBatch, LogItem, LogReader, LogStore};
+use store::types::ClusterVersion;
 use tempfile::TempDir;
 
 use crate::rocks::files::{RANGE, entry, write};
@@ -29,8 +31,9 @@ impl Drop for Done<'_> {
 #[test]
 fn log_readers_see_whole_batches() {
     let folder = TempDir::new().expect("a temporary folder");
-    let settings = LogSettings { memtable_bytes: 256 << 10, ..LogSettings::default() };
-    let mut store = RocksLogStore::open(folder.path(), &settings).expect("an empty folder should open");
+    let settings =
+        LogSettings { segment_bytes: 64 << 10, memtable_bytes: 256 << 10, ..LogSettings::default() };
+    let mut store = DiskLogStore::open(folder.path(), &settings).expect("an empty folder should open");
     store.write(&LogBatch { items: vec![LogItem::Create(RANGE, ReplicaId(1))] }).expect("it should be empty");
     let (done, reads) = (AtomicBool::new(false), AtomicU64::new(0));
     let reader = store.reader();
@@ -58,6 +61,9 @@ fn log_readers_see_whole_batches() {
         let _done = Done(&done);
         let (start, mut last, mut writes) = (Instant::now(), 0_u64, 0_u64);
         while start.elapsed() < TIME {
+            if start.elapsed() > TIME / 2 {
+                store.upgrade(ClusterVersion::NEWEST, Phase::Running).expect("the log should move");
+            }
             let mut change = write((last + 1..last + 11).map(entry).collect());
             last += 10;
             let base = last.saturating_sub(TAIL) / 100 * 100;

@@ -6,7 +6,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
-use node::rocks::{EngineSettings, LogSettings};
+use node::log_store::LogSettings;
+use node::rocks::EngineSettings;
 use node::store_loop::{Handle, InboxLimits, Outbound, Parts, RequestSender, Running, Summary, start};
 use raft::{ClusterId, DiskId, NodeId};
 use store::command::request::{

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use node::rocks::{EngineSettings, LogSettings, RocksEngine, RocksLogStore};
+use node::log_store::{DiskLogStore, LogSettings};
+use node::rocks::{EngineSettings, RocksEngine};
 use raft::{Entry, LogIndex, Payload, RangeId};
 use rustix::process::Signal;
 use sim::nodes::check::Check;
@@ -158,7 +159,7 @@ struct Log {
 }
 
 impl Log {
-    fn read(log: &RocksLogStore, range: RangeId) -> Self {
+    fn read(log: &DiskLogStore, range: RangeId) -> Self {
         let reader = log.reader();
         let replicas = reader.replicas().unwrap();
         let (_, replica) = replicas.iter().find(|(stored, _)| *stored == range).expect("the range");
@@ -204,8 +205,8 @@ fn common(logs: &[Log], committed: u64, end: u64) -> Vec<Entry> {
     entries
 }
 
-fn open_log(node: &NodeProcess) -> RocksLogStore {
-    RocksLogStore::open(&node.data().join("log"), &LogSettings::default()).unwrap()
+fn open_log(node: &NodeProcess) -> DiskLogStore {
+    DiskLogStore::open(&node.data().join("log"), &LogSettings::default()).unwrap()
 }
 
 fn open_engine(node: &NodeProcess) -> RocksEngine {

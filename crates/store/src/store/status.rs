@@ -153,6 +153,12 @@ impl<L, E: Engine> Store<L, E> {
         self.replicas.first().map_or(0, |replica| replica.state().barrier())
     }
 
+    /// Returns the cluster version that this node has applied.
+    #[must_use]
+    pub fn cluster_version(&self) -> ClusterVersion {
+        self.replicas.first().map_or(ClusterVersion::FIRST, |replica| replica.state().cluster_version())
+    }
+
     /// Returns the layout that this node has applied, which is new enough like the barrier.
     #[must_use]
     pub fn layout(&self) -> Option<&Arc<Layout>> {

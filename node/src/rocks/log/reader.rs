@@ -15,7 +15,7 @@ use crate::rocks::failure::Cause;
 
 /// Reads a [`RocksLogStore`](super::RocksLogStore).
 #[derive(Clone)]
-pub struct RocksLogReader {
+pub(crate) struct RocksLogReader {
     database: Arc<Database>,
 }
 

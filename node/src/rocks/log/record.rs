@@ -60,7 +60,7 @@ pub(super) fn number<const N: usize>(key: &[u8], value: &[u8]) -> Result<[u8; N]
     open(key, value)?.try_into().map_err(|_| damaged(key, "has a wrong length"))
 }
 
-pub(super) fn encode_identity(identity: &DiskIdentity, out: &mut Vec<u8>) {
+pub(crate) fn encode_identity(identity: &DiskIdentity, out: &mut Vec<u8>) {
     out.put_u128_le(identity.disk.0);
     if let Some((cluster, node)) = identity.member {
         out.put_u128_le(cluster.0);
@@ -68,7 +68,7 @@ pub(super) fn encode_identity(identity: &DiskIdentity, out: &mut Vec<u8>) {
     }
 }
 
-pub(super) fn decode_identity(key: &[u8], mut content: &[u8]) -> Result<DiskIdentity, LogStoreError> {
+pub(crate) fn decode_identity(key: &[u8], mut content: &[u8]) -> Result<DiskIdentity, LogStoreError> {
     let short = |_| damaged(key, "has a wrong length");
     let disk = DiskId(content.try_get_u128_le().map_err(short)?);
     if content.is_empty() {
@@ -82,14 +82,14 @@ pub(super) fn decode_identity(key: &[u8], mut content: &[u8]) -> Result<DiskIden
     Ok(DiskIdentity { disk, member: Some((cluster, node)) })
 }
 
-pub(super) fn encode_first_voters(voters: &FirstVoters, out: &mut Vec<u8>) {
+pub(crate) fn encode_first_voters(voters: &FirstVoters, out: &mut Vec<u8>) {
     for (node, disk) in voters {
         out.put_u64_le(node.0);
         out.put_u128_le(disk.0);
     }
 }
 
-pub(super) fn decode_first_voters(key: &[u8], mut content: &[u8]) -> Result<FirstVoters, LogStoreError> {
+pub(crate) fn decode_first_voters(key: &[u8], mut content: &[u8]) -> Result<FirstVoters, LogStoreError> {
     let short = |_| damaged(key, "has a wrong length");
     let mut voters = FirstVoters::new();
     while !content.is_empty() {
