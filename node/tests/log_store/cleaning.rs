@@ -6,11 +6,12 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use node::log_store::Upkeep;
-use raft::Entry;
+use raft::{Entry, LogIndex, Payload, Term};
 use store::storage::log_store::LogStore;
 use tempfile::TempDir;
 
 use super::{BUSY, Logs, QUIET, SEGMENT_BYTES, open, read_all, segments};
+use crate::rocks::files::append;
 
 /// Those that wait to be recycled, the slack of the cleaner, and the newest.
 const EXTRA_SEGMENTS: usize = 6 + 2 + 1;
@@ -83,6 +84,17 @@ fn the_space_of_a_long_log_is_freed_without_further_writes() {
     assert!(segments(folder.path()).len() > 30);
     assert!((0..20).any(|_| !logs.store.tidy().unwrap()) && logs.is_intact());
     assert_small(folder.path());
+}
+
+#[test]
+fn a_log_of_tiny_entries_is_left_alone() {
+    let folder = TempDir::new().unwrap();
+    let mut logs = Logs::create(open(folder.path()).unwrap());
+    let tiny = |index| Entry { index: LogIndex(index), term: Term(1), payload: Payload::Noop };
+    for first in (1..40_000).step_by(2_000) {
+        logs.store.write(&append((first..first + 2_000).map(tiny).collect())).unwrap();
+    }
+    assert!(!logs.store.tidy().unwrap());
 }
 
 #[test]

@@ -33,6 +33,8 @@ const EXTEND: u8 = 13;
 
 const DISK: RangeId = RangeId(0);
 const CHECKSUM: usize = 4;
+/// The kind, the range, the length and the index of an entry.
+const FRAMING: u64 = 1 + 8 + 4 + 8;
 
 /// Where the checksum and the encoding of an entry are.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -40,6 +42,14 @@ pub(super) struct Place {
     pub(super) segment: u32,
     pub(super) offset: u32,
     pub(super) bytes: u32,
+}
+
+impl Place {
+    /// Returns the size of the whole change. Without its framing, a segment of tiny entries would look mostly empty, and
+    /// be cleaned for ever.
+    pub(super) fn change_bytes(self) -> u64 {
+        FRAMING + u64::from(self.bytes)
+    }
 }
 
 /// A change, without the content of its entry.

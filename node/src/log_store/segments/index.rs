@@ -13,7 +13,7 @@ use crate::rocks::Cause;
 
 /// During a recovery: the place of an entry that was written before the oldest segment. Later records must delete or move
 /// it. No segment has the number 0.
-const UNKNOWN: Place = Place { segment: 0, offset: 0, bytes: 1 };
+const UNKNOWN: Place = Place { segment: 0, offset: 0, bytes: 0 };
 
 #[derive(Default)]
 pub(super) struct Index {
@@ -41,12 +41,12 @@ struct Live(BTreeMap<u32, u64>);
 
 impl Live {
     fn add(&mut self, place: Place) {
-        *self.0.entry(place.segment).or_default() += u64::from(place.bytes);
+        *self.0.entry(place.segment).or_default() += place.change_bytes();
     }
 
     fn remove(&mut self, place: Place) {
         if let Entry::Occupied(mut bytes) = self.0.entry(place.segment) {
-            *bytes.get_mut() -= u64::from(place.bytes);
+            *bytes.get_mut() -= place.change_bytes();
             if *bytes.get() == 0 {
                 bytes.remove();
             }

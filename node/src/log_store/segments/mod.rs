@@ -174,7 +174,7 @@ impl SegmentLog {
     /// Begins the next segment, which will be `full` at about that size.
     fn roll(&mut self, full: usize) -> Result<(), Cause> {
         let (end, mut state) = (self.tail.cursor, self.shared.write());
-        state.segments.entry(end.segment).and_modify(|full| full.bytes = end.offset);
+        state.segments.entry(end.segment).and_modify(|sealed| sealed.bytes = end.offset);
         let recycled = state.take_unneeded(0).map(|(number, _)| number);
         drop(state);
         self.tail = begin_segment(&self.folder, end, &self.shared.read().index, recycled)?;
