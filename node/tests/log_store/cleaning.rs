@@ -6,8 +6,8 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use node::log_store::Upkeep;
-use raft::{Entry, LogIndex, Payload, Term};
-use store::storage::log_store::LogStore;
+use raft::{Entry, LogIndex, Payload, RangeId, ReplicaId, Term};
+use store::storage::log_store::{LogBatch, LogItem, LogStore};
 use tempfile::TempDir;
 
 use super::{BUSY, Logs, QUIET, SEGMENT_BYTES, open, read_all, segments};
@@ -90,9 +90,12 @@ fn the_space_of_a_long_log_is_freed_without_further_writes() {
 fn a_log_of_tiny_entries_is_left_alone() {
     let folder = TempDir::new().unwrap();
     let mut logs = Logs::create(open(folder.path()).unwrap());
+    // Checkpoints take their largest share of the segments.
+    let items = (3..200).map(|range| LogItem::Create(RangeId(range), ReplicaId(1))).collect();
+    logs.store.write(&LogBatch { items }).unwrap();
     let tiny = |index| Entry { index: LogIndex(index), term: Term(1), payload: Payload::Noop };
-    for first in (1..40_000).step_by(2_000) {
-        logs.store.write(&append((first..first + 2_000).map(tiny).collect())).unwrap();
+    for first in (1..60_000).step_by(200) {
+        logs.store.write(&append((first..first + 200).map(tiny).collect())).unwrap();
     }
     assert!(!logs.store.tidy().unwrap());
 }

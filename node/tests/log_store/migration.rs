@@ -117,7 +117,8 @@ fn a_move_that_fills_the_disk_is_undone() {
 fn segments_without_their_database_are_kept() {
     let folder = TempDir::new().unwrap();
     drop(Logs::create(open(folder.path()).unwrap()));
-    ["db/CURRENT", "mark"].iter().for_each(|file| fs::remove_file(folder.path().join(file)).unwrap());
+    let files = ending(folder.path(), "").into_iter().chain([folder.path().join("mark")]);
+    files.filter(|file| file.is_file()).for_each(|file| fs::remove_file(file).unwrap());
     assert!(matches!(open(folder.path()), Err(LogStoreError::Corruption { .. })));
     assert!(!segments(folder.path()).is_empty());
 }
