@@ -16,6 +16,7 @@
 //!   config                  settings, and how memory and disk are divided
 //!   log_store               the Raft logs on disk
 //!   rocks                   the data in RocksDB, and the logs in the format of the releases
+//!   disk                    durable folders, marks, and failures of storage
 //! ```
 
 #![allow(clippy::result_large_err, reason = "a `Termination` is returned once, when the process ends")]
@@ -24,6 +25,7 @@ pub mod admin;
 pub mod api;
 pub mod command;
 pub mod config;
+pub mod disk;
 mod errors;
 pub mod etcd;
 pub mod guard;

@@ -2,6 +2,7 @@
 //! (`docs/operate/sizing.md`).
 
 use super::{Config, Size};
+use crate::log_store::MAX_SEGMENT;
 use crate::rocks::{MEMTABLES, Pieces};
 
 /// The smallest budget that can be configured. If the machine or cgroup has less memory, the node uses this much
@@ -12,8 +13,6 @@ const MAX_DATA_MEMTABLE: usize = 40 << 20;
 /// Entries that the log drops while they are in a memtable are never written to a table. This one is as large as the log
 /// can become before it is compacted.
 const MAX_LOG_MEMTABLE: usize = 64 << 20;
-/// Space is only freed in whole segments, but each new one takes three syncs.
-const MAX_LOG_SEGMENT: usize = 16 << 20;
 const MIN_MEMTABLE: usize = 2 << 20;
 const MAX_UNCOMMITTED: usize = 64 << 20;
 const MAX_LOG_CACHE: usize = 16 << 20;
@@ -102,7 +101,7 @@ impl Budget {
     /// Returns the size of a segment of the log. The reserve that is meant for the log's tables covers segments, too.
     #[must_use]
     pub fn log_segment(&self) -> usize {
-        self.log_memtable.min(MAX_LOG_SEGMENT)
+        self.log_memtable.min(MAX_SEGMENT)
     }
 
     /// Returns the maximum size of a response of etcd's API. Its requests in progress may take as much, too.

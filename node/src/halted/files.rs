@@ -21,8 +21,9 @@ use founding::plan::is_recovery;
 use prost::Message;
 use proto::admin::v1::{FoundingPlan, PrepareResponse};
 
+use crate::disk::{create_folder, delete, sync_folder};
 use crate::process::replace;
-use crate::rocks::{self, DATABASE_PARTS, create_folder, sync_folder};
+use crate::rocks::{self, DATABASE_PARTS};
 use crate::store_loop::{ENGINE, LOG};
 
 const HALTED: &str = "halted";
@@ -37,14 +38,6 @@ const FORMER: &str = "former";
 #[derive(Clone, Debug)]
 pub(crate) struct Files {
     data: PathBuf,
-}
-
-/// Deletes a file or a folder durably. Returns whether it existed.
-fn delete(path: &Path) -> io::Result<bool> {
-    match if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) } {
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(false),
-        deleted => deleted.and_then(|()| path.parent().map_or(Ok(()), sync_folder)).map(|()| true),
-    }
 }
 
 fn rename(from: &Path, to: &Path) -> io::Result<()> {

@@ -8,8 +8,6 @@ mod migration;
 mod reader;
 mod segments;
 
-use std::fs;
-use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
@@ -17,10 +15,13 @@ use store::storage::log_store::{LogBatch, LogStore, LogStoreError};
 use store::types::ClusterVersion;
 
 use self::segments::SegmentLog;
-use crate::rocks::{Cause, Failed, Gauge, RocksLogStore, free_bytes};
+use crate::disk::{Cause, Failed, delete, free_bytes};
+use crate::rocks::{Gauge, RocksLogStore};
 
 pub use reader::DiskLogReader;
 
+/// The largest size of a segment, in bytes. Space is only freed in whole segments, but each new one takes three syncs.
+pub(crate) const MAX_SEGMENT: usize = 16 << 20;
 /// The first cluster version that no release supports.
 const SEGMENTS_FROM: ClusterVersion = ClusterVersion::MANY_MEMBERS;
 /// The folder of the segments. It is inside that of the database, so that one rename replaces both.
@@ -45,7 +46,7 @@ pub struct LogSettings {
 
 impl Default for LogSettings {
     fn default() -> Self {
-        Self { segment_bytes: 16 << 20, memtable_bytes: 32 << 20, cache_bytes: 4 << 20, reserve_bytes: 0 }
+        Self { segment_bytes: MAX_SEGMENT, memtable_bytes: 32 << 20, cache_bytes: 4 << 20, reserve_bytes: 0 }
     }
 }
 
@@ -101,7 +102,7 @@ impl DiskLogStore {
         }
         let rocks = RocksLogStore::open(path, settings.memtable_bytes, settings.cache_bytes)?;
         let reader = DiskLogReader::new(rocks.reader());
-        let segments = if rocks.is_retired() {
+        let segments = if rocks.was_retired() {
             let segments = SegmentLog::open(&folder, settings.segment_bytes).map_err(Cause::of_log)?;
             reader.switch_to(segments.reader());
             Some(segments)
@@ -162,10 +163,7 @@ impl DiskLogStore {
 
 /// Deletes what an interrupted migration has left.
 fn discard_unfinished(folder: &Path) -> Result<(), LogStoreError> {
-    match fs::remove_dir_all(folder) {
-        Err(error) if error.kind() != ErrorKind::NotFound => Err(Cause::from(error).of_log()),
-        _ => Ok(()),
-    }
+    delete(folder).map(drop).map_err(|error| Cause::from(error).of_log())
 }
 
 impl LogStore for DiskLogStore {

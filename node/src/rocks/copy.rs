@@ -5,7 +5,7 @@ use std::fs::{self, File};
 use std::io;
 use std::path::Path;
 
-use super::database::{create_folder, sync_folder};
+use crate::disk::{create_folder, sync_folder};
 
 /// What belongs to a database in its folder: the files of RocksDB, and its mark.
 pub(crate) const DATABASE_PARTS: [&str; 2] = ["db", "mark"];

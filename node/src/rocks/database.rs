@@ -1,7 +1,5 @@
 //! A RocksDB database with its mark in a folder: what the data engine and the log have in common.
 
-use std::fs::{self, File};
-use std::io;
 use std::path::Path;
 use std::sync::atomic::{AtomicI32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -10,12 +8,11 @@ use std::time::Duration;
 
 use rocksdb::{DB, Env, Options, WriteBatch, WriteOptions};
 
-use super::failure::Cause;
-use super::mark::Mark;
 use super::pieces::{self, Pieces};
-use super::space::{Space, free_bytes};
+use super::space::Space;
 use super::tables::{Catalog, Tables};
 use super::tail;
+use crate::disk::{Cause, Mark, create_folder, free_bytes, sync_folder};
 
 /// Values from this size on, including their overhead, are stored in separate files, so that compactions do not
 /// rewrite them. Reading such a value takes an access to one more file.
@@ -227,20 +224,4 @@ pub(super) fn options(pieces: Pieces) -> Result<Options, Cause> {
     options.set_max_log_file_size(8 << 20);
     options.set_keep_log_file_num(3);
     Ok(options)
-}
-
-/// Creates a folder and its parents durably.
-pub(crate) fn create_folder(path: &Path) -> io::Result<()> {
-    if path.is_dir() {
-        return Ok(());
-    }
-    let above = path.parent().filter(|above| !above.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    create_folder(above)?;
-    fs::create_dir(path)?;
-    sync_folder(above)
-}
-
-/// Syncs a folder, so that its entries are durable.
-pub(crate) fn sync_folder(path: &Path) -> io::Result<()> {
-    File::open(path)?.sync_all()
 }

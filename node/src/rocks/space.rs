@@ -1,24 +1,16 @@
 //! Starts compactions only if they fit on the disk. A compaction that fills the disk would end the process, and the
 //! next one too. Databases are therefore opened without compactions, which are enabled while there is room.
 
-use std::io;
-use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use rocksdb::DB;
 
-use super::failure::Cause;
 use super::pieces::Pieces;
 use super::tables::Tables;
+use crate::disk::Cause;
 
 /// New tables can be a little larger than those that they replace, in bytes.
 const MARGIN: u64 = 1 << 20;
-
-/// Returns the free space on the disk of a folder, for users without privileges.
-pub fn free_bytes(folder: &Path) -> io::Result<u64> {
-    let found = rustix::fs::statvfs(folder)?;
-    Ok(found.f_bavail.saturating_mul(found.f_frsize))
-}
 
 /// Returns the free space that the next compaction can take.
 pub(super) fn needed_bytes(pieces: Pieces, tables: &Tables) -> u64 {

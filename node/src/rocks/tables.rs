@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use rocksdb::{DB, LiveFile};
 
-use super::failure::Cause;
+use crate::disk::Cause;
 
 /// The number of levels: RocksDB's default.
 pub(super) const LEVELS: usize = 7;

@@ -16,7 +16,7 @@ use std::fs::{self, OpenOptions};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::failure::Cause;
+use crate::disk::Cause;
 
 const BLOCK: usize = 32 << 10;
 const HEAD: usize = 7;

@@ -24,7 +24,7 @@ use super::priority::{Throughput, start_bulk_thread};
 use super::queue::Queue;
 use super::start::Shared;
 use crate::config::cpu_limit;
-use crate::rocks;
+use crate::disk;
 
 /// The maximum number of snapshot bytes to read or write before the queue is checked again.
 const BUDGET: u64 = 1 << 20;
@@ -252,7 +252,7 @@ impl<E: Engine<View: Send> + Send> Background<E> {
 
 /// Returns the number of bytes that can still be written.
 pub(super) fn free_bytes(folder: &Path) -> Result<u64, Fault> {
-    rocks::free_bytes(folder).map_err(|error| Fault::NoFreeSpace { detail: error.to_string() })
+    disk::free_bytes(folder).map_err(|error| Fault::NoFreeSpace { detail: error.to_string() })
 }
 
 /// Returns the free space that the snapshot worker may count on, including the `reserve`. Without hard links, a

@@ -8,6 +8,8 @@ use std::path::{Path, PathBuf};
 use bytes::Bytes;
 use store::storage::engine::EngineError;
 
+use crate::disk;
+
 /// The folder with the files.
 pub(super) struct ReleasedSnapshots {
     folder: PathBuf,
@@ -28,10 +30,7 @@ impl ReleasedSnapshots {
 
     /// Deletes all files.
     pub(super) fn delete(&self) -> Result<(), EngineError> {
-        match fs::remove_dir_all(&self.folder) {
-            Err(error) if error.kind() != ErrorKind::NotFound => Err(failed("delete a folder", &error)),
-            _ => Ok(()),
-        }
+        disk::delete(&self.folder).map(drop).map_err(|error| failed("delete a folder", &error))
     }
 }
 

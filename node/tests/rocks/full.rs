@@ -7,8 +7,9 @@ use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use node::disk::free_bytes;
 use node::log_store::{DiskLogStore, LogSettings, Phase, Upkeep};
-use node::rocks::{EngineSettings, RocksEngine, free_bytes};
+use node::rocks::{EngineSettings, RocksEngine};
 use raft::{LogIndex, ReplicaId};
 use store::storage::engine::{Batch, Engine, EngineError, Span, View};
 use store::storage::log_store::{LogBatch, LogItem, LogReader, LogStore, LogStoreError};

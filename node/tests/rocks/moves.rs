@@ -6,7 +6,8 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use node::rocks::{RocksEngine, free_bytes};
+use node::disk::free_bytes;
+use node::rocks::RocksEngine;
 use store::storage::engine::{Batch, Engine, Span, View};
 
 use crate::rocks::files::Rng;

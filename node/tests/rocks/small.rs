@@ -5,7 +5,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use node::rocks::{EngineSettings, Pieces, RocksEngine, free_bytes};
+use node::disk::free_bytes;
+use node::rocks::{EngineSettings, Pieces, RocksEngine};
 use store::storage::engine::{Batch, Engine, View};
 
 use crate::rocks::files::Rng;

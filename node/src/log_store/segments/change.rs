@@ -15,7 +15,8 @@ use raft::{Entry, HardState, LogIndex, RangeId, ReplicaId, SnapshotMeta};
 use store::storage::log_store::{DiskIdentity, FirstVoters, LogItem};
 
 use super::record::{Cursor, HEAD};
-use crate::rocks::{Cause, log_record};
+use crate::disk::Cause;
+use crate::rocks::log_record;
 
 const IDENTITY: u8 = 1;
 const BOOT: u8 = 2;

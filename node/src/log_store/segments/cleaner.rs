@@ -8,7 +8,7 @@ use raft::{LogIndex, RangeId};
 use super::State;
 use super::change::{Encoder, Place, verify};
 use super::reader::Window;
-use crate::rocks::Cause;
+use crate::disk::Cause;
 
 /// The oldest segment is always cleaned if at most one part in so many is live.
 const SPARSE: u64 = 8;

@@ -8,11 +8,11 @@
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, ErrorKind};
+use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
-use crate::rocks::sync_folder;
+use crate::disk::{delete, sync_folder};
 
 const EXTENSION: &str = ".segment";
 
@@ -88,9 +88,6 @@ impl Folder {
 
     /// Deletes a segment whose creation was interrupted.
     pub(super) fn delete_next(&self) -> io::Result<()> {
-        match fs::remove_file(self.next()) {
-            Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
-            deleted => deleted,
-        }
+        delete(&self.next()).map(drop)
     }
 }

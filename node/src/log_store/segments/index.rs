@@ -9,7 +9,7 @@ use raft::{HardState, LogIndex, RangeId, ReplicaId, SnapshotMeta};
 use store::storage::log_store::{DiskIdentity, FirstVoters, LogItem, StoredReplica};
 
 use super::change::{Change, Encoder, LogChange, Place};
-use crate::rocks::Cause;
+use crate::disk::Cause;
 
 /// During a recovery: the place of an entry that was written before the oldest segment. Later records must delete or move
 /// it. No segment has the number 0.

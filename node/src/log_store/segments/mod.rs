@@ -35,7 +35,7 @@ use self::cleaner::Cleaner;
 use self::files::{Folder, Segment, Segments};
 use self::index::Index;
 use self::record::Cursor;
-use crate::rocks::{Cause, Failed, Mark, create_folder};
+use crate::disk::{Cause, Failed, Mark, create_folder};
 
 pub(super) use reader::SegmentReader;
 

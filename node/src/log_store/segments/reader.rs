@@ -11,7 +11,7 @@ use store::storage::log_store::{DiskIdentity, FirstVoters, LogReader, LogStoreEr
 use super::Shared;
 use super::change::{Place, verify};
 use super::files::Segments;
-use crate::rocks::Cause;
+use crate::disk::Cause;
 
 /// Entries are read together if at most this many bytes lie between them.
 const GAP: u32 = 4 << 10;

@@ -12,7 +12,7 @@
 
 use crc32fast::Hasher;
 
-use crate::rocks::Cause;
+use crate::disk::Cause;
 
 pub(super) const HEADER: usize = 8;
 pub(super) const HEAD: usize = 16;

@@ -10,7 +10,7 @@ use std::os::unix::fs::FileExt;
 use super::files::{Folder, Segment};
 use super::record::Cursor;
 use super::{State, Tail, change};
-use crate::rocks::{Cause, Mark, sync_folder};
+use crate::disk::{Cause, Mark, sync_folder};
 
 /// What was found in a segment.
 struct Replayed {

@@ -11,8 +11,8 @@ use rocksdb::CompactOptions;
 
 use super::garbage::is_short;
 use super::pacing;
+use crate::disk::Cause;
 use crate::rocks::database::Database;
-use crate::rocks::failure::Cause;
 use crate::rocks::pieces::Pieces;
 use crate::rocks::space::needed_bytes;
 use crate::rocks::tables::{Compaction, LEVELS, Table, Tables};

@@ -4,7 +4,7 @@ use rocksdb::Range;
 use store::storage::engine::{Estimate, Span};
 
 use super::{Shared, references};
-use crate::rocks::failure::Cause;
+use crate::disk::Cause;
 
 /// Implements [`Engine::estimate`](store::storage::engine::Engine::estimate).
 pub(super) fn of(engine: &Shared, spans: &[Span]) -> Result<Estimate, Cause> {

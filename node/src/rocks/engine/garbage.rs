@@ -7,8 +7,8 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use crate::disk::Cause;
 use crate::rocks::database::Database;
-use crate::rocks::failure::Cause;
 use crate::rocks::pieces::Pieces;
 
 /// The share of garbage at which copying begins. It ends at half of that, below which it costs more than the space is worth.

@@ -10,16 +10,15 @@ use rocksdb::{IngestExternalFileOptions, SstFileWriter};
 use store::storage::engine::{Engine, EngineError, IngestEntry, Span};
 
 use super::{RocksEngine, is_empty};
-use crate::rocks::database;
-use crate::rocks::failure::Cause;
+use crate::disk::{Cause, create_folder, sync_folder};
 
 /// Creates the folder for incoming files, and deletes files that a crash left there.
 pub(super) fn empty(incoming: &Path) -> io::Result<()> {
-    database::create_folder(incoming)?;
+    create_folder(incoming)?;
     for file in fs::read_dir(incoming)? {
         fs::remove_file(file?.path())?;
     }
-    database::sync_folder(incoming)
+    sync_folder(incoming)
 }
 
 /// Implements [`Engine::ingest`].

@@ -29,9 +29,8 @@ use self::pacing::Pacing;
 use self::partitioning::Partitioning;
 use self::recent::Recent;
 use super::database::Database;
-use super::failure::{Cause, Failed};
 use super::levels::Gauge;
-use super::space::free_bytes;
+use crate::disk::{Cause, Failed, free_bytes};
 
 pub use settings::EngineSettings;
 pub use view::{RocksCursor, RocksView};

@@ -12,8 +12,8 @@ use std::time::{Duration, Instant};
 use std::{fs, thread};
 
 use super::garbage::is_short;
+use crate::disk::Cause;
 use crate::rocks::database::Database;
-use crate::rocks::failure::Cause;
 use crate::rocks::pieces::{MERGED_FILES, Pieces, SPARE_FILES};
 use crate::rocks::space::needed_bytes;
 

@@ -6,8 +6,8 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use crate::disk::Cause;
 use crate::rocks::database::Database;
-use crate::rocks::failure::Cause;
 
 /// New tables are whole while all indexes and filters take at most one part in so many of the cache. That leaves room
 /// for replaced tables that are still being read, and for a restart with less memory.

@@ -7,8 +7,8 @@ use rocksdb::{
 use store::storage::key::filter_prefix;
 
 use super::pacing;
+use crate::disk::Cause;
 use crate::rocks::database;
-use crate::rocks::failure::Cause;
 use crate::rocks::pieces::{MERGED_FILES, Pieces};
 
 /// A table is compacted if it has about this many removals in a row, which scans would have to skip. A single value ends

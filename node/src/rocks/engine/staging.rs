@@ -13,10 +13,9 @@ use store::storage::engine::{Engine, EngineError, Span};
 
 use super::ingest::{Files, refused};
 use super::{RocksEngine, RocksView, Shared, is_empty};
-use crate::rocks::database::{self, Database, sync_folder};
-use crate::rocks::failure::Cause;
+use crate::disk::{Cause, create_folder, free_bytes, sync_folder};
+use crate::rocks::database::Database;
 use crate::rocks::pieces::{MERGED_FILES, SPARE_FILES};
-use crate::rocks::space::free_bytes;
 use crate::rocks::tables::{LEVELS, Table};
 
 /// How many files are adopted in one step. All of them may end up in the youngest level.
@@ -31,7 +30,7 @@ const OPEN_FILES: i32 = 64;
 
 /// Creates the folder for staging areas, and finishes deletions that a crash has interrupted.
 pub(super) fn clean_up(staged: &Path) -> io::Result<()> {
-    database::create_folder(staged)?;
+    create_folder(staged)?;
     for area in fs::read_dir(staged)? {
         let area = area?.path();
         if area.extension() == Some(OsStr::new(DISCARDED)) {

@@ -7,8 +7,8 @@ use rocksdb::{DBRawIterator, ReadOptions, Snapshot};
 use self_cell::self_cell;
 use store::storage::engine::{Cursor, EngineError, Span, View};
 
+use crate::disk::Cause;
 use crate::rocks::database::Database;
-use crate::rocks::failure::Cause;
 
 /// A consistent view of a [`RocksEngine`](super::RocksEngine). While it exists, compactions keep everything that it
 /// shows.

@@ -16,9 +16,9 @@ use rocksdb::{
 use store::storage::log_store::{LogBatch, LogReader, LogShape, LogStore, LogStoreError};
 
 use super::database::{self, Database};
-use super::failure::{Cause, Failed};
 use super::levels::Gauge;
 use super::pieces::Pieces;
+use crate::disk::{Cause, Failed};
 
 pub(crate) use reader::RocksLogReader;
 
@@ -56,7 +56,7 @@ pub(crate) struct RocksLogStore {
     database: Arc<Database>,
     synced: WriteOptions,
     shape: LogShape,
-    is_retired: bool,
+    was_retired: bool,
     /// The thread that frees the space of a retired database.
     shrinking: Option<JoinHandle<()>>,
     failed: Failed<LogStoreError>,
@@ -76,12 +76,12 @@ impl RocksLogStore {
         let mut synced = WriteOptions::default();
         synced.set_sync(true);
         let (shape, failed) = (LogShape::default(), Failed::default());
-        let mut store = Self { database, synced, shape, is_retired: false, shrinking: None, failed };
+        let mut store = Self { database, synced, shape, was_retired: false, shrinking: None, failed };
         let reader = store.reader();
         match reader.format()? {
             None => store.persist(format(FORMAT))?,
             Some(RETIRED) => {
-                store.is_retired = true;
+                store.was_retired = true;
                 if store.gauge().levels().table_bytes > RETIRED_BYTES {
                     store.shrink();
                 }
@@ -96,9 +96,9 @@ impl RocksLogStore {
         Ok(store)
     }
 
-    /// Returns whether the logs have moved elsewhere.
-    pub(crate) fn is_retired(&self) -> bool {
-        self.is_retired
+    /// Returns whether the logs had moved elsewhere when the database was opened.
+    pub(crate) fn was_retired(&self) -> bool {
+        self.was_retired
     }
 
     /// Deletes the logs, and records in the same write that they have moved.
@@ -109,7 +109,6 @@ impl RocksLogStore {
         self.persist(changes)?;
         // Without the mark, damage to that write would bring back the old logs.
         self.failed.keep(self.database.sync_mark().map_err(Cause::of_log))?;
-        self.is_retired = true;
         self.shrink();
         Ok(())
     }

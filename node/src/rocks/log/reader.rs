@@ -10,8 +10,8 @@ use store::storage::log_store::{DiskIdentity, FirstVoters, LogReader, LogStoreEr
 
 use super::key::{self, Kind};
 use super::record;
+use crate::disk::Cause;
 use crate::rocks::database::Database;
-use crate::rocks::failure::Cause;
 
 /// Reads a [`RocksLogStore`](super::RocksLogStore).
 #[derive(Clone)]

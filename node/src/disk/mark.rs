@@ -1,4 +1,4 @@
-//! The mark of a database: a file beside it that records how far the database was reported durable.
+//! The mark of a database or of segments: a file beside them that records how far they were reported durable.
 //!
 //! If the length of a record reaches beyond the end of a write-ahead log or a manifest, RocksDB assumes that a crash
 //! tore the record, and drops it and everything after it. A flipped bit in a length looks the same. The mark is
