@@ -2,6 +2,7 @@
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 /// Creates a folder and its parents durably.
@@ -31,6 +32,11 @@ pub(crate) fn delete(path: &Path) -> io::Result<bool> {
 pub fn free_bytes(folder: &Path) -> io::Result<u64> {
     let found = rustix::fs::statvfs(folder)?;
     Ok(found.f_bavail.saturating_mul(found.f_frsize))
+}
+
+/// Returns whether a folder is on another volume than the one that contains it. It may also be a link to there.
+pub(crate) fn is_mount_point(folder: &Path) -> io::Result<bool> {
+    Ok(folder.metadata()?.dev() != parent(folder).metadata()?.dev())
 }
 
 fn parent(path: &Path) -> &Path {

@@ -9,5 +9,5 @@ mod mark;
 
 pub(crate) use failure::{Cause, Failed};
 pub use folders::free_bytes;
-pub(crate) use folders::{create_folder, delete, sync_folder};
+pub(crate) use folders::{create_folder, delete, is_mount_point, sync_folder};
 pub(crate) use mark::Mark;

@@ -8,6 +8,7 @@ mod migration;
 mod reader;
 mod segments;
 
+use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
@@ -15,8 +16,8 @@ use store::storage::log_store::{LogBatch, LogStore, LogStoreError};
 use store::types::ClusterVersion;
 
 use self::segments::SegmentLog;
-use crate::disk::{Cause, Failed, delete, free_bytes};
-use crate::rocks::{Gauge, RocksLogStore};
+use crate::disk::{Cause, Failed, delete, free_bytes, is_mount_point};
+use crate::rocks::{Gauge, MEMTABLES, RocksLogStore};
 
 pub use reader::DiskLogReader;
 
@@ -40,7 +41,7 @@ pub struct LogSettings {
     pub memtable_bytes: usize,
     /// The size of RocksDB's block cache. It is small, because the consensus core caches recent entries itself.
     pub cache_bytes: usize,
-    /// The free space that a migration must leave.
+    /// The free space that a migration must leave on the volume of the data.
     pub reserve_bytes: u64,
 }
 
@@ -123,9 +124,9 @@ impl DiskLogStore {
     fn migrate(&mut self, phase: Phase) -> Result<(), LogStoreError> {
         let (begun, levels) = (Instant::now(), self.gauge().levels());
         let bytes = levels.table_bytes + levels.memtable_bytes;
-        let free_bytes = free_bytes(&self.path).map_err(|error| Cause::from(error).of_log())?;
+        let free_bytes = free_bytes(&self.path).map_err(io_error)?;
         let is_quick = phase == Phase::Starting || bytes <= LIVE_MIGRATION;
-        let fits = free_bytes >= self.settings.reserve_bytes.saturating_add(bytes);
+        let fits = free_bytes >= self.reserve_bytes()?.saturating_add(bytes);
         let copied = if is_quick && fits { self.copy()? } else { None };
         let Some(segments) = copied else {
             tracing::info!(
@@ -142,6 +143,15 @@ impl DiskLogStore {
         self.segments = Some(segments);
         tracing::info!(seconds = begun.elapsed().as_secs_f64(), "the log has moved to segments");
         Ok(())
+    }
+
+    /// Returns the free space that a migration must leave.
+    fn reserve_bytes(&self) -> Result<u64, LogStoreError> {
+        let LogSettings { reserve_bytes, memtable_bytes, segment_bytes, .. } = self.settings;
+        // After a crash, the database flushes its memtables before the unfinished copy is deleted.
+        let own_bytes = (MEMTABLES * memtable_bytes + segment_bytes) as u64;
+        let has_own_volume = is_mount_point(&self.path).map_err(io_error)?;
+        Ok(if has_own_volume { reserve_bytes.min(own_bytes) } else { reserve_bytes })
     }
 
     /// Copies the logs into new segments, unless that fills the disk.
@@ -163,7 +173,11 @@ impl DiskLogStore {
 
 /// Deletes what an interrupted migration has left.
 fn discard_unfinished(folder: &Path) -> Result<(), LogStoreError> {
-    delete(folder).map(drop).map_err(|error| Cause::from(error).of_log())
+    delete(folder).map(drop).map_err(io_error)
+}
+
+fn io_error(error: io::Error) -> LogStoreError {
+    Cause::from(error).of_log()
 }
 
 impl LogStore for DiskLogStore {

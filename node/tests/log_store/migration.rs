@@ -101,6 +101,17 @@ fn the_move_leaves_the_reserve_free() {
     assert_postponed(folder.path(), logs, || ());
 }
 
+#[test]
+fn a_volume_of_its_own_only_needs_room_for_the_log() {
+    for (memtable_bytes, moves) in [(2 << 20, true), (16 << 20, false)] {
+        let Some(disk) = Disk::new("size=64m") else { return };
+        let settings = LogSettings { reserve_bytes: 5 << 30, memtable_bytes, ..LogSettings::default() };
+        let mut logs = Logs::create(DiskLogStore::open(disk.path(), &settings).unwrap());
+        logs.store.upgrade(ClusterVersion::NEWEST, Phase::Running).unwrap();
+        assert_eq!(segment_folder(disk.path()).exists(), moves);
+    }
+}
+
 /// The disk has enough bytes, but too few inodes.
 #[test]
 fn a_move_that_fills_the_disk_is_undone() {
