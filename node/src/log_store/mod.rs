@@ -73,6 +73,9 @@ pub trait Upkeep {
     /// # Errors
     /// The process must exit.
     fn tidy(&mut self) -> Result<bool, LogStoreError>;
+
+    /// Returns the size of the records in all segments, whether they are still needed or not.
+    fn segment_bytes(&self) -> usize;
 }
 
 /// The logs of a node on a disk; implements [`LogStore`].
@@ -206,5 +209,9 @@ impl Upkeep for DiskLogStore {
 
     fn tidy(&mut self) -> Result<bool, LogStoreError> {
         self.segments.as_mut().map_or(Ok(false), SegmentLog::tidy)
+    }
+
+    fn segment_bytes(&self) -> usize {
+        self.segments.as_ref().map_or(0, SegmentLog::bytes)
     }
 }

@@ -28,7 +28,7 @@ const RISING: [Value; 11] = [
     ("engine_flush_seconds", "Time spent on flushes of the data engine", |of| seconds(of.flush_nanos.get())),
 ];
 
-const DEPTHS: [Value; 8] = [
+const GAUGES: [Value; 9] = [
     ("inbox_foreground_requests", "Client requests waiting for the store", |of| {
         of.foreground_depth.get() as f64
     }),
@@ -43,6 +43,9 @@ const DEPTHS: [Value; 8] = [
     }),
     ("inbox_elastic_errands", "Snapshot calls waiting for the store", |of| of.elastic_depth.get() as f64),
     ("log_waiting_batches", "Log batches waiting for the log writer", |of| of.log_depth.get() as f64),
+    ("log_segment_bytes", "Size of the records in the segments of the log", |of| {
+        of.log_segment_bytes.get() as f64
+    }),
 ];
 
 fn seconds(nanos: u64) -> f64 {
@@ -53,7 +56,7 @@ pub(super) fn write(page: &mut Page<'_>, handle: &Handle) -> fmt::Result {
     for (name, help, value) in RISING {
         page.counters(name, help, [(Labels::new(), value(handle.counters()))])?;
     }
-    for (name, help, value) in DEPTHS {
+    for (name, help, value) in GAUGES {
         page.gauge(name, help, value(handle.counters()))?;
     }
     let syncs = [(Labels::new(), &handle.counters().log_sync_times)];

@@ -113,6 +113,8 @@ pub struct Counters {
     pub elastic_depth: Counter,
     /// Gauge: log batches that wait for the log writer.
     pub log_depth: Counter,
+    /// Gauge: the size of the records in the segments of the log.
+    pub log_segment_bytes: Counter,
 }
 
 #[cfg(test)]

@@ -34,6 +34,7 @@ impl<S: LogStore + Upkeep> LogWriter<S> {
             self.pulse.begin();
             let turn = self.turn(merge(&mut waiting));
             self.pulse.end();
+            self.shared.counters.log_segment_bytes.set(self.store.segment_bytes());
             match turn {
                 Ok(may_be_untidy) => is_untidy = may_be_untidy,
                 Err(error) => {

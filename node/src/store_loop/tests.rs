@@ -56,6 +56,10 @@ impl Upkeep for FailingLog {
     fn tidy(&mut self) -> Result<bool, LogStoreError> {
         self.log.tidy()
     }
+
+    fn segment_bytes(&self) -> usize {
+        self.log.segment_bytes()
+    }
 }
 
 fn sync_error() -> LogStoreError {

@@ -106,6 +106,13 @@ fn segments_that_are_recycled_often() {
 }
 
 #[test]
+fn segments_that_grow_in_steps() {
+    for seed in 0..2 {
+        conformance::log_store(|| OnDisk::new(256 << 10, 0), seed, 600).unwrap();
+    }
+}
+
+#[test]
 fn logs_that_move_to_segments_at_some_point() {
     for seed in 0..10 {
         conformance::log_store(|| OnDisk::new(TINY, 1 + seed as usize), seed, 200).unwrap();

@@ -2,6 +2,7 @@
 
 mod cleaning;
 mod conformance;
+mod growth;
 mod migration;
 mod recovery;
 mod syncs;

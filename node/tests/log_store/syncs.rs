@@ -43,7 +43,7 @@ fn nothing_relies_on_what_is_not_durable_yet() {
 
     // The files with changes that are not durable. The folder has the empty name.
     let mut dirty = BTreeSet::new();
-    let (mut seen, mut written, mut repeated) = (BTreeSet::new(), BTreeSet::new(), 0);
+    let (mut seen, mut written, mut latest, mut repeated) = (BTreeSet::new(), BTreeSet::new(), None, 0);
     let calls = fs::read_to_string(trace).unwrap();
     for (call, rest) in calls.lines().filter_map(|line| line.split_once("db/segments")) {
         let file = rest.trim_start_matches('/').split(['>', '"']).next().unwrap();
@@ -58,7 +58,11 @@ fn nothing_relies_on_what_is_not_durable_yet() {
         }
         if kind == "pwrite" && file.ends_with(".segment") {
             let offset = rest.rsplit(", ").next().unwrap().split([')', ' ']).next().unwrap();
-            repeated += usize::from(!written.insert((file, offset)));
+            repeated += usize::from(written.contains(&(file, offset)));
+            latest = Some((file, offset));
+        } else if kind == "pwrite" && file == "mark" {
+            // The mark follows each record, but not the zeros ahead of one.
+            written.extend(latest.take());
         }
         seen.insert((kind, file.ends_with(".segment")));
     }

@@ -10,6 +10,7 @@
 //!   cleaner   moves the entries that would keep old segments alive
 //!   reader    reads entries
 //!   index     the state in memory
+//!   tail      writes to the newest segment
 //!   change    the content of a record
 //!   record    the format of a segment
 //!   files     the folder, and the files that are open
@@ -22,9 +23,8 @@ mod index;
 mod reader;
 mod record;
 mod recovery;
+mod tail;
 
-use std::fs::File;
-use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
@@ -35,12 +35,11 @@ use self::cleaner::Cleaner;
 use self::files::{Folder, Segment, Segments};
 use self::index::Index;
 use self::record::Cursor;
+use self::tail::{PAGE, Tail};
 use crate::disk::{Cause, Failed, Mark, create_folder};
 
 pub(super) use reader::SegmentReader;
 
-/// Writes end at a multiple of this. Otherwise the kernel would first have to read the rest of a recycled page.
-const PAGE: usize = 4 << 10;
 /// How much of the buffer is kept after a large batch, in bytes.
 const BUFFER: usize = 4 << 20;
 /// Unneeded segments wait to be recycled while they take less than this many full ones. One cut of a busy log frees
@@ -71,14 +70,6 @@ impl Shared {
     fn write(&self) -> RwLockWriteGuard<'_, State> {
         self.0.write().unwrap_or_else(PoisonError::into_inner)
     }
-}
-
-/// The newest segment.
-struct Tail {
-    file: File,
-    /// Where the next record begins.
-    cursor: Cursor,
-    checkpoint_bytes: usize,
 }
 
 /// Writes the logs.
@@ -135,6 +126,12 @@ impl SegmentLog {
         Ok(self.mark.sync()?)
     }
 
+    /// Returns the size of the records in all segments.
+    pub(super) fn bytes(&self) -> usize {
+        let sealed: usize = self.shared.read().segments.values().map(|segment| segment.bytes as usize).sum();
+        sealed + self.tail.cursor.offset as usize
+    }
+
     /// Takes a step of cleaning without a batch. Returns whether there was anything to do.
     pub(super) fn tidy(&mut self) -> Result<bool, LogStoreError> {
         self.failed.check()?;
@@ -160,11 +157,8 @@ impl SegmentLog {
         })?;
         // The index learns of a record in the same way as after a restart.
         let changes = change::decode(start, &buffer[record::HEAD..])?;
-        buffer.resize((end.offset as usize).next_multiple_of(PAGE) - start.offset as usize, 0);
-        self.tail.file.write_all_at(buffer, start.offset.into())?;
-        self.tail.file.sync_data()?;
+        self.tail.append(buffer, end, full)?;
         self.mark.set(end.position())?;
-        self.tail.cursor = end;
         buffer.clear();
         buffer.shrink_to(BUFFER);
         self.shared.write().index.apply(changes)?;
@@ -179,8 +173,8 @@ impl SegmentLog {
         drop(state);
         self.tail = begin_segment(&self.folder, end, &self.shared.read().index, recycled)?;
         // A single large batch must not take its space for ever.
-        if self.tail.file.metadata()?.len() > 2 * full as u64 {
-            self.tail.file.set_len(full.max(self.tail.checkpoint_bytes) as u64)?;
+        if self.tail.file_bytes > 2 * full {
+            self.tail.shorten(full.max(self.tail.checkpoint_bytes))?;
         }
         self.shared.write().add(&self.tail)
     }
@@ -214,7 +208,8 @@ fn begin_segment(
     })?;
     content.resize(content.len().next_multiple_of(PAGE), 0);
     let file = folder.create(cursor.segment, &content, recycled)?;
-    Ok(Tail { file, cursor, checkpoint_bytes: cursor.offset as usize })
+    let file_bytes = file.metadata()?.len() as usize;
+    Ok(Tail { file, cursor, checkpoint_bytes: cursor.offset as usize, file_bytes })
 }
 
 impl State {

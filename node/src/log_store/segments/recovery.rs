@@ -9,7 +9,8 @@ use std::os::unix::fs::FileExt;
 
 use super::files::{Folder, Segment};
 use super::record::Cursor;
-use super::{State, Tail, change};
+use super::tail::Tail;
+use super::{State, change};
 use crate::disk::{Cause, Mark, sync_folder};
 
 /// What was found in a segment.
@@ -38,7 +39,7 @@ pub(super) fn recover(folder: &Folder) -> Result<(State, Tail, Mark), Cause> {
         state.segments.insert(cursor.segment, Segment { file, bytes: cursor.offset });
         newest = replay(folder, *number, Some(cursor), &mut state)?;
     }
-    let Replayed { tail, content, last } = newest;
+    let Replayed { mut tail, content, last } = newest;
     let end = tail.cursor;
     if end.is_followed(&content) {
         return Err(damaged(folder, end, "a later write follows"));
@@ -54,7 +55,7 @@ pub(super) fn recover(folder: &Folder) -> Result<(State, Tail, Mark), Cause> {
         // If its sync has failed, the last record may be in the page cache for good, and only there.
         tail.file.write_all_at(&content[last.offset as usize..end.offset as usize], last.offset.into())?;
     }
-    tail.file.set_len(end.offset.into())?;
+    tail.shorten(end.offset as usize)?;
     tail.file.sync_all()?;
     folder.delete_next()?;
     runs.flatten().try_for_each(|number| folder.delete(*number))?;
@@ -87,7 +88,7 @@ fn replay(
         state.index.apply(change::decode(cursor, body)?)?;
         (last, cursor) = (cursor, end);
     }
-    Ok(Replayed { tail: Tail { file, cursor, checkpoint_bytes }, content, last })
+    Ok(Replayed { tail: Tail { file, cursor, checkpoint_bytes, file_bytes: content.len() }, content, last })
 }
 
 fn damaged(folder: &Folder, at: Cursor, why: &str) -> Cause {
