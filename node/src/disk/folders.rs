@@ -39,6 +39,7 @@ pub(crate) fn is_mount_point(folder: &Path) -> io::Result<bool> {
     Ok(folder.metadata()?.dev() != parent(folder).metadata()?.dev())
 }
 
-fn parent(path: &Path) -> &Path {
+/// Returns the folder that contains a path, which may be a bare name.
+pub(super) fn parent(path: &Path) -> &Path {
     path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }

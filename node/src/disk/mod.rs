@@ -6,8 +6,10 @@
 mod failure;
 mod folders;
 mod mark;
+mod replaced_file;
 
 pub(crate) use failure::{Cause, Failed};
 pub use folders::free_bytes;
 pub(crate) use folders::{create_folder, delete, is_mount_point, sync_folder};
 pub(crate) use mark::Mark;
+pub(crate) use replaced_file::replace;

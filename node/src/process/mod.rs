@@ -2,14 +2,12 @@
 
 mod data_lock;
 mod logging;
-mod replaced_file;
 mod restart;
 mod termination;
 mod threads;
 
 pub(crate) use data_lock::lock;
 pub use logging::start as start_log;
-pub(crate) use replaced_file::replace;
 pub use restart::Restart;
 pub use termination::{DamageMark, Termination, number as exit_number};
 pub use threads::RuntimeThread;

@@ -12,7 +12,7 @@ use store::snapshot::InstallError;
 use store::storage::engine::EngineError;
 use store::storage::log_store::LogStoreError;
 
-use super::replace;
+use crate::disk::replace;
 use crate::hex;
 use crate::store_loop::Fault;
 

@@ -1,14 +1,15 @@
 //! Checks whether the disk answers, by writing and syncing a few bytes in place. A disk that is busy with the
 //! databases for minutes still answers this.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io;
-use std::os::unix::fs::{FileExt, MetadataExt};
+use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::Receiver;
 
 use super::folders::{ENGINE, LOG};
 use super::watchdog::Pulse;
+use crate::disk::is_mount_point;
 
 const NAME: &str = "probe";
 /// The smallest unit that file systems write.
@@ -30,7 +31,7 @@ pub(super) fn answer(questions: &Receiver<()>, data: &Path, pulse: &Pulse) {
 fn touch(data: &Path, files: &mut Vec<File>) -> io::Result<()> {
     if files.is_empty() {
         let created: io::Result<Vec<File>> =
-            volumes(data)?.iter().map(|folder| File::create(folder.join(NAME))).collect();
+            volumes(data).iter().map(|folder| File::create(folder.join(NAME))).collect();
         *files = created?;
     }
     for file in files {
@@ -41,16 +42,16 @@ fn touch(data: &Path, files: &mut Vec<File>) -> io::Result<()> {
 }
 
 /// Returns the data folder, and the folders of databases that are on volumes of their own.
-fn volumes(data: &Path) -> io::Result<Vec<PathBuf>> {
-    let device = |folder: &Path| fs::metadata(folder).map(|found| found.dev());
-    let own = device(data)?;
+fn volumes(data: &Path) -> Vec<PathBuf> {
     let databases = [LOG, ENGINE].map(|name| data.join(name));
-    let apart = databases.into_iter().filter(|folder| device(folder).is_ok_and(|found| found != own));
-    Ok([data.to_owned()].into_iter().chain(apart).collect())
+    let apart = databases.into_iter().filter(|folder| is_mount_point(folder).unwrap_or(false));
+    [data.to_owned()].into_iter().chain(apart).collect()
 }
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     #[test]
@@ -58,9 +59,9 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let data = folder.path();
         fs::create_dir(data.join(ENGINE)).unwrap();
-        assert_eq!(volumes(data).unwrap(), [data]);
+        assert_eq!(volumes(data), [data]);
         // Links to a folder that is a separate file system on every Linux.
         std::os::unix::fs::symlink("/dev/shm", data.join(LOG)).unwrap();
-        assert_eq!(volumes(data).unwrap(), [data.to_owned(), data.join(LOG)]);
+        assert_eq!(volumes(data), [data.to_owned(), data.join(LOG)]);
     }
 }

@@ -14,8 +14,8 @@ use tokio::runtime::Handle;
 use tokio::sync::{Notify, watch};
 
 use super::lock;
+use crate::disk;
 use crate::guard::Guard;
-use crate::process;
 
 /// The configured addresses of peers.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -451,7 +451,7 @@ impl AddressBook {
             self.learned().iter().map(|(node, place)| (node.0, place.clone())).collect();
         let kept = serde_json::to_vec_pretty(&content)
             .map_err(std::io::Error::from)
-            .and_then(|bytes| process::replace(file, &bytes));
+            .and_then(|bytes| disk::replace(file, &bytes));
         if let Err(error) = kept {
             tracing::warn!(file = %file.display(), %error, "the addresses of peers could not be stored");
         }

@@ -33,8 +33,9 @@ impl Tail {
     pub(super) fn append(&mut self, record: &mut Vec<u8>, end: Cursor, full: usize) -> Result<(), Cause> {
         let (start, padded_end) = (self.cursor.offset as usize, (end.offset as usize).next_multiple_of(PAGE));
         let step = (full / STEPS).next_multiple_of(PAGE);
-        if padded_end > self.file_bytes && record.len() * RECORDS_PER_STEP <= step {
-            self.grow((padded_end + step).min(full.next_multiple_of(PAGE)))?;
+        let grown = (padded_end + step).min(full.next_multiple_of(PAGE));
+        if self.file_bytes < padded_end.min(grown) && record.len() * RECORDS_PER_STEP <= step {
+            self.grow(grown)?;
         }
         record.resize(padded_end - start, 0);
         self.file.write_all_at(record, start as u64)?;
@@ -43,12 +44,9 @@ impl Tail {
         Ok(())
     }
 
-    /// Fills the file with zeros up to this length, if it is shorter and the disk has room.
+    /// Fills the file with zeros up to this length, if the disk has room.
     fn grow(&mut self, file_bytes: usize) -> Result<(), Cause> {
         let start = self.file_bytes;
-        if file_bytes <= start {
-            return Ok(());
-        }
         match self.file.write_all_at(&vec![0; file_bytes - start], start as u64).map_err(Cause::from) {
             // The record may still fit, and the next start needs what is left.
             Err(Cause::NoSpace) => return self.shorten(start),

@@ -4,6 +4,8 @@ use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::Path;
 
+use super::folders::{parent, sync_folder};
+
 /// Replaces the content of a file durably. After a crash or a loss of power, the file has either the old content or
 /// the new one.
 pub(crate) fn replace(file: &Path, content: &[u8]) -> io::Result<()> {
@@ -13,7 +15,7 @@ pub(crate) fn replace(file: &Path, content: &[u8]) -> io::Result<()> {
     // Synced before the rename, or a crash could leave the name without the content.
     new.sync_all()?;
     fs::rename(&beside, file)?;
-    File::open(file.parent().unwrap_or(Path::new(".")))?.sync_all()
+    sync_folder(parent(file))
 }
 
 #[cfg(test)]
@@ -51,8 +53,9 @@ mod tests {
             .args(["-f", "-y", "-qq", "-e", "trace=fsync,?rename,?renameat,?renameat2", "-o"])
             .arg(&calls)
             .arg(env::current_exe().unwrap())
-            .args(["--exact", "process::replaced_file::tests::replaces", "--ignored"])
-            .env(FILE, folder.path().join("a.json"))
+            .args(["--exact", "disk::replaced_file::tests::replaces", "--ignored"])
+            .current_dir(folder.path())
+            .env(FILE, "a.json")
             .output()
             .unwrap_or_else(|error| panic!("strace: {error}; run dev/setup"));
         assert!(traced.status.success(), "{traced:?}");
