@@ -61,9 +61,9 @@ impl Raft {
         }
     }
 
-    /// Drops applied entries from memory until the rest fits into `bytes`, for groups that share a budget.
+    /// Drops applied entries from memory as if the cache had a budget of `bytes`, for groups that share one.
     pub fn limit_cache(&mut self, bytes: usize) {
-        self.log.evict(self.applied, bytes);
+        self.trim_cache(self.applied, bytes);
         if bytes == 0 {
             self.log.shrink();
         }

@@ -29,6 +29,10 @@ use crate::types::{
     CampaignId, LogIndex, LogPosition, NodeId, ReadId, ReplicaId, Round, Term, Time, WriteSeq,
 };
 
+/// Entries that are applied, and that no follower is known to lack, are dropped once the cache uses more than one of this
+/// many parts of its budget.
+const UNNEEDED_CACHE_PARTS: usize = 64;
+
 /// One replica of one group.
 ///
 /// The fields are ordered by how often they are used. There may be ten thousand idle groups, and the cost of
@@ -686,7 +690,20 @@ impl Raft {
             Role::Leader(_) => persisted.min(self.commit),
             Role::Follower(_) | Role::PreCandidate(_) | Role::Candidate(_) | Role::LostDisk => persisted,
         };
-        self.log.evict(limit, self.settings.cache_bytes);
+        self.trim_cache(limit, self.settings.cache_bytes);
+    }
+
+    /// Drops entries up to `limit` from memory until the rest fits into `budget` bytes.
+    ///
+    /// Entries that nobody is known to need go much sooner, so that their memory is reused while the processor still
+    /// caches it. If a follower turns out to lack them after a change of the leader, they are read from the log.
+    pub(crate) fn trim_cache(&mut self, limit: LogIndex, budget: usize) {
+        self.log.evict(limit, budget);
+        let mut unneeded = limit.min(self.applied);
+        if let Role::Leader(leader) = &self.role {
+            unneeded = leader.progress.iter().map(|progress| progress.matched).fold(unneeded, LogIndex::min);
+        }
+        self.log.evict(unneeded, budget / UNNEEDED_CACHE_PARTS);
     }
 
     // ---- shared helpers -----------------------------------------------------------------------------

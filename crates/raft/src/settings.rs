@@ -46,7 +46,8 @@ pub struct Settings {
     pub uncommitted_bytes: usize,
     /// The maximum size of entries that a follower has accepted but not made durable.
     pub unpersisted_bytes: usize,
-    /// The size of the in-memory log above which entries that need not be in memory are dropped from it.
+    /// The size of the in-memory log above which entries that need not be in memory are dropped from it. Those that are
+    /// applied, and that no follower is known to lack, go much sooner.
     pub cache_bytes: usize,
     /// The maximum size of the entries handed out to be applied at once.
     pub apply_bytes: usize,
