@@ -92,9 +92,11 @@ impl Replica {
         let me = context.peers.me().node;
         // A replica that is behind may not know of its promotion.
         let seat = || context.system?.state().directory().get(self.state.range())?.seat(me);
-        let votes = !self.state.kind().is_placed()
-            || self.group.configuration().is_voter(me)
-            || seat().is_some_and(|seat| seat.is_voter);
+        let votes = || {
+            !self.state.kind().is_placed()
+                || self.group.configuration().is_voter(me)
+                || seat().is_some_and(|seat| seat.is_voter)
+        };
         let lags = self.group.lags()
             || self.snapshots.is_installing()
             || unapplied > context.settings.raft.caught_up_entries;
@@ -103,11 +105,11 @@ impl Replica {
             leads: self.leads(),
             is_quiescent: self.quiescence.is_quiescent(),
             is_busy: self.quiescence.is_busy(context.now.time, context.settings),
-            is_behind: votes && lags && self.state.is_initialized(),
+            is_behind: lags && votes() && self.state.is_initialized(),
             is_merging: self.state.merging().is_some(),
             has_open_install: self.group.raft().is_installing(),
             lease_bytes: self.state.lease_bytes(),
-            is_leaderless: votes && self.group.leader().is_none(),
+            is_leaderless: self.group.leader().is_none() && votes(),
         }
     }
 

@@ -8,6 +8,8 @@ use raft::{
 };
 use thiserror::Error;
 
+use crate::types::LookupMap;
+
 /// Changes that are made durable atomically and in order.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct LogBatch {
@@ -179,7 +181,7 @@ pub struct LogShape {
     boot: u64,
     first_voters: Option<FirstVoters>,
     /// The base index and the last index of each log.
-    logs: BTreeMap<RangeId, (LogIndex, LogIndex)>,
+    logs: LookupMap<RangeId, (LogIndex, LogIndex)>,
 }
 
 impl LogShape {
@@ -203,7 +205,7 @@ impl LogShape {
     /// Returns the base index and the last index of a range's log.
     #[must_use]
     pub fn log(&self, range: RangeId) -> Option<(LogIndex, LogIndex)> {
-        self.logs.get(&range).copied()
+        self.logs.get(range).copied()
     }
 
     /// Applies a batch to the outline. If any part of it violates a rule, the whole batch is rejected.
@@ -272,7 +274,7 @@ impl LogShape {
         for (range, log) in changed {
             match log {
                 Some(log) => self.logs.insert(range, log),
-                None => self.logs.remove(&range),
+                None => self.logs.remove(range),
             };
         }
         Ok(())

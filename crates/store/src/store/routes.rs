@@ -10,7 +10,7 @@ use super::Store;
 use super::network::is_alive;
 use crate::command::directory::{Description, Directory};
 use crate::replica::Replica;
-use crate::types::{FIRST_RANGE, Place};
+use crate::types::{Bounds, FIRST_RANGE, Place};
 
 /// Where the requests for some keys should go.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -39,6 +39,16 @@ struct Local {
     end: Bytes,
     range: RangeId,
     leader: Option<NodeId>,
+    /// Whether the directory knows no range that starts within these keys. Lookups then have no need to search it.
+    is_whole: bool,
+}
+
+impl Local {
+    fn new(bounds: Bounds, range: RangeId, leader: Option<NodeId>, directory: &Directory) -> (Bytes, Self) {
+        let Bounds { start, end } = bounds;
+        let is_whole = directory.nearest(Place::before(&end)).is_none_or(|last| last.bounds.start <= start);
+        (start, Self { end, range, leader, is_whole })
+    }
 }
 
 impl Routes {
@@ -72,7 +82,11 @@ impl Routes {
     }
 
     fn find(&self, place: Place<'_>) -> Option<Route<'_>> {
-        let local = self.local.range::<[u8], _>((Unbounded, place.last_start())).next_back().map(of_replica);
+        let local = self.local.range::<[u8], _>((Unbounded, place.last_start())).next_back();
+        if local.is_some_and(|(start, own)| own.is_whole && place.is_within(start, &own.end)) {
+            return local.map(of_replica);
+        }
+        let local = local.map(of_replica);
         let described =
             self.directory.nearest(place).filter(|of| local.is_none_or(|own| *own.start < *of.bounds.start));
         described
@@ -96,8 +110,12 @@ impl<L, E> Store<L, E> {
     #[must_use]
     pub fn routes(&self) -> Routes {
         let local = self.informed_replicas(&[]).filter(|of| of.state().range() != FIRST_RANGE).map(|of| {
-            let (range, descriptor) = (of.state().range(), of.state().descriptor());
-            (descriptor.start.clone(), Local { end: descriptor.end.clone(), range, leader: of.leader() })
+            Local::new(
+                of.state().descriptor().bounds(),
+                of.state().range(),
+                of.leader(),
+                self.replicas.directory(),
+            )
         });
         let members =
             self.replicas.first().into_iter().flat_map(|first| first.configuration().members.keys());
@@ -138,7 +156,8 @@ mod tests {
             routes.directory.insert(Description::example(range, 1, start, end));
         }
         for (&(start, end), range) in local.iter().zip(10..) {
-            routes.local.insert(start.into(), Local { end: end.into(), range: RangeId(range), leader: None });
+            let bounds = Bounds { start: start.into(), end: end.into() };
+            routes.local.extend([Local::new(bounds, RangeId(range), None, &routes.directory)]);
         }
         routes
     }

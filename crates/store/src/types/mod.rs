@@ -3,6 +3,7 @@
 mod bounds;
 mod cluster_version;
 pub mod codec;
+mod lookup_map;
 mod owner;
 mod place;
 mod range_id;
@@ -12,6 +13,7 @@ mod ttl;
 pub use bounds::Bounds;
 pub(crate) use bounds::prefix_end;
 pub use cluster_version::ClusterVersion;
+pub use lookup_map::LookupMap;
 pub use owner::Owner;
 pub use place::{LOWEST_KEY, Place};
 pub use range_id::FIRST_RANGE;

@@ -7,6 +7,7 @@ use std::ops::RangeBounds;
 use bytes::Bytes;
 use raft::{HardState, LogIndex, RangeId, ReplicaId, SnapshotMeta};
 use store::storage::log_store::{DiskIdentity, FirstVoters, LogItem, StoredReplica};
+use store::types::LookupMap;
 
 use super::change::{Change, Encoder, LogChange, Place};
 use crate::disk::Cause;
@@ -21,7 +22,7 @@ pub(super) struct Index {
     boot: u64,
     first_voters: Option<FirstVoters>,
     removed: BTreeMap<RangeId, ReplicaId>,
-    logs: BTreeMap<RangeId, Log>,
+    logs: LookupMap<RangeId, Log>,
     live: Live,
 }
 
@@ -75,17 +76,17 @@ impl Index {
             intent: log.intent.clone(),
             last: log.last(),
         };
-        self.logs.iter().map(|(range, log)| (*range, stored(log))).collect()
+        self.logs.sorted().map(|(range, log)| (range, stored(log))).collect()
     }
 
     pub(super) fn log(&self, range: RangeId) -> Option<&Log> {
-        self.logs.get(&range)
+        self.logs.get(range)
     }
 
     /// Returns every live entry.
     pub(super) fn entries(&self) -> impl Iterator<Item = (RangeId, LogIndex, Place)> {
-        self.logs.iter().flat_map(|(range, log)| {
-            log.places_from(log.base.last.index.next()).map(|(index, place)| (*range, index, place))
+        self.logs.sorted().flat_map(|(range, log)| {
+            log.places_from(log.base.last.index.next()).map(move |(index, place)| (range, index, place))
         })
     }
 
@@ -110,7 +111,7 @@ impl Index {
         changes.item(&LogItem::Boot(self.boot));
         self.first_voters().into_iter().for_each(|voters| changes.item(&LogItem::FirstVoters(voters)));
         self.removed.iter().for_each(|(range, replica)| changes.item(&LogItem::Remove(*range, *replica)));
-        for (&range, log) in &self.logs {
+        for (range, log) in self.logs.sorted() {
             changes.item(&LogItem::Create(range, log.replica));
             changes.hard_state(range, &log.hard_state);
             changes.base(range, &log.base, true);
@@ -134,11 +135,11 @@ impl Index {
                     }
                 }
                 Change::Remove(range, replica) => {
-                    self.logs.remove(&range).iter_mut().for_each(|log| log.delete(.., &mut self.live));
+                    self.logs.remove(range).iter_mut().for_each(|log| log.delete(.., &mut self.live));
                     self.removed.insert(range, replica);
                 }
                 Change::Log(range, change) => {
-                    let applied = self.logs.get_mut(&range).and_then(|log| log.apply(change, &mut self.live));
+                    let applied = self.logs.get_mut(range).and_then(|log| log.apply(change, &mut self.live));
                     applied.ok_or_else(|| does_not_fit(range))?;
                 }
             }

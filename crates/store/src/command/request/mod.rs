@@ -29,7 +29,7 @@ use crate::command::transaction::{Access, Message, Priority, TxnStep};
 use crate::types::{Timestamp, Ttl};
 
 /// The caller's name for a request; it comes back with the reply.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct Token(pub u64);
 
 impl Token {

@@ -81,8 +81,14 @@ impl RaftGroup {
         self.leader = leader.filter(|leader| role == RoleKind::Leader || is_alive(*leader));
         self.leading_term = (role == RoleKind::Leader).then_some(term);
         self.lost_disk = role == RoleKind::LostDisk;
-        self.configuration = Arc::clone(&configuration.1);
-        self.members = committed_configuration.clone();
+        // They rarely change, and their reference counts are rarely in the processor's cache.
+        if !Arc::ptr_eq(&self.configuration, &configuration.1) {
+            self.configuration = Arc::clone(&configuration.1);
+        }
+        self.members.0 = committed_configuration.0;
+        if !Arc::ptr_eq(&self.members.1, &committed_configuration.1) {
+            self.members.1 = Arc::clone(&committed_configuration.1);
+        }
         self.lags = behind.unwrap_or(self.lags);
         true
     }

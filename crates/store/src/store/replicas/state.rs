@@ -16,7 +16,7 @@ use crate::replica::{History, KeyOwners, MAX_REPLICAS, Replica, SnapshotEvent, S
 use crate::storage::engine::Span;
 use crate::storage::log_store::LogItem;
 use crate::store::BatchSeq;
-use crate::types::{Bounds, FIRST_RANGE, LOWEST_KEY, Place};
+use crate::types::{Bounds, FIRST_RANGE, LOWEST_KEY, LookupMap, Place};
 
 /// The replicas by range.
 #[derive(Debug, Default)]
@@ -24,7 +24,7 @@ pub(crate) struct Replicas {
     /// Kept apart, because the others read its state while they change their own.
     first: Option<Replica>,
     /// A replica that is [lent](Replicas::lend) leaves its place empty, and is still counted.
-    user: BTreeMap<RangeId, (Option<Box<Replica>>, Standing)>,
+    user: LookupMap<RangeId, (Option<Box<Replica>>, Standing)>,
     counts: RangeCounts,
     key_owners: KeyOwners,
     unowned_spans: UnownedSpans,
@@ -83,7 +83,7 @@ impl Replicas {
     pub(crate) fn get(&self, range: RangeId) -> Option<&Replica> {
         match RangeKind::initial(range) {
             RangeKind::Unsplit | RangeKind::System => self.first(),
-            RangeKind::User => self.user.get(&range)?.0.as_deref(),
+            RangeKind::User => self.user.get(range)?.0.as_deref(),
         }
     }
 
@@ -92,18 +92,16 @@ impl Replicas {
     pub(crate) fn enter(&mut self, range: RangeId) -> Option<(&mut Replica, Option<&Replica>, &KeyOwners)> {
         Some(match RangeKind::initial(range) {
             RangeKind::Unsplit | RangeKind::System => (self.first.as_mut()?, None, &self.key_owners),
-            RangeKind::User => {
-                (self.user.get_mut(&range)?.0.as_mut()?, self.first.as_ref(), &self.key_owners)
-            }
+            RangeKind::User => (self.user.get_mut(range)?.0.as_mut()?, self.first.as_ref(), &self.key_owners),
         })
     }
 
     pub(crate) fn ids(&self) -> impl Iterator<Item = RangeId> {
-        self.first.iter().map(|_| FIRST_RANGE).chain(self.user.keys().copied())
+        self.first.iter().map(|_| FIRST_RANGE).chain(self.user.sorted().map(|(range, _)| range))
     }
 
     pub(crate) fn user_ranges(&self) -> impl Iterator<Item = &Replica> {
-        self.user.values().filter_map(|(replica, _)| replica.as_deref())
+        self.user.sorted().filter_map(|(_, (replica, _))| replica.as_deref())
     }
 
     /// Returns the number of user ranges here, of those that are busy, and the memory of their leases.
@@ -175,11 +173,11 @@ impl Replicas {
 
     /// Takes the replica of a user range away for a step of work.
     pub(crate) fn lend(&mut self, range: RangeId) -> Option<Box<Replica>> {
-        self.user.get_mut(&range)?.0.take()
+        self.user.get_mut(range)?.0.take()
     }
 
     pub(crate) fn give_back(&mut self, replica: Box<Replica>) {
-        let Some((place, _)) = self.user.get_mut(&replica.state().range()) else {
+        let Some((place, _)) = self.user.get_mut(replica.state().range()) else {
             unreachable!("a lent replica keeps its place")
         };
         *place = Some(replica);
@@ -187,7 +185,7 @@ impl Replicas {
 
     /// Takes the standing of a replica that has done its work.
     pub(crate) fn served(&mut self, range: RangeId, standing: Standing) {
-        if let Some((_, counted)) = self.user.get_mut(&range).filter(|(_, counted)| *counted != standing) {
+        if let Some((_, counted)) = self.user.get_mut(range).filter(|(_, counted)| *counted != standing) {
             let before = std::mem::replace(counted, standing);
             self.counts.subtract(before);
             self.counts.add(standing);
@@ -212,7 +210,7 @@ impl Replicas {
     fn update_key_owners(&mut self, range: RangeId) -> Option<Bounds> {
         let replica = match RangeKind::initial(range) {
             RangeKind::Unsplit | RangeKind::System => self.first.as_ref()?,
-            RangeKind::User => self.user.get(&range)?.0.as_ref()?,
+            RangeKind::User => self.user.get(range)?.0.as_ref()?,
         };
         self.key_owners.update(replica.state())
     }
@@ -393,7 +391,7 @@ impl Replicas {
     /// Begins to remove the replica of a user range, and returns its id.
     pub(super) fn remove(&mut self, range: RangeId) -> Option<ReplicaId> {
         let replica = self.lend(range)?;
-        let (_, standing) = self.user.remove(&range)?;
+        let (_, standing) = self.user.remove(range)?;
         self.counts.subtract(standing);
         let id = self.key_owners.lowest(range);
         self.key_owners.retire(replica.state());

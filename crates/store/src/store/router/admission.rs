@@ -1,18 +1,17 @@
 //! Admission control: the budget for requests in progress, which the user ranges of a node share. A range may use all of
 //! it while no other one needs any, and always gets its equal part.
 
-use std::collections::BTreeMap;
-
 use raft::RangeId;
 
 use crate::command::request::Token;
 use crate::replica::Settings;
+use crate::types::LookupMap;
 
 /// The requests in progress, in bytes.
 #[derive(Debug, Default)]
 pub(crate) struct Admission {
-    by_token: BTreeMap<Token, (RangeId, usize)>,
-    by_range: BTreeMap<RangeId, usize>,
+    by_token: LookupMap<Token, (RangeId, usize)>,
+    by_range: LookupMap<RangeId, usize>,
     total: usize,
 }
 
@@ -24,7 +23,7 @@ impl Admission {
         let budget = settings.raft.uncommitted_bytes;
         // The minimum limits the number of small requests.
         let bytes = bytes.max(budget / settings.waiting.max(1)).max(1);
-        let own = self.by_range.get(&range).copied().unwrap_or(0);
+        let own = self.by_range.get(range).copied().unwrap_or(0);
         let is_modest = own < budget / (self.by_range.len() + 1) && self.total / 2 < budget;
         if self.total >= budget && !is_modest && !is_known {
             return false;
@@ -37,12 +36,12 @@ impl Admission {
 
     /// Notes that a request has been answered, and returns its range.
     pub(super) fn leave(&mut self, token: Token) -> Option<RangeId> {
-        let (range, bytes) = self.by_token.remove(&token)?;
+        let (range, bytes) = self.by_token.remove(token)?;
         self.total -= bytes;
-        match self.by_range.get_mut(&range) {
+        match self.by_range.get_mut(range) {
             Some(own) if *own > bytes => *own -= bytes,
             _ => {
-                self.by_range.remove(&range);
+                self.by_range.remove(range);
             }
         }
         Some(range)

@@ -6,6 +6,8 @@ use std::time::Duration;
 
 use raft::{RangeId, Time};
 
+use crate::types::LookupMap;
+
 /// The resolution of deadlines. All ranges that fall due in the same slot are served together.
 pub const SLOT: Duration = Duration::from_millis(10);
 
@@ -14,7 +16,7 @@ pub const SLOT: Duration = Duration::from_millis(10);
 pub(super) struct Deadlines {
     slots: BTreeMap<u64, Vec<RangeId>>,
     /// The slot in which each range waits.
-    waits_in: BTreeMap<RangeId, u64>,
+    waits_in: LookupMap<RangeId, u64>,
 }
 
 fn nanos() -> u64 {
@@ -25,7 +27,7 @@ impl Deadlines {
     /// Schedules a range. If its deadline moved later, this is noticed when the earlier slot comes up.
     pub(super) fn schedule(&mut self, range: RangeId, deadline: Time) {
         let slot = deadline.as_nanos().div_ceil(nanos());
-        if self.waits_in.get(&range).is_none_or(|waits_in| slot < *waits_in) {
+        if self.waits_in.get(range).is_none_or(|waits_in| slot < *waits_in) {
             self.waits_in.insert(range, slot);
             self.slots.entry(slot).or_default().push(range);
         }
@@ -40,8 +42,8 @@ impl Deadlines {
             let (slot, ranges) = entry.remove_entry();
             for range in ranges {
                 // Skips ranges that have moved to an earlier slot.
-                if self.waits_in.get(&range) == Some(&slot) {
-                    self.waits_in.remove(&range);
+                if self.waits_in.get(range) == Some(&slot) {
+                    self.waits_in.remove(range);
                     due.push(range);
                 }
             }
