@@ -21,8 +21,7 @@ use founding::plan::is_recovery;
 use prost::Message;
 use proto::admin::v1::{FoundingPlan, PrepareResponse};
 
-use crate::disk::replace;
-use crate::disk::{create_folder, delete, sync_folder};
+use crate::disk::{create_folder, delete, replace, sync_folder};
 use crate::rocks::{self, DATABASE_PARTS};
 use crate::store_loop::{ENGINE, LOG};
 
