@@ -11,8 +11,9 @@ use crate::lease::Rounds;
 use crate::message::{Body, Message, VoteReply, VoteRequest};
 use crate::progress::Progress;
 use crate::quorum::is_majority;
-use crate::raft::{Leader, Raft, ReplyTo, Role};
+use crate::raft::Raft;
 use crate::reads::LeaderReads;
+use crate::role::{Leader, ReplyTo, Role};
 use crate::types::{CampaignId, NodeId, Term, Time};
 
 /// One round of asking for pre-votes or votes.

@@ -16,7 +16,8 @@
 
 use crate::canary::Canary;
 use crate::message::{Append, Body, ReadReply, ReadRequest};
-use crate::raft::{Raft, ReplyTo, Role};
+use crate::raft::Raft;
+use crate::role::{ReplyTo, Role};
 use crate::types::{LogIndex, LogPosition, NodeId, ReadId, Term};
 
 /// A leader with another history.

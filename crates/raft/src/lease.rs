@@ -5,7 +5,8 @@ use std::time::Duration;
 use crate::canary::Canary;
 use crate::progress::Progress;
 use crate::quorum::reached_by_majority;
-use crate::raft::{Leader, Raft, Role};
+use crate::raft::Raft;
+use crate::role::{Leader, Role};
 use crate::types::{LogIndex, NodeId, Round, Time};
 
 /// The number of rounds whose send time is remembered. Acks of older rounds do not extend the lease.

@@ -15,6 +15,8 @@
 //! and in parallel. Section numbers (§) are those of Ongaro's dissertation, "Consensus: Bridging Theory and
 //! Practice".
 
+mod apply;
+mod cache;
 pub mod canary;
 pub mod codec;
 mod commit_notice;
@@ -41,6 +43,7 @@ mod reads;
 mod replication;
 mod restore;
 mod rng;
+mod role;
 mod settings;
 mod snapshot;
 mod split;

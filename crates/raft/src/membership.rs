@@ -11,7 +11,8 @@ use crate::log::MAX_CONFIGURATIONS;
 use crate::output::ChangeResult;
 use crate::progress::Progress;
 use crate::quorum::is_majority;
-use crate::raft::{Leader, Raft, Role};
+use crate::raft::Raft;
+use crate::role::{Leader, Role};
 use crate::types::{LogIndex, LogPosition, NodeId, Round, Time};
 
 /// The maximum number of changes in one call.

@@ -4,7 +4,8 @@
 use std::time::Duration;
 
 use crate::progress::{Progress, Sending};
-use crate::raft::{Raft, Role};
+use crate::raft::Raft;
+use crate::role::Role;
 use crate::types::{LogPosition, NodeId, Time};
 
 impl Raft {
@@ -58,14 +59,6 @@ impl Raft {
                 self.election_due = silent_at.max(now) + Duration::from_nanos(spread);
             }
             Role::PreCandidate(_) | Role::Candidate(_) | Role::LostDisk => {}
-        }
-    }
-
-    /// Drops applied entries from memory as if the cache had a budget of `bytes`, for groups that share one.
-    pub fn limit_cache(&mut self, bytes: usize) {
-        self.trim_cache(self.applied, bytes);
-        if bytes == 0 {
-            self.log.shrink();
         }
     }
 }

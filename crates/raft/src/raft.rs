@@ -4,34 +4,24 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::canary::Canary;
-use crate::commit_notice::CommitNotice;
 use crate::configuration::Configuration;
 use crate::durability::{Durability, Gate};
-use crate::election::Campaign;
+use crate::entry::Entry;
 use crate::error::ProposeError;
 use crate::history::Dispute;
 use crate::identity::{Boot, Header, Identity, Peer, Target};
-use crate::lease::Rounds;
 use crate::log::Log;
-use crate::membership::ChangeCall;
 use crate::message::{Body, BootStart, Message, is_sound};
 use crate::output::{Gathered, HardState, LogRead, Outgoing, Output, ReadPurpose, ReadReady};
 use crate::peers::{self, Peers};
-use crate::progress::{Progress, Sending};
+use crate::progress::Sending;
 use crate::promise::Promises;
-use crate::reads::{ForwardedReads, LeaderReads};
 use crate::rng::Rng;
+use crate::role::{Follower, Leader, ReplyTo, Role};
 use crate::settings::Settings;
 use crate::snapshot::Inbound;
 use crate::status::Counters;
-use crate::transfer::Transfer;
-use crate::types::{
-    CampaignId, LogIndex, LogPosition, NodeId, ReadId, ReplicaId, Round, Term, Time, WriteSeq,
-};
-
-/// Entries that are applied, and that no follower is known to lack, are dropped once the cache uses more than one of this
-/// many parts of its budget.
-const UNNEEDED_CACHE_PARTS: usize = 64;
+use crate::types::{CampaignId, LogIndex, LogPosition, NodeId, ReadId, ReplicaId, Term, Time, WriteSeq};
 
 /// One replica of one group.
 ///
@@ -92,84 +82,6 @@ pub struct Raft {
     canaries: Vec<Canary>,
     /// For the planted bug `ForcedVoteOutlivesTerm`: a forced vote that was not forgotten.
     pub(crate) stale_force: bool,
-}
-
-/// The role of a replica, with all state that ends with the role.
-#[derive(Clone, Debug)]
-pub(crate) enum Role {
-    /// Follows a leader or waits for one.
-    Follower(Follower),
-    /// Asks whether it would be elected (§9.6).
-    PreCandidate(Campaign),
-    /// Asks for votes (§3.4).
-    Candidate(Campaign),
-    /// Leads.
-    Leader(Box<Leader>),
-    /// No longer participates, because its disk lost acknowledged data or the others replaced entries that it
-    /// holds.
-    LostDisk,
-}
-
-/// The state of a follower.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Follower {
-    /// The leader of the current term, once heard from.
-    pub(crate) leader: Option<ReplyTo>,
-    /// The time at which the leader was last heard from.
-    pub(crate) heard_at: Option<Time>,
-    /// Whether the leader was reported to be down since then.
-    pub(crate) suspects_leader: bool,
-    /// Whether this replica is behind, as the leader last said.
-    pub(crate) behind: Option<bool>,
-    pub(crate) reads: ForwardedReads,
-}
-
-/// The state of a leader.
-#[derive(Clone, Debug)]
-#[repr(C)]
-pub(crate) struct Leader {
-    pub(crate) heartbeat_due: Time,
-    /// All other members of the configuration in force, by node.
-    pub(crate) progress: Vec<Progress>,
-    pub(crate) elected_at: Time,
-    /// Whether there may be something to send to a follower.
-    pub(crate) replicate_due: bool,
-    /// Whether the leader is a voter in the configuration in force, and so counts itself.
-    pub(crate) votes: bool,
-    /// Whether `TimeoutNow` was sent, which ends the lease for the rest of the term (§6.4.1).
-    pub(crate) timeout_now_sent: bool,
-    pub(crate) transfer: Option<Transfer>,
-    pub(crate) reads: LeaderReads,
-    pub(crate) rounds: Rounds,
-    /// The index of the leader's first entry, the no-op.
-    pub(crate) term_start: LogIndex,
-    /// Followers are told at once when entries up to here are committed.
-    pub(crate) awaited: LogIndex,
-    pub(crate) notice: CommitNotice,
-    /// An entry that another replica has applied, and the latest round when the leader was told.
-    pub(crate) applied_elsewhere: Option<(Round, LogIndex)>,
-    /// The size of this term's uncommitted entries in bytes.
-    pub(crate) uncommitted_bytes: usize,
-    pub(crate) change: Option<ChangeCall>,
-}
-
-/// Where to send a reply.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct ReplyTo {
-    pub(crate) target: Target,
-    pub(crate) replica: ReplicaId,
-    pub(crate) boot: Boot,
-}
-
-impl Leader {
-    /// Reads the fields that a round of heartbeats uses.
-    pub(crate) fn warm(&self) -> u64 {
-        self.heartbeat_due.as_nanos() ^ self.elected_at.as_nanos() ^ self.rounds.latest().0
-    }
-
-    pub(crate) fn progress_of(&mut self, node: NodeId) -> Option<&mut Progress> {
-        self.progress.iter_mut().find(|p| p.node == node)
-    }
 }
 
 impl Raft {
@@ -570,29 +482,12 @@ impl Raft {
         self.try_commit();
     }
 
-    /// Reports that the state machine has applied everything up to `index`.
-    pub fn applied(&mut self, now: Time, index: LogIndex) {
-        self.advance(now);
-        assert!(index <= self.handed, "an entry was applied that was never handed out");
-        self.applied = self.applied.max(index);
-    }
-
     /// Answers one of [`Output::log_reads`] with the entries from `read.first` on, or with none if they are
     /// gone.
-    pub fn log_read(&mut self, now: Time, read: LogRead, entries: Vec<crate::entry::Entry>) {
+    pub fn log_read(&mut self, now: Time, read: LogRead, entries: Vec<Entry>) {
         self.advance(now);
         match read.purpose {
-            ReadPurpose::Apply => {
-                self.reading_apply = false;
-                // Do not apply them to a state machine that is being replaced.
-                let wanted = read.first == self.handed.next()
-                    && read.first > self.log.base().index
-                    && !self.inbound.is_installing();
-                let limit = self.appliable();
-                if wanted {
-                    self.hand_out(entries.into_iter().filter(|entry| entry.index <= limit).collect());
-                }
-            }
+            ReadPurpose::Apply => self.hand_out_read_back(read.first, entries),
             ReadPurpose::Send(node) => self.send_read_back(node, read.first, entries),
         }
     }
@@ -628,82 +523,9 @@ impl Raft {
         if self.durability.hard_state_is_dirty() || previous_commit != self.commit {
             write.hard_state = Some(self.hard_state);
         }
-        let bytes = write.entries.iter().map(crate::entry::Entry::size).sum();
+        let bytes = write.entries.iter().map(Entry::size).sum();
         self.durability.submitted(self.now, self.log.last().index, bytes, self.hard_state);
         self.out.add().write = Some(write);
-    }
-
-    /// Returns the last index that may be applied: committed *and* locally durable.
-    fn appliable(&self) -> LogIndex {
-        if self.planted(Canary::ApplyBeforeDurable) {
-            return self.commit;
-        }
-        self.commit.min(self.durability.persisted())
-    }
-
-    fn hand_out_committed(&mut self) {
-        let limit = self.appliable();
-        if self.handed >= limit || self.reading_apply || self.inbound.is_installing() {
-            return;
-        }
-        // At most two batches are handed out at a time, to bound what waits for a slow state machine.
-        if self.applied < self.handed_before {
-            return;
-        }
-        let first = self.handed.next();
-        match self.log.cached(first, limit, self.settings.apply_bytes) {
-            Some(entries) => self.hand_out(entries),
-            None => {
-                self.reading_apply = true;
-                self.counters.log_reads += 1;
-                let max_bytes = self.settings.apply_bytes;
-                self.out.add().log_reads.push(LogRead {
-                    purpose: ReadPurpose::Apply,
-                    first,
-                    last: limit,
-                    max_bytes,
-                });
-            }
-        }
-    }
-
-    fn hand_out(&mut self, entries: Vec<crate::entry::Entry>) {
-        if entries.is_empty() {
-            return;
-        }
-        self.handed_before = self.handed;
-        for entry in &entries {
-            assert_eq!(entry.index, self.handed.next(), "entries are applied in order");
-            self.handed = entry.index;
-        }
-        match &mut self.out.add().apply {
-            apply if apply.is_empty() => *apply = entries,
-            apply => apply.extend(entries),
-        }
-    }
-
-    fn evict(&mut self) {
-        let persisted = self.durability.persisted();
-        let limit = match &self.role {
-            // Uncommitted entries may still have to be sent, and are subtracted from the budget once
-            // committed.
-            Role::Leader(_) => persisted.min(self.commit),
-            Role::Follower(_) | Role::PreCandidate(_) | Role::Candidate(_) | Role::LostDisk => persisted,
-        };
-        self.trim_cache(limit, self.settings.cache_bytes);
-    }
-
-    /// Drops entries up to `limit` from memory until the rest fits into `budget` bytes.
-    ///
-    /// Entries that nobody is known to need go much sooner, so that their memory is reused while the processor still
-    /// caches it. If a follower turns out to lack them after a change of the leader, they are read from the log.
-    pub(crate) fn trim_cache(&mut self, limit: LogIndex, budget: usize) {
-        self.log.evict(limit, budget);
-        let mut unneeded = limit.min(self.applied);
-        if let Role::Leader(leader) = &self.role {
-            unneeded = leader.progress.iter().map(|progress| progress.matched).fold(unneeded, LogIndex::min);
-        }
-        self.log.evict(unneeded, budget / UNNEEDED_CACHE_PARTS);
     }
 
     // ---- shared helpers -----------------------------------------------------------------------------

@@ -7,7 +7,8 @@ use crate::durability::Gate;
 use crate::error::ReadError;
 use crate::message::{Body, ReadReply, ReadRequest};
 use crate::output::ReadReady;
-use crate::raft::{Raft, ReplyTo, Role};
+use crate::raft::Raft;
+use crate::role::{ReplyTo, Role};
 use crate::types::{LogIndex, NodeId, ReadId, Round, Time};
 
 /// Where a read comes from.

@@ -13,7 +13,8 @@ use crate::message::{
 use crate::output::{Gathered, LogRead, Outgoing, ReadPurpose};
 use crate::progress::{Progress, Question, Sending};
 use crate::quorum::is_majority;
-use crate::raft::{Raft, ReplyTo, Role};
+use crate::raft::Raft;
+use crate::role::{ReplyTo, Role};
 use crate::settings::Settings;
 use crate::status::Counters;
 use crate::types::{LogIndex, LogPosition, NodeId, Round, Term, Time};

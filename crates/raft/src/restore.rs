@@ -10,7 +10,8 @@ use crate::log::Log;
 use crate::message::LostDisk;
 use crate::output::HardState;
 use crate::peers;
-use crate::raft::{Raft, ReplyTo, Role};
+use crate::raft::Raft;
+use crate::role::{ReplyTo, Role};
 use crate::settings::Settings;
 use crate::types::{LogIndex, LogPosition, NodeId, Term, Time};
 

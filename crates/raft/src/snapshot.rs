@@ -8,7 +8,8 @@ use crate::entry::SnapshotMeta;
 use crate::message::{AppendAck, Body, SnapshotOffer, SnapshotReply};
 use crate::output::SnapshotFetch;
 use crate::progress::Sending;
-use crate::raft::{Raft, ReplyTo, Role};
+use crate::raft::Raft;
+use crate::role::{ReplyTo, Role};
 use crate::types::{LogIndex, LogPosition, NodeId, SnapshotId, Time};
 
 /// How long the log is kept for a snapshot transfer to a silent follower, whose process may be restarted in

@@ -1,7 +1,8 @@
 //! What the caller needs to split a group in two. The core itself knows nothing about keys.
 
 use crate::entry::SnapshotMeta;
-use crate::raft::{Raft, Role};
+use crate::raft::Raft;
+use crate::role::Role;
 use crate::types::{LogIndex, LogPosition, Time};
 
 impl Raft {

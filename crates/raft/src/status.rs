@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use crate::configuration::Configuration;
 use crate::progress::Progress;
-use crate::raft::{Raft, Role};
+use crate::raft::Raft;
+use crate::role::Role;
 use crate::types::{LogIndex, LogPosition, NodeId, Term, Time};
 
 /// A copy of a replica's visible state.

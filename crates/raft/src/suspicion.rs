@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use crate::canary::Canary;
 use crate::promise::Promises;
-use crate::raft::{Raft, Role};
+use crate::raft::Raft;
+use crate::role::Role;
 use crate::types::{NodeId, Time};
 
 /// The voters campaign this part of a heartbeat after each other, so that they do not split the vote.

@@ -2,7 +2,8 @@
 
 use crate::error::TransferError;
 use crate::message::{Body, TimeoutNow};
-use crate::raft::{Raft, Role};
+use crate::raft::Raft;
+use crate::role::Role;
 use crate::types::{NodeId, Time};
 
 /// A transfer in progress. Proposals are refused until it ends.

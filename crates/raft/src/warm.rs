@@ -2,7 +2,8 @@
 
 use std::hint::black_box;
 
-use crate::raft::{Raft, Role};
+use crate::raft::Raft;
+use crate::role::Role;
 
 impl Raft {
     /// Reads the memory that the next heartbeat or tick will use, and does nothing else. With ten thousand

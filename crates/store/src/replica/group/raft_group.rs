@@ -43,6 +43,13 @@ pub(in crate::replica) struct RaftGroup {
     election_timeout: Duration,
 }
 
+/// Configurations rarely change, and their reference counts are rarely in the processor's cache.
+fn update(cached: &mut Arc<Configuration>, current: &Arc<Configuration>) {
+    if !Arc::ptr_eq(cached, current) {
+        *cached = Arc::clone(current);
+    }
+}
+
 /// The cached view.
 impl RaftGroup {
     /// Takes a restored core, and the first entry of each term that the range has applied.
@@ -81,14 +88,9 @@ impl RaftGroup {
         self.leader = leader.filter(|leader| role == RoleKind::Leader || is_alive(*leader));
         self.leading_term = (role == RoleKind::Leader).then_some(term);
         self.lost_disk = role == RoleKind::LostDisk;
-        // They rarely change, and their reference counts are rarely in the processor's cache.
-        if !Arc::ptr_eq(&self.configuration, &configuration.1) {
-            self.configuration = Arc::clone(&configuration.1);
-        }
+        update(&mut self.configuration, &configuration.1);
         self.members.0 = committed_configuration.0;
-        if !Arc::ptr_eq(&self.members.1, &committed_configuration.1) {
-            self.members.1 = Arc::clone(&committed_configuration.1);
-        }
+        update(&mut self.members.1, &committed_configuration.1);
         self.lags = behind.unwrap_or(self.lags);
         true
     }
