@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use bytes::Bytes;
 use store::command::request::{Query, Read, Request, RequestError, Token};
-use store::storage::engine::{Engine, View};
+use store::storage::engine::Engine;
 use store::storage::key::version;
 use store::types::Timestamp;
 
@@ -71,7 +71,7 @@ impl Prefetcher {
             for (key, held) in taken.drain(..) {
                 pulse.begin();
                 // The loop meets the same error, and acts on it.
-                let _ = engine.view().seek_version(version(&key, Timestamp::MAX), |_, _| ());
+                let _ = engine.seek_version(version(&key, Timestamp::MAX), |_, _| ());
                 pulse.end();
                 if !self.inbox.release(held) {
                     return;

@@ -1,9 +1,13 @@
-//! A get only reads the tables that have its key.
+//! A get or a condition only reads the tables that have its key.
 
 use node::rocks::{EngineSettings, RocksEngine};
+use raft::{Entry, LogIndex, Payload, Term};
+use store::command::effects::{Body, Effects, encode};
+use store::command::request::{Condition, Limits, Test, Write};
+use store::range::{Evaluated, Evaluator, Overlay, RangeState, apply};
 use store::storage::engine::{Batch, Cursor, Engine, View};
 use store::storage::key::{user_span, version};
-use store::types::Timestamp;
+use store::types::{ClusterVersion, FIRST_RANGE, MedianClock, Timestamp};
 use tempfile::TempDir;
 
 const KEYS: u32 = 10_000;
@@ -21,17 +25,46 @@ fn seek(view: &impl View, key: u32, at: u64) -> Option<u8> {
     found.expect("the read should succeed")
 }
 
-#[test]
-fn gets_of_absent_keys_read_hardly_any_blocks() {
-    let folder = TempDir::new().expect("a temporary folder");
+/// Returns an engine with a table of even keys.
+fn with_even_keys(folder: &TempDir) -> RocksEngine {
     let engine = RocksEngine::open(folder.path(), &EngineSettings::default()).expect("it should open");
     write(&engine, (0..KEYS).map(|key| 2 * key), 1);
     engine.flush().expect("the flush should succeed");
-    let (cached, view) = (|| engine.gauge().levels().cache_bytes, engine.view());
+    engine
+}
+
+fn assert_odd_keys_read_little(engine: &RocksEngine, mut is_absent: impl FnMut(u32) -> bool) {
+    let cached = || engine.gauge().levels().cache_bytes;
     let before = cached();
-    assert!((0..KEYS).step_by(10).all(|key| seek(&view, 2 * key + 1, 9).is_none()));
+    assert!((0..KEYS).step_by(10).all(|key| is_absent(2 * key + 1)));
     let read = cached() - before;
     assert!(read < u64::from(KEYS) * VALUE as u64 / 10, "{read} bytes were read");
+}
+
+#[test]
+fn a_transaction_that_has_read_absent_keys_commits_with_hardly_any_blocks() {
+    let folder = TempDir::new().expect("a temporary folder");
+    let (engine, version, term) = (with_even_keys(&folder), ClusterVersion::TRANSACTIONS, Term(1));
+    let state = &mut RangeState::load(&engine.view(), FIRST_RANGE, version).expect("the state should load");
+    let (epoch, body) = (state.descriptor().epoch, Body::SetClusterVersion { version });
+    let payload = Payload::Command(encode(&Effects { epoch, timestamp: Timestamp(9), body, anchor: None }));
+    apply(state, &[Entry { index: LogIndex(1), term, payload }]).expect("the version should be raised");
+    let overlay = &Overlay::begin(term, state).expect("the term should have begun");
+    let evaluator = Evaluator { state, overlay, engine: &engine, limits: &Limits::default(), system: None };
+    assert_odd_keys_read_little(&engine, |key| {
+        let (key, test) =
+            (key.to_be_bytes().to_vec().into(), Test::Unchanged { since: Timestamp(0), end: None });
+        let write = Write { conditions: vec![Condition { key, test }], ..Write::default() };
+        matches!(evaluator.write(write, &mut MedianClock::default()), Ok(Evaluated::Propose(_)))
+    });
+}
+
+#[test]
+fn gets_of_absent_keys_read_hardly_any_blocks() {
+    let folder = TempDir::new().expect("a temporary folder");
+    let engine = with_even_keys(&folder);
+    let view = engine.view();
+    assert_odd_keys_read_little(&engine, |key| seek(&view, key, 9).is_none());
 
     let mut cursor = view.cursor(&user_span(b"", b""));
     cursor.seek(&version(&7_u32.to_be_bytes(), Timestamp(9))).expect("the read should succeed");

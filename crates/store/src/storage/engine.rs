@@ -145,6 +145,18 @@ pub trait Engine: Clone {
     /// Returns a view of the current state. Later changes do not show in it.
     fn view(&self) -> Self::View;
 
+    /// Like [`View::seek_version`] in a new view, but cheaper: only the writes to this user key have to show.
+    ///
+    /// # Errors
+    /// Any error is fatal: the process must stop.
+    fn seek_version<T>(
+        &self,
+        version: Vec<u8>,
+        found: impl FnOnce(&[u8], &[u8]) -> T,
+    ) -> Result<Option<T>, EngineError> {
+        self.view().seek_version(version, found)
+    }
+
     /// Makes everything written so far durable.
     ///
     /// # Errors

@@ -2,11 +2,14 @@
 //! its memtable takes sorted keys much faster. Without a write-ahead log, waiting here makes nothing less durable.
 
 use std::collections::HashMap;
+use std::hash::BuildHasher;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 use rocksdb::WriteBatch;
+use rustc_hash::{FxBuildHasher, FxHashSet};
 use store::storage::engine::{Batch, Change, EngineError};
+use store::storage::key::filter_prefix;
 
 /// The buffer is full at this many changes, or at this size in bytes. Draining it then takes about a millisecond.
 const FULL: (usize, usize) = (1_024, 256 << 10);
@@ -21,6 +24,8 @@ pub(super) struct Buffer(Mutex<State>);
 struct State {
     /// The last change of each key; `None` deletes it. Every batch of a range rewrites its applied position.
     changes: HashMap<Vec<u8>, Option<Bytes>>,
+    /// The hashes of their [`filter_prefix`]es. A collision only drains the buffer early.
+    prefixes: FxHashSet<u64>,
     /// The size of all changes that were added, even of those that were replaced since.
     bytes: usize,
     /// Why some changes never got there.
@@ -33,10 +38,12 @@ impl Buffer {
         let mut state = self.state();
         for change in batch.changes {
             state.bytes += change.size();
-            match change {
-                Change::Put { key, value } => state.changes.insert(key, Some(value)),
-                Change::Delete { key } => state.changes.insert(key, None),
+            let (key, value) = match change {
+                Change::Put { key, value } => (key, Some(value)),
+                Change::Delete { key } => (key, None),
             };
+            state.prefixes.insert(FxBuildHasher.hash_one(filter_prefix(&key)));
+            state.changes.insert(key, value);
         }
         state.changes.len() >= FULL.0 || state.bytes >= FULL.1
     }
@@ -50,8 +57,27 @@ impl Buffer {
         &self,
         write: impl FnOnce(WriteBatch) -> Result<(), EngineError>,
     ) -> Result<(), EngineError> {
+        self.drain_if(|state| !state.changes.is_empty(), write)
+    }
+
+    /// Like [`Buffer::drain`], but only if a change may have this [`filter_prefix`]. Otherwise reads among writes would
+    /// leave no batch larger than a few changes, and each of them would need a new view.
+    pub(super) fn drain_for(
+        &self,
+        prefix: &[u8],
+        write: impl FnOnce(WriteBatch) -> Result<(), EngineError>,
+    ) -> Result<(), EngineError> {
+        let hash = FxBuildHasher.hash_one(prefix);
+        self.drain_if(|state| state.prefixes.contains(&hash), write)
+    }
+
+    fn drain_if(
+        &self,
+        is_needed: impl FnOnce(&State) -> bool,
+        write: impl FnOnce(WriteBatch) -> Result<(), EngineError>,
+    ) -> Result<(), EngineError> {
         let mut state = self.state();
-        if state.lost.is_none() && !state.changes.is_empty() {
+        if state.lost.is_none() && is_needed(&state) {
             state.lost = write(state.take()).err();
         }
         state.lost.clone().map_or(Ok(()), Err)
@@ -77,13 +103,20 @@ impl State {
         }
         self.changes.clear();
         self.changes.shrink_to(FULL.0);
+        self.prefixes.clear();
+        self.prefixes.shrink_to(FULL.0);
         batch
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use rand::rngs::StdRng;
+    use rand::{Rng, SeedableRng};
     use store::storage::engine::{Cursor, Engine, Span, View};
+    use store::storage::key::version;
+    use store::storage::memory::MemoryEngine;
+    use store::types::Timestamp;
     use tempfile::TempDir;
 
     use super::*;
@@ -110,6 +143,51 @@ mod tests {
         let view = engine.view();
         let found = [0, 1, 2].map(|key| view.get(&[key]).unwrap().map(|value| value[0]));
         assert_eq!((found, sequence() - before), ([Some(99), None, Some(99)], 3));
+    }
+
+    fn seek(engine: &impl Engine, key: &[u8], at: u64) -> Option<(Vec<u8>, Vec<u8>)> {
+        engine.seek_version(version(key, Timestamp(at)), |key, value| (key.to_vec(), value.to_vec())).unwrap()
+    }
+
+    #[test]
+    fn a_read_of_another_key_leaves_the_changes_in_the_buffer() {
+        let (engine, _folder) = open();
+        for at in 1..3 {
+            let mut batch = Batch::default();
+            batch.put(version(b"key", Timestamp(at)), "value");
+            engine.write(batch).unwrap();
+            assert_eq!(
+                [&b"ke"[..], b"key\0", b"other"].map(|key| seek(&engine, key, at)),
+                [None, None, None]
+            );
+            assert_eq!(engine.shared.buffer.state().changes.len(), 1);
+            assert_eq!(seek(&engine, b"key", 9), Some((version(b"key", Timestamp(at)), b"value".to_vec())));
+            let state = engine.shared.buffer.state();
+            assert!(state.changes.is_empty() && state.prefixes.is_empty());
+        }
+    }
+
+    #[test]
+    fn a_read_sees_every_change_of_its_key_while_others_drain_the_buffer() {
+        let (engine, _folder) = open();
+        let read_and_write = |thread: u8| {
+            let (model, mut rng) = (MemoryEngine::default(), StdRng::seed_from_u64(thread.into()));
+            for step in 0..5_000_u32 {
+                let (key, at) = ([thread, rng.random_range(0..20)], rng.random_range(0..5));
+                let mut batch = Batch::default();
+                match rng.random_range(0..3) {
+                    0 => batch.put(version(&key, Timestamp(at)), step.to_string()),
+                    1 => batch.delete(version(&key, Timestamp(at))),
+                    _ => assert_eq!(seek(&engine, &key, at), seek(&model, &key, at), "step {step}"),
+                }
+                engine.write(batch.clone()).and(model.write(batch)).unwrap();
+            }
+        };
+        std::thread::scope(|scope| {
+            for thread in 0..3 {
+                scope.spawn(move || read_and_write(thread));
+            }
+        });
     }
 
     #[test]
@@ -140,5 +218,6 @@ mod tests {
             assert_eq!(view.seek_version(vec![0], |_, _| ()).err(), error);
             assert_eq!(view.cursor(&Span { start: vec![0], end: vec![1] }).seek(&[0]).err(), error);
         }
+        assert_eq!(engine.seek_version(vec![0], |_, _| ()).err(), error);
     }
 }

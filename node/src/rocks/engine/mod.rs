@@ -21,6 +21,7 @@ use std::time::Instant;
 use bytes::Bytes;
 use rocksdb::{CompactOptions, FlushOptions, Options, ReadOptions, ReadTier, WriteBatch, WriteOptions};
 use store::storage::engine::{Batch, Cursor, Engine, EngineError, Estimate, IngestEntry, Span, View};
+use store::storage::key::filter_prefix;
 
 use self::buffer::Buffer;
 use self::early::EarlyCompactions;
@@ -153,7 +154,16 @@ impl Shared {
 
     /// Writes what is in the buffer to the database.
     fn drain(&self) -> Result<(), EngineError> {
-        self.buffer.drain(|changes| self.change("write", |_| self.database.write(changes, &self.unlogged)))
+        self.buffer.drain(|changes| self.write(changes))
+    }
+
+    fn write(&self, changes: WriteBatch) -> Result<(), EngineError> {
+        self.change("write", |_| self.database.write(changes, &self.unlogged))
+    }
+
+    /// Returns a view of the database, without what is in the buffer.
+    fn view(&self) -> RocksView {
+        self.recent.view(|| RocksView::new(Arc::clone(&self.database)))
     }
 
     fn flush(&self) -> Result<(), Cause> {
@@ -194,11 +204,19 @@ impl Engine for RocksEngine {
     }
 
     fn view(&self) -> RocksView {
-        let create = || RocksView::new(Arc::clone(&self.shared.database));
         match self.shared.drain() {
-            Ok(()) => self.shared.recent.view(create),
-            Err(error) => create().failing(error),
+            Ok(()) => self.shared.view(),
+            Err(error) => self.shared.view().failing(error),
         }
+    }
+
+    fn seek_version<T>(
+        &self,
+        version: Vec<u8>,
+        found: impl FnOnce(&[u8], &[u8]) -> T,
+    ) -> Result<Option<T>, EngineError> {
+        self.shared.buffer.drain_for(filter_prefix(&version), |changes| self.shared.write(changes))?;
+        self.shared.view().seek_version(version, found)
     }
 
     fn flush(&self) -> Result<(), EngineError> {

@@ -8,8 +8,9 @@ use crate::command::request::limited::READ_KEYS;
 use crate::command::request::{Condition, Limits, RequestError, Test, Versioned, Write};
 use crate::command::transaction::{Failure, Found, Keys};
 use crate::range::ReadBudget;
-use crate::range::read::{Changed, first_change};
+use crate::range::read::{Changed, first_change, last_change};
 use crate::storage::engine::Engine;
+use crate::storage::key::user_span;
 use crate::types::{ClusterVersion, Timestamp, TimestampSource};
 
 pub(super) fn too_many_read(limits: &Limits) -> RequestError {
@@ -86,12 +87,13 @@ impl<E: Engine> Evaluator<'_, E> {
         since: Timestamp,
         lookup: &mut Lookup<'_, E>,
     ) -> Result<Option<(Bytes, Timestamp)>, RangeError> {
-        let applied = match lookup.prescan().and_then(|prescan| prescan.first_change(index)) {
-            Some(changed) => changed.clone(),
-            // Only single keys come without a prescan.
-            None => {
+        let applied = match (lookup.prescan().and_then(|prescan| prescan.first_change(index)), &keys.end) {
+            (Some(changed), _) => changed.clone(),
+            (None, None) => last_change(&lookup.applied(), &keys.start, since)?
+                .map_or(Changed::Nothing, |version| Changed::Key(keys.start.clone(), version)),
+            (None, Some(end)) => {
                 let mut budget = ReadBudget::of_keys(self.limits.looked_at);
-                first_change(lookup.view(), keys, since, &mut budget, &mut 0)?
+                first_change(lookup.view(), &user_span(&keys.start, end), since, &mut budget, &mut 0)?
             }
         };
         let applied = match applied {

@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use super::{LogIndex, Overlay, Prescan, RangeState, StateError, Timestamp};
 use crate::command::request::{Depends, Versioned};
-use crate::range::read;
+use crate::range::read::{self, Current};
 use crate::storage::engine::Engine;
 
 /// The applied state with the overlay on top.
@@ -15,7 +15,7 @@ pub(super) struct Lookup<'a, E: Engine> {
     engine: &'a E,
     /// What was read in advance, if the write reads a lot.
     prescan: Option<&'a Prescan>,
-    /// Created on demand, because many writes do not read the applied state.
+    /// Created on demand, because most writes only read single keys.
     view: OnceCell<E::View>,
     seen: LogIndex,
     seen_at: Timestamp,
@@ -35,6 +35,11 @@ impl<'a, E: Engine> Lookup<'a, E> {
 
     pub(super) fn view(&self) -> &E::View {
         self.view.get_or_init(|| self.engine.view())
+    }
+
+    /// Returns the applied state, for reads of single keys.
+    pub(super) fn applied(&self) -> Current<'a, E> {
+        Current(self.engine)
     }
 
     pub(super) fn prescan(&self) -> Option<&'a Prescan> {
@@ -65,7 +70,7 @@ impl<'a, E: Engine> Lookup<'a, E> {
 
     /// Returns the value of a key.
     pub(super) fn get(&mut self, key: &[u8]) -> Result<Option<Versioned>, StateError> {
-        let Some(pending) = self.overlay.key(key) else { return read::newest(self.view(), key) };
+        let Some(pending) = self.overlay.key(key) else { return read::newest(&self.applied(), key) };
         self.saw(pending.index, pending.version);
         let (version, ttl) = (pending.version, pending.ttl);
         Ok(pending.value.clone().map(|value| Versioned { value, version, ttl }))
@@ -76,7 +81,7 @@ impl<'a, E: Engine> Lookup<'a, E> {
         match (self.overlay.key(key), self.prescan) {
             (Some(pending), _) => Ok(pending.value.is_some()),
             (None, Some(prescan)) => Ok(prescan.exists(key)),
-            (None, None) => Ok(read::size(self.view(), key)?.is_some()),
+            (None, None) => Ok(read::size(&self.applied(), key)?.is_some()),
         }
     }
 }

@@ -18,12 +18,11 @@ use super::{RangeError, conditions, within};
 use crate::canary::{Canary, planted};
 use crate::command::request::limited::{PASSED, REMOVAL_BYTES};
 use crate::command::request::{Condition, Limits, Operation, RequestError, Test, Write};
-use crate::command::transaction::Keys;
 use crate::range::read::{self, Changed, Left};
 use crate::range::{AppliedChange, ReadBudget, effort};
 use crate::storage::engine::View;
 use crate::storage::key::user_span;
-use crate::types::Timestamp;
+use crate::types::{Bounds, Timestamp};
 
 /// A write that reads at most this many keys is evaluated without a prescan.
 const FEW: usize = 4;
@@ -57,7 +56,7 @@ pub struct Prescan {
 
 #[derive(Debug)]
 struct ReadSpan {
-    keys: Keys,
+    keys: Bounds,
     since: Timestamp,
     changed: Changed,
 }
@@ -106,10 +105,11 @@ impl Prescan {
         let removed = singles.into_iter().filter(|change| change.value.is_none());
         let singles: BTreeSet<Bytes> = removed.map(|change| change.key).collect();
         let mut read = BTreeMap::new();
-        let looks = (0..).zip(conditions).map(|(index, condition)| match condition.test {
-            Test::Unchanged { since, end: Some(_) } => {
+        let looks = (0..).zip(conditions).map(|(index, condition)| match &condition.test {
+            Test::Unchanged { since, end: Some(end) } => {
+                let keys = Bounds { start: condition.key.clone(), end: end.clone() };
                 let changed = Changed::NothingBefore(condition.key.clone());
-                read.insert(index, ReadSpan { keys: condition.keys(), since, changed });
+                read.insert(index, ReadSpan { keys, since: *since, changed });
                 Look::Read(index)
             }
             _ => Look::Condition(index, condition.clone()),
@@ -188,7 +188,7 @@ impl Prescan {
         };
         let Changed::NothingBefore(next) = &span.changed else { return Ok(0) };
         let mut budget = ReadBudget::of_scan(budget);
-        let rest = Keys { start: next.clone(), end: span.keys.end.clone() };
+        let rest = user_span(next, &span.keys.end);
         let changed = read::first_change(view, &rest, span.since, &mut budget, &mut self.read_keys)?;
         if is_within(self.read_keys) {
             if matches!(changed, Changed::NothingBefore(_)) {

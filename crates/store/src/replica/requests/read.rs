@@ -7,7 +7,7 @@ use crate::canary::{Canary, planted};
 use crate::command::request::{
     Call, Consistency, Limits, Query, Read, Reply, Request, RequestError, Scan, Token,
 };
-use crate::range::read::{Admission, Reader, admit};
+use crate::range::read::{Admission, Current, Reader, admit};
 use crate::range::{RangeError, Tick};
 use crate::replica::error::{not_read, refusal};
 use crate::replica::{Context, Outbox, Replica, SHORT_MILLIS, StoreFault};
@@ -303,14 +303,14 @@ impl Replica {
                 self.state.applied().timestamp
             }
         };
-        let (view, mut looked_at) = (|| context.engine.view(), 0);
+        let mut looked_at = 0;
         let threshold = || self.state.gc_threshold();
         let read = match query {
-            Query::Get { key } => Reader::new(&view(), timestamp, threshold)
+            Query::Get { key } => Reader::new(&Current(context.engine), timestamp, threshold)
                 .get(key)
                 .map(|found| Reply::Value { timestamp, found }),
             Query::Scan(scan) => {
-                self.scan(&view(), scan, timestamp, &context.settings.limits, &mut looked_at)
+                self.scan(&context.engine.view(), scan, timestamp, &context.settings.limits, &mut looked_at)
             }
             Query::Changes(changes) => {
                 let looked_at = self.answer_changes(context, token, changes, consistency, out)?;

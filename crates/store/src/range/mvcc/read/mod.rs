@@ -12,7 +12,9 @@ mod rows;
 mod scan;
 
 pub(crate) use changes::changes_page;
-pub(in crate::range) use point::{find, newest, size};
+pub(crate) use point::Current;
+pub use point::Versions;
+pub(in crate::range) use point::{find, last_change, newest, size};
 pub use read_timestamp::{Admission, admit};
 pub(in crate::range) use rows::{Changed, FoundRow, Left, first_change, forward};
 
@@ -28,7 +30,7 @@ pub struct Reader<'a, V, T> {
     threshold: T,
 }
 
-impl<'a, V: View, T: Fn() -> Timestamp> Reader<'a, V, T> {
+impl<'a, V: Versions, T: Fn() -> Timestamp> Reader<'a, V, T> {
     /// Reads `view` at `at`, which must have been applied before the view was created ([`admit`]). `threshold` returns
     /// the current GC threshold, and is called again for every read.
     pub fn new(view: &'a V, at: Timestamp, threshold: T) -> Self {
@@ -51,7 +53,9 @@ impl<'a, V: View, T: Fn() -> Timestamp> Reader<'a, V, T> {
     pub fn get(&self, key: &[u8]) -> Result<Option<Versioned>, RangeError> {
         point::get(self.view, key, self.at, || self.check())
     }
+}
 
+impl<V: View, T: Fn() -> Timestamp> Reader<'_, V, T> {
     /// Returns a page of keys. Adds the cost of finding them to `looked_at`, in units of versions with small values.
     ///
     /// # Errors

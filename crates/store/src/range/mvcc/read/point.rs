@@ -2,16 +2,53 @@
 
 use bytes::Bytes;
 
+use super::rows::is_change;
 use crate::command::request::Versioned;
 use crate::range::{RangeError, StateError};
-use crate::storage::engine::View;
+use crate::storage::engine::{Engine, EngineError, View};
 use crate::storage::key::{decode_ttl, decode_value, split_version, version};
 use crate::types::{Timestamp, Ttl};
 
+/// Where single keys are read: a view, or the [`Current`] state of an engine.
+pub trait Versions {
+    /// See [`View::seek_version`].
+    ///
+    /// # Errors
+    /// Any error is fatal: the process must stop.
+    fn seek<T>(
+        &self,
+        version: Vec<u8>,
+        found: impl FnOnce(&[u8], &[u8]) -> T,
+    ) -> Result<Option<T>, EngineError>;
+}
+
+/// An engine that is read without a view. Two reads only agree if nothing writes to their range in between.
+pub(crate) struct Current<'a, E>(pub(crate) &'a E);
+
+impl<V: View> Versions for V {
+    fn seek<T>(
+        &self,
+        version: Vec<u8>,
+        found: impl FnOnce(&[u8], &[u8]) -> T,
+    ) -> Result<Option<T>, EngineError> {
+        self.seek_version(version, found)
+    }
+}
+
+impl<E: Engine> Versions for Current<'_, E> {
+    fn seek<T>(
+        &self,
+        version: Vec<u8>,
+        found: impl FnOnce(&[u8], &[u8]) -> T,
+    ) -> Result<Option<T>, EngineError> {
+        self.0.seek_version(version, found)
+    }
+}
+
 /// Passes the newest version at or below `at` to `found`, unless it is a tombstone. Calls `opened` once the version
 /// was read.
-pub(crate) fn find<V: View, T, E: From<StateError>>(
-    view: &V,
+pub(crate) fn find<T, E: From<StateError>>(
+    versions: &impl Versions,
     key: &[u8],
     at: Timestamp,
     opened: impl FnOnce() -> Result<(), E>,
@@ -21,30 +58,43 @@ pub(crate) fn find<V: View, T, E: From<StateError>>(
         let (_, version) = split_version(key)?;
         Ok::<_, StateError>(decode_value(stored)?.map(|value| found(version, value, decode_ttl(stored))))
     };
-    let decoded = view.seek_version(version(key, at), decode).map_err(StateError::from)?;
+    let decoded = versions.seek(version(key, at), decode).map_err(StateError::from)?;
     opened()?;
     Ok(decoded.transpose()?.flatten())
 }
 
-pub(super) fn get<V: View>(
-    view: &V,
+pub(super) fn get(
+    versions: &impl Versions,
     key: &[u8],
     at: Timestamp,
     opened: impl FnOnce() -> Result<(), RangeError>,
 ) -> Result<Option<Versioned>, RangeError> {
-    find(view, key, at, opened, versioned)
+    find(versions, key, at, opened, versioned)
 }
 
 fn versioned(version: Timestamp, value: &[u8], ttl: Option<Ttl>) -> Versioned {
     Versioned { value: Bytes::copy_from_slice(value), version, ttl }
 }
 
-/// Returns the newest value of a key in `view`.
-pub(crate) fn newest<V: View>(view: &V, key: &[u8]) -> Result<Option<Versioned>, StateError> {
-    find(view, key, Timestamp::MAX, || Ok(()), versioned)
+/// Returns the newest value of a key.
+pub(crate) fn newest(versions: &impl Versions, key: &[u8]) -> Result<Option<Versioned>, StateError> {
+    find(versions, key, Timestamp::MAX, || Ok(()), versioned)
 }
 
-/// Returns the length of the newest value of a key in `view`.
-pub(crate) fn size<V: View>(view: &V, key: &[u8]) -> Result<Option<usize>, StateError> {
-    find(view, key, Timestamp::MAX, || Ok(()), |_, value, _| value.len())
+/// Returns the length of the newest value of a key.
+pub(crate) fn size(versions: &impl Versions, key: &[u8]) -> Result<Option<usize>, StateError> {
+    find(versions, key, Timestamp::MAX, || Ok(()), |_, value, _| value.len())
+}
+
+/// Returns the newest version of a key if it was set or deleted after `since`, which must not be below the GC threshold.
+pub(crate) fn last_change(
+    versions: &impl Versions,
+    key: &[u8],
+    since: Timestamp,
+) -> Result<Option<Timestamp>, StateError> {
+    let decode = |key: &[u8], stored: &[u8]| {
+        let ((_, version), has_value) = (split_version(key)?, decode_value(stored)?.is_some());
+        Ok::<_, StateError>(is_change(version, has_value, since).then_some(version))
+    };
+    Ok(versions.seek(version(key, Timestamp::MAX), decode)?.transpose()?.flatten())
 }

@@ -8,12 +8,9 @@ use std::ops::ControlFlow;
 use bytes::Bytes;
 
 use crate::canary::{Canary, planted};
-use crate::command::transaction::Keys;
 use crate::range::{ReadBudget, StateError};
 use crate::storage::engine::{Cursor, Span, View};
-use crate::storage::key::{
-    after_versions, decode_ttl, decode_value, seek_version, split_version, user_key, user_span, versions_span,
-};
+use crate::storage::key::{after_versions, decode_ttl, decode_value, seek_version, split_version, user_key};
 use crate::types::{Timestamp, Ttl};
 
 /// How many versions are skipped one by one before the cursor seeks past the rest.
@@ -109,18 +106,21 @@ pub(crate) enum Changed {
     NothingBefore(Bytes),
 }
 
-/// Finds the first of `keys` that was set or deleted after `since`, which must not be below the GC threshold. Adds
+/// Returns whether a version counts as a change after `since`. A tombstone does.
+pub(super) fn is_change(version: Timestamp, has_value: bool, since: Timestamp) -> bool {
+    version > since && (has_value || !planted(Canary::DeletionIsNoChange))
+}
+
+/// Finds the first key in `span` that was set or deleted after `since`, which must not be below the GC threshold. Adds
 /// the number of unchanged keys that have a value to `present`.
 pub(crate) fn first_change<V: View>(
     view: &V,
-    keys: &Keys,
+    span: &Span,
     since: Timestamp,
     budget: &mut ReadBudget,
     present: &mut usize,
 ) -> Result<Changed, StateError> {
-    let span =
-        keys.end.as_ref().map_or_else(|| versions_span(&keys.start), |end| user_span(&keys.start, end));
-    let mut cursor = view.cursor(&span);
+    let mut cursor = view.cursor(span);
     cursor.seek(&span.start)?;
     let (mut prefix, mut target) = (Vec::new(), Vec::new());
     while let Some((key, stored)) = cursor.entry() {
@@ -131,13 +131,10 @@ pub(crate) fn first_change<V: View>(
         }
         budget.read(stored.len());
         let has_value = decode_value(stored)?.is_some();
-        if version > since && (has_value || !planted(Canary::DeletionIsNoChange)) {
+        if is_change(version, has_value, since) {
             return Ok(Changed::Key(key()?, version));
         }
         *present += usize::from(has_value);
-        if keys.end.is_none() {
-            break;
-        }
         found.clone_into(&mut prefix);
         cursor.next()?;
         if !pass(&mut cursor, &prefix, budget, |_| true)? {
