@@ -60,8 +60,8 @@ impl Buffer {
         self.drain_if(|state| !state.changes.is_empty(), write)
     }
 
-    /// Like [`Buffer::drain`], but only if a change may have this [`filter_prefix`]. Otherwise reads among writes would
-    /// leave no batch larger than a few changes, and each of them would need a new view.
+    /// Like [`Buffer::drain`], but only if a change may have this [`filter_prefix`]. If every read drained the
+    /// buffer, batches would stay tiny, and most reads would need a new view.
     pub(super) fn drain_for(
         &self,
         prefix: &[u8],
@@ -114,7 +114,7 @@ mod tests {
     use rand::rngs::StdRng;
     use rand::{Rng, SeedableRng};
     use store::storage::engine::{Cursor, Engine, Span, View};
-    use store::storage::key::version;
+    use store::storage::key::{version, versions_span};
     use store::storage::memory::MemoryEngine;
     use store::types::Timestamp;
     use tempfile::TempDir;
@@ -165,6 +165,17 @@ mod tests {
             let state = engine.shared.buffer.state();
             assert!(state.changes.is_empty() && state.prefixes.is_empty());
         }
+    }
+
+    #[test]
+    fn a_read_sees_what_bypasses_the_buffer() {
+        let ((engine, _folder), spans) = (open(), [versions_span(b"key")]);
+        assert_eq!(seek(&engine, b"key", 9), None);
+        let entry = (version(b"key", Timestamp(1)).into(), "value".into());
+        engine.ingest(&spans, &mut [Ok(entry)].into_iter()).unwrap();
+        assert!(seek(&engine, b"key", 9).is_some());
+        engine.remove(&spans).unwrap();
+        assert_eq!(seek(&engine, b"key", 9), None);
     }
 
     #[test]

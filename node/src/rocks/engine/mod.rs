@@ -154,15 +154,15 @@ impl Shared {
 
     /// Writes what is in the buffer to the database.
     fn drain(&self) -> Result<(), EngineError> {
-        self.buffer.drain(|changes| self.write(changes))
+        self.buffer.drain(|changes| self.write_through(changes))
     }
 
-    fn write(&self, changes: WriteBatch) -> Result<(), EngineError> {
+    fn write_through(&self, changes: WriteBatch) -> Result<(), EngineError> {
         self.change("write", |_| self.database.write(changes, &self.unlogged))
     }
 
     /// Returns a view of the database, without what is in the buffer.
-    fn view(&self) -> RocksView {
+    fn undrained_view(&self) -> RocksView {
         self.recent.view(|| RocksView::new(Arc::clone(&self.database)))
     }
 
@@ -205,8 +205,8 @@ impl Engine for RocksEngine {
 
     fn view(&self) -> RocksView {
         match self.shared.drain() {
-            Ok(()) => self.shared.view(),
-            Err(error) => self.shared.view().failing(error),
+            Ok(()) => self.shared.undrained_view(),
+            Err(error) => self.shared.undrained_view().failing(error),
         }
     }
 
@@ -215,8 +215,10 @@ impl Engine for RocksEngine {
         version: Vec<u8>,
         found: impl FnOnce(&[u8], &[u8]) -> T,
     ) -> Result<Option<T>, EngineError> {
-        self.shared.buffer.drain_for(filter_prefix(&version), |changes| self.shared.write(changes))?;
-        self.shared.view().seek_version(version, found)
+        self.shared
+            .buffer
+            .drain_for(filter_prefix(&version), |changes| self.shared.write_through(changes))?;
+        self.shared.undrained_view().seek_version(version, found)
     }
 
     fn flush(&self) -> Result<(), EngineError> {

@@ -91,6 +91,7 @@ impl<E: Engine> Evaluator<'_, E> {
             (Some(changed), _) => changed.clone(),
             (None, None) => last_change(&lookup.applied(), &keys.start, since)?
                 .map_or(Changed::Nothing, |version| Changed::Key(keys.start.clone(), version)),
+            // Replicas always prescan spans, but `Evaluator::write` does not.
             (None, Some(end)) => {
                 let mut budget = ReadBudget::of_keys(self.limits.looked_at);
                 first_change(lookup.view(), &user_span(&keys.start, end), since, &mut budget, &mut 0)?

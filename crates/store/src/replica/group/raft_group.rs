@@ -43,7 +43,7 @@ pub(in crate::replica) struct RaftGroup {
     election_timeout: Duration,
 }
 
-/// Configurations rarely change, and their reference counts are rarely in the processor's cache.
+/// Replaces a cached configuration, but only if it has changed: its reference count is rarely in the processor's cache.
 fn update(cached: &mut Arc<Configuration>, current: &Arc<Configuration>) {
     if !Arc::ptr_eq(cached, current) {
         *cached = Arc::clone(current);

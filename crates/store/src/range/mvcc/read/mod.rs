@@ -1,9 +1,8 @@
 //! Reads at a timestamp. They return the newest version of each key at or below the timestamp, unless it is a
 //! tombstone.
 //!
-//! Garbage collection may run at the same time, and RocksDB's compaction filter removes even from snapshots what no
-//! open iterator holds. Each read therefore opens its cursor first and checks the threshold afterwards: everything that
-//! was dropped before the cursor was opened was below a threshold that the check sees.
+//! Garbage collection may run at the same time. Each read therefore opens its cursor first and checks the threshold
+//! afterwards: everything that was dropped before the cursor was opened was below a threshold that the check sees.
 
 mod changes;
 mod point;
@@ -23,7 +22,7 @@ use crate::range::RangeError;
 use crate::storage::engine::View;
 use crate::types::Timestamp;
 
-/// Reads a view at a timestamp that the view has applied.
+/// Reads at a timestamp that has been applied. Scans need a view, and gets take any [`Versions`].
 pub struct Reader<'a, V, T> {
     view: &'a V,
     at: Timestamp,

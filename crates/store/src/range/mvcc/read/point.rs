@@ -9,7 +9,7 @@ use crate::storage::engine::{Engine, EngineError, View};
 use crate::storage::key::{decode_ttl, decode_value, split_version, version};
 use crate::types::{Timestamp, Ttl};
 
-/// Where single keys are read: a view, or the [`Current`] state of an engine.
+/// Where single keys are read: a view, or the current state of an engine.
 pub trait Versions {
     /// See [`View::seek_version`].
     ///
@@ -86,7 +86,8 @@ pub(crate) fn size(versions: &impl Versions, key: &[u8]) -> Result<Option<usize>
     find(versions, key, Timestamp::MAX, || Ok(()), |_, value, _| value.len())
 }
 
-/// Returns the newest version of a key if it was set or deleted after `since`, which must not be below the GC threshold.
+/// Returns the newest version of a key if it was set or deleted after `since`, which must not be below the GC
+/// threshold.
 pub(crate) fn last_change(
     versions: &impl Versions,
     key: &[u8],
