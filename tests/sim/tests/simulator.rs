@@ -70,6 +70,11 @@ fn whole_nodes_without_faults_pass() {
 }
 
 #[test]
+fn a_watch_that_gets_one_event_in_each_pass_has_time_to_catch_up() {
+    assert_eq!(Nodes::run(&Job::of(4159)).violation, None);
+}
+
+#[test]
 fn a_bug_planted_in_the_store_is_found_and_removed_after_the_run() {
     let job = |seed| Job { canary: Some(store::canary::Canary::TornBatch), ..Job::of(seed) };
     let failing = |job: &Job<Nodes>| Nodes::run(job).violation.map(|violation| violation.invariant);

@@ -91,6 +91,10 @@ impl World {
         };
         match trouble {
             None => self.end_stage(&healing),
+            Some(_) if self.now > healing.deadline && self.may_wait_for_watcher(&healing) => {
+                let deadline = self.now + self.plan.election * PATIENCE;
+                self.healing = Some(Healing { deadline, ..healing });
+            }
             Some(trouble) if self.now > healing.deadline => {
                 let late = (self.now - healing.since) / self.plan.election;
                 let (rule, event) = match healing.cut_link() {
@@ -106,6 +110,15 @@ impl World {
         }
         self.queue.push(self.now + self.plan.election / 2, Event::CheckHealed);
         Ok(())
+    }
+
+    /// Returns whether a watcher that is behind gets more time. With a buffer of one byte, its watch passes over all
+    /// of its ranges for each timestamp.
+    fn may_wait_for_watcher(&self, healing: &Healing) -> bool {
+        matches!(healing.stage, Stage::Settling { .. })
+            && self.plan.watches.buffer_bytes == 1
+            && self.watchers.behind().is_some()
+            && self.now < healing.since + self.plan.election * LONG_PATIENCE
     }
 
     fn end_stage(&mut self, healing: &Healing) {
