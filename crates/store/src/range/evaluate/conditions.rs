@@ -94,7 +94,7 @@ impl<E: Engine> Evaluator<'_, E> {
             // Replicas always prescan spans, but `Evaluator::write` does not.
             (None, Some(end)) => {
                 let mut budget = ReadBudget::of_keys(self.limits.looked_at);
-                first_change(lookup.view(), &user_span(&keys.start, end), since, &mut budget, &mut 0)?
+                first_change(&lookup.view(), &user_span(&keys.start, end), since, &mut budget, &mut 0)?
             }
         };
         let applied = match applied {

@@ -65,7 +65,7 @@ impl<E: Engine> Evaluator<'_, E> {
             None => {
                 let opened = || Ok::<(), RangeError>(());
                 let visit = |row: FoundRow<'_>| found(row.key);
-                read::forward(lookup.view(), &span, Timestamp::MAX, budget, opened, visit)?
+                read::forward(&lookup.view(), &span, Timestamp::MAX, budget, opened, visit)?
             }
         };
         if let Left::From(_) = left {

@@ -1,7 +1,5 @@
 //! Looks up keys in the state that the log will lead to, and tracks which effects in flight were seen.
 
-use std::cell::OnceCell;
-
 use bytes::Bytes;
 
 use super::{LogIndex, Overlay, Prescan, RangeState, StateError, Timestamp};
@@ -15,8 +13,6 @@ pub(super) struct Lookup<'a, E: Engine> {
     engine: &'a E,
     /// What was read in advance, if the write reads a lot.
     prescan: Option<&'a Prescan>,
-    /// Created on demand, because most writes only read single keys.
-    view: OnceCell<E::View>,
     seen: LogIndex,
     seen_at: Timestamp,
 }
@@ -30,11 +26,12 @@ impl<'a, E: Engine> Lookup<'a, E> {
     ) -> Self {
         let applied = state.applied();
         let (seen, seen_at) = (applied.position.index, applied.timestamp);
-        Self { overlay, engine, prescan, view: OnceCell::new(), seen, seen_at }
+        Self { overlay, engine, prescan, seen, seen_at }
     }
 
-    pub(super) fn view(&self) -> &E::View {
-        self.view.get_or_init(|| self.engine.view())
+    /// Returns the applied state, for reads of spans and records.
+    pub(super) fn view(&self) -> E::View {
+        self.engine.view()
     }
 
     /// Returns the applied state, for reads of single keys.

@@ -91,7 +91,7 @@ impl<E: Engine> Evaluator<'_, E> {
             return Ok(Known::Recorded(recorded.clone(), *index));
         }
         if applied.is_some_and(|applied| applied.writes.contains(&number)) {
-            let recorded = RangeState::recorded_in(lookup.view(), self.state.range(), id, number)?;
+            let recorded = RangeState::recorded_in(&lookup.view(), self.state.range(), id, number)?;
             return Ok(Known::Recorded(recorded, self.state.applied().position.index));
         }
         let floor = floor.max(acknowledged_below);

@@ -45,6 +45,17 @@ impl<E: Engine> Versions for Current<'_, E> {
     }
 }
 
+/// Passes the newest version at or below `at` to `found`, with its value as it is stored.
+fn seek<T>(
+    versions: &impl Versions,
+    key: &[u8],
+    at: Timestamp,
+    found: impl FnOnce(Timestamp, &[u8]) -> Result<Option<T>, StateError>,
+) -> Result<Option<T>, StateError> {
+    let decoded = versions.seek(version(key, at), |key, stored| found(split_version(key)?.1, stored))?;
+    Ok(decoded.transpose()?.flatten())
+}
+
 /// Passes the newest version at or below `at` to `found`, unless it is a tombstone. Calls `opened` once the version
 /// was read.
 pub(crate) fn find<T, E: From<StateError>>(
@@ -54,13 +65,11 @@ pub(crate) fn find<T, E: From<StateError>>(
     opened: impl FnOnce() -> Result<(), E>,
     found: impl FnOnce(Timestamp, &[u8], Option<Ttl>) -> T,
 ) -> Result<Option<T>, E> {
-    let decode = |key: &[u8], stored: &[u8]| {
-        let (_, version) = split_version(key)?;
-        Ok::<_, StateError>(decode_value(stored)?.map(|value| found(version, value, decode_ttl(stored))))
-    };
-    let decoded = versions.seek(version(key, at), decode).map_err(StateError::from)?;
+    let decoded = seek(versions, key, at, |version, stored| {
+        Ok(decode_value(stored)?.map(|value| found(version, value, decode_ttl(stored))))
+    })?;
     opened()?;
-    Ok(decoded.transpose()?.flatten())
+    Ok(decoded)
 }
 
 pub(super) fn get(
@@ -93,9 +102,7 @@ pub(crate) fn last_change(
     key: &[u8],
     since: Timestamp,
 ) -> Result<Option<Timestamp>, StateError> {
-    let decode = |key: &[u8], stored: &[u8]| {
-        let ((_, version), has_value) = (split_version(key)?, decode_value(stored)?.is_some());
-        Ok::<_, StateError>(is_change(version, has_value, since).then_some(version))
-    };
-    Ok(versions.seek(version(key, Timestamp::MAX), decode)?.transpose()?.flatten())
+    seek(versions, key, Timestamp::MAX, |version, stored| {
+        Ok(is_change(version, decode_value(stored)?.is_some(), since).then_some(version))
+    })
 }
