@@ -138,11 +138,12 @@ impl Replica {
     pub(super) fn sweep_etcd<L, E: Engine>(
         &mut self,
         context: &Context<'_, L, E>,
+        budget: usize,
         out: &mut Outbox,
     ) -> Result<(), StoreFault> {
         let threshold = self.state.etcd().revisions().threshold;
         let view = context.engine.view().in_passing();
-        let (batch, is_done) = sweep(&view, threshold, context.settings.sweep_versions)?;
+        let (batch, is_done) = sweep(&view, threshold, budget)?;
         if is_done {
             self.etcd_gc.swept = threshold;
         }

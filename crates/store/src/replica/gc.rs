@@ -101,6 +101,7 @@ impl Gc {
         context: &Context<'_, L, E>,
         state: &RangeState,
         size: &mut Size,
+        budget: usize,
         out: &mut Outbox,
     ) -> Result<bool, StoreFault> {
         let (now, span) = (context.now.time, state.span());
@@ -111,7 +112,6 @@ impl Gc {
             self.sweeping.begin(now, threshold, &span.start, context.settings.retention, is_short);
         }
         let Some(from) = self.sweeping.next_step() else { return Ok(false) };
-        let budget = context.settings.sweep_versions;
         let mut step = gc_batch(&context.engine.view().in_passing(), &span, &from, threshold, budget)?;
         let goes_on = self.sweeping.stepped(now, &mut step);
         if !step.batch.is_empty() {

@@ -45,7 +45,7 @@ pub struct Settings {
     /// The disk space to keep free. With less, the node reports that it is low on space.
     pub reserve_bytes: u64,
     /// How many versions a step of a sweep examines, or a step of the prescan before a large write. Large versions
-    /// count as several.
+    /// count as several. The steps that writers pay for are larger.
     pub sweep_versions: usize,
     /// The minimum pause between two steps of a sweep that writers have not paid for.
     pub sweep_pause: Duration,

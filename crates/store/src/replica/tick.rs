@@ -94,19 +94,20 @@ impl Replica {
         self.compact(context, out)
     }
 
-    /// Removes some garbage. Returns whether the sweep has more steps.
+    /// Removes the garbage among about `budget` versions. Returns whether the sweep has more steps.
     pub(crate) fn sweep<L, E: Engine>(
         &mut self,
         context: &Context<'_, L, E>,
+        budget: usize,
         out: &mut Outbox,
     ) -> Result<bool, StoreFault> {
         if self.snapshots.is_installing() || self.group.has_lost_disk() || self.state.is_frozen() {
             return Ok(false);
         }
         if self.has_etcd_garbage() {
-            self.sweep_etcd(context, out)?;
+            self.sweep_etcd(context, budget, out)?;
         }
-        Ok(self.gc.sweep(context, &self.state, &mut self.size, out)? || self.has_etcd_garbage())
+        Ok(self.gc.sweep(context, &self.state, &mut self.size, budget, out)? || self.has_etcd_garbage())
     }
 
     /// Does the periodic work of a user range's leader.

@@ -152,21 +152,22 @@ impl Replica {
         Ok(())
     }
 
-    /// Takes the next step of a scan. Returns whether there was one to take.
+    /// Takes the next step of a scan, of about `budget` versions. Returns whether there was one to take.
     pub(crate) fn scan_size<L, E: Engine>(
         &mut self,
         context: &Context<'_, L, E>,
+        budget: usize,
     ) -> Result<bool, StoreFault> {
         let (span, size) = (self.state.span(), &mut self.size);
         if let Progress::Checking { above, estimated, scanned } = &mut size.progress {
-            if above.step(&context.engine.view().in_passing(), context.settings.sweep_versions)? {
+            if above.step(&context.engine.view().in_passing(), budget)? {
                 let key = if above.is_partial() { estimated } else { scanned };
                 size.progress = Progress::Splitting(key.clone());
             }
             return Ok(true);
         }
         let Progress::Scanning(scan) = &mut size.progress else { return Ok(false) };
-        if !scan.step(&context.engine.view().in_passing(), context.settings.sweep_versions)? {
+        if !scan.step(&context.engine.view().in_passing(), budget)? {
             return Ok(true);
         }
         let middle = scan.middle().filter(|_| scan.bytes() > split_limit(context));

@@ -3,7 +3,7 @@
 
 use raft::{LogRead, NodeId, RangeId, Time};
 
-use super::sweeps::STEPS_IN_A_ROW;
+use super::sweeps::{STEPS_IN_A_ROW, Step};
 use super::unquiesce::Cause;
 use crate::replica::{Now, Replica};
 use crate::snapshot::pace::Load;
@@ -17,24 +17,26 @@ const PATIENCE: u32 = 5;
 impl<L: LogReader, E: Engine> Store<L, E> {
     /// Takes the steps of sweeps that are due.
     pub(crate) fn sweep(&mut self, now: Now) {
-        if let Some(range) = self.scheduler.begin_sweep_step(now.time, &self.settings) {
-            self.take_sweep_step(now, range);
+        if let Some(step) = self.scheduler.begin_sweep_step(now.time, &self.settings) {
+            self.take_sweep_step(now, step);
         }
         for _ in 0..STEPS_IN_A_ROW {
-            let Some(range) = self.scheduler.begin_paid_sweep_step(&self.settings) else { break };
-            self.take_sweep_step(now, range);
+            let Some(step) = self.scheduler.begin_paid_sweep_step(&self.settings) else { break };
+            self.take_sweep_step(now, step);
         }
     }
 
-    fn take_sweep_step(&mut self, now: Now, range: RangeId) {
+    fn take_sweep_step(&mut self, now: Now, step: Step) {
+        let Step { range, versions, .. } = step;
         let may_write = !self.throttle.is_stopped();
         let goes_on = self
             .visit(now, range, |replica, context, out| {
-                Ok(replica.scan_size(context)? | (may_write && replica.sweep(context, out)?))
+                Ok(replica.scan_size(context, versions)?
+                    | (may_write && replica.sweep(context, versions, out)?))
             })
             .unwrap_or(Ok(false));
         if goes_on != Ok(true) {
-            self.scheduler.finish_sweep(range);
+            self.scheduler.finish_sweep(step);
         }
         self.fail(goes_on.map(drop));
     }

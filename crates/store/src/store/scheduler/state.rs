@@ -6,7 +6,7 @@ use std::time::Duration;
 use raft::{RangeId, Time};
 
 use super::deadlines::Deadlines;
-use super::sweeps::Sweeps;
+use super::sweeps::{Step, Sweeps};
 use super::unquiesce::{Cause, Queue};
 use crate::command::effects::SessionUse;
 use crate::range::FIRST_USER_RANGE;
@@ -124,18 +124,18 @@ impl Scheduler {
         self.sweeps.pay(effort, settings);
     }
 
-    /// Returns the range that takes a step for which writers have paid.
-    pub(super) fn begin_paid_sweep_step(&mut self, settings: &Settings) -> Option<RangeId> {
+    /// Returns a step for which writers have paid.
+    pub(super) fn begin_paid_sweep_step(&mut self, settings: &Settings) -> Option<Step> {
         self.sweeps.begin_paid_step(settings)
     }
 
-    /// Returns the range that takes a step of its sweep now, because its pause is over.
-    pub(super) fn begin_sweep_step(&mut self, now: Time, settings: &Settings) -> Option<RangeId> {
+    /// Returns a step that is due because the pause is over.
+    pub(super) fn begin_sweep_step(&mut self, now: Time, settings: &Settings) -> Option<Step> {
         self.sweeps.begin_step(now, settings)
     }
 
-    pub(super) fn finish_sweep(&mut self, range: RangeId) {
-        self.sweeps.finish(range);
+    pub(super) fn finish_sweep(&mut self, last: Step) {
+        self.sweeps.finish(last);
     }
 
     /// Returns the queue of the ranges that have to be unquiesced for this cause.

@@ -22,12 +22,25 @@ const FEE: isize = 20;
 const GARBAGE_PRICE: isize = FEE / 4;
 /// The price of a version that is scanned for a split. A change pays for ten, so the range grows by a tenth meanwhile.
 const SPLIT_PRICE: isize = FEE / 10;
+/// A paid step is this many times as large as another. Every step begins by reading a block of each young table,
+/// which is a quarter of the work of a small one. Small steps delay requests less, so light loads keep them.
+const PAID_SIZE: usize = 4;
 /// The maximum number of steps that are paid for in advance.
-const MAX_PAID_STEPS: isize = 1024;
+const MAX_PAID_STEPS: isize = 256;
 /// The maximum number of paid steps in a row. Heartbeats wait for them.
-pub(super) const STEPS_IN_A_ROW: usize = 16;
+pub(super) const STEPS_IN_A_ROW: usize = 4;
 /// One in so many unpaid steps goes to the lowest priority, which a steady load would otherwise starve.
 const FAIR_PART: u32 = 4;
+
+/// A step of a sweep or a scan.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) struct Step {
+    pub(super) range: RangeId,
+    /// How many versions it examines.
+    pub(super) versions: usize,
+    /// What writers get back if it is the last one of its range. Otherwise small ranges would cost too much.
+    refund: isize,
+}
 
 /// The ranges that may have garbage, or whose size is being scanned.
 #[derive(Debug, Default)]
@@ -39,6 +52,8 @@ pub(super) struct Sweeps {
     balance: isize,
     /// Counts the unpaid steps, up to [`FAIR_PART`].
     unpaid: u32,
+    /// How many more unpaid steps the last paid one replaces.
+    replaced: usize,
     /// When the next step may start without being paid for.
     due: Time,
     /// When the last such step started. `None` once its duration is known.
@@ -58,30 +73,36 @@ impl Sweeps {
     /// Notes that changes with this [effort](crate::range::effort) were applied. Nothing is saved up while no range is
     /// urgent, because the next sweep would then begin with a burst.
     pub(super) fn pay(&mut self, effort: usize, settings: &Settings) {
-        let most = self.highest().and_then(|priority| price(priority, settings)).unwrap_or(0);
+        let most = self.highest().and_then(|priority| price(priority, paid_versions(settings))).unwrap_or(0);
         let fees = isize::try_from(effort).unwrap_or(isize::MAX).saturating_mul(FEE);
         self.balance = self.balance.saturating_add(fees).min(most.saturating_mul(MAX_PAID_STEPS));
     }
 
-    /// Begins a step if one is paid for and a range has to keep up with writers. Returns that range.
-    pub(super) fn begin_paid_step(&mut self, settings: &Settings) -> Option<RangeId> {
-        let priority = self.highest()?;
-        self.balance -= price(priority, settings).filter(|price| *price <= self.balance)?;
-        self.next(priority)
+    /// Begins a step if one is paid for and a range has to keep up with writers.
+    pub(super) fn begin_paid_step(&mut self, settings: &Settings) -> Option<Step> {
+        let (priority, versions) = (self.highest()?, paid_versions(settings));
+        let price = price(priority, versions).filter(|price| *price <= self.balance)?;
+        (self.balance, self.replaced) = (self.balance - price, PAID_SIZE);
+        Some(Step { range: self.next(priority)?, versions, refund: price - price / PAID_SIZE as isize })
     }
 
-    /// Begins a step if one is due after its pause, and returns its range. It replaces the next paid one, so that the
-    /// pace is the higher of the two, and not their sum.
-    pub(super) fn begin_step(&mut self, now: Time, settings: &Settings) -> Option<RangeId> {
+    /// Begins a step if one is due after its pause. Paid and unpaid steps replace each other, so that the pace is the
+    /// higher of the two, and not their sum.
+    pub(super) fn begin_step(&mut self, now: Time, settings: &Settings) -> Option<Step> {
         self.pause(now, settings.sweep_pause);
         let highest = self.highest().filter(|_| self.due <= now)?;
         self.stepped = Some(now);
         self.unpaid = (self.unpaid + 1) % FAIR_PART;
         let priority = if self.unpaid == 0 { *self.waiting.keys().next()? } else { highest };
-        if let Some(price) = price(priority, settings).filter(|_| priority == highest) {
+        let versions = settings.sweep_versions;
+        if let Some(price) = price(priority, versions).filter(|_| priority == highest) {
+            if self.replaced > 0 {
+                self.replaced -= 1;
+                return None;
+            }
             self.balance = self.balance.saturating_sub(price).max(-price);
         }
-        self.next(priority)
+        Some(Step { range: self.next(priority)?, versions, refund: 0 })
     }
 
     fn highest(&self) -> Option<SweepPriority> {
@@ -97,7 +118,10 @@ impl Sweeps {
     }
 
     /// Notes that a range has taken its last step.
-    pub(super) fn finish(&mut self, range: RangeId) {
+    pub(super) fn finish(&mut self, Step { range, refund, .. }: Step) {
+        if refund > 0 {
+            (self.balance, self.replaced) = (self.balance + refund, 1);
+        }
         self.waiting.retain(|_, ranges| {
             ranges.remove(&range);
             !ranges.is_empty()
@@ -115,14 +139,18 @@ impl Sweeps {
     }
 }
 
+fn paid_versions(settings: &Settings) -> usize {
+    settings.sweep_versions.max(1).saturating_mul(PAID_SIZE)
+}
+
 /// Returns the price of a step, or `None` if writers do not pay for this priority.
-fn price(priority: SweepPriority, settings: &Settings) -> Option<isize> {
+fn price(priority: SweepPriority, versions: usize) -> Option<isize> {
     let each = match priority {
         SweepPriority::Leisurely => return None,
         SweepPriority::Garbage => GARBAGE_PRICE,
         SweepPriority::Split => SPLIT_PRICE,
     };
-    Some(isize::try_from(settings.sweep_versions.max(1)).unwrap_or(isize::MAX).saturating_mul(each))
+    Some(isize::try_from(versions).unwrap_or(isize::MAX).saturating_mul(each))
 }
 
 #[cfg(test)]
@@ -142,7 +170,8 @@ mod tests {
         assert_eq!(sweeps.next(SweepPriority::Leisurely), Some(RangeId(4)));
         sweeps.add(RangeId(8), SweepPriority::Garbage);
         sweeps.add(RangeId(9), SweepPriority::Split);
-        let next = || sweeps.next(sweeps.highest()?).inspect(|range| sweeps.finish(*range));
+        let finish = |sweeps: &mut Sweeps, range| sweeps.finish(Step { range, versions: 0, refund: 0 });
+        let next = || sweeps.next(sweeps.highest()?).inspect(|range| finish(&mut sweeps, *range));
         assert_eq!(std::iter::from_fn(next).collect::<Vec<_>>(), [9, 8, 4, 6, 2].map(RangeId));
     }
 
@@ -155,24 +184,63 @@ mod tests {
     #[test]
     fn writers_only_pay_for_work_that_has_to_keep_up_with_them() {
         let (mut sweeps, settings) = (leisurely(&[2, 4]), Settings::default());
-        assert_eq!(paid_steps(&mut sweeps, settings.sweep_versions, &settings), 0);
+        let step = paid_versions(&settings);
+        assert_eq!(paid_steps(&mut sweeps, step, &settings), 0);
         sweeps.add(RangeId(4), SweepPriority::Garbage);
         assert_eq!(paid_steps(&mut sweeps, 0, &settings), 0, "earlier changes have paid nothing");
-        assert_eq!(paid_steps(&mut sweeps, settings.sweep_versions, &settings), 4);
+        assert_eq!(paid_steps(&mut sweeps, step, &settings), 4);
         assert_eq!(paid_steps(&mut sweeps, usize::MAX, &settings), MAX_PAID_STEPS as usize);
         sweeps.add(RangeId(2), SweepPriority::Split);
-        assert_eq!(paid_steps(&mut sweeps, settings.sweep_versions, &settings), 10);
+        assert_eq!(paid_steps(&mut sweeps, step, &settings), 10);
+    }
+
+    /// Returns the versions of the unpaid and of the paid steps in 1,000 pauses, with these changes in each.
+    fn examined(changes: usize) -> (usize, usize) {
+        let settings = Settings { sweep_versions: 400, sweep_pause: Duration::ZERO, ..Settings::default() };
+        let (mut sweeps, mut unpaid, mut paid) = (Sweeps::default(), 0, 0);
+        sweeps.add(RangeId(4), SweepPriority::Garbage);
+        for _ in 0..1_000 {
+            unpaid += sweeps.begin_step(Time::ZERO, &settings).map_or(0, |step| step.versions);
+            sweeps.pay(changes, &settings);
+            while let Some(step) = sweeps.begin_paid_step(&settings) {
+                paid += step.versions;
+            }
+        }
+        (unpaid, paid)
     }
 
     #[test]
-    fn unpaid_steps_replace_one_paid_step() {
+    fn the_pace_is_the_higher_of_the_paid_and_the_unpaid_one() {
+        for changes in [0, 50, 100, 101, 130, 400, 2_000] {
+            let ((unpaid, paid), wanted) = (examined(changes), 1_000 * (4 * changes).max(400));
+            assert!((unpaid + paid).abs_diff(wanted) <= 1_600, "{changes}: {unpaid} and {paid}");
+        }
+    }
+
+    #[test]
+    fn steps_are_small_under_a_light_load_and_large_under_a_heavy_one() {
+        assert_eq!(examined(90), (400_000, 0));
+        let (unpaid, paid) = examined(150);
+        assert!(unpaid < paid / 100, "{unpaid} and {paid}");
+    }
+
+    #[test]
+    fn writers_owe_at_most_one_unpaid_step() {
         let settings = Settings { sweep_pause: Duration::ZERO, ..Settings::default() };
         let mut sweeps = Sweeps::default();
         sweeps.add(RangeId(4), SweepPriority::Garbage);
-        for unpaid in [1, 100] {
-            (0..unpaid).for_each(|_| assert_eq!(sweeps.begin_step(Time::ZERO, &settings), Some(RangeId(4))));
-            assert_eq!(paid_steps(&mut sweeps, settings.sweep_versions, &settings), 3);
-        }
+        (0..100).for_each(|_| assert!(sweeps.begin_step(Time::ZERO, &settings).is_some()));
+        assert_eq!(paid_steps(&mut sweeps, paid_versions(&settings), &settings), 3);
+    }
+
+    #[test]
+    fn a_range_that_needs_one_step_costs_a_small_one() {
+        let (mut sweeps, settings) = (Sweeps::default(), Settings::default());
+        (0..100).for_each(|range| sweeps.add(RangeId(range), SweepPriority::Garbage));
+        sweeps.pay(10 * settings.sweep_versions, &settings);
+        let next = || sweeps.begin_paid_step(&settings).inspect(|step| sweeps.finish(*step));
+        // The rest is not enough to begin a large step.
+        assert_eq!(std::iter::from_fn(next).count(), 40 - (PAID_SIZE - 1));
     }
 
     #[test]
@@ -180,8 +248,14 @@ mod tests {
         let settings = Settings { sweep_pause: Duration::ZERO, ..Settings::default() };
         let mut sweeps = leisurely(&[2]);
         sweeps.add(RangeId(4), SweepPriority::Garbage);
-        let steps = [(); 8].map(|()| sweeps.begin_step(Time::ZERO, &settings).unwrap().0);
+        let steps = [(); 8].map(|()| sweeps.begin_step(Time::ZERO, &settings).unwrap().range.0);
         assert_eq!(steps, [4, 4, 4, 2, 4, 4, 4, 2]);
+
+        let beside_writers = |_| {
+            assert!(paid_steps(&mut sweeps, paid_versions(&settings), &settings) > 0);
+            sweeps.begin_step(Time::ZERO, &settings).map(|step| step.range.0)
+        };
+        assert_eq!((0..8).filter_map(beside_writers).collect::<Vec<_>>(), [2, 2]);
     }
 
     #[test]
