@@ -1,7 +1,7 @@
 //! The RocksDB options for state machine data.
 
 use rocksdb::{
-    BlockBasedIndexType, BlockBasedOptions, Cache, DBCompressionType, LruCacheOptions, Options,
+    BlockBasedIndexType, BlockBasedOptions, Cache, ChecksumType, DBCompressionType, LruCacheOptions, Options,
     SliceTransform,
 };
 use store::storage::key::filter_prefix;
@@ -107,6 +107,10 @@ fn tables(cache: &Cache) -> BlockBasedOptions {
     tables.set_pin_top_level_index_and_filter(true);
     // Scans are common, and larger blocks make the index a quarter of its default size.
     tables.set_block_size(16 << 10);
+    // With these instructions but without AVX2, the default XXH3 takes more than twice as long.
+    if cfg!(all(target_feature = "sse4.2", target_feature = "pclmulqdq")) {
+        tables.set_checksum_type(ChecksumType::CRC32c);
+    }
     tables
 }
 
