@@ -11,7 +11,7 @@ use futures_util::FutureExt;
 use http_body::{Body, Frame, SizeHint};
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
-use tokio::time::timeout;
+use tokio::time::{Sleep, sleep, timeout};
 use tonic::Status;
 
 use super::Room;
@@ -84,7 +84,18 @@ impl RequestMemory {
         let (messages, is_stream) = (Messages::new(Shape::of(path)), CLIENT_STREAMS.contains(&path));
         let is_public = self.room.is_none() && Audience::of(path) == Some(Audience::Everybody);
         let most = if is_public { self.most.min(PUBLIC_BYTES) } else { self.most };
-        Bounded { body, request_memory: Self { most, ..self.clone() }, messages, is_stream, place: None }
+        let request_memory = Self { most, ..self.clone() };
+        Bounded { body, request_memory, messages, is_stream, place: None, deadline: None }
+    }
+
+    /// Returns how long a message may take to arrive.
+    pub(crate) fn longest(&self) -> Duration {
+        self.longest
+    }
+
+    #[cfg(test)]
+    pub(crate) fn impatient(self) -> Self {
+        Self { longest: Duration::from_millis(10), ..self }
     }
 
     /// Requests room for `bytes`.
@@ -190,9 +201,19 @@ pub(crate) struct Bounded<B> {
     is_stream: bool,
     /// The room of a message that did not arrive at once.
     place: Option<Place>,
+    /// When the request of a method that takes one message must have ended. Most arrive at once, and need no timer.
+    deadline: Option<Pin<Box<Sleep>>>,
 }
 
 impl<B> Bounded<B> {
+    /// Becomes ready once a request has waited too long for its end. A restore may take any time on the port for peers.
+    fn poll_deadline(&mut self, context: &mut Context<'_>) -> Poll<()> {
+        if self.is_stream || self.request_memory.room.is_none() {
+            return Poll::Pending;
+        }
+        self.deadline.get_or_insert_with(|| Box::pin(sleep(self.request_memory.longest))).poll_unpin(context)
+    }
+
     /// Requests or releases room after `data` has arrived.
     fn arrived(&mut self, data: &[u8]) -> Result<(), Status> {
         let earlier = self.messages.begun;
@@ -230,7 +251,9 @@ impl<B: Body<Data = Bytes, Error = Status> + Unpin> Body for Bounded<B> {
             self.place = None;
             return Poll::Ready(Some(Err(Place::late())));
         }
-        let frame = ready!(Pin::new(&mut self.body).poll_frame(context));
+        let Poll::Ready(frame) = Pin::new(&mut self.body).poll_frame(context) else {
+            return self.poll_deadline(context).map(|()| Some(Err(Place::late())));
+        };
         if let Some(Ok(frame)) = &frame
             && let Some(data) = frame.data_ref()
         {
@@ -329,17 +352,40 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_only_message_of_a_request_keeps_its_room_until_it_is_late() {
-        let request_memory =
-            RequestMemory { longest: Duration::from_millis(50), ..RequestMemory::new(1_000, usize::MAX) };
-        // The message is complete, but the request never ends.
+    async fn a_request_that_never_ends_is_refused_wherever_it_stops() {
+        // The size of the parts, and how many arrive: nothing, a part of the prefix or the message, or all of it.
+        let stops = [(100, 0), (2, 1), (100, 1), (100, 2), (1_000, 1)];
+        let request_memory = RequestMemory::new(1_000, usize::MAX).impatient();
+        for (size, count) in stops {
+            let mut body =
+                bounded(&request_memory, Parts(parts(&[150], size).0.into_iter().take(count).collect()));
+            let late = loop {
+                if let Err(late) = timeout(LONGEST, next(&mut body)).await.expect("it waits for ever") {
+                    break late;
+                }
+            };
+            assert_eq!(late.code(), tonic::Code::DeadlineExceeded);
+        }
+    }
+
+    #[tokio::test]
+    async fn the_only_message_of_a_request_keeps_its_room_until_the_request_ends() {
+        let request_memory = RequestMemory::new(1_000, usize::MAX);
         let mut body = bounded(&request_memory, parts(&[150], 100));
-        let late = loop {
-            if let Err(late) = timeout(LONGEST, next(&mut body)).await.expect("it waits for ever") {
-                break late;
-            }
-        };
-        assert_eq!(late.code(), tonic::Code::DeadlineExceeded);
+        next(&mut body).await.unwrap();
+        next(&mut body).await.unwrap();
+        tokio::task::yield_now().await;
+        assert_eq!(request_memory.bytes(), 55);
+    }
+
+    #[tokio::test]
+    async fn streams_and_peers_may_be_silent() {
+        let (clients, peers) = (RequestMemory::new(1_000, usize::MAX), RequestMemory::of_peers(usize::MAX));
+        for (port, path) in [(clients.impatient(), "/kvcluster.v1.Kv/Batch"), (peers.impatient(), WRITE)] {
+            let mut body = port.bounded(parts(&[10], 100), path);
+            next(&mut body).await.unwrap();
+            assert!(timeout(3 * port.longest, next(&mut body)).await.is_err());
+        }
     }
 
     #[tokio::test]
@@ -381,7 +427,7 @@ mod tests {
     #[tokio::test]
     async fn stalled_messages_release_their_room() {
         let patient = RequestMemory::new(400, usize::MAX);
-        let stalled = large(&RequestMemory { longest: Duration::from_millis(10), ..patient.clone() }).await;
+        let stalled = large(&patient.clone().impatient()).await;
         // Nothing polls them in the meantime.
         let mut last = bounded(&patient, parts(&[200], 100));
         next(&mut last).await.unwrap();

@@ -8,6 +8,7 @@ use bytes::{Buf, Bytes};
 use http_body::Body as _;
 use prost::Message;
 use prost_reflect::{DeserializeOptions, DynamicMessage, MessageDescriptor};
+use tokio::time::timeout;
 use tonic::Status;
 use tonic::body::Body;
 
@@ -35,7 +36,11 @@ impl Requests {
     }
 
     /// Returns the only message. An empty body is an empty message.
-    pub(super) async fn only(mut self) -> Result<Bytes, Status> {
+    pub(super) async fn only(self) -> Result<Bytes, Status> {
+        timeout(self.memory.longest(), self.read_to_end()).await.unwrap_or_else(|_| Err(Place::late()))
+    }
+
+    async fn read_to_end(mut self) -> Result<Bytes, Status> {
         // The message keeps its room until the body has ended.
         let mut place = None;
         let first = self.read(&mut place).await?.unwrap_or_default();
@@ -147,19 +152,34 @@ mod tests {
     use http_body_util::StreamBody;
     use prost_reflect::DescriptorPool;
     use tokio::task::yield_now;
+    use tonic::Code;
 
     use super::*;
 
-    #[tokio::test]
-    async fn the_only_object_keeps_its_room_until_the_body_ends() {
+    /// Returns the messages of a body that stays pending after these pieces.
+    fn endless(pieces: Vec<String>, memory: &RequestMemory) -> Requests {
         let kind = DescriptorPool::decode(etcd_api::DESCRIPTORS)
             .unwrap()
             .get_message_by_name("etcdserverpb.PutRequest");
-        let pieces = [format!(r#"{{"value":"{}"#, "a".repeat(2 * SMALL_BYTES)), r#""}"#.to_owned()];
         let pieces = stream::iter(pieces).map(|piece| Ok::<_, Status>(Frame::data(Bytes::from(piece))));
         let body = Body::new(StreamBody::new(pieces.chain(stream::pending())));
+        Requests::new(body, kind.unwrap(), memory.clone())
+    }
+
+    #[tokio::test]
+    async fn a_small_body_that_never_ends_is_refused() {
+        let memory = RequestMemory::new(1 << 20, usize::MAX).impatient();
+        for text in ["", "{", "{}"] {
+            let only = timeout(100 * memory.longest(), endless(vec![text.to_owned()], &memory).only());
+            assert_eq!(only.await.expect("it waits for ever").unwrap_err().code(), Code::DeadlineExceeded);
+        }
+    }
+
+    #[tokio::test]
+    async fn the_only_object_keeps_its_room_until_the_body_ends() {
+        let pieces = vec![format!(r#"{{"value":"{}"#, "a".repeat(2 * SMALL_BYTES)), r#""}"#.to_owned()];
         let memory = RequestMemory::new(1 << 20, usize::MAX);
-        let mut only = Box::pin(Requests::new(body, kind.unwrap(), memory.clone()).only());
+        let mut only = Box::pin(endless(pieces, &memory).only());
         // The room is granted and released by a task, which runs in between.
         for _ in 0..5 {
             assert!(only.as_mut().now_or_never().is_none());
