@@ -1,7 +1,7 @@
-//! The size of folders, and the speed of their disk.
+//! The size of folders, and the speed and the writes of their disk.
 
 use std::collections::BTreeSet;
-use std::fs::{File, read_dir, remove_file};
+use std::fs::{File, metadata, read_dir, read_to_string, remove_file};
 use std::io::{self, Write};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
@@ -9,11 +9,12 @@ use std::time::Instant;
 
 use rand::rngs::SmallRng;
 use rand::{RngCore, SeedableRng};
+use rustix::fs::{major, minor};
 
 use crate::error::BenchError;
 
 const PIECE: usize = 1 << 20;
-/// Unit of the number of blocks that Linux reports for a file.
+/// Unit of the number of blocks that Linux reports for a file or a device.
 const BLOCK: u64 = 512;
 
 /// Returns the disk space that all files in `folder` and its subfolders use. Files with several hard links count once.
@@ -33,6 +34,17 @@ pub fn used(folder: &Path) -> u64 {
         }
     }
     bytes
+}
+
+/// Returns how many bytes the device of `folder` has written, for all processes. `None` if it has no device of its own.
+#[must_use]
+pub fn written(folder: &Path) -> Option<u64> {
+    let device = metadata(folder).ok()?.dev();
+    parse_written(&read_to_string(format!("/sys/dev/block/{}:{}/stat", major(device), minor(device))).ok()?)
+}
+
+fn parse_written(stat: &str) -> Option<u64> {
+    Some(stat.split_ascii_whitespace().nth(6)?.parse::<u64>().ok()? * BLOCK)
 }
 
 /// Returns how many bytes per second the disk of `folder` accepts: writes `bytes` bytes in order, and syncs once.
@@ -83,6 +95,12 @@ mod tests {
         File::open(below.join("third")).unwrap().sync_all().unwrap();
         assert!(used(folder.path()) >= 2 << 20);
         assert_eq!(used(&folder.path().join("missing")), 0);
+    }
+
+    #[test]
+    fn a_device_reports_its_writes_in_sectors() {
+        assert_eq!(parse_written("  11 12 13 14   21 22 23 24   0 31 32\n"), Some(23 * 512));
+        assert_eq!(written(Path::new("/proc")), None);
     }
 
     #[test]

@@ -83,6 +83,8 @@ pub(super) struct Run {
     pub(super) servers: usize,
     pub(super) keys: usize,
     pub(super) samples: Vec<Sample>,
+    /// What the disk has written during the puts, if it tells.
+    pub(super) device_bytes: Option<u64>,
     pub(super) gets: Gets,
 }
 
@@ -113,12 +115,15 @@ impl Run {
         let mut bed = Bed::start(system, &setup, keys).await?;
         let mut terms = Terms::of(bed.cluster.term().await, &ranges(&bed).await?);
         let (start, mut samples) = (Instant::now(), Vec::new());
+        let written_before = disk::written(&setup.folder);
         while start.elapsed().as_secs_f64() < 60.0 * options.minutes.unwrap_or(minutes) {
             let puts = run(&mut bed, Workload::Put, interval).await?;
             let sample = Sample::of(&bed, start.elapsed(), puts, &mut terms).await?;
             println!("{}", sample.line());
             samples.push(sample);
         }
+        let device_bytes =
+            written_before.and_then(|before| disk::written(&setup.folder)?.checked_sub(before));
         until_calm(&bed.cluster.pids()).await;
         let at_once = LargeGets::measure(async |workload| run(&mut bed, workload, short).await).await?;
         for _ in 0..SETTLING {
@@ -140,7 +145,7 @@ impl Run {
         }
         bed.cluster.stop().await;
         let gets = Gets { at_once, settled };
-        Ok(Run { part, side: side.to_owned(), servers: setup.servers, keys, samples, gets })
+        Ok(Run { part, side: side.to_owned(), servers: setup.servers, keys, samples, device_bytes, gets })
     }
 }
 

@@ -24,6 +24,11 @@ pub(super) fn render(run: &Run) -> String {
     });
     let puts: f64 = run.samples.iter().map(|sample| sample.puts.operations as f64).sum();
     let written: f64 = run.samples.iter().map(|of| of.puts.written_bytes * of.puts.operations as f64).sum();
+    let per_byte_put = |bytes: f64| bytes / (run.servers * PUT_BYTES) as f64 / puts;
+    // A process is charged for a whole folio of the page cache, even if only one of its blocks goes to the disk.
+    let on_disk = run
+        .device_bytes
+        .map_or(String::new(), |bytes| format!("; the disk writes {:.1}", per_byte_put(bytes as f64)));
     let versions = match run.part {
         Part::Overwrite => puts.min(run.keys as f64 + last * RETENTION.as_secs_f64()),
         Part::Insert => puts,
@@ -40,10 +45,7 @@ pub(super) fn render(run: &Run) -> String {
             end.disk_bytes as f64 / (versions * PUT_BYTES as f64),
             peak(|sample| sample.disk_bytes),
         ),
-        format!(
-            "a server writes {:.1} bytes per byte put",
-            written / (run.servers * PUT_BYTES) as f64 / puts
-        ),
+        format!("a server dirties {:.1} bytes per byte put{on_disk}", per_byte_put(written)),
         gets("at once", &[Round { small, large: *at_once }]),
         gets("once settled", settled),
         format!(
@@ -104,6 +106,7 @@ mod tests {
             servers: 3,
             keys: 1_000,
             samples: (1..).zip([300, 100, 900, 200, 200, 100]).map(sample).collect(),
+            device_bytes: Some(3 * 4 * 60 * 1_800 * PUT_BYTES as u64),
             gets: Gets {
                 at_once: LargeGets { drawn: 400.0, absent: 700.0 },
                 settled: [(500.0, 300.0), (1_000.0, 900.0), (2_000.0, 600.0)]
@@ -116,7 +119,7 @@ mod tests {
             "last minute 100 per second, 0.50 x the first",
             "last five minutes 300 per second, 1.50 x the first",
             "2.00 x the live",
-            "5.0 bytes",
+            "5.0 bytes per byte put; the disk writes 4.0",
             "at once: 400 per second, 0.40 x those on small data; of absent keys 0.70 x",
             "settled: 600 per second, 0.60 x those on small data; of absent keys 0.90 x",
             "range 900 MiB",
