@@ -85,7 +85,9 @@ impl RequestMemory {
         let is_public = self.room.is_none() && Audience::of(path) == Some(Audience::Everybody);
         let most = if is_public { self.most.min(PUBLIC_BYTES) } else { self.most };
         let request_memory = Self { most, ..self.clone() };
-        Bounded { body, request_memory, messages, is_stream, place: None, deadline: None }
+        // A restore may take any time on the port for peers.
+        let must_end = !is_stream && (self.room.is_some() || is_public);
+        Bounded { body, request_memory, messages, is_stream, must_end, place: None, deadline: None }
     }
 
     /// Returns how long a message may take to arrive.
@@ -199,6 +201,8 @@ pub(crate) struct Bounded<B> {
     messages: Messages,
     /// Whether the method takes any number of messages.
     is_stream: bool,
+    /// Whether the request has a limited time to end.
+    must_end: bool,
     /// The room of a message that did not arrive at once.
     place: Option<Place>,
     /// When the request of a method that takes one message must have ended. Most arrive at once, and need no timer.
@@ -206,9 +210,9 @@ pub(crate) struct Bounded<B> {
 }
 
 impl<B> Bounded<B> {
-    /// Becomes ready once a request has waited too long for its end. A restore may take any time on the port for peers.
+    /// Becomes ready once a request has waited too long for its end.
     fn poll_deadline(&mut self, context: &mut Context<'_>) -> Poll<()> {
-        if self.is_stream || self.request_memory.room.is_none() {
+        if !self.must_end {
             return Poll::Pending;
         }
         self.deadline.get_or_insert_with(|| Box::pin(sleep(self.request_memory.longest))).poll_unpin(context)
@@ -376,6 +380,15 @@ mod tests {
         next(&mut body).await.unwrap();
         tokio::task::yield_now().await;
         assert_eq!(request_memory.bytes(), 55);
+    }
+
+    #[tokio::test]
+    async fn a_stranger_on_the_port_for_peers_has_to_end_its_request() {
+        let peers = RequestMemory::of_peers(usize::MAX).impatient();
+        let mut body = peers.bounded(parts(&[10], 100), "/kvcluster.v1.Cluster/GetCluster");
+        next(&mut body).await.unwrap();
+        let late = timeout(LONGEST, next(&mut body)).await.expect("it waits for ever");
+        assert_eq!(late.unwrap_err().code(), tonic::Code::DeadlineExceeded);
     }
 
     #[tokio::test]
