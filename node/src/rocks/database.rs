@@ -11,7 +11,7 @@ use rocksdb::{DB, Env, Options, WriteBatch, WriteOptions};
 use super::pieces::{self, Pieces};
 use super::space::Space;
 use super::tables::{Catalog, Tables};
-use super::tail;
+use super::{chunks, tail};
 use crate::disk::{Cause, Mark, create_folder, free_bytes, sync_folder};
 
 /// Values from this size on, including their overhead, are stored in separate files, so that compactions do not
@@ -45,13 +45,17 @@ impl Database {
     pub(super) fn open(path: &Path, options: Options, pieces: Pieces) -> Result<Self, Cause> {
         let (space, replaced_bytes) = (Space::new(pieces), AtomicU64::new(0));
         let background = Background { space, replaced_bytes, _threads: Threads::for_another()? };
-        let database = Self { background: Some(background), ..Self::open_idle(path, options)? };
+        let database = Self::open_with(path, options, Some(background))?;
         database.look_for_space()?;
         Ok(database)
     }
 
     /// Like [`Database::open`], but for a database without writes. It never compacts, so its files stay as they are.
-    pub(super) fn open_idle(path: &Path, mut options: Options) -> Result<Self, Cause> {
+    pub(super) fn open_idle(path: &Path, options: Options) -> Result<Self, Cause> {
+        Self::open_with(path, options, None)
+    }
+
+    fn open_with(path: &Path, mut options: Options, background: Option<Background>) -> Result<Self, Cause> {
         create_folder(path)?;
         let (mark, durable) = Mark::open(&path.join("mark"))?;
         let files = path.join("db");
@@ -68,6 +72,10 @@ impl Database {
                 options.create_if_missing(true);
             }
         }
+        if background.is_some() {
+            // The mark keeps its value, and already has its space on a full disk.
+            chunks::set(&mut options, || mark.set(durable.unwrap_or(0)).and_then(|()| mark.sync()))?;
+        }
         let db = DB::open(&options, &files)?;
         let found = db.latest_sequence_number();
         if durable.is_some_and(|durable| found < durable) {
@@ -75,7 +83,7 @@ impl Database {
         }
         mark.set(found)?;
         mark.sync()?;
-        Ok(Self { db, mark, catalog: Catalog::default(), writing: Mutex::new(()), background: None })
+        Ok(Self { db, mark, catalog: Catalog::default(), writing: Mutex::new(()), background })
     }
 
     /// Returns whether the database ever flushes or compacts.
@@ -206,7 +214,8 @@ pub(super) fn options(pieces: Pieces) -> Result<Options, Cause> {
     options.set_enable_write_thread_adaptive_yield(false);
     // One flush and one compaction at a time, because there are few cores and the store needs them.
     options.set_max_background_jobs(2);
-    // The kernel writes back gradually, so that syncing a whole file does not delay syncs of the log.
+    // The kernel writes back gradually, so that syncing a whole file does not delay syncs of the log. This is for
+    // the files of snapshots: flushes and compactions have their `chunks`.
     options.set_bytes_per_sync(1 << 20);
     // The kernel reads ahead where a scan or a snapshot reads a file in order. Without this, every large value that is not
     // cached costs a separate access to the disk.

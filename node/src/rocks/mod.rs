@@ -1,6 +1,7 @@
 //! The storage of a node on a real file system. State machine data are in a RocksDB database, and files for snapshot
 //! transfers are in a folder. The logs begin in a second database: see [`crate::log_store`].
 
+mod chunks;
 mod copy;
 mod database;
 mod engine;

@@ -1,6 +1,7 @@
 //! Tests of the engine and the log on real files: the conformance suites of the store, and cases that
 //! only real files have.
 
+mod chunks;
 mod conformance;
 pub(crate) mod damage;
 pub(crate) mod files;
