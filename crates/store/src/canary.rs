@@ -132,6 +132,10 @@ canaries::canaries! {
     InstallSkipsSplit,
     /// A range is split while its members change.
     SplitDuringChange,
+    /// The size of a range still counts what a sweep has removed.
+    SizeKeepsGarbage,
+    /// Each half of a split inherits the size of the other one.
+    SizesSwapped,
     /// A node leaves the cluster while it still votes in a user range.
     RemovedWhileVoting,
     /// A user range raises its GC threshold beyond that of the system range.

@@ -39,6 +39,7 @@ pub use kind::RangeKind;
 pub use leases::LeaseName;
 pub(crate) use mvcc::effort::{ReadBudget, effort};
 pub use mvcc::hash::state_hash;
+pub(crate) use mvcc::histogram::Histogram;
 pub(crate) use mvcc::middle::middle_key;
 pub(crate) use mvcc::size_scan::SizeScan;
 pub use mvcc::{gc, read};

@@ -116,8 +116,8 @@ impl Gc {
         let goes_on = self.sweeping.stepped(now, &mut step);
         if !step.batch.is_empty() {
             out.removals += step.batch.changes.len();
+            size.swept(&step)?;
             context.engine.write(step.batch)?;
-            size.swept(&from, step.bytes);
         }
         Ok(goes_on)
     }

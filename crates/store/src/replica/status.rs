@@ -49,6 +49,8 @@ pub struct ReplicaStatus {
     pub etcd_revisions: Revisions,
     /// The number of its leases.
     pub etcd_leases: usize,
+    /// The size of the keys and values of all versions, if this replica has counted them.
+    pub exact_bytes: Option<u64>,
     /// Whether this replica evaluates writes.
     pub serves_writes: bool,
     /// The number of clients that wait for a write.
@@ -167,6 +169,7 @@ impl Replica {
             leases: self.state.leases().len(),
             etcd_revisions: self.state.etcd().revisions(),
             etcd_leases: self.state.etcd().leases().len(),
+            exact_bytes: self.size.exact(),
             serves_writes: self.is_ready_to_lead() && !self.is_beginning(),
             waiting_writes: self.pending.waiting_writes(),
             waiting_reads: self.pending.waiting_reads(),

@@ -199,7 +199,7 @@ mod tests {
         assert_eq!(sweeping.priority(Timestamp(1)), Some(SweepPriority::Garbage));
         sweeping.begin(at(0), Timestamp(1), b"", RETENTION, false);
         let effort = VERSIONS + removed;
-        let mut step = Sweep { batch: Batch::default(), bytes: 0, next: None, effort, removed };
+        let mut step = Sweep { batch: Batch::default(), sizes: Vec::new(), next: None, effort, removed };
         assert!(!sweeping.stepped(at(1), &mut step));
         assert_eq!(sweeping.priority(Timestamp(1)), None);
         sweeping

@@ -37,6 +37,11 @@ pub enum Change {
 }
 
 impl Change {
+    pub(crate) fn key(&self) -> &[u8] {
+        let (Change::Put { key, .. } | Change::Delete { key }) = self;
+        key
+    }
+
     /// Returns the size of the key and the value.
     #[must_use]
     pub fn size(&self) -> usize {

@@ -8,7 +8,8 @@ use store::command::request::{
     self, Attempt, Consistency, Operation, Query, Read, Reply, Request, RequestError, Scan, Token, Write,
 };
 use store::replica::{ReplicaStatus, Settings};
-use store::storage::key::version_prefix;
+use store::storage::engine::Engine;
+use store::storage::key::{version, version_prefix};
 use store::store::{AdminError, AdminReply, AdminRequest, NodeEnvelope, RangeCounts};
 use store::types::{ClusterVersion, FIRST_RANGE, Timestamp};
 
@@ -365,6 +366,51 @@ fn a_growing_range_is_halved_once_writes_can_span_ranges() {
         world.pass_millis(4_000);
         assert!(expected.contains(&world.ranges(0).len()), "{:?}", world.counts());
     }
+}
+
+/// Returns a cluster whose last range begins at "k", and splits at about 1,000 puts of [`put_keys`].
+fn with_small_ranges() -> World {
+    World::split_with(["k"], |settings| {
+        (settings.split_bytes, settings.maintenance_interval) = (100_000, Duration::from_millis(100))
+    })
+}
+
+fn put_keys(world: &mut World, numbers: impl Iterator<Item = usize>) {
+    let put = |number| Operation::Put { key: bytes(&format!("k{number:05}")), value: vec![0; 80].into() };
+    world
+        .routed(Request::Write(Write { operations: numbers.map(put).collect(), ..Write::default() }))
+        .unwrap();
+    world.pass_millis(500);
+}
+
+fn assert_halved(world: &World, ranges: usize) {
+    let all = world.ranges(world.leader().unwrap());
+    let sizes: Vec<_> = all.iter().filter(|of| of.descriptor.start >= "k").map(|of| of.exact_bytes).collect();
+    let is_fine = |bytes: &Option<u64>| bytes.is_some_and(|bytes| (40_000..=100_000).contains(&bytes));
+    assert!(sizes.len() >= ranges && sizes.iter().all(is_fine), "{sizes:?}");
+}
+
+#[test]
+fn ranges_that_grow_evenly_split_again_without_being_read() {
+    let mut world = with_small_ranges();
+    let ends =
+        ["k", "z"].map(|key| version(key.as_bytes(), written(world.routed(put(key, "value")).unwrap())));
+    (0..12).for_each(|_| put_keys(&mut world, 0..100));
+    assert_halved(&world, 2);
+    // A scan of the first or the last range would now stop the node.
+    for node in &world.nodes {
+        node.engine.flush().unwrap();
+        assert!(ends.iter().all(|key| node.engine.damage(key)));
+    }
+    (0..40).for_each(|_| put_keys(&mut world, 0..100));
+    assert_halved(&world, 6);
+}
+
+#[test]
+fn a_range_that_grows_at_its_end_is_halved_too() {
+    let mut world = with_small_ranges();
+    (0..50).for_each(|round| put_keys(&mut world, 100 * round..100 * (round + 1)));
+    assert_halved(&world, 6);
 }
 
 #[test]

@@ -3,7 +3,8 @@
 use raft::{LogIndex, LogPosition, RangeId, RoleKind};
 use store::range::{Applied, state_hash};
 use store::replica::ReplicaStatus;
-use store::storage::engine::Engine;
+use store::storage::engine::{Cursor, Engine, View};
+use store::storage::key::user_span;
 use store::storage::log_store::{LogReader, LogStore};
 
 use super::coverage::Mark;
@@ -147,6 +148,25 @@ impl World {
         let hash = state_hash(&state.disk.engine.view(), status.range);
         let hash = hash.map_err(|error| Violation::new("the data can be read", error.to_string()))?;
         self.coverage.hit(Mark::Compared);
-        self.monitor.compare(host, status.range, status.applied.position, &hash)
+        self.monitor.compare(host, status.range, status.applied.position, &hash)?;
+        check_size(host, &state.disk.engine.view(), status)
     }
+}
+
+/// A wrong count would never be corrected, and splits would pass it on.
+fn check_size(host: usize, view: &impl View, status: &ReplicaStatus) -> Result<(), Violation> {
+    let Some(counted) = status.exact_bytes else { return Ok(()) };
+    let unreadable = |error| Violation::new("the data can be read", format!("{error}"));
+    let span = user_span(&status.descriptor.start, &status.descriptor.end);
+    let (mut cursor, mut found) = (view.cursor(&span), 0);
+    cursor.seek(&span.start).map_err(unreadable)?;
+    while let Some((key, value)) = cursor.entry() {
+        found += (key.len() + value.len()) as u64;
+        cursor.next().map_err(unreadable)?;
+    }
+    if found == counted {
+        return Ok(());
+    }
+    let detail = format!("h{host} counts {counted} bytes in range {}, but has {found}", status.range);
+    Err(Violation::new("the counted size of a range is exact", detail))
 }

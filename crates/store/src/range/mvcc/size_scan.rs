@@ -5,13 +5,13 @@ use std::cmp::Reverse;
 
 use bytes::Bytes;
 
-use crate::range::{StateError, effort};
+use crate::range::{Histogram, StateError, effort};
 use crate::storage::engine::{Cursor, Span, View};
 use crate::storage::key::{decode_version, versions_span};
 use crate::types::Timestamp;
 
-/// About this many keys are noted as places for a split.
-const MARKS: u64 = 64;
+/// A pass that finds enough has about this many buckets.
+const BUCKETS: u64 = 64;
 
 /// A pass over the versions of a range.
 #[derive(Debug)]
@@ -23,17 +23,18 @@ pub(crate) struct SizeScan {
     /// The pass ends early once it has found more bytes than this.
     enough: u64,
     bytes: u64,
-    /// How much the part that was read has grown since.
-    growth: i64,
+    /// What had been read when the last bucket began.
+    bytes_before_bucket: u64,
     /// The user key of the last version.
     key: Vec<u8>,
-    /// Some user keys, each with the bytes below it.
-    marks: Vec<(u64, Bytes)>,
+    /// The part that was read, with its changes since.
+    histogram: Histogram,
 }
 
 impl SizeScan {
     pub(crate) fn new(span: Span, enough: u64) -> Self {
-        Self { rest: span, next: None, enough, bytes: 0, growth: 0, key: Vec::new(), marks: Vec::new() }
+        let (key, histogram) = Default::default();
+        Self { rest: span, next: None, enough, bytes: 0, bytes_before_bucket: 0, key, histogram }
     }
 
     /// Reads about `budget` versions, of which large ones count as several. Returns whether the pass has ended.
@@ -43,23 +44,26 @@ impl SizeScan {
         let (mut spent, mut buffer) = (0, Vec::new());
         while let Some((version, value)) = cursor.entry() {
             let (key, timestamp) = decode_version(version, &mut buffer)?;
-            if spent >= budget.max(1) {
-                self.rest.start = version.to_vec();
-                self.next = Some((key.to_vec(), timestamp));
-                return Ok(false);
-            }
+            // The bucket begins before the step ends, because the key may get newer versions until the next one.
             if key != self.key {
                 key.clone_into(&mut self.key);
-                let marked = self.marks.last().map_or(0, |(below, _)| *below);
-                if self.bytes > marked + self.enough / MARKS {
-                    self.marks.push((self.bytes, Bytes::copy_from_slice(key)));
+                if self.bytes > self.bytes_before_bucket + self.enough / BUCKETS {
+                    self.bytes_before_bucket = self.bytes;
+                    self.histogram.begin_bucket(key);
                 }
                 if self.is_partial() {
                     break;
                 }
             }
+            if spent >= budget.max(1) {
+                self.rest.start = version.to_vec();
+                self.next = Some((key.to_vec(), timestamp));
+                return Ok(false);
+            }
             spent += effort(value.len());
-            self.bytes += (version.len() + value.len()) as u64;
+            let bytes = (version.len() + value.len()) as u64;
+            self.bytes += bytes;
+            self.histogram.add(key, bytes.cast_signed());
             if self.is_partial() {
                 // One key may have millions of versions.
                 cursor.seek(&versions_span(&self.key).end)?;
@@ -75,24 +79,22 @@ impl SizeScan {
         self.bytes
     }
 
-    /// Notes a version that was written between two steps.
-    pub(crate) fn written(&mut self, key: &[u8], version: Timestamp, bytes: u64) {
+    /// Notes a version that was written between two steps. Its `bytes` are negative if it was removed.
+    pub(crate) fn changed(&mut self, key: &[u8], version: Timestamp, bytes: i64) {
         // The versions of a key are stored newest first.
         if self.next.as_ref().is_some_and(|(next, at)| (key, Reverse(version)) < (&next[..], Reverse(*at))) {
-            self.growth += bytes.cast_signed();
-        }
-    }
-
-    /// Notes garbage that was removed between two steps, from the engine key `from` on.
-    pub(crate) fn swept(&mut self, from: &[u8], bytes: u64) {
-        if from < &self.rest.start[..] {
-            self.growth -= bytes.cast_signed();
+            self.histogram.add(key, bytes);
         }
     }
 
     /// Returns the size that the part that was read has by now.
     pub(crate) fn current_bytes(&self) -> u64 {
-        self.bytes.saturating_add_signed(self.growth)
+        self.histogram.bytes()
+    }
+
+    /// Returns what was read, but no more than the range is known to have by now.
+    pub(crate) fn remaining_bytes(&self) -> u64 {
+        if self.is_partial() { self.bytes } else { self.bytes.min(self.current_bytes()) }
     }
 
     /// Returns whether the pass may have left some versions unread.
@@ -102,13 +104,22 @@ impl SizeScan {
 
     /// Returns the key that comes closest to halving what was read. `None` if a half would be almost empty.
     pub(crate) fn middle(&self) -> Option<Bytes> {
-        let (below, key) = self.marks.iter().min_by_key(|(below, _)| below.abs_diff(self.bytes / 2))?;
-        (self.is_partial() || *below.min(&(self.bytes - below)) >= self.bytes / 8).then(|| key.clone())
+        self.histogram.middle(if self.is_partial() { 0 } else { self.current_bytes() / 8 })
+    }
+
+    /// Takes the histogram of a pass that has ended, if it covers the whole range.
+    pub(crate) fn take_histogram(&mut self) -> Option<Histogram> {
+        (!self.is_partial()).then(|| std::mem::take(&mut self.histogram))
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
+    use proptest::collection::vec;
+    use proptest::prelude::*;
+
     use super::*;
     use crate::storage::engine::{Batch, Engine};
     use crate::storage::key::{user_span, version};
@@ -136,7 +147,7 @@ mod tests {
     fn changes_during_a_pass_count_once() {
         let (engine, mut scan) = (MemoryEngine::default(), SizeScan::new(user_span(b"", b""), u64::MAX));
         let put = |scan: &mut SizeScan, key: &str| {
-            scan.written(key.as_bytes(), Timestamp(1), 100);
+            scan.changed(key.as_bytes(), Timestamp(1), 100);
             let (key, mut batch) = (version(key.as_bytes(), Timestamp(1)), Batch::default());
             batch.put(key, vec![0; 88]);
             engine.write(batch).unwrap();
@@ -146,6 +157,36 @@ mod tests {
         ["a", "c", "e"].into_iter().for_each(|key| put(&mut scan, key));
         assert!(scan.step(&engine.view(), 10).unwrap());
         assert_eq!(scan.current_bytes(), 600);
+    }
+
+    proptest! {
+        #[test]
+        fn both_halves_are_exact_whatever_changes_between_the_steps(
+            rounds in vec(vec((b'a'..b'k', 1..5_u64), 0..12), 1..20),
+            budget in 1..4_usize,
+            enough in 4_000..40_000_u64,
+        ) {
+            let (engine, mut scan) = (MemoryEngine::default(), SizeScan::new(user_span(b"", b""), enough));
+            let (mut rounds, mut stored) = (rounds.into_iter(), BTreeSet::new());
+            loop {
+                for (key, at) in rounds.next().unwrap_or_default() {
+                    let (version, mut batch) = (version(&[key], Timestamp(at)), Batch::default());
+                    let is_new = !stored.remove(&(key, at)) && stored.insert((key, at));
+                    if is_new { batch.put(version, vec![0; 88]) } else { batch.delete(version) }
+                    engine.write(batch).unwrap();
+                    scan.changed(&[key], Timestamp(at), if is_new { 100 } else { -100 });
+                }
+                if scan.step(&engine.view(), budget).unwrap() {
+                    break;
+                }
+            }
+            prop_assert_eq!(scan.current_bytes(), 100 * stored.len() as u64);
+            prop_assert!(scan.remaining_bytes() <= scan.current_bytes());
+            if let Some(middle) = scan.middle() {
+                let [lower, _] = scan.take_histogram().unwrap().split(&middle).unwrap();
+                prop_assert_eq!(lower.bytes(), 100 * stored.range(..(middle[0], 0)).count() as u64);
+            }
+        }
     }
 
     #[test]

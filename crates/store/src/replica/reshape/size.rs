@@ -1,20 +1,23 @@
 //! Counts the bytes of a range, and splits it when it has grown too large.
 //!
 //! The engine's estimates cannot tell which range its large values belong to. So a leader scans its range once, and
-//! counts what is written and removed from there on. It scans again once the count is over the limit, to find the
-//! middle.
+//! counts what is written and removed from there on, in a histogram. That shows the middle, and a split passes it on to
+//! the halves. The range is only scanned again if it is over the limit, and no bucket begins near its middle.
 
 use bytes::Bytes;
 
-use crate::range::{AppliedChange, SizeScan, middle_key};
+use crate::canary::{Canary, planted};
+use crate::range::gc::Sweep;
+use crate::range::{AppliedChange, Histogram, SizeScan, StateError, middle_key};
 use crate::replica::{Context, Outbox, Replica, StoreFault, SweepPriority};
 use crate::storage::engine::{Engine, Span, View};
-use crate::storage::key::version_prefix;
+use crate::storage::key::{decode_version, version_prefix};
+use crate::types::Timestamp;
 
 /// At least one part in so many of the limit is written between two scans.
 const LEAST_PART: u64 = 16;
-/// The count is slightly off if a sweep has passed a scan. So it is checked after so many times the limit was written.
-const RECOUNT: u64 = 8;
+/// A split needs no scan if each half gets at least this share of the range.
+const BALANCED_PERCENT: u64 = 40;
 
 /// What a replica knows about the size of its range: that of the keys and values of all versions, in bytes.
 #[derive(Debug, Default)]
@@ -25,6 +28,8 @@ pub(in crate::replica) struct Size {
     scanned: Option<u64>,
     /// What was written since then.
     written: u64,
+    /// Where the bytes are, if that scan covered the whole range.
+    histogram: Option<Histogram>,
     progress: Progress,
 }
 
@@ -44,23 +49,63 @@ enum Progress {
 }
 
 impl Size {
+    fn from_histogram(histogram: Histogram, limit: u64) -> Self {
+        let bytes = histogram.bytes();
+        // A result above the limit would mean that a scan has found no middle.
+        let scanned = (bytes <= limit).then_some(bytes);
+        Self { bytes: Some(bytes), scanned, histogram: Some(histogram), ..Self::default() }
+    }
+
     /// Counts new versions.
     pub(in crate::replica) fn applied(&mut self, changes: &[AppliedChange]) {
         for change in changes {
             self.written += change.stored_bytes;
-            self.bytes = self.bytes.map(|bytes| bytes.saturating_add(change.stored_bytes));
-            if let Progress::Scanning(scan) = &mut self.progress {
-                scan.written(&change.key, change.version, change.stored_bytes);
-            }
+            self.changed(&change.key, change.version, change.stored_bytes.cast_signed());
         }
     }
 
-    /// Counts the garbage that a step of a sweep has removed, from the engine key `from` on.
-    pub(in crate::replica) fn swept(&mut self, from: &[u8], removed: u64) {
-        self.bytes = self.bytes.map(|bytes| bytes.saturating_sub(removed));
-        if let Progress::Scanning(scan) = &mut self.progress {
-            scan.swept(from, removed);
+    /// Counts the garbage that a step of a sweep removes.
+    pub(in crate::replica) fn swept(&mut self, step: &Sweep) -> Result<(), StateError> {
+        if planted(Canary::SizeKeepsGarbage) {
+            return Ok(());
         }
+        let mut buffer = Vec::new();
+        for (removal, bytes) in step.batch.changes.iter().zip(&step.sizes) {
+            let (key, version) = decode_version(removal.key(), &mut buffer)?;
+            self.changed(key, version, -bytes.cast_signed());
+        }
+        Ok(())
+    }
+
+    fn changed(&mut self, key: &[u8], version: Timestamp, bytes: i64) {
+        self.bytes = self.bytes.map(|before| before.saturating_add_signed(bytes));
+        if let Some(histogram) = &mut self.histogram {
+            histogram.add(key, bytes);
+        }
+        if let Progress::Scanning(scan) = &mut self.progress {
+            scan.changed(key, version, bytes);
+        }
+    }
+
+    /// Returns where to split, if the range is over the limit and the histogram has a good place.
+    fn known_middle(&self, limit: u64) -> Option<Bytes> {
+        let bytes =
+            self.bytes.filter(|bytes| *bytes > limit && !matches!(self.progress, Progress::Splitting(_)))?;
+        self.histogram.as_ref()?.middle(bytes * BALANCED_PERCENT / 100)
+    }
+
+    /// Gives up a split if the range is known to be within the limit again.
+    fn cancel_needless_split(&mut self, limit: u64) {
+        if matches!(self.progress, Progress::Splitting(_))
+            && let Some(histogram) = self.histogram.take_if(|histogram| histogram.bytes() <= limit)
+        {
+            *self = Self::from_histogram(histogram, limit);
+        }
+    }
+
+    /// Returns the current size, if it goes back to a scan of the whole range.
+    pub(in crate::replica) fn exact(&self) -> Option<u64> {
+        self.histogram.as_ref().map(Histogram::bytes)
     }
 
     /// Returns the current size, unless it goes back to a guess.
@@ -78,6 +123,16 @@ impl Replica {
     /// Returns the size of a user range, if this replica has counted it.
     pub(crate) fn counted_bytes(&self) -> Option<u64> {
         self.size.counted().filter(|_| self.state.kind().is_placed())
+    }
+
+    /// Keeps what is known about the keys below a split, and returns what is known about the others.
+    pub(super) fn split_size<L, E>(&mut self, context: &Context<'_, L, E>, key: &Bytes) -> Size {
+        let halves = self.size.histogram.take().and_then(|histogram| histogram.split(key));
+        let sizes = halves.map(|halves| halves.map(|half| Size::from_histogram(half, split_limit(context))));
+        let [lower, upper] = sizes.unwrap_or_default();
+        let (lower, upper) = if planted(Canary::SizesSwapped) { (upper, lower) } else { (lower, upper) };
+        self.size = lower;
+        upper
     }
 
     /// Returns the size of the range. Until it has been scanned, this goes by what the last leader has `reported`, or
@@ -101,7 +156,8 @@ impl Replica {
 
     /// Begins a scan if there is no result to count from.
     pub(super) fn keep_count<L, E>(&mut self, context: &Context<'_, L, E>, out: &mut Outbox) {
-        let (limit, size) = (split_limit(context), &self.size);
+        let (limit, size) = (split_limit(context), &mut self.size);
+        size.cancel_needless_split(limit);
         let has_shrunk = size.bytes.is_some_and(|bytes| bytes <= limit);
         let is_due = match size.progress {
             // A result above twice the limit only covers a part of the range.
@@ -126,15 +182,18 @@ impl Replica {
         context: &Context<'_, L, E>,
         out: &mut Outbox,
     ) -> Result<(), StoreFault> {
-        let (limit, Size { bytes, scanned, written, .. }) = (split_limit(context), &self.size);
+        let limit = split_limit(context);
+        if let Some(middle) = self.size.known_middle(limit) {
+            self.size.progress = Progress::Splitting(middle);
+        }
+        let Size { bytes, scanned, written, .. } = &self.size;
         match &self.size.progress {
             Progress::Idle if limit < u64::MAX => {
                 // A range above the limit had no middle, which takes as many bytes again to change.
                 let room = scanned.map_or(0, |scanned| limit.checked_sub(scanned).unwrap_or(scanned));
                 // A user range is scanned in any case, for its description.
                 let is_unknown = scanned.is_none() && !self.state.kind().is_placed();
-                let may_be_over =
-                    scanned.and(*bytes).is_none_or(|bytes| bytes > limit || *written / RECOUNT > limit);
+                let may_be_over = scanned.and(*bytes).is_none_or(|bytes| bytes > limit);
                 if may_be_over && *written > room.max(limit / LEAST_PART)
                     || is_unknown && context.engine.estimate(&[self.state.span()])?.stored_bytes > limit
                 {
@@ -179,7 +238,8 @@ impl Replica {
                 estimated = middle_key(context.engine, &span)?.filter(|key| key > middle);
             }
         }
-        size.bytes = Some(bytes);
+        let (scanned, written) = (scan.remaining_bytes(), scan.current_bytes().saturating_sub(scan.bytes()));
+        (size.bytes, size.histogram) = (Some(bytes), scan.take_histogram());
         match (middle, estimated) {
             (Some(scanned), Some(estimated)) => {
                 // The engine counts a block at its last key, so with large values nearly all data may seem to be at the top.
@@ -189,8 +249,7 @@ impl Replica {
             }
             (Some(key), None) => size.progress = Progress::Splitting(key),
             (None, _) => {
-                let written = scan.current_bytes().saturating_sub(scan.bytes());
-                *size = Size { bytes: Some(bytes), scanned: Some(scan.bytes()), written, ..Size::default() };
+                (size.scanned, size.written, size.progress) = (Some(scanned), written, Progress::Idle);
             }
         }
         Ok(true)
@@ -199,4 +258,21 @@ impl Replica {
 
 fn split_limit<L, E>(context: &Context<'_, L, E>) -> u64 {
     if context.settings.split_bytes == 0 { u64::MAX } else { context.settings.split_bytes }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_range_that_shrinks_before_its_split_keeps_its_count() {
+        let mut size = Size::from_histogram(Histogram::default(), 100);
+        size.progress = Progress::Splitting("m".into());
+        for (bytes, splits) in [(101, true), (-1, false)] {
+            size.changed(b"a", Timestamp(1), bytes);
+            size.cancel_needless_split(100);
+            assert_eq!(matches!(size.progress, Progress::Splitting(_)), splits);
+        }
+        assert_eq!(size.counted(), Some(100));
+    }
 }

@@ -35,6 +35,7 @@ pub(crate) struct SplitChild {
     pub(crate) state: RangeState,
     recent: RecentChanges,
     timers: Timers,
+    size: Size,
 }
 
 impl Replica {
@@ -116,8 +117,8 @@ impl Replica {
     ) -> Result<(), StoreFault> {
         let (range, view) = (self.state.range(), context.engine.view());
         let created = self.state.finish_split(&mut child, &view, batch)?;
-        self.size = Size::default();
         let key = &child.descriptor().start;
+        let size = self.split_size(context, key);
         let (recent, timers) = (self.recent.split_off(key), self.timers.split_off(key));
         out.snapshots.push(SnapshotEvent::Obsolete { range });
         // The node may have joined later, or the child may have left it already. The store clears the keys then.
@@ -131,7 +132,7 @@ impl Replica {
             });
         }
         batch.changes.extend(created.changes);
-        out.split_children.push(SplitChild { state: child, recent, timers });
+        out.split_children.push(SplitChild { state: child, recent, timers, size });
         Ok(())
     }
 
@@ -139,14 +140,13 @@ impl Replica {
     pub(crate) fn initialize<L, E>(
         &mut self,
         context: &Context<'_, L, E>,
-        SplitChild { state, recent, timers }: SplitChild,
+        SplitChild { state, recent, timers, size }: SplitChild,
         campaigns: bool,
     ) {
         let Some(base) = state.origin().map(|origin| origin.base()) else { return };
         self.group.begin_after(context.now.time, &base);
         self.log_size = LogSize::new(context.settings.compaction, base.last.index);
-        self.size = Size::default();
-        (self.state, self.recent, self.timers) = (state, recent, timers);
+        (self.state, self.recent, self.timers, self.size) = (state, recent, timers, size);
         if campaigns {
             self.group.campaign(context.now.time);
         }

@@ -35,8 +35,8 @@ pub fn is_garbage(
 pub struct Sweep {
     /// The removals, to be written atomically.
     pub batch: Batch,
-    /// The size of the keys and values that they remove.
-    pub bytes: u64,
+    /// The size of the key and the value that each of them removes.
+    pub sizes: Vec<u64>,
     /// Where the next step starts. `None` if the sweep is complete.
     pub next: Option<Vec<u8>>,
     /// The cost of the step, in units of versions with small values.
@@ -63,13 +63,13 @@ pub fn gc_batch<V: View>(
     cursor.seek(from)?;
     let mut batch = Batch::default();
     let budget = budget.max(1);
-    let (mut looked_at, mut removed, mut bytes) = (0, 0, 0);
+    let (mut looked_at, mut removed, mut sizes) = (0, 0, Vec::new());
     let (mut prefix, mut target) = (Vec::new(), Vec::new());
     while let Some((key, _)) = cursor.entry() {
         prefix.clear();
         prefix.extend(split_version(key)?.0);
         if looked_at >= budget {
-            return Ok(Sweep { batch, bytes, next: Some(prefix), effort: looked_at, removed });
+            return Ok(Sweep { batch, sizes, next: Some(prefix), effort: looked_at, removed });
         }
         let mut newer = None;
         let mut tombstone = None;
@@ -87,12 +87,12 @@ pub fn gc_batch<V: View>(
             if is_garbage(newer, version, is_tombstone, flushed_threshold, older_possible) {
                 batch.delete(key.to_vec());
                 removed += effort(stored.len());
-                bytes += size;
+                sizes.push(size);
                 // The next step reads the newest versions of this key again. If they are large, they use up its budget,
                 // and it would remove less than writers add.
                 if looked_at >= budget && 2 * removed >= budget {
                     // If there is a tombstone above, it stays until everything that it shadows is gone.
-                    return Ok(Sweep { batch, bytes, next: Some(prefix), effort: looked_at, removed });
+                    return Ok(Sweep { batch, sizes, next: Some(prefix), effort: looked_at, removed });
                 }
             } else if is_garbage(newer, version, is_tombstone, flushed_threshold, false) {
                 tombstone = Some((key.to_vec(), size));
@@ -109,8 +109,8 @@ pub fn gc_batch<V: View>(
         if let Some((tombstone, size)) = tombstone {
             batch.delete(tombstone);
             removed += effort(0);
-            bytes += size;
+            sizes.push(size);
         }
     }
-    Ok(Sweep { batch, bytes, next: None, effort: looked_at, removed })
+    Ok(Sweep { batch, sizes, next: None, effort: looked_at, removed })
 }
