@@ -24,6 +24,11 @@ impl Histogram {
         self.buckets.push(0);
     }
 
+    /// Counts a version in the last bucket.
+    pub(super) fn append(&mut self, bytes: u64) {
+        self.buckets[self.starts.len()] += bytes;
+    }
+
     /// Counts a version of this key. Its `bytes` are negative if it was removed.
     pub(crate) fn add(&mut self, key: &[u8], bytes: i64) {
         let bucket = &mut self.buckets[self.starts.partition_point(|start| &start[..] <= key)];

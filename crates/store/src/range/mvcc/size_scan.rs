@@ -63,7 +63,7 @@ impl SizeScan {
             spent += effort(value.len());
             let bytes = (version.len() + value.len()) as u64;
             self.bytes += bytes;
-            self.histogram.add(key, bytes.cast_signed());
+            self.histogram.append(bytes);
             if self.is_partial() {
                 // One key may have millions of versions.
                 cursor.seek(&versions_span(&self.key).end)?;

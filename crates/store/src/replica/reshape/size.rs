@@ -2,7 +2,8 @@
 //!
 //! The engine's estimates cannot tell which range its large values belong to. So a leader scans its range once, and
 //! counts what is written and removed from there on, in a histogram. That shows the middle, and a split passes it on to
-//! the halves. The range is only scanned again if it is over the limit, and no bucket begins near its middle.
+//! the halves. A range over the limit is scanned again if no bucket begins near its middle. The histogram stays with its
+//! replica, and is lost in a restart, a snapshot, a merge or a split within a bucket.
 
 use bytes::Bytes;
 
@@ -67,6 +68,11 @@ impl Size {
     /// Counts the garbage that a step of a sweep removes.
     pub(in crate::replica) fn swept(&mut self, step: &Sweep) -> Result<(), StateError> {
         if planted(Canary::SizeKeepsGarbage) {
+            return Ok(());
+        }
+        if self.histogram.is_none() && !matches!(self.progress, Progress::Scanning(_)) {
+            // Nothing needs the keys, as on most followers.
+            self.bytes = self.bytes.map(|before| before.saturating_sub(step.sizes.iter().sum()));
             return Ok(());
         }
         let mut buffer = Vec::new();
@@ -186,14 +192,14 @@ impl Replica {
         if let Some(middle) = self.size.known_middle(limit) {
             self.size.progress = Progress::Splitting(middle);
         }
-        let Size { bytes, scanned, written, .. } = &self.size;
+        let Size { scanned, written, .. } = &self.size;
         match &self.size.progress {
             Progress::Idle if limit < u64::MAX => {
                 // A range above the limit had no middle, which takes as many bytes again to change.
                 let room = scanned.map_or(0, |scanned| limit.checked_sub(scanned).unwrap_or(scanned));
                 // A user range is scanned in any case, for its description.
                 let is_unknown = scanned.is_none() && !self.state.kind().is_placed();
-                let may_be_over = scanned.and(*bytes).is_none_or(|bytes| bytes > limit);
+                let may_be_over = self.size.counted().is_none_or(|bytes| bytes > limit);
                 if may_be_over && *written > room.max(limit / LEAST_PART)
                     || is_unknown && context.engine.estimate(&[self.state.span()])?.stored_bytes > limit
                 {
