@@ -10,7 +10,7 @@ use super::context::{Context, Outbox};
 use super::error::StoreFault;
 use super::reshape::Size;
 use super::settings::Settings;
-use super::sweeping::{Changes, SweepPriority, Sweeping};
+use super::sweeping::{Changes, SweepPriority, SweepProgress, Sweeping};
 use crate::canary::{Canary, planted};
 use crate::range::gc::{Ages, LEAST_RETENTION, flushed_threshold, gc_batch, wanted_threshold};
 use crate::range::{AppliedChange, Hold, RangeState, effort};
@@ -95,7 +95,7 @@ impl Gc {
         self.sweeping.priority(state.gc_threshold())
     }
 
-    /// Removes some garbage below the flushed threshold. Returns whether the sweep has more steps.
+    /// Removes some garbage below the flushed threshold.
     pub(super) fn sweep<L, E: Engine>(
         &mut self,
         context: &Context<'_, L, E>,
@@ -103,7 +103,7 @@ impl Gc {
         size: &mut Size,
         budget: usize,
         out: &mut Outbox,
-    ) -> Result<bool, StoreFault> {
+    ) -> Result<SweepProgress, StoreFault> {
         let (now, span) = (context.now.time, state.span());
         // A sweep can last for minutes, so each step uses the latest threshold.
         let threshold = flushed_threshold(context.engine, state.range())?;
@@ -111,7 +111,7 @@ impl Gc {
             let is_short = context.peers.spare_bytes() == 0;
             self.sweeping.begin(now, threshold, &span.start, context.settings.retention, is_short);
         }
-        let Some(from) = self.sweeping.next_step() else { return Ok(false) };
+        let Some(from) = self.sweeping.next_step() else { return Ok(SweepProgress::Ended(0)) };
         let mut step = gc_batch(&context.engine.view().in_passing(), &span, &from, threshold, budget)?;
         let goes_on = self.sweeping.stepped(now, &mut step);
         if !step.batch.is_empty() {
@@ -119,7 +119,7 @@ impl Gc {
             size.swept(&step)?;
             context.engine.write(step.batch)?;
         }
-        Ok(goes_on)
+        Ok(if goes_on { SweepProgress::GoesOn } else { SweepProgress::Ended(step.effort) })
     }
 
     /// Returns the holds whose duration is over in elapsed time. Timestamps are not used, because they follow clocks

@@ -63,7 +63,7 @@ pub use settings::{Compaction, Settings};
 pub use snapshots::History;
 pub use status::ReplicaStatus;
 pub(crate) use status::Standing;
-pub(crate) use sweeping::SweepPriority;
+pub(crate) use sweeping::{SweepPriority, SweepProgress};
 
 use raft::{
     Body, Boot, Change, ChangeError, Entry, Header, LogIndex, LogPosition, LogRead, Message, NodeId, Output,

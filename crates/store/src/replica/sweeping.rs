@@ -29,6 +29,14 @@ pub(crate) enum SweepPriority {
     Split,
 }
 
+/// How a step of a sweep has ended.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum SweepProgress {
+    GoesOn,
+    /// Nothing more is due. Holds the [effort](crate::range::effort) of the step.
+    Ended(usize),
+}
+
 /// An amount of changes to user keys.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Changes {

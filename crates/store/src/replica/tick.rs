@@ -7,7 +7,7 @@ use super::Replica;
 use super::context::{Context, Outbox, SnapshotEvent};
 use super::error::StoreFault;
 use super::oracle::Job;
-use super::sweeping::SweepPriority;
+use super::sweeping::{SweepPriority, SweepProgress};
 use crate::canary::{Canary, planted};
 use crate::command::effects::SessionUse;
 use crate::range::{Evaluator, Proposal, RangeError, RangeKind, flushed_applied};
@@ -94,20 +94,23 @@ impl Replica {
         self.compact(context, out)
     }
 
-    /// Removes the garbage among about `budget` versions. Returns whether the sweep has more steps.
+    /// Removes the garbage among about `budget` versions.
     pub(crate) fn sweep<L, E: Engine>(
         &mut self,
         context: &Context<'_, L, E>,
         budget: usize,
         out: &mut Outbox,
-    ) -> Result<bool, StoreFault> {
+    ) -> Result<SweepProgress, StoreFault> {
         if self.snapshots.is_installing() || self.group.has_lost_disk() || self.state.is_frozen() {
-            return Ok(false);
+            return Ok(SweepProgress::Ended(0));
         }
-        if self.has_etcd_garbage() {
+        let sweeps_etcd = self.has_etcd_garbage();
+        if sweeps_etcd {
             self.sweep_etcd(context, budget, out)?;
         }
-        Ok(self.gc.sweep(context, &self.state, &mut self.size, budget, out)? || self.has_etcd_garbage())
+        let progress = self.gc.sweep(context, &self.state, &mut self.size, budget, out)?;
+        // A step of etcd's sweep always counts in full. The next one finds out whether it was the last.
+        Ok(if sweeps_etcd { SweepProgress::GoesOn } else { progress })
     }
 
     /// Does the periodic work of a user range's leader.

@@ -3,9 +3,9 @@
 
 use raft::{LogRead, NodeId, RangeId, Time};
 
-use super::sweeps::{STEPS_IN_A_ROW, Step};
+use super::sweeps::Step;
 use super::unquiesce::Cause;
-use crate::replica::{Now, Replica};
+use crate::replica::{Now, Replica, SweepProgress};
 use crate::snapshot::pace::Load;
 use crate::storage::engine::Engine;
 use crate::storage::log_store::LogReader;
@@ -20,8 +20,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         if let Some(step) = self.scheduler.begin_sweep_step(now.time, &self.settings) {
             self.take_sweep_step(now, step);
         }
-        for _ in 0..STEPS_IN_A_ROW {
-            let Some(step) = self.scheduler.begin_paid_sweep_step(&self.settings) else { break };
+        while let Some(step) = self.scheduler.begin_paid_sweep_step(&self.settings) {
             self.take_sweep_step(now, step);
         }
     }
@@ -29,16 +28,20 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     fn take_sweep_step(&mut self, now: Now, step: Step) {
         let Step { range, versions, .. } = step;
         let may_write = !self.throttle.is_stopped();
-        let goes_on = self
-            .visit(now, range, |replica, context, out| {
-                Ok(replica.scan_size(context, versions)?
-                    | (may_write && replica.sweep(context, versions, out)?))
-            })
-            .unwrap_or(Ok(false));
-        if goes_on != Ok(true) {
-            self.scheduler.finish_sweep(step);
+        let nothing = SweepProgress::Ended(0);
+        let progress = self.visit(now, range, |replica, context, out| {
+            let is_scanning = replica.scan_size(context, versions)?;
+            let swept = if may_write { replica.sweep(context, versions, out)? } else { nothing };
+            Ok(if is_scanning { SweepProgress::GoesOn } else { swept })
+        });
+        match progress.unwrap_or(Ok(nothing)) {
+            Ok(SweepProgress::GoesOn) => {}
+            Ok(SweepProgress::Ended(examined)) => self.scheduler.finish_sweep(step, examined),
+            Err(fault) => {
+                self.scheduler.finish_sweep(step, versions);
+                self.fail(Err(fault));
+            }
         }
-        self.fail(goes_on.map(drop));
     }
 
     /// Unquiesces the ranges that have no live leader, and those that this node leads and a `returned` node is a member of.

@@ -124,7 +124,7 @@ impl Scheduler {
         self.sweeps.pay(effort, settings);
     }
 
-    /// Returns a step for which writers have paid.
+    /// Returns a step for which writers have paid. `None` ends a row of them.
     pub(super) fn begin_paid_sweep_step(&mut self, settings: &Settings) -> Option<Step> {
         self.sweeps.begin_paid_step(settings)
     }
@@ -134,8 +134,8 @@ impl Scheduler {
         self.sweeps.begin_step(now, settings)
     }
 
-    pub(super) fn finish_sweep(&mut self, last: Step) {
-        self.sweeps.finish(last);
+    pub(super) fn finish_sweep(&mut self, last: Step, examined: usize) {
+        self.sweeps.finish(last, examined);
     }
 
     /// Returns the queue of the ranges that have to be unquiesced for this cause.

@@ -27,8 +27,8 @@ const SPLIT_PRICE: isize = FEE / 10;
 const PAID_SIZE: usize = 4;
 /// The maximum number of steps that are paid for in advance.
 const MAX_PAID_STEPS: isize = 256;
-/// The maximum number of paid steps in a row. Heartbeats wait for them.
-pub(super) const STEPS_IN_A_ROW: usize = 4;
+/// A row of paid steps counts for at most this many small ones. Heartbeats wait for it.
+const STEPS_IN_A_ROW: usize = 16;
 /// One in so many unpaid steps goes to the lowest priority, which a steady load would otherwise starve.
 const FAIR_PART: u32 = 4;
 
@@ -38,8 +38,8 @@ pub(super) struct Step {
     pub(super) range: RangeId,
     /// How many versions it examines.
     pub(super) versions: usize,
-    /// What writers get back if it is the last one of its range. Otherwise small ranges would cost too much.
-    refund: isize,
+    /// What writers have paid for it.
+    paid: isize,
 }
 
 /// The ranges that may have garbage, or whose size is being scanned.
@@ -54,6 +54,8 @@ pub(super) struct Sweeps {
     unpaid: u32,
     /// How many more unpaid steps the last paid one replaces.
     replaced: usize,
+    /// The work of the current row of paid steps, in small ones.
+    row: usize,
     /// When the next step may start without being paid for.
     due: Time,
     /// When the last such step started. `None` once its duration is known.
@@ -78,12 +80,16 @@ impl Sweeps {
         self.balance = self.balance.saturating_add(fees).min(most.saturating_mul(MAX_PAID_STEPS));
     }
 
-    /// Begins a step if one is paid for and a range has to keep up with writers.
+    /// Begins a step if one is paid for and a range has to keep up with writers. `None` ends a row of them.
     pub(super) fn begin_paid_step(&mut self, settings: &Settings) -> Option<Step> {
+        let row = std::mem::take(&mut self.row);
+        if row + PAID_SIZE > STEPS_IN_A_ROW {
+            return None;
+        }
         let (priority, versions) = (self.highest()?, paid_versions(settings));
         let price = price(priority, versions).filter(|price| *price <= self.balance)?;
-        (self.balance, self.replaced) = (self.balance - price, PAID_SIZE);
-        Some(Step { range: self.next(priority)?, versions, refund: price - price / PAID_SIZE as isize })
+        (self.balance, self.replaced, self.row) = (self.balance - price, PAID_SIZE, row + PAID_SIZE);
+        Some(Step { range: self.next(priority)?, versions, paid: price })
     }
 
     /// Begins a step if one is due after its pause. Paid and unpaid steps replace each other, so that the pace is the
@@ -102,7 +108,7 @@ impl Sweeps {
             }
             self.balance = self.balance.saturating_sub(price).max(-price);
         }
-        Some(Step { range: self.next(priority)?, versions, refund: 0 })
+        Some(Step { range: self.next(priority)?, versions, paid: 0 })
     }
 
     fn highest(&self) -> Option<SweepPriority> {
@@ -117,10 +123,14 @@ impl Sweeps {
         Some(*turn)
     }
 
-    /// Notes that a range has taken its last step.
-    pub(super) fn finish(&mut self, Step { range, refund, .. }: Step) {
-        if refund > 0 {
-            (self.balance, self.replaced) = (self.balance + refund, 1);
+    /// Notes that a range has taken its last step. A paid one is charged for what it `examined`, rounded up to small
+    /// steps. Otherwise small ranges would cost too much.
+    pub(super) fn finish(&mut self, Step { range, versions, paid }: Step, examined: usize) {
+        if paid > 0 {
+            self.replaced = examined.div_ceil(versions / PAID_SIZE).clamp(1, PAID_SIZE);
+            let unused = PAID_SIZE - self.replaced;
+            self.balance += paid / PAID_SIZE as isize * unused.cast_signed();
+            self.row -= unused;
         }
         self.waiting.retain(|_, ranges| {
             ranges.remove(&range);
@@ -170,7 +180,7 @@ mod tests {
         assert_eq!(sweeps.next(SweepPriority::Leisurely), Some(RangeId(4)));
         sweeps.add(RangeId(8), SweepPriority::Garbage);
         sweeps.add(RangeId(9), SweepPriority::Split);
-        let finish = |sweeps: &mut Sweeps, range| sweeps.finish(Step { range, versions: 0, refund: 0 });
+        let finish = |sweeps: &mut Sweeps, range| sweeps.finish(Step { range, versions: 0, paid: 0 }, 0);
         let next = || sweeps.next(sweeps.highest()?).inspect(|range| finish(&mut sweeps, *range));
         assert_eq!(std::iter::from_fn(next).collect::<Vec<_>>(), [9, 8, 4, 6, 2].map(RangeId));
     }
@@ -178,7 +188,8 @@ mod tests {
     /// Returns how many steps follow changes with this effort.
     fn paid_steps(sweeps: &mut Sweeps, effort: usize, settings: &Settings) -> usize {
         sweeps.pay(effort, settings);
-        std::iter::from_fn(|| sweeps.begin_paid_step(settings)).count()
+        let row = || std::iter::from_fn(|| sweeps.begin_paid_step(settings)).count();
+        std::iter::repeat_with(row).take_while(|steps| *steps > 0).sum()
     }
 
     #[test]
@@ -201,10 +212,7 @@ mod tests {
         sweeps.add(RangeId(4), SweepPriority::Garbage);
         for _ in 0..1_000 {
             unpaid += sweeps.begin_step(Time::ZERO, &settings).map_or(0, |step| step.versions);
-            sweeps.pay(changes, &settings);
-            while let Some(step) = sweeps.begin_paid_step(&settings) {
-                paid += step.versions;
-            }
+            paid += paid_steps(&mut sweeps, changes, &settings) * paid_versions(&settings);
         }
         (unpaid, paid)
     }
@@ -233,14 +241,22 @@ mod tests {
         assert_eq!(paid_steps(&mut sweeps, paid_versions(&settings), &settings), 3);
     }
 
-    #[test]
-    fn a_range_that_needs_one_step_costs_a_small_one() {
-        let (mut sweeps, settings) = (Sweeps::default(), Settings::default());
+    /// Returns how many ranges with this many versions each row finishes, if 40 small steps of 100 are paid for.
+    fn finished(versions: usize) -> [usize; 4] {
+        let (mut sweeps, settings) =
+            (Sweeps::default(), Settings { sweep_versions: 100, ..Settings::default() });
         (0..100).for_each(|range| sweeps.add(RangeId(range), SweepPriority::Garbage));
-        sweeps.pay(10 * settings.sweep_versions, &settings);
-        let next = || sweeps.begin_paid_step(&settings).inspect(|step| sweeps.finish(*step));
+        sweeps.pay(1_000, &settings);
+        let mut next = || sweeps.begin_paid_step(&settings).inspect(|step| sweeps.finish(*step, versions));
+        [(); 4].map(|()| std::iter::from_fn(&mut next).count())
+    }
+
+    #[test]
+    fn the_last_step_of_a_range_counts_for_what_it_examines() {
         // The rest is not enough to begin a large step.
-        assert_eq!(std::iter::from_fn(next).count(), 40 - (PAID_SIZE - 1));
+        assert_eq!([0, 100].map(finished), [[13, 13, 11, 0]; 2]);
+        assert_eq!(finished(101), [7, 7, 5, 0]);
+        assert_eq!([400, 999].map(finished), [[4, 4, 2, 0]; 2]);
     }
 
     #[test]
