@@ -7,4 +7,5 @@ mod log_store;
 mod ops;
 mod rocks;
 mod store_loop;
+mod strace;
 mod transport;

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
-use std::process::{Command, Stdio};
 
 use tempfile::TempDir;
 
 use super::{BUSY, Logs, mark, open};
+use crate::strace::trace;
 
 const FOLDER: &str = "KV_NODE_TEST_FOLDER";
 
@@ -30,21 +30,16 @@ fn creates_recycles_and_deletes_segments() {
 #[test]
 fn nothing_relies_on_what_is_not_durable_yet() {
     let folder = TempDir::new().unwrap();
-    let trace = folder.path().join("trace");
-    let status = Command::new("strace")
-        .args(["-f", "-y", "-qq", "-s", "0", "-e", "signal=none", "-e"])
-        .arg("trace=pwrite64,fsync,fdatasync,?rename,?renameat,?renameat2,?unlink,?unlinkat")
-        .args(["-o".as_ref(), trace.as_os_str(), std::env::current_exe().unwrap().as_os_str()])
-        .args(["--exact", "log_store::syncs::creates_recycles_and_deletes_segments", "--ignored"])
-        .env(FOLDER, folder.path().join("log"))
-        .stdout(Stdio::null())
-        .status();
-    assert!(status.unwrap().success());
+    let traced = "--trace=pwrite64,fsync,fdatasync,?rename,?renameat,?renameat2,?unlink,?unlinkat";
+    let calls = trace(
+        "log_store::syncs::creates_recycles_and_deletes_segments",
+        &["-y", "-s", "0", "--signal=none", traced],
+        &[(FOLDER, folder.path().join("log").as_os_str())],
+    );
 
     // The files with changes that are not durable. The folder has the empty name.
     let mut dirty = BTreeSet::new();
     let (mut seen, mut written, mut latest, mut repeated) = (BTreeSet::new(), BTreeSet::new(), None, 0);
-    let calls = fs::read_to_string(trace).unwrap();
     for (call, rest) in calls.lines().filter_map(|line| line.split_once("db/segments")) {
         let file = rest.trim_start_matches('/').split(['>', '"']).next().unwrap();
         let kind =

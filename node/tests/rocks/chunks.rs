@@ -1,11 +1,10 @@
 //! How much a flush puts into the disk's queue. Only its system calls show that.
 
-use std::fs;
-use std::process::{Command, Stdio};
-
 use node::rocks::{EngineSettings, RocksEngine};
 use store::storage::engine::{Batch, Engine};
 use tempfile::TempDir;
+
+use crate::strace::trace;
 
 #[test]
 #[ignore = "started by the test below"]
@@ -20,18 +19,7 @@ fn flushes_a_table() {
 
 /// Returns how often that flush waits for its last chunk, with these options of strace.
 fn waits(options: &[&str]) -> usize {
-    let folder = TempDir::new().unwrap();
-    let trace = folder.path().join("trace");
-    let status = Command::new("strace")
-        // The filter lets the calls that are not traced run at full speed.
-        .args(["-f", "-qq", "--seccomp-bpf"])
-        .args(options)
-        .args(["-o".as_ref(), trace.as_os_str(), std::env::current_exe().unwrap().as_os_str()])
-        .args(["--exact", "rocks::chunks::flushes_a_table", "--ignored"])
-        .stdout(Stdio::null())
-        .status();
-    assert!(status.unwrap().success());
-    fs::read_to_string(trace).unwrap().matches("SYNC_FILE_RANGE_WAIT_BEFORE").count()
+    trace("rocks::chunks::flushes_a_table", options, &[]).matches("SYNC_FILE_RANGE_WAIT_BEFORE").count()
 }
 
 #[test]
