@@ -185,24 +185,24 @@ mod tests {
         assert_eq!(std::iter::from_fn(next).collect::<Vec<_>>(), [9, 8, 4, 6, 2].map(RangeId));
     }
 
-    /// Returns how many steps follow changes with this effort.
-    fn paid_steps(sweeps: &mut Sweeps, effort: usize, settings: &Settings) -> usize {
+    /// Returns the steps that follow changes with this effort.
+    fn paid_steps(sweeps: &mut Sweeps, effort: usize, settings: &Settings) -> Vec<Step> {
         sweeps.pay(effort, settings);
-        let row = || std::iter::from_fn(|| sweeps.begin_paid_step(settings)).count();
-        std::iter::repeat_with(row).take_while(|steps| *steps > 0).sum()
+        let row = || std::iter::from_fn(|| sweeps.begin_paid_step(settings)).collect::<Vec<_>>();
+        std::iter::repeat_with(row).take_while(|steps| !steps.is_empty()).flatten().collect()
     }
 
     #[test]
     fn writers_only_pay_for_work_that_has_to_keep_up_with_them() {
         let (mut sweeps, settings) = (leisurely(&[2, 4]), Settings::default());
         let step = paid_versions(&settings);
-        assert_eq!(paid_steps(&mut sweeps, step, &settings), 0);
+        assert_eq!(paid_steps(&mut sweeps, step, &settings).len(), 0);
         sweeps.add(RangeId(4), SweepPriority::Garbage);
-        assert_eq!(paid_steps(&mut sweeps, 0, &settings), 0, "earlier changes have paid nothing");
-        assert_eq!(paid_steps(&mut sweeps, step, &settings), 4);
-        assert_eq!(paid_steps(&mut sweeps, usize::MAX, &settings), MAX_PAID_STEPS as usize);
+        assert_eq!(paid_steps(&mut sweeps, 0, &settings).len(), 0, "earlier changes have paid nothing");
+        assert_eq!(paid_steps(&mut sweeps, step, &settings).len(), 4);
+        assert_eq!(paid_steps(&mut sweeps, usize::MAX, &settings).len(), MAX_PAID_STEPS as usize);
         sweeps.add(RangeId(2), SweepPriority::Split);
-        assert_eq!(paid_steps(&mut sweeps, step, &settings), 10);
+        assert_eq!(paid_steps(&mut sweeps, step, &settings).len(), 10);
     }
 
     /// Returns the versions of the unpaid and of the paid steps in 1,000 pauses, with these changes in each.
@@ -212,7 +212,8 @@ mod tests {
         sweeps.add(RangeId(4), SweepPriority::Garbage);
         for _ in 0..1_000 {
             unpaid += sweeps.begin_step(Time::ZERO, &settings).map_or(0, |step| step.versions);
-            paid += paid_steps(&mut sweeps, changes, &settings) * paid_versions(&settings);
+            paid +=
+                paid_steps(&mut sweeps, changes, &settings).iter().map(|step| step.versions).sum::<usize>();
         }
         (unpaid, paid)
     }
@@ -238,7 +239,7 @@ mod tests {
         let mut sweeps = Sweeps::default();
         sweeps.add(RangeId(4), SweepPriority::Garbage);
         (0..100).for_each(|_| assert!(sweeps.begin_step(Time::ZERO, &settings).is_some()));
-        assert_eq!(paid_steps(&mut sweeps, paid_versions(&settings), &settings), 3);
+        assert_eq!(paid_steps(&mut sweeps, paid_versions(&settings), &settings).len(), 3);
     }
 
     /// Returns how many ranges with this many versions each row finishes, if 40 small steps of 100 are paid for.
@@ -268,7 +269,7 @@ mod tests {
         assert_eq!(steps, [4, 4, 4, 2, 4, 4, 4, 2]);
 
         let beside_writers = |_| {
-            assert!(paid_steps(&mut sweeps, paid_versions(&settings), &settings) > 0);
+            assert!(!paid_steps(&mut sweeps, paid_versions(&settings), &settings).is_empty());
             sweeps.begin_step(Time::ZERO, &settings).map(|step| step.range.0)
         };
         assert_eq!((0..8).filter_map(beside_writers).collect::<Vec<_>>(), [2, 2]);
