@@ -68,6 +68,10 @@ canaries::canaries! {
     StagingDiscardedEarly,
     /// A tombstone is dropped while versions that it shadows still exist.
     GarbageResurrects,
+    /// A snapshot leaves out old versions that are above the GC threshold.
+    SnapshotSkipsRetained,
+    /// Compactions use a GC threshold that is not durable.
+    DropsBeforeFlush,
     /// The GC threshold ignores holds.
     HoldIgnored,
     /// Holds end after a fraction of their duration.
@@ -134,6 +138,8 @@ canaries::canaries! {
     SplitDuringChange,
     /// The size of a range still counts what a sweep has removed.
     SizeKeepsGarbage,
+    /// The size of a range still counts what a compaction has dropped.
+    SizeKeepsDropped,
     /// Each half of a split inherits the size of the other one.
     SizesSwapped,
     /// A node leaves the cluster while it still votes in a user range.
@@ -260,6 +266,10 @@ canaries::canaries! {
     MergeForgetsOutcomes,
     /// A merge keeps the GC threshold of the left half.
     MergeForgetsThreshold,
+    /// Compactions use the GC threshold of the left half for the right one, although a crash can undo their merge.
+    DropsBeforeMergeFlushed,
+    /// Compactions use a GC threshold above a lock, whose commit then takes a version away from older views.
+    DropsBelowLock,
     /// After a merge, the lock for one part of a transaction counts for another part, too.
     PartsShareLock,
     /// A single voter that lacks a committed entry counts as proof that disks were set back.

@@ -1,5 +1,5 @@
-//! MVCC garbage collection on a replica: tells when holds, sessions and versions are old enough, and removes garbage in
-//! small steps.
+//! MVCC garbage collection on a replica: tells when holds, sessions and versions are old enough, lets compactions drop
+//! garbage, and removes the rest in small steps.
 
 use std::collections::BTreeMap;
 
@@ -12,10 +12,15 @@ use super::reshape::Size;
 use super::settings::Settings;
 use super::sweeping::{Changes, SweepPriority, SweepProgress, Sweeping};
 use crate::canary::{Canary, planted};
-use crate::range::gc::{Ages, LEAST_RETENTION, flushed_threshold, gc_batch, wanted_threshold};
+use crate::range::gc::{
+    Ages, LEAST_RETENTION, compaction_threshold, flushed_threshold, gc_batch, wanted_threshold,
+};
 use crate::range::{AppliedChange, Hold, RangeState, effort};
 use crate::storage::engine::{Engine, View};
 use crate::types::Timestamp;
+
+/// How often in a retention time the engine can be told a new threshold. Finding the flushed one may read from the disk.
+const LOOKS: u32 = 32;
 
 /// The ages of versions, sessions and holds on a replica, and its progress in removing garbage.
 #[derive(Debug)]
@@ -27,6 +32,10 @@ pub(super) struct Gc {
     /// When this replica first saw each hold.
     held: BTreeMap<u64, Time>,
     sweeping: Sweeping,
+    /// The threshold that the engine knows, and the epoch of its span.
+    told: (Timestamp, u64),
+    /// When to look for a newer one.
+    look_due: Time,
 }
 
 impl Gc {
@@ -36,6 +45,8 @@ impl Gc {
             activity: Ages::new(settings.session_expiry),
             held: BTreeMap::new(),
             sweeping: Sweeping::default(),
+            told: Default::default(),
+            look_due: Time::ZERO,
         }
     }
 
@@ -68,7 +79,38 @@ impl Gc {
 
     /// Notes that a snapshot or a merge has brought data that were never swept here.
     pub(super) fn data_replaced(&mut self) {
-        self.sweeping = Sweeping::default();
+        (self.sweeping, self.told) = Default::default();
+    }
+
+    /// Tells the engine the threshold below which its compactions may drop garbage.
+    pub(super) fn tell_engine<L, E: Engine>(
+        &mut self,
+        context: &Context<'_, L, E>,
+        state: &RangeState,
+    ) -> Result<(), StoreFault> {
+        let (now, applied, epoch) = (context.now.time, state.gc_threshold(), state.descriptor().epoch);
+        if applied == Timestamp::ZERO || self.told == (applied, epoch) || now < self.look_due {
+            return Ok(());
+        }
+        self.look_due = now + context.settings.retention.max(LEAST_RETENTION) / LOOKS;
+        if let Some(threshold) = compaction_threshold(context.engine, state)? {
+            context.engine.set_gc_threshold(state.span(), threshold)?;
+            self.told = (threshold, epoch);
+        }
+        Ok(())
+    }
+
+    /// Counts the garbage that compactions have dropped since the last call.
+    pub(super) fn count_dropped<L, E: Engine>(
+        &mut self,
+        context: &Context<'_, L, E>,
+        state: &RangeState,
+        size: &mut Size,
+    ) -> Result<(), StoreFault> {
+        let dropped = context.engine.take_dropped(&state.span());
+        let versions = dropped.iter().map(|group| group.versions).sum();
+        self.sweeping.dropped(context.now.time, self.told.0, versions);
+        Ok(size.dropped(&dropped)?)
     }
 
     /// Returns the GC threshold that the retention time allows. That is the minimum while disk space is low.

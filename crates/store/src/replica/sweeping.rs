@@ -1,4 +1,5 @@
 //! Decides when a range is swept. A sweep reads all of the range, so it only pays off if there is much to remove.
+//! Compactions drop overwritten versions for far less, so sweeps leave those to them while they keep up.
 
 use std::collections::VecDeque;
 use std::ops::AddAssign;
@@ -17,6 +18,8 @@ const PAUSE: u32 = 10;
 const WORTHWHILE_PART: usize = 64;
 /// The changes of one retention time are counted in this many periods.
 const PERIODS: u32 = 32;
+/// If compactions have dropped garbage of a range, more are expected for this long.
+const COMPACTION_PERIOD: Duration = Duration::from_secs(300);
 
 /// Why a range asks for the steps of a sweep or of a scan of its size. The highest goes first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -87,8 +90,10 @@ struct Running {
 pub(super) struct Sweeping {
     /// The changes above the flushed threshold, oldest first. What they have replaced can still be read.
     young: VecDeque<Period>,
-    /// The changes that the flushed threshold has passed since the last sweep began.
+    /// The changes that the flushed threshold has passed since the last sweep began, less what compactions have dropped.
     passed: Changes,
+    /// When a compaction last dropped garbage, if that is recent.
+    compacted: Option<Time>,
     running: Option<Running>,
     last: Tally,
     /// Garbage below this threshold has been removed.
@@ -111,6 +116,27 @@ impl Sweeping {
         }
     }
 
+    /// Counts the versions that compactions have dropped below `threshold`, even if there are none.
+    pub(super) fn dropped(&mut self, now: Time, threshold: Timestamp, versions: usize) {
+        if versions > 0 {
+            self.pass(threshold);
+            self.passed.effort = self.passed.effort.saturating_sub(versions);
+            self.compacted = Some(now);
+        }
+        self.compacted.take_if(|compacted| now.since(*compacted) > COMPACTION_PERIOD);
+    }
+
+    fn pass(&mut self, threshold: Timestamp) {
+        while let Some(period) = self.young.pop_front_if(|period| period.newest <= threshold) {
+            self.passed += period.changes;
+        }
+    }
+
+    /// Returns whether more compactions are to be expected. They end with the writes.
+    fn is_being_compacted(&self) -> bool {
+        self.compacted.is_some() && !self.young.is_empty()
+    }
+
     /// Returns how urgently the range should be swept, if `threshold` has risen since the last sweep.
     pub(super) fn priority(&self, threshold: Timestamp) -> Option<SweepPriority> {
         let mut passed = self.passed;
@@ -131,13 +157,16 @@ impl Sweeping {
         let Tally { changes, examined, removed } = self.last;
         let (passed, kept) = (effort as u128, examined.saturating_sub(removed) as u128);
         let garbage = (passed * removed as u128).checked_div(changes.effort as u128).unwrap_or(passed);
-        let garbage = garbage.min(passed) + deletes as u128;
-        passed > 0 && (garbage * GARBAGE_PART as u128 >= kept + garbage || passed >= kept)
+        let garbage = if self.is_being_compacted() { 0 } else { garbage.min(passed) } + deletes as u128;
+        effort + deletes > 0 && (garbage * GARBAGE_PART as u128 >= kept + garbage || passed >= kept)
     }
 
     /// Returns whether a sweep that is not needed may begin. After one that found little, it takes a delete or a whole
-    /// retention time.
+    /// retention time. Beside compactions, it takes a delete.
     fn has_paused(&self, now: Time, retention: Duration) -> bool {
+        if self.is_being_compacted() && self.passed.deletes == 0 {
+            return false;
+        }
         let Some((ended, pause)) = self.ended else { return true };
         let is_promising =
             self.last.removed >= self.last.examined / WORTHWHILE_PART || self.passed.deletes > 0;
@@ -162,9 +191,7 @@ impl Sweeping {
         retention: Duration,
         is_short: bool,
     ) {
-        while let Some(period) = self.young.pop_front_if(|period| period.newest <= threshold) {
-            self.passed += period.changes;
-        }
+        self.pass(threshold);
         let is_needed = self.is_needed(self.passed);
         if threshold > self.done && (is_needed || is_short || self.has_paused(now, retention)) {
             let tally = Tally { changes: std::mem::take(&mut self.passed), ..Tally::default() };
@@ -268,5 +295,42 @@ mod tests {
         assert_eq!(sweeping.young.len(), 2 * PERIODS as usize);
         sweeping.begin(at(10_000), Timestamp::MAX, b"", RETENTION, false);
         assert_eq!(sweeping.running.unwrap().tally.changes.effort, 10_000);
+    }
+
+    /// Returns the state after a sweep, and these changes, of which a compaction has dropped 1,000. More are on their way.
+    fn compacted(effort: usize, deletes: usize) -> Sweeping {
+        let mut sweeping = swept(1_000);
+        sweeping.applied(at(1), Timestamp(2), Changes { effort, deletes }, RETENTION);
+        sweeping.applied(at(99), Timestamp(9), Changes { effort: 1, deletes: 0 }, RETENTION);
+        sweeping.dropped(at(100), Timestamp(2), 1_000);
+        sweeping
+    }
+
+    #[test]
+    fn beside_compactions_a_sweep_takes_many_deletes_or_as_much_garbage_as_data() {
+        let is_needed = |effort, deletes| {
+            compacted(effort, deletes).priority(Timestamp(2)) == Some(SweepPriority::Garbage)
+        };
+        assert_eq!([999, 1_000].map(|more| is_needed(VERSIONS + more, 0)), [false, true]);
+        assert_eq!([2_499, 2_500].map(|deletes| is_needed(2_500, deletes)), [false, true]);
+    }
+
+    #[test]
+    fn beside_compactions_only_deletes_are_swept_at_leisure() {
+        assert_eq!(
+            [0, 1].map(|deletes| compacted(1_000, deletes).has_paused(at(100), RETENTION)),
+            [false, true]
+        );
+    }
+
+    #[test]
+    fn sweeps_take_over_when_the_compactions_or_the_writes_end() {
+        let has_paused = |seconds, threshold| {
+            let mut sweeping = compacted(1_000, 0);
+            sweeping.dropped(at(seconds), Timestamp(2), 0);
+            sweeping.pass(Timestamp(threshold));
+            sweeping.has_paused(at(seconds), RETENTION)
+        };
+        assert_eq!([has_paused(400, 2), has_paused(401, 2), has_paused(101, 9)], [false, true, true]);
     }
 }

@@ -76,6 +76,11 @@ impl Replica {
         if self.state.kind().holds_cluster_state() {
             self.etcd_gc.observe(context.now.time, self.state.etcd().revisions());
         }
+        // The left half of a merge may have taken over the keys.
+        if !self.state.is_frozen() {
+            self.gc.count_dropped(context, &self.state, &mut self.size)?;
+            self.gc.tell_engine(context, &self.state)?;
+        }
         self.limit_recent_changes(context);
         if self.leads() {
             self.hold_back(context);

@@ -10,6 +10,7 @@ use super::receipt::{Arrived, Failure, Progress, Receipt};
 use super::source::{Format, Served, Source};
 use super::{Settings, staging};
 use crate::range::StateError;
+use crate::range::gc::threshold_in;
 use crate::storage::engine::{Engine, EngineError};
 use crate::types::ClusterVersion;
 
@@ -89,7 +90,8 @@ impl<E: Engine> Snapshots<E> {
             number: self.made,
             ..described
         };
-        self.outgoing.add(Source::begin(view, head, format), self.settings.kept);
+        let threshold = threshold_in(&view, self.range)?;
+        self.outgoing.add(Source::begin(view, threshold, head, format), self.settings.kept);
         Ok(())
     }
 

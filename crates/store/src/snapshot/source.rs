@@ -10,9 +10,10 @@ use super::head::Head;
 use super::listing::{self, Listed};
 use super::manifest::{SnapshotTable, Table, snapshot_id};
 use super::message::{ChunkContent, Piece};
+use crate::canary::{Canary, planted};
 use crate::storage::engine::{EngineError, Span, View};
 use crate::storage::table::{self, Content, Cut, Hashing, behind, part_hash};
-use crate::types::ClusterVersion;
+use crate::types::{ClusterVersion, Timestamp};
 
 /// How many tables are cut in advance, before a receiver has seen them in the list.
 const AHEAD: usize = 16;
@@ -41,6 +42,8 @@ impl Format {
 pub(super) struct Source<V> {
     pub(super) format: Format,
     view: V,
+    /// The GC threshold of the range in that view.
+    threshold: Timestamp,
     head: Head,
     /// The spans that are still to be cut. The first of the two holds the range-local state.
     rest: Vec<Span>,
@@ -68,7 +71,7 @@ pub(super) enum Served {
 
 impl<V: View> Source<V> {
     /// Begins to cut `view`, which contains what `head` says.
-    pub(super) fn begin(view: V, head: Head, format: Format) -> Self {
+    pub(super) fn begin(view: V, threshold: Timestamp, head: Head, format: Format) -> Self {
         let (mut list, mut id) = (Vec::new(), None);
         if format == Format::Listing {
             listing::add_head(&head, &mut list);
@@ -77,6 +80,7 @@ impl<V: View> Source<V> {
         Self {
             format,
             view,
+            threshold: if planted(Canary::SnapshotSkipsRetained) { Timestamp::MAX } else { threshold },
             rest: head.spans().to_vec(),
             head,
             tables: Vec::new(),
@@ -115,7 +119,7 @@ impl<V: View> Source<V> {
     pub(super) fn cut(&mut self, settings: &Settings) -> Result<u64, EngineError> {
         loop {
             let (is_local, Some(rest)) = (self.rest.len() == 2, self.rest.first_mut()) else { return Ok(0) };
-            if let Some(cut) = table::cut(&self.view, rest, settings.table_bytes)? {
+            if let Some(cut) = table::cut(&self.view, rest, self.threshold, settings.table_bytes)? {
                 rest.start = behind(&cut.last);
                 let bytes = cut.content.size();
                 self.add(is_local, cut);
@@ -240,7 +244,7 @@ impl<V: View> Source<V> {
         let Some(last) = self.tables.get(table) else { return Ok(None) };
         let before = table.checked_sub(1).and_then(|before| self.tables.get(before));
         let span = self.head.span_of_table(before.map(Vec::as_slice), last);
-        let content = table::read(&self.view, &span, u64::MAX)?;
+        let content = table::read(&self.view, &span, self.threshold, u64::MAX)?;
         if let Some(content) = &content {
             self.remember(table, content.clone());
         }

@@ -7,8 +7,10 @@ use raft::RangeId;
 use super::Settings;
 use super::head::{Head, staging_prefix};
 use crate::canary::{Canary, planted};
+use crate::range::gc::threshold_in;
 use crate::storage::engine::{Engine, EngineError, Span, View};
 use crate::storage::table::{self, Content};
+use crate::types::Timestamp;
 
 /// The maximum amount of own data to compare with a table, as a multiple of the table's size. Between the same keys, an
 /// old copy of the range may have far more data.
@@ -28,6 +30,8 @@ pub(super) struct Staging<E> {
     is_local: bool,
     /// Whether the area had data when it was opened.
     is_resumed: bool,
+    /// The GC threshold of this node's copy of the range. The sender leaves out at least the garbage below it.
+    threshold: Timestamp,
 }
 
 /// What the area already has of a table.
@@ -61,7 +65,7 @@ impl<E: Engine> Staging<E> {
             }
         }
         let area = open(engine, &own)?;
-        let is_resumed = match table::read(&area.view().in_passing(), &everything(), 1) {
+        let is_resumed = match table::read(&area.view().in_passing(), &everything(), Timestamp::ZERO, 1) {
             Ok(first) => first.is_some(),
             Err(EngineError::Corruption { .. }) => true,
             Err(error) => return Err(error),
@@ -74,6 +78,8 @@ impl<E: Engine> Staging<E> {
             span: None,
             is_local: true,
             is_resumed,
+            // A damaged copy is a reason for a snapshot, and hashes decide what is used of it.
+            threshold: threshold_in(&engine.view(), head.range).unwrap_or_default(),
         })
     }
 
@@ -93,7 +99,7 @@ impl<E: Engine> Staging<E> {
         if !self.is_resumed {
             return Ok(Staged::Nothing);
         }
-        match read(&self.area, span, bytes) {
+        match read(&self.area, span, Timestamp::ZERO, bytes) {
             Ok(None) => Ok(Staged::Nothing),
             Ok(Some(content)) if is_same(&content) || planted(Canary::StagingMixed) => Ok(Staged::Whole),
             Ok(Some(_)) | Err(EngineError::Corruption { .. }) => Ok(Staged::Other),
@@ -106,7 +112,7 @@ impl<E: Engine> Staging<E> {
     pub(super) fn own(&self, engine: &E, span: &Span, bytes: u64) -> Result<Vec<Content>, EngineError> {
         let mut own = Vec::new();
         for source in self.earlier.iter().chain([engine]) {
-            match read(source, span, bytes) {
+            match read(source, span, self.threshold, bytes) {
                 Ok(content) => own.extend(content),
                 Err(EngineError::Corruption { .. }) => {}
                 Err(error) => return Err(error),
@@ -168,9 +174,14 @@ fn open<E: Engine>(engine: &E, name: &str) -> Result<E, EngineError> {
     }
 }
 
-/// Reads what `engine` has in `span`, up to a multiple of `bytes`.
-fn read<E: Engine>(engine: &E, span: &Span, bytes: u64) -> Result<Option<Content>, EngineError> {
-    table::read(&engine.view().in_passing(), span, bytes.saturating_mul(COMPARED))
+/// Reads what `engine` has in `span`, without the garbage below `threshold`, up to a multiple of `bytes`.
+fn read<E: Engine>(
+    engine: &E,
+    span: &Span,
+    threshold: Timestamp,
+    bytes: u64,
+) -> Result<Option<Content>, EngineError> {
+    table::read(&engine.view().in_passing(), span, threshold, bytes.saturating_mul(COMPARED))
 }
 
 /// Returns the names of all staging areas for a range.

@@ -10,7 +10,9 @@ use std::fmt::Debug;
 use bytes::Bytes;
 use thiserror::Error;
 
+use super::garbage::Dropped;
 use super::key::{after_versions, filter_prefix};
+use crate::types::Timestamp;
 
 /// Changes that are applied atomically and in order.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -177,6 +179,23 @@ pub trait Engine: Clone {
         Ok(())
     }
 
+    /// Allows compactions to drop the versions in `span` that a newer one at or below `threshold` shadows. They can do
+    /// so at any time, so the threshold must be durable for the whole span. This ends when a part of the span is
+    /// removed, or gets another threshold. Views that exist already lose nothing because of it, unless they show all
+    /// writes so far.
+    ///
+    /// # Errors
+    /// Any error is fatal: the process must stop.
+    fn set_gc_threshold(&self, _span: Span, _threshold: Timestamp) -> Result<(), EngineError> {
+        Ok(())
+    }
+
+    /// Returns what compactions have dropped in `span` since the last call. This can include versions that were deleted
+    /// before, and a few that lie just above the span.
+    fn take_dropped(&self, _span: &Span) -> Vec<Dropped> {
+        Vec::new()
+    }
+
     /// Returns the durable value of a key, ignoring any later writes that are not durable yet. Everything written
     /// before that value is durable as well, whether through [`Engine::flush`] or because the engine flushed on its
     /// own.
@@ -267,7 +286,8 @@ impl Estimate {
     }
 }
 
-/// A consistent view of an engine. Cloning it is cheap, and it stays valid for as long as it is held.
+/// A consistent view of an engine. Cloning it is cheap, and it stays valid for as long as it is held. Only the garbage
+/// below the [thresholds](Engine::set_gc_threshold) of its time can disappear from it.
 pub trait View: Clone + 'static {
     /// An iterator over the entries of the view.
     type Cursor<'a>: Cursor

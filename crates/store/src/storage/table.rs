@@ -9,11 +9,17 @@
 //! For the same reason, the keys determine where a table ends, and not only its size: after an insertion, the tables
 //! soon end at the same keys as before. A table consists of small parts, which end in the same way. If two nodes have
 //! almost the same entries, only the parts that differ are sent.
+//!
+//! Tables leave out the versions that are shadowed at a GC threshold. A compaction may drop those from the view, and a
+//! table has to be the same when it is read again.
 
 use bytes::{Buf, Bytes};
 use sha2::{Digest, Sha256};
 
 use crate::storage::engine::{Cursor, EngineError, IngestEntry, Span, View};
+use crate::storage::garbage::Shadowing;
+use crate::storage::key::after_versions;
+use crate::types::Timestamp;
 
 const MAGIC: &[u8; 7] = b"KVTABLE";
 const FORMAT: u8 = 1;
@@ -23,6 +29,8 @@ const HEADER: usize = MAGIC.len() + 1;
 const LENGTHS: usize = 8;
 /// The longest key or value. Longer ones are refused, so that every length fits.
 const MAX_LENGTH: usize = 1 << 30;
+/// How many shadowed versions are skipped one by one before the cursor seeks past the rest.
+const STEPS: usize = 8;
 
 /// The hash of a part.
 pub type PartHash = [u8; 16];
@@ -75,8 +83,13 @@ pub fn behind(key: &[u8]) -> Vec<u8> {
 ///
 /// # Errors
 /// Every error is fatal: the process must stop.
-pub fn cut<V: View>(view: &V, span: &Span, table_bytes: u64) -> Result<Option<Cut>, EngineError> {
-    collect(view, span, |size, key, entry_bytes| ends(size, key, entry_bytes, table_bytes))
+pub fn cut<V: View>(
+    view: &V,
+    span: &Span,
+    threshold: Timestamp,
+    table_bytes: u64,
+) -> Result<Option<Cut>, EngineError> {
+    collect(view, span, threshold, |size, key, entry_bytes| ends(size, key, entry_bytes, table_bytes))
 }
 
 /// Reads the entries of `view` in `span` as one table, or `None` if there are no entries. Stops after about `limit`
@@ -84,18 +97,29 @@ pub fn cut<V: View>(view: &V, span: &Span, table_bytes: u64) -> Result<Option<Cu
 ///
 /// # Errors
 /// Every error is fatal: the process must stop.
-pub fn read<V: View>(view: &V, span: &Span, limit: u64) -> Result<Option<Content>, EngineError> {
-    let whole = collect(view, span, |size, _, _| size >= limit)?;
+pub fn read<V: View>(
+    view: &V,
+    span: &Span,
+    threshold: Timestamp,
+    limit: u64,
+) -> Result<Option<Content>, EngineError> {
+    let whole = collect(view, span, threshold, |size, _, _| size >= limit)?;
     Ok(whole.map(|cut| cut.content))
 }
 
 fn collect<V: View>(
     view: &V,
     span: &Span,
+    threshold: Timestamp,
     is_last: impl Fn(u64, &[u8], u64) -> bool,
 ) -> Result<Option<Cut>, EngineError> {
-    let mut cursor = view.cursor(span);
+    let (mut cursor, mut shadowing) = (view.cursor(span), Shadowing::default());
+    // The last version of the table before may shadow the first ones of this table.
+    if let Some(last) = span.start.strip_suffix(&[0]) {
+        shadowing.is_shadowed(last, threshold);
+    }
     cursor.seek(&span.start)?;
+    skip_shadowed(&mut cursor, &mut shadowing, threshold)?;
     let Some((first, _)) = cursor.entry() else { return Ok(None) };
     let (first, mut last, mut entries) = (first.to_vec(), Vec::new(), 0);
     let mut content = [MAGIC.as_slice(), &[FORMAT]].concat();
@@ -108,8 +132,28 @@ fn collect<V: View>(
             break;
         }
         cursor.next()?;
+        skip_shadowed(&mut cursor, &mut shadowing, threshold)?;
     }
     Ok(Some(Cut { first, last, entries, content: Content(content.into()) }))
+}
+
+fn skip_shadowed(
+    cursor: &mut impl Cursor,
+    shadowing: &mut Shadowing,
+    threshold: Timestamp,
+) -> Result<(), EngineError> {
+    let mut steps = 0;
+    while cursor.entry().is_some_and(|(key, _)| shadowing.is_shadowed(key, threshold)) {
+        steps += 1;
+        if steps < STEPS {
+            cursor.next()?;
+        } else {
+            let mut next_key = Vec::new();
+            after_versions(shadowing.prefix(), &mut next_key);
+            cursor.seek(&next_key)?;
+        }
+    }
+    Ok(())
 }
 
 fn push(content: &mut Vec<u8>, key: &[u8], value: &[u8]) -> Result<(), EngineError> {
@@ -234,6 +278,7 @@ fn split<'a>(rest: &mut &'a [u8]) -> Option<(&'a [u8], &'a [u8])> {
 mod tests {
     use super::*;
     use crate::storage::engine::{Batch, Engine};
+    use crate::storage::key::version;
     use crate::storage::memory::MemoryEngine;
     use std::collections::BTreeSet;
 
@@ -258,7 +303,7 @@ mod tests {
 
     fn tables(extra: &[u8]) -> Vec<Cut> {
         let (view, mut rest, mut tables) = (engine(extra).view(), span(), Vec::new());
-        while let Some(table) = cut(&view, &rest, TARGET).expect("memory does not fail") {
+        while let Some(table) = cut(&view, &rest, Timestamp::ZERO, TARGET).expect("memory does not fail") {
             rest.start = behind(&table.last);
             tables.push(table);
         }
@@ -331,6 +376,35 @@ mod tests {
     #[test]
     fn an_empty_span_yields_no_table() {
         let view = MemoryEngine::default().view();
-        assert_eq!((cut(&view, &span(), TARGET), read(&view, &span(), TARGET)), (Ok(None), Ok(None)));
+        assert_eq!(cut(&view, &span(), Timestamp::ZERO, TARGET), Ok(None));
+        assert_eq!(read(&view, &span(), Timestamp::ZERO, TARGET), Ok(None));
+    }
+
+    #[test]
+    fn tables_stay_the_same_while_compactions_drop_garbage() {
+        let (engine, mut batch, threshold) = (MemoryEngine::default(), Batch::default(), Timestamp(20));
+        for key in 0..30_u8 {
+            (u64::from(key)..25).for_each(|at| batch.put(version(&[key], Timestamp(at + 1)), vec![key; 50]));
+        }
+        engine.write(batch).and_then(|()| engine.flush()).unwrap();
+        engine.set_gc_threshold(span(), threshold).unwrap();
+        // Some of these tables end with a version that shadows others.
+        let tables = || {
+            let (view, mut rest, mut tables) = (engine.view(), span(), Vec::new());
+            while let Some(table) = cut(&view, &rest, threshold, 100).unwrap() {
+                let own = Span { end: behind(&table.last), ..rest.clone() };
+                assert_eq!(read(&view, &own, threshold, u64::MAX), Ok(Some(table.content.clone())));
+                rest.start = own.end;
+                tables.push(table);
+            }
+            tables
+        };
+        let before = tables();
+        assert_eq!(before.iter().map(|table| table.entries).sum::<u64>(), 20 * 6 + 15);
+        for part in [3, 2, 1] {
+            let mut numbers = 0..;
+            assert!(engine.compact(|| numbers.next().unwrap() % part == 0) > 0);
+            assert_eq!(tables(), before);
+        }
     }
 }

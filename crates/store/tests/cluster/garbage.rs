@@ -3,13 +3,16 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use store::canary::Canary;
 use store::command::request::{Consistency, Operation, Request, RequestError, Write};
+use store::range::gc::flushed_threshold;
 use store::replica::Settings;
 use store::storage::engine::Engine;
+use store::types::FIRST_RANGE;
 
 use crate::cluster::check::Versions;
 use crate::cluster::world::World;
-use crate::cluster::{delete, get, put, value, written};
+use crate::cluster::{catches, delete, get, put, value, written};
 
 /// Returns a cluster of one node, whose settings `adjust` has changed.
 fn one_node(seed: u64, adjust: impl FnOnce(&mut Settings)) -> World {
@@ -181,4 +184,57 @@ fn a_long_sweep_is_flushed_once() {
     let mut durable: Vec<_> = (0..30).map(durable_after_five_seconds).collect::<Vec<_>>().split_off(2);
     durable.dedup();
     assert_eq!(durable, [2 * KEYS, KEYS]);
+}
+
+#[test]
+fn compactions_drop_nothing_until_the_threshold_is_flushed() {
+    catches(Canary::DropsBeforeFlush, || {
+        let mut world = one_node(25, |settings| settings.flush_entries = usize::MAX);
+        world.done(put("k", "1"));
+        let (second, engine) = (written(world.done(put("k", "2"))), world.nodes[0].engine.clone());
+        while flushed_threshold(&engine, FIRST_RANGE).unwrap() < second {
+            assert_eq!(engine.compact(|| true), 0);
+            // These make the flushes begin at other times than the threshold rises.
+            world.done(put(&format!("{:?}", world.time), "1"));
+            (0..10).for_each(|_| world.pass(20_000));
+        }
+    });
+}
+
+#[test]
+fn sweeps_leave_overwritten_versions_to_compactions_as_long_as_there_are_any() {
+    const KEYS: usize = 1_000;
+    const PUTS: usize = 50;
+    /// The seconds between two compactions.
+    const PERIOD: usize = 30;
+    let mut world = one_node(26, |settings| settings.maintenance_interval = Duration::from_secs(1));
+    world.is_checked = false;
+    let engine = world.nodes[0].engine.clone();
+    let versions = || Versions::of(&engine.view()).count();
+    let mut keys = (0..KEYS).cycle();
+    let mut write = |world: &mut World| {
+        for _ in 0..PERIOD {
+            let put = |key: usize| Operation::Put { key: format!("{key:03}").into(), value: "v".into() };
+            let operations = keys.by_ref().take(PUTS).map(put).collect();
+            world.done(Request::Write(Write { operations, ..Write::default() }));
+            (0..50).for_each(|_| world.pass(20_000));
+        }
+    };
+    let mut dropped = |periods| -> usize {
+        let compact = |_| {
+            write(&mut world);
+            engine.compact(|| true)
+        };
+        (0..periods).map(compact).sum()
+    };
+    dropped(8);
+    let (dropped, written) = (dropped(10), 10 * PERIOD * PUTS);
+    assert!(dropped > written * 19 / 20, "{dropped} of {written}");
+
+    let needed = KEYS + 70 * PUTS;
+    for _ in 0..15 {
+        write(&mut world);
+        assert!(versions() < 2 * needed, "{} without compactions", versions());
+    }
+    assert!(versions() < needed * 4 / 3, "{} once no more are expected", versions());
 }

@@ -7,10 +7,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use rocksdb::CompactOptions;
-
 use super::garbage::is_short;
-use super::pacing;
+use super::{compact_options, pacing};
 use crate::disk::Cause;
 use crate::rocks::database::Database;
 use crate::rocks::pieces::Pieces;
@@ -90,9 +88,8 @@ impl EarlyCompactions {
     fn start(&self, table: &Table) -> Option<JoinHandle<Instant>> {
         let (database, key) = (Arc::clone(&self.database), table.first.clone());
         let compact = move || {
-            let (begun, mut options) = (Instant::now(), CompactOptions::default());
             // RocksDB's own compactions wait meanwhile, because they would need space too.
-            options.set_exclusive_manual_compaction(true);
+            let (begun, options) = (Instant::now(), compact_options(true));
             pacing::at_full_speed(|| database.db.compact_range_opt(Some(&key), Some(&key), &options));
             Instant::now() + PAUSE * begun.elapsed()
         };

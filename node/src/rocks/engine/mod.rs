@@ -3,6 +3,7 @@
 mod buffer;
 mod early;
 mod estimate;
+mod filter;
 mod garbage;
 mod ingest;
 mod pacing;
@@ -19,12 +20,18 @@ use std::sync::atomic::AtomicU64;
 use std::time::Instant;
 
 use bytes::Bytes;
-use rocksdb::{CompactOptions, FlushOptions, Options, ReadOptions, ReadTier, WriteBatch, WriteOptions};
+use rocksdb::{
+    BottommostLevelCompaction, CompactOptions, FlushOptions, Options, ReadOptions, ReadTier, WriteBatch,
+    WriteOptions,
+};
 use store::storage::engine::{Batch, Cursor, Engine, EngineError, Estimate, IngestEntry, Span, View};
+use store::storage::garbage::Dropped;
 use store::storage::key::filter_prefix;
+use store::types::Timestamp;
 
 use self::buffer::Buffer;
 use self::early::EarlyCompactions;
+use self::filter::Filtering;
 use self::garbage::Collection;
 use self::pacing::Pacing;
 use self::partitioning::Partitioning;
@@ -62,6 +69,7 @@ struct Shared {
     has_hard_links: bool,
     collection: Collection,
     early: EarlyCompactions,
+    filtering: Filtering,
     pacing: Pacing,
     partitioning: Partitioning,
     buffer: Buffer,
@@ -76,8 +84,10 @@ impl RocksEngine {
     /// The process must exit.
     pub fn open(path: &Path, settings: &EngineSettings) -> Result<Self, EngineError> {
         let opened = settings.options().and_then(|options| {
-            let database = Database::open(path, options.clone(), settings.pieces())?;
-            Self::new(path, settings, options, database, ingest::has_hard_links)
+            let (filtering, mut filtered) = (Filtering::default(), options.clone());
+            filtering.set(&mut filtered);
+            let database = Database::open(path, filtered, settings.pieces())?;
+            Self::new(path, settings, options, database, filtering, ingest::has_hard_links)
         });
         opened.map_err(|cause| cause.of_engine("open"))
     }
@@ -89,6 +99,7 @@ impl RocksEngine {
         settings: &EngineSettings,
         options: Options,
         database: Database,
+        filtering: Filtering,
         has_hard_links: impl FnOnce(&Path) -> bool,
     ) -> Result<Self, Cause> {
         let (incoming, staged) = (path.join("incoming"), path.join(STAGED));
@@ -99,6 +110,7 @@ impl RocksEngine {
         let database = Arc::new(database);
         let shared = Shared {
             early: EarlyCompactions::new(Arc::clone(&database), settings.pieces(), settings.reserve_bytes),
+            filtering,
             pacing: Pacing::new(&database, settings.pieces(), settings.reserve_bytes),
             database,
             settings: settings.clone(),
@@ -178,8 +190,7 @@ impl Shared {
 
     /// Merges the tables that have entries in `spans` into the oldest level.
     fn compact(&self, spans: &[Span]) -> Result<(), Cause> {
-        let mut options = CompactOptions::default();
-        options.set_exclusive_manual_compaction(false);
+        let options = compact_options(false);
         for span in spans {
             pacing::at_full_speed(|| {
                 self.database.db.compact_range_opt(Some(&span.start), Some(&span.end), &options)
@@ -187,6 +198,15 @@ impl Shared {
         }
         self.database.check_background()
     }
+}
+
+/// Returns the options for moving tables into the oldest level. While that `is_exclusive`, RocksDB's own compactions wait.
+fn compact_options(is_exclusive: bool) -> CompactOptions {
+    let mut options = CompactOptions::default();
+    options.set_exclusive_manual_compaction(is_exclusive);
+    // By default, that level would be rewritten once more for the filter.
+    options.set_bottommost_level_compaction(BottommostLevelCompaction::Skip);
+    options
 }
 
 fn is_empty(view: &RocksView, span: &Span) -> Result<bool, EngineError> {
@@ -229,11 +249,23 @@ impl Engine for RocksEngine {
         self.change("maintain its files", |shared| {
             let free = free_bytes(&shared.incoming)?;
             shared.collection.look(&shared.database, free)?;
+            shared.filtering.look(&shared.database, shared.settings.pieces())?;
             shared.partitioning.look(&shared.database)?;
             let now = Instant::now();
             shared.pacing.look(&shared.database, now, free)?;
             shared.early.look(now, free)
         })
+    }
+
+    fn set_gc_threshold(&self, span: Span, threshold: Timestamp) -> Result<(), EngineError> {
+        self.shared.drain()?;
+        let sequence = self.shared.database.db.latest_sequence_number();
+        self.shared.filtering.collector.set_threshold(span, threshold, sequence);
+        Ok(())
+    }
+
+    fn take_dropped(&self, span: &Span) -> Vec<Dropped> {
+        self.shared.filtering.collector.take_dropped(span)
     }
 
     fn read_persisted(&self, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
@@ -261,7 +293,10 @@ impl Engine for RocksEngine {
             shared.flush()?;
             // Otherwise all files ingested there would go into the youngest level, above the removal, and RocksDB stops
             // all writes when that level has too many files.
-            shared.compact(&used)
+            shared.compact(&used)?;
+            // By now, no compaction can report old data any more.
+            shared.filtering.collector.forget(spans);
+            Ok(())
         })
     }
 

@@ -2,8 +2,8 @@
 //! little of the disk and the CPU.
 //!
 //! RocksDB's rate limiter does not help: its rate cannot be changed later, and it also holds back flushes, which the
-//! store waits for. Instead, the thread of a compaction pauses when it asks for the prefix of a key. A compaction filter
-//! is the only other callback for each key, and that would make compactions read all large values.
+//! store waits for. Instead, the thread of a compaction pauses when it asks for the prefix of a key. The only other
+//! callback for each key is the [filter](super::filter), which not all compactions have.
 
 use std::cell::Cell;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use rocksdb::Options;
 use store::storage::engine::{Engine, EngineError, Span};
 
+use super::filter::Filtering;
 use super::ingest::{Files, refused};
 use super::{RocksEngine, RocksView, Shared, is_empty};
 use crate::disk::{Cause, create_folder, free_bytes, sync_folder};
@@ -57,9 +58,8 @@ pub(super) fn open(engine: &RocksEngine, name: &str) -> Result<RocksEngine, Engi
     shared.failed.check()?;
     // A damaged area can be replaced, so the main database does not stop because of it.
     let opened = Database::open_idle(&folder, options(&shared.options)).and_then(|database| {
-        RocksEngine::new(&folder, &shared.settings, shared.options.clone(), database, |_| {
-            shared.has_hard_links
-        })
+        let (options, filtering) = (shared.options.clone(), Filtering::default());
+        RocksEngine::new(&folder, &shared.settings, options, database, filtering, |_| shared.has_hard_links)
     });
     opened.map_err(|cause| cause.of_engine("open a staging area"))
 }

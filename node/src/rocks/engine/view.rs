@@ -11,7 +11,7 @@ use crate::disk::Cause;
 use crate::rocks::database::Database;
 
 /// A consistent view of a [`RocksEngine`](super::RocksEngine). While it exists, compactions keep everything that it
-/// shows.
+/// shows, apart from garbage.
 #[derive(Clone)]
 pub struct RocksView {
     pinned: Arc<Pinned>,

@@ -94,6 +94,7 @@ pub struct Streams {
     pub fault: Rng,
     pub identity: Rng,
     pub threads: Rng,
+    pub compactions: Rng,
 }
 
 impl Streams {
@@ -108,6 +109,7 @@ impl Streams {
             fault: stream(6),
             identity: stream(7),
             threads: stream(17),
+            compactions: stream(22),
         }
     }
 }

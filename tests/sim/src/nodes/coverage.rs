@@ -78,6 +78,7 @@ marks! {
     Installed => "path: snapshot installed",
     LogCut => "path: log cut",
     Collected => "path: GC threshold raised",
+    Dropped => "path: version dropped by a compaction",
     Compared => "check: state compared with the model",
     DamagedMessage => "path: damaged message dropped",
     ClockJump => "path: wall clock jump noticed",

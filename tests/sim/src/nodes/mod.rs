@@ -81,6 +81,8 @@ use world::World;
 
 /// Bugs that only show with exact timing, or do no harm that a client could prove. The store's own tests plant them.
 const IN_SCENARIOS: &[Canary] = &[
+    Canary::DropsBeforeMergeFlushed,
+    Canary::DropsBelowLock,
     Canary::ClosesUnconfirmed,
     Canary::ChangesBelowThreshold,
     Canary::KeepAliveShed,

@@ -6,6 +6,7 @@ use store::replica::ReplicaStatus;
 use store::storage::engine::{Cursor, Engine, View};
 use store::storage::key::user_span;
 use store::storage::log_store::{LogReader, LogStore};
+use store::storage::memory::MemoryEngine;
 
 use super::coverage::Mark;
 use super::host::NodeStore;
@@ -149,16 +150,18 @@ impl World {
         let hash = hash.map_err(|error| Violation::new("the data can be read", error.to_string()))?;
         self.coverage.hit(Mark::Compared);
         self.monitor.compare(host, status.range, status.applied.position, &hash)?;
-        check_size(host, &state.disk.engine.view(), status)
+        check_size(host, &state.disk.engine, status)
     }
 }
 
 /// A wrong count would never be corrected, and splits would pass it on.
-fn check_size(host: usize, view: &impl View, status: &ReplicaStatus) -> Result<(), Violation> {
+fn check_size(host: usize, engine: &MemoryEngine, status: &ReplicaStatus) -> Result<(), Violation> {
     let Some(counted) = status.exact_bytes else { return Ok(()) };
     let unreadable = |error| Violation::new("the data can be read", format!("{error}"));
     let span = user_span(&status.descriptor.start, &status.descriptor.end);
-    let (mut cursor, mut found) = (view.cursor(&span), 0);
+    // The replica has yet to learn of the last compactions.
+    let (view, mut found) = (engine.view(), engine.dropped_bytes(&span));
+    let mut cursor = view.cursor(&span);
     cursor.seek(&span.start).map_err(unreadable)?;
     while let Some((key, value)) = cursor.entry() {
         found += (key.len() + value.len()) as u64;

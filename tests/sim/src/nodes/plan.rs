@@ -49,6 +49,8 @@ pub struct Plan {
     pub flush: u64,
     /// Probability, in parts per thousand, that some data become durable on their own after an event.
     pub self_flush: u64,
+    /// Probability, in parts per thousand, of a compaction after an event.
+    pub compactions: u64,
     /// Number of clients.
     pub clients: usize,
     /// Number of clients that watch keys.
@@ -367,6 +369,7 @@ impl Plan {
             sync_jitter: rng.pick(&[50_000, MILLI, 5 * MILLI]),
             flush: rng.pick(&[100_000, 5 * MILLI, election / 2]),
             self_flush: rng.pick(&[0, 2, 20, 100]),
+            compactions: Rng::new(seed, 21).pick(&[0, 5, 50]),
             clients: rng.range(3, 6) as usize,
             watchers: 0,
             watches: watch::Settings::default(),

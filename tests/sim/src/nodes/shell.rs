@@ -48,6 +48,13 @@ impl World {
                 let some = self.rng.disk.index(self.hosts[host].disk.engine.unflushed() + 1);
                 self.hosts[host].disk.engine.flush_oldest(some);
             }
+            if self.rng.compactions.per_mille(self.plan.compactions) {
+                // The other entries are in levels that the compaction does not see.
+                let rng = &mut self.rng.compactions;
+                let share = rng.pick(&[500, 1_000]);
+                let dropped = self.hosts[host].disk.engine.compact(|| rng.per_mille(share));
+                self.coverage.add(Mark::Dropped, dropped as u64);
+            }
             self.observe(host)?;
             self.set_timer(host);
         }

@@ -7,6 +7,7 @@ use raft::RangeId;
 use crate::command::etcd::EventId;
 use crate::range::StateError;
 use crate::range::etcd::{Index, revisions_in};
+use crate::range::gc::threshold_in;
 use crate::range::state::{Descriptor, codec};
 use crate::storage::engine::{Cursor, Span, View};
 use crate::storage::key::{Local, decode_value, etcd, local, local_span, split_version, user_span};
@@ -18,12 +19,8 @@ use crate::types::Timestamp;
 /// # Errors
 /// Every error is fatal: the replica must stop.
 pub fn state_hash<V: View>(view: &V, range: RangeId) -> Result<[u8; 32], StateError> {
-    let stored = |what| view.get(&local(range, what));
-    let threshold = match stored(Local::GcThreshold)? {
-        Some(value) => codec::decode_timestamp(Local::GcThreshold, &value)?,
-        None => Timestamp::ZERO,
-    };
-    let descriptor = match stored(Local::Descriptor)? {
+    let threshold = threshold_in(view, range)?;
+    let descriptor = match view.get(&local(range, Local::Descriptor))? {
         Some(value) => codec::decode_descriptor(range, &value)?,
         None => Descriptor::whole(),
     };

@@ -4,6 +4,10 @@
 //! counts what is written and removed from there on, in a histogram. That shows the middle, and a split passes it on to
 //! the halves. A range over the limit is scanned again if no bucket begins near its middle. The histogram stays with its
 //! replica, and is lost in a restart, a snapshot, a merge or a split within a bucket.
+//!
+//! What compactions drop is only known roughly. It comes in groups, which may reach into other buckets, so much of it ends
+//! the histogram. And a version counts twice if a sweep removes it, and a compaction drops it before it meets that
+//! removal. So a range is scanned again before its count can be much too low.
 
 use bytes::Bytes;
 
@@ -12,6 +16,7 @@ use crate::range::gc::Sweep;
 use crate::range::{AppliedChange, Histogram, SizeScan, StateError, middle_key};
 use crate::replica::{Context, Outbox, Replica, StoreFault, SweepPriority};
 use crate::storage::engine::{Engine, Span, View};
+use crate::storage::garbage::Dropped;
 use crate::storage::key::{decode_version, version_prefix};
 use crate::types::Timestamp;
 
@@ -19,6 +24,12 @@ use crate::types::Timestamp;
 const LEAST_PART: u64 = 16;
 /// A split needs no scan if each half gets at least this share of the range.
 const BALANCED_PERCENT: u64 = 40;
+/// The count may be too low by one part in so many.
+const ERROR_PART: u64 = 5;
+/// One part in so many of what compactions drop is assumed to be counted twice, because a start forgets earlier sweeps.
+const DOUBTED_PART: u64 = 10;
+/// The histogram ends once compactions have dropped one part in so many of the range.
+const BLURRED_PART: u64 = 16;
 
 /// What a replica knows about the size of its range: that of the keys and values of all versions, in bytes.
 #[derive(Debug, Default)]
@@ -29,9 +40,30 @@ pub(in crate::replica) struct Size {
     scanned: Option<u64>,
     /// What was written since then.
     written: u64,
+    removed: Removed,
     /// Where the bytes are, if that scan covered the whole range.
     histogram: Option<Histogram>,
     progress: Progress,
+}
+
+/// The bytes that may be subtracted twice.
+#[derive(Clone, Copy, Debug, Default)]
+struct Removed {
+    /// By sweeps, also before the last scan, as long as compactions may not have dropped them again.
+    swept: u64,
+    /// By compactions, since the last scan.
+    dropped: u64,
+}
+
+impl Removed {
+    fn after_scan(self) -> Self {
+        Self { swept: self.swept.saturating_sub(self.dropped), dropped: 0 }
+    }
+
+    /// Returns how many bytes are likely to be subtracted twice, at most.
+    fn twice(self) -> u64 {
+        self.swept.min(self.dropped).max(self.dropped / DOUBTED_PART)
+    }
 }
 
 #[derive(Debug, Default)]
@@ -50,11 +82,11 @@ enum Progress {
 }
 
 impl Size {
-    fn from_histogram(histogram: Histogram, limit: u64) -> Self {
+    fn from_histogram(histogram: Histogram, removed: Removed, limit: u64) -> Self {
         let bytes = histogram.bytes();
         // A result above the limit would mean that a scan has found no middle.
         let scanned = (bytes <= limit).then_some(bytes);
-        Self { bytes: Some(bytes), scanned, histogram: Some(histogram), ..Self::default() }
+        Self { bytes: Some(bytes), scanned, removed, histogram: Some(histogram), ..Self::default() }
     }
 
     /// Counts new versions.
@@ -70,9 +102,11 @@ impl Size {
         if planted(Canary::SizeKeepsGarbage) {
             return Ok(());
         }
+        let swept = step.sizes.iter().sum();
+        self.removed.swept += swept;
         if self.histogram.is_none() && !matches!(self.progress, Progress::Scanning(_)) {
             // Nothing needs the keys, as on most followers.
-            self.bytes = self.bytes.map(|before| before.saturating_sub(step.sizes.iter().sum()));
+            self.bytes = self.bytes.map(|before| before.saturating_sub(swept));
             return Ok(());
         }
         let mut buffer = Vec::new();
@@ -81,6 +115,23 @@ impl Size {
             self.changed(key, version, -bytes.cast_signed());
         }
         Ok(())
+    }
+
+    /// Counts the garbage that compactions have dropped.
+    pub(in crate::replica) fn dropped(&mut self, groups: &[Dropped]) -> Result<(), StateError> {
+        let mut buffer = Vec::new();
+        for group in groups.iter().filter(|_| !planted(Canary::SizeKeepsDropped)) {
+            let (key, version) = decode_version(&group.first, &mut buffer)?;
+            self.removed.dropped += group.bytes;
+            self.changed(key, version, -group.bytes.cast_signed());
+        }
+        self.histogram.take_if(|_| self.removed.dropped > self.bytes.unwrap_or(0) / BLURRED_PART);
+        Ok(())
+    }
+
+    /// Returns whether too many versions may have been counted twice.
+    fn may_be_too_low(&self) -> bool {
+        self.counted().is_some_and(|bytes| self.removed.twice() > bytes / ERROR_PART)
     }
 
     fn changed(&mut self, key: &[u8], version: Timestamp, bytes: i64) {
@@ -105,7 +156,7 @@ impl Size {
         if matches!(self.progress, Progress::Splitting(_))
             && let Some(histogram) = self.histogram.take_if(|histogram| histogram.bytes() <= limit)
         {
-            *self = Self::from_histogram(histogram, limit);
+            *self = Self::from_histogram(histogram, self.removed, limit);
         }
     }
 
@@ -134,7 +185,8 @@ impl Replica {
     /// Keeps what is known about the keys below a split, and returns what is known about the others.
     pub(super) fn split_size<L, E>(&mut self, context: &Context<'_, L, E>, key: &Bytes) -> Size {
         let halves = self.size.histogram.take().and_then(|histogram| histogram.split(key));
-        let sizes = halves.map(|halves| halves.map(|half| Size::from_histogram(half, split_limit(context))));
+        let size = |half| Size::from_histogram(half, self.size.removed, split_limit(context));
+        let sizes = halves.map(|halves| halves.map(size));
         let [lower, upper] = sizes.unwrap_or_default();
         let (lower, upper) = if planted(Canary::SizesSwapped) { (upper, lower) } else { (lower, upper) };
         self.size = lower;
@@ -167,7 +219,9 @@ impl Replica {
         let has_shrunk = size.bytes.is_some_and(|bytes| bytes <= limit);
         let is_due = match size.progress {
             // A result above twice the limit only covers a part of the range.
-            Progress::Idle => size.scanned.is_none_or(|scanned| has_shrunk && scanned / 2 >= limit),
+            Progress::Idle => {
+                size.may_be_too_low() || size.scanned.is_none_or(|scanned| has_shrunk && scanned / 2 >= limit)
+            }
             Progress::Checking { .. } | Progress::Splitting(_) => has_shrunk,
             Progress::Scanning(_) => false,
         };
@@ -201,6 +255,7 @@ impl Replica {
                 let is_unknown = scanned.is_none() && !self.state.kind().is_placed();
                 let may_be_over = self.size.counted().is_none_or(|bytes| bytes > limit);
                 if may_be_over && *written > room.max(limit / LEAST_PART)
+                    || self.size.may_be_too_low()
                     || is_unknown && context.engine.estimate(&[self.state.span()])?.stored_bytes > limit
                 {
                     self.begin_scan(context, out);
@@ -223,6 +278,10 @@ impl Replica {
         context: &Context<'_, L, E>,
         budget: usize,
     ) -> Result<bool, StoreFault> {
+        if matches!(self.size.progress, Progress::Scanning(_)) {
+            // Later, it would seem that this step has counted what is already gone.
+            self.gc.count_dropped(context, &self.state, &mut self.size)?;
+        }
         let (span, size) = (self.state.span(), &mut self.size);
         if let Progress::Checking { above, estimated, scanned } = &mut size.progress {
             if above.step(&context.engine.view().in_passing(), budget)? {
@@ -245,7 +304,8 @@ impl Replica {
             }
         }
         let (scanned, written) = (scan.remaining_bytes(), scan.current_bytes().saturating_sub(scan.bytes()));
-        (size.bytes, size.histogram) = (Some(bytes), scan.take_histogram());
+        (size.bytes, size.histogram, size.removed) =
+            (Some(bytes), scan.take_histogram(), size.removed.after_scan());
         match (middle, estimated) {
             (Some(scanned), Some(estimated)) => {
                 // The engine counts a block at its last key, so with large values nearly all data may seem to be at the top.
@@ -269,10 +329,12 @@ fn split_limit<L, E>(context: &Context<'_, L, E>) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::storage::engine::Batch;
+    use crate::storage::key::version;
 
     #[test]
     fn a_range_that_shrinks_before_its_split_keeps_its_count() {
-        let mut size = Size::from_histogram(Histogram::default(), 100);
+        let mut size = Size::from_histogram(Histogram::default(), Removed::default(), 100);
         size.progress = Progress::Splitting("m".into());
         for (bytes, splits) in [(101, true), (-1, false)] {
             size.changed(b"a", Timestamp(1), bytes);
@@ -280,5 +342,35 @@ mod tests {
             assert_eq!(matches!(size.progress, Progress::Splitting(_)), splits);
         }
         assert_eq!(size.counted(), Some(100));
+    }
+
+    /// Returns a size of 1,000 bytes, after these were removed.
+    fn after_removals(swept: u64, dropped: u64) -> Size {
+        let mut size = Size::from_histogram(Histogram::default(), Removed::default(), 9_000);
+        size.changed(b"a", Timestamp(1), (1_000 + swept + dropped).cast_signed());
+        let (first, mut batch) = (version(b"a", Timestamp(1)), Batch::default());
+        batch.delete(first.clone());
+        size.swept(&Sweep { batch, sizes: vec![swept], next: None, effort: 1, removed: 1 }).unwrap();
+        size.dropped(&[Dropped { first, versions: 1, bytes: dropped }]).unwrap();
+        assert_eq!(size.counted(), Some(1_000));
+        size
+    }
+
+    #[test]
+    fn a_count_is_doubted_once_much_may_have_been_subtracted_twice() {
+        let is_doubted = |(swept, dropped)| after_removals(swept, dropped).may_be_too_low();
+        assert_eq!([(5_000, 200), (200, 2_000)].map(is_doubted), [false; 2]);
+        assert_eq!([(201, 201), (0, 2_010)].map(is_doubted), [true; 2]);
+    }
+
+    #[test]
+    fn what_was_swept_before_a_scan_can_be_dropped_after_it() {
+        let removed = after_removals(1_000, 300).removed.after_scan();
+        assert_eq!([0, 500, 900].map(|dropped| Removed { dropped, ..removed }.twice()), [0, 500, 700]);
+    }
+
+    #[test]
+    fn a_histogram_does_not_outlast_many_drops() {
+        assert_eq!([62, 63].map(|dropped| after_removals(0, dropped).exact()), [Some(1_000), None]);
     }
 }

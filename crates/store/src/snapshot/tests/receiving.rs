@@ -57,6 +57,10 @@ fn every_byte_is_sent_once() {
         receiver.snapshots.fetch(fetch_of(sender.id, id, meta));
         let (receiving, sent) = carry(&mut sender, &mut receiver);
         assert_eq!(receiving, Receiving::Received(id));
+        // Garbage is not sent.
+        sender.engine.flush().unwrap();
+        sender.engine.set_gc_threshold(user_span(b"", b""), sender.state.gc_threshold()).unwrap();
+        sender.engine.compact(|| true);
         // Each entry has eight more bytes, and so has each table.
         let all = size(&sender);
         assert!((all..2 * all).contains(&sent), "{format:?}: sent {sent} bytes of {all}");
@@ -156,7 +160,9 @@ fn damaged_data_of_the_receiver_are_replaced() {
     let (mut sender, mut receiver) = (Node::at(1, &log), Node::at(3, &log));
     receiver.engine.flush().unwrap();
     let span = user_span(b"", b"");
-    let table = crate::storage::table::read(&receiver.engine.view(), &span, ENOUGH).unwrap().unwrap();
+    let table = crate::storage::table::read(&receiver.engine.view(), &span, Timestamp::ZERO, ENOUGH)
+        .unwrap()
+        .unwrap();
     let (key, _) = table.entries().nth(7).unwrap().unwrap();
     assert!(receiver.engine.damage(&key));
     let id = fetch(&mut sender, &mut receiver);
@@ -175,7 +181,8 @@ fn a_damaged_staging_area_is_deleted() {
     let name = receiver.engine.stagings().unwrap().pop().unwrap();
     let staging = receiver.engine.staging(&name).unwrap();
     let everything = Span { start: vec![0], end: vec![0xff] };
-    let table = crate::storage::table::read(&staging.view(), &everything, ENOUGH).unwrap().unwrap();
+    let table =
+        crate::storage::table::read(&staging.view(), &everything, Timestamp::ZERO, ENOUGH).unwrap().unwrap();
     let (key, _) = table.entries().next().unwrap().unwrap();
     assert!(staging.damage(&key));
     receiver.snapshots.fetch(fetch_of(sender.id, id, meta(LogIndex(150))));

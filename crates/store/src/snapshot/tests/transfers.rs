@@ -15,6 +15,7 @@ use crate::snapshot::{
 use crate::storage::engine::{Engine, Span};
 use crate::storage::key::user_span;
 use crate::storage::table;
+use crate::types::Timestamp;
 
 /// The cases that the runs must cover.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -381,7 +382,9 @@ fn damage_any(node: &Node, random: &mut Random) -> bool {
     let Some(name) = node.engine.stagings().unwrap().pop() else { return false };
     let staging = node.engine.staging(&name).unwrap();
     let everything = Span { start: vec![0], end: vec![0xff] };
-    let Ok(Some(content)) = table::read(&staging.view(), &everything, ENOUGH) else { return false };
+    let Ok(Some(content)) = table::read(&staging.view(), &everything, Timestamp::ZERO, ENOUGH) else {
+        return false;
+    };
     let entries: Vec<_> = content.entries().map(Result::unwrap).collect();
     staging.damage(&entries[random.below(entries.len())].0)
 }

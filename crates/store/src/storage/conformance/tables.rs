@@ -6,6 +6,7 @@ use super::engine::{EngineHarness, Map, content};
 use super::{Failure, Rng, expect, unexpected};
 use crate::storage::engine::{Batch, Engine, Span, View};
 use crate::storage::table::{self, Cut, behind};
+use crate::types::Timestamp;
 
 /// Moves a span from one engine to another, both created by `make`, `rounds` times.
 ///
@@ -67,7 +68,9 @@ fn carry<H: EngineHarness>(from: &mut H, to: &mut H, rng: &mut Rng) -> Result<()
 
 fn cut_all<V: View>(view: &V, span: &Span, table_bytes: u64) -> Result<Vec<Cut>, String> {
     let (mut rest, mut tables) = (span.clone(), Vec::new());
-    while let Some(table) = unexpected("cutting a table", table::cut(view, &rest, table_bytes))? {
+    while let Some(table) =
+        unexpected("cutting a table", table::cut(view, &rest, Timestamp::ZERO, table_bytes))?
+    {
         rest.start = behind(&table.last);
         tables.push(table);
     }

@@ -8,6 +8,8 @@ use bytes::Bytes;
 use super::sorted::{Place, Record, SortedMap};
 use super::{Choose, DiskFault, Faults, lock};
 use crate::storage::engine::{Batch, Change, Cursor, Engine, EngineError, Estimate, IngestEntry, Span, View};
+use crate::storage::garbage::{Collector, Dropped};
+use crate::types::Timestamp;
 
 /// An in-memory [`Engine`].
 #[derive(Clone, Debug, Default)]
@@ -25,6 +27,7 @@ struct Shared {
     persisted: SortedMap,
     /// The batches that are in `current` but not in `persisted`, oldest first.
     pending: VecDeque<Changes>,
+    collector: Collector,
     stagings: BTreeMap<String, MemoryEngine>,
     /// Bytes that estimates add for each of these keys.
     overestimated: Vec<(Vec<u8>, u64)>,
@@ -44,6 +47,31 @@ impl MemoryEngine {
         lock(&self.shared).flush_oldest(batches);
     }
 
+    /// Simulates a compaction of the durable entries that `is_included` chooses. Returns how many it has dropped.
+    pub fn compact(&self, mut is_included: impl FnMut() -> bool) -> usize {
+        let mut shared = lock(&self.shared);
+        // Existing views are copies, which lose nothing.
+        shared.collector.advance(0);
+        // Every version is reported by itself, and none that is deleted already. So counts can be checked exactly.
+        let (mut filter, durable) = (shared.collector.filter(0), shared.persisted.clone());
+        let (mut place, mut dropped) = (durable.lower_bound(&[]), 0);
+        while let Some((key, record)) = durable.at(place) {
+            if is_included() && shared.current.get(key).is_some() && filter.drops(key, record.value.len()) {
+                shared.current.remove(key);
+                shared.persisted.remove(key);
+                dropped += 1;
+            }
+            place = durable.after(place);
+        }
+        dropped
+    }
+
+    /// Returns the size of what compactions have dropped in `span`, and nobody has [taken](Engine::take_dropped).
+    #[must_use]
+    pub fn dropped_bytes(&self, span: &Span) -> u64 {
+        lock(&self.shared).collector.dropped_bytes(span)
+    }
+
     /// Returns another engine with the durable contents of this one.
     #[must_use]
     pub fn durable_copy(&self) -> Self {
@@ -58,6 +86,7 @@ impl MemoryEngine {
             current: shared.persisted.clone(),
             persisted: shared.persisted.clone(),
             pending: VecDeque::new(),
+            collector: Collector::default(),
             stagings: stagings.collect(),
             overestimated: shared.overestimated.clone(),
             faults: Arc::clone(faults),
@@ -71,6 +100,7 @@ impl MemoryEngine {
         let kept = choose(shared.pending.len() + 1);
         shared.flush_oldest(kept);
         shared.pending.clear();
+        shared.collector = Collector::default();
         shared.current = shared.persisted.clone();
         *lock(&shared.faults) = Faults::default();
     }
@@ -179,6 +209,15 @@ impl Engine for MemoryEngine {
         Ok(())
     }
 
+    fn set_gc_threshold(&self, span: Span, threshold: Timestamp) -> Result<(), EngineError> {
+        lock(&self.shared).collector.set_threshold(span, threshold, 0);
+        Ok(())
+    }
+
+    fn take_dropped(&self, span: &Span) -> Vec<Dropped> {
+        lock(&self.shared).collector.take_dropped(span)
+    }
+
     fn read_persisted(&self, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
         read(&lock(&self.shared).persisted, key)
     }
@@ -191,6 +230,7 @@ impl Engine for MemoryEngine {
             clear(&mut shared.current, span);
             clear(&mut shared.persisted, span);
         }
+        shared.collector.forget(spans);
         Ok(())
     }
 

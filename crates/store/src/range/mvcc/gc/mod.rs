@@ -6,7 +6,7 @@
 //! A version is garbage if a newer one at or below the threshold shadows it, because every read at the threshold or
 //! above sees the newer one. A tombstone is garbage once it no longer shadows anything. Versions are dropped according
 //! to the threshold of the last *flush*: they stay gone after a crash, and the replica must then still know that they
-//! cannot be read.
+//! cannot be read. The engine's [compactions](crate::storage::garbage) drop most of them, and sweeps the rest.
 
 mod ages;
 mod sweep;
@@ -16,12 +16,13 @@ pub use sweep::{Sweep, gc_batch, is_garbage};
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use raft::{RangeId, Time};
 
 use crate::canary::{Canary, planted};
-use crate::range::StateError;
-use crate::range::state::codec;
-use crate::storage::engine::Engine;
+use crate::range::state::{Descriptor, codec};
+use crate::range::{RangeState, StateError};
+use crate::storage::engine::{Engine, View};
 use crate::storage::key::{Local, local};
 use crate::types::Timestamp;
 
@@ -41,9 +42,97 @@ pub fn wanted_threshold(ages: &Ages, now: Time, retention: Duration) -> Option<T
 /// # Errors
 /// Every error is fatal: the replica must stop.
 pub fn flushed_threshold<E: Engine>(engine: &E, range: RangeId) -> Result<Timestamp, StateError> {
-    let what = Local::GcThreshold;
-    match engine.read_persisted(&local(range, what))? {
-        Some(value) => codec::decode_timestamp(what, &value),
-        None => Ok(Timestamp::ZERO),
+    decode_threshold(engine.read_persisted(&local(range, Local::GcThreshold))?)
+}
+
+/// Returns the threshold that compactions may use for the keys of a range, if any. Unlike the removals of a sweep, what
+/// they drop does not wait for earlier writes to be durable, and also disappears from views.
+pub(crate) fn compaction_threshold<E: Engine>(
+    engine: &E,
+    state: &RangeState,
+) -> Result<Option<Timestamp>, StateError> {
+    let range = state.range();
+    let stored = engine.read_persisted(&local(range, Local::Descriptor))?;
+    let flushed = stored.map_or(Ok(Descriptor::whole()), |value| codec::decode_descriptor(range, &value))?;
+    // A crash could undo a merge, and bring back the right half with a lower threshold.
+    if flushed.epoch != state.descriptor().epoch && !planted(Canary::DropsBeforeMergeFlushed) {
+        return Ok(None);
+    }
+    let threshold = if planted(Canary::DropsBeforeFlush) {
+        state.gc_threshold()
+    } else {
+        flushed_threshold(engine, range)?
+    };
+    // An old lock can still become a version below the threshold, and shadow one that a view needs.
+    let locks = state.locks().iter().filter(|_| !planted(Canary::DropsBelowLock));
+    Ok(Some(locks.map(|lock| lock.written_at).fold(threshold, Timestamp::min)))
+}
+
+/// Returns the threshold in a view.
+pub(crate) fn threshold_in<V: View>(view: &V, range: RangeId) -> Result<Timestamp, StateError> {
+    decode_threshold(view.get(&local(range, Local::GcThreshold))?)
+}
+
+fn decode_threshold(stored: Option<Bytes>) -> Result<Timestamp, StateError> {
+    stored.map_or(Ok(Timestamp::ZERO), |value| codec::decode_timestamp(Local::GcThreshold, &value))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::canary::Planted;
+    use crate::command::transaction::{Lock, Priority};
+    use crate::storage::engine::Batch;
+    use crate::storage::memory::MemoryEngine;
+    use crate::types::ClusterVersion;
+
+    const RANGE: RangeId = RangeId(2);
+
+    fn write(engine: &MemoryEngine, what: Local, value: Bytes) {
+        let mut batch = Batch::default();
+        batch.put(local(RANGE, what), value);
+        engine.write(batch).unwrap();
+    }
+
+    fn set_bounds(engine: &MemoryEngine, epoch: u64, end: &'static str) {
+        let descriptor = Descriptor { epoch, end: end.into(), ..Descriptor::whole() };
+        write(engine, Local::Descriptor, codec::encode_descriptor(&descriptor));
+    }
+
+    /// Returns an engine that has flushed a range with a threshold of 9.
+    fn engine() -> MemoryEngine {
+        let engine = MemoryEngine::default();
+        set_bounds(&engine, 5, "m");
+        write(&engine, Local::GcThreshold, codec::encode_timestamp(Timestamp(9)));
+        engine.flush().unwrap();
+        engine
+    }
+
+    /// Returns the threshold for compactions, without and with a planted bug.
+    fn thresholds(engine: &MemoryEngine, canary: Canary) -> [Option<u64>; 2] {
+        let state = RangeState::load(&engine.view(), RANGE, ClusterVersion::NEWEST).unwrap();
+        [None, Some(canary)].map(|canary| {
+            let _planted = Planted::new(canary);
+            compaction_threshold(engine, &state).unwrap().map(|threshold| threshold.0)
+        })
+    }
+
+    #[test]
+    fn compactions_wait_until_a_merge_is_flushed() {
+        let engine = engine();
+        set_bounds(&engine, 6, "z");
+        assert_eq!(thresholds(&engine, Canary::DropsBeforeMergeFlushed), [None, Some(9)]);
+        engine.flush().unwrap();
+        assert_eq!(thresholds(&engine, Canary::DropsBeforeMergeFlushed), [Some(9); 2]);
+    }
+
+    #[test]
+    fn compactions_stay_below_the_commit_of_a_lock() {
+        let (engine, transaction, written_at) = (engine(), Timestamp(3), Timestamp(4));
+        let (priority, (anchor, accesses, changes)) =
+            (Priority { age: transaction, id: 1 }, Default::default());
+        let lock = Lock { transaction, anchor, priority, written_at, accesses, changes };
+        write(&engine, Local::Lock(transaction), codec::encode_lock(&lock));
+        assert_eq!(thresholds(&engine, Canary::DropsBelowLock), [Some(4), Some(9)]);
     }
 }
