@@ -5,9 +5,9 @@
 //! the halves. A range over the limit is scanned again if no bucket begins near its middle. The histogram stays with its
 //! replica, and is lost in a restart, a snapshot, a merge or a split within a bucket.
 //!
-//! What compactions drop is only known roughly. It comes in groups, which may reach into other buckets, so much of it ends
-//! the histogram. And a version counts twice if a sweep removes it, and a compaction drops it before it meets that
-//! removal. So a range is scanned again before its count can be much too low.
+//! What compactions drop is only known roughly. It comes in groups that may span several buckets, so the histogram is
+//! given up after many drops. A version is also subtracted twice if a compaction drops it before it meets the removal of
+//! a sweep. So a range is scanned again once its count may be much too low.
 
 use bytes::Bytes;
 
