@@ -329,6 +329,9 @@ pub trait View: Clone + 'static {
     fn cursor(&self, span: &Span) -> Self::Cursor<'_>;
 }
 
+/// How many unwanted versions of a key a cursor skips one by one before it seeks past the rest.
+pub(crate) const STEPS_BEFORE_SEEK: usize = 8;
+
 /// A position among the entries, in key order.
 pub trait Cursor {
     /// Moves to the first entry at or after `key`.

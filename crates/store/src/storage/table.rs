@@ -16,7 +16,7 @@
 use bytes::{Buf, Bytes};
 use sha2::{Digest, Sha256};
 
-use crate::storage::engine::{Cursor, EngineError, IngestEntry, Span, View};
+use crate::storage::engine::{Cursor, EngineError, IngestEntry, STEPS_BEFORE_SEEK, Span, View};
 use crate::storage::garbage::Shadowing;
 use crate::storage::key::after_versions;
 use crate::types::Timestamp;
@@ -29,8 +29,6 @@ const HEADER: usize = MAGIC.len() + 1;
 const LENGTHS: usize = 8;
 /// The longest key or value. Longer ones are refused, so that every length fits.
 const MAX_LENGTH: usize = 1 << 30;
-/// How many shadowed versions are skipped one by one before the cursor seeks past the rest.
-const STEPS: usize = 8;
 
 /// The hash of a part.
 pub type PartHash = [u8; 16];
@@ -145,7 +143,7 @@ fn skip_shadowed(
     let mut steps = 0;
     while cursor.entry().is_some_and(|(key, _)| shadowing.is_shadowed(key, threshold)) {
         steps += 1;
-        if steps < STEPS {
+        if steps < STEPS_BEFORE_SEEK {
             cursor.next()?;
         } else {
             let mut next_key = Vec::new();

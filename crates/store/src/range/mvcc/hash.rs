@@ -8,7 +8,7 @@ use crate::command::etcd::EventId;
 use crate::range::StateError;
 use crate::range::etcd::{Index, revisions_in};
 use crate::range::gc::threshold_in;
-use crate::range::state::{Descriptor, codec};
+use crate::range::state::codec;
 use crate::storage::engine::{Cursor, Span, View};
 use crate::storage::key::{Local, decode_value, etcd, local, local_span, split_version, user_span};
 use crate::types::Timestamp;
@@ -20,10 +20,7 @@ use crate::types::Timestamp;
 /// Every error is fatal: the replica must stop.
 pub fn state_hash<V: View>(view: &V, range: RangeId) -> Result<[u8; 32], StateError> {
     let threshold = threshold_in(view, range)?;
-    let descriptor = match view.get(&local(range, Local::Descriptor))? {
-        Some(value) => codec::decode_descriptor(range, &value)?,
-        None => Descriptor::whole(),
-    };
+    let descriptor = codec::decode_descriptor_or_whole(range, view.get(&local(range, Local::Descriptor))?)?;
     let mut hash = Hasher::new();
     let (own, swept) = (local_span(range), etcd::swept_span());
     if own.contains(&swept.start) {

@@ -126,6 +126,14 @@ pub(crate) fn decode_descriptor(range: RangeId, value: &Bytes) -> Result<Descrip
     })
 }
 
+/// A range that was never split has no stored descriptor.
+pub(crate) fn decode_descriptor_or_whole(
+    range: RangeId,
+    stored: Option<Bytes>,
+) -> Result<Descriptor, StateError> {
+    stored.map_or(Ok(Descriptor::whole()), |value| decode_descriptor(range, &value))
+}
+
 pub(crate) fn encode_cluster_version(version: ClusterVersion) -> Bytes {
     let mut out = vec![if version < ClusterVersion::ACCESS { FORMAT } else { VERSION_FORMAT }];
     Writer::new(&mut out).number(u64::from(version.0));

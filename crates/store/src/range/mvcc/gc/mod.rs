@@ -20,7 +20,7 @@ use bytes::Bytes;
 use raft::{RangeId, Time};
 
 use crate::canary::{Canary, planted};
-use crate::range::state::{Descriptor, codec};
+use crate::range::state::codec;
 use crate::range::{RangeState, StateError};
 use crate::storage::engine::{Engine, View};
 use crate::storage::key::{Local, local};
@@ -53,7 +53,7 @@ pub(crate) fn compaction_threshold<E: Engine>(
 ) -> Result<Option<Timestamp>, StateError> {
     let range = state.range();
     let stored = engine.read_persisted(&local(range, Local::Descriptor))?;
-    let flushed = stored.map_or(Ok(Descriptor::whole()), |value| codec::decode_descriptor(range, &value))?;
+    let flushed = codec::decode_descriptor_or_whole(range, stored)?;
     // A crash could undo a merge, and bring back the right half with a lower threshold.
     if flushed.epoch != state.descriptor().epoch && !planted(Canary::DropsBeforeMergeFlushed) {
         return Ok(None);
@@ -82,6 +82,7 @@ mod tests {
     use super::*;
     use crate::canary::Planted;
     use crate::command::transaction::{Lock, Priority};
+    use crate::range::state::Descriptor;
     use crate::storage::engine::Batch;
     use crate::storage::memory::MemoryEngine;
     use crate::types::ClusterVersion;

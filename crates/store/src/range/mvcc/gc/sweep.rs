@@ -3,12 +3,9 @@
 
 use crate::canary::{Canary, planted};
 use crate::range::{StateError, effort};
-use crate::storage::engine::{Batch, Cursor, Span, View};
+use crate::storage::engine::{Batch, Cursor, STEPS_BEFORE_SEEK, Span, View};
 use crate::storage::key::{decode_value, seek_version, split_version};
 use crate::types::Timestamp;
-
-/// How many versions above the threshold are skipped one by one before the cursor seeks past the rest.
-const STEPS: usize = 8;
 
 /// Returns whether a pass over the versions of a key, from new to old, may drop `version`.
 ///
@@ -99,7 +96,7 @@ pub fn gc_batch<V: View>(
             }
             newer = Some(version);
             steps += 1;
-            if version > flushed_threshold && steps == STEPS {
+            if version > flushed_threshold && steps == STEPS_BEFORE_SEEK {
                 seek_version(&prefix, flushed_threshold, &mut target);
                 cursor.seek(&target)?;
             } else {

@@ -9,12 +9,9 @@ use bytes::Bytes;
 
 use crate::canary::{Canary, planted};
 use crate::range::{ReadBudget, StateError};
-use crate::storage::engine::{Cursor, Span, View};
+use crate::storage::engine::{Cursor, STEPS_BEFORE_SEEK, Span, View};
 use crate::storage::key::{after_versions, decode_ttl, decode_value, seek_version, split_version, user_key};
 use crate::types::{Timestamp, Ttl};
-
-/// How many versions are skipped one by one before the cursor seeks past the rest.
-const STEPS: usize = 8;
 
 /// A row at the requested timestamp.
 pub(crate) struct FoundRow<'a> {
@@ -153,7 +150,7 @@ pub(super) fn pass<C: Cursor>(
     budget: &mut ReadBudget,
     unwanted: impl Fn(Timestamp) -> bool,
 ) -> Result<bool, StateError> {
-    for _ in 0..STEPS {
+    for _ in 0..STEPS_BEFORE_SEEK {
         match of_key(cursor, prefix)? {
             Some((version, stored)) if unwanted(version) => {
                 budget.read(stored.len());
@@ -207,7 +204,7 @@ fn reverse_from<C: Cursor>(
         }
         if !newest.climb(cursor, &prefix, at, budget)? {
             // The cursor is still at this key: some versions are too new, or there are too many to read one by one.
-            if newest.steps > STEPS {
+            if newest.steps > STEPS_BEFORE_SEEK {
                 seek_version(&prefix, at, &mut target);
                 cursor.seek(&target)?;
                 newest.take(of_key(cursor, &prefix)?);
@@ -255,7 +252,7 @@ impl Newest {
         while let Some(found) = of_key(cursor, prefix)? {
             self.steps += 1;
             budget.read(found.1.len());
-            if found.0 > at || self.steps > STEPS {
+            if found.0 > at || self.steps > STEPS_BEFORE_SEEK {
                 return Ok(false);
             }
             self.take(Some(found));
