@@ -8,8 +8,10 @@ use crate::rocks::{MEMTABLES, Pieces};
 /// The smallest budget that can be configured. If the machine or cgroup has less memory, the node uses this much
 /// anyway.
 pub const MIN_MEMORY: Size = Size(192 << 20);
-/// Larger memtables make flushes longer and recovery slower, and save little.
+/// While the database is small, larger memtables save little.
 const MAX_DATA_MEMTABLE: usize = 40 << 20;
+/// Later they grow to this many times their size. After a crash, a node applies their content again.
+const MAX_SCALE: f64 = 2.5;
 /// Entries that the log drops while they are in a memtable are never written to a table. This one is as large as the log
 /// can become before it is compacted.
 const MAX_LOG_MEMTABLE: usize = 64 << 20;
@@ -114,6 +116,21 @@ impl Budget {
     /// into it.
     #[must_use]
     pub fn reserve(&self) -> u64 {
+        (self.disk / 20).max(self.least_reserve() as u64)
+    }
+
+    /// Returns how many times their size the memtables and the young levels of a large database may have. They only take
+    /// what is left over of the memory and of the reserve.
+    #[must_use]
+    pub fn max_scale(&self) -> f64 {
+        let data = Pieces::new(self.data_memtable, self.table);
+        let memory = (self.memory / 4 * 3).saturating_sub(self.accounted()) as f64 / data.flush() as f64;
+        let spare = self.reserve() - self.least_reserve() as u64;
+        let disk = spare as f64 / (2 * (data.compaction() + data.table()) + data.flush()) as f64;
+        (1.0 + memory.min(disk)).min(MAX_SCALE)
+    }
+
+    fn least_reserve(&self) -> usize {
         let data = Pieces::new(self.data_memtable, self.table);
         let log = Pieces::new(self.log_memtable, self.log_memtable);
         // A compaction of the data also copies the large values of at least one file. If a client was reading the
@@ -123,7 +140,7 @@ impl Budget {
         let flushes = data.flush() + MEMTABLES * raft::Settings::default().apply_bytes + log.flush();
         // In the write-ahead log, then in the log's tables, then in those of the data.
         let in_flight = 3 * self.uncommitted;
-        (self.disk / 20).max((compactions + flushes + in_flight) as u64)
+        compactions + flushes + in_flight
     }
 }
 
@@ -144,6 +161,24 @@ mod tests {
             let budget = budget(memory, 100 * GIB);
             assert!(budget.accounted() <= memory / 4 * 3, "{memory}: {budget:?}");
         }
+    }
+
+    #[test]
+    fn a_large_database_only_grows_into_what_is_left_over() {
+        for (memory, disk) in
+            (0..8).flat_map(|shift| [1, 16, 100, 1_000].map(|disk| (MIN_MEMORY.0 << shift, disk)))
+        {
+            let budget = budget(memory, disk * GIB);
+            let scaled = |bytes: usize| (bytes as f64 * budget.max_scale()) as usize;
+            let grown =
+                Budget { data_memtable: scaled(budget.data_memtable), table: scaled(budget.table), ..budget };
+            assert!(grown.accounted() <= memory / 4 * 3, "{grown:?}");
+            assert_eq!(grown.reserve(), budget.reserve(), "{grown:?}");
+        }
+        let scale = |(memory, disk): (usize, u64)| {
+            (10.0 * budget(memory << 20, disk * GIB).max_scale()).floor() / 10.0
+        };
+        assert_eq!([(4_096, 8), (1_024, 500), (4_096, 100), (2_048, 128)].map(scale), [1.0, 1.3, 1.9, 2.5]);
     }
 
     #[test]

@@ -157,7 +157,7 @@ settings! {
     /// is busy, mostly with reads.
     store_threads: Option<usize> = None;
 
-    /// The log is compacted when it reaches this size.
+    /// The log is compacted when it reaches this size, as far as the data are flushed.
     log_bytes: Size = Size(64 << 20);
     /// The log is also compacted when it reaches this number of entries.
     log_entries: u64 = 100_000;

@@ -49,6 +49,15 @@ impl Pieces {
         self.table
     }
 
+    pub(super) const fn memtable(self) -> usize {
+        self.memtable
+    }
+
+    /// Returns the size of the level below the youngest.
+    pub(super) const fn level(self) -> usize {
+        LEVEL * self.table
+    }
+
     /// Returns how much of the next level a table overlaps at most.
     pub(super) const fn overlap(self) -> usize {
         OVERLAP * self.table
@@ -73,7 +82,7 @@ impl Pieces {
         options.set_max_write_buffer_number(WAITING_MEMTABLES as i32 + 2);
         options.set_target_file_size_base(self.table as u64);
         options.set_blob_file_size(self.table as u64);
-        options.set_max_bytes_for_level_base((LEVEL * self.table) as u64);
+        options.set_max_bytes_for_level_base(self.level() as u64);
         options.set_max_compaction_bytes(self.overlap() as u64);
         options.set_level_zero_slowdown_writes_trigger(MAX_FILES);
         options.set_level_zero_stop_writes_trigger(MAX_FILES);

@@ -307,6 +307,7 @@ fn offline(config: &Config, budget: &Budget) -> Offline {
             memtable_bytes: budget.data_memtable,
             cache_bytes: budget.block_cache,
             table_bytes: budget.table,
+            max_scale: budget.max_scale(),
             reserve_bytes: budget.reserve(),
         },
         log: LogSettings {
@@ -334,6 +335,7 @@ fn budget(config: &Config, disk: u64) -> Budget {
         from = if config.memory_bytes.is_some() { "the configuration" } else { limit.from },
         block_cache_bytes = budget.block_cache,
         data_memtable_bytes = budget.data_memtable,
+        data_max_scale = budget.max_scale(),
         log_memtable_bytes = budget.log_memtable,
         inbox_bytes = budget.inboxes,
         uncommitted_bytes = budget.uncommitted,

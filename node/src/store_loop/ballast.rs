@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use rustix::fs::{FallocateFlags, fallocate};
 
 const NAME: &str = "ballast";
-/// The maximum size. Opening the databases needs no more than this to write the write-ahead logs into tables.
+/// The maximum size, unless the memtables can grow. A start needs no more than this to write what was in them into tables.
 const MAX: u64 = 192 << 20;
 
 /// A file that only occupies space.
@@ -21,13 +21,14 @@ pub(super) struct Ballast {
 }
 
 impl Ballast {
-    /// Opens the ballast in a data folder. Deletes it if there is less free space than it occupies.
+    /// Opens the ballast in a data folder. Deletes it if there is less free space than it should occupy. The memtables
+    /// of the data can grow to `max_scale` times their size.
     ///
     /// # Errors
     /// The file cannot be deleted.
-    pub(super) fn open(data: &Path, reserve: u64, free: u64) -> io::Result<Self> {
+    pub(super) fn open(data: &Path, reserve: u64, max_scale: f64, free: u64) -> io::Result<Self> {
         let path = data.join(NAME);
-        let bytes = (reserve / 4).min(MAX);
+        let bytes = (reserve / 4).min((MAX as f64 * max_scale) as u64);
         let mut is_there = path.try_exists()?;
         if is_there && path.metadata()?.len() > bytes {
             // The data was on a larger disk before.
@@ -43,6 +44,8 @@ impl Ballast {
                 "the disk is full: this node starts with space that it had set aside; free some, or grow the volume"
             );
         }
+        // A smaller file is replaced once there is room.
+        let is_there = is_there && path.metadata()?.len() == bytes;
         let mut ballast = Self { path, bytes, reserve, is_there };
         ballast.keep(free);
         Ok(ballast)
@@ -76,7 +79,7 @@ mod tests {
         const RESERVE: u64 = 1 << 20;
         let folder = tempfile::tempdir().unwrap();
         let there = || fs::metadata(folder.path().join(NAME)).ok().map(|file| file.blocks() * 512);
-        let open = |free| Ballast::open(folder.path(), RESERVE, free).unwrap();
+        let open = |free| Ballast::open(folder.path(), RESERVE, 1.0, free).unwrap();
         let mut ballast = open(0);
         ballast.keep(RESERVE);
         assert_eq!(there(), None, "it must not use the reserve");
@@ -84,7 +87,7 @@ mod tests {
         assert!(there().is_some_and(|bytes| bytes >= RESERVE / 4), "it occupies its space: {:?}", there());
         open(RESERVE);
         assert!(there().is_some());
-        Ballast::open(folder.path(), RESERVE / 2, RESERVE * 2).unwrap();
+        Ballast::open(folder.path(), RESERVE / 2, 1.0, RESERVE * 2).unwrap();
         assert!(
             there().is_some_and(|bytes| bytes < RESERVE / 4),
             "it shrinks with the reserve: {:?}",
@@ -92,5 +95,18 @@ mod tests {
         );
         open(RESERVE / 4 - 1).keep(RESERVE / 4);
         assert_eq!(there(), None);
+    }
+
+    #[test]
+    fn the_file_grows_with_the_memtables() {
+        const RESERVE: u64 = 100 * MAX;
+        let folder = tempfile::tempdir().unwrap();
+        let bytes_after = |max_scale, free| {
+            Ballast::open(folder.path(), RESERVE, max_scale, free).unwrap();
+            fs::metadata(folder.path().join(NAME)).unwrap().len()
+        };
+        assert_eq!(bytes_after(1.0, 2 * RESERVE), MAX);
+        assert_eq!(bytes_after(1.5, RESERVE), MAX, "there is no room for more");
+        assert_eq!(bytes_after(1.5, 2 * RESERVE), MAX + MAX / 2);
     }
 }

@@ -74,8 +74,9 @@ pub fn start(parts: Parts) -> Result<(Handle, Running), Fault> {
     // Nothing is written to a folder that is incomplete.
     Folders::of(&parts.data).check_log()?;
     let free = free_bytes(&parts.data)?;
-    let ballast = Ballast::open(&parts.data, parts.snapshot_worker.reserve_bytes, free)
-        .map_err(|error| Fault::NoFreeSpace { detail: error.to_string() })?;
+    let ballast =
+        Ballast::open(&parts.data, parts.snapshot_worker.reserve_bytes, parts.engine.max_scale, free)
+            .map_err(|error| Fault::NoFreeSpace { detail: error.to_string() })?;
     let offline = Offline { data: parts.data.clone(), engine: parts.engine.clone(), log: parts.log.clone() };
     let (log, engine) = offline.open()?;
     let databases: Databases = Arc::new([(folders::LOG, log.gauge()), (folders::ENGINE, engine.gauge())]);

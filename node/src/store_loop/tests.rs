@@ -86,7 +86,7 @@ fn start(data: &Path, mode: &Arc<AtomicU8>) -> (Handle, Running) {
     };
     let log = DiskLogStore::open(&data.join("log"), &parts.log).unwrap();
     let engine = RocksEngine::open(&data.join("engine"), &parts.engine).unwrap();
-    let ballast = Ballast::open(data, parts.snapshot_worker.reserve_bytes, 0).unwrap();
+    let ballast = Ballast::open(data, parts.snapshot_worker.reserve_bytes, 1.0, 0).unwrap();
     start_on(FailingLog { log, mode: Arc::clone(mode) }, engine, true, Arc::new([]), ballast, parts).unwrap()
 }
 

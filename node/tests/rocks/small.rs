@@ -46,6 +46,7 @@ pub fn open(disk: &Disk) -> RocksEngine {
         cache_bytes: 8 << 20,
         table_bytes: TABLE,
         reserve_bytes: reserve(),
+        ..EngineSettings::default()
     };
     RocksEngine::open(disk.path(), &settings).expect("it should open")
 }

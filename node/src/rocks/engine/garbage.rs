@@ -42,7 +42,8 @@ impl Collection {
             bytes: database.property("rocksdb.live-blob-file-size")?,
             garbage: database.property("rocksdb.live-blob-file-garbage-size")?,
         };
-        let wanted = self.wanted(large, free, told > 0.0);
+        let compaction = database.tables()?.largest_compaction().max(self.pieces.compaction() as u64);
+        let wanted = self.wanted(large, free, compaction, told > 0.0);
         // The number of files changes all the time, so half as many are still good enough.
         let covered = (told * large.files as f64) as u64;
         if told > 0.0 && covered <= wanted && covered >= wanted.div_ceil(2) || told == 0.0 && wanted == 0 {
@@ -59,8 +60,8 @@ impl Collection {
         Ok(())
     }
 
-    /// Returns how many files to copy from at once.
-    fn wanted(&self, large: LargeValues, free: u64, is_on: bool) -> u64 {
+    /// Returns how many files to copy from at once. A `compaction` takes that many bytes without large values.
+    fn wanted(&self, large: LargeValues, free: u64, compaction: u64, is_on: bool) -> u64 {
         let is_short = is_short(free, self.reserve);
         // Garbage must not take most of the room that is left, or the node would seem full and give ranges away.
         let spare = if is_short { 0.0 } else { (free - self.reserve) as f64 / large.bytes.max(1) as f64 };
@@ -70,8 +71,7 @@ impl Collection {
             return 0;
         }
         let file = (large.bytes / large.files.max(1)).max(1);
-        // The compaction also takes the space that it would take without large values.
-        let room = free.saturating_sub(self.pieces.compaction() as u64) / file;
+        let room = free.saturating_sub(compaction) / file;
         // The replaced files may remain until the next compaction has finished.
         let spared = free.saturating_sub(self.reserve) / (2 * file);
         spared.clamp(1, MAX_FILES).min(room).min(large.files)
@@ -103,7 +103,7 @@ mod tests {
     fn wanted(garbage: u64, free: u64, is_on: bool) -> u64 {
         let pieces = Pieces::new(4 << 20, 8 << 20);
         let large = LargeValues { files: 100, bytes: 100 * FILE, garbage: garbage * FILE };
-        Collection::new(pieces, RESERVE).wanted(large, free * FILE, is_on)
+        Collection::new(pieces, RESERVE).wanted(large, free * FILE, pieces.compaction() as u64, is_on)
     }
 
     #[test]

@@ -5,6 +5,7 @@ mod early;
 mod estimate;
 mod filter;
 mod garbage;
+mod growth;
 mod ingest;
 mod pacing;
 mod partitioning;
@@ -33,6 +34,7 @@ use self::buffer::Buffer;
 use self::early::EarlyCompactions;
 use self::filter::Filtering;
 use self::garbage::Collection;
+use self::growth::Growth;
 use self::pacing::Pacing;
 use self::partitioning::Partitioning;
 use self::recent::Recent;
@@ -70,6 +72,7 @@ struct Shared {
     collection: Collection,
     early: EarlyCompactions,
     filtering: Filtering,
+    growth: Growth,
     pacing: Pacing,
     partitioning: Partitioning,
     buffer: Buffer,
@@ -111,6 +114,7 @@ impl RocksEngine {
         let shared = Shared {
             early: EarlyCompactions::new(Arc::clone(&database), settings.pieces(), settings.reserve_bytes),
             filtering,
+            growth: Growth::new(settings.pieces(), settings.max_scale, settings.reserve_bytes),
             pacing: Pacing::new(&database, settings.pieces(), settings.reserve_bytes),
             database,
             settings: settings.clone(),
@@ -245,14 +249,19 @@ impl Engine for RocksEngine {
         self.change("flush", Shared::flush)
     }
 
+    fn flush_scale(&self) -> f64 {
+        self.shared.growth.scale()
+    }
+
     fn keep_up(&self) -> Result<(), EngineError> {
         self.change("maintain its files", |shared| {
             let free = free_bytes(&shared.incoming)?;
             shared.collection.look(&shared.database, free)?;
             shared.filtering.look(&shared.database, shared.settings.pieces())?;
+            shared.growth.look(&shared.database, free)?;
             shared.partitioning.look(&shared.database)?;
             let now = Instant::now();
-            shared.pacing.look(&shared.database, now, free)?;
+            shared.pacing.look(&shared.database, now, free, shared.growth.scale())?;
             shared.early.look(now, free)
         })
     }

@@ -103,7 +103,7 @@ impl Pacing {
     }
 
     /// Must be called about once a second.
-    pub(super) fn look(&self, database: &Database, now: Instant, free: u64) -> Result<(), Cause> {
+    pub(super) fn look(&self, database: &Database, now: Instant, free: u64, scale: f64) -> Result<(), Cause> {
         let (tables, table_bytes) = (database.tables()?, self.pieces.table() as u64);
         let spare = free.saturating_sub(needed_bytes(self.pieces, &tables));
         let sequence = database.db.latest_sequence_number();
@@ -111,6 +111,7 @@ impl Pacing {
             changes: sequence.saturating_sub(self.sequence.swap(sequence, Ordering::Relaxed)),
             youngest_files: database.property("rocksdb.num-files-at-level0")?,
             backlog_tables: database.property("rocksdb.estimate-pending-compaction-bytes")? / table_bytes,
+            scale,
             size_tables: tables.bytes() / table_bytes,
             is_short: is_short(spare, self.reserve),
         };
@@ -125,6 +126,8 @@ struct Load {
     changes: u64,
     youngest_files: u64,
     backlog_tables: u64,
+    /// How far the young levels have [grown](super::growth). Their usual backlog grows with them.
+    scale: f64,
     size_tables: u64,
     /// Whether the disk is short of space.
     is_short: bool,
@@ -138,7 +141,7 @@ impl Load {
         }
         let youngest =
             self.youngest_files.saturating_sub(MERGED_FILES) as f64 / (BACKLOG_FILES - MERGED_FILES) as f64;
-        let backlog = self.backlog_tables as f64 / BACKLOG_TABLES as f64;
+        let backlog = self.backlog_tables as f64 / self.scale / BACKLOG_TABLES as f64;
         youngest.max(backlog).clamp(LEAST_SHARE, 1.0)
     }
 }
@@ -156,13 +159,20 @@ mod tests {
     use crate::rocks::EngineSettings;
     use crate::rocks::pieces::congestion_percent;
 
-    const BUSY: Load =
-        Load { changes: 10_000, youngest_files: 0, backlog_tables: 0, size_tables: 1_000, is_short: false };
+    const BUSY: Load = Load {
+        changes: 10_000,
+        youngest_files: 0,
+        backlog_tables: 0,
+        scale: 1.0,
+        size_tables: 1_000,
+        is_short: false,
+    };
 
     #[test]
     fn compactions_speed_up_with_their_backlog() {
         let shares = [0, 64, 128, 1_000].map(|backlog_tables| Load { backlog_tables, ..BUSY }.share());
         assert_eq!(shares, [LEAST_SHARE, 0.5, 1.0, 1.0]);
+        assert_eq!(Load { backlog_tables: 128, scale: 2.0, ..BUSY }.share(), 0.5);
     }
 
     #[test]

@@ -33,11 +33,19 @@ pub struct EngineSettings {
     pub table_bytes: usize,
     /// If less free space than this is left, the space of removed values is reclaimed at once.
     pub reserve_bytes: u64,
+    /// In a large database, memtables and the young levels grow to this many times their size.
+    pub max_scale: f64,
 }
 
 impl Default for EngineSettings {
     fn default() -> Self {
-        Self { memtable_bytes: 32 << 20, cache_bytes: 128 << 20, table_bytes: 64 << 20, reserve_bytes: 0 }
+        Self {
+            memtable_bytes: 32 << 20,
+            cache_bytes: 128 << 20,
+            table_bytes: 64 << 20,
+            reserve_bytes: 0,
+            max_scale: 1.0,
+        }
     }
 }
 

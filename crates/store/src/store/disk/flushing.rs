@@ -66,10 +66,11 @@ impl Flushing {
 
     /// Returns whether a flush should begin: either because enough was applied, or because anything was applied and
     /// the last flush is long ago. The latter lets deletions free space even when nothing else is written.
-    /// `is_short` means that the disk is short of space.
-    pub(super) fn is_due(&mut self, now: Time, settings: &Settings, is_short: bool) -> bool {
+    /// `scale` multiplies what counts as enough, and `is_short` means that the disk is short of space.
+    pub(super) fn is_due(&mut self, now: Time, settings: &Settings, scale: f64, is_short: bool) -> bool {
         let bytes = self.bytes + self.removal_bytes;
-        let much = bytes >= settings.flush_bytes || self.entries >= settings.flush_entries;
+        let reaches = |amount: usize, limit: usize| amount as f64 >= limit as f64 * scale;
+        let much = reaches(bytes, settings.flush_bytes) || reaches(self.entries, settings.flush_entries);
         let late = bytes > 0 && now.since(self.begun) >= self.longest(now, settings, is_short);
         if self.under_way || !much && !late && !self.is_urgent {
             return false;
@@ -107,26 +108,38 @@ mod tests {
         let settings = Settings { flush_bytes: 100, flush_entries: 10, ..Settings::default() };
         let mut flushing = Flushing::new(at(0));
         flushing.applied(9, 99);
-        assert!(!flushing.is_due(at(1), &settings, false));
+        assert!(!flushing.is_due(at(1), &settings, 1.0, false));
         flushing.applied(0, 1);
-        assert!(flushing.is_due(at(1), &settings, false));
+        assert!(flushing.is_due(at(1), &settings, 1.0, false));
         flushing.applied(10, 0);
-        assert!(!flushing.is_due(at(1), &settings, false), "a flush is still running");
+        assert!(!flushing.is_due(at(1), &settings, 1.0, false), "a flush is still running");
         flushing.done();
-        assert!(flushing.is_due(at(1), &settings, false));
+        assert!(flushing.is_due(at(1), &settings, 1.0, false));
+    }
+
+    #[test]
+    fn larger_memtables_are_flushed_less_often() {
+        let settings = Settings { flush_bytes: 100, flush_entries: 10, ..Settings::default() };
+        for (entries, bytes) in [(1, 0), (0, 1)] {
+            let mut flushing = Flushing::new(at(0));
+            flushing.applied(24, 249);
+            assert!(!flushing.is_due(at(1), &settings, 2.5, false));
+            flushing.applied(entries, bytes);
+            assert!(flushing.is_due(at(1), &settings, 2.5, false));
+        }
     }
 
     #[test]
     fn small_backlogs_are_flushed_after_a_part_of_the_retention_time() {
         let settings = Settings::default();
         let mut flushing = Flushing::new(at(1_000));
-        assert!(!flushing.is_due(at(9_000), &settings, true), "an idle node writes nothing");
+        assert!(!flushing.is_due(at(9_000), &settings, 1.0, true), "an idle node writes nothing");
         flushing.applied(1, 1);
-        assert!(flushing.is_due(at(1_075), &settings, false));
+        assert!(flushing.is_due(at(1_075), &settings, 1.0, false));
         flushing.done();
         flushing.applied(1, 1);
-        assert!(!flushing.is_due(at(1_149), &settings, false));
-        assert!(flushing.is_due(at(1_083), &settings, true), "space is short");
+        assert!(!flushing.is_due(at(1_149), &settings, 1.0, false));
+        assert!(flushing.is_due(at(1_083), &settings, 1.0, true), "space is short");
     }
 
     /// Returns after how many seconds a flush is due, if `(removals, applied bytes)` come in each of the first `seconds`.
@@ -138,7 +151,7 @@ mod tests {
                 flushing.swept(at(*second), removals);
                 flushing.applied(0, bytes);
             }
-            flushing.is_due(at(*second), &settings, is_short)
+            flushing.is_due(at(*second), &settings, 1.0, is_short)
         })
     }
 

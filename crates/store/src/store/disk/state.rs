@@ -5,6 +5,7 @@ use raft::{RangeId, Time, WriteSeq};
 use super::flushing::Flushing;
 use super::log_writes::{BatchSeq, LogWrites};
 use crate::replica::Settings;
+use crate::storage::engine::Engine;
 use crate::storage::log_store::{LogBatch, LogItem};
 
 /// Both kinds of storage. The caller of the store writes the log and flushes the engine; this tracks how far it is.
@@ -69,8 +70,11 @@ impl<L, E> Disk<L, E> {
     }
 
     /// Begins a flush if one is due, and returns whether it did. `is_short` means that the disk is short of space.
-    pub(crate) fn begin_flush(&mut self, now: Time, settings: &Settings, is_short: bool) -> bool {
-        self.flushing.is_due(now, settings, is_short)
+    pub(crate) fn begin_flush(&mut self, now: Time, settings: &Settings, is_short: bool) -> bool
+    where
+        E: Engine,
+    {
+        self.flushing.is_due(now, settings, self.engine.flush_scale(), is_short)
     }
 
     pub(crate) fn flushed(&mut self) {
