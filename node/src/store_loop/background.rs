@@ -83,6 +83,7 @@ impl SnapshotSummary {
 /// The state of the background thread.
 pub(super) struct Background<E: Engine> {
     pub(super) snapshot_worker: SnapshotWorker<E>,
+    pub(super) engine: E,
     pub(super) ballast: Ballast,
     pub(super) capacity: Capacity,
     /// How often the snapshot worker checks for overdue transfers.
@@ -217,7 +218,7 @@ impl<E: Engine<View: Send> + Send> Background<E> {
     fn look(&mut self) -> Result<u64, Fault> {
         self.waiting.retain(|(_, _, answered)| !answered.is_closed());
         let free_bytes = self.free_bytes()?;
-        self.ballast.keep(free_bytes);
+        self.ballast.keep(free_bytes, self.engine.flush_scale());
         self.snapshot_worker.set_free_bytes(free_for_snapshots(
             free_bytes,
             self.reserve,

@@ -166,6 +166,7 @@ where
     let disk = data.clone();
     let background = Background {
         snapshot_worker,
+        engine: engine.clone(),
         ballast,
         capacity,
         tick,
