@@ -1,7 +1,7 @@
 //! Sets disk space aside for the next start. Without any free space, the databases cannot be opened, so nothing could
 //! be deleted either.
 
-use std::fs::{self, File};
+use std::fs::{self, OpenOptions};
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -14,7 +14,7 @@ const MAX: u64 = 192 << 20;
 /// A file that only occupies space.
 pub(super) struct Ballast {
     path: PathBuf,
-    /// The size of the file, or 0 if there is none.
+    /// The size that was found at the start or last asked for, even if that failed.
     bytes: u64,
     /// The free space that the file must leave.
     reserve: u64,
@@ -48,22 +48,29 @@ impl Ballast {
         Ok(ballast)
     }
 
-    /// Creates or enlarges the file for memtables of this `scale`, if there is enough space.
+    /// Creates or enlarges the file for memtables of this `scale`, if there is enough space. It never shrinks here,
+    /// because the scale falls when the disk fills up, and the large memtables may not be flushed yet.
     pub(super) fn keep(&mut self, free: u64, scale: f64) {
         let bytes = wanted_bytes(self.reserve, scale);
         if self.bytes >= bytes || free < self.reserve.saturating_add(2 * bytes) {
             return;
         }
-        // Set even if this fails: a file system that cannot preallocate space never will.
+        // A failure is not retried: under a quota, each attempt would briefly take all space that is left.
         self.bytes = bytes;
-        let kept = File::create(&self.path)
-            .and_then(|file| Ok(fallocate(&file, FallocateFlags::empty(), 0, bytes)?));
-        if let Err(error) = kept {
-            tracing::info!(%error, "cannot set space aside for a start on a full disk");
-            // A partial file is useless.
-            let _ = fs::remove_file(&self.path);
+        if let Err(error) = enlarge(&self.path, bytes) {
+            tracing::info!(%error, bytes, "cannot set space aside for a start on a full disk");
         }
     }
+}
+
+/// Creates or enlarges a file. If that fails, tries to give back what it has taken.
+fn enlarge(path: &Path, bytes: u64) -> io::Result<()> {
+    let file = OpenOptions::new().write(true).create(true).truncate(false).open(path)?;
+    let before = file.metadata()?.len();
+    fallocate(&file, FallocateFlags::empty(), 0, bytes).map_err(|error| {
+        let _ = if before == 0 { fs::remove_file(path) } else { file.set_len(before) };
+        error.into()
+    })
 }
 
 fn wanted_bytes(reserve: u64, scale: f64) -> u64 {
@@ -97,6 +104,17 @@ mod tests {
         );
         open(RESERVE / 4 - 1).keep(RESERVE / 4, 1.0);
         assert_eq!(there(), None);
+    }
+
+    #[test]
+    fn a_failure_leaves_the_file_as_it_was() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join(NAME);
+        assert!(enlarge(&path, u64::MAX).is_err() && !path.exists());
+        enlarge(&path, 1 << 20).unwrap();
+        assert!(enlarge(&path, u64::MAX).is_err());
+        let file = fs::metadata(&path).unwrap();
+        assert!(file.len() == 1 << 20 && file.blocks() * 512 >= file.len(), "{file:?}");
     }
 
     #[test]
