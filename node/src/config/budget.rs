@@ -32,6 +32,9 @@ const TABLE: (u64, u64) = (2 << 20, 64 << 20);
 /// Uncommitted writes take at most this fraction (1/64) of the disk, because a write in flight needs up to three
 /// times its size.
 const UNCOMMITTED: u64 = 64;
+/// The reserve has room for this many compactions of each database. If a client was reading the replaced files when one
+/// finished, they can remain until the next one has finished, too.
+const COMPACTIONS: usize = 2;
 
 /// The shares in bytes. The rest of the memory is for code, stacks, connections, open tables and the allocator.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -126,22 +129,25 @@ impl Budget {
         let data = Pieces::new(self.data_memtable, self.table);
         let memory = (self.memory / 4 * 3).saturating_sub(self.accounted()) as f64 / data.flush() as f64;
         let spare = self.reserve() - self.least_reserve() as u64;
-        let disk = spare as f64 / (2 * (data.compaction() + data.table()) + data.flush()) as f64;
+        let disk = spare as f64 / data_reserve(data) as f64;
         (1.0 + memory.min(disk)).min(MAX_SCALE)
     }
 
     fn least_reserve(&self) -> usize {
         let data = Pieces::new(self.data_memtable, self.table);
         let log = Pieces::new(self.log_memtable, self.log_memtable);
-        // A compaction of the data also copies the large values of at least one file. If a client was reading the
-        // replaced files when a compaction finished, they can remain until the next one has finished, too.
-        let compactions = 2 * (data.compaction() + data.table() + log.compaction());
         // A memtable takes whole batches, so the last one can exceed its size.
-        let flushes = data.flush() + MEMTABLES * raft::Settings::default().apply_bytes + log.flush();
+        let last_batches = MEMTABLES * raft::Settings::default().apply_bytes;
         // In the write-ahead log, then in the log's tables, then in those of the data.
         let in_flight = 3 * self.uncommitted;
-        compactions + flushes + in_flight
+        data_reserve(data) + last_batches + COMPACTIONS * log.compaction() + log.flush() + in_flight
     }
+}
+
+/// Returns the part of the reserve that grows with the pieces of the data.
+fn data_reserve(data: Pieces) -> usize {
+    // A compaction also copies the large values of at least one file.
+    COMPACTIONS * (data.compaction() + data.table()) + data.flush()
 }
 
 #[cfg(test)]

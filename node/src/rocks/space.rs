@@ -12,9 +12,14 @@ use crate::disk::Cause;
 /// New tables can be a little larger than those that they replace, in bytes.
 const MARGIN: u64 = 1 << 20;
 
+/// Returns the free space that a compaction can take, even after the database has grown.
+pub(super) fn compaction_bytes(pieces: Pieces, tables: &Tables) -> u64 {
+    tables.largest_compaction().max(pieces.compaction() as u64)
+}
+
 /// Returns the free space that the next compaction can take.
 pub(super) fn needed_bytes(pieces: Pieces, tables: &Tables) -> u64 {
-    tables.largest_compaction().max(pieces.compaction() as u64).min(tables.bytes() + MARGIN)
+    compaction_bytes(pieces, tables).min(tables.bytes() + MARGIN)
 }
 
 /// Controls whether a database compacts.

@@ -10,6 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use crate::disk::Cause;
 use crate::rocks::database::Database;
 use crate::rocks::pieces::Pieces;
+use crate::rocks::space::compaction_bytes;
 
 /// The share of garbage at which copying begins. It ends at half of that, below which it costs more than the space is worth.
 const PLENTY: f64 = 0.3;
@@ -42,7 +43,7 @@ impl Collection {
             bytes: database.property("rocksdb.live-blob-file-size")?,
             garbage: database.property("rocksdb.live-blob-file-garbage-size")?,
         };
-        let compaction = database.tables()?.largest_compaction().max(self.pieces.compaction() as u64);
+        let compaction = compaction_bytes(self.pieces, &*database.tables()?);
         let wanted = self.wanted(large, free, compaction, told > 0.0);
         // The number of files changes all the time, so half as many are still good enough.
         let covered = (told * large.files as f64) as u64;

@@ -65,8 +65,6 @@ impl Growth {
 
 #[cfg(test)]
 mod tests {
-    use std::ops::Range;
-
     use bytes::Bytes;
     use rand::Rng;
     use store::storage::engine::{Engine, Span};
@@ -94,10 +92,10 @@ mod tests {
         assert_eq!([200, 199].map(|free| growth.scale_for(u64::MAX, free)), [2.0, 1.0]);
     }
 
-    /// Returns a MiB of values that do not compress for each number.
-    fn entries(mibs: Range<usize>) -> impl Iterator<Item = (Bytes, Bytes)> {
+    /// Returns this many MiB of values that do not compress.
+    fn entries(mibs: usize) -> impl Iterator<Item = (Bytes, Bytes)> {
         let mut value = vec![0; VALUE];
-        (mibs.start * MIB / VALUE..mibs.end * MIB / VALUE).map(move |key| {
+        (0..mibs * MIB / VALUE).map(move |key| {
             rand::rng().fill(&mut value[..]);
             (Bytes::copy_from_slice(&key.to_be_bytes()), Bytes::copy_from_slice(&value))
         })
@@ -107,7 +105,7 @@ mod tests {
     fn write(engine: &RocksEngine) -> (bool, bool) {
         let (database, mut memtable_bytes) = (&engine.shared.database, 0);
         for _ in 0..5 {
-            for (key, value) in entries(0..3) {
+            for (key, value) in entries(3) {
                 database.db.put_opt(key, value, &engine.shared.unlogged).unwrap();
             }
             memtable_bytes = database.property("rocksdb.cur-size-active-mem-table").unwrap();
@@ -129,7 +127,7 @@ mod tests {
         engine.shared.database.db.set_options(&[("disable_auto_compactions", "true")]).unwrap();
         let all = [Span { start: vec![0], end: vec![1] }];
         let mibs = (2.0 * LEVEL_PART) as usize * PIECES.level() / MIB;
-        engine.ingest(&all, &mut entries(0..mibs).map(Ok)).unwrap();
+        engine.ingest(&all, &mut entries(mibs).map(Ok)).unwrap();
         engine.keep_up().unwrap();
         assert_eq!(engine.flush_scale(), 2.0);
         assert_eq!(write(&engine), (true, false));
