@@ -164,6 +164,20 @@ fn removals_keep_the_pace_of_the_writers() {
     assert!(mean > 0.9 && ratios.iter().all(|ratio| *ratio < 1.6), "{ratios:?}");
 }
 
+#[test]
+fn an_engine_that_has_grown_is_flushed_less_often() {
+    let most_unflushed = |scale| {
+        let mut world = one_node(24, |settings| settings.flush_entries = 10);
+        world.nodes[0].engine.set_flush_scale(scale);
+        let after_a_put = |_| {
+            world.done(put("key", "value"));
+            world.nodes[0].engine.unflushed()
+        };
+        (0..100).map(after_a_put).skip(50).max()
+    };
+    assert_eq!([1.0, 2.5].map(most_unflushed), [Some(9), Some(24)]);
+}
+
 /// Each flush of removals makes RocksDB rewrite much of a level.
 #[test]
 fn a_long_sweep_is_flushed_once() {

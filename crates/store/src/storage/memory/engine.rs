@@ -31,6 +31,7 @@ struct Shared {
     stagings: BTreeMap<String, MemoryEngine>,
     /// Bytes that estimates add for each of these keys.
     overestimated: Vec<(Vec<u8>, u64)>,
+    flush_scale: Option<f64>,
     /// Shared with the staging areas, which are on the same disk.
     faults: Arc<Mutex<Faults>>,
 }
@@ -89,6 +90,7 @@ impl MemoryEngine {
             collector: Collector::default(),
             stagings: stagings.collect(),
             overestimated: shared.overestimated.clone(),
+            flush_scale: None,
             faults: Arc::clone(faults),
         };
         Self { shared: Arc::new(Mutex::new(copy)) }
@@ -113,6 +115,11 @@ impl MemoryEngine {
     /// Adds `bytes` to the estimates that include `key`. A real engine counts a whole block at the block's last key.
     pub fn overestimate(&self, key: &[u8], bytes: u64) {
         lock(&self.shared).overestimated.push((key.to_vec(), bytes));
+    }
+
+    /// Sets what [`Engine::flush_scale`] returns, as if the database had grown.
+    pub fn set_flush_scale(&self, scale: f64) {
+        lock(&self.shared).flush_scale = Some(scale);
     }
 
     /// Damages a durable value. From now on, reading it is an error, even after a crash. Existing views are
@@ -207,6 +214,10 @@ impl Engine for MemoryEngine {
         shared.change("flush")?;
         shared.flush_oldest(usize::MAX);
         Ok(())
+    }
+
+    fn flush_scale(&self) -> f64 {
+        lock(&self.shared).flush_scale.unwrap_or(1.0)
     }
 
     fn set_gc_threshold(&self, span: Span, threshold: Timestamp) -> Result<(), EngineError> {
