@@ -171,9 +171,7 @@ pub trait Engine: Clone {
     fn flush(&self) -> Result<(), EngineError>;
 
     /// Returns how many times the usual amount should be written between two flushes. It is at least 1.
-    fn flush_scale(&self) -> f64 {
-        1.0
-    }
+    fn flush_scale(&self) -> f64;
 
     /// Reclaims the space of removed data where possible. Call this about once a second, in parallel with everything
     /// else.

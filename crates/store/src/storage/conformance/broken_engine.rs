@@ -140,6 +140,10 @@ impl Engine for Broken {
         if self.bug == Bug::FlushForgets { Ok(()) } else { self.inner.flush() }
     }
 
+    fn flush_scale(&self) -> f64 {
+        self.inner.flush_scale()
+    }
+
     fn read_persisted(&self, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
         match self.bug {
             Bug::PersistedIsCurrent => self.inner.view().get(key),

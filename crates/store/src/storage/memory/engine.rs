@@ -90,7 +90,7 @@ impl MemoryEngine {
             collector: Collector::default(),
             stagings: stagings.collect(),
             overestimated: shared.overestimated.clone(),
-            flush_scale: None,
+            flush_scale: shared.flush_scale,
             faults: Arc::clone(faults),
         };
         Self { shared: Arc::new(Mutex::new(copy)) }
