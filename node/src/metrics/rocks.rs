@@ -24,7 +24,7 @@ const LEVELS: [Level; 10] = [
         "Rate to which writes are slowed down, 0 if they are not",
         |of| of.delayed_write_rate as f64,
     ),
-    ("rocksdb_write_stopped", "1 if writes wait for flushes and compactions", |of| {
+    ("rocksdb_write_stopped", "1 if flushes or compactions hold up writes", |of| {
         f64::from(u8::from(of.stopped))
     }),
     ("rocksdb_block_cache_bytes", "Memory used by the block cache", |of| of.cache_bytes as f64),

@@ -25,7 +25,7 @@ pub struct Levels {
     pub pending_compaction_bytes: u64,
     /// Rate to which writes are slowed down, in bytes per second. Zero if they are not.
     pub delayed_write_rate: u64,
-    /// Whether writes wait until flushes and compactions have caught up.
+    /// Whether writes wait or are refused until flushes and compactions have caught up.
     pub stopped: bool,
     /// Memory used by the block cache.
     pub cache_bytes: u64,
@@ -60,10 +60,10 @@ impl Gauge {
         tables.into_iter().map(|bytes| (bytes as f64 * factor) as u64).collect()
     }
 
-    /// Returns how far the compactions are behind. Not far above 100, the database blocks its writers.
+    /// Returns how far the compactions are behind. At 100, the store refuses writes.
     #[must_use]
     pub fn congestion_percent(&self) -> u32 {
-        // Without room for compactions it blocks nobody, and waiting would only hold up the deletes that make room.
+        // Without room for compactions, waiting would only hold up the deletes that make room.
         if self.0.has_room_to_compact() { pieces::congestion_percent(self.youngest_files()) } else { 0 }
     }
 
@@ -84,7 +84,7 @@ impl Gauge {
             garbage_bytes: value("rocksdb.live-blob-file-garbage-size"),
             pending_compaction_bytes: value("rocksdb.estimate-pending-compaction-bytes"),
             delayed_write_rate: value("rocksdb.actual-delayed-write-rate"),
-            stopped: value("rocksdb.is-write-stopped") > 0,
+            stopped: value("rocksdb.is-write-stopped") > 0 || self.congestion_percent() >= 100,
             cache_bytes: value("rocksdb.block-cache-usage"),
             pinned_cache_bytes: value("rocksdb.block-cache-pinned-usage"),
         }

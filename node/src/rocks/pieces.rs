@@ -15,8 +15,8 @@ pub(super) const MERGED_FILES: u64 = 12;
 pub(super) const SPARE_FILES: u64 = CONGESTED_FILES.0 - MERGED_FILES;
 /// The numbers of files in the youngest level between which the store slows writers down, until it refuses them.
 const CONGESTED_FILES: (u64, u64) = (20, 32);
-/// The number of files in the youngest level at which writers wait. RocksDB would slow them down earlier, for longer
-/// than a leader may be silent.
+/// The number of files in the youngest level at which writers wait, unless a store throttles them. RocksDB would slow
+/// them down earlier, for longer than a leader may be silent.
 const MAX_FILES: i32 = 36;
 /// The size of the level below the youngest, in tables. It matches what is merged into it.
 const LEVEL: usize = 5;
@@ -92,10 +92,10 @@ impl Pieces {
     }
 }
 
-/// Returns how close to stopping its writers a database is with this many files in the youngest level.
+/// Returns how close to refusing writes the store is with this many files in the youngest level. It can exceed 100.
 pub(super) fn congestion_percent(youngest_files: u64) -> u32 {
     let (from, to) = CONGESTED_FILES;
-    (100 * (youngest_files.clamp(from, to) - from) / (to - from)) as u32
+    u32::try_from(100 * youngest_files.saturating_sub(from) / (to - from)).unwrap_or(u32::MAX)
 }
 
 /// Returns whether a writer has to wait for a flush.

@@ -309,6 +309,7 @@ fn offline(config: &Config, budget: &Budget) -> Offline {
             table_bytes: budget.table,
             max_scale: budget.max_scale(),
             reserve_bytes: budget.reserve(),
+            is_throttled: false,
         },
         log: LogSettings {
             segment_bytes: budget.log_segment(),

@@ -77,7 +77,9 @@ pub fn start(parts: Parts) -> Result<(Handle, Running), Fault> {
     let ballast =
         Ballast::open(&parts.data, parts.snapshot_worker.reserve_bytes, parts.engine.max_scale, free)
             .map_err(|error| Fault::NoFreeSpace { detail: error.to_string() })?;
-    let offline = Offline { data: parts.data.clone(), engine: parts.engine.clone(), log: parts.log.clone() };
+    // The loop must go on sending heartbeats, so the store throttles its clients instead.
+    let engine = EngineSettings { is_throttled: true, ..parts.engine.clone() };
+    let offline = Offline { data: parts.data.clone(), engine, log: parts.log.clone() };
     let (log, engine) = offline.open()?;
     let databases: Databases = Arc::new([(folders::LOG, log.gauge()), (folders::ENGINE, engine.gauge())]);
     let has_hard_links = engine.has_hard_links();

@@ -7,7 +7,7 @@ use node::rocks::{EngineSettings, RocksEngine};
 use store::storage::engine::{Batch, Engine, Span, View};
 use tempfile::TempDir;
 
-/// More than the 36 files in the youngest level at which RocksDB stops all writes.
+/// More than the 36 files in the youngest level at which RocksDB stops a writer that is not throttled.
 const FILES: u8 = 40;
 
 /// Opens an engine in which other ranges have written before and after all keys of a test.

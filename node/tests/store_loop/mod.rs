@@ -1,6 +1,7 @@
 //! Tests of the threads of a node's store, with real RocksDB databases.
 
 mod cluster;
+mod congestion;
 mod one_node;
 mod prefetch;
 pub(crate) mod rig;

@@ -17,7 +17,7 @@ use tokio::task::{spawn_local, yield_now};
 
 use crate::store_loop::rig::{Node, block_on, found, get, put};
 
-async fn one(data: &TempDir) -> Node {
+pub(super) async fn one(data: &TempDir) -> Node {
     let node = Node::alone(data.path());
     node.bootstrap(vec![(NodeId(1), node.disk())]).await;
     node.until_it_leads().await;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use raft::{Body, Entry, Header, Message, NodeId, Payload, RangeId, Time};
+use raft::{Append, Body, Entry, Header, Message, NodeId, Payload, RangeId, Time};
 
 use super::Store;
 use super::admin::{AdminError, AdminReply, AdminRequest};
@@ -97,17 +97,20 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         self.with(now, message.range, |replica, context, out| replica.step(context, header, message, out));
     }
 
-    /// Returns whether a message brings commands that the engine cannot take now. The leader will send them again. Those
-    /// of the system range are few and small, and all other ranges depend on them. And a new leader serves no reads
-    /// until it has committed the entries of earlier terms.
+    /// Returns whether a message brings commands that the engine cannot take now. The leader will send them again. But a
+    /// new leader serves no reads until it has committed the entries of earlier terms.
     fn is_too_much(&self, message: &Message) -> bool {
-        let Body::Append(append) = &message.body else { return false };
+        let Body::Append(Append { entries, .. }) = &message.body else { return false };
         let is_new_command =
             |entry: &Entry| entry.term == message.term && matches!(entry.payload, Payload::Command(_));
-        self.throttle.is_stopped()
-            && !(message.range == FIRST_RANGE && self.replicas.is_split())
-            && !append.entries.is_empty()
-            && append.entries.iter().all(is_new_command)
+        let is_etcd = |entry: &Entry| matches!(&entry.payload, Payload::Command(of) if effects::is_etcd(of));
+        let is_refused = if message.range == FIRST_RANGE && self.replicas.is_split() {
+            // All other ranges depend on the system range. Its commands are few and small, except for those of etcd.
+            self.throttle.is_overrun() && entries.iter().any(is_etcd)
+        } else {
+            self.throttle.is_stopped() && !entries.is_empty()
+        };
+        is_refused && entries.iter().all(is_new_command)
     }
 
     /// Returns whether a user range may get a message. These checks concern the whole node, so the core cannot make them.

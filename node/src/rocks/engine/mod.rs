@@ -300,8 +300,8 @@ impl Engine for RocksEngine {
         self.change("remove a span", |shared| {
             shared.database.write(changes, &shared.unlogged)?;
             shared.flush()?;
-            // Otherwise all files ingested there would go into the youngest level, above the removal, and RocksDB stops
-            // all writes when that level has too many files.
+            // Otherwise all files ingested there would go into the youngest level, above the removal, and writes are
+            // refused when that level has too many files.
             shared.compact(&used)?;
             // By now, no compaction can report old data any more.
             shared.filtering.collector.forget(spans);

@@ -20,6 +20,8 @@ const REMOVALS_IN_A_ROW: usize = 76 * 128;
 const SHARD: usize = 32 << 20;
 /// The cache has at most two to the power of this many shards, as by default.
 const SHARD_BITS: u32 = 6;
+/// RocksDB's own value for a limit on files that is never reached.
+const UNLIMITED_FILES: i32 = 1 << 30;
 
 /// Limits on the memory and disk space that the engine uses.
 #[derive(Clone, Debug)]
@@ -35,6 +37,8 @@ pub struct EngineSettings {
     pub reserve_bytes: u64,
     /// In a large database, memtables and the young levels grow to this many times their size.
     pub max_scale: f64,
+    /// Whether the writer slows down by itself while compactions are behind. RocksDB then never makes it wait for them.
+    pub is_throttled: bool,
 }
 
 impl Default for EngineSettings {
@@ -45,6 +49,7 @@ impl Default for EngineSettings {
             table_bytes: 64 << 20,
             reserve_bytes: 0,
             max_scale: 1.0,
+            is_throttled: false,
         }
     }
 }
@@ -64,6 +69,12 @@ impl EngineSettings {
         let mut options =
             database::options(self.pieces())?.get_options_from_string(format!("{hints};{uncache}"))?;
         options.set_level_zero_file_num_compaction_trigger(MERGED_FILES as i32);
+        if self.is_throttled {
+            // No margin would do. The log may hold many memtables' worth of entries that have to be applied, and any number
+            // of files can pile up while the disk is too full to compact.
+            options.set_level_zero_slowdown_writes_trigger(UNLIMITED_FILES);
+            options.set_level_zero_stop_writes_trigger(UNLIMITED_FILES);
+        }
         // A get does not know the timestamp of its version, so the filters leave that out. Each table has this name, and
         // its filter is only used while the name is the same.
         options.set_prefix_extractor(SliceTransform::create("kvcluster.filter_prefix.1", prefix, None));

@@ -144,7 +144,7 @@ fn clear_above(shared: &Shared, incoming: &[Table]) -> Result<(), Cause> {
 }
 
 /// Compacts the youngest level if it is filling up. Adopted files end up there if tables of other ranges reach across
-/// their span, and RocksDB stops all writes when that level has too many files.
+/// their span, and the store refuses writes when that level has too many files.
 fn make_room(engine: &RocksEngine, spans: &[Span]) -> Result<(), EngineError> {
     if engine.gauge().levels().youngest_files < MERGED_FILES {
         return Ok(());

@@ -152,7 +152,7 @@ impl World {
             FaultKind::SlowDisk { length, .. } => {
                 self.hosts[host].slow_until = self.now + length;
                 self.coverage.hit(Mark::SlowDisk);
-                self.congest(host, [0, 0, 30, 100][pick as usize >> 10 & 3]);
+                self.congest(host, [0, 0, 30, 100, 0, 0, 30, 150][pick as usize >> 10 & 7]);
                 self.queue.push(self.now + length, Event::Compacted { host });
             }
             // Counted when it happens.

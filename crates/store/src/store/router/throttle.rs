@@ -1,5 +1,5 @@
-//! Slows down writers while the engine's compactions are behind. An engine that falls too far behind blocks whoever
-//! writes to it, and the store has to send heartbeats.
+//! Slows down writers while the engine's compactions are behind. The engine could only do that by blocking the
+//! store, which has to send heartbeats.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -13,6 +13,8 @@ use crate::replica::Settings;
 const LONGEST_DELAY: Duration = Duration::from_millis(800);
 /// When a refused client may try again, in milliseconds.
 const RETRY_MILLIS: u64 = 200;
+/// The congestion from which the system range may lag. All reads and writes of the node may have to wait for that one.
+const OVERRUN_PERCENT: u32 = 130;
 
 /// The writes that are being delayed.
 #[derive(Debug, Default)]
@@ -34,9 +36,14 @@ impl Throttle {
         self.congestion_percent > 0 || !self.delayed.is_empty()
     }
 
-    /// Returns whether the engine must get no more than what is in the logs already.
+    /// Returns whether this node takes no new writes, except for those in a follower of the system range.
     pub(crate) fn is_stopped(&self) -> bool {
         self.congestion_percent >= 100
+    }
+
+    /// Returns whether the engine has fallen further behind although writes were stopped.
+    pub(crate) fn is_overrun(&self) -> bool {
+        self.congestion_percent >= OVERRUN_PERCENT
     }
 
     /// Delays a write, or refuses it.
