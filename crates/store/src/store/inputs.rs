@@ -103,10 +103,9 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         let Body::Append(Append { entries, .. }) = &message.body else { return false };
         let is_new_command =
             |entry: &Entry| entry.term == message.term && matches!(entry.payload, Payload::Command(_));
-        let is_etcd = |entry: &Entry| matches!(&entry.payload, Payload::Command(of) if effects::is_etcd(of));
         let is_refused = if message.range == FIRST_RANGE && self.replicas.is_split() {
             // All other ranges depend on the system range. Its commands are few and small, except for those of etcd.
-            self.throttle.is_overrun() && entries.iter().any(is_etcd)
+            self.throttle.is_overrun() && entries.iter().any(effects::is_etcd)
         } else {
             self.throttle.is_stopped() && !entries.is_empty()
         };

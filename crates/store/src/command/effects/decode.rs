@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use raft::codec::decode_configuration;
-use raft::{Configuration, LogIndex, LogPosition, RangeId, Term};
+use raft::{Configuration, Entry, LogIndex, LogPosition, Payload, RangeId, Term};
 
 use super::error::{Damaged, DecodeError};
 use super::{
@@ -39,8 +39,8 @@ pub fn stands_alone(bytes: &[u8]) -> bool {
 }
 
 /// Returns whether an entry claims to concern only the etcd keyspace.
-pub(crate) fn is_etcd(bytes: &[u8]) -> bool {
-    bytes.starts_with(&[FORMAT, kind::ETCD])
+pub(crate) fn is_etcd(entry: &Entry) -> bool {
+    matches!(&entry.payload, Payload::Command(command) if command.starts_with(&[FORMAT, kind::ETCD]))
 }
 
 /// Returns the bytes that the checksum covers, if it matches.

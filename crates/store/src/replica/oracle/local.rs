@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use raft::{Configuration, Entry, LogIndex, Payload, RangeId, Target, Time};
+use raft::{Configuration, Entry, LogIndex, RangeId, Target, Time};
 
 use crate::canary::{Canary, planted};
 use crate::command::control::{ControlMessage, TimestampBlock, TimestampRequest};
@@ -49,8 +49,7 @@ impl Oracle {
 
     /// Notes applied entries. The first entry of the term is among them before anything is handed out.
     pub(super) fn applied(&mut self, entries: &[Entry]) {
-        let is_native =
-            |entry: &&Entry| !matches!(&entry.payload, Payload::Command(command) if is_etcd(command));
+        let is_native = |entry: &&Entry| !is_etcd(entry);
         self.last_native = entries.iter().rfind(is_native).map_or(self.last_native, |entry| entry.index);
     }
 
