@@ -1,6 +1,5 @@
-//! Slow work that must not block the store loop: snapshot transfers, and checks of the free disk space.
+//! Transfers and installs snapshots, without blocking the store loop.
 
-use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,8 +12,6 @@ use store::storage::engine::Engine;
 use store::store::RangeCounts;
 use tokio::sync::{oneshot, watch};
 
-use super::Databases;
-use super::ballast::Ballast;
 use super::capacity::Capacity;
 use super::clock::monotonic_nanos;
 use super::fault::Fault;
@@ -22,18 +19,11 @@ use super::inbox::{Input, SnapshotInput};
 use super::load_meter::LoadMeter;
 use super::priority::{Throughput, start_bulk_thread};
 use super::queue::Queue;
+use super::space::{self, Volume};
 use super::start::Shared;
-use crate::config::cpu_limit;
-use crate::disk;
 
 /// The maximum number of snapshot bytes to read or write before the queue is checked again.
 const BUDGET: u64 = 1 << 20;
-/// The interval between checks of the free space, normally and when little is left: clients can write hundreds of
-/// megabytes per second.
-const FREE_SPACE_PERIOD: Duration = Duration::from_secs(1);
-const SHORT_SPACE_PERIOD: Duration = Duration::from_millis(100);
-/// If less than this is left above the reserve, space is checked more often.
-const LITTLE: u64 = 2 << 30;
 /// The maximum number of peers' requests for pieces that wait for the snapshot worker.
 const MAX_WAITING: usize = 256;
 
@@ -83,20 +73,14 @@ impl SnapshotSummary {
 /// The state of the background thread.
 pub(super) struct Background<E: Engine> {
     pub(super) snapshot_worker: SnapshotWorker<E>,
-    pub(super) engine: E,
-    pub(super) ballast: Ballast,
+    /// Measured on this thread, because files would be miscounted while a snapshot moves them.
     pub(super) capacity: Capacity,
     /// How often the snapshot worker checks for overdue transfers.
     pub(super) tick: Duration,
     pub(super) tasks: Arc<Queue<Task>>,
-    /// A folder on the disk whose free space is checked.
-    pub(super) data: PathBuf,
-    /// Whether that disk has hard links.
+    pub(super) volume: Arc<Volume>,
+    /// Whether that volume has hard links.
     pub(super) has_hard_links: bool,
-    /// The databases on this disk.
-    pub(super) databases: Databases,
-    /// The free space that clients may not use.
-    pub(super) reserve: u64,
     /// The peers that wait for pieces.
     pub(super) waiting: Vec<(NodeId, ChunkRequest, oneshot::Sender<ChunkContent>)>,
     pub(super) summary: watch::Sender<SnapshotSummary>,
@@ -128,7 +112,7 @@ impl<E: Engine<View: Send> + Send> Background<E> {
             tasks: Vec::new(),
             last: monotonic_nanos(),
             since_look: Duration::ZERO,
-            period: FREE_SPACE_PERIOD,
+            period: space::PERIOD,
             meter: LoadMeter::new(&self.shared.counters),
         };
         loop {
@@ -165,8 +149,8 @@ impl<E: Engine<View: Send> + Send> Background<E> {
         *since_look += elapsed;
         if since_look >= period {
             *since_look = Duration::ZERO;
-            let spare = self.look()?.saturating_sub(self.reserve);
-            *period = if spare < LITTLE { SHORT_SPACE_PERIOD } else { FREE_SPACE_PERIOD };
+            let free = self.look()?;
+            *period = self.volume.period(free);
         }
         Ok(true)
     }
@@ -214,21 +198,18 @@ impl<E: Engine<View: Send> + Send> Background<E> {
         }
     }
 
-    /// Checks and publishes the free space, and returns it.
+    /// Publishes the capacity and the state of the transfers. Tells the worker how much space is free, and returns that.
     fn look(&mut self) -> Result<u64, Fault> {
         self.waiting.retain(|(_, _, answered)| !answered.is_closed());
-        let free_bytes = self.free_bytes()?;
-        self.ballast.keep(free_bytes, self.engine.flush_scale());
+        // The space thread's figure would not do: it lacks what the worker has written since.
+        let free = self.volume.free_bytes()?;
         self.snapshot_worker.set_free_bytes(free_for_snapshots(
-            free_bytes,
-            self.reserve,
+            free,
+            self.volume.reserve,
             self.has_hard_links,
         ));
-        self.shared.inbox.send_now(Input::FreeBytes(free_bytes));
-        // It may change while the process runs, as when a pod is resized.
-        self.shared.inbox.send_now(Input::CpuLimit(cpu_limit()));
         if self.capacity.is_due() {
-            self.shared.inbox.send_now(Input::CapacityBytes(self.capacity.measure(&self.data)?));
+            self.shared.inbox.send_now(Input::CapacityBytes(self.capacity.measure(&self.volume.data)?));
         }
         let summary = SnapshotSummary {
             counters: *self.snapshot_worker.counters(),
@@ -239,21 +220,8 @@ impl<E: Engine<View: Send> + Send> Background<E> {
             *published = summary;
             changed
         });
-        Ok(free_bytes)
+        Ok(free)
     }
-
-    /// Returns the free space, less what a compaction needs beyond the reserve.
-    fn free_bytes(&self) -> Result<u64, Fault> {
-        let free = free_bytes(&self.data)?;
-        self.databases
-            .iter()
-            .try_fold(free, |left, (_, database)| Ok(left.saturating_sub(database.look_for_space()?)))
-    }
-}
-
-/// Returns the number of bytes that can still be written.
-pub(super) fn free_bytes(folder: &Path) -> Result<u64, Fault> {
-    disk::free_bytes(folder).map_err(|error| Fault::NoFreeSpace { detail: error.to_string() })
 }
 
 /// Returns the free space that the snapshot worker may count on, including the `reserve`. Without hard links, a

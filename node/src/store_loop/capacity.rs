@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 
 use walkdir::WalkDir;
 
-use super::background::free_bytes;
 use super::fault::Fault;
+use super::space::free_bytes;
 
 /// The time between two measurements: at least this long, and so many times as long as the last one took.
 const PAUSE: (Duration, u32) = (Duration::from_secs(5), 200);

@@ -7,8 +7,9 @@
 //!   answers ◄──┤ "store" ├──────────► "log":    one synced write for all batches that wait ──► inbox
 //!              │         ├──────────► "flush":  flushes of the data engine ──────────────────► inbox
 //!              │         ├──────────► "placement": plans of where replicas should be ────────► inbox
-//!              └─────────┘ ◄────────► "background": snapshots on their way, free space
+//!              └─────────┘ ◄────────► "background": snapshots on their way
 //!                                     "bulk":   the same at a low priority, while much is copied
+//!                                     "space":  the free space of the disk ─────────────────► inbox
 //!                                     "watchdog":   a disk that does not answer
 //! ```
 //!
@@ -45,6 +46,7 @@ mod released;
 mod requests;
 mod run;
 mod size;
+mod space;
 mod start;
 mod summary;
 mod surveyor;

@@ -10,11 +10,11 @@ use store::storage::engine::Engine;
 use store::storage::log_store::{LogReader, LogStore};
 use store::store::{NodeStatus, Start, Store};
 
-use super::background::free_bytes;
 use super::clock;
 use super::fault::Fault;
 use super::folders::{self, Folders};
 use super::released::ReleasedSnapshots;
+use super::space::free_bytes;
 use crate::log_store::{DiskLogStore, LogSettings};
 use crate::rocks::{EngineSettings, RocksEngine};
 

@@ -12,7 +12,7 @@ use store::store::Start;
 use tokio::sync::watch;
 
 use super::applied::Applied;
-use super::background::{Background, SnapshotSummary, free_bytes, free_for_snapshots};
+use super::background::{Background, SnapshotSummary, free_for_snapshots};
 use super::ballast::Ballast;
 use super::capacity::Capacity;
 use super::congestion_meter::CongestionMeter;
@@ -28,6 +28,7 @@ use super::offline::{Offline, open_store};
 use super::prefetch::{self, Prefetcher};
 use super::queue::{Owner, Queue};
 use super::run::{Outbound, StoreLoop};
+use super::space::{SpaceChecker, Volume, free_bytes};
 use super::summary::Publisher;
 use super::surveyor::Surveyor;
 use super::waiting::Waiting;
@@ -165,18 +166,21 @@ where
     let log_writer =
         LogWriter { store: log, batches, applied, pulse: Arc::clone(&writes), shared: shared.clone() };
     let flusher = Flusher { engine: engine.clone(), flushes: to_flush, shared: shared.clone() };
-    let disk = data.clone();
-    let background = Background {
-        snapshot_worker,
+    let volume = Arc::new(Volume::new(data.clone(), reserve));
+    let space = SpaceChecker {
+        volume: Arc::clone(&volume),
+        databases,
         engine: engine.clone(),
         ballast,
+        shared: shared.clone(),
+    };
+    let background = Background {
+        snapshot_worker,
         capacity,
         tick,
         tasks,
+        volume,
         has_hard_links,
-        data,
-        databases,
-        reserve,
         waiting: Vec::new(),
         summary: snapshots,
         shared: shared.clone(),
@@ -186,15 +190,24 @@ where
         vec![Watched::new(turns, "a turn of the store loop"), Watched::new(writes, "a write of the log")];
     watched.extend(reads.iter().map(|pulse| Watched::new(Arc::clone(pulse), "a read for a get")));
     let (stopped, stop) = mpsc::channel();
+    let (checking, checks_ended) = mpsc::channel();
     let (faults, inbox) = (shared.faults.clone(), Arc::clone(&shared.inbox));
 
-    let mut running = Running { shared, prefetcher, surveyor, threads: Vec::new(), watchdog: None };
-    running.spawn("watchdog", move || watch(watched, &stop, &disk, &faults))?;
+    let mut running = Running {
+        shared,
+        prefetcher,
+        surveyor,
+        threads: Vec::new(),
+        checking: Some(checking),
+        watchdog: None,
+    };
+    running.spawn("watchdog", move || watch(watched, &stop, &data, &faults))?;
     running.watchdog = running.threads.pop().map(|thread| (stopped, thread));
     running.spawn("log", move || log_writer.run())?;
     running.spawn("flush", move || flusher.run())?;
     running.spawn("placement", move || plan_runner::run(&to_plan, &inbox))?;
     running.spawn("background", move || background.run())?;
+    running.spawn("space", move || space.run(&checks_ended))?;
     for (thread, pulse) in reads.into_iter().enumerate() {
         let (prefetcher, counters) = (Arc::clone(&running.prefetcher), Arc::clone(&running.shared.counters));
         let engine = engine.clone();
@@ -211,6 +224,8 @@ pub struct Running {
     prefetcher: Arc<Prefetcher>,
     surveyor: Surveyor,
     threads: Vec<JoinHandle<()>>,
+    /// The space thread ends when this is dropped.
+    checking: Option<mpsc::Sender<()>>,
     /// Ends when the sender is dropped.
     watchdog: Option<(mpsc::Sender<()>, JoinHandle<()>)>,
 }
@@ -264,7 +279,8 @@ impl Running {
         fault.map_or(Ok(()), Err)
     }
 
-    fn close(&self) {
+    fn close(&mut self) {
+        self.checking = None;
         self.shared.inbox.close();
         self.prefetcher.close();
     }

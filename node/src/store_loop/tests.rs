@@ -132,6 +132,30 @@ fn a_panic_of_a_thread_is_a_fault() {
     assert_eq!(running.stop(), Err(fault));
 }
 
+/// The installation of a snapshot can hold up the background thread for minutes.
+#[test]
+fn the_free_space_is_checked_while_the_background_thread_is_held_up() {
+    let data = TempDir::new().unwrap();
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let (handle, running) = start(data.path(), &Arc::new(AtomicU8::new(WELL)));
+    // The background thread blocks on this guard when it first publishes its state.
+    let guard = handle.snapshots.borrow();
+    let free_bytes = async || handle.status().await.unwrap().free_bytes;
+    let test = async {
+        for name in ["first", "second"] {
+            let before = free_bytes().await;
+            std::fs::write(data.path().join(name), vec![1; 1 << 20]).unwrap();
+            while free_bytes().await == before {
+                tokio::time::sleep(Duration::from_millis(10)).await;
+            }
+        }
+    };
+    let checked = runtime.block_on(async { tokio::time::timeout(Duration::from_secs(30), test).await });
+    drop(guard);
+    running.stop().unwrap();
+    checked.expect("the store learns that the free space has changed");
+}
+
 /// A script asks for the status until there is a leader, and then goes on with a call that reads the summary.
 #[tokio::test]
 async fn the_summary_is_no_older_than_a_status() {
