@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use rocksdb::Range;
 use store::storage::engine::{EngineError, Span};
+use store::store::STOPPED_PERCENT;
 
 use super::database::Database;
 use super::pieces;
@@ -84,7 +85,7 @@ impl Gauge {
             garbage_bytes: value("rocksdb.live-blob-file-garbage-size"),
             pending_compaction_bytes: value("rocksdb.estimate-pending-compaction-bytes"),
             delayed_write_rate: value("rocksdb.actual-delayed-write-rate"),
-            stopped: value("rocksdb.is-write-stopped") > 0 || self.congestion_percent() >= 100,
+            stopped: value("rocksdb.is-write-stopped") > 0 || self.congestion_percent() >= STOPPED_PERCENT,
             cache_bytes: value("rocksdb.block-cache-usage"),
             pinned_cache_bytes: value("rocksdb.block-cache-pinned-usage"),
         }

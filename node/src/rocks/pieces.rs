@@ -102,3 +102,17 @@ pub(super) fn congestion_percent(youngest_files: u64) -> u32 {
 pub(super) const fn are_too_many(waiting_memtables: u64) -> bool {
     waiting_memtables >= WAITING_MEMTABLES as u64
 }
+
+#[cfg(test)]
+mod tests {
+    use store::store::{OVERRUN_PERCENT, STOPPED_PERCENT};
+
+    use super::*;
+
+    #[test]
+    fn the_store_throttles_at_the_numbers_of_files_that_the_manual_gives() {
+        let files_at = |percent| (0..100).find(|files| congestion_percent(*files) >= percent);
+        assert_eq!(congestion_percent(20), 0);
+        assert_eq!([1, STOPPED_PERCENT, OVERRUN_PERCENT].map(files_at), [21, 32, 36].map(Some));
+    }
+}

@@ -59,6 +59,7 @@ pub use network::NodeEnvelope;
 pub use output::Output;
 pub use placement::{Move, MoveStep, Plan, RangeSample, Reason, RuleState, RuleStatus, Tolerance};
 pub use replicas::{RangeCounts, StoreCall};
+pub use router::{OVERRUN_PERCENT, STOPPED_PERCENT};
 pub use routes::{Route, Routes};
 pub use scheduler::{Alone, SLOT, Work, Workers};
 pub use status::{NodeCounters, NodeStatus};

@@ -8,6 +8,7 @@ mod throttle;
 pub(super) use admission::Admission;
 pub(super) use internal::InternalRequests;
 pub(super) use throttle::Throttle;
+pub use throttle::{OVERRUN_PERCENT, STOPPED_PERCENT};
 
 use bytes::Bytes;
 use raft::{NodeId, RangeId};

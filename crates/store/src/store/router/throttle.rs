@@ -13,13 +13,15 @@ use crate::replica::Settings;
 const LONGEST_DELAY: Duration = Duration::from_millis(800);
 /// When a refused client may try again, in milliseconds.
 const RETRY_MILLIS: u64 = 200;
+/// The congestion from which writes are refused.
+pub const STOPPED_PERCENT: u32 = 100;
 /// The congestion from which the system range may lag. All reads and writes of the node may have to wait for that one.
-const OVERRUN_PERCENT: u32 = 130;
+pub const OVERRUN_PERCENT: u32 = 130;
 
 /// The writes that are being delayed.
 #[derive(Debug, Default)]
 pub(crate) struct Throttle {
-    /// How far the compactions are behind. At 100, the engine takes no new writes.
+    /// How far the compactions are behind.
     congestion_percent: u32,
     /// In the order of their arrival, each with the end of its delay.
     delayed: VecDeque<(Time, Call)>,
@@ -38,7 +40,7 @@ impl Throttle {
 
     /// Returns whether this node takes no new writes, except for those in a follower of the system range.
     pub(crate) fn is_stopped(&self) -> bool {
-        self.congestion_percent >= 100
+        self.congestion_percent >= STOPPED_PERCENT
     }
 
     /// Returns whether the engine has fallen further behind although writes were stopped.
