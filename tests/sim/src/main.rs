@@ -8,6 +8,10 @@ use sim::groups::Groups;
 use sim::nodes::Nodes;
 use sim::planner::Clusters;
 
+/// With the system's allocator, a simulation spends an eighth of its time allocating.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// The deterministic simulator of KvCluster. It simulates Raft groups, unless told otherwise.
 #[derive(Parser)]
 #[command(version, arg_required_else_help = true)]
