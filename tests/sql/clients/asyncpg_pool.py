@@ -31,7 +31,10 @@ async def stop_sessions(observer: asyncpg.Connection) -> None:
     pid = other.get_server_pid()
     activity = "SELECT state, query, wait_event FROM pg_stat_activity WHERE pid = $1"
     await other.execute("BEGIN")
-    print(await observer.fetchrow(activity, pid))
+    # PostgreSQL replies first, and only then begins to wait for the client.
+    while (idle := await observer.fetchrow(activity, pid))["wait_event"] is None:
+        pass
+    print(idle)
     await other.execute("COMMIT")
     for function in ["pg_cancel_backend", "pg_terminate_backend"]:
         sleeping = asyncio.create_task(other.execute("SELECT pg_sleep(100)"))
