@@ -1,5 +1,6 @@
 //! `kv-operator`: manages KvClusters on Kubernetes.
 
+use std::io::{self, ErrorKind, Write};
 use std::process::ExitCode;
 
 use clap::Parser;
@@ -39,12 +40,13 @@ fn run(options: RunOptions) -> ExitCode {
 
 fn print_crd(options: CrdOptions) -> ExitCode {
     let text = if options.reference { Ok(crd::reference(options.kind)) } else { crd::yaml(options.kind) };
-    match text {
-        Ok(text) => {
-            print!("{text}");
-            ExitCode::SUCCESS
-        }
+    match text.map(|text| io::stdout().write_all(text.as_bytes())) {
         Err(error) => refused(&error.to_string()),
+        // A reader such as "head" may leave early.
+        Ok(Err(error)) if error.kind() != ErrorKind::BrokenPipe => {
+            refused(&format!("cannot write the output: {error}"))
+        }
+        Ok(_) => ExitCode::SUCCESS,
     }
 }
 
@@ -56,17 +58,18 @@ fn helm_test(options: HelmTestOptions) -> ExitCode {
     // The verdict is the last line of the output, and also the exit code.
     match runtime.block_on(helm_test::run(options)) {
         Ok(()) => {
-            println!("helm-test: PASSED");
+            helm_test::say(format_args!("PASSED"));
             ExitCode::SUCCESS
         }
         Err(failure) => {
-            println!("helm-test: FAILED: {failure}");
+            helm_test::say(format_args!("FAILED: {failure}"));
             ExitCode::FAILURE
         }
     }
 }
 
 fn refused(why: &str) -> ExitCode {
-    eprintln!("kv-operator: {why}");
+    // If that fails, only the exit code is left.
+    let _ = writeln!(io::stderr(), "kv-operator: {why}");
     ExitCode::FAILURE
 }

@@ -1,7 +1,8 @@
 //! The custom resource definition and the files generated from it: manifest, reference and examples.
 
+use std::fs::File;
 use std::path::Path;
-use std::process::Command;
+use std::process::{Command, Stdio};
 
 use operator::api::KvCluster;
 use operator::crd::{self, Kind};
@@ -35,6 +36,24 @@ fn walk(path: &str, value: &Value, see: &mut impl FnMut(&str, &Value)) {
         Value::Array(items) => items.iter().for_each(|value| walk(path, value, see)),
         _ => {}
     }
+}
+
+/// Returns the exit code and the error output of `kv-operator crd` if its output goes `to` there.
+fn print_to(to: impl Into<Stdio>) -> (Option<i32>, String) {
+    let ran = Command::new(env!("CARGO_BIN_EXE_kv-operator")).arg("crd").stdout(to).output().unwrap();
+    (ran.status.code(), String::from_utf8(ran.stderr).unwrap())
+}
+
+#[test]
+fn a_reader_that_has_left_is_no_error() {
+    let (_, unread) = std::io::pipe().unwrap();
+    assert_eq!(print_to(unread), (Some(0), String::new()));
+}
+
+#[test]
+fn a_full_disk_is_reported() {
+    let (code, said) = print_to(File::options().write(true).open("/dev/full").unwrap());
+    assert!(code == Some(1) && said.starts_with("kv-operator: cannot write the output: "), "{code:?} {said}");
 }
 
 #[test]

@@ -7,6 +7,8 @@ mod kubernetes;
 mod options;
 mod wait;
 
+use std::io::Write;
+
 use tokio::time::Instant;
 
 pub use failure::Failure;
@@ -59,6 +61,7 @@ async fn use_cluster(
     Ok(())
 }
 
-fn say(what: std::fmt::Arguments<'_>) {
-    println!("helm-test: {what}");
+/// Prints a line of the report. The test goes on if nobody reads it.
+pub fn say(what: std::fmt::Arguments<'_>) {
+    let _ = writeln!(std::io::stdout(), "helm-test: {what}");
 }
