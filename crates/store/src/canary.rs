@@ -88,6 +88,28 @@ canaries::canaries! {
     BeginsTwice,
     /// A removed node continues to serve requests.
     RemovedServes,
+    /// A write overtakes those that are being delayed.
+    DelayedOvertaken,
+    /// A follower takes commands although its engine is too far behind.
+    CongestedTakesCommands,
+    /// A congested follower refuses the commands of earlier terms, too.
+    CongestedRefusesOldTerms,
+    /// A congested follower keeps reads waiting for commands that it refuses.
+    CongestedKeepsReads,
+    /// A congested node takes the locks of new transactions.
+    CongestedTakesLocks,
+    /// A follower of the system range takes etcd's commands however far its engine is behind.
+    OverrunTakesEtcd,
+    /// Writes go on while flushes are behind.
+    WritesOutrunFlushes,
+    /// A write that waits for flushes is never refused.
+    WaitsForFlushesForever,
+    /// Any number of writes go on between two syncs of the log.
+    WritesOutrunLog,
+    /// Writes wait for a sync although the log has nothing to write.
+    AwaitsSyncOfNothing,
+    /// Any number of writes go on while earlier ones wait for timestamps.
+    BurstGathersAtOracle,
     /// The oracle issues timestamps without confirming its leadership.
     OracleUnconfirmed,
     /// The oracle issues timestamps before a ceiling above them is applied.

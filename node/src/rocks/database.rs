@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use rocksdb::{DB, Env, Options, WriteBatch, WriteOptions};
 
-use super::pieces::{self, Pieces};
+use super::pieces::{Pieces, WAITING_MEMTABLES};
 use super::space::Space;
 use super::tables::{Catalog, Tables};
 use super::{chunks, tail};
@@ -27,6 +27,8 @@ pub(super) struct Database {
     catalog: Catalog,
     /// Writers take turns. Otherwise several could find room for one batch.
     writing: Mutex<()>,
+    /// How many bytes may be written while the flushes are behind, before the writer has to wait for them.
+    pub(super) slack_bytes: usize,
     /// `None` if the database never flushes or compacts.
     background: Option<Background>,
 }
@@ -83,7 +85,14 @@ impl Database {
         }
         mark.set(found)?;
         mark.sync()?;
-        Ok(Self { db, mark, catalog: Catalog::default(), writing: Mutex::new(()), background })
+        Ok(Self {
+            db,
+            mark,
+            catalog: Catalog::default(),
+            writing: Mutex::new(()),
+            slack_bytes: 0,
+            background,
+        })
     }
 
     /// Returns whether the database ever flushes or compacts.
@@ -123,13 +132,24 @@ impl Database {
     /// RocksDB itself would wait inside the write, and forever if the disk is full. As soon as some space is free, it
     /// recovers by flushing, but the flush waits for the write before it, and that write waits for the recovery.
     fn wait_for_room(&self) -> Result<(), Cause> {
-        while pieces::are_too_many(self.property("rocksdb.num-immutable-mem-table")?)
-            || self.property("rocksdb.is-write-stopped")? > 0
-        {
+        while self.are_memtables_full()? || self.property("rocksdb.is-write-stopped")? > 0 {
             self.check_background()?;
             thread::sleep(LOOK_AGAIN);
         }
         Ok(())
+    }
+
+    fn are_memtables_full(&self) -> Result<bool, Cause> {
+        Ok(match self.waiting_memtables()?.checked_sub(WAITING_MEMTABLES as u64) {
+            None => false,
+            Some(0) => self.property("rocksdb.cur-size-active-mem-table")? >= self.slack_bytes as u64,
+            Some(1..) => true,
+        })
+    }
+
+    /// Returns how many memtables wait to be flushed.
+    pub(super) fn waiting_memtables(&self) -> Result<u64, Cause> {
+        self.property("rocksdb.num-immutable-mem-table")
     }
 
     /// Returns a numeric property of RocksDB, or zero if there is none with this name.

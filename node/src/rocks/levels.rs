@@ -68,6 +68,12 @@ impl Gauge {
         if self.0.has_room_to_compact() { pieces::congestion_percent(self.youngest_files()) } else { 0 }
     }
 
+    /// Returns whether only the last memtable is left, which the store keeps for the writes in progress.
+    #[must_use]
+    pub fn are_flushes_behind(&self) -> bool {
+        self.0.waiting_memtables().unwrap_or_default() >= pieces::WAITING_MEMTABLES as u64
+    }
+
     fn youngest_files(&self) -> u64 {
         let files = self.0.db.property_value("rocksdb.num-files-at-level0").ok().flatten();
         files.and_then(|files| files.parse().ok()).unwrap_or_default()
@@ -79,13 +85,15 @@ impl Gauge {
         let value = |name: &str| self.0.db.property_int_value(name).ok().flatten().unwrap_or_default();
         Levels {
             memtable_bytes: value("rocksdb.cur-size-all-mem-tables"),
-            waiting_memtables: value("rocksdb.num-immutable-mem-table"),
+            waiting_memtables: self.0.waiting_memtables().unwrap_or_default(),
             youngest_files: self.youngest_files(),
             table_bytes: value("rocksdb.live-sst-files-size") + value("rocksdb.live-blob-file-size"),
             garbage_bytes: value("rocksdb.live-blob-file-garbage-size"),
             pending_compaction_bytes: value("rocksdb.estimate-pending-compaction-bytes"),
             delayed_write_rate: value("rocksdb.actual-delayed-write-rate"),
-            stopped: value("rocksdb.is-write-stopped") > 0 || self.congestion_percent() >= STOPPED_PERCENT,
+            stopped: value("rocksdb.is-write-stopped") > 0
+                || self.are_flushes_behind()
+                || self.congestion_percent() >= STOPPED_PERCENT,
             cache_bytes: value("rocksdb.block-cache-usage"),
             pinned_cache_bytes: value("rocksdb.block-cache-pinned-usage"),
         }

@@ -3,8 +3,8 @@
 
 use rocksdb::Options;
 
-/// While this many full memtables wait to be flushed, writers wait too.
-const WAITING_MEMTABLES: usize = 3;
+/// While this many full memtables wait to be flushed, new writes wait too.
+pub(super) const WAITING_MEMTABLES: usize = 3;
 /// The maximum number of memtables at a time.
 pub const MEMTABLES: usize = WAITING_MEMTABLES + 1;
 /// The youngest level of the data is merged into the next one once it has this many files, or as many bytes as that
@@ -53,6 +53,12 @@ impl Pieces {
         self.memtable
     }
 
+    /// Returns how many bytes the last memtable can take without RocksDB starting another. That may happen a little
+    /// early, because it allocates blocks of up to an eighth of a memtable.
+    pub(super) const fn last_memtable(self) -> usize {
+        self.memtable / 4 * 3
+    }
+
     /// Returns the size of the level below the youngest.
     pub(super) const fn level(self) -> usize {
         LEVEL * self.table
@@ -96,11 +102,6 @@ impl Pieces {
 pub(super) fn congestion_percent(youngest_files: u64) -> u32 {
     let (from, to) = CONGESTED_FILES;
     u32::try_from(100 * youngest_files.saturating_sub(from) / (to - from)).unwrap_or(u32::MAX)
-}
-
-/// Returns whether a writer has to wait for a flush.
-pub(super) const fn are_too_many(waiting_memtables: u64) -> bool {
-    waiting_memtables >= WAITING_MEMTABLES as u64
 }
 
 #[cfg(test)]

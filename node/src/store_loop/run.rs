@@ -92,7 +92,8 @@ impl<L: LogReader + Sync, E: Engine<View = RocksView> + Sync> StoreLoop<L, E> {
     /// Returns how long the loop may sleep if nothing arrives.
     fn patience(&self) -> Duration {
         let next = [self.store.next_deadline(), self.publisher.due()].into_iter().flatten().min();
-        next.map_or(LONGEST_SLEEP, |next| next.since(clock::now().time).min(LONGEST_SLEEP))
+        let longest = self.congestion.patience().unwrap_or(LONGEST_SLEEP);
+        next.map_or(longest, |next| next.since(clock::now().time).min(longest))
     }
 
     /// Processes one set of inputs. Returns whether there may be more to do.
@@ -111,8 +112,9 @@ impl<L: LogReader + Sync, E: Engine<View = RocksView> + Sync> StoreLoop<L, E> {
             self.store.set_cpu_percent(percent);
             self.sharing.cores_used = self.cpu.cores_used();
         }
-        if let Some(percent) = self.congestion.read(clock::monotonic()) {
-            self.store.set_congestion_percent(percent);
+        if let Some(reading) = self.congestion.read(clock::monotonic()) {
+            self.store.set_congestion_percent(reading.congestion_percent);
+            self.store.set_flushes_behind(reading.are_flushes_behind);
         }
         self.store.tick(now);
         if let Some(seq) = taken.persisted.take() {

@@ -100,7 +100,7 @@ where
     E: Engine<View = RocksView> + Send + Sync + 'static,
 {
     let Parts { data, settings, snapshot_worker, inbox, threads, outbound, .. } = parts;
-    let caught_up_entries = settings.raft.caught_up_entries;
+    let raft::Settings { caught_up_entries, election_timeout, .. } = *settings.raft;
     let (mut store, Start { free_bytes, nonce: boot, .. }) = open_store(&mut log, &engine, &data, settings)?;
     log.upgrade(store.cluster_version(), Phase::Starting)?;
     let surveyor = Surveyor::new(log.reader(), engine.clone());
@@ -159,7 +159,7 @@ where
         pulse: Arc::clone(&turns),
         meter: LoadMeter::new(&shared.counters),
         cpu: CpuMeter::new(cores),
-        congestion: CongestionMeter::new(&databases),
+        congestion: CongestionMeter::new(&databases, election_timeout),
         sharing,
         shared: shared.clone(),
     };

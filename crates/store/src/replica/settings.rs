@@ -19,6 +19,8 @@ pub struct Settings {
     pub supported: ClusterVersion,
     /// When and how far the log is compacted.
     pub compaction: Compaction,
+    /// After this many bytes of clients' writes, further ones wait for a sync of the log.
+    pub sync_bytes: usize,
     /// Flush the data engine after this many bytes of applied entries.
     pub flush_bytes: usize,
     /// Flush the data engine after this many applied entries.
@@ -96,6 +98,7 @@ impl Default for Settings {
             limits,
             supported: ClusterVersion::NEWEST,
             compaction: Compaction::default(),
+            sync_bytes: 4 << 20,
             flush_bytes: 40 << 20,
             flush_entries: 100_000,
             retention: Duration::from_secs(600),

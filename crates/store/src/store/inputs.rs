@@ -101,13 +101,17 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     /// new leader serves no reads until it has committed the entries of earlier terms.
     fn is_too_much(&self, message: &Message) -> bool {
         let Body::Append(Append { entries, .. }) = &message.body else { return false };
-        let is_new_command =
-            |entry: &Entry| entry.term == message.term && matches!(entry.payload, Payload::Command(_));
+        let is_new_command = |entry: &Entry| {
+            (entry.term == message.term || planted(Canary::CongestedRefusesOldTerms))
+                && matches!(entry.payload, Payload::Command(_))
+        };
         let is_refused = if message.range == FIRST_RANGE && self.replicas.is_split() {
             // All other ranges depend on the system range. Its commands are few and small, except for those of etcd.
-            self.throttle.is_overrun() && entries.iter().any(effects::is_etcd)
+            self.throttle.is_overrun()
+                && entries.iter().any(effects::is_etcd)
+                && !planted(Canary::OverrunTakesEtcd)
         } else {
-            self.throttle.is_stopped() && !entries.is_empty()
+            self.throttle.is_stopped() && !entries.is_empty() && !planted(Canary::CongestedTakesCommands)
         };
         is_refused && entries.iter().all(is_new_command)
     }
@@ -211,18 +215,24 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         let scheduled = self.scheduler.next_deadline(self.replicas.is_split());
         // A request that was due at once would look like a stall.
         let request = self.oracle.request_due().map(|due| due.max(self.last.time));
-        [scheduled, self.catch_up.due(), self.throttle.due(), request].into_iter().flatten().min()
+        [scheduled, self.catch_up.due(), self.throttle.due(&self.settings), request]
+            .into_iter()
+            .flatten()
+            .min()
     }
 
     /// Reports that the log batches up to `seq` are durable.
     pub fn log_persisted(&mut self, now: Now, seq: BatchSeq) {
         self.advance(now);
+        self.throttle.log_synced();
         for (range, write) in self.disk.log_persisted(seq) {
             self.with(now, range, |replica, _, _| replica.log_persisted(now, write));
         }
         self.replicas.log_persisted(seq, self.membership.node(), &mut self.outbox.snapshots);
         let admitted = self.join_persisted(now, seq);
         self.fail(admitted);
+        // The log may be idle until these arrive.
+        self.route_delayed(now);
     }
 
     /// Reports that the flush requested by an output is complete.
@@ -244,6 +254,11 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     /// Updates how far the engine's compactions are behind. Above 0, writes are delayed, and from 100 on, refused.
     pub fn set_congestion_percent(&mut self, percent: u32) {
         self.throttle.set_congestion(percent);
+    }
+
+    /// Updates whether the engine is about to run out of memtables. While it is, new writes wait.
+    pub fn set_flushes_behind(&mut self, are_behind: bool) {
+        self.throttle.set_flushes_behind(are_behind);
     }
 
     /// Detects a stall of the process, and a wall clock that was set. The replicas must then distrust earlier readings

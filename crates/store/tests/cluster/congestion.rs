@@ -1,15 +1,29 @@
-//! Nodes whose compactions are behind.
+//! Nodes whose compactions, flushes or syncs are behind. An election timeout is 200 ms here.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use store::command::request::{Consistency, Request, RequestError};
+use raft::RangeId;
+use store::canary::Canary;
+use store::command::request::{Consistency, Request, RequestError, Token};
+use store::replica::Settings;
+use store::store::AdminRequest;
 
 use crate::cluster::node::id;
 use crate::cluster::world::World;
-use crate::cluster::{get, put, value, written};
+use crate::cluster::{catches, get, put, value, written};
 
 fn cluster() -> (World, usize) {
+    cluster_with(|_| {})
+}
+
+fn cluster_with(change: impl Fn(&mut Settings)) -> (World, usize) {
     let mut world = World::new(3, 3);
+    for at in 0..3 {
+        world.crash(at);
+        change(&mut world.nodes[at].settings);
+        world.start(at);
+    }
     world.bootstrap(3);
     world.done(put("k", "1"));
     world.settle();
@@ -19,6 +33,10 @@ fn cluster() -> (World, usize) {
 
 fn congest(world: &mut World, at: usize, percent: u32) {
     world.nodes[at].store.as_mut().unwrap().set_congestion_percent(percent);
+}
+
+fn set_flushes_behind(world: &mut World, at: usize, are_behind: bool) {
+    world.nodes[at].store.as_mut().unwrap().set_flushes_behind(are_behind);
 }
 
 #[test]
@@ -43,55 +61,187 @@ fn writes_are_delayed_and_then_refused_while_reads_and_heartbeats_go_on() {
 
 #[test]
 fn a_follower_takes_no_commands_until_its_compactions_have_caught_up() {
-    let (mut world, leader) = cluster();
-    let follower = (leader + 1) % 3;
-    let before = world.status(follower).unwrap().raft;
-    congest(&mut world, follower, 100);
-    world.done(put("k", "2"));
-    world.pass_millis(2_000);
-    let after = world.status(follower).unwrap().raft;
-    assert_eq!((after.last, after.term, after.leader), (before.last, before.term, before.leader));
-    congest(&mut world, follower, 0);
-    world.settle();
+    catches(Canary::CongestedTakesCommands, || {
+        let (mut world, leader) = cluster();
+        let follower = (leader + 1) % 3;
+        let before = world.status(follower).unwrap().raft;
+        congest(&mut world, follower, 100);
+        world.done(put("k", "2"));
+        world.pass_millis(2_000);
+        let after = world.status(follower).unwrap().raft;
+        assert_eq!((after.last, after.term, after.leader), (before.last, before.term, before.leader));
+        congest(&mut world, follower, 0);
+        world.settle();
+    });
 }
 
 #[test]
 fn a_follower_that_takes_no_commands_sends_reads_to_the_leader() {
-    let (mut world, leader) = cluster();
-    let follower = (leader + 1) % 3;
-    congest(&mut world, follower, 100);
-    let timestamp = written(world.done(put("k", "2")));
-    let begun = world.time;
-    let reads = [Consistency::Linearizable, Consistency::Snapshot(timestamp)].map(|level| get("k", level));
-    for request in reads.into_iter().chain([Request::Begin]) {
-        assert_eq!(
-            world.answer(follower, request),
-            Err(RequestError::NotLeader { leader: Some(id(leader)) })
-        );
-    }
-    assert!(world.time.since(begun) < Duration::from_millis(10));
+    catches(Canary::CongestedKeepsReads, || {
+        let (mut world, leader) = cluster();
+        let follower = (leader + 1) % 3;
+        congest(&mut world, follower, 100);
+        let timestamp = written(world.done(put("k", "2")));
+        let begun = world.time;
+        let reads =
+            [Consistency::Linearizable, Consistency::Snapshot(timestamp)].map(|level| get("k", level));
+        for request in reads.into_iter().chain([Request::Begin]) {
+            assert_eq!(
+                world.answer(follower, request),
+                Err(RequestError::NotLeader { leader: Some(id(leader)) })
+            );
+        }
+        assert!(world.time.since(begun) < Duration::from_millis(10));
+    });
 }
 
 #[test]
-fn congested_followers_let_a_new_leader_serve_reads() {
-    let (mut world, leader) = cluster();
-    (0..3).filter(|at| *at != leader).for_each(|at| congest(&mut world, at, 100));
-    world.request(leader, put("k", "2"));
-    world.pass_millis(50);
-    world.crash(leader);
-    world.start(leader);
-    world.until("a leader", |world| world.leader().is_some());
-    let leader = world.leader().unwrap();
-    assert!(world.answer(leader, get("k", Consistency::Linearizable)).is_ok());
+fn a_congested_follower_lets_a_new_leader_serve_reads() {
+    catches(Canary::CongestedRefusesOldTerms, || {
+        // The old command travels without the first entry of the new leader, which would take it along.
+        let (mut world, leader) = cluster_with(|settings| Arc::make_mut(&mut settings.raft).append_bytes = 1);
+        congest(&mut world, (leader + 1) % 3, 100);
+        world.done(put("k", "2"));
+        world.crash(leader);
+        world.until("a leader", |world| world.leader().is_some());
+        let leader = world.leader().unwrap();
+        assert!(world.answer(leader, get("k", Consistency::Linearizable)).is_ok());
+    });
 }
 
 #[test]
 fn delayed_writes_are_not_overtaken() {
-    let (mut world, leader) = cluster();
-    congest(&mut world, leader, 90);
-    world.request(leader, put("k", "2"));
-    congest(&mut world, leader, 0);
-    assert!(world.answer(leader, put("k", "3")).is_ok());
-    world.pass_millis(1_000);
-    assert_eq!(value(world.answer(leader, get("k", Consistency::Linearizable))).1, Some("3".into()));
+    catches(Canary::DelayedOvertaken, || {
+        let (mut world, leader) = cluster();
+        congest(&mut world, leader, 90);
+        world.request(leader, put("k", "2"));
+        congest(&mut world, leader, 0);
+        assert!(world.answer(leader, put("k", "3")).is_ok());
+        world.pass_millis(1_000);
+        assert_eq!(value(world.answer(leader, get("k", Consistency::Linearizable))).1, Some("3".into()));
+    });
+}
+
+#[test]
+fn writes_wait_for_flushes_while_reads_and_heartbeats_go_on() {
+    catches(Canary::WritesOutrunFlushes, || {
+        let (mut world, leader) = cluster();
+        let term = world.status(leader).unwrap().raft.term;
+        set_flushes_behind(&mut world, leader, true);
+        let token = world.request(leader, put("k", "2"));
+        world.pass_millis(500);
+        assert_eq!(world.reply(token), None);
+        assert_eq!(value(world.answer(leader, get("k", Consistency::Linearizable))).1, Some("1".into()));
+
+        set_flushes_behind(&mut world, leader, false);
+        world.pass_millis(30);
+        assert!(matches!(world.reply(token), Some(Ok(_))));
+        assert_eq!(world.status(leader).unwrap().raft.term, term);
+    });
+}
+
+#[test]
+fn a_write_that_waits_for_flushes_in_vain_is_refused_and_never_done() {
+    catches(Canary::WaitsForFlushesForever, || {
+        let (mut world, leader) = cluster();
+        set_flushes_behind(&mut world, leader, true);
+        let token = world.request(leader, put("k", "2"));
+        world.pass_millis(630);
+        assert!(matches!(world.reply(token), Some(Err(RequestError::Busy { .. }))));
+        set_flushes_behind(&mut world, leader, false);
+        world.settle();
+        assert_eq!(value(world.answer(leader, get("k", Consistency::Linearizable))).1, Some("1".into()));
+    });
+}
+
+#[test]
+fn a_follower_takes_no_commands_until_its_flushes_have_caught_up() {
+    catches(Canary::WritesOutrunFlushes, || {
+        let (mut world, leader) = cluster();
+        let follower = (leader + 1) % 3;
+        let last = |world: &mut World, at| world.status(at).unwrap().raft.last;
+        let before = last(&mut world, follower);
+        set_flushes_behind(&mut world, follower, true);
+        world.done(put("k", "2"));
+        world.pass_millis(500);
+        assert_eq!(last(&mut world, follower), before);
+        set_flushes_behind(&mut world, follower, false);
+        world.pass_millis(100);
+        assert_eq!(last(&mut world, follower), last(&mut world, leader));
+    });
+}
+
+fn three_writes_per_sync(settings: &mut Settings) {
+    settings.sync_bytes = 2_500;
+}
+
+/// Stalls the log of a node, and sends it ten writes.
+fn stall_and_burst(world: &mut World, at: usize) -> Vec<Token> {
+    world.stalled.insert(at);
+    (0..10).map(|_| world.request(at, put("k", &"v".repeat(1_000)))).collect()
+}
+
+#[test]
+fn a_burst_reaches_the_log_in_parts() {
+    catches(Canary::WritesOutrunLog, || {
+        let (mut world, leader) = cluster_with(three_writes_per_sync);
+        let tokens = stall_and_burst(&mut world, leader);
+        world.pass_millis(100);
+        let raft = world.status(leader).unwrap().raft;
+        assert_eq!(raft.last.index.0 - raft.applied.0, 3);
+        world.stalled.clear();
+        world.pass_millis(50);
+        assert!(tokens.into_iter().all(|token| matches!(world.reply(token), Some(Ok(_)))));
+    });
+}
+
+#[test]
+fn a_burst_does_not_gather_while_it_waits_for_the_oracle() {
+    catches(Canary::BurstGathersAtOracle, || {
+        let (mut world, range) = (World::split_with(["m"], three_writes_per_sync), RangeId(2));
+        let oracle = world.leader().unwrap();
+        let leader = (oracle + 1) % 3;
+        let raft = |world: &mut World| {
+            world.call(leader, |store, now| store.replica_status(now, range)).flatten().unwrap().raft
+        };
+        world.routed(put("k", "1")).unwrap();
+        world.admin(oracle, AdminRequest::Transfer { range, to: id(leader) });
+        world.pass_millis(100);
+        world.answer(leader, put("k", "2")).unwrap();
+        world.distances.insert((leader, oracle), 20_000);
+        let before = raft(&mut world).last.index;
+        stall_and_burst(&mut world, leader);
+        world.pass_millis(100);
+        assert_eq!(raft(&mut world).last.index.0 - before.0, 3);
+    });
+}
+
+#[test]
+fn writes_that_wait_for_a_hung_log_are_sent_to_another_node() {
+    catches(Canary::WritesOutrunLog, || {
+        let (mut world, leader) = cluster_with(three_writes_per_sync);
+        let tokens = stall_and_burst(&mut world, leader);
+        world.pass_millis(430);
+        for token in &tokens[3..] {
+            let reply = world.reply(*token);
+            assert!(
+                matches!(reply, Some(Err(RequestError::NotLeader { .. } | RequestError::NoLeader))),
+                "{reply:?}"
+            );
+        }
+    });
+}
+
+#[test]
+fn refused_writes_hold_up_no_others() {
+    catches(Canary::AwaitsSyncOfNothing, || {
+        let (mut world, leader) = cluster_with(|settings| settings.sync_bytes = 1);
+        world.pass_millis(500);
+        let begun = world.time;
+        for _ in 0..2 {
+            let refused = world.answer((leader + 1) % 3, put("k", "2"));
+            assert_eq!(refused, Err(RequestError::NotLeader { leader: Some(id(leader)) }));
+        }
+        assert!(world.time.since(begun) < Duration::from_millis(10));
+    });
 }

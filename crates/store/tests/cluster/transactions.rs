@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use store::canary::Canary;
 use store::command::request::{
     self, Condition, Consistency, Operation, Query, Read, Reply, Request, RequestError, Scan, Test, Token,
     Write, WriteOutcome,
@@ -12,7 +13,7 @@ use store::types::{ClusterVersion, Timestamp};
 
 use crate::cluster::ranges::{bytes, numbered, split};
 use crate::cluster::world::World;
-use crate::cluster::{delete, get, put, value, written};
+use crate::cluster::{catches, delete, get, put, value, written};
 
 /// One range, and one for each of the keys that the tests use.
 const LAYOUTS: [&[&str]; 2] = [&[], &["h", "p"]];
@@ -285,19 +286,21 @@ fn a_range_without_a_majority_holds_up_no_read_and_frees_the_keys_in_time() {
 
 #[test]
 fn a_range_takes_no_locks_while_its_node_is_congested() {
-    let mut world = World::split_at(LAYOUTS[1]);
-    let (leader, priority) = (world.leader().unwrap(), world.begin(1));
-    let congest = |world: &mut World, percent| {
-        world.nodes[leader].store.as_mut().unwrap().set_congestion_percent(percent)
-    };
-    congest(&mut world, 10);
-    let token = world.submit(commit(priority, priority.age, &[], &["a", "k", "z"]));
-    // The throttle has admitted the write, as that of another node would.
-    congest(&mut world, 100);
-    world.pass_millis(100);
-    assert_eq!((world.reply(token), world.ranges(leader)[1].locks), (None, 0));
-    congest(&mut world, 0);
-    written(world.wait_for(token).unwrap());
+    catches(Canary::CongestedTakesLocks, || {
+        let mut world = World::split_at(LAYOUTS[1]);
+        let (leader, priority) = (world.leader().unwrap(), world.begin(1));
+        let congest = |world: &mut World, percent| {
+            world.nodes[leader].store.as_mut().unwrap().set_congestion_percent(percent)
+        };
+        congest(&mut world, 10);
+        let token = world.submit(commit(priority, priority.age, &[], &["a", "k", "z"]));
+        // The throttle has admitted the write, as that of another node would.
+        congest(&mut world, 100);
+        world.pass_millis(100);
+        assert_eq!((world.reply(token), world.ranges(leader)[1].locks), (None, 0));
+        congest(&mut world, 0);
+        written(world.wait_for(token).unwrap());
+    });
 }
 
 #[test]

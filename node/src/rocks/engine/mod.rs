@@ -89,7 +89,10 @@ impl RocksEngine {
         let opened = settings.options().and_then(|options| {
             let (filtering, mut filtered) = (Filtering::default(), options.clone());
             filtering.set(&mut filtered);
-            let database = Database::open(path, filtered, settings.pieces())?;
+            let mut database = Database::open(path, filtered, settings.pieces())?;
+            if settings.is_throttled {
+                database.slack_bytes = settings.pieces().last_memtable();
+            }
             Self::new(path, settings, options, database, filtering, ingest::has_hard_links)
         });
         opened.map_err(|cause| cause.of_engine("open"))

@@ -37,7 +37,8 @@ pub struct EngineSettings {
     pub reserve_bytes: u64,
     /// In a large database, memtables and the young levels grow to this many times their size.
     pub max_scale: f64,
-    /// Whether the writer slows down by itself while compactions are behind. RocksDB then never makes it wait for them.
+    /// Whether the writer slows down by itself while compactions or flushes are behind. It then never has to wait for
+    /// compactions, and for flushes only if its writes in progress fill the last memtable.
     pub is_throttled: bool,
 }
 

@@ -46,6 +46,7 @@ marks! {
     DiskStall => "fault: disk stall",
     SlowDisk => "fault: slow disk",
     Congested => "fault: compactions fall behind",
+    FlushesBehind => "fault: flushes fall behind",
     Suspected => "fault: a host is reported as down",
     DiskFailed => "fault: sync, flush or write failed",
     LogFlip => "fault: log record damaged",

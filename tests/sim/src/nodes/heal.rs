@@ -60,7 +60,7 @@ impl World {
         self.operator.settle();
         self.clients.iter_mut().for_each(Client::unpin);
         self.free_space()?;
-        (0..self.hosts.len()).for_each(|host| self.congest(host, 0));
+        (0..self.hosts.len()).for_each(|host| self.congest(host, 0, false));
         for host in 0..self.hosts.len() {
             let state = &mut self.hosts[host];
             state.armed = None;

@@ -152,7 +152,8 @@ impl World {
             FaultKind::SlowDisk { length, .. } => {
                 self.hosts[host].slow_until = self.now + length;
                 self.coverage.hit(Mark::SlowDisk);
-                self.congest(host, [0, 0, 30, 100, 0, 0, 30, 150][pick as usize >> 10 & 7]);
+                let kind = pick as usize >> 10 & 7;
+                self.congest(host, [0, 0, 30, 100, 0, 0, 30, 150][kind], matches!(kind, 5 | 6));
                 self.queue.push(self.now + length, Event::Compacted { host });
             }
             // Counted when it happens.
@@ -225,11 +226,13 @@ impl World {
         Ok(())
     }
 
-    /// Tells a host how far its compactions are behind.
-    pub(super) fn congest(&mut self, host: usize, percent: u32) {
+    /// Tells a host how far its compactions are behind, and whether its flushes are.
+    pub(super) fn congest(&mut self, host: usize, percent: u32, are_flushes_behind: bool) {
         if let Some(store) = &mut self.hosts[host].store {
             store.set_congestion_percent(percent);
+            store.set_flushes_behind(are_flushes_behind);
             self.coverage.hit_if(percent > 0, Mark::Congested);
+            self.coverage.hit_if(are_flushes_behind, Mark::FlushesBehind);
         }
     }
 

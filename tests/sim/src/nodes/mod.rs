@@ -81,6 +81,17 @@ use world::World;
 
 /// Bugs that only show with exact timing, or do no harm that a client could prove. The store's own tests plant them.
 const IN_SCENARIOS: &[Canary] = &[
+    Canary::DelayedOvertaken,
+    Canary::CongestedTakesCommands,
+    Canary::CongestedRefusesOldTerms,
+    Canary::CongestedKeepsReads,
+    Canary::CongestedTakesLocks,
+    Canary::OverrunTakesEtcd,
+    Canary::WritesOutrunFlushes,
+    Canary::WaitsForFlushesForever,
+    Canary::WritesOutrunLog,
+    Canary::AwaitsSyncOfNothing,
+    Canary::BurstGathersAtOracle,
     Canary::DropsBeforeMergeFlushed,
     Canary::DropsBelowLock,
     Canary::ClosesUnconfirmed,

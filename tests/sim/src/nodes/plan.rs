@@ -356,11 +356,13 @@ impl Plan {
             reorder: rng.pick(&[0, 0, 20, 200]),
             straggle: rng.pick(&[0, 0, 1, 5, 20]),
         };
+        // Mostly large, so that many writes are in flight.
+        let sync_bytes = Rng::new(seed, 22).pick(&[50, 4 << 20, 4 << 20, 4 << 20, 4 << 20]);
         Plan {
             voters,
             learners,
             hosts: voters.max(3) + learners + 2,
-            settings: settings(rng, election),
+            settings: Settings { sync_bytes, ..settings(rng, election) },
             snapshot_worker: snapshot_settings(rng, election),
             election,
             weather,

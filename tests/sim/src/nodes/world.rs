@@ -301,7 +301,7 @@ impl World {
             Event::Calm => self.calm(),
             Event::Space => self.free_space(),
             Event::Compacted { host } => {
-                self.congest(host, 0);
+                self.congest(host, 0, false);
                 Ok(())
             }
             Event::Boot { host } => self.boot(host),

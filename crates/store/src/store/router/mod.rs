@@ -14,6 +14,7 @@ use bytes::Bytes;
 use raft::{NodeId, RangeId};
 
 use super::{SetBack, Store};
+use crate::canary::{Canary, planted};
 use crate::command::etcd::Command;
 use crate::command::request::{
     Attempt, Call, Consistency, Query, Read, Request, RequestError, Requester, Token,
@@ -25,6 +26,9 @@ use crate::storage::engine::Engine;
 use crate::storage::log_store::LogReader;
 use crate::types::{FIRST_RANGE, Place};
 
+/// The most delayed writes that go on at once, so that heartbeats do not wait for a long queue.
+const DELAYED_PER_CALL: usize = 128;
+
 impl<L: LogReader, E: Engine> Store<L, E> {
     /// Takes a client request. The reply carries the same `token`.
     pub fn request(&mut self, now: Now, token: Token, request: Request) {
@@ -35,7 +39,10 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     pub fn request_by(&mut self, now: Now, token: Token, by: Requester, request: Request) {
         self.advance(now);
         let call = Call { by, ..Call::new(token, request) };
-        if !self.throttle.is_slowing() || !may_be_delayed(&call.request) {
+        if !may_be_delayed(&call.request) {
+            self.route(now, call);
+        } else if !self.throttle.is_slowing() {
+            self.throttle.pass(now.time, &call, &self.settings);
             self.route(now, call);
         } else if let Err(error) = self.throttle.delay(now.time, call, &self.settings) {
             self.outbox.refuse(token, error);
@@ -43,8 +50,12 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     }
 
     pub(super) fn route_delayed(&mut self, now: Now) {
-        while let Some(call) = self.throttle.pop(now.time) {
-            self.route(now, call);
+        for _ in 0..DELAYED_PER_CALL {
+            let Some(delayed) = self.throttle.pop(now.time, &self.settings) else { return };
+            match delayed {
+                Ok(call) => self.route(now, call),
+                Err((token, error)) => self.outbox.refuse(token, error),
+            }
         }
     }
 
@@ -121,7 +132,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     /// Returns the leader if a read would wait in vain here, because this node takes no commands from it now. Followers of
     /// a split cluster send such reads to the leader anyway.
     fn reads_instead(&self, request: &Request) -> Option<NodeId> {
-        if !self.throttle.is_stopped() || self.replicas.is_split() {
+        if !self.throttle.is_stopped() || self.replicas.is_split() || planted(Canary::CongestedKeepsReads) {
             return None;
         }
         let first = self.replicas.first()?;
@@ -199,7 +210,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     }
 }
 
-/// Returns whether a request waits while the compactions of the engine are behind.
+/// Returns whether a request waits while the disk is behind.
 fn may_be_delayed(request: &Request) -> bool {
     match request {
         Request::Etcd(command) => matches!(**command, Command::Txn(_) | Command::Import(..)),

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use raft::{RangeId, Target};
 
+use crate::canary::{Canary, planted};
 use crate::command::control::ControlMessage;
 use crate::command::request::{Call, Request, Token};
 use crate::command::transaction::{Message, TxnStep};
@@ -62,7 +63,10 @@ impl<L: LogReader, E: Engine> Store<L, E> {
 
     /// Takes a message for a range. If it cannot be served, it is dropped, and its sender repeats it.
     pub(crate) fn take_step(&mut self, now: Now, sender: Target, message: Box<Message>) {
-        if self.throttle.is_stopped() && matches!(message.step, TxnStep::Prepare(..)) {
+        if self.throttle.is_stopped()
+            && matches!(message.step, TxnStep::Prepare(..))
+            && !planted(Canary::CongestedTakesLocks)
+        {
             return;
         }
         let Some(range) =

@@ -1,16 +1,21 @@
-//! Slows down writers while the engine's compactions are behind. The engine could only do that by blocking the
-//! store, which has to send heartbeats.
+//! Slows down writers while the disk is behind. The engine could only do that by blocking the store, which has to send
+//! heartbeats. And if too much is queued for its log, a leader steps down as if its disk had hung.
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
 use raft::Time;
 
-use crate::command::request::{Call, RequestError};
+use crate::canary::{Canary, planted};
+use crate::command::request::{Call, RequestError, Token};
 use crate::replica::Settings;
 
 /// The delay of a write just before writes are refused.
 const LONGEST_DELAY: Duration = Duration::from_millis(800);
+/// A write waits for flushes for at most this many election timeouts.
+const FLUSH_PATIENCE: u32 = 3;
+/// The same for a sync of the log. By then a leader with a hung disk has stepped down, and redirects the write.
+const SYNC_PATIENCE: u32 = 2;
 /// When a refused client may try again, in milliseconds.
 const RETRY_MILLIS: u64 = 200;
 /// The congestion from which writes are refused.
@@ -23,6 +28,12 @@ pub const OVERRUN_PERCENT: u32 = 130;
 pub(crate) struct Throttle {
     /// How far the compactions are behind.
     congestion_percent: u32,
+    /// Whether the engine has only enough memory left for the writes in progress.
+    are_flushes_behind: bool,
+    /// The size of the writes that have passed since the last sync of the log.
+    passed_bytes: usize,
+    /// If that is enough for one sync: until when the next writes wait for it.
+    awaits_sync_until: Option<Time>,
     /// In the order of their arrival, each with the end of its delay.
     delayed: VecDeque<(Time, Call)>,
     bytes: usize,
@@ -33,42 +44,91 @@ impl Throttle {
         self.congestion_percent = percent;
     }
 
+    pub(crate) fn set_flushes_behind(&mut self, are_behind: bool) {
+        self.are_flushes_behind = are_behind && !planted(Canary::WritesOutrunFlushes);
+    }
+
+    /// Counts a write that passes.
+    pub(super) fn pass(&mut self, now: Time, call: &Call, settings: &Settings) {
+        self.passed_bytes += call.request.size();
+        if self.passed_bytes >= settings.sync_bytes && !planted(Canary::WritesOutrunLog) {
+            self.awaits_sync_until.get_or_insert(now + settings.raft.election_timeout * SYNC_PATIENCE);
+        }
+    }
+
+    /// Notes that the log has completed a sync, or has nothing to write.
+    pub(crate) fn log_synced(&mut self) {
+        (self.passed_bytes, self.awaits_sync_until) = (0, None);
+    }
+
     /// Returns whether writes have to go through [`Throttle::delay`].
     pub(super) fn is_slowing(&self) -> bool {
-        self.congestion_percent > 0 || !self.delayed.is_empty()
+        let has_queue = !self.delayed.is_empty() && !planted(Canary::DelayedOvertaken);
+        self.congestion_percent > 0
+            || self.are_flushes_behind
+            || self.awaits_sync_until.is_some()
+            || has_queue
     }
 
     /// Returns whether this node takes no new writes, except for those in a follower of the system range.
     pub(crate) fn is_stopped(&self) -> bool {
-        self.congestion_percent >= STOPPED_PERCENT
+        self.congestion_percent >= STOPPED_PERCENT || self.are_flushes_behind
     }
 
-    /// Returns whether the engine has fallen further behind although writes were stopped.
+    /// Returns whether the engine has no room even for that exception.
     pub(crate) fn is_overrun(&self) -> bool {
-        self.congestion_percent >= OVERRUN_PERCENT
+        self.congestion_percent >= OVERRUN_PERCENT || self.are_flushes_behind
     }
 
     /// Delays a write, or refuses it.
     pub(super) fn delay(&mut self, now: Time, call: Call, settings: &Settings) -> Result<(), RequestError> {
-        let is_full = self.bytes >= settings.raft.uncommitted_bytes || self.delayed.len() >= settings.waiting;
-        if self.is_stopped() || is_full {
-            let what = "this node's compactions are behind";
-            return Err(RequestError::Busy { what, delay_millis: RETRY_MILLIS });
+        // Small writes usually still fit when large ones have filled the queue.
+        let bytes = self.bytes + call.request.size();
+        let is_full = !self.delayed.is_empty() && bytes > settings.raft.uncommitted_bytes
+            || self.delayed.len() >= settings.waiting;
+        // Flushes and syncs catch up much sooner than compactions, so writes can wait for them.
+        if self.congestion_percent >= STOPPED_PERCENT || is_full {
+            return Err(self.refusal());
         }
-        self.bytes += call.request.size();
+        self.bytes = bytes;
         self.delayed.push_back((now + LONGEST_DELAY * self.congestion_percent.pow(2) / 10_000, call));
         Ok(())
     }
 
-    /// Returns when the next delay ends.
-    pub(crate) fn due(&self) -> Option<Time> {
-        self.delayed.front().map(|(due, _)| *due)
+    /// Returns when the next write goes on, or is refused.
+    pub(crate) fn due(&self, settings: &Settings) -> Option<Time> {
+        let &(due, _) = self.delayed.front()?;
+        if !self.are_flushes_behind {
+            return Some(self.awaits_sync_until.map_or(due, |until| until.max(due)));
+        }
+        (!planted(Canary::WaitsForFlushesForever))
+            .then(|| due + settings.raft.election_timeout * FLUSH_PATIENCE)
     }
 
-    /// Returns the next write whose delay is over.
-    pub(super) fn pop(&mut self, now: Time) -> Option<Call> {
-        let (_, call) = self.delayed.pop_front_if(|(due, _)| *due <= now)?;
+    /// Returns the next write whose delay is over, or the refusal of one that has waited for flushes in vain.
+    pub(super) fn pop(
+        &mut self,
+        now: Time,
+        settings: &Settings,
+    ) -> Option<Result<Call, (Token, RequestError)>> {
+        self.due(settings).filter(|due| *due <= now)?;
+        let (_, call) = self.delayed.pop_front()?;
         self.bytes -= call.request.size();
-        Some(call)
+        if self.are_flushes_behind {
+            return Some(Err((call.token, self.refusal())));
+        }
+        self.pass(now, &call, settings);
+        Some(Ok(call))
+    }
+
+    fn refusal(&self) -> RequestError {
+        let what = if self.are_flushes_behind {
+            "this node's flushes are behind"
+        } else if self.congestion_percent > 0 {
+            "this node's compactions are behind"
+        } else {
+            "too many writes are waiting for this node's disk"
+        };
+        RequestError::Busy { what, delay_millis: RETRY_MILLIS }
     }
 }

@@ -8,6 +8,7 @@ mod watches;
 
 use std::time::Duration;
 
+use store::canary::Canary;
 use store::command::etcd::{
     Answer, Command, Delete, Error, KeyRange, KeyValue, Operation, Put, Range, Response, Revision,
 };
@@ -17,6 +18,7 @@ use store::replica::Settings;
 use store::storage::memory::MemoryView;
 use store::types::ClusterVersion;
 
+use crate::cluster::catches;
 use crate::cluster::node::id;
 use crate::cluster::ranges::bytes;
 use crate::cluster::world::World;
@@ -119,23 +121,25 @@ fn the_keyspace_waits_for_the_upgrade_of_all_members() {
 
 #[test]
 fn a_follower_of_the_system_range_takes_no_commands_of_etcd_while_its_engine_is_overrun() {
-    let mut world = World::split_at(["m"]);
-    world.settle();
-    let leader = world.leader().unwrap();
-    let follower = (leader + 1) % 3;
-    let mut keeps_up = |percent, request| {
-        world.nodes[follower].store.as_mut().unwrap().set_congestion_percent(percent);
-        assert!(world.routed(request).is_ok());
-        let last = world.status(leader).unwrap().raft.last;
-        world.pass_millis(1_000);
-        let of = world.status(follower).unwrap().raft;
-        assert_eq!((of.term, of.leader), (last.term, Some(id(leader))));
-        of.last.index >= last.index
-    };
-    assert!(keeps_up(100, request(put("k", "1"))));
-    assert!(keeps_up(150, Request::OpenSession));
-    assert!(!keeps_up(150, request(put("k", "2"))));
-    assert!(keeps_up(100, request(put("k", "3"))));
+    catches(Canary::OverrunTakesEtcd, || {
+        let mut world = World::split_at(["m"]);
+        world.settle();
+        let leader = world.leader().unwrap();
+        let follower = (leader + 1) % 3;
+        let mut keeps_up = |percent, request| {
+            world.nodes[follower].store.as_mut().unwrap().set_congestion_percent(percent);
+            assert!(world.routed(request).is_ok());
+            let last = world.status(leader).unwrap().raft.last;
+            world.pass_millis(1_000);
+            let of = world.status(follower).unwrap().raft;
+            assert_eq!((of.term, of.leader), (last.term, Some(id(leader))));
+            of.last.index >= last.index
+        };
+        assert!(keeps_up(100, request(put("k", "1"))));
+        assert!(keeps_up(150, Request::OpenSession));
+        assert!(!keeps_up(150, request(put("k", "2"))));
+        assert!(keeps_up(100, request(put("k", "3"))));
+    });
 }
 
 #[test]
