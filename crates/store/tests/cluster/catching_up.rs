@@ -15,14 +15,11 @@ const LACKING: usize = 40;
 /// leader and both followers, the lagging one last.
 fn with_lagging_follower(seed: u64, bytes_per_second: u64) -> (World, [usize; 3]) {
     let mut world = World::of(seed, 3, ClusterVersion::NEWEST);
-    for at in 0..3 {
-        world.crash(at);
-        let settings = &mut world.nodes[at].settings;
+    world.restart_with(|settings| {
         settings.catch_up_bytes_per_second = Some(bytes_per_second);
         settings.compaction = Compaction::default();
         settings.raft = raft::Settings { append_bytes: 2 * VALUE_BYTES, ..(*settings.raft).clone() }.into();
-        world.start(at);
-    }
+    });
     world.bootstrap(3);
     write(&mut world, 1);
     world.settle();

@@ -19,11 +19,7 @@ fn cluster() -> (World, usize) {
 
 fn cluster_with(change: impl Fn(&mut Settings)) -> (World, usize) {
     let mut world = World::new(3, 3);
-    for at in 0..3 {
-        world.crash(at);
-        change(&mut world.nodes[at].settings);
-        world.start(at);
-    }
+    world.restart_with(change);
     world.bootstrap(3);
     world.done(put("k", "1"));
     world.settle();

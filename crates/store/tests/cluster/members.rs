@@ -185,11 +185,7 @@ fn a_new_cluster_begins_at_the_newest_version_that_all_first_voters_know() {
     for (seed, oldest) in (0..10).zip([ClusterVersion::NEWEST, ClusterVersion::ACCESS].into_iter().cycle()) {
         let mut world = World::of(seed, 3, ClusterVersion::NEWEST);
         world.nodes[2].settings.supported = oldest;
-        for at in 0..3 {
-            world.crash(at);
-            world.nodes[at].settings.maintenance_interval = Duration::from_secs(10);
-            world.start(at);
-        }
+        world.restart_with(|settings| settings.maintenance_interval = Duration::from_secs(10));
         world.bootstrap(3);
         // A client does not wait until the leader says that it serves writes.
         let session = (0..10_000).find_map(|n| match world.answer(n % 3, Request::OpenSession) {

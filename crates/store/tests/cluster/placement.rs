@@ -26,11 +26,7 @@ pub fn cluster(nodes: usize, change: impl Fn(&mut Settings)) -> World {
 
 fn cluster_of(seed: u64, nodes: usize, change: impl Fn(&mut Settings)) -> World {
     let mut world = World::of(seed, nodes, ClusterVersion::NEWEST);
-    for at in 0..nodes {
-        world.crash(at);
-        change(&mut world.nodes[at].settings);
-        world.start(at);
-    }
+    world.restart_with(change);
     world.bootstrap(3);
     world.until("the upgrade", |world| {
         world.status(0).is_some_and(|of| of.cluster_version == ClusterVersion::NEWEST)

@@ -36,11 +36,7 @@ impl World {
         change: impl Fn(&mut Settings),
     ) -> Self {
         let mut world = World::of(7, 3, ClusterVersion::NEWEST);
-        for at in 0..3 {
-            world.crash(at);
-            change(&mut world.nodes[at].settings);
-            world.start(at);
-        }
+        world.restart_with(change);
         world.bootstrap_and_upgrade();
         for key in keys {
             assert_eq!(world.routed(split(key.as_ref())), Ok(Reply::Done));

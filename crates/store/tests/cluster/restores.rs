@@ -23,14 +23,11 @@ type Disk = (MemoryLogStore, MemoryEngine);
 /// Returns a cluster of voters, with three copies of each key in a range of its own.
 fn cluster(seed: u64, nodes: usize) -> World {
     let mut world = World::of(seed, nodes, ClusterVersion::NEWEST);
-    for at in 0..nodes {
-        world.crash(at);
-        let settings = &mut world.nodes[at].settings;
+    world.restart_with(|settings| {
         settings.merge_after = Duration::from_millis(300);
         // With short logs, a node that is behind would always get a snapshot.
         settings.compaction.entries = 100_000;
-        world.start(at);
-    }
+    });
     world.bootstrap(nodes);
     world.until("the upgrade", |world| {
         world.status(0).is_some_and(|of| of.cluster_version == ClusterVersion::NEWEST)

@@ -87,11 +87,7 @@ fn a_follower_whose_snapshots_are_repeatedly_outgrown_is_reported() {
 #[test]
 fn a_follower_needs_one_snapshot_despite_writes_while_it_catches_up() {
     let mut world = World::of(19, 3, ClusterVersion::NEWEST);
-    for at in 0..3 {
-        world.crash(at);
-        Arc::make_mut(&mut world.nodes[at].settings.raft).transfer_log_bytes = 1 << 20;
-        world.start(at);
-    }
+    world.restart_with(|settings| Arc::make_mut(&mut settings.raft).transfer_log_bytes = 1 << 20);
     let (mut world, leader, lagging) = let_one_lag(world, hundred_writes());
     let state = |world: &World| {
         let followers = world.status(leader).unwrap().raft.followers;

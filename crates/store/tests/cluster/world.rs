@@ -6,7 +6,7 @@ use std::time::Duration;
 use raft::{Body, ClusterId, LogIndex, Message, NodeId, Payload, RangeId, RoleKind, Time};
 use store::command::request::{self, Reply, Request, RequestError, Token};
 use store::range::{flushed_applied, state_hash};
-use store::replica::{Now, ReplicaStatus, SnapshotEvent};
+use store::replica::{Now, ReplicaStatus, Settings, SnapshotEvent};
 use store::snapshot::pace::Urgency;
 use store::snapshot_worker::ChunkMessage;
 use store::storage::engine::Engine;
@@ -178,6 +178,15 @@ impl World {
 
     pub fn crash(&mut self, at: usize) {
         self.nodes[at].crash(&mut self.random);
+    }
+
+    /// Restarts one node after the other with changed settings.
+    pub fn restart_with(&mut self, change: impl Fn(&mut Settings)) {
+        for at in 0..self.nodes.len() {
+            self.crash(at);
+            change(&mut self.nodes[at].settings);
+            self.start(at);
+        }
     }
 
     /// Advances the time by this many milliseconds, one at a time.
