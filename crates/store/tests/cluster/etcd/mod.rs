@@ -126,8 +126,10 @@ fn a_follower_of_the_system_range_takes_no_commands_of_etcd_while_its_engine_is_
         world.settle();
         let leader = world.leader().unwrap();
         let follower = (leader + 1) % 3;
-        let mut keeps_up = |percent, request| {
-            world.nodes[follower].store.as_mut().unwrap().set_congestion_percent(percent);
+        let mut keeps_up = |percent, are_flushes_behind, request| {
+            let store = world.nodes[follower].store.as_mut().unwrap();
+            store.set_congestion_percent(percent);
+            store.set_flushes_behind(are_flushes_behind);
             assert!(world.routed(request).is_ok());
             let last = world.status(leader).unwrap().raft.last;
             world.pass_millis(1_000);
@@ -135,10 +137,12 @@ fn a_follower_of_the_system_range_takes_no_commands_of_etcd_while_its_engine_is_
             assert_eq!((of.term, of.leader), (last.term, Some(id(leader))));
             of.last.index >= last.index
         };
-        assert!(keeps_up(100, request(put("k", "1"))));
-        assert!(keeps_up(150, Request::OpenSession));
-        assert!(!keeps_up(150, request(put("k", "2"))));
-        assert!(keeps_up(100, request(put("k", "3"))));
+        assert!(keeps_up(100, false, request(put("k", "1"))));
+        for (percent, are_flushes_behind) in [(150, false), (0, true)] {
+            assert!(keeps_up(percent, are_flushes_behind, Request::OpenSession));
+            assert!(!keeps_up(percent, are_flushes_behind, request(put("k", "2"))));
+            assert!(keeps_up(100, false, request(put("k", "3"))));
+        }
     });
 }
 
